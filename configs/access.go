@@ -24,7 +24,7 @@ func LoadAccess(src Sources) (Access, error) {
 	env, envErr := readEnvironment(src.EnvFile, nativeEnvDialect())
 	files := readFiles(src.Files, &ps)
 	c, _ := merge(files, env, src.Flags, &ps)
-	if err := ps.about("", "proxy", "proxy.admin_addr", "proxy.health_check_port", "admin", "admin.debug_addr"); err != nil {
+	if err := ps.errorForKeys("", "proxy", "proxy.admin_addr", "proxy.health_check_port", "admin", "admin.debug_addr"); err != nil {
 		return Access{}, err
 	}
 	secretFiles{given: c.origins, rank: rankOf(files), problems: &ps}.read(reflect.ValueOf(&c.Admin).Elem(), "admin")
@@ -32,7 +32,7 @@ func LoadAccess(src Sources) (Access, error) {
 	if a.DebugAddr == "" {
 		a.DebugAddr = a.HealthAddr
 	}
-	if a.TokenErr = ps.about("admin.token", "admin.token_file"); a.TokenErr != nil {
+	if a.TokenErr = ps.errorForKeys("admin.token", "admin.token_file"); a.TokenErr != nil {
 		return a, nil
 	}
 	from, _ := c.origins.find("admin.token")
@@ -45,8 +45,8 @@ func LoadAccess(src Sources) (Access, error) {
 	return a, nil
 }
 
-// about returns the problems with these keys as an error, or nil. "" stands for a whole file.
-func (ps *problems) about(keys ...string) error {
+// errorForKeys returns the problems with these keys as an error, or nil. "" stands for a whole file.
+func (ps *problems) errorForKeys(keys ...string) error {
 	some := problems{list: slices.DeleteFunc(slices.Clone(ps.list), func(p Problem) bool { return !slices.Contains(keys, strings.ToLower(p.Key)) })}
 	return some.err()
 }

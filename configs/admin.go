@@ -47,20 +47,20 @@ func (v *checker) admin() {
 		v.hostPort("admin.debug_addr", addr)
 	}
 	if len(a.Users) > 0 {
-		v.fail(a.Database != "", "admin.database", a.Database, "is required when admin.users is set")
+		v.require(a.Database != "", "admin.database", a.Database, "is required when admin.users is set")
 	}
 	for _, b := range v.c.EffectiveBuckets() {
 		if len(a.Users) > 0 && containsFold(b.Databases, a.Database) {
-			v.fail(false, "admin.database", a.Database, "conflicts with a database of bucket "+b.ID+"; choose another name for the console")
+			v.require(false, "admin.database", a.Database, "conflicts with a database of bucket "+b.ID+"; choose another name for the console")
 		}
 	}
 	seen := map[string]bool{}
 	for i, u := range a.Users {
 		name := strings.ToLower(u.User)
-		v.fail(u.User != "", adminUserKey(i, "user"), u.User, "must be the name that the operator logs in with")
-		v.fail(!seen[name] || name == "", adminUserKey(i, "user"), u.User, "must be unique")
-		v.fail(u.Password != "", adminUserKey(i, "password"), u.Password, "must be the password that the operator logs in with")
-		v.fail(len(u.Roles) > 0, adminUserKey(i, "roles"), u.Roles, "must name at least one of stats, operator and admin")
+		v.require(u.User != "", adminUserKey(i, "user"), u.User, "must be the name that the operator logs in with")
+		v.require(!seen[name] || name == "", adminUserKey(i, "user"), u.User, "must be unique")
+		v.require(u.Password != "", adminUserKey(i, "password"), u.Password, "must be the password that the operator logs in with")
+		v.require(len(u.Roles) > 0, adminUserKey(i, "roles"), u.Roles, "must name at least one of stats, operator and admin")
 		for j, r := range u.Roles {
 			oneOf(v, fmt.Sprintf("%s[%d]", adminUserKey(i, "roles"), j), strings.ToLower(r), RoleStats, RoleOperator, RoleAdmin)
 		}

@@ -10,15 +10,15 @@ import (
 func (p Proxy) Balancers() []netip.Prefix {
 	var all []netip.Prefix
 	for _, s := range p.ProxyProtocolFrom {
-		if n, ok := network(s); ok {
+		if n, ok := parseNetwork(s); ok {
 			all = append(all, n)
 		}
 	}
 	return all
 }
 
-// network parses a CIDR network such as 10.0.0.0/8, or a single address.
-func network(s string) (netip.Prefix, bool) {
+// parseNetwork parses a CIDR network such as 10.0.0.0/8, or a single address.
+func parseNetwork(s string) (netip.Prefix, bool) {
 	s = strings.TrimSpace(s)
 	if !strings.Contains(s, "/") {
 		a, err := netip.ParseAddr(s)
@@ -34,7 +34,7 @@ func network(s string) (netip.Prefix, bool) {
 
 func (v *checker) balancers() {
 	for i, s := range v.c.Proxy.ProxyProtocolFrom {
-		_, ok := network(s)
-		v.fail(ok, fmt.Sprintf("proxy.proxy_protocol_from[%d]", i), s, "must be an IP address, or a network such as 10.0.0.0/8")
+		_, ok := parseNetwork(s)
+		v.require(ok, fmt.Sprintf("proxy.proxy_protocol_from[%d]", i), s, "must be an IP address, or a network such as 10.0.0.0/8")
 	}
 }

@@ -130,7 +130,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 	if b.Pooling != "" {
 		e.Pooling = b.Pooling
 	}
-	e.locate(b)
+	e.setAddresses(b)
 	return e
 }
 

@@ -60,7 +60,7 @@ func (v *checker) ciphers() {
 				want = "must list suites for TLS 1.2 or lower, because TLS 1.3 suites are not configurable; remove "
 			}
 		}
-		v.fail(false, "tls.ciphers", v.c.TLS.Ciphers, want+strconv.Quote(name))
+		v.require(false, "tls.ciphers", v.c.TLS.Ciphers, want+strconv.Quote(name))
 		return
 	}
 }

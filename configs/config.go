@@ -39,8 +39,8 @@ type Config struct {
 	// it is not a configuration key.
 	Warnings []string
 
-	origins origins
-	remnant bool // the only bucket is left over from removals; see Follow
+	origins        origins
+	leftoverBucket bool // the only bucket is left over from removals; see Follow
 }
 
 // PoolingMode is how long a client keeps its backend connection.

@@ -30,8 +30,8 @@ func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	for _, e := range decodeErrors(dec.Decode(m)) {
 		k, _ := lookup(keys, e.Name())
 		place, _ := from.find(e.Name())
-		p := at(place, e.Name())
-		p.Value, p.Want, p.Err = shown(k, place), wanted(k.typ), errors.Unwrap(e)
+		p := problemAt(place, e.Name())
+		p.Value, p.Want, p.Err = displayValue(k, place), describeType(k.typ), errors.Unwrap(e)
 		ps.add(p)
 	}
 }
@@ -45,7 +45,7 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 		if !ok || strings.Contains(name, "[") { // brackets are only the reference's notation for lists
 			// Omit the value, because the misspelled key may hold a password.
 			place, _ := from.find(key)
-			p := at(place, key)
+			p := problemAt(place, key)
 			if p.Want = "unknown key"; len(ps.list) < longList { // suggestions are slow, and later problems are not shown
 				p.Want = unknownKey(keys, key)
 			}
@@ -111,9 +111,9 @@ func decodeErrors(err error) []*mapstructure.DecodeError {
 	return all
 }
 
-// shown formats a value for an error message. It omits a scalar given in place of a group, which
+// displayValue formats a value for an error message. It omits a scalar given in place of a group, which
 // could be a secret.
-func shown(k Key, from origin) string {
+func displayValue(k Key, from origin) string {
 	if k.typ == nil || k.isGroup() {
 		return ""
 	}
@@ -185,8 +185,8 @@ func splitList(text string) []string {
 	return list
 }
 
-// wanted describes the valid values of type t.
-func wanted(t reflect.Type) string {
+// describeType describes the valid values of type t.
+func describeType(t reflect.Type) string {
 	if t == nil {
 		return "a known key"
 	}

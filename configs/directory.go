@@ -39,13 +39,13 @@ func (d Directory) Enabled() bool { return d.File != "" || d.Query != "" }
 
 func (v *checker) directory() {
 	d := v.c.Directory
-	v.fail(d.File == "" || d.Query == "", "directory.query", d.Query, "cannot be used together with directory.file; remove one of them")
-	v.fail(d.Query == "" || d.ConnectionString != "", "directory.connection_string", d.ConnectionString, "is required when directory.query is set")
-	v.fail(d.Query != "" || d.ConnectionString == "", "directory.query", d.Query, "is required when directory.connection_string is set")
+	v.require(d.File == "" || d.Query == "", "directory.query", d.Query, "cannot be used together with directory.file; remove one of them")
+	v.require(d.Query == "" || d.ConnectionString != "", "directory.connection_string", d.ConnectionString, "is required when directory.query is set")
+	v.require(d.Query != "" || d.ConnectionString == "", "directory.query", d.Query, "is required when directory.connection_string is set")
 	if !d.Enabled() {
 		return
 	}
 	oneOf(v, "directory.key", d.Key, DirectoryByDatabase, DirectoryByUser, DirectoryByServerName)
 	v.notNegative("directory.refresh_interval", d.RefreshInterval, "only at startup and on reload")
-	v.fail(d.MaxRemovedPercent >= 0 && d.MaxRemovedPercent <= 100, "directory.max_removed_percent", d.MaxRemovedPercent, "must be from 0 to 100")
+	v.require(d.MaxRemovedPercent >= 0 && d.MaxRemovedPercent <= 100, "directory.max_removed_percent", d.MaxRemovedPercent, "must be from 0 to 100")
 }

@@ -114,18 +114,18 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 	case yaml.AliasNode:
 		return b.value(n.Alias, path)
 	case yaml.MappingNode:
-		b.note(path, n, "")
+		b.recordOrigin(path, n, "")
 		m := map[string]any{}
 		if err := b.fill(m, n, path, false); err != nil {
 			return nil, err
 		}
 		return m, nil
 	case yaml.SequenceNode:
-		b.note(path, n, "")
+		b.recordOrigin(path, n, "")
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			// In a long list, skip the origins of valid names: they would take more memory than the list.
-			if i >= longList && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && copied(item.Value) == "" && !b.hasEscape(item) {
+			if i >= longList && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && describePastedText(item.Value) == "" && !b.hasEscape(item) {
 				list[i] = item.Value
 				continue
 			}
@@ -136,14 +136,14 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		}
 		return list, nil
 	}
-	if b.swallowed(n, path) {
+	if b.reportUnquotedSecret(n, path) {
 		return mask, nil // a placeholder, so that the key is not also reported as missing
 	}
 	if n.Tag == "!!null" {
 		return nil, nil
 	}
-	if wrong := copied(n.Value); wrong != "" && n.Style == 0 && !strings.HasPrefix(path, privatePrefix) {
-		p := at(origin{source: b.source, line: n.Line}, path)
+	if wrong := describePastedText(n.Value); wrong != "" && n.Style == 0 && !strings.HasPrefix(path, privatePrefix) {
+		p := problemAt(origin{source: b.source, line: n.Line}, path)
 		p.Want = wrong
 		if !b.problems.warn(p) {
 			return mask, nil // a placeholder, so that the key is not also reported as missing
@@ -152,8 +152,8 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 	if !b.checkEscapes(n, path) {
 		return mask, nil
 	}
-	b.cut(n, path)
-	b.note(path, n, n.Value)
+	b.warnIfTruncated(n, path)
+	b.recordOrigin(path, n, n.Value)
 	return n.Value, nil
 }
 
@@ -178,7 +178,7 @@ func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool)
 		}
 		if _, there := m[name]; there {
 			if !merged {
-				p := at(origin{source: b.source, line: k.Line}, key)
+				p := problemAt(origin{source: b.source, line: k.Line}, key)
 				p.Want = fmt.Sprintf("duplicate key, first set on line %d", b.origins[key].line)
 				// Bypass add, which would suppress the problems inside the group.
 				b.problems.list = append(b.problems.list, p)
@@ -229,7 +229,7 @@ func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	if !b.hasEscape(n) || path == "directory.query" || strings.HasPrefix(path, privatePrefix) {
 		return true
 	}
-	p := at(origin{source: b.source, line: n.Line}, path)
+	p := problemAt(origin{source: b.source, line: n.Line}, path)
 	p.Want = backslashHint
 	if strings.HasSuffix(path, fileSuffix) || strings.HasSuffix(path, ".file") || strings.HasSuffix(path, "_dir") {
 		return b.problems.warn(p)
@@ -238,12 +238,12 @@ func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	return true
 }
 
-// cut warns about a password that a YAML comment may have truncated.
-func (b *builder) cut(n *yaml.Node, path string) {
+// warnIfTruncated warns about a password that a YAML comment may have truncated.
+func (b *builder) warnIfTruncated(n *yaml.Node, path string) {
 	if n.Style != 0 || n.LineComment == "" || !b.isSecret(path) {
 		return
 	}
-	p := at(origin{source: b.source, line: n.Line}, path)
+	p := problemAt(origin{source: b.source, line: n.Line}, path)
 	p.Want = "is cut off at the #, which starts a comment; put the whole value in quotation marks"
 	b.problems.warnings = append(b.problems.warnings, p.String())
 }
@@ -256,9 +256,9 @@ func (b *builder) isSecret(path string) bool {
 	return k.Secret
 }
 
-// swallowed reports a secret that YAML did not parse as a string. Without quotation marks, !x is a
+// reportUnquotedSecret reports a secret that YAML did not parse as a string. Without quotation marks, !x is a
 // tag and &x is an anchor, and both leave the value empty.
-func (b *builder) swallowed(n *yaml.Node, path string) bool {
+func (b *builder) reportUnquotedSecret(n *yaml.Node, path string) bool {
 	if !b.isSecret(path) {
 		return false
 	}
@@ -267,7 +267,7 @@ func (b *builder) swallowed(n *yaml.Node, path string) bool {
 	if !tagged && (n.Anchor == "" || n.Tag != "!!null") {
 		return false
 	}
-	p := at(origin{source: b.source, line: n.Line}, path)
+	p := problemAt(origin{source: b.source, line: n.Line}, path)
 	p.Want = "must be in quotation marks, because a leading ! or & has a special meaning in YAML"
 	b.problems.add(p)
 	return true
@@ -291,7 +291,7 @@ func (b *builder) textAt(n *yaml.Node) []byte {
 	return b.cursor.rest
 }
 
-func (b *builder) note(path string, n *yaml.Node, text string) {
+func (b *builder) recordOrigin(path string, n *yaml.Node, text string) {
 	if path != "" {
 		b.origins[path] = origin{source: b.source, line: n.Line, text: text}
 	}

@@ -16,8 +16,8 @@ func (c *Config) Dump() string { return c.dump(math.MaxInt) }
 // ShortDump is like Dump, but shows only the first 100 entries of each list except buckets.
 func (c *Config) ShortDump() string { return c.dump(longList) }
 
-// shownOf returns how many entries of the list at path are shown, if limit applies to it.
-func shownOf(list reflect.Value, path string, limit int) int {
+// shownEntryCount returns how many entries of the list at path are shown, if limit applies to it.
+func shownEntryCount(list reflect.Value, path string, limit int) int {
 	if path == "buckets" {
 		return list.Len()
 	}
@@ -46,7 +46,7 @@ func (c *Config) node(v reflect.Value, path string, limit int) *yaml.Node {
 		return c.group(v, path, limit)
 	case v.Kind() == reflect.Slice:
 		n := &yaml.Node{Kind: yaml.SequenceNode}
-		for i := range shownOf(v, path, limit) {
+		for i := range shownEntryCount(v, path, limit) {
 			n.Content = append(n.Content, c.node(v.Index(i), indexPath(path, i), limit))
 		}
 		if more := v.Len() - len(n.Content); more > 0 {

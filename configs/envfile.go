@@ -150,7 +150,7 @@ func envLineWarning(line, name, value string, assigns bool) string {
 	case inlineComment.MatchString(line):
 		return "seems to end in a comment, which becomes part of the value; move it to its own line, or put the value in quotation marks"
 	}
-	if wrong := copied(value); wrong != "" {
+	if wrong := describePastedText(value); wrong != "" {
 		return "has a value that " + wrong
 	}
 	return ""

@@ -51,8 +51,8 @@ func (v *checker) fairness() {
 	v.count("fairness.max_connections", f.MaxConnections, "unlimited")
 	for i, t := range f.Tenants {
 		path := indexPath("fairness.tenants", i)
-		v.fail(t.Tenant != "", path+".tenant", t.Tenant, "must be a tenant name or pattern")
-		v.fail(t.Weight >= 0 && t.Weight <= 1000, path+".weight", t.Weight, "must be from 1 to 1000")
+		v.require(t.Tenant != "", path+".tenant", t.Tenant, "must be a tenant name or pattern")
+		v.require(t.Weight >= 0 && t.Weight <= 1000, path+".weight", t.Weight, "must be from 1 to 1000")
 		if t.MaxConnections != nil {
 			v.count(path+".max_connections", *t.MaxConnections, "unlimited")
 		}
@@ -65,7 +65,7 @@ func (v *checker) fairness() {
 	v.count("pool.reserve_connections", v.c.Pool.ReserveConnections, "no reserve")
 	for i, b := range v.c.Buckets {
 		if n := or(b.ReserveConnections, max(v.c.Pool.ReserveConnections, 0)); n != 0 {
-			v.fail(n > 0 && n < b.MaxConnections, bucketKey(i, "reserve_connections"), n, "must be 0 (no reserve) or more, and less than max_connections")
+			v.require(n > 0 && n < b.MaxConnections, bucketKey(i, "reserve_connections"), n, "must be 0 (no reserve) or more, and less than max_connections")
 		}
 		if b.LoginRate != nil {
 			v.count(bucketKey(i, "login_rate"), *b.LoginRate, "unlimited")

@@ -12,7 +12,7 @@ var errNoDirectory = errors.New("it is a file")
 func (c *Config) checkFiles(ps *problems) {
 	report := func(key, path, want string, err error) {
 		from, _ := c.origins.find(key)
-		p := at(from, key)
+		p := problemAt(from, key)
 		p.Value, p.Want, p.Err = path, want+": "+err.Error(), err
 		ps.add(p)
 	}

@@ -37,8 +37,8 @@ func failoverAddress(entry string, defaultPort int) (address string, ok bool) {
 	return net.JoinHostPort(host, strconv.Itoa(int(n))), err == nil && n > 0
 }
 
-// locate sets the addresses of e from those of b.
-func (e *EffectiveBucket) locate(b Bucket) {
+// setAddresses sets the addresses of e from those of b.
+func (e *EffectiveBucket) setAddresses(b Bucket) {
 	e.Host, e.Instance, _ = strings.Cut(b.Host, `\`)
 	port := b.Port
 	if port == 0 {
@@ -59,22 +59,22 @@ func (v *checker) hosts(i int, b Bucket) {
 	if strings.Count(b.Host, ":") == 1 || strings.Contains(b.Host, ",") {
 		want += "; set the port with the port key"
 	}
-	v.fail(isServer(b.Host), bucketKey(i, "host"), b.Host, want)
+	v.require(isServer(b.Host), bucketKey(i, "host"), b.Host, want)
 	browsed := b.Port == 0 && strings.Contains(b.Host, `\`)
-	v.fail(browsed || b.Port >= 1 && b.Port <= maxPort, bucketKey(i, "port"), b.Port, "must be a port from 1 to 65535")
+	v.require(browsed || b.Port >= 1 && b.Port <= maxPort, bucketKey(i, "port"), b.Port, "must be a port from 1 to 65535")
 
 	key := bucketKey(i, "failover_hosts")
-	v.fail(len(b.FailoverHosts) <= maxFailoverHosts, key, len(b.FailoverHosts), fmt.Sprintf("must list at most %d hosts", maxFailoverHosts))
+	v.require(len(b.FailoverHosts) <= maxFailoverHosts, key, len(b.FailoverHosts), fmt.Sprintf("must list at most %d hosts", maxFailoverHosts))
 	var e EffectiveBucket
-	e.locate(b)
+	e.setAddresses(b)
 	seen := map[string]bool{strings.ToLower(e.Addr()): true}
 	for j, entry := range b.FailoverHosts {
 		_, ok := failoverAddress(entry, defaultTDSPort)
 		// YAML splits [sql2,1500] into two entries, and a number alone is a valid host name.
 		ok = ok && strings.Trim(entry, "0123456789") != ""
-		v.fail(ok, indexPath(key, j), entry, `must be host, host:port or host\instance`)
+		v.require(ok, indexPath(key, j), entry, `must be host, host:port or host\instance`)
 		address := strings.ToLower(e.FailoverHosts[j])
-		v.fail(!ok || !seen[address], indexPath(key, j), entry, "must differ from host and from the other failover_hosts")
+		v.require(!ok || !seen[address], indexPath(key, j), entry, "must differ from host and from the other failover_hosts")
 		seen[address] = true
 	}
 }

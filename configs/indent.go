@@ -8,10 +8,10 @@ type column struct {
 	list bool
 }
 
-// misplaced returns the first line whose indentation matches no open list or group, or 0. The
+// firstMisindentedLine returns the first line whose indentation matches no open list or group, or 0. The
 // parser reports only where that list or group began. The search gives up at multi-line strings or
 // brackets, and at nested lists that begin on one line.
-func misplaced(lines []string) int {
+func firstMisindentedLine(lines []string) int {
 	var open []column
 	opens := true // the previous line allows deeper indentation
 	for i, line := range lines {

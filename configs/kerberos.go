@@ -26,17 +26,17 @@ var sidPattern = regexp.MustCompile(`^S-1(-(0|[1-9]\d*)){2,}$`)
 
 func (v *checker) kerberos() {
 	k := v.c.Kerberos
-	v.fail(k.KeytabFile != "" || k.Principal == "" && !k.RequireChannelBinding, "kerberos.keytab_file", k.KeytabFile,
+	v.require(k.KeytabFile != "" || k.Principal == "" && !k.RequireChannelBinding, "kerberos.keytab_file", k.KeytabFile,
 		"is required when kerberos.principal or kerberos.require_channel_binding is set")
-	v.fail(k.KeytabFile == "" || v.c.TLS.Mode != TLSOff, "tls.mode", v.c.TLS.Mode, "must not be off when kerberos.keytab_file is set")
+	v.require(k.KeytabFile == "" || v.c.TLS.Mode != TLSOff, "tls.mode", v.c.TLS.Mode, "must not be off when kerberos.keytab_file is set")
 	for i, address := range k.KDCs {
-		v.fail(isKDC(address), indexPath("kerberos.kdcs", i), address, "must be a host or host:port")
+		v.require(isKDC(address), indexPath("kerberos.kdcs", i), address, "must be a host or host:port")
 	}
 	for i, b := range v.c.Buckets {
 		if b.KeytabFile != "" {
 			key := bucketKey(i, "keytab_file")
-			v.fail(b.Password == "", key, b.KeytabFile, "cannot be used together with password; remove one of them")
-			v.fail(v.c.backendTLS(b).Mode.encryptsAll(), key, b.KeytabFile, "needs backend_tls.mode required, verify-full or strict")
+			v.require(b.Password == "", key, b.KeytabFile, "cannot be used together with password; remove one of them")
+			v.require(v.c.backendTLS(b).Mode.encryptsAll(), key, b.KeytabFile, "needs backend_tls.mode required, verify-full or strict")
 		}
 	}
 }
@@ -56,14 +56,14 @@ func (v *checker) windowsUser(i int, u User) {
 	if u.Principal == "" {
 		key, value = userKey(i, "group"), u.Group
 	}
-	v.fail(u.User == "" && u.Password == "" && (u.Principal == "" || u.Group == ""), key, value, "is an alternative to user and password; give each entry one of user, principal and group")
-	v.fail(v.c.Kerberos.KeytabFile != "", key, value, "needs kerberos.keytab_file")
+	v.require(u.User == "" && u.Password == "" && (u.Principal == "" || u.Group == ""), key, value, "is an alternative to user and password; give each entry one of user, principal and group")
+	v.require(v.c.Kerberos.KeytabFile != "", key, value, "needs kerberos.keytab_file")
 	name, realm, found := strings.Cut(u.Principal, "@")
 	if !found {
 		realm, name, _ = strings.Cut(u.Principal, `\`)
 	}
-	v.fail(u.Principal == "" || name != "" && realm != "", key, value, `must be a name with its realm, such as alice@EXAMPLE.COM or EXAMPLE\alice`)
-	v.fail(u.Group == "" || sidPattern.MatchString(u.Group), userKey(i, "group"), u.Group, "must be the group's SID, such as S-1-5-21-1-2-3-1105")
+	v.require(u.Principal == "" || name != "" && realm != "", key, value, `must be a name with its realm, such as alice@EXAMPLE.COM or EXAMPLE\alice`)
+	v.require(u.Group == "" || sidPattern.MatchString(u.Group), userKey(i, "group"), u.Group, "must be the group's SID, such as S-1-5-21-1-2-3-1105")
 }
 
 func (c *Config) kerberosWarnings() []string {

@@ -33,7 +33,7 @@ func Load(src Sources) (*Config, error) {
 	ps.warnings = env.warnings
 	if errors.Is(err, errEnvEncoding) { // the file may set a token, without which the node must not run
 		ps.add(Problem{Want: err.Error(), Err: err})
-		ps.unread = true
+		ps.fileUnreadable = true
 	} else if err != nil {
 		ps.warnings = append(ps.warnings, "the service's environment variables were not read: "+err.Error())
 	}
@@ -50,7 +50,7 @@ func readFiles(paths []string, ps *problems) (files []file) {
 		data, err := readConfigFile(path)
 		if err != nil {
 			ps.add(Problem{Source: path, Want: "must be a readable file: " + err.Error(), Err: err})
-			ps.unread = true
+			ps.fileUnreadable = true
 			continue
 		}
 		files = append(files, file{name: path, data: data})
@@ -93,7 +93,7 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 				want = err.Error()
 			}
 			ps.add(Problem{Source: f.name, Want: want, Err: err})
-			ps.unread = true
+			ps.fileUnreadable = true
 			continue
 		}
 		nest(doc.root, "", keys)

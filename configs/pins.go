@@ -106,21 +106,21 @@ func (v *checker) pooling(key func(name string) string, mode PoolingMode, p *Pin
 		return
 	}
 	for j, name := range p.Silence {
-		want := oneReason(name, SilenceableReasons)
+		want := describeValidReasons(name, SilenceableReasons)
 		if why, fixed := FixedReasons[name]; fixed {
 			want = "cannot be silenced: " + why
 		}
-		v.fail(containsFold(SilenceableReasons, name), indexPath(key("pins.silence"), j), name, want)
+		v.require(containsFold(SilenceableReasons, name), indexPath(key("pins.silence"), j), name, want)
 	}
 	for j, name := range p.Raise {
-		v.fail(containsFold(RaisableReasons, name), indexPath(key("pins.raise"), j), name, oneReason(name, RaisableReasons))
+		v.require(containsFold(RaisableReasons, name), indexPath(key("pins.raise"), j), name, describeValidReasons(name, RaisableReasons))
 		both := containsFold(p.Silence, name)
-		v.fail(!both, indexPath(key("pins.raise"), j), name, "is also in pins.silence; remove it from one of the lists")
+		v.require(!both, indexPath(key("pins.raise"), j), name, "is also in pins.silence; remove it from one of the lists")
 	}
 }
 
-// oneReason lists the valid reasons, and suggests the closest one.
-func oneReason(name string, list []string) string {
+// describeValidReasons lists the valid reasons, and suggests the closest one.
+func describeValidReasons(name string, list []string) string {
 	best, cost := "", 4
 	for _, r := range list {
 		if d := distance(strings.ToLower(name), r); d < cost {

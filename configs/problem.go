@@ -74,13 +74,13 @@ type problems struct {
 	list []Problem
 	seen map[string]bool
 
-	unread   bool     // a file is unreadable, and may contain the missing keys
-	lenient  bool     // see Sources
-	warnings []string // problems tolerated because of lenient
+	fileUnreadable bool     // a file is unreadable, and may contain the missing keys
+	lenient        bool     // see Sources
+	warnings       []string // problems tolerated because of lenient
 }
 
-// at returns a problem located at an origin.
-func at(from origin, key string) Problem {
+// problemAt returns a problem located at an origin.
+func problemAt(from origin, key string) Problem {
 	return Problem{Source: from.source, Line: from.line, Key: key}
 }
 

@@ -37,7 +37,7 @@ func (v *checker) recovery() {
 	r := v.c.Recovery
 	for key, secret := range map[string]Secret{"recovery.key": r.Key, "recovery.other_key": r.OtherKey} {
 		raw, err := base64.StdEncoding.DecodeString(secret.Reveal())
-		v.fail(secret == "" || err == nil && len(raw) >= minRecoveryKey, key, secret, "must be 16 bytes or more in base64; generate a key with openssl rand -base64 32")
+		v.require(secret == "" || err == nil && len(raw) >= minRecoveryKey, key, secret, "must be 16 bytes or more in base64; generate a key with openssl rand -base64 32")
 	}
-	v.fail(r.OtherKey == "" || r.Key != "" || v.c.Gossip.SecretKey != "", "recovery.key", r.Key, "is required when recovery.other_key is set")
+	v.require(r.OtherKey == "" || r.Key != "" || v.c.Gossip.SecretKey != "", "recovery.key", r.Key, "is required when recovery.other_key is set")
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Revocations holds the client certificates that their CAs have revoked.
-type Revocations struct{ of map[string]*revoked } // by CA
+type Revocations struct{ byCA map[string]*revoked } // by CA
 
 type revoked struct {
 	serials    map[string]bool
@@ -26,9 +26,9 @@ var (
 )
 
 var (
-	errNoList   = errors.New("no revocation list found in PEM or DER format")
-	errListPart = errors.New("partial and delta revocation lists are not supported")
-	errListOf   = errors.New("a revocation list is not signed by any CA in tls.client_ca_file")
+	errNoList      = errors.New("no revocation list found in PEM or DER format")
+	errPartialList = errors.New("partial and delta revocation lists are not supported")
+	errListOf      = errors.New("a revocation list is not signed by any CA in tls.client_ca_file")
 )
 
 // LoadRevocations reads the revocation lists at path, for the CAs in the file authorities.
@@ -61,14 +61,14 @@ func parseRevocations(text []byte, cas []*x509.Certificate) (*Revocations, error
 	if len(lists) == 0 {
 		return nil, errNoList
 	}
-	r := &Revocations{of: map[string]*revoked{}}
+	r := &Revocations{byCA: map[string]*revoked{}}
 	for _, der := range lists {
 		l, err := x509.ParseRevocationList(der)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errNoList, err)
 		}
-		if !complete(l) {
-			return nil, errListPart
+		if !isCompleteCRL(l) {
+			return nil, errPartialList
 		}
 		known := false
 		for _, ca := range cas {
@@ -90,9 +90,9 @@ var (
 	issuingDistribution = asn1.ObjectIdentifier{2, 5, 29, 28}
 )
 
-// complete reports whether a list is neither a delta nor restricted in scope. It may name its
+// isCompleteCRL reports whether a list is neither a delta nor restricted in scope. It may name its
 // distribution point.
-func complete(l *x509.RevocationList) bool {
+func isCompleteCRL(l *x509.RevocationList) bool {
 	for _, e := range l.Extensions {
 		if e.Id.Equal(deltaIndicator) {
 			return false
@@ -121,10 +121,10 @@ func authorityKey(ca *x509.Certificate) string {
 }
 
 func (r *Revocations) add(ca *x509.Certificate, l *x509.RevocationList) {
-	of := r.of[authorityKey(ca)]
+	of := r.byCA[authorityKey(ca)]
 	if of == nil {
 		of = &revoked{serials: map[string]bool{}}
-		r.of[authorityKey(ca)] = of
+		r.byCA[authorityKey(ca)] = of
 	}
 	if l.ThisUpdate.After(of.from) {
 		of.from = l.ThisUpdate
@@ -139,7 +139,7 @@ func (r *Revocations) add(ca *x509.Certificate, l *x509.RevocationList) {
 
 // Till returns when the first list expires, or zero if none does.
 func (r *Revocations) Till() (first time.Time) {
-	for _, of := range r.of {
+	for _, of := range r.byCA {
 		if !of.till.IsZero() && (first.IsZero() || of.till.Before(first)) {
 			first = of.till
 		}
@@ -152,7 +152,7 @@ func (r *Revocations) Till() (first time.Time) {
 func (r *Revocations) Check(chains [][]*x509.Certificate, now time.Time) error {
 	for _, chain := range chains {
 		for i, c := range chain[:max(len(chain)-1, 0)] {
-			of := r.of[authorityKey(chain[i+1])]
+			of := r.byCA[authorityKey(chain[i+1])]
 			switch {
 			case of == nil, now.Before(of.from), !of.till.IsZero() && now.After(of.till):
 				return fmt.Errorf("%w: %s", ErrNoCurrent, chain[i+1].Subject)

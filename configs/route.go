@@ -43,8 +43,8 @@ func (c *Config) Follow(old *Config) {
 	if c == old {
 		return
 	}
-	c.remnant = c.onlyBucketTakesAll() && (len(old.Buckets) > 1 || old.remnant)
-	if c.remnant {
+	c.leftoverBucket = c.onlyBucketTakesAll() && (len(old.Buckets) > 1 || old.leftoverBucket)
+	if c.leftoverBucket {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("bucket %s is the only one left: until the node restarts, it accepts only logins for its own id and databases; set default_bucket to send it all logins", c.Buckets[0].ID))
 	}
 }

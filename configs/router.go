@@ -116,7 +116,7 @@ func (r *Router) fallback(l Login) Decision {
 	switch {
 	case c.DefaultBucket != "":
 		return Decision{Bucket: r.ids[FoldName(c.DefaultBucket)], By: ByDefaultBucket}
-	case c.onlyBucketTakesAll() && !c.remnant:
+	case c.onlyBucketTakesAll() && !c.leftoverBucket:
 		return Decision{Bucket: c.Buckets[0].ID, By: ByOnlyBucket}
 	}
 	return Decision{By: ByNothing}

@@ -100,7 +100,7 @@ func (s secretFiles) read(v reflect.Value, path string) {
 // directly.
 func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) {
 	from, _ := s.given.find(key + fileSuffix)
-	p := at(from, key+fileSuffix)
+	p := problemAt(from, key+fileSuffix)
 	if secret.String() != "" {
 		own, _ := s.given.find(key)
 		if byFile, byText := s.rank(from), s.rank(own); byText > byFile {

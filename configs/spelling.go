@@ -63,7 +63,7 @@ func renameOld(doc document, ps *problems) {
 		proxy["pooling"] = old
 		doc.origins["proxy.pooling"] = from
 	case now != old:
-		p := at(from, "proxy.pinning_mode")
+		p := problemAt(from, "proxy.pinning_mode")
 		p.Value, p.Want = from.text, "conflicts with proxy.pooling, which replaces it; remove this key"
 		ps.add(p)
 	}

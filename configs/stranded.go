@@ -61,7 +61,7 @@ func (c *Config) CheckReload(old *Router) error {
 		return nil
 	}
 	from, _ := c.origins.find("routes")
-	p := at(from, "")
+	p := problemAt(from, "")
 	p.Want = description
 	return &Error{Problems: []Problem{p}}
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// otherWords maps the terms of other products and connection strings to Sluice's keys.
-var otherWords = map[string][]string{
+// keySynonyms maps the terms of other products and connection strings to Sluice's keys.
+var keySynonyms = map[string][]string{
 	"id":              {"name"},
 	"host":            {"server", "address", "addr", "hostname", "data_source"},
 	"database":        {"db", "dbname", "initial_catalog"},
@@ -28,7 +28,7 @@ var otherWords = map[string][]string{
 func suggest(keys []Key, name string) string {
 	group, leaf := splitKey(name)
 	for _, k := range keys {
-		if g, l := splitKey(k.Path); g == group && slices.Contains(otherWords[l], leaf) {
+		if g, l := splitKey(k.Path); g == group && slices.Contains(keySynonyms[l], leaf) {
 			return k.Path
 		}
 	}

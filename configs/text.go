@@ -82,8 +82,8 @@ func isEscaped(r rune) bool {
 	return r < ' ' || r == '\u0085' || r == '\u00a0' || r == '\u2028' || r == '\u2029'
 }
 
-// strangeIndent describes an error in a line's indentation.
-func strangeIndent(line string) string {
+// describeBadIndent describes an error in a line's indentation.
+func describeBadIndent(line string) string {
 	for _, r := range line {
 		switch {
 		case r == '\t':
@@ -97,8 +97,8 @@ func strangeIndent(line string) string {
 	return ""
 }
 
-// foreign describes a line that has another format's syntax, or that a word processor has altered.
-func foreign(text, message string) string {
+// describeForeignSyntax describes a line that has another format's syntax, or that a word processor has altered.
+func describeForeignSyntax(text, message string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	_, value, _ := strings.Cut(text, ":")
 	afterColon, _ := utf8.DecodeRuneInString(value)
@@ -132,7 +132,7 @@ func withCause(message string, data []byte) string {
 		if text == "" || strings.HasPrefix(text, "#") {
 			continue
 		}
-		if what := cmp.Or(strangeIndent(line), foreign(text, message)); what != "" {
+		if what := cmp.Or(describeBadIndent(line), describeForeignSyntax(text, message)); what != "" {
 			return fmt.Sprintf("line %d %s (%s)", i+1, what, message)
 		}
 		before, had := indent, hasValue
@@ -143,15 +143,15 @@ func withCause(message string, data []byte) string {
 			deeper = fmt.Sprintf("line %d is indented more than the line above it, which has a value already (%s)", i+1, message)
 		}
 	}
-	if line := misplaced(strings.Split(string(data), "\n")); line > 0 && deeper == "" && strings.Contains(message, "did not find expected") {
+	if line := firstMisindentedLine(strings.Split(string(data), "\n")); line > 0 && deeper == "" && strings.Contains(message, "did not find expected") {
 		return fmt.Sprintf("line %d has an indentation that matches no line above it (%s)", line, message)
 	}
 	return cmp.Or(deeper, message)
 }
 
-// copied describes typographic quotation marks or non-ASCII spaces in an unquoted value. Inside
+// describePastedText describes typographic quotation marks or non-ASCII spaces in an unquoted value. Inside
 // straight quotation marks they count as intentional.
-func copied(text string) string {
+func describePastedText(text string) string {
 	first, _ := utf8.DecodeRuneInString(text)
 	last, _ := utf8.DecodeLastRuneInString(text)
 	switch {

@@ -180,7 +180,7 @@ func TestOneMistakeForAFileThatIsNoYAML(t *testing.T) {
 
 func TestNothingIsMisplacedInWhatCanBeRead(t *testing.T) {
 	for _, text := range []string{string(ProxyExample), "a:\n- b: 1\n  c:\n  - 2\n  - 3\n- d: 4\ne:\n    f:\n      - 1\n      -\n        g: 5\nh: 6\n"} {
-		if line := misplaced(strings.Split(text, "\n")); line != 0 {
+		if line := firstMisindentedLine(strings.Split(text, "\n")); line != 0 {
 			t.Errorf("line %d of\n%s", line, text)
 		}
 	}

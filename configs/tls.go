@@ -42,9 +42,9 @@ func (t TLS) MinTLSVersion() uint16 {
 // a text that names no version.
 func (t BackendTLS) MinTLSVersion() uint16 { return TLS{MinVersion: t.MinVersion}.MinTLSVersion() }
 
-// fits reports whether the mode is compatible with the minimum version. TDS 7.4 and earlier do not
+// modeSupportsVersion reports whether the mode is compatible with the minimum version. TDS 7.4 and earlier do not
 // support TLS 1.3.
-func (t BackendTLS) fits() bool {
+func (t BackendTLS) modeSupportsVersion() bool {
 	return t.Mode == BackendTLSStrict || t.Mode == BackendTLSOff || t.MinTLSVersion() < tls.VersionTLS13
 }
 

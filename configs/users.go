@@ -44,7 +44,7 @@ func (u UserRule) MayUse(bucketID, database string) bool {
 func (v *checker) users() {
 	for i, u := range v.c.Users {
 		path := indexPath("users", i)
-		v.fail(u.User != "", path+".user", u.User, "must be a user name or pattern")
+		v.require(u.User != "", path+".user", u.User, "must be a user name or pattern")
 		v.certificateName(path+".certificate", u.Certificate)
 		v.count(path+".max_connections", u.MaxConnections, "unlimited")
 		v.count(path+".max_clients", u.MaxClients, "unlimited")
@@ -53,7 +53,7 @@ func (v *checker) users() {
 			v.bucketID(fmt.Sprintf("%s.buckets[%d]", path, j), id)
 		}
 		for j, d := range u.Databases {
-			v.fail(strings.TrimSpace(d) != "", fmt.Sprintf("%s.databases[%d]", path, j), d, "must be a database name or pattern")
+			v.require(strings.TrimSpace(d) != "", fmt.Sprintf("%s.databases[%d]", path, j), d, "must be a database name or pattern")
 		}
 	}
 }

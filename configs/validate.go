@@ -56,18 +56,18 @@ type checker struct {
 	ids      map[string]bool // bucket ids, in lower case
 }
 
-// fail reports a problem with key and its value, unless ok is true.
-func (v *checker) fail(ok bool, key string, value any, want string) {
+// require reports a problem with key and its value, unless ok is true.
+func (v *checker) require(ok bool, key string, value any, want string) {
 	if ok {
 		return
 	}
 	from, exact := v.c.origins.find(key)
-	p := at(from, key)
+	p := problemAt(from, key)
 	p.Want = want
 	k, _ := lookup(v.keys, key)
 	switch {
 	case exact && from.text != "":
-		p.Value = shown(k, from)
+		p.Value = displayValue(k, from)
 	case reflect.ValueOf(value).IsZero() && !exact:
 		p.Value = "" // the value is missing
 	case k.Secret:
@@ -79,28 +79,28 @@ func (v *checker) fail(ok bool, key string, value any, want string) {
 }
 
 func (v *checker) port(key string, port int) {
-	v.fail(port >= 0 && port <= maxPort, key, port, "must be a port from 1 to 65535, or 0 for any free port")
+	v.require(port >= 0 && port <= maxPort, key, port, "must be a port from 1 to 65535, or 0 for any free port")
 }
 
 func (v *checker) positive(key string, d time.Duration) {
-	v.fail(d > 0, key, d, "must be a duration greater than 0")
+	v.require(d > 0, key, d, "must be a duration greater than 0")
 }
 
 func (v *checker) notNegative(key string, d time.Duration, zero string) {
-	v.fail(d >= 0, key, d, "must be 0 ("+zero+") or more")
+	v.require(d >= 0, key, d, "must be 0 ("+zero+") or more")
 }
 
 func (v *checker) count(key string, n int, zero string) {
-	v.fail(n >= 0, key, n, "must be 0 ("+zero+") or more")
+	v.require(n >= 0, key, n, "must be 0 ("+zero+") or more")
 }
 
 func (v *checker) atLeastOne(key string, n int) {
-	v.fail(n >= 1, key, n, "must be 1 or more")
+	v.require(n >= 1, key, n, "must be 1 or more")
 }
 
 // bindAddr accepts any host that net.Listen accepts.
 func (v *checker) bindAddr(key, addr string) {
-	v.fail(addr == "" || IsHost(addr), key, addr, "must be an IP address or a host name, without a port")
+	v.require(addr == "" || IsHost(addr), key, addr, "must be an IP address or a host name, without a port")
 }
 
 func (v *checker) hostPort(key, addr string) {
@@ -110,7 +110,7 @@ func (v *checker) hostPort(key, addr string) {
 		n, err := strconv.Atoi(port)
 		ok = err == nil && n >= 0 && n <= maxPort
 	}
-	v.fail(ok, key, addr, "must be host:port")
+	v.require(ok, key, addr, "must be host:port")
 }
 
 func oneOf[T ~string](v *checker, key string, value T, words ...T) {
@@ -123,7 +123,7 @@ func oneOf[T ~string](v *checker, key string, value T, words ...T) {
 	for i, w := range words {
 		list[i] = string(w)
 	}
-	v.fail(false, key, value, "must be "+strings.Join(list[:len(list)-1], ", ")+" or "+list[len(list)-1])
+	v.require(false, key, value, "must be "+strings.Join(list[:len(list)-1], ", ")+" or "+list[len(list)-1])
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*\.?$`)
@@ -140,9 +140,9 @@ func (v *checker) proxy() {
 	v.port("proxy.listen_port", p.ListenPort)
 	v.port("proxy.health_check_port", p.HealthCheckPort)
 	v.port("proxy.metrics_port", p.MetricsPort)
-	v.differ("proxy.health_check_port", p.HealthCheckPort, "proxy.listen_port", p.ListenPort)
-	v.differ("proxy.metrics_port", p.MetricsPort, "proxy.listen_port", p.ListenPort)
-	v.differ("proxy.metrics_port", p.MetricsPort, "proxy.health_check_port", p.HealthCheckPort)
+	v.distinctPorts("proxy.health_check_port", p.HealthCheckPort, "proxy.listen_port", p.ListenPort)
+	v.distinctPorts("proxy.metrics_port", p.MetricsPort, "proxy.listen_port", p.ListenPort)
+	v.distinctPorts("proxy.metrics_port", p.MetricsPort, "proxy.health_check_port", p.HealthCheckPort)
 	v.bindAddr("proxy.admin_addr", p.AdminAddr)
 	v.notNegative("proxy.session_timeout", p.SessionTimeout, "never")
 	v.positive("proxy.idle_timeout", p.IdleTimeout)
@@ -156,29 +156,29 @@ func (v *checker) proxy() {
 	v.positive("proxy.login_timeout", p.LoginTimeout)
 	v.count("proxy.max_client_connections", p.MaxClientConnections, "unlimited")
 	v.notNegative("proxy.client_keep_alive", p.ClientKeepAlive, "off")
-	v.fail(p.PacketSizeLimit >= minPacketSize && p.PacketSizeLimit <= maxPacketSize,
+	v.require(p.PacketSizeLimit >= minPacketSize && p.PacketSizeLimit <= maxPacketSize,
 		"proxy.packet_size_limit", p.PacketSizeLimit, "must be from 512 to 32767 bytes")
-	v.fail(p.MARSMemory >= 0 && p.MARSMemory <= 1<<20, "proxy.mars_memory", p.MARSMemory, "must be from 0 (MARS is disabled) to 1048576 MiB")
+	v.require(p.MARSMemory >= 0 && p.MARSMemory <= 1<<20, "proxy.mars_memory", p.MARSMemory, "must be from 0 (MARS is disabled) to 1048576 MiB")
 	v.balancers()
 	v.notNegative("shutdown_delay", v.c.ShutdownDelay, "none")
 	v.positive("shutdown_timeout", v.c.ShutdownTimeout)
 }
 
-func (v *checker) differ(key string, port int, other string, taken int) {
-	v.fail(port == 0 || port != taken, key, port, "must differ from "+other)
+func (v *checker) distinctPorts(key string, port int, other string, taken int) {
+	v.require(port == 0 || port != taken, key, port, "must differ from "+other)
 }
 
 func (v *checker) encryption() {
 	t := v.c.TLS
 	oneOf(v, "tls.mode", t.Mode, TLSOff, TLSOptional, TLSOn, TLSRequired)
-	v.fail(t.CertPassword == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.cert_password is set")
-	v.fail(t.KeyFile == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.key_file is set")
+	v.require(t.CertPassword == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.cert_password is set")
+	v.require(t.KeyFile == "" || t.CertFile != "", "tls.cert_file", t.CertFile, "is required when tls.key_file is set")
 	_, known := tlsVersion(t.MinVersion)
-	v.fail(known, "tls.min_version", t.MinVersion, tlsVersions)
+	v.require(known, "tls.min_version", t.MinVersion, tlsVersions)
 	v.ciphers()
 	// An unencrypted client would bypass the certificate check.
-	v.fail(t.ClientCAFile == "" || t.Mode == TLSRequired, "tls.mode", t.Mode, "must be required when tls.client_ca_file is set")
-	v.fail(t.ClientCRLFile == "" || t.ClientCAFile != "", "tls.client_ca_file", t.ClientCAFile, "is required when tls.client_crl_file is set")
+	v.require(t.ClientCAFile == "" || t.Mode == TLSRequired, "tls.mode", t.Mode, "must be required when tls.client_ca_file is set")
+	v.require(t.ClientCRLFile == "" || t.ClientCAFile != "", "tls.client_ca_file", t.ClientCAFile, "is required when tls.client_crl_file is set")
 	v.backendTLS("backend_tls", v.c.BackendTLS, v.c.BackendTLS)
 }
 
@@ -191,10 +191,10 @@ func (v *checker) backendTLS(key string, t, whole BackendTLS) {
 	}
 	if t == whole || t.MinVersion != "" {
 		_, known := tlsVersion(t.MinVersion)
-		v.fail(known, key+".min_version", t.MinVersion, tlsVersions)
+		v.require(known, key+".min_version", t.MinVersion, tlsVersions)
 	}
-	v.fail(whole.fits(), key+".min_version", whole.MinVersion, "must be 1.2 or lower unless backend_tls.mode is strict, because TLS 1.3 requires TDS 8.0")
-	v.fail(t.ServerName == "" || IsHost(t.ServerName), key+".server_name", t.ServerName, "must be a host name or an IP address, without a port")
+	v.require(whole.modeSupportsVersion(), key+".min_version", whole.MinVersion, "must be 1.2 or lower unless backend_tls.mode is strict, because TLS 1.3 requires TDS 8.0")
+	v.require(t.ServerName == "" || IsHost(t.ServerName), key+".server_name", t.ServerName, "must be a host name or an IP address, without a port")
 }
 
 // isNamePattern reports whether s is a name of up to three parts. It rejects the wildcards
@@ -213,14 +213,14 @@ func (v *checker) pool() {
 	v.atLeastOne("pool.max_parallel_logins", p.MaxParallelLogins)
 	v.positive("pool.clean_timeout", p.CleanTimeout)
 	v.notNegative("pool.server_keep_alive", p.ServerKeepAlive, "1 second")
-	v.fail(p.DeadServerTimeout == 0 || p.DeadServerTimeout >= 3*time.Second && p.DeadServerTimeout <= time.Hour, "pool.dead_server_timeout", p.DeadServerTimeout, "must be from 3s to 1h, or 0 for the system's timeouts")
+	v.require(p.DeadServerTimeout == 0 || p.DeadServerTimeout >= 3*time.Second && p.DeadServerTimeout <= time.Hour, "pool.dead_server_timeout", p.DeadServerTimeout, "must be from 3s to 1h, or 0 for the system's timeouts")
 	oneOf(v, "pool.procedures", p.Procedures, ProceduresRead, ProceduresTrust, ProceduresPin)
 	for _, pattern := range p.StatelessProcedures.Names() {
-		v.fail(isNamePattern(pattern), "pool.stateless_procedures", pattern,
+		v.require(isNamePattern(pattern), "pool.stateless_procedures", pattern,
 			"must be name, schema.name or database.schema.name, without brackets or quotes; * is the only wildcard, as in dbo.usp_*")
 	}
-	v.fail(p.CodeChecksPerSecond >= 0 && p.CodeChecksPerSecond <= 10_000, "pool.code_checks_per_second", p.CodeChecksPerSecond, "must be from 0 (no routine checks) to 10000")
-	v.fail(p.CodeCacheMemory >= 0 && p.CodeCacheMemory <= 1<<20, "pool.code_cache_memory", p.CodeCacheMemory, "must be from 1 to 1048576 MiB, or 0 for the default")
+	v.require(p.CodeChecksPerSecond >= 0 && p.CodeChecksPerSecond <= 10_000, "pool.code_checks_per_second", p.CodeChecksPerSecond, "must be from 0 (no routine checks) to 10000")
+	v.require(p.CodeCacheMemory >= 0 && p.CodeCacheMemory <= 1<<20, "pool.code_cache_memory", p.CodeCacheMemory, "must be from 1 to 1048576 MiB, or 0 for the default")
 	v.notNegative("pool.identity_hold", p.IdentityHold, "off")
 	oneOf(v, "pool.ask_transactions", p.AskTransactions, AskAuto, AskAlways, AskNever)
 	oneOf(v, "errors.style", v.c.Errors.Style, ErrorStyleSluice, ErrorStyleDrivers)
@@ -230,39 +230,39 @@ func (v *checker) auth() {
 	a := v.c.Auth
 	oneOf(v, "auth.mode", a.Mode, AuthPassthrough, AuthMapped)
 	v.notNegative("auth.reverify_after", a.ReverifyAfter, "at each login")
-	v.fail(!a.PoolEntraID || a.Mode != AuthMapped, "auth.pool_entra_id", a.PoolEntraID, "requires auth.mode passthrough")
+	v.require(!a.PoolEntraID || a.Mode != AuthMapped, "auth.pool_entra_id", a.PoolEntraID, "requires auth.mode passthrough")
 	if a.Mode == AuthMapped {
-		v.fail(len(a.Users) > 0, "auth.users", a.Users, "must list at least one user when auth.mode is mapped")
+		v.require(len(a.Users) > 0, "auth.users", a.Users, "must list at least one user when auth.mode is mapped")
 	}
 	seen := map[string]int{}
 	for i, u := range a.Users {
 		if u.Principal != "" || u.Group != "" {
 			v.windowsUser(i, u)
 		} else {
-			v.fail(u.User != "", userKey(i, "user"), u.User, "must be the name that the client logs in with")
-			v.fail(u.Password != "" || u.Certificate != "", userKey(i, "password"), u.Password, "must be the password that the client logs in with")
+			v.require(u.User != "", userKey(i, "user"), u.User, "must be the name that the client logs in with")
+			v.require(u.Password != "" || u.Certificate != "", userKey(i, "password"), u.Password, "must be the password that the client logs in with")
 		}
 		v.certificateName(userKey(i, "certificate"), u.Certificate)
 		first, twice := seen[strings.ToLower(u.User)]
-		v.fail(!twice || u.User == "", userKey(i, "user"), u.User, fmt.Sprintf("must be unique, but auth.users[%d] has the same name", first))
+		v.require(!twice || u.User == "", userKey(i, "user"), u.User, fmt.Sprintf("must be unique, but auth.users[%d] has the same name", first))
 		if !twice {
 			seen[strings.ToLower(u.User)] = i
 		}
-		v.fail(u.BackendUser != "" || u.BackendPassword == "", userKey(i, "backend_user"), u.BackendUser, "is required when backend_password is set")
-		v.fail(u.BackendKeytabFile == "" || u.BackendPassword == "", userKey(i, "backend_keytab_file"), u.BackendKeytabFile, "cannot be used together with backend_password; remove one of them")
+		v.require(u.BackendUser != "" || u.BackendPassword == "", userKey(i, "backend_user"), u.BackendUser, "is required when backend_password is set")
+		v.require(u.BackendKeytabFile == "" || u.BackendPassword == "", userKey(i, "backend_keytab_file"), u.BackendKeytabFile, "cannot be used together with backend_password; remove one of them")
 		for j, id := range u.Buckets {
 			v.bucketID(fmt.Sprintf("%s[%d]", userKey(i, "buckets"), j), id)
 		}
 		if a.Mode == AuthMapped && u.BackendUser == "" && u.BackendKeytabFile == "" {
-			v.fail(v.everyBucketLogsIn(u), userKey(i, "backend_user"), u.BackendUser, "is required unless every bucket of this user has a username and password")
+			v.require(v.everyBucketLogsIn(u), userKey(i, "backend_user"), u.BackendUser, "is required unless every bucket of this user has a username and password")
 		}
 	}
 }
 
 // certificateName checks a name that clients' certificates must have.
 func (v *checker) certificateName(key, name string) {
-	v.fail(name == "" || v.c.TLS.ClientCAFile != "", "tls.client_ca_file", v.c.TLS.ClientCAFile, "is required when "+key+" is set")
-	v.fail(name == strings.TrimSpace(name), key, name, "must not have leading or trailing spaces")
+	v.require(name == "" || v.c.TLS.ClientCAFile != "", "tls.client_ca_file", v.c.TLS.ClientCAFile, "is required when "+key+" is set")
+	v.require(name == strings.TrimSpace(name), key, name, "must not have leading or trailing spaces")
 }
 
 func (v *checker) everyBucketLogsIn(u User) bool {
@@ -289,5 +289,5 @@ func (v *checker) routes() {
 // bucketID checks a reference to a bucket.
 func (v *checker) bucketID(key, id string) {
 	known := v.ids[strings.ToLower(id)]
-	v.fail((known || v.problems.unread) && id != "", key, id, "must be the id of a bucket")
+	v.require((known || v.problems.fileUnreadable) && id != "", key, id, "must be the id of a bucket")
 }

@@ -34,7 +34,7 @@ func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key, l
 		}
 		return all
 	case v.Kind() == reflect.Slice && v.Type() != stringsType:
-		shown := shownOf(v, path, limit)
+		shown := shownEntryCount(v, path, limit)
 		for i := range shown {
 			all = c.values(all, v.Index(i), indexPath(path, i), keys, limit)
 		}

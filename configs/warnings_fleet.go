@@ -34,7 +34,7 @@ func (c *Config) fleetWarnings() []string {
 	w = append(w, c.redisWarnings()...)
 
 	g := c.Gossip
-	if g.SecretKey == "" && !loopback(g.BindAddr) {
+	if g.SecretKey == "" && !isLoopback(g.BindAddr) {
 		warn("gossip.secret_key is not set: anyone who can reach the gossip port can join the fleet and read its traffic; set the same key on all nodes")
 	}
 	if c.Limits.LoanTime < shortLoan {
@@ -56,7 +56,7 @@ func (c *Config) redisWarnings() []string {
 	if r.Password == "" {
 		for _, seed := range r.Seeds() {
 			host, _, err := net.SplitHostPort(seed)
-			if err == nil && host != "" && !loopback(host) {
+			if err == nil && host != "" && !isLoopback(host) {
 				warn("redis.password is not set: anyone who can reach Redis at %s can change the ledger", seed)
 				break
 			}
@@ -79,8 +79,8 @@ func (c *Config) redisWarnings() []string {
 	return w
 }
 
-// loopback reports whether only this machine reaches host.
-func loopback(host string) bool {
+// isLoopback reports whether only this machine reaches host.
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

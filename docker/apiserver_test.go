@@ -24,16 +24,16 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	etcd, server, kubectl := need(t, "etcd"), need(t, "kube-apiserver"), need(t, "kubectl")
+	etcd, server, kubectl := requireProgram(t, "etcd"), requireProgram(t, "kube-apiserver"), requireProgram(t, "kubectl")
 	r := newRig(t)
 	host := r.hosts["node-1"]
 	store, peers := "http://"+host+":2379", "http://"+host+":2380"
 	r.run("etcd", nil, etcd, "--data-dir="+filepath.Join(r.dir, "etcd"), "--listen-client-urls="+store, "--advertise-client-urls="+store,
 		"--listen-peer-urls="+peers, "--initial-advertise-peer-urls="+peers, "--initial-cluster=default="+peers)
-	r.listens("node-1", "2379")
+	r.awaitListening("node-1", "2379")
 
 	key, tokens := filepath.Join(r.dir, "accounts.key"), filepath.Join(r.dir, "tokens.csv")
-	mustRun(t, nil, need(t, "openssl"), "genrsa", "-out", key, "2048")
+	mustRun(t, nil, requireProgram(t, "openssl"), "genrsa", "-out", key, "2048")
 	if err := os.WriteFile(tokens, []byte("test,admin,1,system:masters\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -120,9 +120,9 @@ func (c *cluster) field(namespace, object, path string) string {
 	return c.must("", "get", "-n", namespace, object, "-o", "jsonpath="+path)
 }
 
-// restricted creates a namespace like that of the manifests. It also warns of a
+// createRestrictedNamespace creates a namespace like that of the manifests. It also warns of a
 // StatefulSet whose pods it would reject.
-func (c *cluster) restricted(namespace string) {
+func (c *cluster) createRestrictedNamespace(namespace string) {
 	c.t.Helper()
 	c.apply(strings.Replace(string(read(c.t, "kubernetes/namespace.yaml")), "name: sluice", "name: "+namespace, 1)+
 		"    pod-security.kubernetes.io/warn: restricted\n", "-f", "-")
@@ -167,7 +167,7 @@ func testKustomize(t *testing.T, c *cluster) {
 func releasedKustomization(t *testing.T, namespace string) string {
 	t.Helper()
 	const commit = "e641f30f8831bf67a972e934c1cf57ad296bcf57"
-	archive, err := exec.Command(need(t, "git"), "-C", "..", "archive", commit+":docker/kubernetes").Output()
+	archive, err := exec.Command(requireProgram(t, "git"), "-C", "..", "archive", commit+":docker/kubernetes").Output()
 	if err != nil {
 		t.Skipf("this checkout lacks commit %s: %v", commit, err)
 	}
@@ -231,7 +231,7 @@ func testChartObjects(t *testing.T, c *cluster) {
 		all.WriteString(render(t, strings.TrimSuffix(filepath.Base(values), ".yaml"), namespace, "-f", values,
 			"--set", "monitoring.podMonitor.enabled=false,monitoring.prometheusRule.enabled=false"))
 	}
-	c.restricted(namespace)
+	c.createRestrictedNamespace(namespace)
 	c.apply(all.String(), "-n", namespace, "-f", "-")
 }
 
@@ -239,8 +239,8 @@ func testChartObjects(t *testing.T, c *cluster) {
 // limit until the nodes have stopped.
 func testChartUpgrades(t *testing.T, c *cluster) {
 	const namespace, set = "installed", "statefulset/sluice"
-	need(t, "helm")
-	c.restricted(namespace)
+	requireProgram(t, "helm")
+	c.createRestrictedNamespace(namespace)
 	try := func(release string, args ...string) (string, error) {
 		return helm(t, append([]string{"upgrade", "--install", release, chart, "--kubeconfig", c.config, "-n", namespace, "-f", minimal}, args...)...)
 	}

@@ -15,7 +15,7 @@ func composeCommand(t *testing.T) []string {
 	if docker, err := exec.LookPath("docker"); err == nil && exec.Command(docker, "compose", "version").Run() == nil {
 		return []string{docker, "compose"}
 	}
-	return []string{need(t, "docker-compose")}
+	return []string{requireProgram(t, "docker-compose")}
 }
 
 // Compose itself reads the file, gives each node the variables that the other tests assume, and

@@ -14,8 +14,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// need returns the path of a program, or skips the test.
-func need(t *testing.T, program string) string {
+// requireProgram returns the path of a program, or skips the test.
+func requireProgram(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
@@ -80,7 +80,7 @@ func TestProgramAcceptsNodeConfigs(t *testing.T) {
 }
 
 func TestHAProxyAcceptsItsConfig(t *testing.T) {
-	out := mustRun(t, nil, need(t, "haproxy"), "-c", "-f", "haproxy/haproxy.cfg")
+	out := mustRun(t, nil, requireProgram(t, "haproxy"), "-c", "-f", "haproxy/haproxy.cfg")
 	for line := range strings.Lines(out) {
 		// The nodes' names resolve only in the Compose network.
 		if strings.Contains(line, "[WARNING]") && !strings.Contains(line, "could not resolve address 'node-") {
@@ -90,7 +90,7 @@ func TestHAProxyAcceptsItsConfig(t *testing.T) {
 }
 
 func TestPrometheusAcceptsItsConfig(t *testing.T) {
-	mustRun(t, nil, need(t, "promtool"), "check", "config", "prometheus/prometheus.yml")
+	mustRun(t, nil, requireProgram(t, "promtool"), "check", "config", "prometheus/prometheus.yml")
 }
 
 // Dashboards query the provisioned data source, or let the user choose one.
@@ -127,7 +127,7 @@ func TestGrafana(t *testing.T) {
 }
 
 func TestProgramAsASystemdUnit(t *testing.T) {
-	analyze := need(t, "systemd-analyze")
+	analyze := requireProgram(t, "systemd-analyze")
 	program, dir := sluice(t), t.TempDir()
 	var files []string
 	for _, name := range []string{"sluice.service", "sluice.socket"} {
@@ -150,8 +150,8 @@ func TestProgramAsASystemdUnit(t *testing.T) {
 	}
 }
 
-// number returns the number of seconds that a pattern captures in a file.
-func number(t *testing.T, file, pattern string) int {
+// secondsInFile returns the number of seconds that a pattern captures in a file.
+func secondsInFile(t *testing.T, file, pattern string) int {
 	t.Helper()
 	m := regexp.MustCompile(pattern).FindSubmatch(read(t, file))
 	if m == nil {
@@ -173,11 +173,11 @@ func TestTimeToDrain(t *testing.T) {
 		who           string
 		grace, needed int
 	}{
-		{"compose.yaml", number(t, "compose.yaml", `stop_grace_period: (\d+)s`), number(t, "node/proxy.yaml", drain)},
-		{"sluice.service", number(t, "systemd/sluice.service", `TimeoutStopSec=(\d+)`), number(t, "../configs/proxy.yaml", drain)},
+		{"compose.yaml", secondsInFile(t, "compose.yaml", `stop_grace_period: (\d+)s`), secondsInFile(t, "node/proxy.yaml", drain)},
+		{"sluice.service", secondsInFile(t, "systemd/sluice.service", `TimeoutStopSec=(\d+)`), secondsInFile(t, "../configs/proxy.yaml", drain)},
 		{
-			manifest, number(t, manifest, `terminationGracePeriodSeconds: (\d+)`),
-			number(t, "kubernetes/proxy.yaml", drain) + number(t, manifest, `preStop: \{ sleep: \{ seconds: (\d+)`),
+			manifest, secondsInFile(t, manifest, `terminationGracePeriodSeconds: (\d+)`),
+			secondsInFile(t, "kubernetes/proxy.yaml", drain) + secondsInFile(t, manifest, `preStop: \{ sleep: \{ seconds: (\d+)`),
 		},
 	} {
 		if c.grace < c.needed+toClose {

@@ -58,7 +58,7 @@ func TestDashboardRefersToMetricsThatExist(t *testing.T) {
 		all = append(all, v.Definition)
 	}
 	for _, e := range all {
-		if wrong := wrongIn(known, e); len(wrong) > 0 {
+		if wrong := unknownNamesIn(known, e); len(wrong) > 0 {
 			t.Errorf("%s names %v", e, wrong)
 		}
 	}

@@ -129,8 +129,8 @@ func matches(t *testing.T, pattern, name string) bool {
 	return false
 }
 
-// copied returns the source paths of the Dockerfile's COPY instructions.
-func copied(t *testing.T) (list []string) {
+// copySources returns the source paths of the Dockerfile's COPY instructions.
+func copySources(t *testing.T) (list []string) {
 	t.Helper()
 	for _, args := range instructions(t, "COPY") {
 		if words := strings.Fields(args); !strings.HasPrefix(words[0], "--from=") {
@@ -143,7 +143,7 @@ func copied(t *testing.T) (list []string) {
 // The build has every source that it needs, and none of the secrets, with either
 // builder of Docker.
 func TestBuildContext(t *testing.T) {
-	sources := copied(t)
+	sources := copySources(t)
 	inLayers := func(rules, name string) bool {
 		return !ignored(t, rules, name) && slices.ContainsFunc(sources, func(s string) bool { return matches(t, s, name) })
 	}

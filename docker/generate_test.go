@@ -15,8 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write the generated files instead of comparing them")
 
-// generated checks that a file has this text, or writes it for make generate.
-func generated(t *testing.T, file, text string) {
+// checkGenerated checks that a file has this text, or writes it for make generate.
+func checkGenerated(t *testing.T, file, text string) {
 	t.Helper()
 	if *update {
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -30,9 +30,9 @@ func generated(t *testing.T, file, text string) {
 // A chart can read only its own files, so it has copies of what it needs.
 func TestGeneratedChartFiles(t *testing.T) {
 	version := strings.TrimSpace(string(read(t, "../cmd/node/internal/cli/command/VERSION")))
-	generated(t, chart+"/Chart.yaml",
+	checkGenerated(t, chart+"/Chart.yaml",
 		regexp.MustCompile(`(?m)^(version|appVersion): .*$`).ReplaceAllString(string(read(t, chart+"/Chart.yaml")), "$1: "+version))
-	generated(t, chart+"/generated/alerts.yml",
+	checkGenerated(t, chart+"/generated/alerts.yml",
 		"# Copied from docker/prometheus/alerts.yml by `make generate`.\n"+string(read(t, "prometheus/alerts.yml")))
 
 	var secrets []string
@@ -41,7 +41,7 @@ func TestGeneratedChartFiles(t *testing.T) {
 			secrets = append(secrets, k.Path)
 		}
 	}
-	generated(t, chart+"/generated/secret-keys.json", toJSON(t, secrets))
+	checkGenerated(t, chart+"/generated/secret-keys.json", toJSON(t, secrets))
 
 	schema := decodeAll[object](t, string(read(t, "helm/schema.yaml")))[0]
 	schema["$comment"] = "Written by `make generate` from docker/helm/schema.yaml and the configs package."
@@ -50,7 +50,7 @@ func TestGeneratedChartFiles(t *testing.T) {
 	proxy["pinning_mode"] = proxy["pooling"] // deprecated alias
 	schema["properties"].(object)["config"] = config
 	closeObjects(schema)
-	generated(t, chart+"/values.schema.json", toJSON(t, schema))
+	checkGenerated(t, chart+"/values.schema.json", toJSON(t, schema))
 }
 
 // The plain manifests are the chart's output. Kustomize creates the ConfigMap instead,
@@ -72,7 +72,7 @@ func TestGeneratedManifests(t *testing.T) {
 		{"monitoring.yaml", "podmonitor.yaml", monitoring},
 	} {
 		text := render(t, "sluice", "sluice", "-f", plainValues, "--show-only", "templates/"+f.template)
-		generated(t, "kubernetes/"+f.file, header+f.note+"\n"+helmOnly.ReplaceAllString(text, ""))
+		checkGenerated(t, "kubernetes/"+f.file, header+f.note+"\n"+helmOnly.ReplaceAllString(text, ""))
 	}
 }
 

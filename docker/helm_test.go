@@ -24,7 +24,7 @@ func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var stderr strings.Builder
 	home := t.TempDir()
-	cmd := exec.Command(need(t, "helm"), args...)
+	cmd := exec.Command(requireProgram(t, "helm"), args...)
 	cmd.Env, cmd.Stderr = []string{"HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "none")}, &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -269,5 +269,5 @@ func TestChartAlerts(t *testing.T) {
 	if got, want := toJSON(t, spec), toJSON(t, decodeAll[rules](t, string(read(t, "prometheus/alerts.yml")))[0]); got != want {
 		t.Errorf("apart from the fleet label, the rules differ from alerts.yml:\n%s", got)
 	}
-	mustRun(t, nil, need(t, "promtool"), "check", "rules", file)
+	mustRun(t, nil, requireProgram(t, "promtool"), "check", "rules", file)
 }

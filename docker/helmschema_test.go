@@ -189,13 +189,13 @@ func TestProgramChecksChartValues(t *testing.T) {
 	if script == nil {
 		t.Fatal("the manual has no preflight")
 	}
-	need(t, "openssl")
+	requireProgram(t, "openssl")
 	source, err := filepath.Abs(".")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for name, target := range map[string]string{"docker": source, "sluice": sluice(t), "helm": need(t, "helm")} {
+	for name, target := range map[string]string{"docker": source, "sluice": sluice(t), "helm": requireProgram(t, "helm")} {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestProgramChecksChartValues(t *testing.T) {
 	env := []string{"HOME=" + dir, "TMPDIR=" + dir, "PATH=" + dir + ":" + os.Getenv("PATH")}
 	for extra, want := range map[string]string{"": "status 0", "  default_bucket: other\n": "must be the id of a bucket"} {
 		write(t, filepath.Join(dir, "my-values.yaml"), example(t, manual, "image:")+extra)
-		out := mustRun(t, env, need(t, "sh"), "-c", fmt.Sprintf("cd \"$HOME\"; exec 2>&1\n%secho status $?", script[1]))
+		out := mustRun(t, env, requireProgram(t, "sh"), "-c", fmt.Sprintf("cd \"$HOME\"; exec 2>&1\n%secho status $?", script[1]))
 		if !strings.Contains(out, want) {
 			t.Errorf("want %q, got:\n%s", want, out)
 		}

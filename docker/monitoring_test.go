@@ -50,8 +50,8 @@ func reference(t *testing.T) map[string]metric {
 	return all
 }
 
-// of returns the metric that a name in an expression stands for.
-func of(known map[string]metric, name string) (m metric, ok bool) {
+// lookupMetric returns the metric that a name in an expression stands for.
+func lookupMetric(known map[string]metric, name string) (m metric, ok bool) {
 	if m, ok = known[name]; ok {
 		return m, m.kind != "histogram" // a histogram's samples have suffixed names
 	}
@@ -70,12 +70,12 @@ var (
 	aggregated = regexp.MustCompile(`\b(?:by|on|ignoring|without)\s*\(([^)]*)\)`)
 )
 
-// wrongIn lists the metrics and labels in an expression that do not exist.
-func wrongIn(known map[string]metric, expr string) (wrong []string) {
+// unknownNamesIn lists the metrics and labels in an expression that do not exist.
+func unknownNamesIn(known map[string]metric, expr string) (wrong []string) {
 	expr = quoted.ReplaceAllString(expr, `""`)
 	labels := map[string]bool{"instance": true, "job": true, "le": true}
 	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
-		found, ok := of(known, m[1])
+		found, ok := lookupMetric(known, m[1])
 		if !ok {
 			wrong = append(wrong, "metric "+m[1])
 			continue
@@ -114,7 +114,7 @@ func TestWrongNamesAreFound(t *testing.T) {
 		{`sum by (reason) (proxy_x_total)`, "label reason"},
 	}
 	for _, test := range tests {
-		if got := strings.Join(wrongIn(known, test.expr), ", "); got != test.want {
+		if got := strings.Join(unknownNamesIn(known, test.expr), ", "); got != test.want {
 			t.Errorf("%s: %q, want %q", test.expr, got, test.want)
 		}
 	}
@@ -156,7 +156,7 @@ func withRecorded(t *testing.T, known map[string]metric) map[string]metric {
 func TestAlertsReferToMetricsThatExist(t *testing.T) {
 	known := withRecorded(t, reference(t))
 	for _, r := range rules(t) {
-		if wrong := wrongIn(known, r.Expr); len(wrong) > 0 {
+		if wrong := unknownNamesIn(known, r.Expr); len(wrong) > 0 {
 			t.Errorf("%s%s names %v", r.Alert, r.Record, wrong)
 		}
 	}

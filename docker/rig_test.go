@@ -56,9 +56,9 @@ func newRig(t *testing.T) *rig {
 // addr is where a service listens.
 func (r *rig) addr(service, port string) string { return net.JoinHostPort(r.hosts[service], port) }
 
-// located copies a file of the stack, with host names replaced by addresses. It also applies the
+// localizeFile copies a file of the stack, with host names replaced by addresses. It also applies the
 // pairs in replace, each of which must match.
-func (r *rig) located(file string, replace ...string) string {
+func (r *rig) localizeFile(file string, replace ...string) string {
 	r.t.Helper()
 	text := string(read(r.t, file))
 	for i := 0; i < len(replace); i += 2 {
@@ -127,8 +127,8 @@ func (r *rig) eventually(what string, within time.Duration, missing func() error
 	r.t.Fatalf("%s: not within %s: %v", what, within, err)
 }
 
-// listens waits until a service accepts connections.
-func (r *rig) listens(service, port string) {
+// awaitListening waits until a service accepts connections.
+func (r *rig) awaitListening(service, port string) {
 	r.t.Helper()
 	r.eventually(service+" listens", 20*time.Second, func() error {
 		c, err := net.Dial("tcp", r.addr(service, port))
@@ -147,15 +147,15 @@ func (r *rig) startSQL(n int) {
 	name := fmt.Sprintf("sql-%d", n)
 	r.run(name, nil, sluice(r.t), "sandbox", "--listen", r.addr(name, "1433"), "--user", "app", "--password", appPassword,
 		"--databases", fmt.Sprintf("app%d", n))
-	r.listens(name, "1433")
+	r.awaitListening(name, "1433")
 }
 
 func (r *rig) startRedis() {
 	r.t.Helper()
 	// This is the redis service's command in compose.yaml, without the shell.
-	r.run("redis", nil, need(r.t, "redis-server"), r.located("redis/redis.conf"), "--requirepass", envExample(r.t, ".env.example")["REDIS_PASSWORD"],
+	r.run("redis", nil, requireProgram(r.t, "redis-server"), r.localizeFile("redis/redis.conf"), "--requirepass", envExample(r.t, ".env.example")["REDIS_PASSWORD"],
 		"--bind", r.hosts["redis"], "--dir", r.dir)
-	r.listens("redis", "6379")
+	r.awaitListening("redis", "6379")
 }
 
 // startNode starts a node with the files and the environment of the stack, and
@@ -179,8 +179,8 @@ func (r *rig) startNode(n int, more ...string) *process {
 	return r.run(name, append(env, more...), sluice(r.t), "serve", "--config", "node/proxy.yaml", "--buckets", "node/buckets.yaml")
 }
 
-// ready waits until the image's health command reports that a node accepts clients.
-func (r *rig) ready(node string) {
+// awaitReady waits until the image's health command reports that a node accepts clients.
+func (r *rig) awaitReady(node string) {
 	r.t.Helper()
 	r.eventually(node+" is ready", 40*time.Second, func() error {
 		out, err := exec.Command(sluice(r.t), "health", "--ready", "--address", r.addr(node, "8080")).CombinedOutput()
@@ -194,20 +194,20 @@ func (r *rig) ready(node string) {
 func (r *rig) startHAProxy() {
 	r.t.Helper()
 	host := r.hosts["haproxy"]
-	file := r.located("haproxy/haproxy.cfg", "bind :1433", "bind "+host+":1433", "bind :8404", "bind "+host+":8404",
+	file := r.localizeFile("haproxy/haproxy.cfg", "bind :1433", "bind "+host+":1433", "bind :8404", "bind "+host+":8404",
 		// The test machine may have a lower limit on open files.
 		"maxconn 20000", "maxconn 1000",
 		// Short timeouts let a test check that an idle connection outlives them.
 		"timeout client 1m", "timeout client 1s", "timeout server 1m", "timeout server 1s")
-	r.run("haproxy", nil, need(r.t, "haproxy"), "-db", "-f", file)
-	r.listens("haproxy", "1433")
+	r.run("haproxy", nil, requireProgram(r.t, "haproxy"), "-db", "-f", file)
+	r.awaitListening("haproxy", "1433")
 }
 
 // startPrometheus starts Prometheus with the stack's configuration and rules, but shorter intervals.
 func (r *rig) startPrometheus() {
 	r.t.Helper()
-	r.located("prometheus/alerts.yml")
-	file := r.located("prometheus/prometheus.yml", "scrape_interval: 10s", "scrape_interval: 1s", "evaluation_interval: 10s", "evaluation_interval: 1s")
+	r.localizeFile("prometheus/alerts.yml")
+	file := r.localizeFile("prometheus/prometheus.yml", "scrape_interval: 10s", "scrape_interval: 1s", "evaluation_interval: 10s", "evaluation_interval: 1s")
 	text := string(read(r.t, file))
 	for name, host := range r.hosts { // also replace the names in the middle of a list
 		text = strings.ReplaceAll(text, " "+name+":", " "+host+":")
@@ -215,7 +215,7 @@ func (r *rig) startPrometheus() {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		r.t.Fatal(err)
 	}
-	r.run("prometheus", nil, need(r.t, "prometheus"), "--config.file="+file, "--storage.tsdb.path="+filepath.Join(r.dir, "tsdb"),
+	r.run("prometheus", nil, requireProgram(r.t, "prometheus"), "--config.file="+file, "--storage.tsdb.path="+filepath.Join(r.dir, "tsdb"),
 		"--web.listen-address="+r.addr("prometheus", "9090"))
 }
 
@@ -250,8 +250,8 @@ func open(t *testing.T, addr, database string) *sql.DB {
 	return db
 }
 
-// orders counts the orders that seed.sql makes.
-func orders(ctx context.Context, q interface {
+// countOrders counts the orders that seed.sql makes.
+func countOrders(ctx context.Context, q interface {
 	QueryRowContext(context.Context, string, ...any) *sql.Row
 },
 ) (n int, err error) {

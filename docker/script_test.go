@@ -18,7 +18,7 @@ type script struct {
 
 func newScript(t *testing.T, version string) script {
 	t.Helper()
-	need(t, "bash")
+	requireProgram(t, "bash")
 	s := script{t: t, dir: t.TempDir()}
 	s.calls = filepath.Join(s.dir, "calls")
 	for _, name := range []string{"stack.sh", ".env.example"} {

@@ -47,7 +47,7 @@ func (r *rig) prepare(n int) {
 // nothing. server.sql is only checked as text, because its second run needs PWDCOMPARE; the tests
 // of scripts/sqlserver cover its first run.
 func TestProgramRunsInitScripts(t *testing.T) {
-	tsql := need(t, "tsql")
+	tsql := requireProgram(t, "tsql")
 	r := newRig(t)
 	r.startSQL(1)
 	host, port, err := net.SplitHostPort(r.addr("sql-1", "1433"))
@@ -64,7 +64,7 @@ func TestProgramRunsInitScripts(t *testing.T) {
 			}
 		}
 	}
-	if n, err := orders(t.Context(), open(t, r.addr("sql-1", "1433"), "app1")); err != nil || n != 1000 {
+	if n, err := countOrders(t.Context(), open(t, r.addr("sql-1", "1433"), "app1")); err != nil || n != 1000 {
 		t.Errorf("%d orders, %v", n, err)
 	}
 	script := string(read(t, "sql/init.sh"))
@@ -103,7 +103,7 @@ func (r *rig) startLoad() *load {
 		database := fmt.Sprintf("app%d", i%3+1)
 		l.clients.Go(func() {
 			for ctx.Err() == nil {
-				if err := r.ask(ctx, database, l); err != nil && ctx.Err() == nil {
+				if err := r.queryWithRetries(ctx, database, l); err != nil && ctx.Err() == nil {
 					l.lost.CompareAndSwap(nil, &err)
 				}
 				testwait.Pause(ctx, 20*time.Millisecond)
@@ -118,11 +118,11 @@ func (l *load) end() {
 	l.clients.Wait()
 }
 
-func (r *rig) ask(ctx context.Context, database string, l *load) (err error) {
+func (r *rig) queryWithRetries(ctx context.Context, database string, l *load) (err error) {
 	for i := range tries {
 		db := open(r.t, r.addr("haproxy", "1433"), database)
 		var n int
-		n, err = orders(ctx, db)
+		n, err = countOrders(ctx, db)
 		_ = db.Close()
 		if err == nil && n == 1000 {
 			l.done.Add(1)
@@ -137,8 +137,8 @@ func (r *rig) ask(ctx context.Context, database string, l *load) (err error) {
 	return err
 }
 
-// goesOn waits for 60 more successful queries, and fails the test if a client has given up.
-func (l *load) goesOn(r *rig, when string) {
+// awaitProgress waits for 60 more successful queries, and fails the test if a client has given up.
+func (l *load) awaitProgress(r *rig, when string) {
 	r.t.Helper()
 	from := l.done.Load()
 	r.eventually("clients are served "+when, 20*time.Second, func() error {
@@ -157,7 +157,7 @@ func (l *load) goesOn(r *rig, when string) {
 // stops and restarts, and while another crashes and restarts.
 func TestProgramsOfTheStack(t *testing.T) {
 	for _, program := range []string{"redis-server", "haproxy", "prometheus"} {
-		need(t, program)
+		requireProgram(t, program)
 	}
 	r := newRig(t)
 	r.startRedis()
@@ -169,23 +169,23 @@ func TestProgramsOfTheStack(t *testing.T) {
 	r.startNode(2)
 	r.startNode(3)
 	for n := 1; n <= 3; n++ {
-		r.ready(fmt.Sprintf("node-%d", n))
+		r.awaitReady(fmt.Sprintf("node-%d", n))
 	}
 	r.startHAProxy()
 	r.startPrometheus()
 
 	idle := r.idleConnections(6)
 	l := r.startLoad()
-	l.goesOn(r, "by three nodes")
+	l.awaitProgress(r, "by three nodes")
 	r.checkPrometheus()
 	r.checkIdle(idle)
 
 	one := r.procs["node-1"]
-	busy := r.transactions(6)
+	busy := r.beginTransactions(6)
 	_ = one.cmd.Process.Signal(syscall.SIGTERM)
-	r.balanced("node-1 drains", "NOLB", "UP", "UP")
+	r.awaitHAProxyStates("node-1 drains", "NOLB", "UP", "UP")
 	for _, tx := range busy {
-		if n, err := orders(t.Context(), tx); err != nil || n != 1000 {
+		if n, err := countOrders(t.Context(), tx); err != nil || n != 1000 {
 			t.Errorf("a transaction at a node that drains: %d orders, %v", n, err)
 		}
 		if err := tx.Commit(); err != nil {
@@ -196,28 +196,28 @@ func TestProgramsOfTheStack(t *testing.T) {
 	if code := one.cmd.ProcessState.ExitCode(); code != 0 {
 		t.Errorf("node-1 ends with %d on SIGTERM", code)
 	}
-	l.goesOn(r, "while node-1 is away")
-	r.balanced("node-1 is out", "DOWN", "UP", "UP")
+	l.awaitProgress(r, "while node-1 is away")
+	r.awaitHAProxyStates("node-1 is out", "DOWN", "UP", "UP")
 	r.startNode(1)
-	r.ready("node-1")
-	r.balanced("node-1 is back", "UP", "UP", "UP")
+	r.awaitReady("node-1")
+	r.awaitHAProxyStates("node-1 is back", "UP", "UP", "UP")
 
 	r.procs["node-2"].end(syscall.SIGKILL)
-	l.goesOn(r, "after the death of node-2")
-	r.balanced("node-2 is out", "UP", "DOWN", "UP")
+	l.awaitProgress(r, "after the death of node-2")
+	r.awaitHAProxyStates("node-2 is out", "UP", "DOWN", "UP")
 	// The state in limits.state_dir frees the crashed node's slots before the slot timeout expires.
 	died := time.Now()
 	r.startNode(2)
-	r.ready("node-2")
+	r.awaitReady("node-2")
 	t.Logf("node-2 is ready %s after it was started again", time.Since(died).Round(time.Millisecond))
-	r.balanced("node-2 is back", "UP", "UP", "UP")
-	l.goesOn(r, "by three nodes again")
+	r.awaitHAProxyStates("node-2 is back", "UP", "UP", "UP")
+	l.awaitProgress(r, "by three nodes again")
 	l.end()
 	r.checkFrozen("node-3")
 }
 
-// transactions begins transactions, each on a connection of its own.
-func (r *rig) transactions(count int) []*sql.Tx {
+// beginTransactions begins transactions, each on a connection of its own.
+func (r *rig) beginTransactions(count int) []*sql.Tx {
 	r.t.Helper()
 	var all []*sql.Tx
 	for range count {
@@ -226,7 +226,7 @@ func (r *rig) transactions(count int) []*sql.Tx {
 			r.t.Fatal(err)
 		}
 		// Run a query, because losing an empty transaction is harmless.
-		if _, err := orders(r.t.Context(), tx); err != nil {
+		if _, err := countOrders(r.t.Context(), tx); err != nil {
 			r.t.Fatal(err)
 		}
 		all = append(all, tx)
@@ -265,8 +265,8 @@ func (r *rig) checkFrozen(node string) {
 	}
 }
 
-// balanced waits until HAProxy sees the nodes in these states.
-func (r *rig) balanced(what string, states ...string) {
+// awaitHAProxyStates waits until HAProxy sees the nodes in these states.
+func (r *rig) awaitHAProxyStates(what string, states ...string) {
 	r.t.Helper()
 	r.eventually(what, 20*time.Second, func() error {
 		page, err := get("http://" + r.addr("haproxy", "8404") + "/;csv")
@@ -302,7 +302,7 @@ func (r *rig) checkIdle(all []*sql.Conn) {
 	r.t.Helper()
 	testwait.Pause(r.t.Context(), 1500*time.Millisecond)
 	for _, c := range all {
-		if n, err := orders(r.t.Context(), c); err != nil || n != 1000 {
+		if n, err := countOrders(r.t.Context(), c); err != nil || n != 1000 {
 			r.t.Errorf("a connection that was idle: %d orders, %v", n, err)
 		}
 		_ = c.Close()

@@ -16,8 +16,8 @@ const (
 	// MaxCallTime is the longest time that a call may run.
 	MaxCallTime = 15 * time.Minute
 
-	maxAnswering = 32
-	replyTimeout = 30 * time.Second // timeout for writing a reply
+	maxIncomingCalls = 32
+	replyTimeout     = 30 * time.Second // timeout for writing a reply
 )
 
 // Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
@@ -63,8 +63,8 @@ func (l *Links) exchange(ctx context.Context, to string, request []byte) ([]byte
 	return reply, nil
 }
 
-// answer serves a call after the hello exchange.
-func (l *Links) answer(from string, conn net.Conn) {
+// serveCall serves a call after the hello exchange.
+func (l *Links) serveCall(from string, conn net.Conn) {
 	if l.cfg.Answer == nil {
 		return
 	}

@@ -72,8 +72,8 @@ func TestPendingCallsAreBoundedAndDelayNoMessage(t *testing.T) {
 		}))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		failed := make(chan error, maxAnswering)
-		for range maxAnswering {
+		failed := make(chan error, maxIncomingCalls)
+		for range maxIncomingCalls {
 			go func() {
 				_, err := a.Call(ctx, "b", nil)
 				failed <- err
@@ -88,7 +88,7 @@ func TestPendingCallsAreBoundedAndDelayNoMessage(t *testing.T) {
 		if got := b.received(); !slices.Equal(got, []string{"a: heartbeat"}) || len(failed) > 0 {
 			t.Errorf("received %q, %d calls ended", got, len(failed))
 		}
-		for range maxAnswering {
+		for range maxIncomingCalls {
 			<-cancelled
 			if err := <-failed; !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("at the deadline: %v", err)

@@ -71,8 +71,8 @@ func advance(d time.Duration) {
 	synctest.Wait()
 }
 
-// sees reports whether g has exactly n live members.
-func sees(g *Gossip, n int) bool {
+// hasLiveMembers reports whether g has exactly n live members.
+func hasLiveMembers(g *Gossip, n int) bool {
 	live := 0
 	for _, m := range g.Members() {
 		if m.State == Alive {
@@ -85,7 +85,7 @@ func sees(g *Gossip, n int) bool {
 func (c *cluster) converge(n int, all ...*Gossip) time.Duration {
 	c.t.Helper()
 	return testwait.Within(c.t, 2*time.Minute, fmt.Sprint(n, " live members everywhere"), func() bool {
-		return !slices.ContainsFunc(all, func(g *Gossip) bool { return !sees(g, n) })
+		return !slices.ContainsFunc(all, func(g *Gossip) bool { return !hasLiveMembers(g, n) })
 	})
 }
 

@@ -81,7 +81,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 	if err != nil {
 		return // NotifyAlive has already rejected this member
 	}
-	if g.members.alive(n, m, time.Now()) {
+	if g.members.markAlive(n, m, time.Now()) {
 		g.offerValues()
 	}
 	g.membersChanged()
@@ -92,7 +92,7 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
 
 // NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) {
-	d.g.members.failed(n, time.Now())
+	d.g.members.markFailed(n, time.Now())
 	d.g.membersChanged()
 }
 
@@ -133,7 +133,7 @@ func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 		}
 		news = true
 		if k == byeKey {
-			g.members.bye(o.id, now)
+			g.members.markDeparted(o.id, now)
 			g.compareAgain.Store(true)
 		}
 		if rebroadcast {
@@ -144,7 +144,7 @@ func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 		g.malformed.Add(1)
 	}
 	if news {
-		g.changed()
+		g.signalChange()
 	}
 }
 

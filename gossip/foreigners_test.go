@@ -44,11 +44,11 @@ func TestForeigners(t *testing.T) {
 					t.Errorf("the stranger has no problem %s: %+v", tt.theirs, p)
 				}
 				for _, g := range all {
-					if !sees(g, 3) || len(g.store.list()) > 0 {
+					if !hasLiveMembers(g, 3) || len(g.store.list()) > 0 {
 						t.Errorf("%s was changed by a stranger", g.cfg.ID)
 					}
 				}
-				if !sees(stranger, 1) {
+				if !hasLiveMembers(stranger, 1) {
 					t.Error("the stranger has members")
 				}
 				_ = stranger.Close()

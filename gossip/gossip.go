@@ -263,12 +263,12 @@ func (g *Gossip) transmits() int {
 
 func (g *Gossip) noteProblem(kind Kind, subject, text string) {
 	if g.problems.note(kind, subject, text, time.Now()) {
-		g.changed()
+		g.signalChange()
 	}
 }
 
-// changed wakes maintain without blocking.
-func (g *Gossip) changed() {
+// signalChange wakes maintain without blocking.
+func (g *Gossip) signalChange() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
@@ -277,7 +277,7 @@ func (g *Gossip) changed() {
 
 func (g *Gossip) membersChanged() {
 	g.compareAgain.Store(true)
-	g.changed()
+	g.signalChange()
 }
 
 // leaveTimeout is the longest time that Leave waits, and leavePoll is its polling

@@ -62,7 +62,7 @@ func (l *Links) receive(raw net.Conn) {
 		return
 	}
 	if theirs.call {
-		l.answer(theirs.id, conn)
+		l.serveCall(theirs.id, conn)
 		return
 	}
 	p, in, err := l.attach(theirs.id, conn)
@@ -93,7 +93,7 @@ func hostOf(c net.Conn) string {
 // acceptHandshake performs the accepting side of the handshake, and returns the dialer's hello.
 // It sends our hello before checking theirs, so that both sides can report a mismatch.
 func (l *Links) acceptHandshake(conn net.Conn) (_ net.Conn, _ hello, err error) {
-	if err := conn.SetDeadline(time.Now().Add(greetTime)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, hello{}, err
 	}
 	if l.tls != nil {
@@ -152,10 +152,10 @@ func (l *Links) read(p *peer, conn net.Conn) error {
 		case frameMessage:
 			p.received.Add(1)
 			p.bytesReceived.Add(uint64(len(data)))
-			p.used.Store(time.Now())
+			p.lastUsed.Store(time.Now())
 			l.cfg.Handle(p.id, data)
 		case framePing:
-			if err := conn.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
+			if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 				return err
 			}
 			if _, err := conn.Write(pong); err != nil {

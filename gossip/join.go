@@ -20,9 +20,9 @@ const (
 	maxConcurrentJoins = 4 // addresses tried concurrently
 	joinPerRound       = 8 // addresses tried per round
 	firstRetry         = 500 * time.Millisecond
-	// aloneRetry is the longest interval between rounds while no other member is alive.
-	aloneRetry = 10 * time.Second
-	lookupTime = 5 * time.Second
+	// maxRetryWhenAlone is the longest interval between rounds while no other member is alive.
+	maxRetryWhenAlone = 10 * time.Second
+	lookupTimeout     = 5 * time.Second
 )
 
 // keepJoined periodically contacts missing seed members and failed members. After a
@@ -35,7 +35,7 @@ func (g *Gossip) keepJoined() {
 		wait := g.timings.join[0] + rand.N(g.timings.join[1]-g.timings.join[0])
 		limit := wait
 		if g.members.live.Load() == 1 && len(g.cfg.Join) > 0 {
-			limit = aloneRetry
+			limit = maxRetryWhenAlone
 		}
 		wait = min(wait, pause, limit)
 		pause = min(2*pause, g.timings.join[1])
@@ -143,7 +143,7 @@ func (g *Gossip) resolve() (addrs []string, failed map[string]error) {
 			addrs = append(addrs, net.JoinHostPort(ip.Unmap().String(), port))
 			continue
 		}
-		ctx, cancel := context.WithTimeout(g.ctx, lookupTime)
+		ctx, cancel := context.WithTimeout(g.ctx, lookupTimeout)
 		ips, err := g.cfg.Lookup(ctx, host)
 		cancel()
 		if err != nil {

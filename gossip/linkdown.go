@@ -14,7 +14,7 @@ const downAfter = 10 * time.Second
 func (p *peer) unreachable(now time.Time) string {
 	p.errMu.Lock()
 	defer p.errMu.Unlock()
-	if p.connected.Load() || p.downSince.IsZero() || now.Sub(p.errAt) > forgetIdle || now.Sub(p.downSince) < downAfter {
+	if p.connected.Load() || p.downSince.IsZero() || now.Sub(p.errAt) > idlePeerRetention || now.Sub(p.downSince) < downAfter {
 		return ""
 	}
 	return p.lastErr.Error()

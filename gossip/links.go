@@ -52,17 +52,17 @@ const (
 	// would be useless.
 	MaxWait = 10 * time.Second
 
-	dialTime         = 3 * time.Second
-	greetTime        = 5 * time.Second
-	writeTime        = 5 * time.Second
-	pingEvery        = 3 * time.Second
-	idleTimeout      = 9 * time.Second // a connection that receives nothing for this long is closed
-	firstBackoff     = 50 * time.Millisecond
-	lastBackoff      = 2 * time.Second
-	forgetIdle       = time.Minute
-	maxPeers         = 8192
-	maxPendingHellos = 64 // accepted connections that have not completed the hello
-	linkBuffer       = 4 << 10
+	dialTimeout       = 3 * time.Second
+	helloTimeout      = 5 * time.Second
+	writeTimeout      = 5 * time.Second
+	pingEvery         = 3 * time.Second
+	idleTimeout       = 9 * time.Second // a connection that receives nothing for this long is closed
+	firstBackoff      = 50 * time.Millisecond
+	maxBackoff        = 2 * time.Second
+	idlePeerRetention = time.Minute
+	maxPeers          = 8192
+	maxPendingHellos  = 64 // accepted connections that have not completed the hello
+	linkBuffer        = 4 << 10
 )
 
 // Links manages this process's connections to its peers. Each side dials the connection
@@ -94,7 +94,7 @@ func Listen(cfg LinkConfig) (*Links, error) {
 	}
 	l := &Links{
 		cfg: cfg, log: cfg.Log, hello: hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
-		problems: newProblemSet(), helloSlots: make(chan struct{}, maxPendingHellos), callSlots: make(chan struct{}, maxAnswering), peers: map[string]*peer{},
+		problems: newProblemSet(), helloSlots: make(chan struct{}, maxPendingHellos), callSlots: make(chan struct{}, maxIncomingCalls), peers: map[string]*peer{},
 	}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -195,7 +195,7 @@ func (l *Links) peer(id string) (*peer, error) {
 			return nil, fmt.Errorf("limit of %d peers reached: %w", maxPeers, ErrFull)
 		}
 		p = &peer{links: l, id: id, queue: newOutbox()}
-		p.used.Store(time.Now())
+		p.lastUsed.Store(time.Now())
 		l.peers[id] = p
 	}
 	return p, nil
@@ -285,7 +285,7 @@ func (l *Links) forget(id string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.peers[id]
-	if p == nil || p.queue.len() > 0 || now.Sub(p.used.Load().(time.Time)) < forgetIdle {
+	if p == nil || p.queue.len() > 0 || now.Sub(p.lastUsed.Load().(time.Time)) < idlePeerRetention {
 		return
 	}
 	if p.stop != nil {

@@ -55,7 +55,7 @@ func TestLoopback(t *testing.T) {
 	c := start("c", "127.0.0.1", string(testKey), b.g.Addr(), "localhost:1")
 	procs := []*proc{a, b, c}
 	for _, p := range procs {
-		testwait.Within(t, 10*time.Second, "three members", func() bool { return sees(p.g, 3) })
+		testwait.Within(t, 10*time.Second, "three members", func() bool { return hasLiveMembers(p.g, 3) })
 	}
 	publish(b.g, "bucket", "1 of 2")
 	for _, p := range []*proc{a, c} {

@@ -7,8 +7,8 @@ import (
 const (
 	// sweepEvery is the interval at which expired state is removed.
 	sweepEvery = time.Second
-	// changeGap is the minimum interval between calls of OnChange.
-	changeGap = 20 * time.Millisecond
+	// minChangeInterval is the minimum interval between calls of OnChange.
+	minChangeInterval = 20 * time.Millisecond
 	// updateTimeout is how long to wait for a metadata change to be sent to another member.
 	updateTimeout = time.Second
 )
@@ -41,14 +41,14 @@ func (g *Gossip) maintain() {
 			now := time.Now()
 			woken = g.problems.replace(comparedKinds, compare(g.members.list(), g.timings.predecessor, now), now) || woken
 		}
-		for _, p := range g.problems.takeFresh() {
+		for _, p := range g.problems.takeUnlogged() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)
 		}
 		if !woken || g.cfg.OnChange == nil {
 			continue
 		}
 		g.cfg.OnChange()
-		gap.Reset(changeGap)
+		gap.Reset(minChangeInterval)
 		select {
 		case <-g.ctx.Done():
 			return

@@ -55,17 +55,17 @@ type members struct {
 	mu   sync.Mutex
 	self Member
 	byID map[string]*Member
-	// byes records the members that announced their departure. memberlist's own
+	// departures records the members that announced their departure. memberlist's own
 	// notification may arrive before or after that.
-	byes map[string]time.Time
-	lost map[string]time.Time // addresses of failed members
+	departures map[string]time.Time
+	lost       map[string]time.Time // addresses of failed members
 	// missing maps a failed member's name to the time of failure, until a member has that name again.
 	missing map[string]time.Time
 	live    atomic.Int32 // number of live members, including this one
 }
 
 func newMembers(self Member) *members {
-	t := &members{self: self, byID: map[string]*Member{}, byes: map[string]time.Time{}, lost: map[string]time.Time{}, missing: map[string]time.Time{}}
+	t := &members{self: self, byID: map[string]*Member{}, departures: map[string]time.Time{}, lost: map[string]time.Time{}, missing: map[string]time.Time{}}
 	t.live.Store(1)
 	return t
 }
@@ -106,9 +106,9 @@ func nodeAddr(n *memberlist.Node) string {
 	return net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port)))
 }
 
-// alive records a live member, and reports whether it was not alive before. Like
+// markAlive records a live member, and reports whether it was not alive before. Like
 // failed, it runs under memberlist's lock.
-func (t *members) alive(n *memberlist.Node, m meta, now time.Time) (fresh bool) {
+func (t *members) markAlive(n *memberlist.Node, m meta, now time.Time) (fresh bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n.Name == t.self.ID {
@@ -123,7 +123,7 @@ func (t *members) alive(n *memberlist.Node, m meta, now time.Time) (fresh bool) 
 	e.Info.PeerAddr = withHost(m.info.PeerAddr, n.Addr)
 	delete(t.lost, e.Addr)
 	state := Alive
-	if _, said := t.byes[n.Name]; said {
+	if _, said := t.departures[n.Name]; said {
 		state = Left
 	}
 	if e.State != state {
@@ -133,8 +133,8 @@ func (t *members) alive(n *memberlist.Node, m meta, now time.Time) (fresh bool) 
 	return fresh
 }
 
-// failed records that memberlist considers a member dead or departed.
-func (t *members) failed(n *memberlist.Node, now time.Time) {
+// markFailed records that memberlist considers a member dead or departed.
+func (t *members) markFailed(n *memberlist.Node, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := t.byID[n.Name]
@@ -147,14 +147,14 @@ func (t *members) failed(n *memberlist.Node, now time.Time) {
 	}
 }
 
-// bye records a member's announced departure.
-func (t *members) bye(id string, now time.Time) {
+// markDeparted records a member's announced departure.
+func (t *members) markDeparted(id string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if id == t.self.ID {
 		return
 	}
-	t.byes[id] = now
+	t.departures[id] = now
 	if e := t.byID[id]; e != nil && e.State != Left {
 		t.setState(e, Left, now)
 		delete(t.lost, e.Addr)
@@ -172,9 +172,9 @@ func (t *members) sweep(now time.Time) (gone []string) {
 			gone = append(gone, id)
 		}
 	}
-	for id, at := range t.byes {
+	for id, at := range t.departures {
 		if t.byID[id] == nil && now.Sub(at) >= goneRetention {
-			delete(t.byes, id)
+			delete(t.departures, id)
 		}
 	}
 	for addr, at := range t.lost {

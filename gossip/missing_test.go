@@ -11,8 +11,8 @@ import (
 func TestFailedMemberIsMissingUntilItsNameReturns(t *testing.T) {
 	now := time.Now()
 	all := newMembers(Member{ID: "self#1", Name: "self"})
-	join := func(id, name string) { all.alive(&memberlist.Node{Name: id}, meta{name: name}, now) }
-	fail := func(id string) { all.failed(&memberlist.Node{Name: id}, now) }
+	join := func(id, name string) { all.markAlive(&memberlist.Node{Name: id}, meta{name: name}, now) }
+	fail := func(id string) { all.markFailed(&memberlist.Node{Name: id}, now) }
 	expect := func(when string, want ...string) {
 		t.Helper()
 		if got := all.missingNames(); !slices.Equal(got, want) {
@@ -27,7 +27,7 @@ func TestFailedMemberIsMissingUntilItsNameReturns(t *testing.T) {
 	for _, id := range []string{"a#1", "b#1", "c#1", "d#1", "self#0"} {
 		fail(id)
 	}
-	all.bye("d#1", now) // the announcement may arrive after the failure
+	all.markDeparted("d#1", now) // the announcement may arrive after the failure
 	all.sweep(now.Add(goneRetention))
 	expect("after the failures", "a", "b")
 	join("a#2", "a")

@@ -16,10 +16,10 @@ import (
 
 // peer is the state of the link to one peer. Its goroutine dials, sends and reconnects.
 type peer struct {
-	links *Links
-	id    string
-	queue *outbox
-	used  atomic.Value // time.Time of the last message in either direction
+	links    *Links
+	id       string
+	queue    *outbox
+	lastUsed atomic.Value // time.Time of the last message in either direction
 
 	// stop ends the sending goroutine, and is nil if there is none. in is the peer's
 	// inbound connection. Links.mu guards both.
@@ -45,7 +45,7 @@ func (p *peer) enqueue(msg []byte, now time.Time) error {
 		p.dropped.Add(1)
 		return fmt.Errorf("%s: %w", p.id, ErrFull)
 	}
-	p.used.Store(now)
+	p.lastUsed.Store(now)
 	return nil
 }
 
@@ -99,7 +99,7 @@ func (p *peer) run(ctx context.Context) {
 			if err == nil {
 				began := time.Now()
 				m, err = p.serve(ctx, conn, m)
-				if time.Since(began) > lastBackoff {
+				if time.Since(began) > maxBackoff {
 					backoff = firstBackoff
 				}
 			}
@@ -113,7 +113,7 @@ func (p *peer) run(ctx context.Context) {
 				return
 			}
 			t := time.NewTimer(backoff + rand.N(backoff/2))
-			backoff = min(2*backoff, lastBackoff)
+			backoff = min(2*backoff, maxBackoff)
 			select {
 			case <-ctx.Done():
 				t.Stop()
@@ -143,7 +143,7 @@ func (l *Links) connect(ctx context.Context, id string, ours hello) (net.Conn, e
 	if !ok {
 		return nil, errGone
 	}
-	dialCtx, cancel := context.WithTimeout(ctx, dialTime)
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := l.cfg.Dial(dialCtx, addr)
 	if err != nil {
@@ -151,7 +151,7 @@ func (l *Links) connect(ctx context.Context, id string, ours hello) (net.Conn, e
 	}
 	end := context.AfterFunc(ctx, func() { conn.Close() })
 	defer end()
-	err = conn.SetDeadline(time.Now().Add(greetTime))
+	err = conn.SetDeadline(time.Now().Add(helloTimeout))
 	c := conn
 	if err == nil {
 		c, err = l.dialHandshake(ctx, conn, id, ours)
@@ -241,7 +241,7 @@ const flushAfter = 64
 
 // write sends m and up to flushAfter more queued messages, or a ping if m is empty.
 func (p *peer) write(conn net.Conn, w *bufio.Writer, m outgoing) error {
-	if err := conn.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		if !m.at.IsZero() {
 			p.dropped.Add(1)
 		}

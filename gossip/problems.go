@@ -52,9 +52,9 @@ type problemKey struct {
 
 // problemSet holds the current problems.
 type problemSet struct {
-	mu    sync.Mutex
-	m     map[problemKey]*Problem
-	fresh []Problem // not yet logged
+	mu       sync.Mutex
+	m        map[problemKey]*Problem
+	unlogged []Problem // not yet logged
 }
 
 func newProblemSet() *problemSet { return &problemSet{m: map[problemKey]*Problem{}} }
@@ -78,20 +78,20 @@ func (b *problemSet) noteLocked(kind Kind, subject, text string, now time.Time) 
 	}
 	p := Problem{Kind: kind, Subject: subject, Text: text, Since: now, Last: now, Count: 1}
 	b.m[k] = &p
-	if len(b.fresh) < maxProblems {
-		b.fresh = append(b.fresh, p)
+	if len(b.unlogged) < maxProblems {
+		b.unlogged = append(b.unlogged, p)
 	}
 	return true
 }
 
-// takeFresh returns the problems that are new since the last call, for the caller to
+// takeUnlogged returns the problems that are new since the last call, for the caller to
 // log. note does not log them, because its caller may hold a lock that must not wait
 // for logging.
-func (b *problemSet) takeFresh() []Problem {
+func (b *problemSet) takeUnlogged() []Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	f := b.fresh
-	b.fresh = nil
+	f := b.unlogged
+	b.unlogged = nil
 	return f
 }
 

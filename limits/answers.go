@@ -123,11 +123,11 @@ func (n *Node) adopt(e Epoch) {
 	n.sync, n.reassert = nil, nil
 	own := Counts{}
 	for name, b := range n.buckets {
-		b.owned += b.loans.ledgerLost()
+		b.owned += b.loans.handleLedgerLoss()
 		if b.owned > 0 {
 			own[name] = b.owned
 		}
-		b.owe, b.urgent = 0, true
+		b.recalled, b.urgent = 0, true
 	}
 	n.seq++
 	pins := map[string]string{}
@@ -160,40 +160,40 @@ func (n *Node) handleReply(op Op, sent time.Duration, r Reply) {
 			n.adopt(r.Epoch)
 		}
 	case Join:
-		n.joined(op, sent, r)
+		n.handleJoinReply(op, sent, r)
 	case Reassert:
-		n.reasserted(op, sent, r)
+		n.handleReassertReply(op, sent, r)
 	case Sync:
-		n.synced(op, sent, r)
+		n.handleSyncReply(op, sent, r)
 	case Declare:
 		if r.Status == OK {
-			n.configured.taken(op)
+			n.configured.acknowledge(op)
 			n.applyShares(r.Buckets, false)
 		} else {
-			n.lostSession(r)
+			n.handleLostSession(r)
 		}
 	case Leave:
-		n.left(op)
+		n.handleLeaveReply(op)
 	case List:
-		n.watching.sawList(r, n.now)
+		n.watching.recordList(r, n.now)
 	case Close:
 		n.watching.closing = nil
 	case Reap:
 		if r.Status == OK {
-			n.reaped(op.Session)
+			n.handleReaped(op.Session)
 		}
 	}
 }
 
-func (n *Node) reaped(s Session) {
+func (n *Node) handleReaped(s Session) {
 	n.note(NoteReaped, "session %s was declared dead", s)
-	n.watching.reaped(s)
+	n.watching.recordReaped(s)
 	for _, b := range n.buckets {
 		b.urgent = true
 	}
 }
 
-func (n *Node) lostSession(r Reply) {
+func (n *Node) handleLostSession(r Reply) {
 	if r.Status == NoSession {
 		n.fence("the ledger no longer has session %s", n.session)
 	}
@@ -205,10 +205,10 @@ func (n *Node) renew(sent time.Duration) {
 	if n.disabledRules.has(RuleSendTime) {
 		sent = n.now
 	}
-	n.renewed = max(n.renewed, sent+minusDrift(n.p.Hold))
+	n.renewedUntil = max(n.renewedUntil, sent+minusDrift(n.p.Hold))
 }
 
-func (n *Node) joined(op Join, sent time.Duration, r Reply) {
+func (n *Node) handleJoinReply(op Join, sent time.Duration, r Reply) {
 	switch {
 	case r.Status == OtherEpoch:
 		n.epoch = r.Epoch
@@ -226,36 +226,36 @@ func (n *Node) joined(op Join, sent time.Duration, r Reply) {
 	}
 	n.phase = inside
 	n.renew(sent)
-	n.members.learn(r)
+	n.members.updateFrom(r)
 	n.applyShares(r.Buckets, true)
 	n.ledger.nextSync, n.heartbeats.next = n.now, n.now
 	n.configured.all = !maps.Equal(op.Declared, n.configured.limits)
 	n.note(NoteJoined, "session %s joined the ledger in epoch %s", n.session, r.Epoch)
 }
 
-func (n *Node) reasserted(op Reassert, sent time.Duration, r Reply) {
+func (n *Node) handleReassertReply(op Reassert, sent time.Duration, r Reply) {
 	if n.reassert == nil || n.reassert.Seq != op.Seq {
 		return
 	}
 	switch r.Status {
 	case OK:
-		n.members.learn(r)
+		n.members.updateFrom(r)
 		n.applyShares(r.Buckets, false)
 		n.renew(sent)
 	case Stale: // an earlier attempt succeeded, and its reply was lost
 	case NoSession:
-		n.lostSession(r)
+		n.handleLostSession(r)
 		return
 	default:
 		n.ledger.next = n.now + n.p.Heartbeat/2
 		return
 	}
 	n.reassert = nil
-	n.heartbeats.pinned(op.Pins, n.p)
+	n.heartbeats.setPins(op.Pins, n.p)
 	n.ledger.nextSync = n.now
 }
 
-func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
+func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	l := &n.ledger
 	if n.sync == nil || n.sync.Seq != op.Seq {
 		return
@@ -263,7 +263,7 @@ func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
 	switch r.Status {
 	case OK:
 	case NoSession:
-		n.lostSession(r)
+		n.handleLostSession(r)
 		return
 	case Stale:
 		n.sync = nil
@@ -278,8 +278,8 @@ func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
 		n.note(NoteSettled, "the ledger is granting slots to session %s", n.session)
 	}
 	n.renew(sent)
-	n.heartbeats.pinned(op.Pins, n.p)
-	n.members.learn(r)
+	n.heartbeats.setPins(op.Pins, n.p)
+	n.members.updateFrom(r)
 	for _, id := range r.Moved {
 		n.ownLoan(id)
 	}
@@ -318,7 +318,7 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			}
 			b.owned = sh.Held
 		}
-		b.limit, b.owe = sh.Limit, sh.Owe
+		b.limit, b.recalled = sh.Limit, sh.Owe
 		// The ledger checks for agreement only when limits are declared, and the last session
 		// that disagreed may have ended since, so declare again. The exception is a limit that
 		// was in effect before, because it has been replaced on purpose.
@@ -358,7 +358,7 @@ func (n *Node) compareLimits(b *bucketState, sh Share) {
 	}
 }
 
-func (n *Node) left(op Leave) {
+func (n *Node) handleLeaveReply(op Leave) {
 	n.former = slices.DeleteFunc(n.former, func(f formerSession) bool { return f.session == op.Session })
 	if op.Session == n.session && n.quit {
 		n.phase = gone

@@ -37,10 +37,10 @@ type lenderBackoff struct {
 }
 
 const (
-	refusedMin  = 50 * time.Millisecond
-	refusedMax  = time.Second
-	lendTimeout = 500 * time.Millisecond // timeout for a lender's reply
-	loanIdle    = 1                      // heartbeats for which an unneeded loan is kept
+	minLenderBackoff   = 50 * time.Millisecond
+	maxLenderBackoff   = time.Second
+	lendTimeout        = 500 * time.Millisecond // timeout for a lender's reply
+	idleLoanHeartbeats = 1                      // heartbeats for which an unneeded loan is kept
 )
 
 // borrow asks one peer for the missing slots (lack), unless a request is already pending.
@@ -52,8 +52,8 @@ func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	if from == "" {
 		return
 	}
-	l.no++
-	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.no), from: from, sent: at.now, session: at.owner()}
+	l.requestSeq++
+	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.requestSeq), from: from, sent: at.now, session: at.owner()}
 	l.borrowing = w
 	if spare > 0 {
 		lack = min(lack, spare)
@@ -79,15 +79,15 @@ func (l *loans) lender(peers []Process, now time.Duration) (Process, int) {
 	return best, l.spare[best][l.bucket]
 }
 
-func (l *loans) refused(p Process, now time.Duration) {
-	pause := min(max(2*l.refusals[p].pause, refusedMin), refusedMax)
+func (l *loans) recordRefusal(p Process, now time.Duration) {
+	pause := min(max(2*l.refusals[p].pause, minLenderBackoff), maxLenderBackoff)
 	l.refusals[p] = lenderBackoff{now + pause, pause}
 }
 
 // refresh asks lenders to extend the loans whose refresh is due.
 func (l *loans) refresh(at sessionState) {
-	for _, id := range sorted(l.taken) {
-		x := l.taken[id]
+	for _, id := range sorted(l.borrowedLoans) {
+		x := l.borrowedLoans[id]
 		if at.now < x.next || x.n == 0 {
 			continue
 		}
@@ -106,7 +106,7 @@ func (l *loans) refresh(at sessionState) {
 
 // handleLend handles the reply to a loan request or a refresh.
 func (l *loans) handleLend(from Process, m Lend, at sessionState) {
-	if x := l.taken[m.Loan]; x != nil {
+	if x := l.borrowedLoans[m.Loan]; x != nil {
 		sent, ok := x.sent[m.Try]
 		if !ok || m.N < x.n {
 			return // not extended: the loan keeps its expiry time
@@ -117,7 +117,7 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	}
 	if w := l.borrowing; w != nil && w.loan == m.Loan {
 		l.borrowing = nil
-		l.take(w, from, m, at)
+		l.acceptLoan(w, from, m, at)
 		return
 	}
 	// Only a loan that was never used may be returned here. The connections of an expired
@@ -128,20 +128,20 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	}
 }
 
-// take starts using the loan that w requested. It returns the loan if the reply is too
+// acceptLoan starts using the loan that w requested. It returns the loan if the reply is too
 // late or the session has changed.
-func (l *loans) take(w *pendingBorrow, from Process, m Lend, at sessionState) {
+func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionState) {
 	until := l.loanEnd(w.sent, m.For, at.now)
 	switch {
 	case m.N <= 0:
-		l.refused(from, at.now)
+		l.recordRefusal(from, at.now)
 		return
 	case until-l.p.Guard() <= at.now, w.session != at.owner() && l.off.endsWith(w.session):
 		l.emit(Send{from, Return{m.Loan, 0}})
 		return
 	}
 	delete(l.refusals, from)
-	l.taken[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, next: w.sent + l.p.Loan/4}
+	l.borrowedLoans[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, next: w.sent + l.p.Loan/4}
 	if s := l.spare[from]; s[l.bucket] > 0 {
 		s[l.bucket] = max(s[l.bucket]-m.N, 0)
 	}
@@ -160,7 +160,7 @@ func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
 // on, must no longer be used.
 func (l *loans) usableUntil(at sessionState) time.Duration {
 	until := time.Duration(1<<63 - 1)
-	for _, x := range l.taken {
+	for _, x := range l.borrowedLoans {
 		until = min(until, x.until-l.p.Guard())
 		if x.session != "" {
 			until = min(until, at.fenceAt)
@@ -169,13 +169,13 @@ func (l *loans) usableUntil(at sessionState) time.Duration {
 	return until
 }
 
-// returnIdle returns loans that have been unneeded for loanIdle heartbeats. room is the
+// returnIdle returns loans that have been unneeded for idleLoanHeartbeats heartbeats. room is the
 // number of unneeded slots, and spare how many of those the governor has released. The
 // result is the number of slots that the governor must release before more loans can be
 // returned.
 func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
-	for _, id := range sorted(l.taken) {
-		x := l.taken[id]
+	for _, id := range sorted(l.borrowedLoans) {
+		x := l.borrowedLoans[id]
 		if room < x.n {
 			x.idle = 0
 			continue
@@ -185,12 +185,12 @@ func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 			x.idle = now
 		}
 		switch {
-		case now-x.idle < loanIdle*l.p.Heartbeat:
+		case now-x.idle < idleLoanHeartbeats*l.p.Heartbeat:
 		case spare < x.n:
 			retire += x.n
 		default:
 			spare -= x.n
-			delete(l.taken, id)
+			delete(l.borrowedLoans, id)
 			l.emit(Send{x.from, Return{id, 0}})
 		}
 	}
@@ -199,8 +199,8 @@ func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 
 // end stops the use of a loan. returnEnded notifies the lender later.
 func (l *loans) end(id string) {
-	l.ended[id] = l.taken[id].from
-	delete(l.taken, id)
+	l.ended[id] = l.borrowedLoans[id].from
+	delete(l.borrowedLoans, id)
 }
 
 // returnEnded notifies the lenders of ended loans. All connections that used those
@@ -214,10 +214,10 @@ func (l *loans) returnEnded() {
 
 // returnAll returns every loan. All connections must be closed.
 func (l *loans) returnAll() {
-	for _, id := range sorted(l.taken) {
-		l.emit(Send{l.taken[id].from, Return{id, 0}})
+	for _, id := range sorted(l.borrowedLoans) {
+		l.emit(Send{l.borrowedLoans[id].from, Return{id, 0}})
 	}
-	clear(l.taken)
+	clear(l.borrowedLoans)
 	l.returnEnded()
 }
 
@@ -228,11 +228,11 @@ func (l *loans) convertToOwned(id string) int {
 	if l.borrowing != nil && l.borrowing.loan == id {
 		l.borrowing = nil
 	}
-	x := l.taken[id]
+	x := l.borrowedLoans[id]
 	if x == nil {
 		return 0
 	}
-	delete(l.taken, id)
+	delete(l.borrowedLoans, id)
 	l.emit(Send{x.from, Return{id, 0}})
 	return x.n
 }

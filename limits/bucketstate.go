@@ -15,14 +15,14 @@ type bucketState struct {
 
 	// version, target and forced describe the last Entitle. commit is an upper bound on
 	// the connections that the governor has open or may open.
-	version uint64
-	target  int
-	forced  bool
-	commit  int
-	use     Usage
+	version   uint64
+	target    int
+	forced    bool
+	committed int
+	use       Usage
 
-	owe     int // slots that the ledger has recalled
-	surplus int // slots unneeded for surplusAfter heartbeats, or of a bucket no longer served
+	recalled int // slots that the ledger has recalled
+	surplus  int // slots unneeded for surplusAfter heartbeats, or of a bucket no longer served
 
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
@@ -39,7 +39,7 @@ func (b *bucketState) entitled() int { return b.kept() - b.disputed + b.loans.bo
 func (b *bucketState) kept() int { return b.owned - b.loans.lentSlots() }
 
 // spare returns the number of slots that the governor has released.
-func (b *bucketState) spare() int { return b.entitled() - b.commit }
+func (b *bucketState) spare() int { return b.entitled() - b.committed }
 
 // need returns the number of slots that would serve all current requests.
 func (b *bucketState) need() int { return b.use.InUse + b.use.Waiting }

@@ -152,7 +152,7 @@ func (n *Node) nextOp() Op {
 		return *n.sync
 	case n.quit && n.lentUntil() == 0 && len(n.former) == 0:
 		return Leave{n.session}
-	case n.now >= l.nextSync, n.urgent() && n.now >= l.syncEnded+syncGap, n.heartbeats.unpinned() && n.now >= l.syncEnded+n.p.Heartbeat/4:
+	case n.now >= l.nextSync, n.urgent() && n.now >= l.syncEnded+syncGap, n.heartbeats.pinsOutdated() && n.now >= l.syncEnded+n.p.Heartbeat/4:
 		n.sync = n.newSync()
 		return *n.sync
 	case n.configured.pending() && !n.quit:
@@ -227,7 +227,7 @@ func (n *Node) newSync() *Sync {
 	for i, name := range names {
 		b := n.buckets[name]
 		turn := heartbeat && (len(names) <= rotation || (i-n.rotationStart+len(names))%len(names) < rotation)
-		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.owe > 0 && heartbeat {
+		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.recalled > 0 && heartbeat {
 			s.Items = append(s.Items, n.syncItem(b))
 		}
 	}
@@ -242,7 +242,7 @@ func (n *Node) syncItem(b *bucketState) Item {
 	n.deductReturned(b, i.Return)
 	disputed := min(b.disputed, i.Return)
 	b.disputed -= disputed
-	b.owe = max(b.owe-(i.Return-disputed), 0)
+	b.recalled = max(b.recalled-(i.Return-disputed), 0)
 	b.surplus = 0
 	b.urgent = false
 	b.reportedDemand = i.Demand

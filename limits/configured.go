@@ -8,10 +8,10 @@ import "time"
 // An operator's change applies only to the buckets that were edited, not to others in
 // the same file: another node may have received a newer value for those.
 type configuredLimits struct {
-	limits  Counts          // negative for a bucket that this node no longer serves
-	all     bool            // every limit must be declared to the ledger, not only the changed ones
-	changed map[string]bool // buckets with an operator's change that the ledger has not acknowledged
-	no      uint64          // sequence number of the last Declare
+	limits     Counts          // negative for a bucket that this node no longer serves
+	all        bool            // every limit must be declared to the ledger, not only the changed ones
+	changed    map[string]bool // buckets with an operator's change that the ledger has not acknowledged
+	declareSeq uint64          // sequence number of the last Declare
 
 	nextRepeat time.Duration
 }
@@ -41,21 +41,21 @@ func (c *configuredLimits) pending() bool { return c.all || len(c.changed) > 0 }
 // declare returns the next Declare: first one with all limits, if that is due, and then
 // one with the changed limits.
 func (c *configuredLimits) declare(e Epoch, s Session) Declare {
-	c.no++
+	c.declareSeq++
 	if c.all {
 		c.all = false
-		return Declare{e, s, c.no, c.limits, false}
+		return Declare{e, s, c.declareSeq, c.limits, false}
 	}
 	changed := Counts{}
 	for b := range c.changed {
 		changed[b] = c.limits[b]
 	}
-	return Declare{e, s, c.no, changed, true}
+	return Declare{e, s, c.declareSeq, changed, true}
 }
 
-// taken clears the changes that the ledger has acknowledged, except for buckets that
+// acknowledge clears the changes that the ledger has acknowledged, except for buckets that
 // have changed again since.
-func (c *configuredLimits) taken(op Declare) {
+func (c *configuredLimits) acknowledge(op Declare) {
 	if !op.Change {
 		return
 	}

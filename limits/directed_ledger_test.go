@@ -32,7 +32,7 @@ var directed = map[Rule]func(t *testing.T, off ruleSet) bool{
 	RuleDeclareOrder:   lateDeclare,
 	RuleSendTime:       slowAnswer,
 	RuleReplyMatch:     answerToAnotherCall,
-	RuleDead:           deadThatSpeak,
+	RuleDead:           heartbeatAfterDeath,
 	RuleHeartbeatOrder: lateHeartbeat,
 	RuleHeartbeatPin:   promiseOfForgetful,
 	RuleReportOld:      reportOfForgetful,

@@ -45,7 +45,7 @@ func answerToAnotherCall(t *testing.T, off ruleSet) bool {
 	return r.bucketState().owned > 2
 }
 
-func deadThatSpeak(_ *testing.T, off ruleSet) bool {
+func heartbeatAfterDeath(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.consent(a1, 0)
 	ack, ok := w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), time.Second)
@@ -64,7 +64,7 @@ func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 // ledger knows its new boot ID.
 func promiseOfForgetful(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
-	r.n.heartbeats.pinned(map[string]string{"w": "w#1"}, r.n.p)
+	r.n.heartbeats.setPins(map[string]string{"w": "w#1"}, r.n.p)
 	r.n.heartbeats.boots["w"] = "w#1"
 	r.n.heartbeats.sent[77] = r.now
 	r.up = false
@@ -92,7 +92,7 @@ func missingButPromised(t *testing.T, off ruleSet) bool {
 	r.n.watching.closing = &closeAttempt{epoch: e, listed: true, missing: []Session{b1}, reports: map[string]Report{
 		"w": {Epoch: e, Witness: "w", Old: true, Missing: []Session{b1}, Promises: map[Session]Promise{b1: {3, countsOf(2)}}},
 	}}
-	r.n.watching.opening, r.n.watching.since = e, r.now-time.Minute
+	r.n.watching.recoveryEpoch, r.n.watching.since = e, r.now-time.Minute
 	op, ok := r.n.watching.nextClose(r.n.sessionState()).(Close)
 	if !ok {
 		t.Fatal("the recovery is not closed")
@@ -133,7 +133,7 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 	asked := r.now
 	r.now += 300 * time.Millisecond
 	r.step(Received{"b#1", Lend{Loan: asks[0].Loan, N: 1, For: 2 * time.Second}})
-	l := r.bucketState().loans.taken[asks[0].Loan]
+	l := r.bucketState().loans.borrowedLoans[asks[0].Loan]
 	if l == nil {
 		t.Fatal("no loan")
 	}
@@ -144,7 +144,7 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	list := func(e Epoch) {
-		r.n.watching.sawList(Reply{Epoch: e, Sessions: map[Session]State{b1: {Renewals: 7}}}, r.n.now)
+		r.n.watching.recordList(Reply{Epoch: e, Sessions: map[Session]State{b1: {Renewals: 7}}}, r.n.now)
 	}
 	list(Epoch{1, "t"})
 	r.n.now += 11 * time.Second
@@ -156,13 +156,13 @@ func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 func lateConsent(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
-		r.n.watching.sawList(Reply{Epoch: r.n.epoch, Sessions: map[Session]State{b1: {Renewals: renewals, Pins: map[string]string{"w": "w#1"}}}}, r.n.now)
+		r.n.watching.recordList(Reply{Epoch: r.n.epoch, Sessions: map[Session]State{b1: {Renewals: renewals, Pins: map[string]string{"w": "w#1"}}}}, r.n.now)
 	}
 	list(7)
 	r.n.now += 11 * time.Second
 	list(7)
 	list(8)
-	r.n.watching.consented(GiveConsent{Session: b1, Witness: "w", Given: true, Consent: Consent{"w#1", true}}, r.n.now)
+	r.n.watching.recordConsent(GiveConsent{Session: b1, Witness: "w", Given: true, Consent: Consent{"w#1", true}}, r.n.now)
 	_, reaps := r.n.nextMonitorOp().(Reap)
 	return reaps
 }
@@ -180,9 +180,9 @@ func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 func loanAfterFence(t *testing.T, off ruleSet) bool {
 	r, _ := borrowed(t, off)
 	r.now = r.n.fenceAt()
-	r.bucketState().loans.taken[sorted(r.bucketState().loans.taken)[0]].until = r.now + time.Minute // the lender is healthy
+	r.bucketState().loans.borrowedLoans[sorted(r.bucketState().loans.borrowedLoans)[0]].until = r.now + time.Minute // the lender is healthy
 	r.step(Tick{})
-	return len(r.bucketState().loans.taken) > 0
+	return len(r.bucketState().loans.borrowedLoans) > 0
 }
 
 // leaveWithLoans: a node with lent slots crashes just as the ledger recovers, and its guard does not

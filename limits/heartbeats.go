@@ -58,13 +58,13 @@ func (n *Node) heartbeat() {
 			m.Owned[name] = own
 		}
 	}
-	n.toWitnesses(m)
+	n.sendToWitnesses(m)
 }
 
-// acked records a witness's promise. The promise counts from when the heartbeat was
+// handleHeartbeatAck records a witness's promise. The promise counts from when the heartbeat was
 // sent, and only if it comes from the pinned boot ID, because a restarted witness has
 // forgotten its earlier promises.
-func (n *Node) acked(from Process, m HeartbeatAck) {
+func (n *Node) handleHeartbeatAck(from Process, m HeartbeatAck) {
 	if m.Config != "" {
 		n.noteConflict("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
 		return
@@ -80,25 +80,25 @@ func (n *Node) acked(from Process, m HeartbeatAck) {
 		return // this witness makes no more promises to the session
 	}
 	n.heartbeats.boots[m.Witness] = m.Boot
-	if n.heartbeats.promised(m, n.disabledRules) {
+	if n.heartbeats.isValidPromise(m, n.disabledRules) {
 		n.heartbeats.acked[m.Witness] = max(n.heartbeats.acked[m.Witness], sent)
 		n.heartbeats.updateExpiry(n.p)
 	}
 }
 
-// promised reports whether an acknowledgment is a valid promise: it comes from the pinned boot ID
+// isValidPromise reports whether an acknowledgment is a valid promise: it comes from the pinned boot ID
 // (R7).
-func (b *heartbeats) promised(m HeartbeatAck, off ruleSet) bool {
+func (b *heartbeats) isValidPromise(m HeartbeatAck, off ruleSet) bool {
 	pin := b.pins[m.Witness]
 	return pin == m.Boot || pin != "" && off.has(RuleHeartbeatPin)
 }
 
-// unpinned reports whether the boot IDs that witnesses reported differ from those in
+// pinsOutdated reports whether the boot IDs that witnesses reported differ from those in
 // the ledger.
-func (b *heartbeats) unpinned() bool { return !maps.Equal(b.boots, b.pins) }
+func (b *heartbeats) pinsOutdated() bool { return !maps.Equal(b.boots, b.pins) }
 
-// pinned records the boot IDs that the ledger has accepted.
-func (b *heartbeats) pinned(pins map[string]string, p Params) {
+// setPins records the boot IDs that the ledger has accepted.
+func (b *heartbeats) setPins(pins map[string]string, p Params) {
 	for w := range b.acked {
 		if pins[w] != b.pins[w] {
 			delete(b.acked, w) // the promise came from a different boot ID

@@ -14,7 +14,7 @@ func TestHiddenPause(t *testing.T) {
 		o.demands(0)
 		o.until(29, 5*time.Second, "before the pause", 0)
 		h := o.hosts[0]
-		h.proc.frozen, h.proc.timeless = o.now+pause, pause
+		h.proc.frozen, h.proc.clockPause = o.now+pause, pause
 		o.after(pause, func() { h.lost += pause })
 		o.demands(0, 1)
 		o.paused = o.now + pause + time.Hour // violations from here on are measured, and do not fail the test

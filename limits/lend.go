@@ -17,10 +17,10 @@ type lentLoan struct {
 type lentState int
 
 const (
-	lentOut    lentState = iota // counted in owned; not usable here until the loan expires
-	lentMoving                  // the ledger has been asked to move it to the borrower
-	lentMoved                   // moved, so not in owned; the borrower may not know until the loan expires
-	lentHeld                    // counted in owned, but a lost ledger may have moved it; never used here
+	lentOut        lentState = iota // counted in owned; not usable here until the loan expires
+	lentMoving                      // the ledger has been asked to move it to the borrower
+	lentMoved                       // moved, so not in owned; the borrower may not know until the loan expires
+	lentMaybeMoved                  // counted in owned, but a lost ledger may have moved it; never used here
 )
 
 // loanRequest is a loan request that waits for the governor to release slots.
@@ -35,7 +35,7 @@ const releaseTimeout = 300 * time.Millisecond // how long a lender waits for its
 // requestedSlots returns the number of slots in waiting loan requests.
 func (l *loans) requestedSlots() int {
 	n := 0
-	for _, a := range l.asks {
+	for _, a := range l.loanRequests {
 		n += a.msg.N
 	}
 	return n
@@ -52,22 +52,22 @@ func (l *loans) handleBorrow(from Process, m Borrow, spare int, at sessionState)
 		l.emit(Send{from, Lend{Loan: m.Loan, Try: m.Try}})
 		return
 	}
-	for _, a := range l.asks {
+	for _, a := range l.loanRequests {
 		if a.msg.Loan == m.Loan {
 			return
 		}
 	}
 	m.N = min(m.N, spare)
-	l.asks = append(l.asks, &loanRequest{m, from, at.now + releaseTimeout})
+	l.loanRequests = append(l.loanRequests, &loanRequest{m, from, at.now + releaseTimeout})
 }
 
 // extend extends a loan, unless the ledger has or may have moved it to the borrower.
 func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 	d := l.loanTime(at)
-	if x.state == lentHeld && at.inside && m.Epoch != nil && *m.Epoch == at.epoch {
+	if x.state == lentMaybeMoved && at.inside && m.Epoch != nil && *m.Epoch == at.epoch {
 		x.state = lentOut // the borrower no longer accepts replies of the old epoch
 	}
-	if x.state == lentMoved || x.state == lentHeld || d <= 0 || !at.inside {
+	if x.state == lentMoved || x.state == lentMaybeMoved || d <= 0 || !at.inside {
 		l.emit(Send{from, Lend{Loan: m.Loan, Try: m.Try}})
 		return
 	}
@@ -82,14 +82,14 @@ func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 // lend answers waiting loan requests from the spare slots, which are owned and released
 // by the governor.
 func (l *loans) lend(spare int, at sessionState) {
-	for len(l.asks) > 0 {
-		a := l.asks[0]
+	for len(l.loanRequests) > 0 {
+		a := l.loanRequests[0]
 		k := min(a.msg.N, spare)
 		d := l.loanTime(at)
 		if k <= 0 && at.now < a.end && d > 0 {
 			return
 		}
-		l.asks = l.asks[1:]
+		l.loanRequests = l.loanRequests[1:]
 		if k <= 0 || d <= l.p.Loan/4 || !at.inside {
 			l.emit(Send{a.from, Lend{Loan: a.msg.Loan, Try: a.msg.Try}})
 			continue
@@ -141,8 +141,8 @@ func (l *loans) lentUntil() time.Duration {
 	return until
 }
 
-// returned takes back the slots that a borrower no longer uses.
-func (l *loans) returned(m Return) {
+// handleReturn takes back the slots that a borrower no longer uses.
+func (l *loans) handleReturn(m Return) {
 	x := l.lent[m.Loan]
 	if x == nil {
 		return
@@ -186,19 +186,21 @@ func (l *loans) settleMoves(moved []string) {
 	}
 }
 
-// ledgerLost is called when the epoch changes. The old ledger may have completed a
+// handleLedgerLoss is called when the epoch changes. The old ledger may have completed a
 // move, which the borrower may then reassert. Or it may not have, and the borrower uses
 // the loan until it expires. The result is the number of slots that count as owned
 // again.
-func (l *loans) ledgerLost() int {
+func (l *loans) handleLedgerLoss() int {
 	again := l.moved()
 	for _, x := range l.lent {
 		if x.state == lentMoving || x.state == lentMoved {
-			x.state = lentHeld
+			x.state = lentMaybeMoved
 		}
 	}
 	return again
 }
 
 // mayBeMoved reports whether a lost ledger may have moved the loan to the borrower.
-func (l *loans) mayBeMoved(x *lentLoan) bool { return x.state == lentHeld && !l.off.has(RuleMoveHold) }
+func (l *loans) mayBeMoved(x *lentLoan) bool {
+	return x.state == lentMaybeMoved && !l.off.has(RuleMoveHold)
+}

@@ -7,8 +7,8 @@ func (l *Ledger) pool(b string) *pool {
 	return l.buckets[b]
 }
 
-// keepLimit restores a bucket's limit from a session's copy, if that is newer.
-func (l *Ledger) keepLimit(b string, lim Limit) {
+// restoreLimit restores a bucket's limit from a session's copy, if that is newer.
+func (l *Ledger) restoreLimit(b string, lim Limit) {
 	if p := l.pool(b); lim.Ver > p.limit.Ver {
 		p.limit = lim
 	}

@@ -11,13 +11,13 @@ type loans struct {
 	*lending
 	bucket string
 
-	lent map[string]*lentLoan // loans to peers, by loan ID
-	asks []*loanRequest
+	lent         map[string]*lentLoan // loans to peers, by loan ID
+	loanRequests []*loanRequest
 
-	taken     map[string]*borrowedLoan // loans from peers, by loan ID
-	borrowing *pendingBorrow
-	refusals  map[Process]lenderBackoff
-	givenUp   map[string]time.Duration // loan requests that timed out, and when
+	borrowedLoans map[string]*borrowedLoan // loans from peers, by loan ID
+	borrowing     *pendingBorrow
+	refusals      map[Process]lenderBackoff
+	givenUp       map[string]time.Duration // loan requests that timed out, and when
 	// ended maps the ID of each ended loan to its lender, until all connections that used
 	// the loan are closed.
 	ended map[string]Process
@@ -25,11 +25,11 @@ type loans struct {
 
 // lending is the state shared by the loans of all buckets.
 type lending struct {
-	p     Params
-	off   ruleSet
-	emit  func(Effect)
-	no    uint64             // sequence number of the last loan request
-	spare map[Process]Counts // spare slots, as each peer last reported them
+	p          Params
+	off        ruleSet
+	emit       func(Effect)
+	requestSeq uint64             // sequence number of the last loan request
+	spare      map[Process]Counts // spare slots, as each peer last reported them
 }
 
 func newLending(p Params, emit func(Effect)) *lending {
@@ -38,7 +38,7 @@ func newLending(p Params, emit func(Effect)) *lending {
 
 func (c *lending) newLoans(bucket string) *loans {
 	return &loans{
-		lending: c, bucket: bucket, lent: map[string]*lentLoan{}, taken: map[string]*borrowedLoan{},
+		lending: c, bucket: bucket, lent: map[string]*lentLoan{}, borrowedLoans: map[string]*borrowedLoan{},
 		refusals: map[Process]lenderBackoff{}, givenUp: map[string]time.Duration{}, ended: map[string]Process{},
 	}
 }
@@ -69,7 +69,7 @@ func (l *loans) moved() int {
 // borrowed returns the number of slots borrowed from peers.
 func (l *loans) borrowed() int {
 	n := 0
-	for _, x := range l.taken {
+	for _, x := range l.borrowedLoans {
 		n += x.n
 	}
 	return n
@@ -79,8 +79,8 @@ func (l *loans) borrowed() int {
 // governor has released. The result is the number of formerly lent slots that a
 // borrower may now own.
 func (l *loans) expire(now time.Duration, spare int) (disputed int) {
-	for _, id := range sorted(l.taken) {
-		x := l.taken[id]
+	for _, id := range sorted(l.borrowedLoans) {
+		x := l.borrowedLoans[id]
 		if now < x.until-l.p.Guard() {
 			continue
 		}
@@ -99,7 +99,7 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 		}
 	}
 	if w := l.borrowing; w != nil && now-w.sent > lendTimeout {
-		l.refused(w.from, now)
+		l.recordRefusal(w.from, now)
 		l.borrowing = nil
 		l.givenUp[w.loan] = now
 	}
@@ -112,10 +112,10 @@ func (l *loans) nextDeadline() time.Duration {
 	if l.borrowing != nil {
 		at = l.borrowing.sent + lendTimeout
 	}
-	if len(l.asks) > 0 {
-		at = min(at, l.asks[0].end)
+	if len(l.loanRequests) > 0 {
+		at = min(at, l.loanRequests[0].end)
 	}
-	for _, x := range l.taken {
+	for _, x := range l.borrowedLoans {
 		at = min(at, x.until-l.p.Guard(), x.next)
 	}
 	for _, x := range l.lent {
@@ -126,11 +126,11 @@ func (l *loans) nextDeadline() time.Duration {
 	return at
 }
 
-// sessionEnds drops the loans and requests that depend on this node's session.
-func (l *loans) sessionEnds() {
+// handleSessionEnd drops the loans and requests that depend on this node's session.
+func (l *loans) handleSessionEnd() {
 	clear(l.lent)
-	l.asks = nil
-	for id, x := range l.taken {
+	l.loanRequests = nil
+	for id, x := range l.borrowedLoans {
 		if l.off.endsWith(x.session) {
 			l.end(id)
 		}

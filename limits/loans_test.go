@@ -95,9 +95,9 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 	}
 }
 
-// doubtful returns a node whose ledger was lost during the move of a loan, and that
+// rigWithUnresolvedMove returns a node whose ledger was lost during the move of a loan, and that
 // ledger's epoch. The borrower may own the slot.
-func doubtful(t *testing.T, off ruleSet) (*rig, Epoch) {
+func rigWithUnresolvedMove(t *testing.T, off ruleSet) (*rig, Epoch) {
 	t.Helper()
 	r := joined(t, off, rigParams(), 4)
 	r.other(b1)
@@ -133,7 +133,7 @@ func doubtful(t *testing.T, off ruleSet) (*rig, Epoch) {
 // moveInDoubt: the lender must return a slot that may be the borrower's, and never use it again. The
 // result reports whether the lender uses it.
 func moveInDoubt(t *testing.T, off ruleSet) bool {
-	r, _ := doubtful(t, off)
+	r, _ := rigWithUnresolvedMove(t, off)
 	r.wait(4 * time.Second)
 	if r.slots[bucketB].Slots != 3 {
 		return true
@@ -153,7 +153,7 @@ func moveInDoubt(t *testing.T, off ruleSet) bool {
 // A borrower that still refreshes the loan in the new epoch never learned of the old
 // ledger's move, and no longer accepts its replies. Its clients keep their connections.
 func TestLoanOutlivesTheLedger(t *testing.T) {
-	r, before := doubtful(t, 0)
+	r, before := rigWithUnresolvedMove(t, 0)
 	ask := func(e *Epoch) int {
 		r.sent = nil
 		r.step(Received{"b#1", Borrow{Loan: "x", Try: 2, Bucket: bucketB, N: 1, Again: true, Session: b1, Epoch: e}})
@@ -236,7 +236,7 @@ func TestBorrowTooLate(t *testing.T) {
 	r.wait(time.Second)
 	r.sent = nil
 	r.step(Received{"b#1", Lend{Loan: id, N: 1, For: 2 * time.Second}})
-	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.bucketState().loans.taken) != 0 {
+	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.bucketState().loans.borrowedLoans) != 0 {
 		t.Errorf("returned %+v", got)
 	}
 }

@@ -9,9 +9,9 @@ type members struct {
 	complete bool // sessions includes every owner of slots
 }
 
-// learn stores the member list of a reply. A recovering ledger's list is incomplete, so
+// updateFrom stores the member list of a reply. A recovering ledger's list is incomplete, so
 // it is merged with the previous one.
-func (m *members) learn(r Reply) {
+func (m *members) updateFrom(r Reply) {
 	if r.Members == nil {
 		return
 	}

@@ -17,13 +17,13 @@ type Node struct {
 	effects       []Effect
 	disabledRules ruleSet
 
-	phase    phase
-	session  Session
-	sessions int
-	epoch    Epoch
-	members  members
-	renewed  time.Duration   // when the right to the slots expires, as last renewed by the ledger
-	former   []formerSession // ended sessions that the ledger may still list
+	phase        phase
+	session      Session
+	sessions     int
+	epoch        Epoch
+	members      members
+	renewedUntil time.Duration   // when the right to the slots expires, as last renewed by the ledger
+	former       []formerSession // ended sessions that the ledger may still list
 
 	witness    *Witness
 	nameTaken  bool // a peer has the same instance ID
@@ -85,7 +85,7 @@ func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node
 func (n *Node) newSession() {
 	n.sessions++
 	n.session = n.self.session(n.sessions)
-	n.phase, n.renewed = outside, 0
+	n.phase, n.renewedUntil = outside, 0
 	n.epoch, n.members = Epoch{}, members{}
 	n.seq, n.sync, n.reassert = 0, nil, nil
 	n.heartbeats = newHeartbeats()
@@ -106,7 +106,7 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	case Answer:
 		n.handleAnswer(e)
 	case Received:
-		n.received(e)
+		n.handleMessage(e)
 	case Usage:
 		n.applyUsage(e)
 	case Peers:
@@ -144,8 +144,8 @@ func (n *Node) note(k NoteKind, format string, args ...any) {
 	n.emit(Note{k, fmt.Sprintf(format, args...)})
 }
 
-// conflictFor is how long a conflict is remembered after it was last seen.
-const conflictFor = 10 // heartbeats
+// conflictRetention is how long a conflict is remembered after it was last seen.
+const conflictRetention = 10 // heartbeats
 
 // noteConflict records a configuration conflict. It emits a Note only if the conflict
 // is not already remembered.
@@ -160,7 +160,7 @@ func (n *Node) noteConflict(format string, args ...any) {
 // rightExpiresAt returns when the session's right to its slots expires. Until then, the ledger
 // or a quorum of pinned witnesses prevents it from being declared dead.
 func (n *Node) rightExpiresAt() time.Duration {
-	return max(n.renewed, n.heartbeats.until)
+	return max(n.renewedUntil, n.heartbeats.until)
 }
 
 // ValidUntil returns when the session's right to its slots ends, unless it is renewed.
@@ -224,8 +224,8 @@ func (n *Node) fence(format string, args ...any) {
 	n.sync, n.reassert, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
 	n.former = append(n.former, formerSession{n.session, n.lentUntil()})
 	for _, b := range n.buckets {
-		b.loans.sessionEnds()
-		b.owned, b.disputed, b.owe, b.surplus = 0, 0, 0, 0
+		b.loans.handleSessionEnd()
+		b.owned, b.disputed, b.recalled, b.surplus = 0, 0, 0, 0
 	}
 }
 
@@ -235,7 +235,7 @@ func (n *Node) finishFencing() {
 		return
 	}
 	for _, b := range n.buckets {
-		if b.commit > b.entitled() {
+		if b.committed > b.entitled() {
 			return
 		}
 	}
@@ -248,12 +248,12 @@ func (n *Node) tick() {
 	}
 	n.heartbeat()
 	if n.phase == inside && !n.quit {
-		n.watching.askWitnesses(n.toWitnesses, n.sessionState())
+		n.watching.askWitnesses(n.sendToWitnesses, n.sessionState())
 	}
 	for _, b := range n.buckets {
 		b.loans.forgetAbandoned(n.now)
 	}
-	maps.DeleteFunc(n.conflicts, func(_ string, at time.Duration) bool { return n.now-at > conflictFor*n.p.Heartbeat })
+	maps.DeleteFunc(n.conflicts, func(_ string, at time.Duration) bool { return n.now-at > conflictRetention*n.p.Heartbeat })
 }
 
 func (n *Node) configure(c Configure) {
@@ -296,7 +296,7 @@ func (n *Node) stop() {
 	n.quit = true
 	for _, name := range n.names {
 		b := n.buckets[name]
-		b.commit, b.target = 0, 0
+		b.committed, b.target = 0, 0
 		b.use = Usage{}
 		b.loans.returnAll()
 	}

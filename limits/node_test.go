@@ -286,12 +286,12 @@ func TestLimitAppliesWhenTheLastOtherValueIsGone(t *testing.T) {
 		r := joined(t, 0, rigParams(), 4)
 		r.other("z#1")
 		r.step(Configure{Declared: countsOf(limit)})
-		before := r.n.configured.no
+		before := r.n.configured.declareSeq
 		for range 100 {
 			r.use(1, 9)
 			r.wait(r.n.p.Heartbeat / 25)
 		}
-		if got, calls := r.bucketState().limit.Max, r.n.configured.no-before; got != 4 || calls > 5 {
+		if got, calls := r.bucketState().limit.Max, r.n.configured.declareSeq-before; got != 4 || calls > 5 {
 			t.Errorf("while z#1 disagrees, the limit is %d, after %d declarations in 4 heartbeats", got, calls)
 		}
 		r.l.Do(Leave{"z#1"}, r.replid)

@@ -140,7 +140,7 @@ func TestOutageUse(t *testing.T) {
 
 func (o outage) unsettledLoans() bool {
 	for _, h := range o.hosts {
-		if b := h.proc.node.buckets["b0"]; len(b.loans.taken) > 0 || len(b.loans.lent) > 0 || b.disputed > 0 {
+		if b := h.proc.node.buckets["b0"]; len(b.loans.borrowedLoans) > 0 || len(b.loans.lent) > 0 || b.disputed > 0 {
 			return true
 		}
 	}

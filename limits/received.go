@@ -1,7 +1,7 @@
 package limits
 
-// received handles a message from a peer or from this node's own witness.
-func (n *Node) received(r Received) {
+// handleMessage handles a message from a peer or from this node's own witness.
+func (n *Node) handleMessage(r Received) {
 	switch m := r.Msg.(type) {
 	case Heartbeat:
 		if n.witness == nil || n.nameTaken {
@@ -12,19 +12,19 @@ func (n *Node) received(r Received) {
 			n.reply(r.From, ack)
 		}
 	case HeartbeatAck:
-		n.acked(r.From, m)
+		n.handleHeartbeatAck(r.From, m)
 	case AskConsent:
 		if n.witness != nil && !n.nameTaken {
 			n.reply(r.From, n.witness.consent(m.Session, n.now))
 		}
 	case GiveConsent:
-		n.watching.consented(m, n.now)
+		n.watching.recordConsent(m, n.now)
 	case AskReport:
 		if n.witness != nil && !n.nameTaken {
 			n.reply(r.From, n.witness.report(m, n.now))
 		}
 	case Report:
-		n.watching.reported(m)
+		n.watching.recordReport(m)
 	case Borrow:
 		if b := n.buckets[m.Bucket]; b != nil {
 			b.loans.handleBorrow(r.From, m, n.spareOf(b), n.sessionState())
@@ -38,7 +38,7 @@ func (n *Node) received(r Received) {
 		}
 	case Return:
 		for _, b := range n.buckets {
-			b.loans.returned(m)
+			b.loans.handleReturn(m)
 		}
 	case Nudge:
 		for _, name := range m.Buckets {
@@ -50,11 +50,11 @@ func (n *Node) received(r Received) {
 	}
 }
 
-// toWitnesses sends m to every process with a witness's name. An old and a new process
+// sendToWitnesses sends m to every process with a witness's name. An old and a new process
 // may share one name.
-func (n *Node) toWitnesses(m Msg) {
+func (n *Node) sendToWitnesses(m Msg) {
 	if n.witness != nil {
-		n.received(Received{n.self, m})
+		n.handleMessage(Received{n.self, m})
 	}
 	for _, p := range n.peers {
 		if n.p.isWitness(p.Name()) {
@@ -66,7 +66,7 @@ func (n *Node) toWitnesses(m Msg) {
 // reply sends m, or handles it immediately if it is addressed to this process.
 func (n *Node) reply(to Process, m Msg) {
 	if to == n.self {
-		n.received(Received{n.self, m})
+		n.handleMessage(Received{n.self, m})
 		return
 	}
 	n.emit(Send{to, m})

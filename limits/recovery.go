@@ -34,7 +34,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	a.renewals++
 	a.reply = Reply{Status: Stale}
 	for b, lim := range op.Limits {
-		l.keepLimit(b, lim)
+		l.restoreLimit(b, lim)
 	}
 	for _, b := range sorted(l.buckets) {
 		l.buckets[b].of(op.Session).held = 0
@@ -77,7 +77,7 @@ func (l *Ledger) openIfAllReported() {
 			return
 		}
 	}
-	l.opened()
+	l.markOpen()
 }
 
 // knowsAll reports whether all sessions that may own slots are known by name.
@@ -87,7 +87,7 @@ func (l *Ledger) misses(s Session) bool {
 	return l.sessions[s] == nil && !l.disabledRules.has(RuleAllKnown)
 }
 
-func (l *Ledger) opened() {
+func (l *Ledger) markOpen() {
 	l.open = true
 	l.version++
 	clear(l.known)
@@ -113,7 +113,7 @@ func (l *Ledger) recover(op Recover, replid string) Reply {
 		clear(p.shares)
 	}
 	for b, lim := range op.Limits {
-		l.keepLimit(b, lim)
+		l.restoreLimit(b, lim)
 	}
 	l.replid = replid
 	l.epoch = Epoch{max(l.epoch.N, op.Have.N) + 1, op.Tag}
@@ -122,7 +122,7 @@ func (l *Ledger) recover(op Recover, replid string) Reply {
 	l.config = op.Config
 	if op.Open {
 		clear(l.known)
-		l.opened()
+		l.markOpen()
 	}
 	return l.reply(OK, replid)
 }
@@ -149,6 +149,6 @@ func (l *Ledger) close(op Close, replid string) Reply {
 			l.pool(b).of(s).held = n
 		}
 	}
-	l.opened()
+	l.markOpen()
 	return l.reply(OK, replid)
 }

@@ -18,7 +18,7 @@ func (n *Node) review(b *bucketState) {
 		b.loans.borrow(lack, n.peers, at)
 	}
 	b.loans.refresh(at)
-	if b.commit <= max(b.entitled(), 0) {
+	if b.committed <= max(b.entitled(), 0) {
 		b.loans.returnEnded()
 	}
 }
@@ -54,17 +54,17 @@ func (n *Node) updateSurplus(b *bucketState) {
 // of borrowed slots to free for return.
 func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	entitled := b.entitled()
-	want := max(entitled-max(b.owe, b.surplus)-retire-b.loans.requestedSlots(), 0)
+	want := max(entitled-max(b.recalled, b.surplus)-retire-b.loans.requestedSlots(), 0)
 	if n.quit {
 		want = 0
 	}
-	force := b.commit > max(entitled, 0)
+	force := b.committed > max(entitled, 0)
 	if want == b.target && (!force || b.forced) {
 		return
 	}
 	b.version++
 	b.target, b.forced = want, force
-	b.commit = max(b.commit, want)
+	b.committed = max(b.committed, want)
 	n.emit(Entitle{b.name, b.version, want, force})
 }
 
@@ -76,8 +76,8 @@ func (n *Node) applyUsage(u Usage) {
 	}
 	b.use = u
 	if u.Version == b.version {
-		b.commit = max(b.target, u.Open)
-		if b.commit <= max(b.entitled(), 0) {
+		b.committed = max(b.target, u.Open)
+		if b.committed <= max(b.entitled(), 0) {
 			b.forced = false
 		}
 	}
@@ -100,5 +100,5 @@ func (n *Node) lacksSlots(b *bucketState) bool {
 
 // returnable is how many slots can be given back to the ledger now.
 func (n *Node) returnable(b *bucketState) int {
-	return min(b.disputed+max(min(max(b.owe, b.surplus), b.spare()), 0), max(b.kept(), 0))
+	return min(b.disputed+max(min(max(b.recalled, b.surplus), b.spare()), 0), max(b.kept(), 0))
 }

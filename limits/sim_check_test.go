@@ -22,17 +22,17 @@ func (w *world) check(s *server, by *proc) {
 	for _, h := range w.hosts {
 		if p := h.proc; p != nil && p.alive {
 			b, g := p.node.buckets[bucket], p.govs[bucket]
-			text += fmt.Sprintf("\n    %s %s own %d out %d disputed %d borrowed %d commit %d; open %d (%d closing) slots %d in use %d", p.node.session, p.node.phase, b.owned, b.loans.lentSlots(), b.disputed, b.loans.borrowed(), b.commit, g.open, g.closing, g.slots, g.inUse)
+			text += fmt.Sprintf("\n    %s %s own %d out %d disputed %d borrowed %d commit %d; open %d (%d closing) slots %d in use %d", p.node.session, p.node.phase, b.owned, b.loans.lentSlots(), b.disputed, b.loans.borrowed(), b.committed, g.open, g.closing, g.slots, g.inUse)
 		}
 	}
 	defer func() { w.violations[len(w.violations)-1] += text }()
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: %s has %d connections, may have %d, the last by %s", w.now.Seconds(), bucket, open, w.bound[bucket], by.node.session))
 }
 
-// drained lowers the bound of a bucket with a lowered limit once no excess is possible:
+// lowerDrainedBounds lowers the bound of a bucket with a lowered limit once no excess is possible:
 // the ledger knows the limit and has granted no more, and sessions outside the ledger
 // hold nothing.
-func (w *world) drained() {
+func (w *world) lowerDrainedBounds() {
 	l := w.store.ledger
 	for b, n := range w.limit {
 		if w.bound[b] <= n || !w.store.up || !l.open || l.replid != w.store.replid || w.old != nil && w.now < w.oldTill {
@@ -68,11 +68,11 @@ func (h *host) real(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
 
-// believes checks a node's own slot count after a step. A node that has closed
+// checkSlotCount checks a node's own slot count after a step. A node that has closed
 // everything and is quitting may already have left without knowing it, and a delayed
 // Join may then have created an empty session with the same name. That session needs to
 // own only the slots that others have borrowed.
-func (p *proc) believes() {
+func (p *proc) checkSlotCount() {
 	w, n := p.h.w, p.node
 	l := w.store.ledger
 	a := l.sessions[n.session]
@@ -100,8 +100,8 @@ func (p *proc) believes() {
 	}
 }
 
-// lendingHolds checks that every loan expires for the borrower before it does for the lender.
-func (w *world) lendingHolds() {
+// checkLoans checks that every loan expires for the borrower before it does for the lender.
+func (w *world) checkLoans() {
 	if w.off != 0 || w.now < w.paused {
 		return
 	}
@@ -110,14 +110,14 @@ func (w *world) lendingHolds() {
 			continue
 		}
 		for _, name := range h.proc.node.names {
-			for id, l := range h.proc.node.buckets[name].loans.taken {
-				w.loanHolds(h, name, id, l)
+			for id, l := range h.proc.node.buckets[name].loans.borrowedLoans {
+				w.checkLoan(h, name, id, l)
 			}
 		}
 	}
 }
 
-func (w *world) loanHolds(h *host, name, id string, l *borrowedLoan) {
+func (w *world) checkLoan(h *host, name, id string, l *borrowedLoan) {
 	for _, o := range w.hosts {
 		if o.proc == nil || !o.proc.alive || o.proc.node.self != l.from {
 			continue

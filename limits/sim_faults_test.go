@@ -144,7 +144,7 @@ func (w *world) leave(h *host) {
 			g.open, g.inUse, g.conns, g.gone = 0, 0, nil, true
 		}
 		for _, c := range p.connections() {
-			c.answer = nil
+			c.onDrop = nil
 			c.end()
 		}
 		p.quitWhenEnded()
@@ -198,7 +198,7 @@ func (w *world) setStoreBack() {
 		if old.replid != s.replid || old.epoch != s.ledger.epoch {
 			return
 		}
-		if w.allCanTell(old) {
+		if w.allDetectRollback(old) {
 			w.fault("the store is set back, and does not know")
 			s.ledger, s.rolledBack = old.clone(), old.epoch
 			return
@@ -206,9 +206,9 @@ func (w *world) setStoreBack() {
 	}
 }
 
-// allCanTell reports whether the next Sync of each process with a session in old would reveal that old
+// allDetectRollback reports whether the next Sync of each process with a session in old would reveal that old
 // has lost data.
-func (w *world) allCanTell(old *Ledger) bool {
+func (w *world) allDetectRollback(old *Ledger) bool {
 	for _, h := range w.hosts {
 		if h.proc == nil || !h.proc.alive {
 			continue
@@ -275,8 +275,8 @@ func (w *world) turnover() {
 	w.after(100*time.Millisecond, w.turnover)
 }
 
-// busy changes the demand: one hot host, equal demand, or low demand.
-func (w *world) busy() {
+// changeDemand changes the demand: one hot host, equal demand, or low demand.
+func (w *world) changeDemand() {
 	if w.calm {
 		return
 	}
@@ -296,5 +296,5 @@ func (w *world) busy() {
 			h.demand(b, n)
 		}
 	}
-	w.after(w.upTo(4*time.Second), w.busy)
+	w.after(w.upTo(4*time.Second), w.changeDemand)
 }

@@ -63,16 +63,16 @@ func (g *gov) close(force bool) {
 func (g *gov) end(c *conn) {
 	w := g.p.h.w
 	free := func() {
-		if c.answer == nil {
+		if c.onDrop == nil {
 			return
 		}
-		c.answer = nil
+		c.onDrop = nil
 		g.closing--
 		g.open--
 		g.serve()
 		g.report(g.open >= g.slots)
 	}
-	c.answer = func() { g.p.later(0, free) }
+	c.onDrop = func() { g.p.later(0, free) }
 	c.end()
 	wait := w.keepAlive
 	if w.off.has(RuleKeepAlive) {
@@ -96,8 +96,8 @@ func (g *gov) end(c *conn) {
 // connection (R2).
 func (w *world) waits(mayHave bool) bool { return mayHave && !w.off.has(RuleServerEnd) }
 
-// lookAtAll detects the connections that the server has closed.
-func (g *gov) lookAtAll() {
+// detectClosed detects the connections that the server has closed.
+func (g *gov) detectClosed() {
 	for _, c := range slices.Clone(g.conns) {
 		if !c.gone {
 			continue

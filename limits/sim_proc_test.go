@@ -31,8 +31,8 @@ func (p *proc) later(d time.Duration, f func()) {
 		if !p.alive {
 			return
 		}
-		if w.now < p.frozen && p.timeless > 0 { // the clock was paused too, so timers keep their remaining time
-			p.later(p.timeless, f)
+		if w.now < p.frozen && p.clockPause > 0 { // the clock was paused too, so timers keep their remaining time
+			p.later(p.clockPause, f)
 			return
 		}
 		if w.now < p.frozen {
@@ -84,10 +84,10 @@ func (p *proc) step(e Event) {
 	}
 	switch e := e.(type) {
 	case Answer:
-		p.believes()
+		p.checkSlotCount()
 	case Received:
 		if _, lend := e.Msg.(Lend); lend {
-			p.h.w.lendingHolds()
+			p.h.w.checkLoans()
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (h *host) crash(guard bool) {
 	}
 	p.alive = false
 	for _, c := range p.connections() {
-		c.answer = nil
+		c.onDrop = nil
 		c.end()
 	}
 	if !guard {

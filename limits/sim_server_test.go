@@ -24,7 +24,7 @@ type conn struct {
 	silent bool   // the host has vanished, so no close will be sent
 	fin    bool   // the server's kernel has received the FIN
 	gone   bool   // the server has dropped the connection
-	answer func() // notifies the node of the drop; nil if the node is not waiting
+	onDrop func() // notifies the node of the drop; nil if the node is not waiting
 }
 
 func newServer(w *world, bucket string) *server {
@@ -51,8 +51,8 @@ func (s *server) drop(c *conn) {
 	c.gone = true
 	i := slices.Index(s.conns, c)
 	s.conns = slices.Delete(s.conns, i, i+1)
-	if c.answer != nil && s.hears(c.p.h) {
-		c.answer()
+	if c.onDrop != nil && s.hears(c.p.h) {
+		c.onDrop()
 	}
 }
 
@@ -62,11 +62,11 @@ func (c *conn) end() {
 	if !c.gone {
 		c.giveUpAfter(c.s.w.keepAlive)
 	}
-	c.tell()
+	c.deliverFIN()
 }
 
-// tell delivers the FIN, if the server is reachable.
-func (c *conn) tell() {
+// deliverFIN delivers the FIN, if the server is reachable.
+func (c *conn) deliverFIN() {
 	w := c.s.w
 	w.after(time.Millisecond+w.upTo(2*time.Millisecond), func() {
 		if !c.s.hears(c.p.h) {
@@ -74,8 +74,8 @@ func (c *conn) tell() {
 		}
 		c.fin = true
 		switch {
-		case c.gone && c.answer != nil: // the server has already dropped the connection
-			c.answer()
+		case c.gone && c.onDrop != nil: // the server has already dropped the connection
+			c.onDrop()
 		case !c.gone && !c.s.hanging:
 			c.s.drop(c)
 		}
@@ -118,11 +118,11 @@ func (s *server) silence(h *host, d time.Duration) {
 		delete(s.silent, h.index)
 		for _, c := range slices.Clone(s.conns) {
 			if c.p.h == h && c.ended && !c.silent {
-				c.tell()
+				c.deliverFIN()
 			}
 		}
 		if p := h.proc; p != nil && p.alive {
-			p.later(w.upTo(time.Second), func() { p.govs[s.bucket].lookAtAll() })
+			p.later(w.upTo(time.Second), func() { p.govs[s.bucket].detectClosed() })
 		}
 	})
 }

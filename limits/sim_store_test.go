@@ -15,7 +15,7 @@ func (w *world) snapshot() {
 			s.snapshots = s.snapshots[1:]
 		}
 	}
-	w.drained()
+	w.lowerDrainedBounds()
 	w.after(300*time.Millisecond, w.snapshot)
 }
 

@@ -53,7 +53,7 @@ func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *worl
 	w := newWorld(seed, setupOf(seed), off)
 	w.first = *simSeed == 0
 	w.tracing()
-	w.after(w.upTo(time.Second), w.busy)
+	w.after(w.upTo(time.Second), w.changeDemand)
 	w.after(12*time.Second, func() { w.chaos(length, pauses) })
 	w.run(length)
 	if off == 0 && !w.over() {
@@ -158,7 +158,7 @@ func TestSimulationRepeats(t *testing.T) {
 		h := fnv.New64a()
 		w := newWorld(9, setupOf(9), 0)
 		w.trace = func(format string, args ...any) { fmt.Fprintf(h, "%d "+format+"\n", append([]any{w.now}, args...)...) }
-		w.after(0, w.busy)
+		w.after(0, w.changeDemand)
 		w.after(0, w.turnover)
 		w.after(5*time.Second, func() { w.chaos(2*time.Minute, false) })
 		w.run(2 * time.Minute)

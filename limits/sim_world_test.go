@@ -101,11 +101,11 @@ type proc struct {
 	node   *Node
 	alive  bool
 	frozen time.Duration // the process is paused until then
-	// timeless is the length of a pause during which the process's clock stops too.
-	timeless time.Duration
-	govs     map[string]*gov
-	quiting  bool
-	left     bool
+	// clockPause is the length of a pause during which the process's clock stops too.
+	clockPause time.Duration
+	govs       map[string]*gov
+	quiting    bool
+	left       bool
 }
 
 func (h *host) clock() time.Duration { return h.base + time.Duration(float64(h.w.now)*h.rate) - h.lost }

@@ -73,7 +73,7 @@ func (n *Node) View(now time.Duration) View {
 func (n *Node) bucketView(b *bucketState) BucketView {
 	return BucketView{
 		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.lentSlots(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
-		Owes: max(b.owe, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
+		Owes: max(b.recalled, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
 		Spare: n.spareOf(b), Tenants: b.use.Tenants, Keys: b.use.Keys, Conflict: b.conflict != "",
 	}
 }

@@ -21,9 +21,9 @@ type failureDetector struct {
 	reap   []Session // sessions for which to attempt a Reap
 	listed Reply
 
-	opening Epoch         // epoch of the recovery in progress; zero if there is none
-	since   time.Duration // when this node first saw that recovery
-	closing *closeAttempt
+	recoveryEpoch Epoch         // epoch of the recovery in progress; zero if there is none
+	since         time.Duration // when this node first saw that recovery
+	closing       *closeAttempt
 }
 
 // newFailureDetector returns a failure detector. It polls more often on a witness, and in a
@@ -37,13 +37,13 @@ func newFailureDetector(p Params, witness bool) failureDetector {
 }
 
 type observation struct {
-	renewals uint64
-	since    time.Duration // when this renewal count was first seen
-	last     time.Duration // when it was last seen
-	state    State
-	asked    time.Duration
-	consents map[string]Consent
-	given    time.Duration // when the oldest entry in consents arrived
+	renewals       uint64
+	since          time.Duration // when this renewal count was first seen
+	last           time.Duration // when it was last seen
+	state          State
+	asked          time.Duration
+	consents       map[string]Consent
+	firstConsentAt time.Duration // when the oldest entry in consents arrived
 }
 
 // closeAttempt is an attempt to finish a recovery without the missing sessions.
@@ -59,9 +59,9 @@ type closeAttempt struct {
 func (w *failureDetector) trackRecovery(r Reply, now time.Duration) {
 	switch {
 	case r.Open || r.Epoch == (Epoch{}):
-		w.opening, w.since, w.closing = Epoch{}, 0, nil
-	case w.opening != r.Epoch:
-		w.opening, w.since, w.closing = r.Epoch, now, nil
+		w.recoveryEpoch, w.since, w.closing = Epoch{}, 0, nil
+	case w.recoveryEpoch != r.Epoch:
+		w.recoveryEpoch, w.since, w.closing = r.Epoch, now, nil
 	}
 }
 
@@ -73,7 +73,7 @@ func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
 	if w.off.has(RuleReportWait) {
 		wait = 0
 	}
-	return w.since > 0 && w.opening == at.epoch && at.now-w.since > wait
+	return w.since > 0 && w.recoveryEpoch == at.epoch && at.now-w.since > wait
 }
 
 // op returns the next ledger call that monitors other sessions, or nil if none is due.
@@ -98,7 +98,7 @@ func (w *failureDetector) op(at sessionState) Op {
 	return List{}
 }
 
-func (w *failureDetector) sawList(r Reply, now time.Duration) {
+func (w *failureDetector) recordList(r Reply, now time.Duration) {
 	w.listed = r
 	if w.countRestarted(r.Epoch) {
 		clear(w.seen)
@@ -162,17 +162,17 @@ func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 	}
 }
 
-// consentFor is how long a consent is kept, in slot timeouts. It must be shorter than
+// consentRetention is how long a consent is kept, in slot timeouts. It must be shorter than
 // the time for which the witness remembers having given it.
-const consentFor = forgetAfter / 4
+const consentRetention = forgetAfter / 4
 
-func (w *failureDetector) consented(m GiveConsent, now time.Duration) {
+func (w *failureDetector) recordConsent(m GiveConsent, now time.Duration) {
 	g, ok := w.seen[m.Session]
 	if !ok || !m.Given || !w.p.isWitness(m.Witness) || !w.consentCounts(g) {
 		return
 	}
-	if g.consents == nil || now-g.given > consentFor*w.p.Hold {
-		g.consents, g.given = map[string]Consent{}, now
+	if g.consents == nil || now-g.firstConsentAt > consentRetention*w.p.Hold {
+		g.consents, g.firstConsentAt = map[string]Consent{}, now
 	}
 	g.consents[m.Witness] = m.Consent
 	w.seen[m.Session] = g
@@ -185,7 +185,7 @@ func (w *failureDetector) tryReap(s Session) {
 	}
 }
 
-func (w *failureDetector) reaped(s Session) {
+func (w *failureDetector) recordReaped(s Session) {
 	delete(w.seen, s)
 	w.order = sorted(w.seen)
 }
@@ -234,7 +234,7 @@ func (w *failureDetector) needsReport(s Session) bool {
 	return !came && !w.off.has(RuleReportBook)
 }
 
-func (w *failureDetector) reported(m Report) {
+func (w *failureDetector) recordReport(m Report) {
 	c := w.closing
 	if c == nil || m.Epoch != c.epoch || !w.p.isWitness(m.Witness) || !sameSessions(m.Missing, c.missing) || !m.Old {
 		return

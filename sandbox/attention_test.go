@@ -15,7 +15,7 @@ func TestAttentionIdle(t *testing.T) {
 		c.attention()
 	}
 	for range 2 {
-		if got := sprint(c.answer()); got != attentionAck {
+		if got := sprint(c.readResponse()); got != attentionAck {
 			t.Errorf("answer %s", got)
 		}
 	}
@@ -32,10 +32,10 @@ func TestAttentionRunning(t *testing.T) {
 		waitFor(t, "the request runs", func() bool { return s.Stats().Requests == 2*round+1 })
 		c.attention()
 		// The response comes first, in a message of its own.
-		if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
+		if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 			t.Errorf("response %s", got)
 		}
-		if got := sprint(c.answer()); got != attentionAck {
+		if got := sprint(c.readResponse()); got != attentionAck {
 			t.Errorf("acknowledgement %s", got)
 		}
 		if ts := c.batch("select 1"); find(ts, tds.TokenRow) == nil {
@@ -55,10 +55,10 @@ func TestAttentionInRPC(t *testing.T) {
 	b = append(b, rpc("", tds.ProcExecuteSQL, param("", p, "wait"))...)
 	c.send(tds.PacketRPC, 0, b)
 	c.attention()
-	if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
+	if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 		t.Errorf("response %s", got)
 	}
-	if got := sprint(c.answer()); got != attentionAck {
+	if got := sprint(c.readResponse()); got != attentionAck {
 		t.Errorf("acknowledgement %s", got)
 	}
 }
@@ -80,7 +80,7 @@ func TestAttentionMidResult(t *testing.T) {
 	if last.done.Status != tds.DoneError || ts[len(ts)-2].row == nil {
 		t.Errorf("response ends in %v", ts[len(ts)-2:])
 	}
-	if got := sprint(c.answer()); got != attentionAck {
+	if got := sprint(c.readResponse()); got != attentionAck {
 		t.Errorf("acknowledgement %s", got)
 	}
 }
@@ -91,7 +91,7 @@ func TestRequestTakenBack(t *testing.T) {
 	c := connect(t, s, tds.Login7{})
 	text := tds.SQLBatch{Text: "wait"}.Append(nil, c.version)
 	c.send(tds.PacketSQLBatch, tds.StatusIgnore, text)
-	if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
+	if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 		t.Errorf("response %s", got)
 	}
 	if n := s.Stats().Requests; n != 0 {
@@ -109,11 +109,11 @@ func TestPipelinedRequests(t *testing.T) {
 	c.sendBatch("rows 20000", 0)
 	c.sendBatch("select 1", 0)
 	c.sendBatch("select 2", 0)
-	if ts := c.answer(); len(ts) != 20002 {
+	if ts := c.readResponse(); len(ts) != 20002 {
 		t.Errorf("%d tokens", len(ts))
 	}
 	for want := range int64(2) {
-		if ts := c.answer(); ts[1].row[0] != want+1 {
+		if ts := c.readResponse(); ts[1].row[0] != want+1 {
 			t.Errorf("tokens %v", ts)
 		}
 	}

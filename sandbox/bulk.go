@@ -35,7 +35,7 @@ func (s *session) bulkLoad(h tds.Header, first []byte) error {
 	}
 	stopped := s.stop()
 	if r.attention || r.discarded() {
-		return s.bulkTakenBack(r.attention)
+		return s.handleWithdrawnBulk(r.attention)
 	}
 	var refused *tsql.Error
 	if errors.As(err, &refused) && ctx.Err() == nil {
@@ -52,8 +52,8 @@ func (s *session) bulkLoad(h tds.Header, first []byte) error {
 	return errors.Join(s.conclude(ctx, err), stopped)
 }
 
-func (s *session) bulkTakenBack(attention bool) error {
-	if err := s.discarded(); err != nil || !attention {
+func (s *session) handleWithdrawnBulk(attention bool) error {
+	if err := s.respondToWithdrawn(); err != nil || !attention {
 		return err
 	}
 	return s.acknowledge()
@@ -99,9 +99,9 @@ type bulkReader struct {
 
 func (r *bulkReader) discarded() bool { return r.last.EOM() && r.last.Status&tds.StatusIgnore != 0 }
 
-// more reads packets until the undecoded data has doubled, so that the total cost of retrying after
+// readMore reads packets until the undecoded data has doubled, so that the total cost of retrying after
 // each call is linear.
-func (r *bulkReader) more() error {
+func (r *bulkReader) readMore() error {
 	if r.at > 0 {
 		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
 		r.at = 0
@@ -179,7 +179,7 @@ func (r *bulkReader) try(f func(b []byte) (int, error)) error {
 		if !errors.Is(err, tds.ErrShort) {
 			return err
 		}
-		if err := r.more(); err != nil {
+		if err := r.readMore(); err != nil {
 			return err
 		}
 	}

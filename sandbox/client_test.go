@@ -69,7 +69,7 @@ func (c *client) login(l tds.Login7) []token {
 		l.Version = c.version
 	}
 	c.send(tds.PacketLogin7, 0, l.Append(nil))
-	return c.answer()
+	return c.readResponse()
 }
 
 // connect logs in without encryption.
@@ -119,8 +119,8 @@ func (c *client) tryRecv() (tds.Message, error) {
 	return m, err
 }
 
-// answer reads one response message.
-func (c *client) answer() []token {
+// readResponse reads one response message.
+func (c *client) readResponse() []token {
 	c.t.Helper()
 	ts := parse(c.t, c.recv().Payload, c.version)
 	for _, tk := range ts {
@@ -137,7 +137,7 @@ func (c *client) answer() []token {
 func (c *client) batch(sql string) []token {
 	c.t.Helper()
 	c.sendBatch(sql, 0)
-	return c.answer()
+	return c.readResponse()
 }
 
 func (c *client) sendBatch(sql string, st tds.Status) {

@@ -25,7 +25,7 @@ func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Colu
 		w := tds.Column{Name: c.Name, Type: wireType(c.Type, v), Flags: tds.ColUnknownUpdate}
 		if c.Nullable {
 			w.Flags |= tds.ColNullable
-		} else if id, ok := withoutNulls[w.Type]; ok {
+		} else if id, ok := notNullTypes[w.Type]; ok {
 			w.Type.ID = id
 		}
 		switch {
@@ -46,9 +46,9 @@ func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Colu
 	return dst
 }
 
-// withoutNulls maps a nullable type and its width to the type of a NOT NULL column:
+// notNullTypes maps a nullable type and its width to the type of a NOT NULL column:
 // drivers read such values without a length (MS-TDS 2.2.5.4.1).
-var withoutNulls = map[tds.TypeInfo]tds.TypeID{
+var notNullTypes = map[tds.TypeInfo]tds.TypeID{
 	{ID: tds.TypeBitN, Size: 1}: tds.TypeBit,
 	{ID: tds.TypeIntN, Size: 1}: tds.TypeInt1, {ID: tds.TypeIntN, Size: 2}: tds.TypeInt2,
 	{ID: tds.TypeIntN, Size: 4}: tds.TypeInt4, {ID: tds.TypeIntN, Size: 8}: tds.TypeInt8,
@@ -64,7 +64,7 @@ func wireType(t tds.TypeInfo, v tds.Version) tds.TypeInfo {
 		t.Size = n
 	}
 	if !v.AtLeast(tds.V73A) {
-		if n := clockTextSize(t.ID, t.Scale); n > 0 {
+		if n := dateTimeTextSize(t.ID, t.Scale); n > 0 {
 			return tds.TypeInfo{ID: tds.TypeNVarChar, Size: 2 * n, Collation: latin1}
 		}
 	}
@@ -81,9 +81,9 @@ func wireType(t tds.TypeInfo, v tds.Version) tds.TypeInfo {
 	return t
 }
 
-// clockTextSize returns the length in characters of the text that replaces a TDS 7.3 type, or 0 for
+// dateTimeTextSize returns the length in characters of the text that replaces a TDS 7.3 type, or 0 for
 // other types.
-func clockTextSize(id tds.TypeID, scale byte) int {
+func dateTimeTextSize(id tds.TypeID, scale byte) int {
 	fraction := 0
 	if scale > 0 {
 		fraction = int(scale) + 1

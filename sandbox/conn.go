@@ -17,7 +17,7 @@ type conn struct {
 	srv    *Server
 	raw    net.Conn // the underlying TCP connection
 	faults []Fault
-	seen   *witnessed
+	seen   *connRecord
 
 	stream net.Conn // the connection that carries the packets: TCP or TLS
 	// encrypted means that the whole session uses TLS.
@@ -53,7 +53,7 @@ func (c *conn) serve() {
 		delete(c.srv.conns, c)
 		c.srv.mu.Unlock()
 	}()
-	defer c.contain()
+	defer c.recoverPanic()
 	if _, ok := c.fault(RefuseConnect); ok {
 		c.reset()
 		return
@@ -78,9 +78,9 @@ func (c *conn) serve() {
 	c.end("session", ses.run())
 }
 
-// contain ends a connection that panicked, as an access violation does in SQL
+// recoverPanic ends a connection that panicked, as an access violation does in SQL
 // Server, while all others go on.
-func (c *conn) contain() {
+func (c *conn) recoverPanic() {
 	if p := recover(); p != nil {
 		c.srv.log.Error("panic", "client", c.raw.RemoteAddr(), "panic", p, "stack", string(debug.Stack()))
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// contained looks up a contained database user, which is distinct from a server login of the same
+// findContainedUser looks up a contained database user, which is distinct from a server login of the same
 // name. found is false if the database has no such user.
-func (o *Options) contained(database, user, password string) (l Login, found, right bool) {
+func (o *Options) findContainedUser(database, user, password string) (l Login, found, right bool) {
 	for _, u := range o.Contained {
 		if strings.EqualFold(u.Database, database) && strings.EqualFold(u.Name, user) {
 			return Login{Password: u.Password, Database: u.Database}, true, subtle.ConstantTimeCompare([]byte(u.Password), []byte(password)) == 1

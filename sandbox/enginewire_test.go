@@ -61,7 +61,7 @@ func TestEngineReset(t *testing.T) {
 	}
 	c.tran = 0
 	c.sendBatch("SELECT DB_NAME(), @@TRANCOUNT, @@LOCK_TIMEOUT", tds.StatusReset)
-	ts := c.answer()
+	ts := c.readResponse()
 	if ts[0].env.Type != tds.EnvResetConnection {
 		t.Fatalf("tokens %v", ts)
 	}
@@ -81,10 +81,10 @@ func TestEngineAttentionKeepsTransaction(t *testing.T) {
 	c.batch("INSERT INTO t VALUES (1)")
 	c.sendBatch("WAITFOR DELAY '00:01:00'", 0)
 	c.attention()
-	if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
+	if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 		t.Errorf("response %s", got)
 	}
-	if got := sprint(c.answer()); got != attentionAck {
+	if got := sprint(c.readResponse()); got != attentionAck {
 		t.Errorf("acknowledgement %s", got)
 	}
 	c.batch("COMMIT")
@@ -108,7 +108,7 @@ func TestEngineBulkError(t *testing.T) {
 			data, _ = appendValue(data, &intType, int64(1))
 		}
 		c.send(tds.PacketBulkLoad, 0, tds.Done{}.Append(data, c.version))
-		if e := find(c.answer(), tds.TokenError); e == nil || e.msg.Number != tc.number {
+		if e := find(c.readResponse(), tds.TokenError); e == nil || e.msg.Number != tc.number {
 			t.Errorf("%s: %v", tc.stmt, e)
 		}
 	}

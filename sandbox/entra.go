@@ -19,7 +19,7 @@ type Entra struct {
 const entraResource = "https://database.windows.net/"
 
 // authenticateToken authenticates a login with the FEDAUTH feature (MS-TDS 2.2.6.4).
-func (c *conn) authenticateToken(a *loginAnswer, r *packetReader, feature []byte) (user string, err error) {
+func (c *conn) authenticateToken(a *loginResponder, r *packetReader, feature []byte) (user string, err error) {
 	const securityToken, msal = 1, 2
 	e := c.srv.opts.Entra
 	if e == nil {
@@ -33,7 +33,7 @@ func (c *conn) authenticateToken(a *loginAnswer, r *packetReader, feature []byte
 		if err := c.send(0, e.info()); err != nil {
 			return "", err
 		}
-		m, err := r.message(tds.MaxLogin7)
+		m, err := r.readMessage(tds.MaxLogin7)
 		if err != nil {
 			return "", err
 		}

@@ -179,13 +179,13 @@ func TestBulkLoadThatFails(t *testing.T) {
 	data := append(tds.AppendColMetadata(nil, []tds.Column{{Name: "id", Type: intType}}, c.version), byte(tds.TokenRow))
 	data, _ = appendValue(data, &intType, int64(1))
 	c.send(tds.PacketBulkLoad, 0, tds.Done{}.Append(data, c.version))
-	if got := line(c.answer()); got != "ERR:2627 INFO:3621 DONE:2/f0/0" {
+	if got := line(c.readResponse()); got != "ERR:2627 INFO:3621 DONE:2/f0/0" {
 		t.Errorf("duplicate row: %s", got)
 	}
 	c.batch("INSERT BULK k (id int)")
 	for _, want := range []string{"DONE:22/fd/0", "DONE:20/fd/0"} {
 		c.attention()
-		if got := line(c.answer()); got != want {
+		if got := line(c.readResponse()); got != want {
 			t.Errorf("attention: %s, want %s", got, want)
 		}
 	}

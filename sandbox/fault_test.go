@@ -100,8 +100,8 @@ func TestFaultLateAnswer(t *testing.T) {
 	s.SetFault(Fault{Kind: LateAnswer, Delay: time.Hour})
 	c.sendBatch("select 1", 0)
 	c.attention()
-	c.answer()
-	if got := sprint(c.answer()); got != attentionAck {
+	c.readResponse()
+	if got := sprint(c.readResponse()); got != attentionAck {
 		t.Errorf("acknowledgement %s", got)
 	}
 }
@@ -127,7 +127,7 @@ func TestFaultReset(t *testing.T) {
 	c := connect(t, s, tds.Login7{})
 	s.SetFault(Fault{Kind: RejectReset})
 	c.sendBatch("select 1", tds.StatusReset)
-	if ts := c.answer(); ts[0].kind != tds.TokenColMetadata || e.resets != 0 {
+	if ts := c.readResponse(); ts[0].kind != tds.TokenColMetadata || e.resets != 0 {
 		t.Errorf("tokens %v", ts)
 	}
 	s.SetFault(Fault{Kind: CloseOnReset})

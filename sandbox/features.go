@@ -19,7 +19,7 @@ const (
 
 // features returns the acknowledgements of the requested features that the server supports. A
 // client disconnects if it receives one that it did not request.
-func (a *loginAnswer) features() []tds.Feature {
+func (a *loginResponder) features() []tds.Feature {
 	if !a.version.AtLeast(tds.V74) {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (a *loginAnswer) features() []tds.Feature {
 }
 
 // encryption returns the negotiated version of column encryption, or 0 for none.
-func (a *loginAnswer) encryption() byte {
+func (a *loginResponder) encryption() byte {
 	for _, f := range a.features() {
 		if f.ID == tds.FeatureColumnEncryption {
 			return f.Data[0]

@@ -244,7 +244,7 @@ func TestManySessions(t *testing.T) {
 		c.sendBatch("select 1", 0)
 	}
 	for _, c := range clients {
-		if ts := c.answer(); find(ts, tds.TokenRow) == nil {
+		if ts := c.readResponse(); find(ts, tds.TokenRow) == nil {
 			t.Fatalf("tokens %v", ts)
 		}
 	}

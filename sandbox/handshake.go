@@ -44,7 +44,7 @@ func (c *conn) handshake() (*tds.Login7, *packetReader, error) {
 		src = &recordRules{src: src}
 	}
 	r := newPacketReader(src)
-	m, err := r.message(tds.MaxLogin7)
+	m, err := r.readMessage(tds.MaxLogin7)
 	if err != nil {
 		return nil, nil, err
 	}

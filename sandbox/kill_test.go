@@ -15,7 +15,7 @@ func TestKill(t *testing.T) {
 	if !s.KillSession(firstSPID) || s.KillSession(99) {
 		t.Error("KillSession does not know its sessions")
 	}
-	if ts := busy.answer(); ts[0].msg == nil || ts[0].msg.Number != 596 {
+	if ts := busy.readResponse(); ts[0].msg == nil || ts[0].msg.Number != 596 {
 		t.Errorf("tokens %v", ts)
 	}
 	busy.expectEOF()

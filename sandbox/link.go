@@ -37,16 +37,16 @@ func (l *Link) Late(n int) time.Duration {
 	return max(late, 0)
 }
 
-// linked is a connection over a link. A close is not delayed: the server's connection counter
+// linkedConn is a connection over a link. A close is not delayed: the server's connection counter
 // (witness) counts the clients that have closed, not those whose last packet has arrived.
-type linked struct {
+type linkedConn struct {
 	*net.TCPConn
 	link *Link
 	done <-chan struct{} // closed to interrupt all delays
 	hang *hang
 }
 
-func (c linked) Read(b []byte) (int, error) {
+func (c linkedConn) Read(b []byte) (int, error) {
 	n, err := c.TCPConn.Read(b)
 	if n > 0 {
 		c.wait(n)
@@ -55,21 +55,21 @@ func (c linked) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (c linked) Write(b []byte) (int, error) {
+func (c linkedConn) Write(b []byte) (int, error) {
 	c.wait(len(b))
 	c.hang.wait(c.done)
 	return c.TCPConn.Write(b)
 }
 
-// over puts a new connection on the link, if there is one.
-func (s *Server) over(c net.Conn) net.Conn {
+// wrapInLink puts a new connection on the link, if there is one.
+func (s *Server) wrapInLink(c net.Conn) net.Conn {
 	if t, ok := c.(*net.TCPConn); ok && s.opts.Link != nil {
-		return linked{t, s.opts.Link, s.ctx.Done(), &s.witness.hang}
+		return linkedConn{t, s.opts.Link, s.ctx.Done(), &s.witness.hang}
 	}
 	return c
 }
 
-func (c linked) wait(n int) {
+func (c linkedConn) wait(n int) {
 	late := c.link.Late(n)
 	if late <= 0 {
 		return

@@ -55,7 +55,7 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := loginAnswer{conn: c, login: l, version: v}
+	a := loginResponder{conn: c, login: l, version: v}
 	user, account, err := c.authenticate(&a, r)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 }
 
 // authenticate identifies the user. If it fails, it has already sent the error to the client.
-func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, account Login, err error) {
+func (c *conn) authenticate(a *loginResponder, r *packetReader) (user string, account Login, err error) {
 	l := a.login
 	if feature, ok := l.Feature(tds.FeatureFedAuth); ok {
 		user, err = c.authenticateToken(a, r, feature)
@@ -90,7 +90,7 @@ func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, accou
 		if l.OptionFlags3&tds.LoginChangePassword != 0 {
 			change = &l.NewPassword
 		}
-		if u, found, right := c.srv.opts.contained(l.Database, l.UserName, l.Password); right {
+		if u, found, right := c.srv.opts.findContainedUser(l.Database, l.UserName, l.Password); right {
 			return l.UserName, u, nil
 		} else if found {
 			return "", account, a.failUser(l.UserName)
@@ -116,7 +116,7 @@ func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, accou
 	if err := c.send(0, tds.AppendSSPI(nil, s.Challenge)); err != nil {
 		return "", account, err
 	}
-	m, err := r.message(tds.MaxLogin7)
+	m, err := r.readMessage(tds.MaxLogin7)
 	if err != nil {
 		return "", account, err
 	}
@@ -130,7 +130,7 @@ func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, accou
 }
 
 // verifyToken authenticates a client with SSPI.Verify.
-func (c *conn) verifyToken(a *loginAnswer, s *SSPI) (user string, err error) {
+func (c *conn) verifyToken(a *loginResponder, s *SSPI) (user string, err error) {
 	user, reply, err := s.Verify(a.login.SSPI, c.tlsState)
 	if err != nil {
 		return "", a.fail(18452, 14, fmt.Sprintf("Login failed. The SSPI handshake failed: %v.", err))
@@ -142,7 +142,7 @@ func (c *conn) verifyToken(a *loginAnswer, s *SSPI) (user string, err error) {
 }
 
 // open creates the session and sends the login response.
-func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login) (*session, error) {
+func (c *conn) open(a *loginResponder, r *packetReader, user string, account Login) (*session, error) {
 	l := a.login
 	ses := newSession(c, r, a.version)
 	ses.packetSize = c.grantPacketSize(l.PacketSize)
@@ -152,7 +152,7 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 		c.srv.removeSession(ses.spid)
 		return nil, a.refuse()
 	}
-	_, contained, _ := c.srv.opts.contained(l.Database, l.UserName, l.Password)
+	_, contained, _ := c.srv.opts.findContainedUser(l.Database, l.UserName, l.Password)
 	engine, err := c.srv.engine.NewSession(ses.spid, tsql.LoginOptions{
 		User: user, Database: l.Database, Language: l.Language, AppName: l.AppName, HostName: l.HostName, ProcessID: l.ClientPID,
 		ANSIDefaults: l.OptionFlags2&tds.LoginODBC != 0 || l.TypeFlags&tds.LoginOLEDB != 0,
@@ -166,7 +166,7 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 	}
 	ses.engine = engine
 	if a.recovers() {
-		ses.recovery.teller, _ = engine.(stateTeller)
+		ses.recovery.reporter, _ = engine.(stateReporter)
 		carried, _ := l.Feature(tds.FeatureSessionRecovery)
 		ok := false
 		a.initial, ok = ses.recovery.begin(carried)
@@ -182,7 +182,7 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 		ses.close()
 		return nil, err
 	}
-	r.agree(ses.packetSize, a.version.AtLeast(tds.V73A))
+	r.applyNegotiated(ses.packetSize, a.version.AtLeast(tds.V73A))
 	ses.out = newResponseWriter(c, ses.spid, ses.packetSize)
 	ses.sink.ses, ses.sink.out = ses, ses.out
 	return ses, nil

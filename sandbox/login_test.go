@@ -166,7 +166,7 @@ func TestEncryptionNegotiation(t *testing.T) {
 				if _, err := c.raw.Write(packets[c.size:]); err != nil {
 					t.Fatal(err)
 				}
-				if ts := c.answer(); find(ts, tds.TokenLoginAck) == nil {
+				if ts := c.readResponse(); find(ts, tds.TokenLoginAck) == nil {
 					t.Fatalf("tokens %v", ts)
 				}
 			}
@@ -253,7 +253,7 @@ func TestSSPI(t *testing.T) {
 			t.Fatalf("tokens %v", ts)
 		}
 		c.send(tds.PacketSSPI, 0, []byte(reply))
-		if ack := find(c.answer(), tds.TokenLoginAck); (ack != nil) != (reply == "reply") {
+		if ack := find(c.readResponse(), tds.TokenLoginAck); (ack != nil) != (reply == "reply") {
 			t.Errorf("reply %q: LOGINACK %v", reply, ack)
 		}
 	}
@@ -280,7 +280,7 @@ func TestSSPIVerify(t *testing.T) {
 		t.Errorf("a forged token got %v", ts)
 	}
 	c, ts := login("ticket")
-	if len(ts) != 1 || string(ts[0].body) != "proof" || find(c.answer(), tds.TokenLoginAck) == nil {
+	if len(ts) != 1 || string(ts[0].body) != "proof" || find(c.readResponse(), tds.TokenLoginAck) == nil {
 		t.Fatalf("tokens %v", ts)
 	}
 	e.mu.Lock()

@@ -16,8 +16,8 @@ const progName = "Microsoft SQL Server\x00\x00"
 // latin1 is SQL_Latin1_General_CP1_CI_AS, the server's collation.
 var latin1 = [5]byte{0x09, 0x04, 0xD0, 0x00, 0x34}
 
-// loginAnswer builds the server's responses to one LOGIN7.
-type loginAnswer struct {
+// loginResponder builds the server's responses to one LOGIN7.
+type loginResponder struct {
 	conn    *conn
 	login   *tds.Login7
 	version tds.Version
@@ -25,13 +25,13 @@ type loginAnswer struct {
 	resumed recovery
 }
 
-func (a *loginAnswer) message(dst []byte, number int32, class byte, text string) []byte {
+func (a *loginResponder) message(dst []byte, number int32, class byte, text string) []byte {
 	e := tds.ServerError{Number: number, State: 1, Class: class, Text: text, Server: a.conn.srv.opts.ServerName, Line: 1}
 	return e.Append(dst, a.version)
 }
 
 // finish sends a final response, after which the server closes the connection.
-func (a *loginAnswer) finish(tokens []byte) error {
+func (a *loginResponder) finish(tokens []byte) error {
 	c := a.conn
 	if err := c.send(0, tokens); err != nil {
 		return err
@@ -50,33 +50,33 @@ func (a *loginAnswer) finish(tokens []byte) error {
 const lingerTime = time.Second
 
 // failure sends ERROR tokens and DONE, and counts a failed login.
-func (a *loginAnswer) failure(tokens []byte) error {
+func (a *loginResponder) failure(tokens []byte) error {
 	a.conn.srv.witness.loginFailed(a.conn.seen, a.login.UserName, a.login.Database)
 	return a.finish(tds.Done{Status: tds.DoneError}.Append(tokens, a.version))
 }
 
-func (a *loginAnswer) fail(number int32, class byte, text string) error {
+func (a *loginResponder) fail(number int32, class byte, text string) error {
 	return a.failure(a.message(nil, number, class, text))
 }
 
 func loginFailedText(user string) string { return fmt.Sprintf("Login failed for user '%s'.", user) }
 
-func (a *loginAnswer) failUser(user string) error { return a.fail(18456, 14, loginFailedText(user)) }
+func (a *loginResponder) failUser(user string) error { return a.fail(18456, 14, loginFailedText(user)) }
 
-func (a *loginAnswer) noDatabase(user string) error {
+func (a *loginResponder) noDatabase(user string) error {
 	b := a.message(nil, 4060, 11, fmt.Sprintf("Cannot open database \"%s\" requested by the login. The login failed.", a.login.Database))
 	return a.failure(a.message(b, 18456, 14, loginFailedText(user)))
 }
 
 // refuse rejects a login beyond MaxConnections. The refusal has already been counted.
-func (a *loginAnswer) refuse() error {
+func (a *loginResponder) refuse() error {
 	b := a.message(nil, 17809, 20, fmt.Sprintf("Could not connect because the maximum number of '%d' user connections has already been reached. The system administrator can use sp_configure to increase the maximum value. The connection has been closed.", a.conn.srv.opts.MaxConnections))
 	return a.finish(tds.Done{Status: tds.DoneError}.Append(b, a.version))
 }
 
 // success returns the response to a successful login, with the tokens in SQL Server's
 // order.
-func (a *loginAnswer) success(packetSize int) []byte {
+func (a *loginResponder) success(packetSize int) []byte {
 	b := a.conn.srv.appendPartner(a.greeting(packetSize))
 	if features := a.features(); len(features) > 0 {
 		b = tds.FeatureExtAck{Features: features}.Append(b)
@@ -84,7 +84,7 @@ func (a *loginAnswer) success(packetSize int) []byte {
 	return tds.Done{}.Append(b, a.version)
 }
 
-func (a *loginAnswer) greeting(packetSize int) []byte {
+func (a *loginResponder) greeting(packetSize int) []byte {
 	language := cmp.Or(a.resumed.language, a.login.Language, "us_english")
 	database := cmp.Or(a.resumed.database, a.login.Database)
 	v, version := a.version, a.conn.srv.opts.Product.Version()
@@ -101,7 +101,7 @@ func (a *loginAnswer) greeting(packetSize int) []byte {
 }
 
 // recovers reports whether session recovery is enabled for this login. It never is with MARS.
-func (a *loginAnswer) recovers() bool {
+func (a *loginResponder) recovers() bool {
 	if a.conn.mars {
 		return false
 	}
@@ -110,7 +110,7 @@ func (a *loginAnswer) recovers() bool {
 }
 
 // route redirects the client to another server. The client then closes the connection.
-func (a *loginAnswer) route(to tds.Routing) error {
+func (a *loginResponder) route(to tds.Routing) error {
 	b := a.greeting(tds.DefaultPacketSize)
 	b = tds.EnvChange{Type: tds.EnvRouting, Routing: to}.Append(b)
 	return a.finish(tds.Done{}.Append(b, a.version))

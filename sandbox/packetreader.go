@@ -20,12 +20,12 @@ const (
 // packetReader reads a client's packets and enforces SQL Server's rules for them. Slices it returns
 // are valid until the next call.
 type packetReader struct {
-	packets    *tds.PacketReader
-	packetSize int  // largest packet allowed, header included
-	exact      bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
-	short      int  // size of a packet that was too short, which only an attention may follow; otherwise 0
-	watch      *watch
-	body       []byte // assembled message of several packets
+	packets         *tds.PacketReader
+	packetSize      int  // largest packet allowed, header included
+	exact           bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
+	shortPacketSize int  // size of a packet that was too short, which only an attention may follow; otherwise 0
+	watch           *watch
+	body            []byte // assembled message of several packets
 }
 
 func newPacketReader(src io.Reader) *packetReader {
@@ -37,8 +37,8 @@ func newPacketReader(src io.Reader) *packetReader {
 // bufferSize is one byte more than a packet, as recordRules requires.
 func bufferSize(packetSize int) int { return packetSize + 1 }
 
-// agree applies the settings that were negotiated at login.
-func (r *packetReader) agree(packetSize int, exact bool) {
+// applyNegotiated applies the settings that were negotiated at login.
+func (r *packetReader) applyNegotiated(packetSize int, exact bool) {
 	if packetSize != r.packetSize {
 		r.packets.Resize(bufferSize(packetSize))
 	}
@@ -72,28 +72,28 @@ func (r *packetReader) read() (tds.Header, []byte, error) {
 		return h, nil, err
 	case h.Length > r.packetSize:
 		return h, nil, fmt.Errorf("%w: packet of %d bytes, %d were agreed", errProtocol, h.Length, r.packetSize)
-	case r.short > 0 && h.Type != tds.PacketAttention:
-		return h, nil, fmt.Errorf("%w: packet of %d bytes within a message, %d were agreed", errProtocol, r.short, r.packetSize)
+	case r.shortPacketSize > 0 && h.Type != tds.PacketAttention:
+		return h, nil, fmt.Errorf("%w: packet of %d bytes within a message, %d were agreed", errProtocol, r.shortPacketSize, r.packetSize)
 	}
-	r.short = 0
+	r.shortPacketSize = 0
 	if r.exact && !h.EOM() && h.Length != r.packetSize {
-		r.short = h.Length
+		r.shortPacketSize = h.Length
 	}
 	return h, p[tds.HeaderSize:], nil
 }
 
-// message reads a whole message of at most limit bytes.
-func (r *packetReader) message(limit int) (message, error) {
+// readMessage reads a whole message of at most limit bytes.
+func (r *packetReader) readMessage(limit int) (message, error) {
 	h, p, err := r.next()
 	if err != nil {
 		return message{}, err
 	}
-	return r.rest(h, p, limit)
+	return r.readRest(h, p, limit)
 }
 
-// rest completes the message whose first packet is h and p. An attention in the
+// readRest completes the message whose first packet is h and p. An attention in the
 // middle of a message replaces it.
-func (r *packetReader) rest(h tds.Header, p []byte, limit int) (message, error) {
+func (r *packetReader) readRest(h tds.Header, p []byte, limit int) (message, error) {
 	m := message{typ: h.Type, status: h.Status, payload: p}
 	if h.EOM() {
 		return m, nil

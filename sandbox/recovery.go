@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// stateTeller is an EngineSession that reports its state, for session recovery.
-type stateTeller interface {
+// stateReporter is an EngineSession that reports its state, for session recovery.
+type stateReporter interface {
 	States() []tsql.State
 	// Restore applies a client's recovery data to a new session.
 	Restore(database, language string, states map[byte][]byte) bool
@@ -20,10 +20,10 @@ type stateTeller interface {
 // recovery is the session state that has been reported to a client. The zero value is for a client
 // that did not request session recovery.
 type recovery struct {
-	teller stateTeller
-	login  map[byte]tsql.State // the state after the login
-	told   map[byte]tsql.State
-	seq    uint32
+	reporter stateReporter
+	login    map[byte]tsql.State // the state after the login
+	reported map[byte]tsql.State
+	seq      uint32
 	// cancelled marks the next report as that of a cancelled request.
 	cancelled bool
 
@@ -46,11 +46,11 @@ func cancelState(cancelled bool) tsql.State {
 // acknowledgement. from is the client's recovery data, if any; ok is false if it cannot be
 // restored.
 func (r *recovery) begin(from []byte) (ack []byte, ok bool) {
-	if r.teller == nil {
+	if r.reporter == nil {
 		return nil, len(from) == 0
 	}
 	r.login = map[byte]tsql.State{}
-	for _, s := range r.teller.States() {
+	for _, s := range r.reporter.States() {
 		r.login[s.ID] = s
 	}
 	r.login[stateCancel] = cancelState(false)
@@ -61,8 +61,8 @@ func (r *recovery) begin(from []byte) (ack []byte, ok bool) {
 		}
 	}
 	var states []tds.SessionStateValue
-	for _, s := range r.teller.States() {
-		r.told[s.ID] = s
+	for _, s := range r.reporter.States() {
+		r.reported[s.ID] = s
 		states = append(states, tds.SessionStateValue{ID: s.ID, Value: s.Value})
 	}
 	return tds.AppendSessionStates(nil, states), true
@@ -84,7 +84,7 @@ func (r *recovery) resume(from []byte) error {
 		}
 	}
 	r.database, r.language = cmp.Or(d.Current.Database, d.Initial.Database), cmp.Or(d.Current.Language, d.Initial.Language)
-	if !r.teller.Restore(r.database, r.language, states) {
+	if !r.reporter.Restore(r.database, r.language, states) {
 		return errNoRecovery
 	}
 	return nil
@@ -92,20 +92,20 @@ func (r *recovery) resume(from []byte) error {
 
 // reset assumes that the client has reverted to the login state. State that survives a reset, such
 // as the isolation level, is reported again.
-func (r *recovery) reset() { r.told = maps.Clone(r.login) }
+func (r *recovery) reset() { r.reported = maps.Clone(r.login) }
 
 // append appends the changed states just before a response's final DONE. A token has only one
 // status, so if an unrecoverable state changed, recoverable ones wait for the next response.
 func (r *recovery) append(dst []byte) []byte {
-	if r.teller == nil {
+	if r.reporter == nil {
 		return dst
 	}
 	token := tds.SessionState{SeqNo: r.seq + 1, Recoverable: true}
 	var changed []tsql.State
-	states := append(r.teller.States(), cancelState(r.cancelled))
+	states := append(r.reporter.States(), cancelState(r.cancelled))
 	r.cancelled = false
 	for _, s := range states {
-		was := r.told[s.ID]
+		was := r.reported[s.ID]
 		if s.Recoverable == was.Recoverable && bytes.Equal(s.Value, was.Value) {
 			continue
 		}
@@ -115,7 +115,7 @@ func (r *recovery) append(dst []byte) []byte {
 	for _, s := range changed {
 		if s.Recoverable == token.Recoverable {
 			token.States = append(token.States, tds.SessionStateValue{ID: s.ID, Value: s.Value})
-			r.told[s.ID] = s
+			r.reported[s.ID] = s
 		}
 	}
 	if len(token.States) == 0 {

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// told lists the states in a response, and marks the unrecoverable ones.
-func told(t *testing.T, ts []token) string {
+// reportedStates lists the states in a response, and marks the unrecoverable ones.
+func reportedStates(t *testing.T, ts []token) string {
 	t.Helper()
 	var out []string
 	for i, tk := range ts {
@@ -53,17 +53,17 @@ func TestSessionRecovery(t *testing.T) {
 		{"SET CONTEXT_INFO 0x0102", "11"},
 		{"SELECT 1/0", ""},
 	} {
-		if got := told(t, c.batch(step.sql)); got != step.want {
+		if got := reportedStates(t, c.batch(step.sql)); got != step.want {
 			t.Errorf("%s: told %q, want %q", step.sql, got, step.want)
 		}
 	}
 	c.batch("CREATE TABLE #t (a int)")
 	c.sendBatch("SELECT 1", tds.StatusReset)
-	if got := told(t, c.answer()); got != "7" { // this state survives a reset
+	if got := reportedStates(t, c.readResponse()); got != "7" { // this state survives a reset
 		t.Errorf("after a reset: %q", got)
 	}
 	call := c.call(rpc("sp_executesql", 0, param("", nvType, "SET CONTEXT_INFO 0x01")))
-	if got := told(t, call); got != "11" {
+	if got := reportedStates(t, call); got != "11" {
 		t.Errorf("by an RPC: %q, %v", got, call)
 	}
 }
@@ -91,7 +91,7 @@ func TestSessionIsBroughtAlong(t *testing.T) {
 		t.Errorf("%q became %q", before, got)
 	}
 	again.sendBatch("SELECT 1", tds.StatusReset)
-	again.answer()
+	again.readResponse()
 	if got := seen(again); got != fresh {
 		t.Errorf("after a reset %q, not %q", got, fresh)
 	}
@@ -131,7 +131,7 @@ func TestSessionRecoveryNotAsked(t *testing.T) {
 			if acked != tt.acked {
 				t.Errorf("acknowledged: %v", acked)
 			}
-			if got := told(t, c.batch("SET NOCOUNT ON CREATE TABLE #t (a int)")); (got != "") != tt.acked {
+			if got := reportedStates(t, c.batch("SET NOCOUNT ON CREATE TABLE #t (a int)")); (got != "") != tt.acked {
 				t.Errorf("told %q", got)
 			}
 		})

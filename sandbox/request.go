@@ -61,7 +61,7 @@ func (s *session) reset(status tds.Status) {
 		s.out.buf = tds.EnvChange{Type: tds.EnvResetConnection}.Append(s.out.buf)
 	}
 	if open != 0 && s.engine.Transaction() == 0 {
-		s.ended = open
+		s.resetTransaction = open
 		s.sink.EnvChange(tsql.EnvChange{Kind: tsql.EnvRollback, Transaction: open})
 	}
 }
@@ -73,8 +73,8 @@ func (s *session) checkTransaction(h tds.AllHeaders) bool {
 	if !s.version.AtLeast(tds.V72) {
 		return true
 	}
-	open, ended := s.engine.Transaction(), s.ended
-	s.ended = 0
+	open, ended := s.engine.Transaction(), s.resetTransaction
+	s.resetTransaction = 0
 	switch {
 	case h.Transaction == open:
 		return true
@@ -91,7 +91,7 @@ func (s *session) checkTransaction(h tds.AllHeaders) bool {
 // batch runs the text of a SQLBatch.
 func (s *session) batch(ctx context.Context, text string) error {
 	s.in.watch.arm()
-	if err := s.late(ctx); err != nil {
+	if err := s.delayResponse(ctx); err != nil {
 		return err
 	}
 	if isInsertBulk(text) {
@@ -172,7 +172,7 @@ func (s *session) call(ctx context.Context, payload []byte) error {
 		return nil
 	}
 	s.in.watch.arm()
-	if err := s.late(ctx); err != nil {
+	if err := s.delayResponse(ctx); err != nil {
 		return err
 	}
 	for i := range calls {

@@ -45,7 +45,7 @@ func (s *Server) appendPartner(b []byte) []byte {
 }
 
 // checkRole refuses a login to a database that the server's role does not offer.
-func (a *loginAnswer) checkRole() error {
+func (a *loginResponder) checkRole() error {
 	database := a.login.Database
 	if tsql.IsSystemDatabase(database) {
 		return nil

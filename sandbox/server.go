@@ -216,7 +216,7 @@ func (s *Server) accept(ln net.Listener) {
 			}
 			return
 		}
-		c := &conn{srv: s, raw: s.over(nc), faults: s.faults.take(), seen: s.witness.connected(nc)}
+		c := &conn{srv: s, raw: s.wrapInLink(nc), faults: s.faults.take(), seen: s.witness.connected(nc)}
 		s.mu.Lock()
 		if s.closing || s.outage != nil {
 			if !s.closing {

@@ -22,20 +22,20 @@ const killGrace = 2 * time.Second
 
 // session serves the requests of one login, one at a time.
 type session struct {
-	conn       *conn
-	in         *packetReader
-	out        *responseWriter
-	sink       sink
-	engine     EngineSession
-	version    tds.Version
-	packetSize int
-	spid       int
-	encryption byte   // negotiated version of column encryption; 0: none
-	ended      uint64 // the transaction that this request's reset has rolled back
-	bulk       string // the INSERT BULK whose data must come next
-	rpc        rpcDecoder
-	recovery   recovery
-	streams    *streams // nil unless the login uses MARS
+	conn             *conn
+	in               *packetReader
+	out              *responseWriter
+	sink             sink
+	engine           EngineSession
+	version          tds.Version
+	packetSize       int
+	spid             int
+	encryption       byte   // negotiated version of column encryption; 0: none
+	resetTransaction uint64 // the transaction that this request's reset has rolled back
+	bulk             string // the INSERT BULK whose data must come next
+	rpc              rpcDecoder
+	recovery         recovery
+	streams          *streams // nil unless the login uses MARS
 
 	mu     sync.Mutex
 	ctx    context.Context // shared by successive requests, until one is cancelled
@@ -50,7 +50,7 @@ func newSession(c *conn, r *packetReader, v tds.Version) *session {
 		s.streams = newStreams()
 	}
 	s.ctx, s.cancel = context.WithCancelCause(c.srv.ctx)
-	r.watch = newWatch(r, &c.srv.dog, s.notice)
+	r.watch = newWatch(r, &c.srv.dog, s.handleInput)
 	return s
 }
 
@@ -69,8 +69,8 @@ func (s *session) close() {
 	s.conn.srv.removeSession(s.spid) // otherwise two sessions could have the same ID
 }
 
-// notice handles input that arrives while a request runs.
-func (s *session) notice(p watched) {
+// handleInput handles input that arrives while a request runs.
+func (s *session) handleInput(p watchResult) {
 	switch {
 	case p.err != nil:
 		s.interrupt(errGone)
@@ -138,14 +138,14 @@ func (s *session) run() error {
 			continue
 		}
 		if errors.Is(err, errProtocol) {
-			s.lastWords(4014, 20, "A fatal error occurred while reading the input stream from the network. The session will be terminated (input error: 0, output error: 0).")
+			s.sendFatalError(4014, 20, "A fatal error occurred while reading the input stream from the network. The session will be terminated (input error: 0, output error: 0).")
 		}
 		return err
 	}
 }
 
-// lastWords sends an error before the connection is closed.
-func (s *session) lastWords(number int32, class byte, text string) {
+// sendFatalError sends an error before the connection is closed.
+func (s *session) sendFatalError(number int32, class byte, text string) {
 	s.out.begin()
 	s.sink.begin(s.ctx, false)
 	s.sink.Message(tsql.Message{Number: number, State: 1, Class: class, Text: text})
@@ -165,7 +165,7 @@ func (s *session) serveMessage() error {
 	default:
 		return fmt.Errorf("%w: %v packet in a session", errProtocol, h.Type)
 	}
-	m, err := s.in.rest(h, p, maxRequest)
+	m, err := s.in.readRest(h, p, maxRequest)
 	if err != nil {
 		return err
 	}
@@ -173,9 +173,9 @@ func (s *session) serveMessage() error {
 	case m.typ == tds.PacketAttention:
 		return s.acknowledge()
 	case m.status&tds.StatusIgnore != 0:
-		return s.discarded()
+		return s.respondToWithdrawn()
 	}
-	return s.request(m)
+	return s.serveRequest(m)
 }
 
 // acknowledge sends the acknowledgement of an attention, in a separate message.
@@ -194,17 +194,17 @@ func (s *session) acknowledge() error {
 	return s.out.finish()
 }
 
-// discarded responds to a request that the client withdrew before sending all of it.
-func (s *session) discarded() error {
+// respondToWithdrawn responds to a request that the client withdrew before sending all of it.
+func (s *session) respondToWithdrawn() error {
 	s.out.begin()
 	s.out.buf = tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}.Append(s.out.buf, s.version)
 	return s.out.finish()
 }
 
-// request serves one SQLBatch, RPC or transaction-manager request.
-func (s *session) request(m message) error {
+// serveRequest serves one SQLBatch, RPC or transaction-manager request.
+func (s *session) serveRequest(m message) error {
 	s.conn.srv.requests.Add(1)
-	if err := s.misbehave(m); err != nil {
+	if err := s.applyFaults(m); err != nil {
 		return err
 	}
 	ctx, err := s.start()
@@ -221,8 +221,8 @@ func (s *session) request(m message) error {
 	return errors.Join(s.conclude(ctx, err), stopped)
 }
 
-// misbehave applies the faults that affect a request before it runs.
-func (s *session) misbehave(m message) error {
+// applyFaults applies the faults that affect a request before it runs.
+func (s *session) applyFaults(m message) error {
 	if _, ok := s.conn.fault(StallResponse); ok {
 		return s.conn.stall(s.in)
 	}
@@ -242,8 +242,8 @@ func (s *session) misbehave(m message) error {
 	return nil
 }
 
-// late waits for the delay of a LateAnswer fault.
-func (s *session) late(ctx context.Context) error {
+// delayResponse waits for the delay of a LateAnswer fault.
+func (s *session) delayResponse(ctx context.Context) error {
 	f, ok := s.conn.fault(LateAnswer)
 	if !ok {
 		return nil
@@ -269,10 +269,10 @@ func (s *session) conclude(ctx context.Context, err error) error {
 	case errors.Is(err, errProtocol):
 		return err
 	case errors.Is(cause, errKilled):
-		s.lastWords(596, 21, killStateText)
+		s.sendFatalError(596, 21, killStateText)
 		return errKilled
 	case err != nil && errors.Is(cause, errAttention):
-		k.cancelled()
+		k.endCancelled()
 		return s.out.finish()
 	case err != nil && cause != nil:
 		return cause

@@ -124,16 +124,16 @@ func TestLargeResultIsPacketed(t *testing.T) {
 	}
 }
 
-func readPacket(c *client) (watched, error) {
+func readPacket(c *client) (watchResult, error) {
 	head := make([]byte, tds.HeaderSize)
 	if _, err := io.ReadFull(c.conn, head); err != nil {
-		return watched{}, err
+		return watchResult{}, err
 	}
 	h, err := tds.ParseHeader(head)
 	if err != nil {
-		return watched{}, err
+		return watchResult{}, err
 	}
-	p := watched{header: h, payload: make([]byte, h.Length-tds.HeaderSize)}
+	p := watchResult{header: h, payload: make([]byte, h.Length-tds.HeaderSize)}
 	_, err = io.ReadFull(c.conn, p.payload)
 	return p, err
 }
@@ -163,7 +163,7 @@ func TestPacketOfWrongSizeCloses(t *testing.T) {
 			c := connect(t, s, tds.Login7{Version: tc.v})
 			c.size = tc.size
 			c.send(tds.PacketSQLBatch, 0, text)
-			ts := c.answer()
+			ts := c.readResponse()
 			if failed := ts[0].msg != nil && ts[0].msg.Number == 4014; failed == tc.ok {
 				t.Fatalf("tokens %v", ts)
 			}
@@ -179,7 +179,7 @@ func TestUnexpectedPacketsClose(t *testing.T) {
 	for _, typ := range []tds.PacketType{tds.PacketLogin7, tds.PacketPreLogin, tds.PacketSSPI, tds.PacketFedAuthToken, tds.PacketBulkLoad, 0x53} {
 		c := connect(t, s, tds.Login7{})
 		c.send(typ, 0, []byte{0})
-		if ts := c.answer(); ts[0].msg == nil || ts[0].msg.Number != 4014 {
+		if ts := c.readResponse(); ts[0].msg == nil || ts[0].msg.Number != 4014 {
 			t.Errorf("%v: tokens %v", typ, ts)
 		}
 		c.expectEOF()
@@ -192,7 +192,7 @@ func TestTransactions(t *testing.T) {
 	tm := func(r tds.TransMgr) []token {
 		r.Headers.Transaction = c.tran
 		c.send(tds.PacketTransMgr, 0, r.Append(nil, c.version))
-		return c.answer()
+		return c.readResponse()
 	}
 	if ts := tm(tds.TransMgr{Type: tds.TMBegin}); ts[0].env.Type != tds.EnvBeginTransaction || c.tran == 0 {
 		t.Fatalf("begin: %v", ts)
@@ -233,16 +233,16 @@ func TestReset(t *testing.T) {
 	c := connect(t, s, tds.Login7{})
 	c.batch("begin")
 	c.sendBatch("select 1", tds.StatusReset) // carries the descriptor of the transaction that the reset ends
-	if ts := c.answer(); sprint(ts) != `[env(18 "") env(10 "") 81 row[1] done(fd 010 c1 1)]` {
+	if ts := c.readResponse(); sprint(ts) != `[env(18 "") env(10 "") 81 row[1] done(fd 010 c1 1)]` {
 		t.Errorf("tokens %v", ts)
 	}
 	c.sendBatch("select 1", tds.StatusReset)
-	if ts := c.answer(); sprint(ts) != `[env(18 "") 81 row[1] done(fd 010 c1 1)]` {
+	if ts := c.readResponse(); sprint(ts) != `[env(18 "") 81 row[1] done(fd 010 c1 1)]` {
 		t.Errorf("tokens %v", ts)
 	}
 	c.batch("begin")
 	c.sendBatch("select 1", tds.StatusResetSkipTran)
-	if ts := c.answer(); ts[0].env.Type != tds.EnvResetConnection || find(ts, tds.TokenRow) == nil {
+	if ts := c.readResponse(); ts[0].env.Type != tds.EnvResetConnection || find(ts, tds.TokenRow) == nil {
 		t.Errorf("tokens %v", ts)
 	}
 	e.mu.Lock()
@@ -258,12 +258,12 @@ func TestResetOfAnImpersonator(t *testing.T) {
 	c := connect(t, s, tds.Login7{})
 	c.batch("EXECUTE AS USER = 'guest' SELECT 1 REVERT")
 	c.sendBatch("SELECT 1", tds.StatusReset)
-	if ts := c.answer(); find(ts, tds.TokenRow) == nil {
+	if ts := c.readResponse(); find(ts, tds.TokenRow) == nil {
 		t.Errorf("after REVERT: %v", ts)
 	}
 	c.batch("EXECUTE AS USER = 'guest'")
 	c.sendBatch("SELECT 1", tds.StatusReset)
-	if ts := c.answer(); len(ts) == 0 || ts[0].msg == nil || ts[0].msg.Number != 18059 {
+	if ts := c.readResponse(); len(ts) == 0 || ts[0].msg == nil || ts[0].msg.Number != 18059 {
 		t.Errorf("tokens %v", ts)
 	}
 	if _, err := c.tryRecv(); err == nil {
@@ -308,7 +308,7 @@ func (c *client) call(calls ...[]byte) []token {
 		b = append(b, call...)
 	}
 	c.send(tds.PacketRPC, 0, b)
-	return c.answer()
+	return c.readResponse()
 }
 
 func TestRPC(t *testing.T) {
@@ -355,7 +355,7 @@ func TestBulkLoad(t *testing.T) {
 		t.Fatalf("announced: %v", ts)
 	}
 	c.send(tds.PacketBulkLoad, 0, data)
-	if got := sprint(c.answer()); got != "[done(fd 010 f0 4)]" {
+	if got := sprint(c.readResponse()); got != "[done(fd 010 f0 4)]" {
 		t.Errorf("loaded: %s", got)
 	}
 	e.mu.Lock()
@@ -373,7 +373,7 @@ func TestBulkLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.send(tds.PacketBulkLoad, tds.StatusIgnore, nil)
-	if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
+	if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 		t.Errorf("taken back: %s", got)
 	}
 	if ts := c.batch("select 1"); find(ts, tds.TokenRow) == nil {

@@ -19,18 +19,18 @@ type sink struct {
 	out *responseWriter
 	ctx context.Context // the request's context, checked for every row
 
-	cols    []tds.Column
-	engine  []tsql.Column // the columns as the engine described them
-	convert bool          // the client's version lacks one of the column types
-	rows    int           // rows in this response
+	cols       []tds.Column
+	engineCols []tsql.Column // the columns as the engine described them
+	convert    bool          // the client's version lacks one of the column types
+	rows       int           // rows in this response
 
-	rpc     bool // statements end with DONEINPROC
-	held    tds.Done
-	holding bool // a DONE is pending, until it is known whether more tokens follow
-	failed  bool // an error has been sent since the last DONE
-	result  bool // a result set has begun since the last DONE
-	errors  int
-	fatal   bool // an error that ends the connection has been sent
+	rpc            bool // statements end with DONEINPROC
+	pendingDone    tds.Done
+	hasPendingDone bool // a DONE is pending, until it is known whether more tokens follow
+	failed         bool // an error has been sent since the last DONE
+	result         bool // a result set has begun since the last DONE
+	errors         int
+	fatal          bool // an error that ends the connection has been sent
 
 	hasStatus bool
 	status    int32
@@ -53,19 +53,19 @@ func (k *sink) beginCall() {
 	k.failed, k.errors, k.hasStatus, k.outputs = false, 0, false, k.outputs[:0]
 }
 
-// release sends the pending DONE with the DONE_MORE flag.
-func (k *sink) release() {
-	if k.holding {
-		k.held.Status |= tds.DoneMore
-		k.out.buf = k.held.Append(k.out.buf, k.ses.version)
-		k.holding = false
+// sendPendingDone sends the pending DONE with the DONE_MORE flag.
+func (k *sink) sendPendingDone() {
+	if k.hasPendingDone {
+		k.pendingDone.Status |= tds.DoneMore
+		k.out.buf = k.pendingDone.Append(k.out.buf, k.ses.version)
+		k.hasPendingDone = false
 	}
 }
 
 // Columns begins a result set.
 func (k *sink) Columns(cols []tsql.Column) error {
-	k.release()
-	k.engine, k.result = cols, true
+	k.sendPendingDone()
+	k.engineCols, k.result = cols, true
 	k.cols = wireColumns(k.cols, cols, k.ses.version)
 	k.convert = false
 	for i := range cols {
@@ -86,8 +86,8 @@ func (k *sink) Row(values []tsql.Value) error {
 	}
 	if k.convert {
 		for i := range values {
-			if k.cols[i].Type.ID != k.engine[i].Type.ID {
-				values[i] = wireValue(k.engine[i].Type, values[i])
+			if k.cols[i].Type.ID != k.engineCols[i].Type.ID {
+				values[i] = wireValue(k.engineCols[i].Type, values[i])
 			}
 		}
 	}
@@ -148,16 +148,16 @@ func (k *sink) Done(d tsql.Done) {
 	case d.CurCmd == tds.CurCmdExecute:
 		kind = tds.TokenDoneProc
 	}
-	k.release()
+	k.sendPendingDone()
 	if kind == tds.TokenDoneProc {
 		k.appendStatus()
 	}
-	k.held, k.holding = tds.Done{Kind: kind, CurCmd: d.CurCmd, Count: d.Count}, true
+	k.pendingDone, k.hasPendingDone = tds.Done{Kind: kind, CurCmd: d.CurCmd, Count: d.Count}, true
 	if d.HasCount {
-		k.held.Status = tds.DoneCount
+		k.pendingDone.Status = tds.DoneCount
 	}
 	if failed {
-		k.held.Status |= tds.DoneError
+		k.pendingDone.Status |= tds.DoneError
 	}
 	k.failed, k.result = false, false
 	_ = k.out.flush() // finish reports the error
@@ -173,7 +173,7 @@ func (k *sink) appendStatus() {
 
 // Message sends an ERROR or INFO.
 func (k *sink) Message(m tsql.Message) {
-	k.release()
+	k.sendPendingDone()
 	if m.Class > 10 {
 		k.failed = true
 		k.errors++
@@ -197,7 +197,7 @@ const killStateText = "Cannot continue the execution because the session is in t
 
 // EnvChange sends a change of the session's environment.
 func (k *sink) EnvChange(e tsql.EnvChange) {
-	k.release()
+	k.sendPendingDone()
 	w := tds.EnvChange{Type: tds.EnvType(e.Kind)}
 	switch e.Kind {
 	case tsql.EnvBegin:
@@ -225,7 +225,7 @@ func (k *sink) ReturnValue(ordinal int, p tsql.Param) {
 
 // endCall ends one call of an RPC: status, output parameters, DONEPROC.
 func (k *sink) endCall(more bool) {
-	k.release()
+	k.sendPendingDone()
 	out := k.out
 	if !k.hasStatus && k.errors == 0 {
 		k.status, k.hasStatus = 0, true
@@ -268,24 +268,24 @@ func (k *sink) appendReturnValue(o output) {
 
 // endBatch ends the response to a SQLBatch or a transaction-manager request.
 func (k *sink) endBatch() {
-	if k.held.Kind == tds.TokenDoneInProc {
-		k.release()
+	if k.pendingDone.Kind == tds.TokenDoneInProc {
+		k.sendPendingDone()
 	}
-	if !k.holding {
-		k.held = tds.Done{CurCmd: tds.CurCmdNone}
+	if !k.hasPendingDone {
+		k.pendingDone = tds.Done{CurCmd: tds.CurCmdNone}
 	}
 	if k.failed {
-		k.held.Status |= tds.DoneError
+		k.pendingDone.Status |= tds.DoneError
 	}
 	k.out.buf = k.ses.recovery.append(k.out.buf)
-	k.out.buf = k.held.Append(k.out.buf, k.ses.version)
-	k.holding = false
+	k.out.buf = k.pendingDone.Append(k.out.buf, k.ses.version)
+	k.hasPendingDone = false
 }
 
-// cancelled ends a response that an attention cut short. The attention is
+// endCancelled ends a response that an attention cut short. The attention is
 // acknowledged in a separate message.
-func (k *sink) cancelled() {
-	k.release()
+func (k *sink) endCancelled() {
+	k.sendPendingDone()
 	if k.ses.conn.srv.opts.Product == SQLServer2022 {
 		k.ses.recovery.cancelled = true
 		k.out.buf = k.ses.recovery.append(k.out.buf)

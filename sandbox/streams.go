@@ -82,14 +82,14 @@ func (s *session) serveStream(link *smp.Session) (err error) {
 		}
 	}()
 	c := *s.conn
-	c.stream = &heldBack{Conn: link}
+	c.stream = &bufferedStream{Conn: link}
 	t := &session{
 		conn: &c, in: newPacketReader(link), engine: s.engine, version: s.version, packetSize: s.packetSize,
 		spid: s.spid, encryption: s.encryption, streams: s.streams,
 	}
 	t.ctx, t.cancel = context.WithCancelCause(c.srv.ctx)
-	t.in.watch = newWatch(t.in, &c.srv.dog, t.notice)
-	t.in.agree(t.packetSize, t.version.AtLeast(tds.V73A))
+	t.in.watch = newWatch(t.in, &c.srv.dog, t.handleInput)
+	t.in.applyNegotiated(t.packetSize, t.version.AtLeast(tds.V73A))
 	t.out = newResponseWriter(&c, t.spid, t.packetSize)
 	t.sink.ses, t.sink.out = t, t.out
 	s.streams.mu.Lock()
@@ -126,7 +126,7 @@ func (s *session) enter(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	s.conn.stream.(*heldBack).holding = true
+	s.conn.stream.(*bufferedStream).holding = true
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (s *session) leave() {
 		return
 	}
 	<-s.streams.turn
-	if err := s.conn.stream.(*heldBack).release(); err != nil && s.out.err == nil {
+	if err := s.conn.stream.(*bufferedStream).release(); err != nil && s.out.err == nil {
 		s.out.err = err
 	}
 }
@@ -157,14 +157,14 @@ func (m *streams) kill(c *conn) {
 	_ = c.raw.SetDeadline(time.Now().Add(killGrace))
 }
 
-// heldBack is a stream whose writes can be buffered and sent later. Only one goroutine writes.
-type heldBack struct {
+// bufferedStream is a stream whose writes can be buffered and sent later. Only one goroutine writes.
+type bufferedStream struct {
 	net.Conn
 	holding bool
 	held    []byte
 }
 
-func (h *heldBack) Write(b []byte) (int, error) {
+func (h *bufferedStream) Write(b []byte) (int, error) {
 	if h.holding {
 		h.held = append(h.held, b...)
 		return len(b), nil
@@ -172,7 +172,7 @@ func (h *heldBack) Write(b []byte) (int, error) {
 	return h.Conn.Write(b)
 }
 
-func (h *heldBack) release() error {
+func (h *bufferedStream) release() error {
 	held := h.held
 	h.holding, h.held = false, nil
 	if len(held) == 0 {

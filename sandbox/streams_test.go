@@ -115,14 +115,14 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 	waitFor(t, "requests have come", func() bool { return s.Stats().Requests == 3 })
 	for _, c := range []*client{waiting, running} {
 		c.attention()
-		if tk := find(c.answer(), tds.TokenDone); tk == nil || tk.done.Status&tds.DoneError == 0 {
+		if tk := find(c.readResponse(), tds.TokenDone); tk == nil || tk.done.Status&tds.DoneError == 0 {
 			t.Fatalf("the request was not cancelled: %v", tk)
 		}
-		if tk := find(c.answer(), tds.TokenDone); tk == nil || tk.done.Status&tds.DoneAttention == 0 {
+		if tk := find(c.readResponse(), tds.TokenDone); tk == nil || tk.done.Status&tds.DoneAttention == 0 {
 			t.Fatalf("the attention was not acknowledged: %v", tk)
 		}
 	}
-	if got := value(t, third.answer()); fmt.Sprint(got) != "3" {
+	if got := value(t, third.readResponse()); fmt.Sprint(got) != "3" {
 		t.Error(got)
 	}
 }
@@ -150,7 +150,7 @@ func TestBulkLoadBesideAnotherStream(t *testing.T) {
 	if _, err := load.conn.Write(packets[load.size:]); err != nil {
 		t.Fatal(err)
 	}
-	load.answer()
+	load.readResponse()
 	if got := value(t, other.batch("SELECT COUNT(*) FROM #b")); fmt.Sprint(got) != "2000" {
 		t.Errorf("%v rows", got)
 	}
@@ -170,7 +170,7 @@ func TestKillEndsAllStreams(t *testing.T) {
 			t.Fatal("there is not one session")
 		}
 		if busy {
-			if tk := find(one.answer(), tds.TokenError); tk == nil || tk.msg.Number != 596 {
+			if tk := find(one.readResponse(), tds.TokenError); tk == nil || tk.msg.Number != 596 {
 				t.Errorf("the running request got %v", tk)
 			}
 		}

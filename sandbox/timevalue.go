@@ -15,9 +15,9 @@ const (
 	ticksPerDay      = 300 * secondsPerDay // a datetime tick is 1/300 s
 )
 
-// wall splits a time into the day number of its calendar date, counted from
+// splitWallTime splits a time into the day number of its calendar date, counted from
 // 1970-01-01, and the nanoseconds since midnight.
-func wall(t time.Time) (day int64, ns int64) {
+func splitWallTime(t time.Time) (day int64, ns int64) {
 	_, offset := t.Zone()
 	sec := t.Unix() + int64(offset)
 	day = sec / secondsPerDay
@@ -28,8 +28,8 @@ func wall(t time.Time) (day int64, ns int64) {
 	return day, sec*1e9 + int64(t.Nanosecond())
 }
 
-// unwall is the inverse of wall, in UTC.
-func unwall(day, ns int64) time.Time {
+// joinWallTime is the inverse of wall, in UTC.
+func joinWallTime(day, ns int64) time.Time {
 	return time.Unix(day*secondsPerDay, ns).UTC()
 }
 
@@ -71,11 +71,11 @@ func appendTime(dst []byte, id tds.TypeID, size int, scale byte, t time.Time) []
 	le := binary.LittleEndian
 	if id == tds.TypeDateTimeOffset {
 		_, offset := t.Zone()
-		day, ns := wall(t.UTC())
+		day, ns := splitWallTime(t.UTC())
 		dst = appendDate(appendClock(dst, ns, scale), day)
 		return le.AppendUint16(dst, uint16(int16(offset/60)))
 	}
-	day, ns := wall(t)
+	day, ns := splitWallTime(t)
 	switch id {
 	case tds.TypeDateN:
 		return appendDate(dst, day)
@@ -109,22 +109,22 @@ func decodeTime(id tds.TypeID, scale byte, b []byte) (time.Time, bool) {
 	date := func(b []byte) int64 { return int64(uintN(b[:3])) - epochDayFrom1 }
 	switch id {
 	case tds.TypeDateN:
-		return unwall(date(b), 0), true
+		return joinWallTime(date(b), 0), true
 	case tds.TypeTimeN:
-		return unwall(-epochDayFrom1, at()), true
+		return joinWallTime(-epochDayFrom1, at()), true
 	case tds.TypeDateTime2N:
-		return unwall(date(b[clock:]), at()), true
+		return joinWallTime(date(b[clock:]), at()), true
 	case tds.TypeDateTimeOffset:
 		offset := int(int16(le.Uint16(b[clock+3:]))) * 60
-		return unwall(date(b[clock:]), at()).In(time.FixedZone("", offset)), true
+		return joinWallTime(date(b[clock:]), at()).In(time.FixedZone("", offset)), true
 	}
 	switch len(b) {
 	case 4:
-		return unwall(int64(le.Uint16(b))-epochDayFrom1900, int64(le.Uint16(b[2:]))*60e9), true
+		return joinWallTime(int64(le.Uint16(b))-epochDayFrom1900, int64(le.Uint16(b[2:]))*60e9), true
 	case 8:
 		// Ticks of 1/300 s are shown as thousandths ending in 0, 3 or 7.
 		ms := (int64(le.Uint32(b[4:]))*10 + 1) / 3
-		return unwall(int64(int32(le.Uint32(b)))-epochDayFrom1900, ms*1e6), true
+		return joinWallTime(int64(int32(le.Uint32(b)))-epochDayFrom1900, ms*1e6), true
 	}
 	return time.Time{}, false
 }

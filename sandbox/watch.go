@@ -30,13 +30,13 @@ const (
 type watch struct {
 	word   atomic.Uint64
 	seen   uint64 // word at the previous tick; only the watchdog uses it
-	result chan watched
+	result chan watchResult
 	read   func() (tds.Header, []byte, error)
-	notice func(watched)
+	notice func(watchResult)
 	dog    *watchdog
 }
 
-type watched struct {
+type watchResult struct {
 	header  tds.Header
 	payload []byte
 	err     error
@@ -44,8 +44,8 @@ type watched struct {
 
 // newWatch returns a watch that passes each read result to notice, on a separate
 // goroutine, before collect returns that result.
-func newWatch(r *packetReader, dog *watchdog, notice func(watched)) *watch {
-	return &watch{result: make(chan watched, 1), read: r.read, notice: notice, dog: dog}
+func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
+	return &watch{result: make(chan watchResult, 1), read: r.read, notice: notice, dog: dog}
 }
 
 // arm starts the watch for a request that is about to run. The session must not
@@ -65,7 +65,7 @@ func (w *watch) disarm() {
 }
 
 // collect waits for the packet of a watch that fired; ok is false if it did not fire.
-func (w *watch) collect() (p watched, ok bool) {
+func (w *watch) collect() (p watchResult, ok bool) {
 	v := w.word.Load()
 	if v&watchMask != watchFired {
 		return p, false
@@ -75,9 +75,9 @@ func (w *watch) collect() (p watched, ok bool) {
 	return p, true
 }
 
-// look starts to read if the same request has been running since the previous call. It reports
+// poll starts to read if the same request has been running since the previous call. It reports
 // whether any request has run since.
-func (w *watch) look() (active bool) {
+func (w *watch) poll() (active bool) {
 	v := w.word.Load()
 	active = v != w.seen
 	if v&watchMask == watchArmed {
@@ -91,7 +91,7 @@ func (w *watch) look() (active bool) {
 }
 
 func (w *watch) run() {
-	var p watched
+	var p watchResult
 	p.header, p.payload, p.err = w.read()
 	w.notice(p)
 	w.result <- p
@@ -121,7 +121,7 @@ func (d *watchdog) run() {
 			return
 		case <-tick.C:
 		}
-		if idle++; d.look() {
+		if idle++; d.poll() {
 			idle = 0
 		}
 		if idle < idleTicks {
@@ -129,16 +129,16 @@ func (d *watchdog) run() {
 		}
 		d.awake.Store(false)
 		// Poll once more: a request that began since the last poll did not wake the watchdog.
-		if !d.look() || !d.awake.CompareAndSwap(false, true) {
+		if !d.poll() || !d.awake.CompareAndSwap(false, true) {
 			return
 		}
 		idle = 0
 	}
 }
 
-func (d *watchdog) look() (active bool) {
+func (d *watchdog) poll() (active bool) {
 	d.each(func(w *watch) {
-		if w.look() {
+		if w.poll() {
 			active = true
 		}
 	})

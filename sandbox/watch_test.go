@@ -18,7 +18,7 @@ func TestWatch(t *testing.T) {
 		var reads, noticed atomic.Int32
 		var w *watch
 		dog := &watchdog{start: wg.Go, each: func(look func(*watch)) { look(w) }, done: done}
-		w = newWatch(&packetReader{}, dog, func(watched) { noticed.Add(1) })
+		w = newWatch(&packetReader{}, dog, func(watchResult) { noticed.Add(1) })
 		w.read = func() (tds.Header, []byte, error) {
 			reads.Add(1)
 			return <-packets, nil, nil

@@ -59,13 +59,13 @@ type witness struct {
 	mu     sync.Mutex
 	peers  *peerWatch // nil once the server is closed
 	stats  Stats
-	open   map[uint32]*witnessed
+	open   map[uint32]*connRecord
 	events []Event // ring buffer of the latest events, at most keep
 	oldest int
 }
 
-// witnessed is the witness's record of one TCP connection.
-type witnessed struct {
+// connRecord is the witness's record of one TCP connection.
+type connRecord struct {
 	id       uint32
 	gone     bool // no longer counted: closed by us or by the client
 	session  bool // counted in Sessions
@@ -78,7 +78,7 @@ func newWitness(maxSessions, keep int) (*witness, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &witness{start: time.Now(), max: maxSessions, keep: keep, peers: peers, open: make(map[uint32]*witnessed)}, nil
+	return &witness{start: time.Now(), max: maxSessions, keep: keep, peers: peers, open: make(map[uint32]*connRecord)}, nil
 }
 
 // close stops watching for client disconnects. The counts remain readable.
@@ -94,11 +94,11 @@ func (w *witness) close() error {
 }
 
 // connected counts a connection that was just accepted.
-func (w *witness) connected(conn net.Conn) *witnessed {
+func (w *witness) connected(conn net.Conn) *connRecord {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stats.TotalConnections++
-	c := &witnessed{id: uint32(w.stats.TotalConnections)}
+	c := &connRecord{id: uint32(w.stats.TotalConnections)}
 	if w.peers != nil {
 		// On failure, the connection counts until its goroutine has noticed its end.
 		_ = w.peers.add(conn, c.id)
@@ -112,7 +112,7 @@ func (w *witness) connected(conn net.Conn) *witnessed {
 }
 
 // loggedIn counts a session, or returns false if MaxConnections is reached.
-func (w *witness) loggedIn(c *witnessed, spid int, user, db string) bool {
+func (w *witness) loggedIn(c *connRecord, spid int, user, db string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sweep()
@@ -133,7 +133,7 @@ func (w *witness) loggedIn(c *witnessed, spid int, user, db string) bool {
 	return true
 }
 
-func (w *witness) loginFailed(c *witnessed, user, db string) {
+func (w *witness) loginFailed(c *connRecord, user, db string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.user, c.db = user, db
@@ -142,14 +142,14 @@ func (w *witness) loginFailed(c *witnessed, user, db string) {
 }
 
 // closed stops counting a connection that the server closes.
-func (w *witness) closed(c *witnessed) {
+func (w *witness) closed(c *connRecord) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.open, c.id)
-	w.countOut(c)
+	w.stopCounting(c)
 }
 
-func (w *witness) countOut(c *witnessed) {
+func (w *witness) stopCounting(c *connRecord) {
 	if c.gone {
 		return
 	}
@@ -170,12 +170,12 @@ func (w *witness) sweep() {
 	}
 	w.peers.closed(func(id uint32) {
 		if c := w.open[id]; c != nil {
-			w.countOut(c)
+			w.stopCounting(c)
 		}
 	})
 }
 
-func (w *witness) record(kind EventKind, c *witnessed) {
+func (w *witness) record(kind EventKind, c *connRecord) {
 	if w.keep == 0 {
 		return
 	}

@@ -17,10 +17,10 @@ import (
 
 // captured is one message as a real driver sent it, or the response to it.
 type captured struct {
-	name string // <driver>-<message>[-reply]
-	file []byte
-	msg  Message
-	cut  bool // only the message's first packets were kept
+	name      string // <driver>-<message>[-reply]
+	file      []byte
+	msg       Message
+	truncated bool // only the message's first packets were kept
 }
 
 // capturedMessages reads testdata/captured/*.bin. Each holds one message in its
@@ -87,7 +87,7 @@ func TestCapturedMessages(t *testing.T) {
 			}
 			head, content, _ := strings.Cut(want, ";")
 			state := "complete"
-			if c.cut {
+			if c.truncated {
 				state = "cut"
 			}
 			if got := fmt.Sprintf("payload %d %s", len(c.msg.Payload), state); !strings.HasSuffix(head, got) {
@@ -222,11 +222,11 @@ func (c captured) checkTokens(t *testing.T, want string, v Version) {
 	}
 	var w Walker
 	events, err := walk(&w, v, c.msg.Payload)
-	if err != nil && !(c.cut && errors.Is(err, ErrShort)) {
+	if err != nil && !(c.truncated && errors.Is(err, ErrShort)) {
 		t.Fatal(err)
 	}
 	// In a truncated message, the last row is incomplete.
-	if extra := w.Rows() - rows; extra > 1 || extra == 1 && !c.cut {
+	if extra := w.Rows() - rows; extra > 1 || extra == 1 && !c.truncated {
 		t.Errorf("%d rows, want %d", w.Rows(), rows)
 	}
 	var got []string

@@ -29,9 +29,9 @@ func addCaptured(f *testing.F, add func(payload []byte), types ...PacketType) {
 	}
 }
 
-// stable checks that a decoded value survives a round trip: its encoding decodes
+// checkRoundTrip checks that a decoded value survives a round trip: its encoding decodes
 // to the same value, which encodes to the same bytes again.
-func stable[T any](t *testing.T, v T, encode func(T) []byte, decode func([]byte) (T, error)) {
+func checkRoundTrip[T any](t *testing.T, v T, encode func(T) []byte, decode func([]byte) (T, error)) {
 	t.Helper()
 	b := encode(v)
 	again, err := decode(b)
@@ -83,7 +83,7 @@ func FuzzPreLogin(f *testing.F) {
 			return
 		}
 		if p, err := DecodePreLogin(b); err == nil {
-			stable(t, p, func(p PreLogin) []byte { return p.Append(nil) }, DecodePreLogin)
+			checkRoundTrip(t, p, func(p PreLogin) []byte { return p.Append(nil) }, DecodePreLogin)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func FuzzLogin7(f *testing.F) {
 			return
 		}
 		if l, err := DecodeLogin7(b); err == nil {
-			stable(t, l, func(l Login7) []byte { return l.Append(nil) }, DecodeLogin7)
+			checkRoundTrip(t, l, func(l Login7) []byte { return l.Append(nil) }, DecodeLogin7)
 		}
 	})
 }
@@ -113,7 +113,7 @@ func FuzzFeatures(f *testing.F) {
 		size, sizeErr := featureListSize(b)
 		a, err := DecodeFeatureExtAck(b)
 		if err == nil {
-			stable(t, a, func(a FeatureExtAck) []byte { return a.Append(nil)[1:] }, DecodeFeatureExtAck)
+			checkRoundTrip(t, a, func(a FeatureExtAck) []byte { return a.Append(nil)[1:] }, DecodeFeatureExtAck)
 			if sizeErr != nil || size != len(a.Append(nil))-1 {
 				t.Fatalf("size %d of %d, %v", size, len(a.Append(nil))-1, sizeErr)
 			}
@@ -203,7 +203,7 @@ func FuzzEnvChange(f *testing.F) {
 		}
 		if e, err := DecodeEnvChange(b); err == nil {
 			e.Descriptor()
-			stable(t, e, func(e EnvChange) []byte { return e.Append(nil)[3:] }, DecodeEnvChange)
+			checkRoundTrip(t, e, func(e EnvChange) []byte { return e.Append(nil)[3:] }, DecodeEnvChange)
 		}
 	})
 }
@@ -218,7 +218,7 @@ func FuzzServerError(f *testing.F) {
 			return
 		}
 		if e, err := DecodeServerError(b, v); err == nil {
-			stable(t, e, func(e *ServerError) []byte { return e.Append(nil, v)[3:] },
+			checkRoundTrip(t, e, func(e *ServerError) []byte { return e.Append(nil, v)[3:] },
 				func(b []byte) (*ServerError, error) { return DecodeServerError(b, v) })
 		}
 	})
@@ -231,7 +231,7 @@ func FuzzLoginAck(f *testing.F) {
 			return
 		}
 		if a, err := DecodeLoginAck(b); err == nil {
-			stable(t, a, func(a LoginAck) []byte { return a.Append(nil)[3:] }, DecodeLoginAck)
+			checkRoundTrip(t, a, func(a LoginAck) []byte { return a.Append(nil)[3:] }, DecodeLoginAck)
 		}
 	})
 }
@@ -254,7 +254,7 @@ func FuzzReturnValue(f *testing.F) {
 			t.Fatalf("value is not at %d", r.ValueAt)
 		}
 		if !encryption {
-			stable(t, r, func(r ReturnValue) []byte { return r.Append(nil, v)[1:] },
+			checkRoundTrip(t, r, func(r ReturnValue) []byte { return r.Append(nil, v)[1:] },
 				func(b []byte) (ReturnValue, error) { return DecodeReturnValue(b, v, false) })
 		}
 	})
@@ -274,7 +274,7 @@ func FuzzTypeInfo(f *testing.F) {
 			t.Fatalf("%d of %d bytes", n, len(b))
 		}
 		if err == nil {
-			stable(t, ti, func(ti TypeInfo) []byte { return ti.appendInfo(nil, rpc) }, func(b []byte) (TypeInfo, error) {
+			checkRoundTrip(t, ti, func(ti TypeInfo) []byte { return ti.appendInfo(nil, rpc) }, func(b []byte) (TypeInfo, error) {
 				ti, n, err := DecodeTypeInfo(b, rpc)
 				if err == nil && n != len(b) {
 					err = io.ErrUnexpectedEOF
@@ -301,7 +301,7 @@ func FuzzColMetadata(f *testing.F) {
 			t.Fatalf("%d of %d bytes", n, len(b))
 		}
 		if err == nil {
-			stable(t, cols, func(cols []Column) []byte { return AppendColMetadata(nil, cols, v)[1:] }, func(b []byte) ([]Column, error) {
+			checkRoundTrip(t, cols, func(cols []Column) []byte { return AppendColMetadata(nil, cols, v)[1:] }, func(b []byte) ([]Column, error) {
 				cols, _, err := DecodeColMetadata(b, v)
 				return cols, err
 			})

@@ -33,7 +33,7 @@ func FuzzSQLBatch(f *testing.F) {
 			return
 		}
 		if s, err := DecodeSQLBatch(b, v); err == nil {
-			stable(t, s, func(s SQLBatch) []byte { return s.Append(nil, v) },
+			checkRoundTrip(t, s, func(s SQLBatch) []byte { return s.Append(nil, v) },
 				func(b []byte) (SQLBatch, error) { return DecodeSQLBatch(b, v) })
 		}
 	})
@@ -70,14 +70,14 @@ func walkRPC(t *testing.T, b []byte, v Version) (params int, err error) {
 		if err != nil {
 			return params, err
 		}
-		stable(t, h, func(h RPCHeader) []byte { return h.Append(nil) }, DecodeRPCHeader)
+		checkRoundTrip(t, h, func(h RPCHeader) []byte { return h.Append(nil) }, DecodeRPCHeader)
 		b = b[h.Size:]
 		for len(b) > 0 && !IsRPCSeparator(b[0], v) {
 			p, err := DecodeParamHeader(b)
 			if err != nil {
 				return params, err
 			}
-			stable(t, p, func(p ParamHeader) []byte { return p.Append(nil) }, DecodeParamHeader)
+			checkRoundTrip(t, p, func(p ParamHeader) []byte { return p.Append(nil) }, DecodeParamHeader)
 			n, err := paramValueSize(p.Type, b[p.Size:])
 			if err != nil {
 				return params, err
@@ -105,7 +105,7 @@ func FuzzTransMgr(f *testing.F) {
 			return
 		}
 		if tm, err := DecodeTransMgr(b, v); err == nil {
-			stable(t, tm, func(tm TransMgr) []byte { return tm.Append(nil, v) },
+			checkRoundTrip(t, tm, func(tm TransMgr) []byte { return tm.Append(nil, v) },
 				func(b []byte) (TransMgr, error) { return DecodeTransMgr(b, v) })
 		}
 	})

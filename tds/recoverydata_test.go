@@ -49,7 +49,7 @@ func FuzzRecoveryData(f *testing.F) {
 			return
 		}
 		if d, err := DecodeRecoveryData(b); err == nil {
-			stable(t, d, func(d RecoveryData) []byte { return d.Append(nil) }, DecodeRecoveryData)
+			checkRoundTrip(t, d, func(d RecoveryData) []byte { return d.Append(nil) }, DecodeRecoveryData)
 		}
 	})
 }

@@ -7,24 +7,24 @@ package tds
 // procedure's arguments, in order.
 func ODBCCall(text []byte) (name []byte, ok bool) {
 	c := callText{text: text[:len(text)&^1]}
-	c.skip()
+	c.skipSpace()
 	if c.char() != '{' {
-		return c.nameAlone()
+		return c.parseBareName()
 	}
-	if !c.mark('{') || c.mark('?') && !c.mark('=') {
+	if !c.accept('{') || c.accept('?') && !c.accept('=') {
 		return nil, false
 	}
-	c.skip()
+	c.skipSpace()
 	for _, ch := range []byte("call") {
 		if c.char() != ch {
 			return nil, false
 		}
 		c.at += 2
 	}
-	if !c.blank() {
+	if !c.atSpace() {
 		return nil, false
 	}
-	c.skip()
+	c.skipSpace()
 	from := c.at
 	for quote := byte(0); c.at < len(text); c.at += 2 {
 		ch := c.char()
@@ -40,31 +40,31 @@ func ODBCCall(text []byte) (name []byte, ok bool) {
 		case ch == '"':
 			quote = ch
 			continue
-		case ch != '(' && ch != '}' && !c.blank():
+		case ch != '(' && ch != '}' && !c.atSpace():
 			continue
 		}
 		break
 	}
 	name = text[from:min(c.at, len(c.text))]
-	if c.mark('(') && !c.mark(')') {
-		for more := true; more; more = c.mark(',') {
-			if !c.mark('?') {
+	if c.accept('(') && !c.accept(')') {
+		for more := true; more; more = c.accept(',') {
+			if !c.accept('?') {
 				return nil, false
 			}
 		}
-		if !c.mark(')') {
+		if !c.accept(')') {
 			return nil, false
 		}
 	}
-	ended := c.mark('}')
-	c.skip()
+	ended := c.accept('}')
+	c.skipSpace()
 	return name, ended && len(name) > 0 && c.at >= len(c.text)
 }
 
-// nameAlone parses text that consists only of a name, whose parts may be quoted.
-func (c *callText) nameAlone() (name []byte, ok bool) {
+// parseBareName parses text that consists only of a name, whose parts may be quoted.
+func (c *callText) parseBareName() (name []byte, ok bool) {
 	from, quote := c.at, byte(0)
-	for ; c.at < len(c.text) && (quote != 0 || !c.blank()); c.at += 2 {
+	for ; c.at < len(c.text) && (quote != 0 || !c.atSpace()); c.at += 2 {
 		ch := c.char()
 		switch {
 		case quote != 0:
@@ -81,7 +81,7 @@ func (c *callText) nameAlone() (name []byte, ok bool) {
 		}
 	}
 	name = c.text[from:c.at]
-	c.skip()
+	c.skipSpace()
 	return name, quote == 0 && len(name) > 0 && c.at >= len(c.text)
 }
 
@@ -103,19 +103,19 @@ func (c *callText) char() byte {
 	return c.text[c.at] + 'a' - 'A'
 }
 
-func (c *callText) blank() bool {
+func (c *callText) atSpace() bool {
 	return c.at < len(c.text) && IsSpace(uint16(c.text[c.at])|uint16(c.text[c.at+1])<<8)
 }
 
-func (c *callText) skip() {
-	for c.blank() {
+func (c *callText) skipSpace() {
+	for c.atSpace() {
 		c.at += 2
 	}
 }
 
-// mark skips white space, and then consumes ch if it is next. It reports whether it was.
-func (c *callText) mark(ch byte) bool {
-	c.skip()
+// accept skips white space, and then consumes ch if it is next. It reports whether it was.
+func (c *callText) accept(ch byte) bool {
+	c.skipSpace()
 	if c.char() != ch || ch == 0 {
 		return false
 	}

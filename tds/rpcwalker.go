@@ -29,9 +29,9 @@ const (
 	RPCLost
 )
 
-// maxRPCHeld limits the bytes buffered for an incomplete call header or parameter. Values
+// maxRPCBuffered limits the bytes buffered for an incomplete call header or parameter. Values
 // of types that may be longer are streamed in parts, except table-valued parameters.
-const maxRPCHeld = 68 << 10
+const maxRPCBuffered = 68 << 10
 
 // maxTableReread limits the total bytes of a table-valued parameter that are parsed again as more
 // of it arrives. Packets of 512 bytes stay below the limit; tiny ones would keep a processor busy.
@@ -57,18 +57,18 @@ type RPCWalker struct {
 	Last  bool // for RPCPart: the value ends here
 	Null  bool // for RPCPart: the value is NULL
 
-	version Version
-	state   rpcState
-	chunks  bool // the total length of a streamed PLP value has been read
-	last    bool // the latest payload ends the message
-	told    bool // Next has reported the final step
-	calls   int
-	err     error
-	size    int    // size of the latest payload
-	rest    []byte // unparsed part of the latest payload
-	held    []byte // buffered bytes of an incomplete element
-	skip    uint64 // remaining bytes of ALL_HEADERS, or of a part of a value
-	reread  int    // bytes of an incomplete table parsed so far; see maxTableReread
+	version     Version
+	state       rpcState
+	inChunks    bool // the total length of a streamed PLP value has been read
+	last        bool // the latest payload ends the message
+	endReported bool // Next has reported the final step
+	calls       int
+	err         error
+	size        int    // size of the latest payload
+	rest        []byte // unparsed part of the latest payload
+	buffered    []byte // buffered bytes of an incomplete element
+	skip        uint64 // remaining bytes of ALL_HEADERS, or of a part of a value
+	reread      int    // bytes of an incomplete table parsed so far; see maxTableReread
 }
 
 type rpcState byte
@@ -85,7 +85,7 @@ const (
 // Reset prepares the walker for a message in TDS version v. If headers is true, the
 // input starts at the beginning of the message, and otherwise at its first call.
 func (w *RPCWalker) Reset(v Version, headers bool) {
-	*w = RPCWalker{version: v, held: w.held[:0]}
+	*w = RPCWalker{version: v, buffered: w.buffered[:0]}
 	if headers && v.AtLeast(V72) {
 		w.state = rpcHeaders
 	}
@@ -106,7 +106,7 @@ func (w *RPCWalker) Pending() int {
 	if w.err != nil || w.state != rpcCall {
 		return 0
 	}
-	return len(w.held)
+	return len(w.buffered)
 }
 
 // Next advances to the next step. It returns false when the input so far is consumed.
@@ -116,8 +116,8 @@ func (w *RPCWalker) Next() bool {
 		w.At = w.size - len(w.rest)
 		switch {
 		case w.state == rpcBytes || w.state == rpcSkip:
-			w.bytes()
-		case w.state == rpcParam && len(w.held) == 0 && IsRPCSeparator(w.rest[0], w.version):
+			w.consumeBytes()
+		case w.state == rpcParam && len(w.buffered) == 0 && IsRPCSeparator(w.rest[0], w.version):
 			w.rest, w.state, w.Step = w.rest[1:], rpcCall, RPCSeparator
 		default:
 			w.read()
@@ -127,21 +127,21 @@ func (w *RPCWalker) Next() bool {
 		}
 	}
 	switch {
-	case w.told || w.err == nil && !w.last:
+	case w.endReported || w.err == nil && !w.last:
 		return false
 	case w.err != nil:
 		w.Step = RPCLost
-	case len(w.held) > 0 || w.calls == 0 || w.state > rpcParam:
+	case len(w.buffered) > 0 || w.calls == 0 || w.state > rpcParam:
 		w.Step = RPCCut
 	default:
 		w.Step = RPCEnd
 	}
-	w.told = true
+	w.endReported = true
 	return true
 }
 
-// bytes consumes the available bytes of a part whose size is known.
-func (w *RPCWalker) bytes() {
+// consumeBytes consumes the available bytes of a part whose size is known.
+func (w *RPCWalker) consumeBytes() {
 	n := int(min(w.skip, uint64(len(w.rest))))
 	part := w.rest[:n]
 	w.rest, w.skip = w.rest[n:], w.skip-uint64(n)
@@ -162,27 +162,27 @@ func (w *RPCWalker) bytes() {
 
 // read parses the next element, or buffers it if it is incomplete.
 func (w *RPCWalker) read() {
-	view, before := w.rest, len(w.held)
+	view, before := w.rest, len(w.buffered)
 	if before > 0 {
-		w.held = append(w.held, w.rest[:min(len(w.rest), maxRPCHeld-before)]...)
-		view = w.held
+		w.buffered = append(w.buffered, w.rest[:min(len(w.rest), maxRPCBuffered-before)]...)
+		view = w.buffered
 	}
-	size, err := w.part(view)
+	size, err := w.parseElement(view)
 	switch {
 	case err == nil:
 		w.At -= before
-		w.held, w.rest, w.reread = w.held[:0], w.rest[size-before:], 0
+		w.buffered, w.rest, w.reread = w.buffered[:0], w.rest[size-before:], 0
 		return
-	case !errors.Is(err, ErrShort) || len(view) >= maxRPCHeld || w.reread > maxTableReread:
+	case !errors.Is(err, ErrShort) || len(view) >= maxRPCBuffered || w.reread > maxTableReread:
 		w.err = fmt.Errorf("%w of an RPC request: %w", ErrLostSync, err)
 	case before == 0:
-		w.held = append(w.held, view...)
+		w.buffered = append(w.buffered, view...)
 	}
 	w.rest = nil
 }
 
-// part parses the element at the start of view and returns its size, or ErrShort.
-func (w *RPCWalker) part(view []byte) (size int, err error) {
+// parseElement parses the element at the start of view and returns its size, or ErrShort.
+func (w *RPCWalker) parseElement(view []byte) (size int, err error) {
 	switch w.state {
 	case rpcCall:
 		if w.Call, err = ScanRPC(view); err != nil {
@@ -192,7 +192,7 @@ func (w *RPCWalker) part(view []byte) (size int, err error) {
 		w.calls++
 		return w.Call.Size, nil
 	case rpcParam:
-		return w.param(view)
+		return w.parseParam(view)
 	case rpcHeaders:
 		if len(view) < 4 {
 			return 0, ErrShort
@@ -207,11 +207,11 @@ func (w *RPCWalker) part(view []byte) (size int, err error) {
 		w.skip = uint64(n - 4)
 		return 4, nil
 	}
-	return w.length(view)
+	return w.parseLength(view)
 }
 
-// param parses a parameter, or only its header if the value will be streamed.
-func (w *RPCWalker) param(view []byte) (size int, err error) {
+// parseParam parses a parameter, or only its header if the value will be streamed.
+func (w *RPCWalker) parseParam(view []byte) (size int, err error) {
 	p := &w.Param
 	err = p.scan(view)
 	switch {
@@ -224,8 +224,8 @@ func (w *RPCWalker) param(view []byte) (size int, err error) {
 	case p.Type.ID == TypeTVP:
 		w.reread += len(view)
 		return 0, err
-	case errors.Is(err, ErrShort) && p.Type.inParts():
-		size, w.state, w.chunks = p.ValueAt, rpcLength, false
+	case errors.Is(err, ErrShort) && p.Type.streamable():
+		size, w.state, w.inChunks = p.ValueAt, rpcLength, false
 	default:
 		return 0, err
 	}
@@ -234,15 +234,15 @@ func (w *RPCWalker) param(view []byte) (size int, err error) {
 	return size, nil
 }
 
-// inParts reports whether values of this type may be too long to buffer, and so can be
+// streamable reports whether values of this type may be too long to buffer, and so can be
 // streamed.
-func (t TypeInfo) inParts() bool {
+func (t TypeInfo) streamable() bool {
 	f := t.form(true)
 	return f == valuePLP || f == valueTextRPC
 }
 
-// length parses a length field of a streamed value.
-func (w *RPCWalker) length(view []byte) (size int, err error) {
+// parseLength parses a length field of a streamed value.
+func (w *RPCWalker) parseLength(view []byte) (size int, err error) {
 	c := cursor{b: view}
 	null, done := false, false
 	w.skip = 0
@@ -251,9 +251,9 @@ func (w *RPCWalker) length(view []byte) (size int, err error) {
 		n := c.u32()
 		null, done = n == 0xFFFFFFFF, n == 0
 		w.skip = uint64(n)
-	case !w.chunks:
+	case !w.inChunks:
 		null = c.u64() == plpNull
-		w.chunks = c.err == nil
+		w.inChunks = c.err == nil
 	default:
 		n := c.u32()
 		w.skip, done = uint64(n), n == 0

@@ -128,7 +128,7 @@ func TestRPCWalkerValues(t *testing.T) {
 				case w.Step != RPCParam:
 					got = append(got, fmt.Sprint("step ", w.Step))
 					continue
-				case w.Param.Type.inParts():
+				case w.Param.Type.streamable():
 					value, null = LongValue(w.Param.Type, w.Value)
 				default:
 					null = false
@@ -153,11 +153,11 @@ func TestRPCWalkerLost(t *testing.T) {
 	untyped := append(bytes.Clone(table[:len(table)-3]), 1, 0, 0, 0, 0, 0, 0, 0, byte(TypeNull), 0, tvpEnd, tvpRow, tvpEnd)
 	for name, b := range map[string][]byte{
 		"untyped":    untyped,
-		"table":      append(table, bytes.Repeat([]byte{tvpRow}, maxRPCHeld)...),
+		"table":      append(table, bytes.Repeat([]byte{tvpRow}, maxRPCBuffered)...),
 		"encrypted":  append(ParamHeader{Status: ParamEncrypted, Type: TypeInfo{ID: TypeIntN, Size: 4}}.Append(bytes.Clone(head)), 0),
 		"bad type":   append(bytes.Clone(head), 0, 0, 0xDD),
 		"bad header": {1, 0, 0, 0},
-		"long name":  append(AppendAllHeaders(nil, 0, V74), bytes.Repeat([]byte{0xFE}, maxRPCHeld)...),
+		"long name":  append(AppendAllHeaders(nil, 0, V74), bytes.Repeat([]byte{0xFE}, maxRPCBuffered)...),
 	} {
 		var w RPCWalker
 		w.Reset(V74, true)
@@ -213,7 +213,7 @@ func FuzzRPCWalker(f *testing.F) {
 			errs[i] = r.feed(&w, packets...)
 			events[i] = fmt.Sprint(r.events)
 		}
-		// A header longer than maxRPCHeld is accepted only if it arrives in one piece.
+		// A header longer than maxRPCBuffered is accepted only if it arrives in one piece.
 		if errs[0] == nil && errs[1] == nil && events[0] != events[1] {
 			t.Fatalf("%s, in two packets %s", events[0], events[1])
 		}

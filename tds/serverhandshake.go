@@ -135,7 +135,7 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	if g.Asked, err = DecodePreLogin(m.Payload); err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	answer, agreed := h.answer(&g.Asked, g.Encrypted)
+	answer, agreed := h.preLoginResponse(&g.Asked, g.Encrypted)
 	g.MARS = answer.MARS != 0
 	if _, err := from.Write(AppendMessage(nil, PacketReply, 0, 0, DefaultPacketSize, answer.Append(nil))); err != nil {
 		return err
@@ -159,10 +159,10 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	return nil
 }
 
-// answer builds the response to a client's PRELOGIN. agreed is false if client and
+// preLoginResponse builds the response to a client's PRELOGIN. agreed is false if client and
 // server cannot agree on encryption. Drivers that are declined MARS work without
 // it, and refuse a second open result by themselves.
-func (h *ServerHandshake) answer(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
+func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
 	if h.LoopMark != 0 && asked.ThreadID == h.LoopMark {

@@ -56,6 +56,6 @@ func FuzzSessionState(f *testing.F) {
 		if err != nil {
 			return
 		}
-		stable(t, s, func(s SessionState) []byte { return s.Append(nil)[5:] }, DecodeSessionState)
+		checkRoundTrip(t, s, func(s SessionState) []byte { return s.Append(nil)[5:] }, DecodeSessionState)
 	})
 }

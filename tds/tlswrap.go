@@ -49,10 +49,10 @@ type HandshakeConn struct {
 	nhead  int              // bytes of header read so far
 	left   int              // payload bytes of the current packet not yet read
 
-	// sending is held while out is written or sent, and while finished is set.
-	sending sync.Mutex
-	out     []byte // packets not yet sent, headers in place but not filled in
-	packet  int    // where the last packet of out begins
+	// sendMu is held while out is written or sent, and while finished is set.
+	sendMu sync.Mutex
+	out    []byte // packets not yet sent, headers in place but not filled in
+	packet int    // where the last packet of out begins
 }
 
 // NewServerHandshakeConn wraps the server's side of a connection: the peer is a
@@ -80,8 +80,8 @@ func NewStrictHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 // connection a pass-through. Payload of a packet that was begun but not read to
 // its end is still delivered first.
 func (c *HandshakeConn) Finish() error {
-	c.sending.Lock()
-	defer c.sending.Unlock()
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
 	err := c.flush()
 	c.finished, c.out = true, nil
 	return err
@@ -89,8 +89,8 @@ func (c *HandshakeConn) Finish() error {
 
 // Flush sends the writes buffered so far as one message.
 func (c *HandshakeConn) Flush() error {
-	c.sending.Lock()
-	defer c.sending.Unlock()
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
 	return c.flush()
 }
 
@@ -116,8 +116,8 @@ func (c *HandshakeConn) Write(b []byte) (int, error) {
 	if c.finished || c.raw {
 		return c.conn.Write(b)
 	}
-	c.sending.Lock()
-	defer c.sending.Unlock()
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
 	n := len(b)
 	for len(b) > 0 {
 		if len(c.out) == 0 || len(c.out)-c.packet == DefaultPacketSize {
@@ -201,8 +201,8 @@ func (c *HandshakeConn) readBudget(b []byte) (int, error) {
 // that says why is sent first. If another goroutine is sending, nothing is
 // added: the close ends its write.
 func (c *HandshakeConn) Close() error {
-	if c.sending.TryLock() {
-		defer c.sending.Unlock()
+	if c.sendMu.TryLock() {
+		defer c.sendMu.Unlock()
 		if !c.finished && len(c.out) > 0 {
 			if err := c.conn.SetWriteDeadline(time.Now().Add(closeFlushTimeout)); err == nil {
 				_ = c.flush() // best effort: the peer may be gone

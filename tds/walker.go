@@ -56,17 +56,17 @@ type Walker struct {
 	// FeatureDataClassification, whose token carries ranks.
 	SensitivityRank bool
 
-	version Version
-	err     error
-	state   walkState
-	rows    uint64
-	fed     int // size of the payload being fed
-	total   int // size of the message so far
-	tokenAt int // see Offset
+	version     Version
+	err         error
+	state       walkState
+	rows        uint64
+	payloadSize int // size of the payload being fed
+	total       int // size of the message so far
+	tokenAt     int // see Offset
 
-	skip   uint64  // bytes of a value to skip before anything else
-	small  [8]byte // start of a length field that straddles packets
-	nsmall int
+	skip              uint64  // bytes of a value to skip before anything else
+	partialLength     [8]byte // start of a length field that straddles packets
+	partialLengthSize int
 
 	columns []columnRule // columns of the current result set
 	known   bool         // columns is valid
@@ -102,7 +102,7 @@ func (w *Walker) Reset(v Version) {
 // toMessageStart clears the state of the previous message, but keeps the buffers.
 func (w *Walker) toMessageStart() {
 	w.total, w.tokenAt = 0, 0
-	w.state, w.skip, w.nsmall, w.phase = walkToken, 0, 0, phaseStart
+	w.state, w.skip, w.partialLengthSize, w.phase = walkToken, 0, 0, phaseStart
 	w.known, w.current, w.scratch, w.streak = false, nil, w.scratch[:0], streak{}
 	if cap(w.columns) > keepColumns {
 		w.columns, w.nulls = nil, nil
@@ -132,7 +132,7 @@ func (w *Walker) Walk(payload []byte) error {
 	if w.err != nil {
 		return w.err
 	}
-	w.fed = len(payload)
+	w.payloadSize = len(payload)
 	w.total += len(payload)
 	b := payload
 	for len(b) > 0 {
@@ -151,7 +151,7 @@ func (w *Walker) Walk(payload []byte) error {
 		case walkGather:
 			b = w.gather(b)
 		case walkBitmap:
-			b = w.bitmap(b)
+			b = w.readBitmap(b)
 		case walkRow:
 			b = w.row(b)
 		}
@@ -167,7 +167,7 @@ func (w *Walker) Walk(payload []byte) error {
 // outlive its message.
 func (w *Walker) EndOfMessage() error {
 	if w.err == nil && !w.AtToken() {
-		return w.lose(fmt.Errorf("end of message: %w", ErrShort))
+		return w.loseSync(fmt.Errorf("end of message: %w", ErrShort))
 	}
 	if w.err == nil {
 		w.toMessageStart()
@@ -175,8 +175,8 @@ func (w *Walker) EndOfMessage() error {
 	return w.err
 }
 
-// lose ends the walk with an error that wraps ErrLostSync and cause.
-func (w *Walker) lose(cause error) error {
+// loseSync ends the walk with an error that wraps ErrLostSync and cause.
+func (w *Walker) loseSync(cause error) error {
 	w.err = fmt.Errorf("%w in token 0x%02x: %w", ErrLostSync, byte(w.token), cause)
 	return w.err
 }
@@ -192,8 +192,8 @@ func (w *Walker) begin(b []byte) []byte {
 		return w.gather(b[1:])
 	}
 	if !w.known {
-		_ = w.lose(ErrNeedsMetadata)
+		_ = w.loseSync(ErrNeedsMetadata)
 		return nil
 	}
-	return w.begunRows(b)
+	return w.skipRows(b)
 }

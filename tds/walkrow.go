@@ -42,9 +42,9 @@ func (w *Walker) discard(b []byte) []byte {
 	return b
 }
 
-// bitmap gathers the bitmap of an NBCROW: one bit per column, 1 for a NULL that
+// readBitmap gathers the bitmap of an NBCROW: one bit per column, 1 for a NULL that
 // is left out (MS-TDS 2.2.7.15).
-func (w *Walker) bitmap(b []byte) []byte {
+func (w *Walker) readBitmap(b []byte) []byte {
 	n := min((len(w.columns)+7)/8-len(w.nulls), len(b))
 	w.nulls = append(w.nulls, b[:n]...)
 	if len(w.nulls) < (len(w.columns)+7)/8 {
@@ -66,7 +66,7 @@ func (w *Walker) row(b []byte) []byte {
 		}
 		var n int
 		switch r := cols[i]; {
-		case w.nsmall != 0 || w.phase != phaseStart:
+		case w.partialLengthSize != 0 || w.phase != phaseStart:
 			n = -1
 		case r.form == valueFixed:
 			n = int(r.size)
@@ -121,7 +121,7 @@ func (w *Walker) stepValue(b []byte, r columnRule) (rest []byte, done bool) {
 				return nil, false
 			}
 		}
-		f, rest, ok := w.take(b, lengthSize(r.form, w.phase))
+		f, rest, ok := w.readLengthField(b, lengthSize(r.form, w.phase))
 		if !ok {
 			return nil, false
 		}
@@ -158,7 +158,7 @@ func (w *Walker) nextPhase(form valueForm, f []byte) bool {
 	case phase == phaseTextData:
 		n := le.Uint32(f)
 		if int32(n) < 0 {
-			_ = w.lose(errTextLength)
+			_ = w.loseSync(errTextLength)
 		}
 		w.skip = uint64(n)
 		return true
@@ -185,7 +185,7 @@ func (w *Walker) nextPhase(form valueForm, f []byte) bool {
 	case valueLen32:
 		n := le.Uint32(f)
 		if int32(n) < 0 {
-			_ = w.lose(errTextLength)
+			_ = w.loseSync(errTextLength)
 		}
 		w.skip = uint64(n)
 	case valueLen16:
@@ -198,15 +198,15 @@ func (w *Walker) nextPhase(form valueForm, f []byte) bool {
 	return true
 }
 
-// take returns the k bytes of a length field, gathering them over payloads.
-func (w *Walker) take(b []byte, k int) (field, rest []byte, ok bool) {
-	if w.nsmall == 0 && len(b) >= k {
+// readLengthField returns the k bytes of a length field, gathering them over payloads.
+func (w *Walker) readLengthField(b []byte, k int) (field, rest []byte, ok bool) {
+	if w.partialLengthSize == 0 && len(b) >= k {
 		return b[:k], b[k:], true
 	}
-	n := copy(w.small[w.nsmall:k], b)
-	if w.nsmall += n; w.nsmall < k {
+	n := copy(w.partialLength[w.partialLengthSize:k], b)
+	if w.partialLengthSize += n; w.partialLengthSize < k {
 		return nil, nil, false
 	}
-	w.nsmall = 0
-	return w.small[:k], b[n:], true
+	w.partialLengthSize = 0
+	return w.partialLength[:k], b[n:], true
 }

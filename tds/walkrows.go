@@ -5,10 +5,10 @@ import (
 	"math/bits"
 )
 
-// begunRows steps over the rows at the start of b, of which there is at least
+// skipRows steps over the rows at the start of b, of which there is at least
 // one, and returns what follows them. A row that continues in the next payload,
 // or has a value of a rare form, is finished by Walker.row.
-func (w *Walker) begunRows(b []byte) []byte {
+func (w *Walker) skipRows(b []byte) []byte {
 	cols := w.columns
 	rows, at, i := 0, 0, 0
 	for at < len(b) && isRow(b[at]) {

@@ -25,7 +25,7 @@ func (w *Walker) gather(b []byte) []byte {
 			err = ErrTokenTooLong
 		}
 		if err != nil {
-			_ = w.lose(err)
+			_ = w.loseSync(err)
 			return nil
 		}
 		switch {
@@ -34,9 +34,9 @@ func (w *Walker) gather(b []byte) []byte {
 			if straddles {
 				// The length field of a long RETURNVALUE was buffered too, to detect that the
 				// value is long. Keep it for skipping the value.
-				w.nsmall = copy(w.small[:], view[size:])
+				w.partialLengthSize = copy(w.partialLength[:], view[size:])
 			} else {
-				at, b = w.fed-len(b)+head, b[size:]
+				at, b = w.payloadSize-len(b)+head, b[size:]
 			}
 			w.deliver(view[head:size], at)
 			if w.state == walkRow && w.err == nil {
@@ -75,15 +75,15 @@ func (w *Walker) deliver(body []byte, at int) {
 func (w *Walker) extent(b []byte) (head, size int, err error) {
 	switch w.token {
 	case TokenColMetadata, TokenReturnValue, TokenDataClass:
-		size, err = w.parts(b)
+		size, err = w.parseParts(b)
 		return 0, size, err
 	}
 	return tokenExtent(w.token, b, w.version)
 }
 
-// parts parses a token whose size can only be found by reading its parts. Like
+// parseParts parses a token whose size can only be found by reading its parts. Like
 // tokenExtent, it returns the token's size, or the number of bytes needed to continue.
-func (w *Walker) parts(b []byte) (size int, err error) {
+func (w *Walker) parseParts(b []byte) (size int, err error) {
 	for {
 		c := cursor{b: b[w.parse.at:], skipText: true}
 		var last bool

@@ -123,7 +123,7 @@ func (r Ref[M]) Done() <-chan struct{} {
 		close(closed)
 		return closed
 	}
-	return r.cell.wait()
+	return r.cell.doneChannel()
 }
 
 // Context lets an actor act on itself while it handles a message. It must not be used after Receive or

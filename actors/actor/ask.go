@@ -46,7 +46,7 @@ func (c *cell[M]) askBusy(m M) error {
 	c.waiters.push(&wait)
 	c.enqueue(func() {
 		end := inspection{err: ErrStopped}
-		defer func() { wait.value.end(end) }() // runs even after a panic
+		defer func() { wait.value.deliver(end) }() // runs even after a panic
 		c.actor.Receive(&c.ctx, m)
 		end.err = nil
 	})

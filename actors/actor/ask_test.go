@@ -96,6 +96,6 @@ func TestAskPanics(t *testing.T) {
 	if err := ref.Ask(1); !errors.Is(err, ErrStopped) {
 		t.Errorf("got %v", err)
 	}
-	gone(t, ref)
+	awaitStop(t, ref)
 	shutdown(t, s)
 }

@@ -177,7 +177,7 @@ func (c *cell[M]) protect(f func()) {
 		if v == nil { // runtime.Goexit, as in testing.T.FailNow: this goroutine keeps unwinding
 			defer func() { go c.run() }()
 		}
-		c.panicked(newPanicError(v))
+		c.handlePanic(newPanicError(v))
 	}()
 	f()
 	returned = true

@@ -89,7 +89,7 @@ func (c *cellBase) dequeue() func() {
 	return turn
 }
 
-func (c *cellBase) wait() <-chan struct{} {
+func (c *cellBase) doneChannel() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done == nil {

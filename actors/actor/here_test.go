@@ -62,7 +62,7 @@ func TestTellHereEnds(t *testing.T) {
 	if err := ref.TellHere(1); err != nil {
 		t.Fatal(err)
 	}
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for turns.Load() <= inlineBurst && ctx.Err() == nil { // the actor continues on another goroutine
 		runtime.Gosched()
 	}
@@ -102,7 +102,7 @@ func TestTellHereSurvivesAPanic(t *testing.T) {
 	if err := ref.TellHere(1); err != nil {
 		t.Fatal(err)
 	}
-	gone(t, ref)
+	awaitStop(t, ref)
 	shutdown(t, s)
 }
 
@@ -137,7 +137,7 @@ func TestTellHereTakesTurns(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for total.Load() < senders*each && ctx.Err() == nil {
 		runtime.Gosched()
 	}

@@ -108,7 +108,7 @@ func (s *System) Inspect(ctx context.Context, id ID) (any, error) {
 		return nil, ErrStopped
 	}
 	c.waiters.push(&wait)
-	c.enqueue(func() { wait.value.end(c.self.inspection()) })
+	c.enqueue(func() { wait.value.deliver(c.self.inspection()) })
 	c.unlock(c.wake())
 
 	var got inspection
@@ -127,7 +127,7 @@ func (s *System) Inspect(ctx context.Context, id ID) (any, error) {
 // whether it comes from the actor's turn or from its stop.
 type waiter chan inspection
 
-func (l waiter) end(i inspection) {
+func (l waiter) deliver(i inspection) {
 	select {
 	case l <- i:
 	default:

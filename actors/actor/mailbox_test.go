@@ -76,7 +76,7 @@ func TestZeroRefIsAStoppedActor(t *testing.T) {
 	if ref.ID() != 0 {
 		t.Errorf("ID %d", ref.ID())
 	}
-	gone(t, ref)
+	awaitStop(t, ref)
 }
 
 // Several senders flood a small mailbox, half of them with Send. Each sender's messages arrive in
@@ -101,7 +101,7 @@ func TestOrderAndExclusion(t *testing.T) {
 		total.Add(1)
 		inside.Add(-1)
 	}, Mailbox(8))
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	var wg sync.WaitGroup
 	for from := range senders {
 		wg.Go(func() {
@@ -143,7 +143,7 @@ func TestIdleActorsOwnNoGoroutine(t *testing.T) {
 			}
 		}
 	}
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for (handled.Load() < 3*actors || runtime.NumGoroutine() > before) && ctx.Err() == nil {
 		runtime.Gosched()
 	}
@@ -274,7 +274,7 @@ func TestSendRacesItsContext(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for arrived.Load() < accepted.Load() && ctx.Err() == nil {
 		runtime.Gosched()
 	}
@@ -284,27 +284,27 @@ func TestSendRacesItsContext(t *testing.T) {
 	}
 }
 
-type parcel struct{ discarded *atomic.Int64 }
+type discardableMsg struct{ discarded *atomic.Int64 }
 
-func (p parcel) Discarded() { p.discarded.Add(1) }
+func (p discardableMsg) Discarded() { p.discarded.Add(1) }
 
 func TestUnreadMessagesAreDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
 		var received, discarded atomic.Int64
 		open := make(chan struct{})
-		ref := spawn(s, func(*Context[parcel], parcel) { received.Add(1); <-open })
+		ref := spawn(s, func(*Context[discardableMsg], discardableMsg) { received.Add(1); <-open })
 		for range 5 {
-			_ = ref.Tell(parcel{&discarded})
+			_ = ref.Tell(discardableMsg{&discarded})
 		}
 		synctest.Wait()
 		ref.Stop(nil)
 		close(open)
-		gone(t, ref)
+		awaitStop(t, ref)
 		if received.Load() != 1 || discarded.Load() != 4 {
 			t.Errorf("%d received, %d discarded, want 1 and 4", received.Load(), discarded.Load())
 		}
-		if err := ref.Tell(parcel{&discarded}); err == nil || discarded.Load() != 4 {
+		if err := ref.Tell(discardableMsg{&discarded}); err == nil || discarded.Load() != 4 {
 			t.Errorf("a refused message is the sender's: %v, %d discarded", err, discarded.Load())
 		}
 		if got := s.Totals()[0].Dropped; got != 4 {

@@ -52,8 +52,8 @@ func (g *gate) spawn(s *System, o ...Option) Ref[int] {
 	return Spawn(s, "gate", func() Actor[int] { return g }, With(o...))
 }
 
-// within returns a context for calls that are expected to return at once.
-func within(t testing.TB) context.Context {
+// timeoutContext returns a context for calls that are expected to return at once.
+func timeoutContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
@@ -65,19 +65,19 @@ func advance(d time.Duration) {
 	synctest.Wait()
 }
 
-// gone waits until an actor has stopped.
-func gone[M any](t testing.TB, r Ref[M]) {
+// awaitStop waits until an actor has stopped.
+func awaitStop[M any](t testing.TB, r Ref[M]) {
 	t.Helper()
 	select {
 	case <-r.Done():
-	case <-within(t).Done():
+	case <-timeoutContext(t).Done():
 		t.Fatal("actor did not stop")
 	}
 }
 
 func shutdown(t testing.TB, s *System) {
 	t.Helper()
-	if err := s.Shutdown(within(t), nil); err != nil {
+	if err := s.Shutdown(timeoutContext(t), nil); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,10 +9,10 @@ const (
 
 // Options configures a kind of actor. With creates it, and it is immutable, so actors can share it.
 type Options struct {
-	mailbox  int
-	restarts int
-	within   time.Duration
-	backoff  time.Duration
+	mailbox       int
+	restarts      int
+	restartWindow time.Duration
+	backoff       time.Duration
 }
 
 // Option sets one part of Options.
@@ -51,5 +51,5 @@ func Mailbox(n int) Option {
 //
 // The new instance may therefore receive a Down for a watch of its predecessor.
 func Restart(n int, within, backoff time.Duration) Option {
-	return func(o *Options) { o.restarts, o.within, o.backoff = n, within, backoff }
+	return func(o *Options) { o.restarts, o.restartWindow, o.backoff = n, within, backoff }
 }

@@ -108,7 +108,7 @@ func TestNoGrantIsLost(t *testing.T) {
 	tell(acquire{func(n int) error { last <- n; return nil }})
 	select {
 	case <-last:
-	case <-within(t).Done():
+	case <-timeoutContext(t).Done():
 		t.Error("no permit left")
 	}
 	shutdown(t, s)
@@ -126,18 +126,18 @@ func TestNoGrantIsLost(t *testing.T) {
 func TestLooksRaceTheStop(t *testing.T) {
 	for range 200 {
 		s := NewSystem()
-		ref := Spawn(s, "test", func() Actor[int] { return &teller{n: 3} }, nil)
+		ref := Spawn(s, "test", func() Actor[int] { return &inspectableCounter{n: 3} }, nil)
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
-				if v, err := s.Inspect(within(t), ref.ID()); (err != nil || v != 3) && !errors.Is(err, ErrStopped) {
+				if v, err := s.Inspect(timeoutContext(t), ref.ID()); (err != nil || v != 3) && !errors.Is(err, ErrStopped) {
 					t.Error(v, err)
 				}
 			})
 		}
 		wg.Go(func() { ref.Stop(nil) })
 		wg.Wait()
-		gone(t, ref)
+		awaitStop(t, ref)
 	}
 }
 

@@ -15,7 +15,7 @@ func (c *cellBase) mayRestart(now time.Duration) bool {
 		c.history = new(restartHistory)
 	}
 	h := c.history
-	for c.opts.within > 0 && len(h.at) > 0 && now-h.at[0] >= c.opts.within {
+	for c.opts.restartWindow > 0 && len(h.at) > 0 && now-h.at[0] >= c.opts.restartWindow {
 		h.at = h.at[1:]
 	}
 	if len(h.at) >= c.opts.restarts {
@@ -26,8 +26,8 @@ func (c *cellBase) mayRestart(now time.Duration) bool {
 	return true
 }
 
-// panicked ends an instance whose code panicked and decides whether the actor restarts or stops.
-func (c *cell[M]) panicked(p *PanicError) {
+// handlePanic ends an instance whose code panicked and decides whether the actor restarts or stops.
+func (c *cell[M]) handlePanic(p *PanicError) {
 	var timers []*Timer
 	c.mu.Lock()
 	again := !c.stopping && c.mayRestart(c.sys.now())
@@ -45,19 +45,19 @@ func (c *cell[M]) panicked(p *PanicError) {
 	info := c.info()
 	c.mu.Unlock()
 
-	c.sys.panicked(info, p)
+	c.sys.reportPanic(info, p)
 	if !again {
 		return // finish comes next and calls the Stopped hook
 	}
 	c.kind.restarts.Add(1)
-	stopClocks(timers)
+	stopRuntimeTimers(timers)
 	old := c.actor
 	c.actor = nil
-	c.stopped(old, p)
+	c.callStoppedHook(old, p)
 }
 
-// stopped calls an instance's Stopped hook. A panic in the hook is reported and otherwise ignored.
-func (c *cell[M]) stopped(a Actor[M], reason error) {
+// callStoppedHook calls an instance's Stopped hook. A panic in the hook is reported and otherwise ignored.
+func (c *cell[M]) callStoppedHook(a Actor[M], reason error) {
 	s, ok := a.(Stopper)
 	if !ok {
 		return
@@ -66,14 +66,14 @@ func (c *cell[M]) stopped(a Actor[M], reason error) {
 		c.mu.Lock()
 		info := c.info()
 		c.mu.Unlock()
-		c.sys.panicked(info, p)
+		c.sys.reportPanic(info, p)
 	}
 }
 
 // finish stops the actor. It calls the Stopped hook first, which may still reply to pending requests.
 func (c *cell[M]) finish() {
 	defer c.announceStop() // runs even if the hook ends this goroutine
-	c.stopped(c.actor, c.reason)
+	c.callStoppedHook(c.actor, c.reason)
 }
 
 // announceStop notifies all waiters and watchers that the actor has stopped, and frees its state.
@@ -92,12 +92,12 @@ func (c *cell[M]) announceStop() {
 
 	c.kind.live.Add(-1)
 	c.kind.dropped.Add(left)
-	stopClocks(timers)
+	stopRuntimeTimers(timers)
 	for _, s := range senders {
 		s.done <- ErrStopped
 	}
 	for _, l := range lookers {
-		l.end(inspection{err: ErrStopped})
+		l.deliver(inspection{err: ErrStopped})
 	}
 	for unread.len() > 0 {
 		c.discard(unread.pop())
@@ -127,6 +127,6 @@ func (c *cell[M]) discard(m M) {
 		c.mu.Lock()
 		info := c.info()
 		c.mu.Unlock()
-		c.sys.panicked(info, p)
+		c.sys.reportPanic(info, p)
 	}
 }

@@ -143,7 +143,7 @@ func TestEndsOfAnActor(t *testing.T) {
 					t.Errorf("got  %q\nwant %q", log, tc.log)
 				}
 				if tc.down != "" {
-					gone(t, ref)
+					awaitStop(t, ref)
 					if got := fmt.Sprint(ref.cell.reason); got != tc.down {
 						t.Errorf("reason %q, want %q", got, tc.down)
 					}
@@ -172,7 +172,7 @@ func TestStopOvertakesTheBacklog(t *testing.T) {
 		default:
 		}
 		g.open <- struct{}{}
-		gone(t, ref)
+		awaitStop(t, ref)
 		if n := len(g.entered); n != 1 {
 			t.Errorf("%d messages handled, want 1", n)
 		}
@@ -190,7 +190,7 @@ func TestStopEndsTheBackoff(t *testing.T) {
 		begin := time.Now()
 		_ = ref.Tell("never")
 		ref.Stop(errBoom)
-		gone(t, ref)
+		awaitStop(t, ref)
 		if took := time.Since(begin); took != 0 {
 			t.Errorf("took %v", took)
 		}
@@ -230,18 +230,18 @@ func TestStopsRace(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		gone(t, ref)
+		awaitStop(t, ref)
 		if calls.Load() != 1 || late.Load() != 0 {
 			t.Fatalf("%d Stopped calls, %d messages after one", calls.Load(), late.Load())
 		}
 	}
 }
 
-type brittle struct{}
+type panickingHooks struct{}
 
-func (brittle) Receive(*Context[int], int) {}
-func (brittle) Stopped(error)              { panic("hook") }
-func (brittle) Inspect() any               { panic("look") }
+func (panickingHooks) Receive(*Context[int], int) {}
+func (panickingHooks) Stopped(error)              { panic("hook") }
+func (panickingHooks) Inspect() any               { panic("look") }
 
 func TestPanicsAreReportedOnce(t *testing.T) {
 	for _, tc := range []struct {
@@ -271,14 +271,14 @@ func TestPanicsAreReportedOnce(t *testing.T) {
 		},
 		{
 			name:   "in the Stopped hook",
-			spawn:  func(s *System) Ref[int] { return Spawn(s, "test", func() Actor[int] { return brittle{} }, nil) },
+			spawn:  func(s *System) Ref[int] { return Spawn(s, "test", func() Actor[int] { return panickingHooks{} }, nil) },
 			act:    func(_ *System, ref Ref[int]) { ref.Stop(errBoom) },
 			panics: []string{"hook"},
 			stack:  "brittle",
 		},
 		{
 			name:  "in Inspect: the asker's error, the actor lives",
-			spawn: func(s *System) Ref[int] { return Spawn(s, "test", func() Actor[int] { return brittle{} }, nil) },
+			spawn: func(s *System) Ref[int] { return Spawn(s, "test", func() Actor[int] { return panickingHooks{} }, nil) },
 			act: func(s *System, ref Ref[int]) {
 				var p *PanicError
 				if _, err := s.Inspect(context.Background(), ref.ID()); !errors.As(err, &p) {

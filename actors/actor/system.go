@@ -145,7 +145,7 @@ func (s *System) remove(id ID) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	delete(sh.actors, id)
-	sh.signal()
+	sh.signalIfDrained()
 }
 
 // close marks the shard as closed and returns the actors to stop. Spawn stops any actor added later.
@@ -155,12 +155,12 @@ func (sh *shard) close(reason error) []*cellBase {
 	if sh.drained == nil {
 		sh.drained, sh.reason = make(chan struct{}), reason
 	}
-	sh.signal()
+	sh.signalIfDrained()
 	return sh.list()
 }
 
-// signal closes drained if the shard is closed and empty. mu is held.
-func (sh *shard) signal() {
+// signalIfDrained closes drained if the shard is closed and empty. mu is held.
+func (sh *shard) signalIfDrained() {
 	if sh.drained == nil || len(sh.actors) > 0 {
 		return
 	}
@@ -190,8 +190,8 @@ func (s *System) count() int {
 	return n
 }
 
-// panicked passes a panic to the OnPanic hook. A panic in the hook itself is ignored.
-func (s *System) panicked(info Info, p *PanicError) {
+// reportPanic passes a panic to the OnPanic hook. A panic in the hook itself is ignored.
+func (s *System) reportPanic(info Info, p *PanicError) {
 	if s.onPanic != nil {
 		_ = catchPanic(func() { s.onPanic(info, p) })
 	}

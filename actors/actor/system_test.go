@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-type teller struct{ n int }
+type inspectableCounter struct{ n int }
 
-func (k *teller) Receive(*Context[int], int) { k.n++ }
-func (k *teller) Inspect() any               { return k.n }
+func (k *inspectableCounter) Receive(*Context[int], int) { k.n++ }
+func (k *inspectableCounter) Inspect() any               { return k.n }
 
 func TestEachAndTotals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -28,11 +28,11 @@ func TestEachAndTotals(t *testing.T) {
 		for range 3 {
 			_ = busy.Tell(2)
 		}
-		idle := Spawn(s, "teller", func() Actor[int] { return new(teller) }, nil)
+		idle := Spawn(s, "teller", func() Actor[int] { return new(inspectableCounter) }, nil)
 		for range 5 {
 			_ = idle.Tell(1)
 		}
-		gonner := Spawn(s, "teller", func() Actor[int] { return new(teller) }, nil)
+		gonner := Spawn(s, "teller", func() Actor[int] { return new(inspectableCounter) }, nil)
 		gonner.Stop(nil)
 		crashing := spawn(s, func(*Context[int], int) { panic("x") }, Restart(9, 0, 0))
 		_ = crashing.Tell(1)
@@ -86,11 +86,11 @@ func TestInspect(t *testing.T) {
 		want any
 		err  error
 	}{
-		{"idle", nil, func() Actor[int] { return &teller{n: 3} }, func(Ref[int]) {}, 3, nil},
-		{"after its messages", nil, func() Actor[int] { return new(teller) }, func(r Ref[int]) { _ = r.Tell(1) }, 1, nil},
+		{"idle", nil, func() Actor[int] { return &inspectableCounter{n: 3} }, func(Ref[int]) {}, 3, nil},
+		{"after its messages", nil, func() Actor[int] { return new(inspectableCounter) }, func(r Ref[int]) { _ = r.Tell(1) }, 1, nil},
 		{"no Inspector", nil, func() Actor[int] { return new(script[int]) }, func(Ref[int]) {}, nil, ErrNotInspectable},
-		{"stopped", nil, func() Actor[int] { return new(teller) }, func(r Ref[int]) { r.Stop(nil) }, nil, ErrStopped},
-		{"context ended", ended, func() Actor[int] { return new(teller) }, func(Ref[int]) {}, nil, context.Canceled},
+		{"stopped", nil, func() Actor[int] { return new(inspectableCounter) }, func(r Ref[int]) { r.Stop(nil) }, nil, ErrStopped},
+		{"context ended", ended, func() Actor[int] { return new(inspectableCounter) }, func(Ref[int]) {}, nil, context.Canceled},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestInspectOfABusyActor(t *testing.T) {
 		if got := <-second; !errors.Is(got.err, ErrStopped) {
 			t.Errorf("stopped meanwhile: %+v", got)
 		}
-		gone(t, ref)
+		awaitStop(t, ref)
 	})
 }
 
@@ -193,7 +193,7 @@ func TestShutdown(t *testing.T) {
 		if err := late.Tell(1); !errors.Is(err, ErrStopped) {
 			t.Errorf("spawned afterwards: %v", err)
 		}
-		gone(t, late)
+		awaitStop(t, late)
 		if stopped.Load() != 1001 {
 			t.Error("an actor spawned afterwards did not get its Stopped call")
 		}
@@ -238,13 +238,13 @@ func TestSpawnsRaceShutdown(t *testing.T) {
 			})
 		}
 		wg.Go(func() {
-			if err := s.Shutdown(within(t), nil); err != nil {
+			if err := s.Shutdown(timeoutContext(t), nil); err != nil {
 				t.Error(err)
 			}
 		})
 		wg.Wait()
 		for _, r := range slices.Concat(refs...) {
-			gone(t, r)
+			awaitStop(t, r)
 		}
 		if spawned.Load() != stopped.Load() {
 			t.Fatalf("%d spawned, %d stopped", spawned.Load(), stopped.Load())

@@ -4,9 +4,9 @@ import "time"
 
 // Timer is a message an actor will send to itself; see [Context.After].
 type Timer struct {
-	owner *cellBase
-	clock *time.Timer  // guarded by owner.mu
-	elem  elem[*Timer] // in owner.timers while armed
+	owner        *cellBase
+	runtimeTimer *time.Timer  // guarded by owner.mu
+	elem         elem[*Timer] // in owner.timers while armed
 }
 
 // Stop disarms the timer. It returns true if its message will not be received, false
@@ -15,7 +15,7 @@ type Timer struct {
 func (t *Timer) Stop() bool {
 	t.owner.mu.Lock()
 	defer t.owner.mu.Unlock()
-	t.clock.Stop()
+	t.runtimeTimer.Stop()
 	return t.owner.timers.remove(&t.elem)
 }
 
@@ -27,7 +27,7 @@ func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	if !c.dead {
 		c.timers.push(&t.elem)
 	}
-	t.clock = time.AfterFunc(d, func() {
+	t.runtimeTimer = time.AfterFunc(d, func() {
 		c.mu.Lock()
 		wake := false
 		if c.timers.remove(&t.elem) {
@@ -39,9 +39,9 @@ func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	return t
 }
 
-// stopClocks stops the runtime timers of Timers that have been removed from their list.
-func stopClocks(timers []*Timer) {
+// stopRuntimeTimers stops the runtime timers of Timers that have been removed from their list.
+func stopRuntimeTimers(timers []*Timer) {
 	for _, t := range timers {
-		t.clock.Stop()
+		t.runtimeTimer.Stop()
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// clocked arms a timer of n seconds for each positive message n.
-type clocked struct {
+// timerActor arms a timer of n seconds for each positive message n.
+type timerActor struct {
 	got    *[]int
 	timers []*Timer
 }
 
-func (k *clocked) Receive(c *Context[int], m int) {
+func (k *timerActor) Receive(c *Context[int], m int) {
 	switch {
 	case m > 0:
 		k.timers = append(k.timers, c.After(time.Duration(m)*time.Second, -m))
@@ -29,7 +29,7 @@ func (k *clocked) Receive(c *Context[int], m int) {
 func TestTimers(t *testing.T) {
 	type world struct {
 		ref  Ref[int]
-		last func() *clocked
+		last func() *timerActor
 	}
 	for _, tc := range []struct {
 		name string
@@ -76,14 +76,14 @@ func TestTimers(t *testing.T) {
 				var (
 					s    = NewSystem()
 					got  []int
-					last *clocked
+					last *timerActor
 				)
 				w := world{
 					ref: Spawn(s, "test", func() Actor[int] {
-						last = &clocked{got: &got}
+						last = &timerActor{got: &got}
 						return last
 					}, With(Restart(1, 0, time.Second))),
-					last: func() *clocked { return last },
+					last: func() *timerActor { return last },
 				}
 				tc.act(t, w)
 				advance(time.Minute)
@@ -179,15 +179,15 @@ func TestTimerStoppedAsItFires(t *testing.T) {
 	cell, fired := ref.cell, false
 	cell.mu.Lock()
 	timer := cell.arm(0, func() { fired = true })
-	for timer.clock.Stop() { // true means that the callback had not started yet
-		timer.clock.Reset(0)
+	for timer.runtimeTimer.Stop() { // true means that the callback had not started yet
+		timer.runtimeTimer.Reset(0)
 		runtime.Gosched()
 	}
 	if !cell.timers.remove(&timer.elem) {
 		t.Error("not armed")
 	}
 	cell.mu.Unlock()
-	for ctx := within(t); runtime.NumGoroutine() > before && ctx.Err() == nil; {
+	for ctx := timeoutContext(t); runtime.NumGoroutine() > before && ctx.Err() == nil; {
 		runtime.Gosched()
 	}
 	if fired {

@@ -20,35 +20,35 @@ type observer struct {
 type observerMsg interface{ observerMsg() }
 
 type (
-	look   struct{ at Ref[int] }
-	cancel struct{ n int }
-	pause  struct{}
-	fault  struct{}
-	fell   struct{ Down }
+	watchCommand struct{ at Ref[int] }
+	cancel       struct{ n int }
+	pause        struct{}
+	fault        struct{}
+	targetDown   struct{ Down }
 )
 
-func (look) observerMsg()   {}
-func (cancel) observerMsg() {}
-func (pause) observerMsg()  {}
-func (fault) observerMsg()  {}
-func (fell) observerMsg()   {}
+func (watchCommand) observerMsg() {}
+func (cancel) observerMsg()       {}
+func (pause) observerMsg()        {}
+func (fault) observerMsg()        {}
+func (targetDown) observerMsg()   {}
 
 func (o *observer) Receive(c *Context[observerMsg], m observerMsg) {
 	switch m := m.(type) {
-	case look:
-		o.cancels = append(o.cancels, Watch(c, m.at, func(d Down) observerMsg { return fell{d} }))
+	case watchCommand:
+		o.cancels = append(o.cancels, Watch(c, m.at, func(d Down) observerMsg { return targetDown{d} }))
 	case cancel:
 		o.cancels[m.n]()
 	case pause:
 		<-o.open
 	case fault:
 		panic("told to")
-	case fell:
+	case targetDown:
 		o.downs = append(o.downs, m.Down)
 	}
 }
 
-func watching(s *System, o ...Option) (*observer, Ref[observerMsg]) {
+func spawnObserver(s *System, o ...Option) (*observer, Ref[observerMsg]) {
 	obs := &observer{open: make(chan struct{})}
 	return obs, Spawn(s, "observer", func() Actor[observerMsg] { return obs }, With(o...))
 }
@@ -68,35 +68,35 @@ func TestWatch(t *testing.T) {
 		want  error // reason of the first Down
 	}{
 		{"target stops later", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			synctest.Wait()
 			w.target.Stop(errBoom)
 		}, 1, errBoom},
 		{"target has stopped already", func(w world) {
 			w.target.Stop(errBoom)
 			synctest.Wait()
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 		}, 1, errBoom},
 		{"ordinary end", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			synctest.Wait()
 			w.target.Stop(nil)
 		}, 1, nil},
-		{"nobody", func(w world) { _ = w.obs.Tell(look{}) }, 1, ErrStopped},
+		{"nobody", func(w world) { _ = w.obs.Tell(watchCommand{}) }, 1, ErrStopped},
 		{"stopped twice, first reason wins", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			synctest.Wait()
 			w.target.Stop(errBoom)
 			w.target.Stop(nil)
 		}, 1, errBoom},
 		{"two watches, two downs", func(w world) {
-			_ = w.obs.Tell(look{w.target})
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			synctest.Wait()
 			w.target.Stop(errBoom)
 		}, 2, errBoom},
 		{"cancelled before", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			_ = w.obs.Tell(cancel{0})
 			_ = w.obs.Tell(cancel{0})
 			synctest.Wait()
@@ -106,14 +106,14 @@ func TestWatch(t *testing.T) {
 			w.target.Stop(errBoom)
 		}, 0, nil},
 		{"one of two cancelled", func(w world) {
-			_ = w.obs.Tell(look{w.target})
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			_ = w.obs.Tell(cancel{1})
 			synctest.Wait()
 			w.target.Stop(errBoom)
 		}, 1, errBoom},
 		{"cancelled by another goroutine while the down is queued", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			_ = w.obs.Tell(pause{})
 			synctest.Wait()
 			w.target.Stop(errBoom)
@@ -122,14 +122,14 @@ func TestWatch(t *testing.T) {
 			w.open <- struct{}{}
 		}, 0, nil},
 		{"cancelled after the down", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			synctest.Wait()
 			w.target.Stop(errBoom)
 			synctest.Wait()
 			_ = w.obs.Tell(cancel{0})
 		}, 1, errBoom},
 		{"full mailbox", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			_ = w.obs.Tell(pause{})
 			synctest.Wait()
 			for w.obs.Tell(pause{}) == nil {
@@ -144,7 +144,7 @@ func TestWatch(t *testing.T) {
 			close(w.open)
 		}, 1, errBoom},
 		{"watcher restarts in between", func(w world) {
-			_ = w.obs.Tell(look{w.target})
+			_ = w.obs.Tell(watchCommand{w.target})
 			_ = w.obs.Tell(fault{})
 			synctest.Wait()
 			w.target.Stop(errBoom)
@@ -154,7 +154,7 @@ func TestWatch(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := NewSystem()
-				obs, ref := watching(s, Mailbox(8), Restart(1, 0, time.Second))
+				obs, ref := spawnObserver(s, Mailbox(8), Restart(1, 0, time.Second))
 				w := world{obs, ref, spawn(s, func(*Context[int], int) {})}
 				tc.act(w)
 				synctest.Wait()
@@ -180,8 +180,8 @@ func TestWatchesEndWithTheWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
 		target := spawn(s, func(*Context[int], int) {})
-		obs, ref := watching(s)
-		_ = ref.Tell(look{target})
+		obs, ref := spawnObserver(s)
+		_ = ref.Tell(watchCommand{target})
 		synctest.Wait()
 		if target.cell.watchers.empty() {
 			t.Fatal("not watched")
@@ -210,7 +210,7 @@ func TestWatchOfItself(t *testing.T) {
 			c.Stop(nil)
 		})
 		_ = ref.Tell(1)
-		gone(t, ref)
+		awaitStop(t, ref)
 		synctest.Wait()
 		if received != 1 {
 			t.Errorf("%d messages received, want 1", received)
@@ -222,8 +222,8 @@ func TestDownCarriesThePanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
 		target := spawn(s, func(*Context[int], int) { panic(errBoom) })
-		obs, ref := watching(s)
-		_ = ref.Tell(look{target})
+		obs, ref := spawnObserver(s)
+		_ = ref.Tell(watchCommand{target})
 		_ = target.Tell(1)
 		synctest.Wait()
 		var p *PanicError

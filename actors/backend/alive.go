@@ -36,21 +36,21 @@ func (c *Conn) Readable() bool {
 	}
 	p := peeks.Get().(*peek)
 	defer peeks.Put(p)
-	return c.raw.Control(p.look) != nil || !p.silent
+	return c.raw.Control(p.probe) != nil || !p.wouldBlock
 }
 
 // peek examines a socket without consuming data. It is pooled, because every
 // request that gets a shared connection needs one.
 type peek struct {
-	look   func(fd uintptr)
-	one    [1]byte
-	silent bool
+	probe      func(fd uintptr)
+	one        [1]byte
+	wouldBlock bool
 }
 
 var peeks = sync.Pool{New: func() any {
 	p := &peek{}
-	p.look = func(fd uintptr) {
-		p.silent = errors.Is(peekFD(fd, &p.one), syscall.EAGAIN)
+	p.probe = func(fd uintptr) {
+		p.wouldBlock = errors.Is(peekFD(fd, &p.one), syscall.EAGAIN)
 	}
 	return p
 }}

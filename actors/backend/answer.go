@@ -58,8 +58,8 @@ func (e *LoginError) Tokens(dst []byte, v tds.Version) []byte {
 // login.
 var ErrNoLoginAck = errors.New("backend: login response has no LOGINACK")
 
-// parseAnswer reads the payload of a login response. A refusal is a *LoginError.
-func parseAnswer(payload []byte, v tds.Version, askedSize int) (*Answer, error) {
+// parseLoginResponse reads the payload of a login response. A refusal is a *LoginError.
+func parseLoginResponse(payload []byte, v tds.Version, askedSize int) (*Answer, error) {
 	a := &Answer{PacketSize: askedSize}
 	var refused LoginError
 	acked := false
@@ -71,7 +71,7 @@ func parseAnswer(payload []byte, v tds.Version, askedSize int) (*Answer, error) 
 		payload = rest
 		switch t {
 		case tds.TokenEnvChange:
-			err = a.env(body)
+			err = a.applyEnvChange(body)
 		case tds.TokenError, tds.TokenInfo:
 			var m *tds.ServerError
 			if m, err = tds.DecodeServerError(body, v); err == nil {
@@ -103,7 +103,7 @@ func parseAnswer(payload []byte, v tds.Version, askedSize int) (*Answer, error) 
 	return a, nil
 }
 
-func (a *Answer) env(body []byte) error {
+func (a *Answer) applyEnvChange(body []byte) error {
 	e, err := tds.DecodeEnvChange(body)
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 			client := tds.Login7{Version: v, UserName: "u", Database: "db", PacketSize: 8000}
 			send, _ := Request(&client, Match{})
 			more := (&tds.ServerError{Number: 15000, Class: 0, Text: "note", Line: 70000}).Append(nil, send.Version)
-			a, err := parseAnswer(serverAnswer(send, more), send.Version, send.PacketSize)
+			a, err := parseLoginResponse(serverAnswer(send, more), send.Version, send.PacketSize)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 		{ID: tds.FeatureDataClassification, Data: []byte{2, 1}},
 	}}.Append(nil)
 	route := tds.EnvChange{Type: tds.EnvRouting, Routing: tds.Routing{Server: "other", Port: 1444}}.Append(nil)
-	a, err := parseAnswer(serverAnswer(asked, mirror, user, acks, route), tds.V74, 4096)
+	a, err := parseLoginResponse(serverAnswer(asked, mirror, user, acks, route), tds.V74, 4096)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 func TestAnswerIsStable(t *testing.T) {
 	t.Parallel()
 	l := tds.Login7{Version: tds.V74, Database: "db"}
-	a, err := parseAnswer(serverAnswer(l), tds.V74, 4096)
+	a, err := parseLoginResponse(serverAnswer(l), tds.V74, 4096)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestParseAnswerRefusals(t *testing.T) {
 		{"packet size out of range", slices.Concat(badSize, ok), nil, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			a, err := parseAnswer(tc.payload, tds.V74, 4096)
+			a, err := parseLoginResponse(tc.payload, tds.V74, 4096)
 			if err == nil {
 				t.Fatalf("accepted as %+v", a)
 			}

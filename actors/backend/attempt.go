@@ -13,9 +13,9 @@ import (
 type dialer struct {
 	net.Dialer
 	target Target
-	// end closes an unwanted connection. It returns when the server has closed
+	// closeUnwanted closes an unwanted connection. It returns when the server has closed
 	// it too, or Target.Unanswered has taken it over.
-	end func(*net.TCPConn)
+	closeUnwanted func(*net.TCPConn)
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -31,7 +31,7 @@ func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, e
 	c, err := own.DialContext(ctx, network, address)
 	if err != nil {
 		if left := made.giveUp(); left != nil {
-			d.end(left)
+			d.closeUnwanted(left)
 		}
 		return nil, err
 	}

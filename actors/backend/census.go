@@ -26,9 +26,9 @@ func (t *Target) admit(address string) (*census.Entry, error) {
 	return t.Census.Admit(address, time.Now())
 }
 
-// loggedIn records in the census that the server responded to the login, and its
+// recordLoginResponse records in the census that the server responded to the login, and its
 // name if it sent one.
-func (w *Wire) loggedIn(name string) {
+func (w *Wire) recordLoginResponse(name string) {
 	if w.target.LoggedIn != nil {
 		w.target.LoggedIn(w.RemoteAddr().String(), name)
 	}
@@ -49,10 +49,10 @@ func (s *Search) serversToIdentify(c *Conn) []string {
 	return t.Census.DueVisits(t.Addresses(), time.Now())
 }
 
-// learnServerNames looks up the names of other servers by sending them, one at a
+// lookUpServerNames looks up the names of other servers by sending them, one at a
 // time, a login that the primary has accepted. Even a refusal includes the server's
 // name.
-func learnServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
+func lookUpServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
 	limit := maxNameLookupTime
 	if by, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(by)/3)

@@ -96,7 +96,7 @@ func (c *Conn) Clean(ctx context.Context) error {
 	if c.Kept {
 		return fmt.Errorf("clean: %w", ErrKept)
 	}
-	c.Session.resetting()
+	c.Session.notifyResetting()
 	deadline := time.Now().Add(c.cleanTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
 		deadline = d
@@ -115,7 +115,7 @@ func (c *Conn) Clean(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("clean: %w", err)
 	}
-	c.Session.cleaned()
+	c.Session.markCleaned()
 	return c.Net.SetDeadline(time.Time{})
 }
 
@@ -141,7 +141,7 @@ func (c *Conn) clean() error {
 
 // resetWith runs a batch with RESETCONNECTION, and returns the response.
 func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
-	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: c.verified(text)}.Append(make([]byte, 0, 256), c.Version)
+	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: c.withVerification(text)}.Append(make([]byte, 0, 256), c.Version)
 	payload, err := c.exchange(roundtrip.Cleanup, tds.PacketSQLBatch, tds.StatusReset, batch)
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// dialed returns a connection to a server that runs steps after the login.
-func dialed(t *testing.T, steps ...tdstest.Step) (*Conn, *tdstest.Server) {
+// dialScripted returns a connection to a server that runs steps after the login.
+func dialScripted(t *testing.T, steps ...tdstest.Step) (*Conn, *tdstest.Server) {
 	t.Helper()
 	s := tdstest.NewServer(t, append(tdstest.Script{plain(), tdstest.LoginOK()}, steps...))
 	c, err := Dial(context.Background(), target(s), login(), Key{})
@@ -68,7 +68,7 @@ func TestClean(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			c, s := dialed(t, tc.steps...)
+			c, s := dialScripted(t, tc.steps...)
 			err := c.Clean(context.Background())
 			switch {
 			case tc.ok != (err == nil), tc.is != nil && !errors.Is(err, tc.is):
@@ -90,7 +90,7 @@ func TestClean(t *testing.T) {
 
 func TestCleanTimesOut(t *testing.T) {
 	t.Parallel()
-	c, _ := dialed(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
+	c, _ := dialScripted(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
 	c.cleanTimeout = 50 * time.Millisecond
 	if err := c.Clean(context.Background()); err == nil || !strings.Contains(err.Error(), "timeout") {
 		t.Errorf("got %v", err)
@@ -99,7 +99,7 @@ func TestCleanTimesOut(t *testing.T) {
 
 func TestCleanCancelled(t *testing.T) {
 	t.Parallel()
-	c, s := dialed(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
+	c, s := dialScripted(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
 	ctx, cancel := context.WithCancel(context.Background())
 	failed := make(chan error, 1)
 	go func() { failed <- c.Clean(ctx) }()
@@ -125,7 +125,7 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 		s *tdstest.Server
 	)
 	testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
-		c, s = dialed(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
+		c, s = dialScripted(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
 		c.cleanTimeout = timeout
 		return c.Clean(context.Background())
 	})
@@ -190,7 +190,7 @@ func TestAfterReset(t *testing.T) {
 // A session with state that survives resets is never reused.
 func TestCleanRefusesWhatIsKept(t *testing.T) {
 	t.Parallel()
-	c, s := dialed(t, tdstest.WaitFor(never))
+	c, s := dialScripted(t, tdstest.WaitFor(never))
 	c.Kept = true
 	if err := c.Clean(context.Background()); !errors.Is(err, ErrKept) {
 		t.Errorf("got %v", err)
@@ -207,7 +207,7 @@ func TestCleanReadsAnUnreadResponse(t *testing.T) {
 	const descriptor = 0x3300000001
 	reset := tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	named := make(chan uint64, 1)
-	c, _ := dialed(t, func(c *tdstest.ServerConn) error {
+	c, _ := dialScripted(t, func(c *tdstest.ServerConn) error {
 		begun := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(descriptor)}.Append(nil)
 		if _, err := c.Expect(tds.PacketSQLBatch); err != nil {
 			return err

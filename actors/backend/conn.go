@@ -43,19 +43,19 @@ type Conn struct {
 	ResetCheck ResetCheck
 	// resetProven means that the reset check has run, and the reset alone has cleared everything.
 	resetProven bool
-	// loginState has the results of askLoginState after the login; "" if resets are not verified.
+	// loginState has the results of loginStateQuery after the login; "" if resets are not verified.
 	loginState string
 
 	expires, retireAt time.Time // zero unless the connection's credential expires
 
-	origin       origin
-	bucket       string
-	began        uint64 // the transaction that the last probe query began
-	cleanTimeout time.Duration
-	learned      *Learnt      // shared with the connection's Target
-	poller       *idle.Poller // watches for a disconnect by the server; may be nil
-	ticket       idle.Ticket
-	timings      *roundtrip.Timings // nil unless Try has been called
+	origin           origin
+	bucket           string
+	probeTransaction uint64 // the transaction that the last probe query began
+	cleanTimeout     time.Duration
+	learned          *Learnt      // shared with the connection's Target
+	poller           *idle.Poller // watches for a disconnect by the server; may be nil
+	ticket           idle.Ticket
+	timings          *roundtrip.Timings // nil unless Try has been called
 }
 
 // Bucket is the id of the bucket the connection belongs to.
@@ -73,7 +73,7 @@ func (c *Conn) Close() {
 		_ = c.Net.Close()
 		return
 	}
-	c.closing().close()
+	c.getCloser().close()
 }
 
 // Abort interrupts any use of the socket immediately, without a TLS
@@ -85,10 +85,10 @@ func (c *Conn) Abort() {
 		_ = c.Net.Close()
 		return
 	}
-	c.closing().abort()
+	c.getCloser().abort()
 }
 
-func (c *Conn) closing() *closer {
+func (c *Conn) getCloser() *closer {
 	if c.closer == nil {
 		return &closer{tcp: c.tcp}
 	}
@@ -106,7 +106,7 @@ func (c *Conn) Watch(p *idle.Poller, died func()) {
 	if t, ok := p.Add(c.tcp, idle.HungUp, idle.Func(died)); ok {
 		c.poller, c.ticket = p, t
 	}
-	c.closing().watchdog.wrap(func(abort func()) {
+	c.getCloser().watchdog.wrap(func(abort func()) {
 		c.forget()
 		abort()
 		died()

@@ -60,7 +60,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dialParallel(ctx, ips, dial, func(c net.Conn) { d.end(c.(*net.TCPConn)) })
+	return dialParallel(ctx, ips, dial, func(c net.Conn) { d.closeUnwanted(c.(*net.TCPConn)) })
 }
 
 // connect opens a TCP connection for t. A silent address may belong to a host
@@ -68,7 +68,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 // name is resolved again, or the search moves to the next server.
 func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
 	var mayBeOpen atomic.Bool // an abandoned attempt still holds the slot
-	d := dialer{target: *t, end: func(c *net.TCPConn) {
+	d := dialer{target: *t, closeUnwanted: func(c *net.TCPConn) {
 		closer := t.closer(c, entry)
 		closer.close()
 		if closer.mayBeOpen {

@@ -52,7 +52,7 @@ func TestDialBeside(t *testing.T) {
 							return nil, h.err
 						}
 						open.Add(1)
-						return &named{name: address, open: &open}, nil
+						return &namedConn{name: address, open: &open}, nil
 					case <-ctx.Done():
 						return nil, ctx.Err()
 					}
@@ -75,7 +75,7 @@ func TestDialBeside(t *testing.T) {
 					if len(tc.hosts) > 0 && tc.hosts[0].err != nil && !errors.Is(err, refused) {
 						t.Errorf("got %v", err)
 					}
-				case err != nil || c.(*named).name != tc.won || open.Load() != 1:
+				case err != nil || c.(*namedConn).name != tc.won || open.Load() != 1:
 					t.Errorf("got %v, %v, %d are open", c, err, open.Load())
 				}
 			})
@@ -83,14 +83,14 @@ func TestDialBeside(t *testing.T) {
 	}
 }
 
-// named is a connection that can only be closed.
-type named struct {
+// namedConn is a connection that can only be closed.
+type namedConn struct {
 	net.Conn
 	name string
 	open *atomic.Int32
 }
 
-func (n *named) Close() error { n.open.Add(-1); return nil }
+func (n *namedConn) Close() error { n.open.Add(-1); return nil }
 
 func TestConnectByName(t *testing.T) {
 	t.Parallel()

@@ -52,18 +52,18 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 	switch {
 	case err == nil:
 		t.Servers.recordAttempt(at.Address, true, time.Now())
-		c.origin = t.Servers.foundNeutral(instance{at.Address, c.Answer.serverName()}, ip)
+		c.origin = t.Servers.neutralOrigin(instance{at.Address, c.Answer.serverName()}, ip)
 		return c, nil
-	case refusalOf(err) != nil || wasCanceled(ctx) || failsCredential(err):
+	case refusalOf(err) != nil || wasCanceled(ctx) || isCredentialError(err):
 		return nil, err
 	}
 	s.Failed(at, err)
 	return nil, &searchError{err, s.failures, true}
 }
 
-// foundNeutral returns the origin of a neutral connection. Such a connection is not retired when a
+// neutralOrigin returns the origin of a neutral connection. Such a connection is not retired when a
 // database moves.
-func (s *Servers) foundNeutral(at instance, ip string) origin {
+func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	if s == nil {
 		return origin{}
 	}
@@ -123,7 +123,7 @@ func (c *Conn) probeSharing(ctx context.Context, query string) error {
 	if !c.mayShare() {
 		return nil
 	}
-	r, err := c.ask(ctx, roundtrip.Sharing, query)
+	r, err := c.runBatch(ctx, roundtrip.Sharing, query)
 	if err != nil {
 		return err
 	}

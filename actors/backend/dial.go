@@ -87,14 +87,14 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 	}
 	w := &Wire{Address: address, target: t, tcp: c.(*net.TCPConn)}
 	w.closer = t.closer(w.tcp, entry)
-	w.closer.watch(t)
+	w.closer.startWatchdog(t)
 	stop := context.AfterFunc(ctx, func() { _ = w.closer.lent.SetDeadline(time.Unix(1, 0)) })
 	stage, err := w.negotiate(fedAuth)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		w.end(ctx)
+		w.closeFailedAttempt(ctx)
 		return nil, &DialError{stage, address, contextCauseOr(ctx, err)}
 	}
 	entry.Greeted(time.Now())
@@ -150,7 +150,7 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 // Conn returns the connection for a login that a session relays. The server's
 // response is unknown here, so the connection must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
-	w.loggedIn("")
+	w.recordLoginResponse("")
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
 }
 
@@ -164,9 +164,9 @@ func (w *Wire) Close() { w.closer.close() }
 // from any goroutine.
 func (w *Wire) Abort() { w.closer.abort() }
 
-// end closes the connection of a failed attempt.
-func (w *Wire) end(ctx context.Context) {
-	if wasCut(ctx) {
+// closeFailedAttempt closes the connection of a failed attempt.
+func (w *Wire) closeFailedAttempt(ctx context.Context) {
+	if wasAborted(ctx) {
 		w.Abort()
 	}
 	w.Close()
@@ -176,7 +176,7 @@ func (w *Wire) end(ctx context.Context) {
 // connection instead of closing it gracefully.
 var ErrCut = errors.New("backend: connection aborted")
 
-func wasCut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrCut) }
+func wasAborted(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrCut) }
 
 // Dial logs in at the server of t that is primary for l's database, following
 // routing redirects. An error is or wraps a *LoginError for the server's
@@ -270,11 +270,11 @@ var errNotClosed = errors.New("the server has not closed the previous connection
 // closeForRetry closes a connection so that the same dial can reuse its slot.
 // It fails if the server may still have the connection.
 func (c *Conn) closeForRetry(ctx context.Context, address string) error {
-	if wasCut(ctx) {
+	if wasAborted(ctx) {
 		c.Abort()
 	}
 	c.Close()
-	if c.closing().mayBeOpen {
+	if c.getCloser().mayBeOpen {
 		return &DialError{StageLogin, address, errNotClosed}
 	}
 	return nil
@@ -305,20 +305,20 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 	}
 	a, m, err := w.login(ctx, *l, with)
 	if err == nil {
-		w.loggedIn(a.serverName())
+		w.recordLoginResponse(a.serverName())
 		c := &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: m.SPID, Born: time.Now()}
 		c.expireWith(with)
 		return c, nil
 	}
 	refused := refusalOf(err)
 	if refused != nil {
-		w.loggedIn(refused.Errors[0].Server)
+		w.recordLoginResponse(refused.Errors[0].Server)
 	}
-	w.end(ctx)
+	w.closeFailedAttempt(ctx)
 	switch {
 	case refused != nil:
 		return nil, refused
-	case failsCredential(err):
+	case isCredentialError(err):
 		return nil, asServerRefusal(err)
 	}
 	return nil, &DialError{StageLogin, address, contextCauseOr(ctx, err)}

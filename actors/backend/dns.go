@@ -32,14 +32,14 @@ const (
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	answer    []string // the addresses from the latest lookup, sorted
+	latestIPs []string // the addresses from the latest lookup, sorted
 	repeats   int      // number of consecutive lookups that returned these addresses
 	lookedUp  time.Time
 	addresses map[string]*hostAddress
 
-	returns    int
-	returnedAt time.Time
-	longestGap time.Duration
+	reappearances int
+	reappearedAt  time.Time
+	longestGap    time.Duration
 }
 
 type hostAddress struct {
@@ -49,12 +49,12 @@ type hostAddress struct {
 
 // observe records a successful lookup. It retires and returns the addresses that are gone.
 func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
-	if answer = slices.Sorted(slices.Values(answer)); !slices.Equal(answer, h.answer) {
-		h.answer, h.repeats = answer, 0
+	if answer = slices.Sorted(slices.Values(answer)); !slices.Equal(answer, h.latestIPs) {
+		h.latestIPs, h.repeats = answer, 0
 	}
 	h.repeats++
-	if now.Sub(h.returnedAt) > rotationMemory {
-		h.returns, h.longestGap = 0, 0
+	if now.Sub(h.reappearedAt) > rotationMemory {
+		h.reappearances, h.longestGap = 0, 0
 	}
 	returned := false
 	for _, ip := range answer {
@@ -65,7 +65,7 @@ func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 		a.missingSince = time.Time{}
 	}
 	if returned {
-		h.returns, h.returnedAt = h.returns+1, now
+		h.reappearances, h.reappearedAt = h.reappearances+1, now
 	}
 	for ip, a := range h.addresses {
 		if slices.Contains(answer, ip) {
@@ -92,7 +92,7 @@ func (h *hostName) isGone(missing time.Duration) bool {
 	return h.repeats >= confirmations && missing >= (confirmations-1)*confirmEvery || missing > maxRotationGap
 }
 
-func (h *hostName) rotates() bool { return h.returns >= rotationReturns }
+func (h *hostName) rotates() bool { return h.reappearances >= rotationReturns }
 
 func (h *hostName) address(ip string) *hostAddress {
 	if h.addresses[ip] == nil {

@@ -16,7 +16,7 @@ import (
 // the session, and would miss an RST too.
 func TestEndThatTheServerDoesNotHear(t *testing.T) {
 	t.Parallel()
-	c, theirs, told := unanswered(t, 2*time.Second)
+	c, theirs, told := connWithUnansweredClose(t, 2*time.Second)
 	tdstest.Deafen(t, theirs, true)
 	if _, err := theirs.Write(make([]byte, 1000)); err != nil {
 		t.Fatal(err)

@@ -14,9 +14,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// unanswered returns a connection whose server does not acknowledge its close promptly, and the
+// connWithUnansweredClose returns a connection whose server does not acknowledge its close promptly, and the
 // target's notifications of that.
-func unanswered(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, chan *Ending) {
+func connWithUnansweredClose(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, chan *Ending) {
 	t.Helper()
 	ours, theirs := tdstest.Pair(t)
 	told := make(chan *Ending, 2)
@@ -30,7 +30,7 @@ func TestEndThatTheServerTakesItsTimeFor(t *testing.T) {
 	for name, stop := range map[string]func(*Conn){"closed": func(*Conn) {}, "aborted": (*Conn).Abort} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, theirs, told := unanswered(t, 100*time.Millisecond) // the server's kernel responds, so the keep-alive does not end the wait
+			c, theirs, told := connWithUnansweredClose(t, 100*time.Millisecond) // the server's kernel responds, so the keep-alive does not end the wait
 			stop(c)
 			c.Close()
 			var e *Ending
@@ -73,7 +73,7 @@ func TestEndThatIsAnswered(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, theirs, told := unanswered(t, time.Minute)
+			c, theirs, told := connWithUnansweredClose(t, time.Minute)
 			begun, done := make(chan struct{}), make(chan struct{})
 			begin := sync.OnceFunc(func() { close(begun) })
 			go func() {
@@ -94,7 +94,7 @@ func TestEndThatIsAnswered(t *testing.T) {
 // A reader of an aborted connection gets an error immediately.
 func TestAbortWakesTheReader(t *testing.T) {
 	t.Parallel()
-	c, _, _ := unanswered(t, time.Minute)
+	c, _, _ := connWithUnansweredClose(t, time.Minute)
 	woken := make(chan error)
 	go func() {
 		_, err := c.Net.Read(make([]byte, 1))
@@ -126,7 +126,7 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 // and the target is notified once.
 func TestClosedTwiceAtATime(t *testing.T) {
 	t.Parallel()
-	c, theirs, told := unanswered(t, time.Minute)
+	c, theirs, told := connWithUnansweredClose(t, time.Minute)
 	defer theirs.Close()
 	var both sync.WaitGroup
 	for range 2 {

@@ -21,7 +21,7 @@ func FuzzParseAnswer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		a, err := parseAnswer(payload, v.Tokens(), 4096)
+		a, err := parseLoginResponse(payload, v.Tokens(), 4096)
 		if (a == nil) != (err != nil) {
 			t.Errorf("answer %+v, error %v", a, err)
 		}

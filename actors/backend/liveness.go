@@ -49,19 +49,19 @@ type silence struct {
 type watchdog struct {
 	tcp     *net.TCPConn
 	timeout time.Duration
-	// quiet is the longest silence of a healthy peer with an open receive window.
-	quiet   time.Duration
-	timer   *time.Timer
-	onDead  atomic.Pointer[func()] // nil once the watchdog is stopped
-	suspect atomic.Bool            // the last check found unanswered packets
+	// maxHealthySilence is the longest silence of a healthy peer with an open receive window.
+	maxHealthySilence time.Duration
+	timer             *time.Timer
+	onDead            atomic.Pointer[func()] // nil once the watchdog is stopped
+	suspect           atomic.Bool            // the last check found unanswered packets
 }
 
-// watch starts the watchdog of a new connection, if the target and the system allow one.
-func (c *closer) watch(t *Target) {
+// startWatchdog starts the watchdog of a new connection, if the target and the system allow one.
+func (c *closer) startWatchdog(t *Target) {
 	if !tuneTimeouts(c.tcp, t) {
 		return
 	}
-	w := &watchdog{tcp: c.tcp, timeout: t.DeadServerTimeout, quiet: t.probeAfter() + time.Second}
+	w := &watchdog{tcp: c.tcp, timeout: t.DeadServerTimeout, maxHealthySilence: t.probeAfter() + time.Second}
 	onDead := func() {
 		t.Servers.emit(Event{Kind: Unresponsive, From: t.Address})
 		c.abort()
@@ -69,7 +69,7 @@ func (c *closer) watch(t *Target) {
 	w.onDead.Store(&onDead)
 	w.timer = time.AfterFunc(time.Hour, w.check)
 	c.watchdog = w
-	w.timer.Reset(w.quiet)
+	w.timer.Reset(w.maxHealthySilence)
 }
 
 func (w *watchdog) check() {
@@ -79,7 +79,7 @@ func (w *watchdog) check() {
 	}
 	w.suspect.Store(s.unanswered)
 	if !s.unanswered || s.length < w.timeout {
-		w.timer.Reset(max(w.quiet-s.length, time.Second/2))
+		w.timer.Reset(max(w.maxHealthySilence-s.length, time.Second/2))
 	} else if onDead := w.onDead.Swap(nil); onDead != nil {
 		(*onDead)()
 	}

@@ -19,7 +19,7 @@ func watched(t *testing.T, tg *Target) (*Conn, *net.TCPConn, chan struct{}) {
 		t.Fatal(err)
 	}
 	c, died := &Conn{Net: ours, tcp: ours, closer: tg.closer(ours, nil)}, make(chan struct{})
-	c.closer.watch(tg)
+	c.closer.startWatchdog(tg)
 	c.Watch(nil, func() { close(died) })
 	t.Cleanup(c.Abort)
 	return c, theirs, died

@@ -51,7 +51,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 	}()
 	exchange, err := c.Begin(ctx, w.describe(), &l)
 	if err != nil {
-		if !failsCredential(err) { // the server is not at fault
+		if !isCredentialError(err) { // the server is not at fault
 			err = &credential.Error{Kind: credential.Unavailable, Text: "the credential could not be used", Err: err}
 		}
 		return nil, m, err
@@ -67,7 +67,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 			return nil, m, fmt.Errorf("unexpected %v packet in response to the login", m.Type)
 		}
 		// After a refusal the server may disconnect without sending a final packet.
-		a, outcome := parseAnswer(m.Payload, l.Version, l.PacketSize)
+		a, outcome := parseLoginResponse(m.Payload, l.Version, l.PacketSize)
 		if err != nil && refusalOf(outcome) == nil {
 			return nil, m, err
 		}
@@ -128,9 +128,9 @@ func (w *Wire) describe() credential.Server {
 	return s
 }
 
-// failsCredential reports whether err comes from the login's credential, and so
+// isCredentialError reports whether err comes from the login's credential, and so
 // says nothing about the server.
-func failsCredential(err error) bool {
+func isCredentialError(err error) bool {
 	_, own := errors.AsType[*credential.Error](err)
 	return own || errors.Is(err, credential.ErrProbed)
 }
@@ -162,7 +162,7 @@ func asServerRefusal(err error) error {
 	if e == nil || e.Cause != refusal.CredentialRejected {
 		return err
 	}
-	_, refused := parseAnswer(e.Tokens(nil, tds.V74, refusal.StyleSluice), tds.V74, 0)
+	_, refused := parseLoginResponse(e.Tokens(nil, tds.V74, refusal.StyleSluice), tds.V74, 0)
 	if own, _ := errors.AsType[*credential.Error](err); own.Err != nil {
 		return fmt.Errorf("%w: %w", refused, own.Err)
 	}

@@ -13,8 +13,8 @@ import (
 // SET ANSI_DEFAULTS ON, and if PARSEONLY survives a reset it accepts a cleanup without running it. On
 // such servers, each cleanup ends with a query that must return the same values as after the login.
 
-// askLoginState is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
-const askLoginState = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
+// loginStateQuery is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
+const loginStateQuery = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
 
 // distrustsResets reports whether the connection is shared although its server keeps state at a
 // reset, or may do so. Session pooling probes no traits, so it has only the reset check to go by.
@@ -25,13 +25,13 @@ func (c *Conn) distrustsResets() bool {
 	return c.Answer.Traits.Keeps || !c.Key.Transaction && !c.resetProven && !c.Answer.Recovers()
 }
 
-// recordLoginState runs askLoginState on a new connection that needs it. It returns false if the
+// recordLoginState runs loginStateQuery on a new connection that needs it. It returns false if the
 // connection has failed.
 func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 	if !c.pooled(t) || !c.distrustsResets() {
 		return true
 	}
-	r, err := c.ask(ctx, roundtrip.Cleanup, askLoginState)
+	r, err := c.runBatch(ctx, roundtrip.Cleanup, loginStateQuery)
 	c.loginState = strings.Join(r.rows, ", ")
 	return err == nil
 }
@@ -41,13 +41,13 @@ func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 func (c *Conn) VerifiesResets() bool { return c.loginState != "" }
 
 // CleanupBatch returns the batch that restores the login state when it is sent with a reset.
-func (c *Conn) CleanupBatch() string { return c.verified(c.Answer.cleanupBatch()) }
+func (c *Conn) CleanupBatch() string { return c.withVerification(c.Answer.cleanupBatch()) }
 
-func (c *Conn) verified(cleanup string) string {
+func (c *Conn) withVerification(cleanup string) string {
 	if !c.VerifiesResets() {
 		return cleanup
 	}
-	return cleanup + " " + askLoginState
+	return cleanup + " " + loginStateQuery
 }
 
 // VerifyCleanup returns ErrKept unless the response to CleanupBatch shows exactly the login state.

@@ -88,7 +88,7 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 	_ = p.conn.Net.SetDeadline(time.Now().Add(timeout))
 	if p.err = p.ctx.Err(); p.err == nil { // checked after SetDeadline, which would undo a cancellation
 		// Drivers also send their transaction descriptor with a reset.
-		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.began}, Text: text}
+		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.probeTransaction}, Text: text}
 		r, p.err = p.conn.query(roundtrip.ResetCheck, tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
 	}
 	return r
@@ -101,7 +101,7 @@ func (p *resetProbe) afterReset(test string) probeReply {
 		test += " " + EndTransaction
 	}
 	r := p.run(tds.StatusReset, test)
-	p.conn.began = 0
+	p.conn.probeTransaction = 0
 	return r
 }
 
@@ -120,7 +120,7 @@ func (p *resetProbe) test(state sessionState) {
 	s := state.unique()
 	r := p.run(tds.StatusReset, s.create+s.ifAbsent())
 	if r.refused {
-		switch e := p.run(tds.StatusReset, state.unique().create).first; {
+		switch e := p.run(tds.StatusReset, state.unique().create).firstError; {
 		case e == nil && state.create == beginTran: // Azure Synapse has no @@TRANCOUNT to test with
 			return
 		case e == nil: // only the condition was refused
@@ -159,7 +159,7 @@ func (p *resetProbe) isCleanable(s sessionState) bool {
 
 func (p *resetProbe) clean() bool {
 	r := p.run(tds.StatusReset, p.conn.Answer.cleanupBatch())
-	p.conn.began = 0
+	p.conn.probeTransaction = 0
 	return !r.refused
 }
 
@@ -175,7 +175,7 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	if p.err == nil && len(p.kept) > 0 { // the cleaning batch depends on the server's traits
 		var traits Traits
 		if p.err = c.probeTraits(&traits); p.err == nil {
-			c.learned.learn(c.Answer, traits)
+			c.learned.storeTraits(c.Answer, traits)
 		}
 		c.Answer.Traits = traits
 		c.Answer.Traits.Keeps = true

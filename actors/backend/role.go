@@ -16,8 +16,8 @@ const errorReadOnly = 3906
 // login can distinguish them. So a database's connections are replaced after such an error, at growing
 // intervals while that does not help.
 const (
-	firstRetirement = 10 * time.Second
-	lastRetirement  = 10 * time.Minute
+	minRetirementInterval = 10 * time.Second
+	maxRetirementInterval = 10 * time.Minute
 )
 
 // searchAgainAfter is how soon the hosts are searched again for a database that no host could
@@ -36,7 +36,7 @@ func (d *demotion) report(by instance, now time.Time) bool {
 	if now.Sub(d.at) < d.interval && d.instance != (instance{}) {
 		return false
 	}
-	d.instance, d.at, d.interval = by, now, min(max(2*d.interval, firstRetirement), lastRetirement)
+	d.instance, d.at, d.interval = by, now, min(max(2*d.interval, minRetirementInterval), maxRetirementInterval)
 	return true
 }
 
@@ -84,7 +84,7 @@ func readOnlyCondition(database string) string {
 // isReadOnly queries whether the database of a new connection is read-only, as on a readable
 // secondary. A server that rejects the query counts as writable.
 func (c *Conn) isReadOnly(ctx context.Context) (bool, error) {
-	r, err := c.ask(ctx, roundtrip.ReadOnly, updateabilityQuery)
+	r, err := c.runBatch(ctx, roundtrip.ReadOnly, updateabilityQuery)
 	return r.yes(), err
 }
 

@@ -32,8 +32,8 @@ type Search struct {
 	plan      loginPlan
 	tried     int
 	mayBeOpen *atomic.Bool // a server may still count an earlier attempt
-	// verifies means that a login counts as successful only if its database is writable.
-	verifies bool
+	// requiresWritable means that a login counts as successful only if its database is writable.
+	requiresWritable bool
 
 	failures []failure
 }
@@ -62,7 +62,7 @@ func (s *Search) Next() *Target {
 // at its connection limit is skipped only by a login that can prove another server to be primary.
 func (s *Search) mayContinue() bool {
 	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
-		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.verifies && isFull(f))
+		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
 	})
 }
 
@@ -108,12 +108,12 @@ func (s *Search) Skip(at *Target, err error) {
 
 // Relayed records the response with which a server has accepted a login that a session relays.
 func (s *Search) Relayed(at *Target, payload []byte, v tds.Version) {
-	if a, err := parseAnswer(payload, v, 0); err == nil {
-		s.found(at, "", a, accessUnknown)
+	if a, err := parseLoginResponse(payload, v, 0); err == nil {
+		s.recordSuccess(at, "", a, accessUnknown)
 	}
 }
 
-func (s *Search) found(at *Target, ip string, a *Answer, can databaseAccess) origin {
+func (s *Search) recordSuccess(at *Target, ip string, a *Answer, can databaseAccess) origin {
 	now := time.Now()
 	s.target.Servers.recordAttempt(at.Address, true, now)
 	return s.target.Servers.recordPrimary(s.target, s.login, at.Address, ip, a, can, now)
@@ -139,7 +139,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 	if err := c.closeForRetry(ctx, c.origin.instance.address); err != nil {
 		return nil, err
 	}
-	learnServerNames(ctx, t, l, others)
+	lookUpServerNames(ctx, t, l, others)
 	return t.Search(l).run(ctx, key)
 }
 
@@ -147,7 +147,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 	// A mirror refuses logins, but a listed host may be a readable secondary.
 	probe := len(s.target.FailoverAddresses) > 0 && !s.login.ReadOnly()
-	s.verifies = probe && !s.plan.everywhere
+	s.requiresWritable = probe && !s.plan.everywhere
 	for at := s.Next(); at != nil; at = s.Next() {
 		can := accessUnknown
 		if probe && (!s.plan.readOnly || at.Address != s.plan.home) {
@@ -157,7 +157,7 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 		if err == nil {
 			return c, nil
 		}
-		if wasCanceled(ctx) || failsCredential(err) {
+		if wasCanceled(ctx) || isCredentialError(err) {
 			return nil, err
 		}
 		s.Failed(at, err)
@@ -207,7 +207,7 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseA
 	if len(s.target.FailoverAddresses) > 0 {
 		c.Answer.server = at.Address
 	}
-	c.origin = s.found(at, ip, c.Answer, can)
+	c.origin = s.recordSuccess(at, ip, c.Answer, can)
 	return c, nil
 }
 

@@ -9,33 +9,33 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// world feeds logins and errors to a Servers.
-type world struct {
+// serversFixture feeds logins and errors to a Servers.
+type serversFixture struct {
 	*Servers
 	target *Target
 	now    time.Time
 }
 
-func newWorld(failover ...string) *world {
-	return &world{NewServers(nil), &Target{Address: "a:1", FailoverAddresses: failover}, time.Unix(1e9, 0)}
+func newServersFixture(failover ...string) *serversFixture {
+	return &serversFixture{NewServers(nil), &Target{Address: "a:1", FailoverAddresses: failover}, time.Unix(1e9, 0)}
 }
 
-func (w *world) login(database, address, server, partner string) *Conn {
+func (w *serversFixture) login(database, address, server, partner string) *Conn {
 	a := &Answer{Database: database, Partner: partner, Infos: []*tds.ServerError{{Server: server}}}
 	return &Conn{origin: w.recordPrimary(w.target, &tds.Login7{Database: database}, address, "", a, accessUnknown, w.now)}
 }
 
-func (w *world) roleError(c *Conn, database string) {
+func (w *serversFixture) roleError(c *Conn, database string) {
 	w.recordRoleError(placementOf(database, "", false), c.origin.instance, w.now)
 }
 
-func (w *world) order(database string) []string {
+func (w *serversFixture) order(database string) []string {
 	return w.plan(w.target, &tds.Login7{Database: database}, w.now).addresses
 }
 
 func TestMirroringIsPerDatabase(t *testing.T) {
 	t.Parallel()
-	w := newWorld()
+	w := newServersFixture()
 	mirrored, other := w.login("sales", "a:1", "A", "b,2"), w.login("hr", "a:1", "A", "")
 	if got := w.order("SALES"); !slices.Equal(got, []string{"a:1", "b:2"}) {
 		t.Errorf("before the failover: %v", got)
@@ -51,7 +51,7 @@ func TestMirroringIsPerDatabase(t *testing.T) {
 
 func TestSearchOrder(t *testing.T) {
 	t.Parallel()
-	w := newWorld("b:1", "c:1")
+	w := newServersFixture("b:1", "c:1")
 	w.login("master", "a:1", "A", "")
 	w.login("sales", "c:1", "C", "")
 	for _, database := range []string{"master", "new"} {
@@ -68,7 +68,7 @@ func TestSearchOrder(t *testing.T) {
 
 func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 	t.Parallel()
-	w := newWorld()
+	w := newServersFixture()
 	other, neutral, c := w.login("hr", "a:1", "A", ""), w.login("master", "a:1", "A", ""), w.login("archive", "a:1", "A", "")
 	replaced := 0
 	for range 3600 {
@@ -88,7 +88,7 @@ func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 // enough alone.
 func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
 	t.Parallel()
-	w := newWorld()
+	w := newServersFixture()
 	for _, move := range [][2]string{{"A", "B"}, {"B", "A"}, {"A", "B"}} {
 		other := w.login("hr", "a:1", move[0], "")
 		w.login("sales", "a:1", move[1], "")
@@ -120,7 +120,7 @@ func TestSearchesForAPrimaryDoNotBackOff(t *testing.T) {
 	t.Parallel()
 	for _, can := range []databaseAccess{accessInterim, accessReadOnly} {
 		synctest.Test(t, func(t *testing.T) {
-			w, l := newWorld("b:1"), &tds.Login7{Database: "sales"}
+			w, l := newServersFixture("b:1"), &tds.Login7{Database: "sales"}
 			found := func(address string, can databaseAccess) *Conn {
 				c := &Conn{origin: w.recordPrimary(w.target, l, address, "", &Answer{Database: l.Database}, can, time.Now())}
 				if c.Retired() {

@@ -49,7 +49,7 @@ func (s *Session) SetDatabase(name string) {
 	s.database.Store(&now)
 }
 
-func (s *Session) inDatabase() string {
+func (s *Session) currentDatabase() string {
 	if name := s.database.Load(); name != nil {
 		return *name
 	}
@@ -59,7 +59,7 @@ func (s *Session) inDatabase() string {
 // MayBeIn reports whether the connection's session may be in a database. Case
 // is ignored.
 func (c *Conn) MayBeIn(database string) bool {
-	switch in := c.Session.inDatabase(); {
+	switch in := c.Session.currentDatabase(); {
 	case in == AnyDatabase:
 		return true
 	case in != "":
@@ -80,13 +80,13 @@ type SessionState interface {
 	Cleaned()
 }
 
-func (s *Session) resetting() {
+func (s *Session) notifyResetting() {
 	if s.State != nil {
 		s.State.Resetting()
 	}
 }
 
-func (s *Session) cleaned() {
+func (s *Session) markCleaned() {
 	if s.State != nil {
 		s.State.Cleaned()
 	}

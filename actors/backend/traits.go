@@ -88,7 +88,7 @@ func (l *Learnt) traitsFor(a *Answer, shared bool) (t Traits, ask bool) {
 	return Traits{}, l.uncleanable || shared && !a.Recovers()
 }
 
-func (l *Learnt) learn(a *Answer, t Traits) {
+func (l *Learnt) storeTraits(a *Answer, t Traits) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.traits == nil {
@@ -127,7 +127,7 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 		return false
 	}
 	c.Answer.Traits = traits
-	c.learned.learn(c.Answer, traits)
+	c.learned.storeTraits(c.Answer, traits)
 	return err == nil && c.Clean(ctx) == nil
 }
 
@@ -141,7 +141,7 @@ func (c *Conn) verifyKeysCleared() error {
 			return err
 		}
 		c.Answer.Traits = traits
-		c.learned.learn(c.Answer, traits)
+		c.learned.storeTraits(c.Answer, traits)
 		if err := c.clean(); err != nil {
 			return err
 		}
@@ -159,14 +159,14 @@ const contextMark = "0x536C75696365"
 
 // Probe queries for a server's traits. A reset and Clean undo their effects.
 const (
-	askCount   = "SELECT @@TRANCOUNT"
-	askContext = "SELECT CASE WHEN SUBSTRING(CONTEXT_INFO(), 1, 6) = " + contextMark + " THEN 1 ELSE 0 END"
-	askRows    = "SELECT 1 UNION ALL SELECT 2"
-	setContext = "SET CONTEXT_INFO " + contextMark
-	setInside  = "EXEC sp_executesql N'SET ROWCOUNT 1'"
-	setByCall  = "SET ROWCOUNT 1"
-	allRows    = "SET ROWCOUNT 0"
-	beginTran  = "BEGIN TRAN"
+	tranCountQuery   = "SELECT @@TRANCOUNT"
+	contextInfoQuery = "SELECT CASE WHEN SUBSTRING(CONTEXT_INFO(), 1, 6) = " + contextMark + " THEN 1 ELSE 0 END"
+	twoRowsQuery     = "SELECT 1 UNION ALL SELECT 2"
+	setContext       = "SET CONTEXT_INFO " + contextMark
+	setInDynamicSQL  = "EXEC sp_executesql N'SET ROWCOUNT 1'"
+	setInRPC         = "SET ROWCOUNT 1"
+	clearRowCount    = "SET ROWCOUNT 0"
+	beginTran        = "BEGIN TRAN"
 )
 
 // probeTraits tests how the server handles T-SQL, a reset and dynamic SQL. A
@@ -186,19 +186,19 @@ func (c *Conn) probeTraits(t *Traits) error {
 	ask := func(text string, status tds.Status) probeReply {
 		return send(tds.PacketSQLBatch, status, tds.SQLBatch{Text: text}.Append(nil, c.Version))
 	}
-	t.Uncounted = ask(askCount, 0).refused
+	t.Uncounted = ask(tranCountQuery, 0).refused
 	t.OneLevel = ask(setReadCommitted, 0).refused
 	t.Keyless, t.Seedless = ask(closeKeys, 0).refused, ask(reseed, 0).refused
-	if !ask(setInside, 0).refused {
-		t.LastingInside = len(ask(askRows, 0).rows) == 1
+	if !ask(setInDynamicSQL, 0).refused {
+		t.LastingInside = len(ask(twoRowsQuery, 0).rows) == 1
 	}
-	ask(allRows, 0)
-	if !send(tds.PacketRPC, 0, executeSQL(setByCall, c.Version)).refused {
-		t.Lasting = len(ask(askRows, 0).rows) == 1
+	ask(clearRowCount, 0)
+	if !send(tds.PacketRPC, 0, executeSQL(setInRPC, c.Version)).refused {
+		t.Lasting = len(ask(twoRowsQuery, 0).rows) == 1
 	}
 	if ask(setContext, tds.StatusReset).refused {
 		t.Contextless, t.Keeps = true, false
-	} else if rows := ask(askContext, tds.StatusReset).rows; len(rows) == 1 {
+	} else if rows := ask(contextInfoQuery, tds.StatusReset).rows; len(rows) == 1 {
 		t.Keeps = rows[0] != "0"
 	}
 	if r := ask(beginTran, 0); r.refused || r.began {
@@ -214,7 +214,7 @@ type probeReply struct {
 	transaction uint64           // that transaction's descriptor
 	rows        []string         // the values of the result's single column
 	results     bool             // the response has a result set
-	first       *tds.ServerError // the first error
+	firstError  *tds.ServerError // the first error
 }
 
 // empty reports whether the request succeeded without a result set.
@@ -223,8 +223,8 @@ func (r probeReply) empty() bool { return !r.refused && !r.results }
 // yes reports whether the only value is 1.
 func (r probeReply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
 
-// ask runs a batch, and gives up when ctx ends.
-func (c *Conn) ask(ctx context.Context, kind roundtrip.Kind, text string) (probeReply, error) {
+// runBatch runs a batch, and gives up when ctx ends.
+func (c *Conn) runBatch(ctx context.Context, kind roundtrip.Kind, text string) (probeReply, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	r, err := c.query(kind, tds.PacketSQLBatch, 0, tds.SQLBatch{Text: text}.Append(nil, c.Version))
 	if !stop() {
@@ -250,13 +250,13 @@ func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status,
 	}
 	version, _ := c.Answer.columnEncryption()
 	r.rows, err = tds.Texts(payload, c.Version, version > 0)
-	errors.As(err, &r.first)
+	errors.As(err, &r.firstError)
 	w := tds.Walker{Handler: &r, ColumnEncryption: version > 0}
 	w.Reset(c.Version)
 	if err := w.Walk(payload); err != nil {
 		return r, err
 	}
-	c.began = r.transaction
+	c.probeTransaction = r.transaction
 	return r, w.EndOfMessage()
 }
 

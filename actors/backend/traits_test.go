@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// habits are the quirks of a scripted server.
-type habits struct {
+// serverQuirks are the quirks of a scripted server.
+type serverQuirks struct {
 	announces, keeps, lasting, inside bool
 	guid                              bool     // CONTEXT_INFO() is never NULL
 	unknown                           []string // the server refuses batches that contain any of these strings
@@ -18,14 +18,14 @@ type habits struct {
 }
 
 // serve responds to requests like a server session with these quirks.
-func (h *habits) serve(c *tdstest.ServerConn) error {
+func (h *serverQuirks) serve(c *tdstest.ServerConn) error {
 	context, rowcount, count := false, false, int32(0)
 	for {
 		m, err := c.Receive()
 		if err != nil {
 			return err
 		}
-		if m.Type == tds.PacketRPC { // sp_executesql with setByCall
+		if m.Type == tds.PacketRPC { // sp_executesql with setInRPC
 			rowcount = h.lasting
 			if err := c.Reply(tdstest.DoneAnswer(c, m)); err != nil {
 				return err
@@ -48,24 +48,24 @@ func (h *habits) serve(c *tdstest.ServerConn) error {
 		switch {
 		case h.refuses(q.Text):
 			answer = tdstest.ErrorAnswer(tds.ServerError{Number: 15871, Class: 16, Text: "not supported"})
-		case q.Text == askCount:
+		case q.Text == tranCountQuery:
 			answer = tdstest.IntRows(count)
 		case h.guid && strings.HasPrefix(q.Text, "SELECT CASE WHEN CONTEXT_INFO() IS NULL"):
 			answer = tdstest.IntRows(1)
-		case q.Text == askContext:
+		case q.Text == contextInfoQuery:
 			answer = tdstest.IntRows(0)
 			if context {
 				answer = tdstest.IntRows(1)
 			}
 		case q.Text == setContext:
 			context = true
-		case q.Text == setInside:
+		case q.Text == setInDynamicSQL:
 			rowcount = h.inside
-		case q.Text == allRows:
+		case q.Text == clearRowCount:
 			rowcount = false
-		case q.Text == askRows && rowcount:
+		case q.Text == twoRowsQuery && rowcount:
 			answer = tdstest.IntRows(1)
-		case q.Text == askRows:
+		case q.Text == twoRowsQuery:
 			answer = tdstest.IntRows(1, 2)
 		case q.Text == beginTran && h.announces:
 			count++
@@ -77,7 +77,7 @@ func (h *habits) serve(c *tdstest.ServerConn) error {
 	}
 }
 
-func (h *habits) refuses(text string) bool {
+func (h *serverQuirks) refuses(text string) bool {
 	for _, u := range h.unknown {
 		if strings.Contains(text, u) {
 			return true
@@ -86,7 +86,7 @@ func (h *habits) refuses(text string) bool {
 	return false
 }
 
-func (h *habits) start(t *testing.T) *tdstest.Server {
+func (h *serverQuirks) start(t *testing.T) *tdstest.Server {
 	return tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK([]byte{}), h.serve}) // acknowledges no session recovery
 }
 
@@ -96,19 +96,19 @@ func TestTraitsAreLearnt(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string
-		h       habits
+		h       serverQuirks
 		version tds.Version
 		want    Traits
 	}{
-		{"SQL Server", habits{announces: true}, tds.V74, Traits{}},
-		{"SQL Server, an old client", habits{announces: true}, tds.V72, Traits{}},
-		{"SQL Server, before ENVCHANGE 8", habits{}, tds.V71, Traits{Silent: true}},
-		{"Azure SQL Database", habits{announces: true, guid: true}, tds.V74, Traits{}},
-		{"keeps and is silent", habits{keeps: true, lasting: true}, tds.V74, Traits{Silent: true, Keeps: true, Lasting: true}},
-		{"keeps and is silent, an old client", habits{keeps: true, lasting: true}, tds.V73B, Traits{Silent: true, Keeps: true, Lasting: true}},
-		{"keeps what any text sets", habits{announces: true, lasting: true, inside: true}, tds.V74, Traits{Lasting: true, LastingInside: true}},
-		{"knows no count", habits{announces: true, unknown: []string{"@@TRANCOUNT"}}, tds.V74, Traits{Uncounted: true}},
-		{"knows nothing", habits{unknown: []string{"TRAN", "CONTEXT_INFO", "ROWCOUNT"}}, tds.V74, Traits{Uncounted: true, OneLevel: true, Contextless: true}},
+		{"SQL Server", serverQuirks{announces: true}, tds.V74, Traits{}},
+		{"SQL Server, an old client", serverQuirks{announces: true}, tds.V72, Traits{}},
+		{"SQL Server, before ENVCHANGE 8", serverQuirks{}, tds.V71, Traits{Silent: true}},
+		{"Azure SQL Database", serverQuirks{announces: true, guid: true}, tds.V74, Traits{}},
+		{"keeps and is silent", serverQuirks{keeps: true, lasting: true}, tds.V74, Traits{Silent: true, Keeps: true, Lasting: true}},
+		{"keeps and is silent, an old client", serverQuirks{keeps: true, lasting: true}, tds.V73B, Traits{Silent: true, Keeps: true, Lasting: true}},
+		{"keeps what any text sets", serverQuirks{announces: true, lasting: true, inside: true}, tds.V74, Traits{Lasting: true, LastingInside: true}},
+		{"knows no count", serverQuirks{announces: true, unknown: []string{"@@TRANCOUNT"}}, tds.V74, Traits{Uncounted: true}},
+		{"knows nothing", serverQuirks{unknown: []string{"TRAN", "CONTEXT_INFO", "ROWCOUNT"}}, tds.V74, Traits{Uncounted: true, OneLevel: true, Contextless: true}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := tc.h.start(t)
@@ -149,7 +149,7 @@ func TestTraitsAreLearnt(t *testing.T) {
 // next login probes it.
 func TestTraitsAfterARefusedCleaning(t *testing.T) {
 	t.Parallel()
-	h := habits{unknown: []string{"@@TRANCOUNT", "ISOLATION"}}
+	h := serverQuirks{unknown: []string{"@@TRANCOUNT", "ISOLATION"}}
 	s := h.start(t)
 	to := target(s)
 	clean := func() error {
@@ -177,12 +177,12 @@ func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
-		h     habits
+		h     serverQuirks
 		clean bool
 	}{
-		{"SQL Server", habits{announces: true}, true},
-		{"keeps them", habits{keeps: true, lasting: true}, false},
-		{"hangs up on questions", habits{hangsUp: "sp_executesql"}, false},
+		{"SQL Server", serverQuirks{announces: true}, true},
+		{"keeps them", serverQuirks{keeps: true, lasting: true}, false},
+		{"hangs up on questions", serverQuirks{hangsUp: "sp_executesql"}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := tc.h.start(t)
@@ -208,7 +208,7 @@ func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
 // A server that disconnects during the probes is assumed to have the worst traits, and is still used.
 func TestTraitsOfAServerThatHangsUp(t *testing.T) {
 	t.Parallel()
-	h := habits{hangsUp: "sp_executesql"}
+	h := serverQuirks{hangsUp: "sp_executesql"}
 	s := h.start(t)
 	c, err := Dial(context.Background(), target(s), login(), Key{Transaction: true})
 	if err != nil {

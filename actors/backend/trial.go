@@ -23,9 +23,9 @@ func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.
 		err := c.probeTraits(&t)
 		return t.describe(), err
 	case roundtrip.ReadOnly:
-		return c.tryQuestion(ctx, kind, updateabilityQuery, "the database is read-only", "the database is writable")
+		return c.tryBooleanQuery(ctx, kind, updateabilityQuery, "the database is read-only", "the database is writable")
 	case roundtrip.Sharing:
-		return c.tryQuestion(ctx, kind, ShareableQuery, "pool.share_databases applies to this login", "pool.share_databases does not apply to this login")
+		return c.tryBooleanQuery(ctx, kind, ShareableQuery, "pool.share_databases applies to this login", "pool.share_databases does not apply to this login")
 	}
 	return "", roundtrip.ErrNoTrial
 }
@@ -55,13 +55,13 @@ func (c *Conn) tryResetCheck(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// tryQuestion runs a query that must return 0 or 1.
-func (c *Conn) tryQuestion(ctx context.Context, kind roundtrip.Kind, text, ifYes, ifNo string) (string, error) {
-	switch r, err := c.ask(ctx, kind, text); {
+// tryBooleanQuery runs a query that must return 0 or 1.
+func (c *Conn) tryBooleanQuery(ctx context.Context, kind roundtrip.Kind, text, ifYes, ifNo string) (string, error) {
+	switch r, err := c.runBatch(ctx, kind, text); {
 	case err != nil:
 		return "", err
-	case r.first != nil:
-		return "", r.first
+	case r.firstError != nil:
+		return "", r.firstError
 	case r.yes():
 		return ifYes, nil
 	case len(r.rows) != 1 || r.rows[0] != "0":

@@ -24,11 +24,11 @@ const (
 	minAnticipation = time.Millisecond
 )
 
-// keepFor returns how long to withhold c from the next waiting request, or 0 to
+// reservationTime returns how long to withhold c from the next waiting request, or 0 to
 // pass it on now. If that request can use c without a login, the time is at most
 // the expected interval between releases.
-func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Duration {
-	usual := time.Duration(a.meanHold * float64(time.Second))
+func (a *accounts) reservationTime(c *backend.Conn, next *Request, limit int) time.Duration {
+	usual := time.Duration(a.meanLeaseSeconds * float64(time.Second))
 	pause := min(max(usual/8, baseAnticipation), maxAnticipation)
 	if serves(c, next) {
 		pause = min(pause, usual/time.Duration(max(limit, 1)))
@@ -45,34 +45,34 @@ type reservation struct {
 	until  time.Time
 }
 
-// keptFrom reports whether all connections of a non-empty stack are kept for
+// reservedForOthers reports whether all connections of a non-empty stack are kept for
 // tenants other than n, and every other idle connection is reserved too.
-func (i *idleSet) keptFrom(in *idleStack, n *tenant) bool {
-	if len(i.kept) == 0 || n == nil || i.spare() > 0 {
+func (i *idleSet) reservedForOthers(in *idleStack, n *tenant) bool {
+	if len(i.reservations) == 0 || n == nil || i.unreservedCount() > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(in.conns, func(c *backend.Conn) bool { return i.kept[c].tenant == n })
+	return !slices.ContainsFunc(in.conns, func(c *backend.Conn) bool { return i.reservations[c].tenant == n })
 }
 
-// spare returns the number of idle connections that are not kept for a tenant,
+// unreservedCount returns the number of idle connections that are not kept for a tenant,
 // and so may be replaced.
-func (i *idleSet) spare() int {
+func (i *idleSet) unreservedCount() int {
 	n := i.len()
-	for c := range i.kept {
-		if i.holds(c) {
+	for c := range i.reservations {
+		if i.contains(c) {
 			n--
 		}
 	}
 	return n
 }
 
-// forgetKept drops expired reservations. It returns the time until the next
+// expireReservations drops expired reservations. It returns the time until the next
 // one expires, or 0 if none is left.
-func (i *idleSet) forgetKept(now time.Time) (next time.Duration) {
-	for c, k := range i.kept {
+func (i *idleSet) expireReservations(now time.Time) (next time.Duration) {
+	for c, k := range i.reservations {
 		left := k.until.Sub(now)
-		if left <= 0 || !i.holds(c) {
-			delete(i.kept, c)
+		if left <= 0 || !i.contains(c) {
+			delete(i.reservations, c)
 		} else if next == 0 || left < next {
 			next = left
 		}
@@ -102,12 +102,12 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	if next == nil || next.tenant == n || max(n.paid, s.accounts.paid) > next.tenant.paid {
 		return nil
 	}
-	armed := len(s.conns.idle.kept) > 0
-	pause := s.accounts.keepFor(l.Conn, next, s.limit())
+	armed := len(s.conns.idle.reservations) > 0
+	pause := s.accounts.reservationTime(l.Conn, next, s.limit())
 	if pause == 0 {
 		return nil
 	}
-	s.conns.idle.kept[l.Conn] = reservation{n, now.Add(pause)}
+	s.conns.idle.reservations[l.Conn] = reservation{n, now.Add(pause)}
 	if armed {
 		return nil
 	}
@@ -118,9 +118,9 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 // time to the queue.
 func (s *state) endAnticipation(now time.Time) []effect {
 	s.now = now
-	next := s.conns.idle.forgetKept(now)
+	next := s.conns.idle.expireReservations(now)
 	out := s.serveNext()
-	if len(s.conns.idle.kept) > 0 {
+	if len(s.conns.idle.reservations) > 0 {
 		out = append(out, doAnticipate{next})
 	}
 	return out

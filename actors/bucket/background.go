@@ -27,7 +27,7 @@ func (c *chooser) nextBackground() *Request {
 // may have been opened for any driver. It prefers one that no client has used since its reset,
 // and prefers a free slot to taking the only idle connection.
 func (s *state) idleForBackground(r *Request) (best *idleStack) {
-	if !r.Background || !s.proven(r, s.now) {
+	if !r.Background || !s.hasVerifiedLogin(r, s.now) {
 		return nil
 	}
 	login, idle := r.Key.Login(), 0
@@ -63,6 +63,6 @@ func (s *idleStack) forBackground() int {
 	return max(len(s.conns)-2, 0)
 }
 
-// endsPins reports whether r is served during a pause. The pause waits for pinned clients, which
+// servedDuringPause reports whether r is served during a pause. The pause waits for pinned clients, which
 // may wait for a background lookup.
-func (s *state) endsPins(r *Request) bool { return r.Background && s.conns.pinned() > 0 }
+func (s *state) servedDuringPause(r *Request) bool { return r.Background && s.conns.pinned() > 0 }

@@ -19,7 +19,7 @@ type breaker struct {
 	// previous one was refused. Its host may have disappeared in the failover,
 	// so one more login may run concurrently.
 	stalled *dial
-	last    error // error of the latest failure
+	lastErr error // error of the latest failure
 }
 
 // The pause between probes of an unavailable server or database is a fraction
@@ -27,8 +27,8 @@ type breaker struct {
 // server at its connection limit gets longer pauses.
 const (
 	retryFraction   = 50
-	firstRetry      = 20 * time.Millisecond
-	lastRetry       = time.Second
+	minRetryDelay   = 20 * time.Millisecond
+	maxRetryDelay   = time.Second
 	serverFullRetry = 100 * time.Millisecond // doubles with each failure
 )
 
@@ -44,7 +44,7 @@ func (doRetry) effect() {}
 // fail opens the breaker. n is the number of breakers, which together allow no
 // more logins than one would. Failures of concurrent logins count once.
 func (b *breaker) fail(err error, n int, now time.Time) []effect {
-	b.last = err
+	b.lastErr = err
 	if b.open {
 		return nil
 	}
@@ -52,17 +52,17 @@ func (b *breaker) fail(err error, n int, now time.Time) []effect {
 		b.since = now
 	}
 	b.open = true
-	after := max(now.Sub(b.since)/retryFraction, time.Duration(n)*firstRetry)
+	after := max(now.Sub(b.since)/retryFraction, time.Duration(n)*minRetryDelay)
 	if isServerFull(err) {
 		after = serverFullRetry << min(b.failures-1, 10)
 	}
-	after = min(after, lastRetry)
+	after = min(after, maxRetryDelay)
 	b.retryAt = now.Add(after)
 	return []effect{doRetry{b, after}}
 }
 
-// probes returns how many logins may probe a database concurrently.
-func (b *breaker) probes() int {
+// maxProbes returns how many logins may probe a database concurrently.
+func (b *breaker) maxProbes() int {
 	if b.stalled != nil {
 		return 2
 	}
@@ -109,14 +109,14 @@ func newReach() reachability {
 	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
-// loginBegins counts a backend login as in progress, from the time that a slot
-// is sought for it until loginEnds.
-func (s *reachability) loginBegins(to destination) {
+// addPendingLogin counts a backend login as in progress, from the time that a slot
+// is sought for it until removePendingLogin.
+func (s *reachability) addPendingLogin(to destination) {
 	s.dialing++
 	s.dialingTo[to]++
 }
 
-func (s *reachability) loginEnds(to destination) {
+func (s *reachability) removePendingLogin(to destination) {
 	s.dialing--
 	if s.dialingTo[to]--; s.dialingTo[to] == 0 {
 		delete(s.dialingTo, to)
@@ -131,7 +131,7 @@ func (s *reachability) markSlowLogins(dials []*dial) {
 		if d.ticks++; d.ticks == 2 {
 			s.slow++
 		}
-		if b := s.unavailable[d.to]; b != nil && b.stalled == nil && isRefusal(b.last) && !isServerFull(b.last) {
+		if b := s.unavailable[d.to]; b != nil && b.stalled == nil && isRefusal(b.lastErr) && !isServerFull(b.lastErr) {
 			b.stalled = d
 		}
 	}
@@ -144,22 +144,22 @@ type doCancelSlowLogin struct{ dial *dial }
 
 func (doCancelSlowLogin) effect() {}
 
-// errNoAnswer is the error of a login that doCancelSlowLogin canceled.
-var errNoAnswer = errors.New("bucket: no response to a login")
+// errNoLoginResponse is the error of a login that doCancelSlowLogin canceled.
+var errNoLoginResponse = errors.New("bucket: no response to a login")
 
 // cancelSlowLogin cancels one slow login if all slots are taken and a request for
 // another destination is waiting. The login's own request keeps waiting. Its
 // next login is not canceled, because the server may only be slow.
 func (s *state) cancelSlowLogin() []effect {
-	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.inheritors)+len(s.conns.busy) > 0 {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.inheritors)+len(s.conns.cleanings) > 0 {
 		return nil
 	}
 	for _, d := range s.conns.dials {
-		if r := d.req; !d.slow() || r == nil || r.yielded || d.canceled || d.detached {
+		if r := d.req; !d.slow() || r == nil || r.slowLoginCanceled || d.canceled || d.detached {
 			continue
 		}
-		if s.queue.waitsFor(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
-			d.req.yielded = true
+		if s.queue.anyWaiter(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
+			d.req.slowLoginCanceled = true
 			return []effect{doCancelSlowLogin{d}}
 		}
 	}
@@ -188,7 +188,7 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 		return false
 	}
 	to := destinationOf(k)
-	if b := s.unavailable[to]; b != nil && (b.open || s.dialingTo[to] >= b.probes()) {
+	if b := s.unavailable[to]; b != nil && (b.open || s.dialingTo[to] >= b.maxProbes()) {
 		return false
 	}
 	return s.dialingTo[to] < most
@@ -202,10 +202,10 @@ func (s *state) mayOpen(r *Request) bool {
 // maxUnavailable limits the destinations that have their own breaker.
 const maxUnavailable = 1024
 
-// loginEnded updates the breakers of the server and the database with the
+// recordLoginResult updates the breakers of the server and the database with the
 // result of a login.
-func (s *reachability) loginEnded(d *dial, err error, now time.Time) []effect {
-	s.loginEnds(d.to)
+func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []effect {
+	s.removePendingLogin(d.to)
 	if b := s.unavailable[d.to]; b != nil && b.stalled == d {
 		b.stalled = nil
 	}
@@ -281,10 +281,10 @@ func (s *reachability) outageFor(r *Request) error {
 		return nil
 	}
 	if s.server.failures > 0 {
-		return s.server.last
+		return s.server.lastErr
 	}
 	if b := s.unavailable[destinationOf(&r.Key)]; b != nil {
-		return b.last
+		return b.lastErr
 	}
 	return nil
 }
@@ -292,14 +292,14 @@ func (s *reachability) outageFor(r *Request) error {
 // expireBreakers drops the breakers of databases that are no longer requested,
 // and allows a probe where a retry timer was lost.
 func (s *reachability) expireBreakers(now time.Time) {
-	if s.server.open && now.Sub(s.server.retryAt) > lastRetry {
+	if s.server.open && now.Sub(s.server.retryAt) > maxRetryDelay {
 		s.server.open = false
 	}
 	for to, b := range s.unavailable {
 		switch late := now.Sub(b.retryAt); {
-		case late > 10*lastRetry && s.dialingTo[to] == 0:
+		case late > 10*maxRetryDelay && s.dialingTo[to] == 0:
 			delete(s.unavailable, to)
-		case late > lastRetry:
+		case late > maxRetryDelay:
 			b.open = false
 		}
 	}

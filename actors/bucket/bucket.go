@@ -133,12 +133,12 @@ type (
 	waitExpired struct{}
 	queueDown   struct{}
 	queueLost   struct{}
-	// answer retries a reply that did not fit in a session's mailbox.
-	answer struct{ effect effect }
-	down   struct{ session actor.ID }
-	gone   struct{ session actor.ID }
-	died   struct{ conn *backend.Conn }
-	tick   struct{}
+	// resendReply retries a reply that did not fit in a session's mailbox.
+	resendReply struct{ effect effect }
+	down        struct{ session actor.ID }
+	gone        struct{ session actor.ID }
+	died        struct{ conn *backend.Conn }
+	tick        struct{}
 	// retry signals the end of a breaker's pause.
 	retry struct{ breaker *breaker }
 )
@@ -156,7 +156,7 @@ func (cleaned) bucketMsg()     {}
 func (waitExpired) bucketMsg() {}
 func (queueDown) bucketMsg()   {}
 func (queueLost) bucketMsg()   {}
-func (answer) bucketMsg()      {}
+func (resendReply) bucketMsg() {}
 func (down) bucketMsg()        {}
 func (gone) bucketMsg()        {}
 func (died) bucketMsg()        {}

@@ -47,7 +47,7 @@ func (c *chooser) init(s *state) {
 // might be served.
 func (c *chooser) hasAnythingToOffer() bool {
 	open, limit := c.conns.open, c.limit()
-	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
+	c.mayLogIn = (open < limit || open == limit && c.conns.idle.unreservedCount() > 0) &&
 		!c.reach.atLoginLimit(c.settings.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
 	return c.mayLogIn || c.reusable || len(c.queue.background) > 0
@@ -70,7 +70,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 		return r
 	}
 	first, ok := q.Peek(c.servable, c.now)
-	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.storedAnswer(first, c.now) != nil {
+	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.cachedLoginResponse(first, c.now) != nil {
 		return first
 	}
 	var rival *Request
@@ -99,11 +99,11 @@ const maxLookAhead = 16
 // connections can be replaced for it and for all waiters ahead of it. Slots are granted in order, so
 // those waiters must not wait for the replacement rate limit.
 func (c *chooser) blocksStranded(q *queue.State[*Request]) (found bool) {
-	left := min(c.conns.idle.spare(), maxLookAhead)
+	left := min(c.conns.idle.unreservedCount(), maxLookAhead)
 	q.Peek(func(r *Request) bool {
 		if !found && left > 0 && c.canServe(r) {
 			left--
-			found = c.conns.stranded(r, c.proven(r, c.now))
+			found = c.conns.stranded(r, c.hasVerifiedLogin(r, c.now))
 		}
 		return found || left == 0
 	}, c.now)

@@ -20,7 +20,7 @@ type connections struct {
 	dials      []*dial             // logins in progress, oldest first
 	idle       idleSet             // connections available to the next request with their pool key
 	leases     map[actor.ID]*Lease // by session, including dedicated leases
-	busy       []*cleaning         // connections being cleaned or checked, oldest first
+	cleanings  []*cleaning         // connections being cleaned or checked, oldest first
 	inheritors []*Request          // requests that each take over a slot once its old connection has closed
 
 	closing        int // connections being closed to free their slots
@@ -77,7 +77,7 @@ func (cs *connections) surplus(limit int) int {
 // unaccounted returns the difference between open and the tracked connections.
 // It is 0 unless there is a bug.
 func (cs *connections) unaccounted() int {
-	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - len(cs.inheritors)
+	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.cleanings) - cs.closing - len(cs.inheritors)
 }
 
 // dial opens a connection in a slot that is already taken. r is nil for
@@ -91,8 +91,8 @@ func (cs *connections) dial(r *Request, to destination, now time.Time) effect {
 	return doDial{d}
 }
 
-// dialed records the end of a dial. A failed dial frees its slot.
-func (cs *connections) dialed(d *dial, failed bool) {
+// finishDial records the end of a dial. A failed dial frees its slot.
+func (cs *connections) finishDial(d *dial, failed bool) {
 	if i := slices.Index(cs.dials, d); i >= 0 {
 		cs.dials = slices.Delete(cs.dials, i, i+1)
 	}
@@ -144,7 +144,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 		session: r.Session, process: r.Process, charge: r.charge, cancel: r.cancel, died: r.died,
 	}
 	if l.dedicated {
-		l.socket = newDedicatedSocket(r.answerBy)
+		l.socket = newDedicatedSocket(r.loginDeadline)
 	} else if r.Trusted {
 		l.rests = cs.rests
 	}
@@ -152,8 +152,8 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	return l
 }
 
-// returned records the end of a lease. A dedicated lease frees its slot.
-func (cs *connections) returned(l *Lease) {
+// endLease records the end of a lease. A dedicated lease frees its slot.
+func (cs *connections) endLease(l *Lease) {
 	delete(cs.leases, l.session)
 	if l.Conn == nil {
 		cs.freeSlot()
@@ -168,16 +168,16 @@ func (cs *connections) ungrant(l *Lease) {
 
 // clean cleans a connection, or runs a health check on it if check is set.
 func (cs *connections) clean(c *backend.Conn, check bool) effect {
-	cs.busy = append(cs.busy, &cleaning{conn: c})
+	cs.cleanings = append(cs.cleanings, &cleaning{conn: c})
 	return doClean{c, check}
 }
 
-// cleaned records the end of clean, and reports whether the connection was
+// finishCleaning records the end of clean, and reports whether the connection was
 // aborted in the meantime.
-func (cs *connections) cleaned(c *backend.Conn) (cut bool) {
-	at := slices.IndexFunc(cs.busy, func(b *cleaning) bool { return b.conn == c })
-	cut = cs.busy[at].aborted
-	cs.busy = slices.Delete(cs.busy, at, at+1)
+func (cs *connections) finishCleaning(c *backend.Conn) (cut bool) {
+	at := slices.IndexFunc(cs.cleanings, func(b *cleaning) bool { return b.conn == c })
+	cut = cs.cleanings[at].aborted
+	cs.cleanings = slices.Delete(cs.cleanings, at, at+1)
 	if cut {
 		cs.aborting--
 	}
@@ -190,14 +190,14 @@ func (cs *connections) close(c *backend.Conn, why string) effect {
 	return doClose{conn: c, why: why}
 }
 
-// cut aborts a connection to free its slot.
-func (cs *connections) cut(c *backend.Conn) effect {
+// abort aborts a connection to free its slot.
+func (cs *connections) abort(c *backend.Conn) effect {
 	cs.closing++
-	return doClose{conn: c, why: "slot lost", cut: true}
+	return doClose{conn: c, why: "slot lost", abort: true}
 }
 
-// closed records the end of a close and frees the slot.
-func (cs *connections) closed() {
+// finishClose records the end of a close and frees the slot.
+func (cs *connections) finishClose() {
 	cs.closing--
 	cs.freeSlot()
 }
@@ -206,11 +206,11 @@ func (cs *connections) closed() {
 // only when the close is complete.
 func (cs *connections) closeAndTransfer(c *backend.Conn, r *Request) effect {
 	cs.inheritors = append(cs.inheritors, r)
-	return doClose{conn: c, then: r, why: "evicted"}
+	return doClose{conn: c, slotRecipient: r, why: "evicted"}
 }
 
-// transferred records the end of closeAndTransfer. The slot is still taken.
-func (cs *connections) transferred(r *Request) {
+// finishTransfer records the end of closeAndTransfer. The slot is still taken.
+func (cs *connections) finishTransfer(r *Request) {
 	at := slices.Index(cs.inheritors, r)
 	cs.inheritors = slices.Delete(cs.inheritors, at, at+1)
 }
@@ -220,7 +220,7 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 	var out []effect
 	for cs.surplus(limit) > 0 && cs.idle.len() > 0 {
 		cs.closing++
-		out = append(out, doClose{conn: cs.idle.takeOldest(), why: "over the limit", cut: cut})
+		out = append(out, doClose{conn: cs.idle.takeOldest(), why: "over the limit", abort: cut})
 	}
 	return out
 }
@@ -231,8 +231,8 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
 	over := func() bool { return cs.surplus(limit) > len(cs.inheritors) }
-	for i := 0; i < len(cs.busy) && over(); i++ {
-		if b := cs.busy[i]; !b.aborted {
+	for i := 0; i < len(cs.cleanings) && over(); i++ {
+		if b := cs.cleanings[i]; !b.aborted {
 			b.aborted = true
 			cs.aborting++
 			out = append(out, doAbort{b})
@@ -253,7 +253,7 @@ func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effe
 			break
 		}
 		delete(cs.leases, l.session)
-		a.done(&l.charge, now)
+		a.settleCharge(&l.charge, now)
 		l.lost.Store(true)
 		cs.closing++
 		out = append(out, doRevokeLease{l})
@@ -274,7 +274,7 @@ func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 				return
 			}
 		}
-		for _, b := range cs.busy {
+		for _, b := range cs.cleanings {
 			if !yield(b.conn) {
 				return
 			}
@@ -294,8 +294,8 @@ func (cs *connections) inherit(old *connections, told int) {
 // Nothing is granted until they are closed.
 func (cs *connections) recovering() bool { return cs.unsettled > 0 }
 
-// settled records that all connections of one failed governor are closed.
-func (cs *connections) settled() {
+// finishPredecessor records that all connections of one failed governor are closed.
+func (cs *connections) finishPredecessor() {
 	if cs.unsettled--; cs.recovering() {
 		return
 	}

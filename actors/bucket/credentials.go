@@ -161,8 +161,8 @@ func credentialFailed(err error, kind credential.Kind) bool {
 	return ok && e.Kind == kind
 }
 
-// loginRefused records that the login for r failed.
-func (s *state) loginRefused(r *Request, err error) (out []effect) {
+// recordLoginRefusal records that the login for r failed.
+func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	id := r.loginID()
 	if credentialFailed(err, credential.Unavailable) && r.Trusted && s.conns.hasKey()(r.Key) {
 		s.lockout.Suspect(id.Key.User) // the requests that wait try again at the next tick
@@ -171,7 +171,7 @@ func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)
 	}
-	if logins.BadCredentials(err) && s.proven(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
+	if logins.BadCredentials(err) && s.hasVerifiedLogin(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
 		out = s.checkIdleForPasswordTest(id.Key.User, id.Digest)
 		login := r.Login
 		if login == nil {
@@ -185,9 +185,9 @@ func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	return out
 }
 
-// revoked applies another node's report. That node gets time to test the
+// applyRevocation applies another node's report. That node gets time to test the
 // password, so that the nodes of a fleet do not all test it.
-func (s *state) revoked(m Revoked) (out []effect) {
+func (s *state) applyRevocation(m Revoked) (out []effect) {
 	s.logins.Reverify(m.User)
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {
 		if s.lockout.Revoke(digest, m.Database, m.Everywhere, s.now) && !m.Everywhere {
@@ -198,9 +198,9 @@ func (s *state) revoked(m Revoked) (out []effect) {
 	return append(out, s.refuseLockedOut()...)
 }
 
-// resetRefused stops trusting a user's cached credentials if the server has rejected the login
+// handleResetRefused stops trusting a user's cached credentials if the server has rejected the login
 // at a reset.
-func (s *state) resetRefused(m ResetRefused) {
+func (s *state) handleResetRefused(m ResetRefused) {
 	if !logins.RejectsLogin(m.Number) {
 		return
 	}
@@ -210,9 +210,9 @@ func (s *state) resetRefused(m ResetRefused) {
 	}
 }
 
-// cleanFailed handles the server's refusal of a reset that the bucket sent; see resetRefused.
-func (s *state) cleanFailed(c *backend.Conn, err error) {
+// handleCleanFailure handles the server's refusal of a reset that the bucket sent; see handleResetRefused.
+func (s *state) handleCleanFailure(c *backend.Conn, err error) {
 	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) {
-		s.resetRefused(ResetRefused{User: c.Key.User, Number: refused.Number})
+		s.handleResetRefused(ResetRefused{User: c.Key.User, Number: refused.Number})
 	}
 }

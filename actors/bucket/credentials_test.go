@@ -42,7 +42,7 @@ func TestPasswordIsBoundToItsLogin(t *testing.T) {
 					t.Fatalf("login %d has no use of its connection", i+1)
 				}
 			}
-			if r := (&Request{Session: 2, Key: other, Digest: Digest{1}}); s.hasIdleFor(r, epoch) || s.answer(r, epoch) != nil {
+			if r := (&Request{Session: 2, Key: other, Digest: Digest{1}}); s.hasIdleFor(r, epoch) || s.replyFromCache(r, epoch) != nil {
 				t.Error("the password of one login opens another")
 			}
 		})
@@ -85,18 +85,18 @@ func TestRequestsOutliveAnUnavailableCredential(t *testing.T) {
 		return only[doDial](t, s.acquire(r, epoch)).dial
 	}
 	first := ask(1, "ann")
-	busy := only[doGrant](t, s.dialed(first, newConn(first.req.Key, epoch), nil, epoch)).lease
+	busy := only[doGrant](t, s.handleDialResult(first, newConn(first.req.Key, epoch), nil, epoch)).lease
 
-	if got := only[doRefuse](t, s.dialed(ask(2, "bob"), nil, unavailable, epoch)); !errors.Is(got.err, unavailable) {
+	if got := only[doRefuse](t, s.handleDialResult(ask(2, "bob"), nil, unavailable, epoch)); !errors.Is(got.err, unavailable) {
 		t.Errorf("a request without an open connection got %v", got.err)
 	}
 	second := ask(3, "ann")
-	s.dialed(second, nil, unavailable, epoch)
+	s.handleDialResult(second, nil, unavailable, epoch)
 	if s.queue.waiting != 1 || len(s.conns.dials) != 0 {
 		t.Fatalf("%d requests wait and %d logins run, want 1 and 0", s.queue.waiting, len(s.conns.dials))
 	}
 	later := epoch.Add(time.Second)
-	s.dialed(only[doDial](t, s.tick(later, nil)).dial, nil, unavailable, later)
+	s.handleDialResult(only[doDial](t, s.tick(later, nil)).dial, nil, unavailable, later)
 	if got := only[doGrant](t, s.release(1, busy.ID, Unused, later)); got.req != second.req {
 		t.Errorf("session %v got the connection", got.req.Session)
 	}

@@ -11,10 +11,10 @@ import (
 // dedicatedSocket is the governor's handle on the socket that a session opens
 // itself under a dedicated lease.
 type dedicatedSocket struct {
-	admit func() bool  // Config.Admit; nil allows all dials
-	loss  func() error // builds the error that Begin returns once the slot is lost; nil in tests of state
+	admit         func() bool  // Config.Admit; nil allows all dials
+	slotLostError func() error // builds the error that Begin returns once the slot is lost; nil in tests of state
 
-	answerBy time.Time // see Lease.AnswerBy
+	loginDeadline time.Time // see Lease.AnswerBy
 
 	mu      sync.Mutex
 	begun   bool // the session may have a socket open
@@ -27,7 +27,7 @@ type dedicatedSocket struct {
 }
 
 func newDedicatedSocket(answerBy time.Time) *dedicatedSocket {
-	return &dedicatedSocket{answerBy: answerBy, freed: make(chan struct{})}
+	return &dedicatedSocket{loginDeadline: answerBy, freed: make(chan struct{})}
 }
 
 func (o *dedicatedSocket) begin(parent context.Context) (context.Context, error) {
@@ -35,17 +35,17 @@ func (o *dedicatedSocket) begin(parent context.Context) (context.Context, error)
 	defer o.mu.Unlock()
 	if o.revoked || o.admit != nil && !o.admit() {
 		o.revoked = true
-		if o.loss == nil {
+		if o.slotLostError == nil {
 			return nil, errSlotLost
 		}
-		return nil, o.loss()
+		return nil, o.slotLostError()
 	}
 	ctx, stop := context.WithCancelCause(parent)
 	o.begun, o.stop = true, stop
 	return ctx, nil
 }
 
-func (o *dedicatedSocket) opened(abort func()) bool {
+func (o *dedicatedSocket) registerAbort(abort func()) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.abort = abort
@@ -79,9 +79,9 @@ func (o *dedicatedSocket) abandon() bool {
 	return true
 }
 
-// cut aborts the socket, cancels its dial, or prevents it from being opened.
+// revoke aborts the socket, cancels its dial, or prevents it from being opened.
 // It returns when no socket is open, or when done is closed.
-func (o *dedicatedSocket) cut(done <-chan struct{}) {
+func (o *dedicatedSocket) revoke(done <-chan struct{}) {
 	o.mu.Lock()
 	o.revoked = true
 	begun, stop, abort := o.begun, o.stop, o.abort

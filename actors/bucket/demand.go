@@ -16,7 +16,7 @@ func (s *state) demand() int {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}
 	switch {
-	case s.paused || s.queue.waiting == 0 || s.waitsLocally() > 0:
+	case s.paused || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
 	case !s.sharesConnections():
 		return kept + s.queue.waiting
@@ -33,16 +33,16 @@ func (s *state) sharesConnections() bool {
 	return s.queue.head != nil && s.queue.head.Trusted && len(s.conns.leases) > 0
 }
 
-// waitsLocally returns the time until the queue starts asking other nodes for
+// localWaitRemaining returns the time until the queue starts asking other nodes for
 // slots.
-func (s *state) waitsLocally() time.Duration {
+func (s *state) localWaitRemaining() time.Duration {
 	if !s.sharesConnections() {
 		return 0
 	}
 	return max(s.queue.head.arrived.Add(localWait).Sub(s.now), 0)
 }
 
-// demandDue wakes the governor when the time from waitsLocally may have passed,
+// demandDue wakes the governor when the time from localWaitRemaining may have passed,
 // so that it reports demand.
 type demandDue struct{}
 
@@ -53,7 +53,7 @@ func (s *state) demandTimer() time.Duration {
 	if !s.entitled.governed || s.now.Before(s.demandAt) {
 		return 0
 	}
-	after := s.waitsLocally()
+	after := s.localWaitRemaining()
 	s.demandAt = s.now.Add(after)
 	return after
 }

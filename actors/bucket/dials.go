@@ -30,7 +30,7 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		if r != nil {
 			g.adoptLoginShape(c, r)
 		}
-	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves),
+	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoLoginResponse), errors.Is(m.err, backend.ErrEnclaves),
 		errors.Is(m.err, credential.ErrProbed), errors.Is(m.err, credential.ErrExpired):
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
@@ -41,7 +41,7 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		g.run(c, g.state.unclaimedDialEnded(m.dial, m.login, m.conn, m.err, now))
 		return
 	}
-	g.run(c, g.state.dialed(m.dial, m.conn, m.err, now))
+	g.run(c, g.state.handleDialResult(m.dial, m.conn, m.err, now))
 }
 
 // adoptLoginShape copies the MinIdle login from the first client with the same
@@ -54,7 +54,7 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {
 		return
 	}
-	g.state.minIdle.renew(true) // the server accepts the login
+	g.state.minIdle.resetBackoff(true) // the server accepts the login
 	if !w.Guess || r.Login == nil {
 		return
 	}

@@ -36,7 +36,7 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		if end := e.lease.cancel; end != nil {
 			end()
 		}
-	case doAnswer:
+	case doReplyFromCache:
 		g.answerLogin(c, e)
 	case doRefuse:
 		g.refuse(c, e)
@@ -47,20 +47,20 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		g.cfg.Metrics.closed(e.why)
 		g.countDatabaseEviction(e)
 		g.goAndReport(func() Msg {
-			if e.cut {
+			if e.abort {
 				e.conn.Abort()
 			}
 			g.cfg.close(e.conn)
-			return closed{e.then, e.conn}
+			return closed{e.slotRecipient, e.conn}
 		})
 	case doRevokeLease:
-		g.cut(e.lease)
+		g.revokeLease(e.lease)
 	case doAbort:
 		g.goTask(e.cleaning.conn.Abort)
 	case doCancelDial:
 		e.dial.cancel(backend.ErrCut)
 	case doCancelSlowLogin:
-		e.dial.cancel(errNoAnswer)
+		e.dial.cancel(errNoLoginResponse)
 	case doClean:
 		g.goAndReport(func() Msg { return cleaned{e.conn, e.check, g.cfg.clean(g.ctx, e.conn)} })
 	case doAnnounceRevoked:
@@ -87,7 +87,7 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 // on a full mailbox, so the message is never lost while the governor runs.
 func (g *Governor) goAndReport(f func() Msg) {
 	g.goTask(func() {
-		m := Msg(addressed{g, f()})
+		m := Msg(governorTaggedMsg{g, f()})
 		err := g.self.TellHere(m)
 		if errors.Is(err, actor.ErrFull) {
 			err = g.self.Send(g.ctx, m)
@@ -108,7 +108,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	l, m := e.lease, g.cfg.Metrics
 	l.Target, l.Granted = g.cfg.Target, now
 	if l.socket != nil {
-		l.socket.admit, l.socket.loss = g.cfg.Admit, g.slotLost
+		l.socket.admit, l.socket.slotLostError = g.cfg.Admit, g.slotLost
 	}
 	// The poller may report a dead connection only after a request has arrived.
 	// The check is skipped for a connection that was just used, unless others
@@ -130,7 +130,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		g.state.logins.Release(e.req.loginID(), kept)
 	}
 	if errors.Is(err, actor.ErrFull) {
-		c.After(replyRetryDelay, answer{e})
+		c.After(replyRetryDelay, resendReply{e})
 		return nil
 	} else if err != nil {
 		// The session has stopped without using the connection.
@@ -168,14 +168,14 @@ func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
 }
 
 // answerLogin replies to a login from the cache, without granting a connection.
-func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
+func (g *Governor) answerLogin(c *actor.Context[Msg], e doReplyFromCache) {
 	e.req.cancel()
 	e.req.keepCredential()
 	kept := g.state.logins.Retain(e.req.loginID(), e.req.Login)
 	if err := e.req.reply(Grant{Answer: e.answer, Kept: kept}); err != nil {
 		g.state.logins.Release(e.req.loginID(), kept)
 		if errors.Is(err, actor.ErrFull) {
-			c.After(replyRetryDelay, answer{e})
+			c.After(replyRetryDelay, resendReply{e})
 			return
 		}
 	}
@@ -212,7 +212,7 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	e.req.gone = true
 	e.req.cancel()
 	if errors.Is(e.req.reply(Grant{Err: e.err}), actor.ErrFull) {
-		c.After(replyRetryDelay, answer{e})
+		c.After(replyRetryDelay, resendReply{e})
 	} // a stopped session needs no reply
 }
 
@@ -225,9 +225,9 @@ func (g *Governor) slotLost() error {
 	return &refusal.Error{Cause: refusal.SlotLost, Bucket: g.cfg.ID, Node: g.cfg.Node}
 }
 
-// cut revokes a lease and aborts its connection. It notifies the session in
+// revokeLease revokes a lease and aborts its connection. It notifies the session in
 // this turn, so that the session knows why its connection breaks.
-func (g *Governor) cut(l *Lease) {
+func (g *Governor) revokeLease(l *Lease) {
 	l.died(l)
 	if l.socket == nil {
 		untrack(g.conns, l.Conn)
@@ -235,7 +235,7 @@ func (g *Governor) cut(l *Lease) {
 	}
 	g.goAndReport(func() Msg {
 		if l.socket != nil {
-			l.socket.cut(g.ctx.Done())
+			l.socket.revoke(g.ctx.Done())
 		} else {
 			l.Conn.Abort()
 			g.cfg.close(l.Conn)

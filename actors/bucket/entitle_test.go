@@ -11,20 +11,20 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// ledger collects a governor's usage reports.
-type ledger struct {
+// reportLog collects a governor's usage reports.
+type reportLog struct {
 	mu  sync.Mutex
 	all []Usage
 }
 
-func (l *ledger) report(u Usage) {
+func (l *reportLog) report(u Usage) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, u)
 }
 
 // last returns the last report and how many there were.
-func (l *ledger) last() (Usage, int) {
+func (l *reportLog) last() (Usage, int) {
 	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,8 +35,8 @@ func (l *ledger) last() (Usage, int) {
 }
 
 // governed returns a bucket that begins without slots.
-func governed(t *testing.T, set Settings, change ...func(*Config)) (*rig, *ledger) {
-	l := &ledger{}
+func governed(t *testing.T, set Settings, change ...func(*Config)) (*rig, *reportLog) {
+	l := &reportLog{}
 	change = append(change, func(c *Config) { c.Governed, c.Report = true, l.report })
 	return newRig(t, set, QueueSettings{Timeout: time.Minute}, change...), l
 }

@@ -80,13 +80,13 @@ func (cs *connections) hasFamily() func(k backend.Key, negotiated string) bool {
 
 // idleEquivalent returns idle connections that are equivalent to those of r's key, or nil.
 func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {
-	if !r.takesOtherApp() && r.Negotiated == "" || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
+	if !r.takesOtherApp() && r.Negotiated == "" || r.Dedicated || s.conns.idle.len() == 0 || !s.hasVerifiedLogin(r, now) {
 		return nil
 	}
 	var best *idleStack
 	for _, stack := range s.conns.idle.byKey { // prefer the stack whose connection has been idle longest
 		// After a server upgrade, the connections of one key can have different features.
-		if len(stack.conns) == 0 || slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return !serves(c, r) }) || s.keptFrom(stack, r) {
+		if len(stack.conns) == 0 || slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return !serves(c, r) }) || s.blockedByReservation(stack, r) {
 			continue
 		}
 		if best == nil || stack.conns[0].IdleSince.Before(best.conns[0].IdleSince) {

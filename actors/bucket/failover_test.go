@@ -13,7 +13,7 @@ func TestRetriesAddLittleToAnOutage(t *testing.T) {
 	var b breaker
 	for outage := time.Duration(0); outage < 5*time.Minute; b.open = false {
 		pause := b.fail(errAway, 1, start.Add(outage))[0].(doRetry).after
-		if pause < firstRetry || pause > min(max(outage/50, 20*time.Millisecond), time.Second) {
+		if pause < minRetryDelay || pause > min(max(outage/50, 20*time.Millisecond), time.Second) {
 			t.Fatalf("a pause of %v after %v", pause, outage)
 		}
 		outage += pause
@@ -32,8 +32,8 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	if waits(true, 0) {
 		t.Error("a request waits although the server was never unreachable")
 	}
-	s.loginBegins(destination{})
-	s.loginEnded(&dial{}, &backend.DialError{Stage: backend.StageConnect}, now)
+	s.addPendingLogin(destination{})
+	s.recordLoginResult(&dial{}, &backend.DialError{Stage: backend.StageConnect}, now)
 	if !waits(true, time.Second) || waits(false, time.Second) || waits(true, recoveryTime) {
 		t.Errorf("a session waits: %v, a login: %v, a session much later: %v", waits(true, time.Second), waits(false, time.Second), waits(true, recoveryTime))
 	}
@@ -46,10 +46,10 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	s := newReach()
 	s.responded = true
 	begin := func() *dial {
-		s.loginBegins(destinationOf(key))
+		s.addPendingLogin(destinationOf(key))
 		return &dial{to: destinationOf(key)}
 	}
-	s.loginEnded(begin(), resolving, now)
+	s.recordLoginResult(begin(), resolving, now)
 	if !s.shouldRetry(&Request{deadline: now.Add(time.Hour)}, resolving, now) {
 		t.Error("a login does not wait for the failover to end")
 	}
@@ -75,8 +75,8 @@ func TestWithheldLoginWaitsForANewServer(t *testing.T) {
 	search := target.Search(&tds.Login7{})
 	search.Failed(search.Next(), &backend.DialError{Stage: backend.StageConnect, Address: target.Address, Err: full})
 	s := newReach()
-	s.loginBegins(destination{})
-	if retry := s.loginEnded(&dial{}, search.Err(), now); len(retry) != 1 {
+	s.addPendingLogin(destination{})
+	if retry := s.recordLoginResult(&dial{}, search.Err(), now); len(retry) != 1 {
 		t.Errorf("effects %v, want a delayed retry", retry)
 	}
 	if !s.shouldRetry(&Request{deadline: now.Add(time.Hour)}, search.Err(), now) {

@@ -29,7 +29,7 @@ func TestForceUnderLoad(t *testing.T) {
 					t.Error(g.Err)
 				case g.Err != nil:
 				case g.Lease.Conn == nil:
-					own(r.srv, s, time.Duration(5+i%31)*time.Millisecond)
+					useDedicatedSocket(r.srv, s, time.Duration(5+i%31)*time.Millisecond)
 				default:
 					select {
 					case <-time.After(time.Duration(5+i%31) * time.Millisecond):
@@ -64,8 +64,8 @@ func TestForceUnderLoad(t *testing.T) {
 	})
 }
 
-// own keeps a socket open under a dedicated lease for a while.
-func own(srv *server, s *sess, d time.Duration) {
+// useDedicatedSocket keeps a socket open under a dedicated lease for a while.
+func useDedicatedSocket(srv *server, s *sess, d time.Duration) {
 	defer s.release(Gone)
 	ctx, err := s.lease.Begin(context.Background())
 	if err != nil {

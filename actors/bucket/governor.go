@@ -78,7 +78,7 @@ func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 			last = newGovernor(s, cfg, workers, poller, last, tell)
 		}
 		return last
-	}, restarts)
+	}, governorOptions)
 	close(ready)
 	return first, self
 }
@@ -121,7 +121,7 @@ func (g *Governor) Stopped(reason error) {
 	}
 	for _, l := range g.state.conns.leases {
 		if l.socket != nil {
-			g.workers.Go(func() { l.socket.cut(g.ctx.Done()) })
+			g.workers.Go(func() { l.socket.revoke(g.ctx.Done()) })
 		} else {
 			l.Conn.Abort()
 		}
@@ -135,7 +135,7 @@ func (g *Governor) Stopped(reason error) {
 // whose stack frame is too large for a new goroutine's initial stack.
 func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	ticked, now := false, time.Now()
-	if own, ok := m.(addressed); ok {
+	if own, ok := m.(governorTaggedMsg); ok {
 		if own.governor != g {
 			g.discardStale(own.msg)
 			return
@@ -174,14 +174,14 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		delete(g.state.vacancies.closing, m.conn)
 		g.run(c, g.state.slotClosed(m.then))
 	case unanswered:
-		g.endingUnanswered(m)
+		g.awaitUnansweredClose(m)
 	case unansweredOver:
-		g.run(c, g.state.endingOver())
+		g.run(c, g.state.finishUnansweredClose())
 	case cleaned:
 		g.events.noteCleaned(m)
-		g.run(c, g.state.cleaned(m.conn, m.check, m.err, now))
+		g.run(c, g.state.handleCleanResult(m.conn, m.check, m.err, now))
 	case waitExpired:
-		g.run(c, g.state.timedOut(now))
+		g.run(c, g.state.refuseTimedOut(now))
 	case queueDown:
 		c.After(queuePause, queueLost{}) // other work continues even if the queue keeps failing
 	case queueLost:
@@ -192,9 +192,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.openQueue(c)
 		g.run(c, g.state.refillQueue())
 	case settled:
-		g.settled(c)
-	case answer:
-		g.answer(c, m.effect)
+		g.handleSettled(c)
+	case resendReply:
+		g.retryReply(c, m.effect)
 	case down:
 		// A session that ended gracefully sent its Release before it stopped. This
 		// message overtook the Release, which is still in the mailbox.
@@ -204,16 +204,16 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Forget:
 		g.state.logins.ForgetUser(m.User)
 	case Revoked:
-		g.run(c, g.state.revoked(m))
+		g.run(c, g.state.applyRevocation(m))
 	case ResetRefused:
-		g.state.resetRefused(m)
+		g.state.handleResetRefused(m)
 	case Export:
 		m.Reply(g.state.logins.Load(Left{Key: m.Key, Digest: m.Digest}.loginID()))
 	case Left:
 		g.state.logins.Release(m.loginID(), m.Kept)
 	case died:
 		g.lastDeath = now
-		out, idle := g.state.died(m.conn)
+		out, idle := g.state.handleConnDeath(m.conn)
 		if idle {
 			g.cfg.Log.Info("idle backend was closed by the server", "bucket", g.cfg.ID, "spid", m.conn.SPID)
 		}
@@ -221,7 +221,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Vacate:
 		g.vacate(c, m, now)
 	case vacating:
-		g.vacating(c, m, now)
+		g.pollVacate(c, m, now)
 	case Configure:
 		g.configure(c, m)
 		g.publishPrimary()
@@ -270,7 +270,7 @@ func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 		})
 		return
 	}
-	g.run(c, g.state.down(m.session, now))
+	g.run(c, g.state.handleSessionDown(m.session, now))
 }
 
 // warmKey returns the pool key of MinIdle connections, or nil if there is no
@@ -282,10 +282,10 @@ func (g *Governor) warmKey() *backend.Key {
 	return &g.cfg.Warm.Key
 }
 
-// answer retries a reply, unless the session has stopped and its lease has
+// retryReply retries a reply, unless the session has stopped and its lease has
 // ended. If the lease was revoked before delivery, the request is refused
 // instead.
-func (g *Governor) answer(c *actor.Context[Msg], e effect) {
+func (g *Governor) retryReply(c *actor.Context[Msg], e effect) {
 	if d, ok := e.(doGrant); ok && g.state.conns.leases[d.lease.session] != d.lease {
 		if !d.lease.Lost() {
 			return
@@ -340,7 +340,7 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 	default:
 		err.Cause = refusal.Internal
 	}
-	g.whilePaused(err)
+	g.attributeToPause(err)
 	return err
 }
 
@@ -355,7 +355,7 @@ func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
 	g.publishSettings()
 	if w := g.cfg.Warm; w == nil || m.Warm == nil || w.Digest != m.Warm.Digest {
 		g.cfg.Warm = m.Warm // with unchanged credentials, the login from adoptLoginShape stays
-		g.state.minIdle.renew(false)
+		g.state.minIdle.resetBackoff(false)
 	}
 	g.state.queue.ask(func(q *queue.State[*Request]) { q.SetLimit(m.Queue.MaxSize) })
 	g.run(c, g.state.configure(m.Settings))
@@ -369,7 +369,7 @@ func (g *Governor) entitle(c *actor.Context[Msg], m Entitle) {
 	}
 }
 
-func (g *Governor) settled(c *actor.Context[Msg]) {
+func (g *Governor) handleSettled(c *actor.Context[Msg]) {
 	out := g.state.settle()
 	if !g.state.conns.recovering() {
 		g.cfg.Metrics.Gauges.Fault.Store(nil)

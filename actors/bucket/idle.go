@@ -11,11 +11,11 @@ import (
 // time. Keys are large, so they are passed by reference and looked up as
 // rarely as possible.
 type idleSet struct {
-	byKey map[backend.Key]*idleStack
-	n     int
-	last  *idleStack // the latest lookup, cached with its key
-	key   backend.Key
-	kept  map[*backend.Conn]reservation // reserved for a tenant's next request; some may no longer be idle
+	byKey        map[backend.Key]*idleStack
+	n            int
+	last         *idleStack // the latest lookup, cached with its key
+	key          backend.Key
+	reservations map[*backend.Conn]reservation // reserved for a tenant's next request; some may no longer be idle
 }
 
 // idleStack holds the idle connections of one key. An empty stack is kept until purge, because a
@@ -23,7 +23,7 @@ type idleSet struct {
 type idleStack struct{ conns []*backend.Conn }
 
 func newIdleSet() idleSet {
-	return idleSet{byKey: map[backend.Key]*idleStack{}, kept: map[*backend.Conn]reservation{}}
+	return idleSet{byKey: map[backend.Key]*idleStack{}, reservations: map[*backend.Conn]reservation{}}
 }
 
 func (i *idleSet) len() int { return i.n }
@@ -166,8 +166,8 @@ func (i *idleSet) remove(c *backend.Conn) bool {
 	return true
 }
 
-// holds reports whether c is in the set.
-func (i *idleSet) holds(c *backend.Conn) bool {
+// contains reports whether c is in the set.
+func (i *idleSet) contains(c *backend.Conn) bool {
 	s := i.stack(&c.Key)
 	return s != nil && slices.Contains(s.conns, c)
 }

@@ -31,10 +31,10 @@ type keyUse struct {
 }
 
 type keyRate struct {
-	grants   float64 // number of grants, decaying with the time constant useWindow
-	last     time.Time
-	multiple bool          // the key's clients make many requests per login: transaction pooling, or background work
-	keep     *backend.Conn // during leastNeeded: the newest of the available connections that serve most clients
+	grants      float64 // number of grants, decaying with the time constant useWindow
+	last        time.Time
+	reusesLogin bool          // the key's clients make many requests per login: transaction pooling, or background work
+	keep        *backend.Conn // during leastNeeded: the newest of the available connections that serve most clients
 }
 
 // interval returns the mean time between grants.
@@ -42,8 +42,8 @@ func (k *keyRate) interval() time.Duration {
 	return time.Duration(float64(useWindow) / max(k.grants, 1))
 }
 
-// granted records that r got c.
-func (u *keyUse) granted(c *backend.Conn, r *Request, now time.Time) {
+// recordGrant records that r got c.
+func (u *keyUse) recordGrant(c *backend.Conn, r *Request, now time.Time) {
 	key := familyOf(c)
 	k := u.byKey[key]
 	if k == nil {
@@ -51,7 +51,7 @@ func (u *keyUse) granted(c *backend.Conn, r *Request, now time.Time) {
 		u.byKey[key] = k
 	}
 	k.grants++
-	k.last, k.multiple = now, k.multiple || r.Trusted || r.Background
+	k.last, k.reusesLogin = now, k.reusesLogin || r.Trusted || r.Background
 }
 
 func (u *keyUse) tick(now time.Time) {
@@ -60,7 +60,7 @@ func (u *keyUse) tick(now time.Time) {
 		switch {
 		case now.Sub(k.last) >= useWindow:
 			delete(u.byKey, key)
-		case k.multiple && k.interval() <= activeInterval:
+		case k.reusesLogin && k.interval() <= activeInterval:
 			u.active++
 		}
 		k.grants *= 1 - float64(tickEvery)/float64(useWindow)
@@ -83,7 +83,7 @@ func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 	}
 	options := make([]option, 0, 64)
 	for _, s := range idle.byKey {
-		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return idle.kept[c].tenant == nil })
+		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return idle.reservations[c].tenant == nil })
 		if at < 0 {
 			continue
 		}

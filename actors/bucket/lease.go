@@ -70,7 +70,9 @@ func (l *Lease) Begin(ctx context.Context) (context.Context, error) {
 // called from any goroutine if the slot is lost, and the socket counts as
 // closed when it returns. Opened returns false if the slot is already lost.
 // The session must then close the socket.
-func (l *Lease) Opened(abort func()) (ok bool) { return l.socket == nil || l.socket.opened(abort) }
+func (l *Lease) Opened(abort func()) (ok bool) {
+	return l.socket == nil || l.socket.registerAbort(abort)
+}
 
 // Freed reports that the socket opened within a dedicated lease is closed.
 func (l *Lease) Freed() {

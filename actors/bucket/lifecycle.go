@@ -9,10 +9,10 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// dialed handles the result of a doDial. The connection goes to the request. If
+// handleDialResult handles the result of a doDial. The connection goes to the request. If
 // the request has ended, the connection becomes idle, because logins are
 // expensive.
-func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []effect {
+func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
 	if d.detached {
 		return s.unclaimedDialEnded(d, r.loginID(), c, err, now)
@@ -23,7 +23,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesCredential(r, err)) {
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
-			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
+			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.unreservedCount() > 0 {
 				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns, now), "evicted")) // make room at the server for r's login
 			}
 		} else {
@@ -34,11 +34,11 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 		}
 		return append(out, s.serveNext()...)
 	}
-	s.opened(c, r.loginID(), now)
+	s.recordOpened(c, r.loginID(), now)
 	s.loginSucceeded(r, now)
 	switch {
 	case d.canceled: // the cancellation came too late
-		return append(s.refuse(r, errSlotLost), s.conns.cut(c))
+		return append(s.refuse(r, errSlotLost), s.conns.abort(c))
 	case r.gone || s.closed:
 		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
 	}
@@ -50,21 +50,21 @@ func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err e
 	out := s.dialEnded(d, err, now)
 	if err != nil {
 		if d.req != nil {
-			return slices.Concat(out, s.loginRefused(d.req, err), s.serveNext())
+			return slices.Concat(out, s.recordLoginRefusal(d.req, err), s.serveNext())
 		}
 		s.logins.Refused(id, err)
 		if isRefusal(err) {
-			s.minIdle.refused(err, now)
+			s.minIdle.backOff(err, now)
 		}
 		return append(out, s.serveNext()...)
 	}
-	s.opened(c, id, now)
+	s.recordOpened(c, id, now)
 	first := d.req == nil && !s.minIdle.accepted
 	if d.req == nil {
-		s.minIdle.renew(true)
+		s.minIdle.resetBackoff(true)
 	}
 	if d.canceled {
-		return []effect{s.conns.cut(c)}
+		return []effect{s.conns.abort(c)}
 	}
 	out = s.makeIdle(c, now)
 	if first {
@@ -76,22 +76,22 @@ func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err e
 // dial starts a login with key k for r, or for MinIdle if r is nil.
 func (s *state) dial(r *Request, k *backend.Key) effect {
 	to := destinationOf(k)
-	s.reach.loginBegins(to)
+	s.reach.addPendingLogin(to)
 	return s.conns.dial(r, to, s.now)
 }
 
 func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
 	s.now = now
-	s.conns.dialed(d, err != nil)
+	s.conns.finishDial(d, err != nil)
 	if err == nil {
-		s.pace.loggedIn(now.Sub(d.began))
+		s.pace.recordLoginTime(now.Sub(d.began))
 	}
-	return s.reach.loginEnded(d, err, now)
+	return s.reach.recordLoginResult(d, err, now)
 }
 
-// opened records that the server accepted a login, unless the target changed
+// recordOpened records that the server accepted a login, unless the target changed
 // during the dial.
-func (s *state) opened(c *backend.Conn, id logins.ID, now time.Time) {
+func (s *state) recordOpened(c *backend.Conn, id logins.ID, now time.Time) {
 	c.CheckedAt = now
 	if !c.Born.Before(s.retireBefore) {
 		id.Key.Database = c.Key.Database // a neutral login proves nothing about another database
@@ -163,12 +163,12 @@ func (s *state) giveToDialingRequest(c *backend.Conn) []effect {
 // slotClosed handles the completion of a doClose.
 func (s *state) slotClosed(then *Request) []effect {
 	if then == nil {
-		s.conns.closed()
+		s.conns.finishClose()
 		return s.serveNext()
 	}
-	s.conns.transferred(then)
+	s.conns.finishTransfer(then)
 	if !then.Dedicated {
-		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts the login again
+		s.reach.removePendingLogin(destinationOf(&then.Key)) // useSlot counts the login again
 	}
 	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
 	may := s.mayOpen(then)                              // a login may have failed meanwhile
@@ -188,14 +188,14 @@ func (s *state) slotClosed(then *Request) []effect {
 	return append(out, doServeNext{})
 }
 
-// cleaned handles the result of a doClean. A health check does not restart a
+// handleCleanResult handles the result of a doClean. A health check does not restart a
 // connection's idle time.
-func (s *state) cleaned(c *backend.Conn, check bool, err error, now time.Time) []effect {
-	switch cut := s.conns.cleaned(c); {
+func (s *state) handleCleanResult(c *backend.Conn, check bool, err error, now time.Time) []effect {
+	switch cut := s.conns.finishCleaning(c); {
 	case cut:
-		return []effect{s.conns.cut(c)}
+		return []effect{s.conns.abort(c)}
 	case err != nil:
-		s.cleanFailed(c, err)
+		s.handleCleanFailure(c, err)
 		return []effect{s.close(c, "clean failed")}
 	}
 	c.CheckedAt = now
@@ -214,10 +214,10 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	if l == nil || l.ID != id {
 		return nil
 	}
-	s.conns.returned(l)
-	s.stall.completed(l, now)
-	s.accounts.usedUntil(l, now)
-	s.pins.released(l, now)
+	s.conns.endLease(l)
+	s.stall.recordCompletion(l, now)
+	s.accounts.chargeUntil(l, now)
+	s.pins.recordRelease(l, now)
 	switch {
 	case l.Conn == nil:
 		return s.serveNext()
@@ -246,13 +246,13 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	return []effect{s.close(l.Conn, "broken")}
 }
 
-// down handles a stopped session. Its request is dropped, and a connection
+// handleSessionDown handles a stopped session. Its request is dropped, and a connection
 // that it was using is in an unknown state.
-func (s *state) down(session actor.ID, now time.Time) []effect {
+func (s *state) handleSessionDown(session actor.ID, now time.Time) []effect {
 	var out []effect
 	if r := s.pending[session]; r != nil {
 		out = s.cancelRequest(r)
-		s.accounts.done(&r.charge, now)
+		s.accounts.settleCharge(&r.charge, now)
 		r.gone = true
 	}
 	if l := s.conns.leases[session]; l != nil && l.phase.Load() == resting {
@@ -268,13 +268,13 @@ func (s *state) down(session actor.ID, now time.Time) []effect {
 	return out
 }
 
-// died handles a connection that the server closed. An idle connection is
+// handleConnDeath handles a connection that the server closed. An idle connection is
 // closed. If it is leased, the session is notified, since its client may be
 // idle too.
 //
 // Servers disconnect the sessions of a database that becomes unavailable, so
 // the cached login response is dropped and the next login goes to the server.
-func (s *state) died(c *backend.Conn) (out []effect, idle bool) {
+func (s *state) handleConnDeath(c *backend.Conn) (out []effect, idle bool) {
 	s.logins.ForgetAnswer(c.Key)
 	if s.conns.idle.remove(c) {
 		return []effect{s.close(c, "died while idle")}, true

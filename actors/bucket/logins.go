@@ -36,8 +36,8 @@ func (r *Request) attempt() logins.Attempt { return logins.Attempt{ID: r.loginID
 // the bucket sees the server's response to it.
 func (r *Request) isAttempt() bool { return !r.Trusted && !r.Dedicated }
 
-// proven reports whether r's credentials are verified, so that it may have a connection without a login.
-func (s *state) proven(r *Request, now time.Time) bool {
+// hasVerifiedLogin reports whether r's credentials are verified, so that it may have a connection without a login.
+func (s *state) hasVerifiedLogin(r *Request, now time.Time) bool {
 	return r.Trusted || s.logins.Proven(r.loginID(), now)
 }
 
@@ -46,8 +46,8 @@ func (s *state) throttled(r *Request, now time.Time) bool {
 	return r.isAttempt() && s.throttle.Throttled(r.attempt(), now)
 }
 
-// loginStarts records that a connection is about to be opened for r.
-func (s *state) loginStarts(r *Request, now time.Time) {
+// recordLoginStart records that a connection is about to be opened for r.
+func (s *state) recordLoginStart(r *Request, now time.Time) {
 	s.rate.Take(s.now)
 	if r.isAttempt() {
 		s.throttle.Started(r.attempt(), now)
@@ -65,7 +65,7 @@ func (s *state) loginSucceeded(r *Request, now time.Time) {
 // loginFailed records that the login for r failed. If its credentials are bad,
 // waiting requests with the same login would get the same error, and get it now.
 func (s *state) loginFailed(r *Request, err error, now time.Time) (out []effect) {
-	out = s.loginRefused(r, err)
+	out = s.recordLoginRefusal(r, err)
 	if !r.isAttempt() || !logins.BadCredentials(err) {
 		return out
 	}

@@ -21,9 +21,9 @@ func (q *QueueSettings) setDeadlines(r *Request) {
 	if q.LoginWait <= 0 || r.Trusted || r.Background {
 		return
 	}
-	r.answerBy = r.arrived.Add(q.LoginWait)
-	if r.answerBy.Before(r.deadline) {
-		r.deadline = r.answerBy
+	r.loginDeadline = r.arrived.Add(q.LoginWait)
+	if r.loginDeadline.Before(r.deadline) {
+		r.deadline = r.loginDeadline
 	}
 }
 
@@ -31,7 +31,7 @@ func (q *QueueSettings) setDeadlines(r *Request) {
 // dials continue, and the connections go to later requests.
 func (s *state) refuseOverdueLogins(now time.Time) (out []effect) {
 	for _, d := range s.conns.dials {
-		if r := d.req; r != nil && !r.gone && !d.detached && !r.answerBy.IsZero() && !r.answerBy.After(now) {
+		if r := d.req; r != nil && !r.gone && !d.detached && !r.loginDeadline.IsZero() && !r.loginDeadline.After(now) {
 			out = append(out, s.refuse(r, errSlowServer)...)
 		}
 	}
@@ -61,5 +61,5 @@ func (l *Lease) AnswerBy() time.Time {
 	if l.socket == nil {
 		return time.Time{}
 	}
-	return l.socket.answerBy
+	return l.socket.loginDeadline
 }

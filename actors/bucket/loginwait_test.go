@@ -59,8 +59,8 @@ func TestRequestsArePatient(t *testing.T) {
 	} {
 		r := &Request{arrived: now, Trusted: tc.trusted}
 		tc.queue.setDeadlines(r)
-		if got := r.deadline.Sub(now); got != tc.deadline || r.answerBy.IsZero() == tc.answer {
-			t.Errorf("%+v: %v, answer by %v", tc, got, r.answerBy)
+		if got := r.deadline.Sub(now); got != tc.deadline || r.loginDeadline.IsZero() == tc.answer {
+			t.Errorf("%+v: %v, answer by %v", tc, got, r.loginDeadline)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (g *Governor) Inspect() any {
 	info := Info{
 		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.settings.Limit, Slots: s.slots(),
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
-		Dialing: s.reach.dialing, Cleaning: len(s.conns.busy), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
+		Dialing: s.reach.dialing, Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.warmKey()), Why: g.waitReason(),
 		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
@@ -145,7 +145,7 @@ func (g *Governor) waitReason() string {
 	case s.limit() == 0:
 		return g.slotShortage()
 	case s.reach.server.failures > 0:
-		return fmt.Sprintf("the server is unreachable: %v", underlyingError(s.reach.server.last))
+		return fmt.Sprintf("the server is unreachable: %v", underlyingError(s.reach.server.lastErr))
 	case s.reach.atLoginLimit(s.settings.MaxParallelLogins):
 		return fmt.Sprintf("%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)", s.reach.dialing)
 	case s.onlyReserveLeft() && s.headroom() > 0:
@@ -201,13 +201,13 @@ func (s *state) tenantLimitReason(r *Request) string {
 func (s *reachability) outages() []string {
 	var out []string
 	if s.server.failures > 0 {
-		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.server.last)))
+		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.server.lastErr)))
 	}
 	for to, b := range s.unavailable {
 		if len(out) == maxPoolInfos {
 			break
 		}
-		out = append(out, fmt.Sprintf("database %q: %v", to.database, underlyingError(b.last)))
+		out = append(out, fmt.Sprintf("database %q: %v", to.database, underlyingError(b.lastErr)))
 	}
 	return out
 }

@@ -117,10 +117,10 @@ func (g *Gauges) Unused() int64 { return g.Idle.Load() + g.Resting.Load() }
 
 // countDatabaseEviction counts a close that sharing databases would have avoided.
 func (g *Governor) countDatabaseEviction(e doClose) {
-	if e.then == nil || !e.then.Trusted || g.cfg.Target == nil || g.cfg.Target.ShareDatabases {
+	if e.slotRecipient == nil || !e.slotRecipient.Trusted || g.cfg.Target == nil || g.cfg.Target.ShareDatabases {
 		return
 	}
-	if had, wanted := &e.conn.Key, &e.then.Key; had.Transaction && had.User == wanted.User && had.Database != wanted.Database {
+	if had, wanted := &e.conn.Key, &e.slotRecipient.Key; had.Transaction && had.User == wanted.User && had.Database != wanted.Database {
 		g.cfg.Metrics.Gauges.DatabaseEvictions.Add(1)
 		g.cfg.Metrics.Gauges.DatabaseEvictedAt.Store(g.state.now.UnixNano())
 	}
@@ -135,7 +135,7 @@ func (g *Governor) publish() {
 	m.Idle.Store(int64(s.conns.idle.len()))
 	m.Leased.Store(int64(len(s.conns.leases)))
 	m.Dialing.Store(int64(len(s.conns.dials)))
-	m.Cleaning.Store(int64(len(s.conns.busy)))
+	m.Cleaning.Store(int64(len(s.conns.cleanings)))
 	m.Closing.Store(int64(s.conns.closing + len(s.conns.inheritors)))
 	if n := int64(s.conns.unanswered); m.Unanswered.Load() != n {
 		m.Unanswered.Store(n)

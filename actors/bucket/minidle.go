@@ -22,18 +22,18 @@ type minIdle struct {
 // toward an account lockout, which would affect clients too, so they back off
 // longer. Other refusals cost the server very little.
 const (
-	firstLocking, lastLocking = 5 * time.Minute, time.Hour
-	firstRefusal, lastRefusal = time.Second, time.Minute
+	minCredentialBackoff, maxCredentialBackoff = 5 * time.Minute, time.Hour
+	minRefusalBackoff, maxRefusalBackoff       = time.Second, time.Minute
 )
 
-// renew clears the back-off, because the login has changed or was accepted.
-func (m *minIdle) renew(accepted bool) { *m = minIdle{key: m.key, accepted: accepted} }
+// resetBackoff clears the back-off, because the login has changed or was accepted.
+func (m *minIdle) resetBackoff(accepted bool) { *m = minIdle{key: m.key, accepted: accepted} }
 
-// refused delays the next login.
-func (m *minIdle) refused(err error, now time.Time) {
-	first, last := firstRefusal, lastRefusal
+// backOff delays the next login.
+func (m *minIdle) backOff(err error, now time.Time) {
+	first, last := minRefusalBackoff, maxRefusalBackoff
 	if logins.BadCredentials(err) {
-		first, last = firstLocking, lastLocking
+		first, last = minCredentialBackoff, maxCredentialBackoff
 	}
 	m.accepted = false
 	m.refusals++
@@ -47,7 +47,7 @@ func (s *state) fillMinIdle(now time.Time) []effect {
 		return nil
 	}
 	var out []effect
-	for s.conns.idle.len()+len(s.conns.busy)+s.conns.unclaimedDials < s.settings.MinIdle && s.conns.open < s.limit() &&
+	for s.conns.idle.len()+len(s.conns.cleanings)+s.conns.unclaimedDials < s.settings.MinIdle && s.conns.open < s.limit() &&
 		s.reach.mayDial(m.key, s.settings.MaxParallelLogins) && !s.rateLimited() && (m.accepted || s.conns.unclaimedDials == 0) {
 		s.conns.takeSlot()
 		s.rate.Take(s.now)

@@ -14,11 +14,11 @@ var errBroken = errors.New("broken")
 
 // step performs the effects of one message, and then checks all invariants.
 func (m *model) step(effects []effect) {
-	m.lookAtQueue()
+	m.recordQueue()
 	m.carryOut(effects)
 	m.carryOut(m.st.updateResting(m.now))
 	m.check()
-	m.reports()
+	m.checkReporting()
 }
 
 func (m *model) carryOut(effects []effect) {
@@ -63,7 +63,7 @@ func (m *model) do(e effect) []effect {
 			if m.rng.IntN(6) == 0 || m.fleet.aborted[e.conn] && m.rng.IntN(4) > 0 {
 				err = errBroken
 			}
-			m.step(m.st.cleaned(e.conn, e.check, err, m.now))
+			m.step(m.st.handleCleanResult(e.conn, e.check, err, m.now))
 		})
 	case doRevokeLease, doAbort, doCancelDial:
 		m.cut(e)
@@ -106,10 +106,10 @@ func (m *model) grant(e doGrant) []effect {
 	}
 	switch {
 	case l.Conn == nil:
-		m.start(c)
-		m.own++
+		m.checkSlotOrder(c)
+		m.dedicatedConns++
 	case l.Warm:
-		m.warm(c, l)
+		m.checkWarmGrant(c, l)
 		m.checkOvertaking(c)
 		m.leave(l.Conn, placeLeased)
 		if m.rng.IntN(10) == 0 {
@@ -132,9 +132,9 @@ func (m *model) grant(e doGrant) []effect {
 	return nil
 }
 
-// warm checks that a connection is granted without a login only to a request with verified
+// checkWarmGrant checks that a connection is granted without a login only to a request with verified
 // credentials, and to the first such request.
-func (m *model) warm(c *client, l *Lease) {
+func (m *model) checkWarmGrant(c *client, l *Lease) {
 	if !c.req.Trusted && !m.proven(c.req) {
 		m.fail("session %d got a warm connection with an unproven password", c.req.Session)
 	}
@@ -170,30 +170,30 @@ func (m *model) waits(c *client) bool {
 // outage makes the server or one of its databases unavailable, or available again.
 func (m *model) outage() {
 	if m.rng.IntN(2) == 0 {
-		m.away = !m.away
+		m.unreachable = !m.unreachable
 		return
 	}
 	db := []string{"db1", "db2"}[m.rng.IntN(2)]
-	m.awayDB[db] = !m.awayDB[db]
+	m.unresponsiveDBs[db] = !m.unresponsiveDBs[db]
 }
 
-// heldUp reports whether c may be overtaken: it waits for a server or a database
+// mayBeOvertaken reports whether c may be overtaken: it waits for a server or a database
 // that is unavailable, or may have been a moment ago, or for its turn to try a password.
-func (m *model) heldUp(c *client) bool {
+func (m *model) mayBeOvertaken(c *client) bool {
 	if p, _ := m.st.permission(c.req); p != logins.Parallel {
 		return true
 	}
 	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
 }
 
-// start checks that the first request in the queue gets the slot.
-func (m *model) start(c *client) {
+// checkSlotOrder checks that the first request in the queue gets the slot.
+func (m *model) checkSlotOrder(c *client) {
 	if c.started {
 		return
 	}
 	c.started = true
 	for _, o := range m.clients {
-		if m.waits(o) && !o.started && o.precedes(c) && !m.heldUp(o) && o.req.Tenant == c.req.Tenant {
+		if m.waits(o) && !o.started && o.precedes(c) && !m.mayBeOvertaken(o) && o.req.Tenant == c.req.Tenant {
 			m.fail("session %d gets a slot before session %d", c.req.Session, o.req.Session)
 		}
 	}
@@ -214,7 +214,7 @@ func (m *model) dial(e doDial) {
 	if m.broken && m.dials-m.st.reach.slow > 1 {
 		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slow)
 	}
-	if b := m.st.reach.unavailable[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.probes() {
+	if b := m.st.reach.unavailable[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.maxProbes() {
 		m.fail("%d logins at once to a database that is away", m.dialsTo[e.dial.to])
 	}
 	d, began := e.dial, m.now
@@ -226,10 +226,10 @@ func (m *model) dial(e doDial) {
 		return
 	}
 	c := m.clients[d.req.Session]
-	m.start(c)
+	m.checkSlotOrder(c)
 	m.later(func() {
 		conn, err := m.dialEnds(d, d.req.Key, c.password, began)
-		m.step(m.st.dialed(d, conn, err, m.now))
+		m.step(m.st.handleDialResult(d, conn, err, m.now))
 	})
 }
 
@@ -237,10 +237,10 @@ func (m *model) dial(e doDial) {
 func (m *model) login(k backend.Key, password string, began time.Time) (*backend.Conn, error) {
 	d := request(0, k.User, k.Database, password).Digest
 	switch {
-	case m.away:
+	case m.unreachable:
 		m.broken = m.broken || m.reached
 		return nil, errAway
-	case m.awayDB[k.Database]:
+	case m.unresponsiveDBs[k.Database]:
 		err := []error{errHung, errLater}[m.rng.IntN(2)]
 		m.broken = m.broken && !isRefusal(err) // a refusal shows that the server is reachable
 		return nil, err
@@ -267,17 +267,17 @@ func (m *model) login(k backend.Key, password string, began time.Time) (*backend
 
 func (m *model) close(e doClose) {
 	m.leave(e.conn, placeClosing)
-	if e.then != nil {
+	if e.slotRecipient != nil {
 		if m.st.conns.open > m.limit {
 			m.fail("a slot is passed on with %d open, limit %d", m.st.conns.open, m.limit)
 		}
-		m.start(m.clients[e.then.Session])
-		m.checkReplacement(e.then, e.conn)
+		m.checkSlotOrder(m.clients[e.slotRecipient.Session])
+		m.checkReplacement(e.slotRecipient, e.conn)
 	}
 	m.later(func() {
 		m.move(e.conn, placeClosed, placeClosing)
 		delete(m.places, e.conn)
-		m.step(m.st.slotClosed(e.then))
+		m.step(m.st.slotClosed(e.slotRecipient))
 	})
 }
 
@@ -323,19 +323,19 @@ func (m *model) check() {
 			m.fail("session %d has leased a connection that is %s", id, m.places[l.Conn])
 		}
 	}
-	open := m.dials + at[placeIdle] + at[placeLeased] + at[placeBusy] + at[placeClosing] + m.own
+	open := m.dials + at[placeIdle] + at[placeLeased] + at[placeBusy] + at[placeClosing] + m.dedicatedConns
 	switch {
 	case m.paused && st.conns.idle.len() > 0:
 		m.fail("%d idle while the bucket is paused", st.conns.idle.len())
 	case st.conns.open != open:
-		m.fail("%d open by the state's count, %d in fact: %d dials, %v, %d dedicated", st.conns.open, open, m.dials, at, m.own)
-	case st.conns.idle.len() != at[placeIdle], len(st.conns.busy) != at[placeBusy], len(st.conns.leases) != at[placeLeased]+m.own-m.fleet.ownCut:
-		m.fail("%d idle, %d busy, %d leased by the state's count; in fact %v, %d dedicated", st.conns.idle.len(), len(st.conns.busy), len(st.conns.leases), at, m.own)
+		m.fail("%d open by the state's count, %d in fact: %d dials, %v, %d dedicated", st.conns.open, open, m.dials, at, m.dedicatedConns)
+	case st.conns.idle.len() != at[placeIdle], len(st.conns.cleanings) != at[placeBusy], len(st.conns.leases) != at[placeLeased]+m.dedicatedConns-m.fleet.abortingDedicated:
+		m.fail("%d idle, %d busy, %d leased by the state's count; in fact %v, %d dedicated", st.conns.idle.len(), len(st.conns.cleanings), len(st.conns.leases), at, m.dedicatedConns)
 	case st.conns.unaccounted() != 0:
 		m.fail("what the gauges show does not add up: %+v", *st)
 	case open > m.lastOpen && open > m.limit:
 		m.fail("%d open, limit %d", open, m.limit)
-	case st.conns.open < 0, st.reach.dialing < m.dials, st.reach.dialing-st.reach.slow > st.settings.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.ownCut:
+	case st.conns.open < 0, st.reach.dialing < m.dials, st.reach.dialing-st.reach.slow > st.settings.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.abortingDedicated:
 		m.fail("counts out of range: %+v", *st)
 	case !m.noQueue && (st.queue.waiting != m.q.Len() || st.queue.head != m.q.Oldest()):
 		m.fail("%d wait by the state's count, %d in fact", st.queue.waiting, m.q.Len())

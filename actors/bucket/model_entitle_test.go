@@ -13,28 +13,28 @@ type fleet struct {
 	pending bool // an Entitle has not been acknowledged
 	forced  bool // the current step is an Entitle with Force
 
-	forcedTo int // the number of open connections that a Force has demanded, or -1
-	ownCut   int // dedicated sockets that are being aborted
-	offDials map[*dial]bool
-	aborted  map[*backend.Conn]bool // connections that were aborted while being cleaned
-	cuts     int                    // number of aborts in this step
+	forcedTo          int // the number of open connections that a Force has demanded, or -1
+	abortingDedicated int // dedicated sockets that are being aborted
+	canceledDials     map[*dial]bool
+	aborted           map[*backend.Conn]bool // connections that were aborted while being cleaned
+	cuts              int                    // number of aborts in this step
 
-	told    Usage
-	ceiling int  // upper bound on Open, from the last acknowledgement and the connections open since
-	acked   bool // the latest Entitle has been acknowledged
-	ticked  bool // the current step is a tick
+	lastReport Usage
+	ceiling    int  // upper bound on Open, from the last acknowledgement and the connections open since
+	acked      bool // the latest Entitle has been acknowledged
+	ticked     bool // the current step is a tick
 }
 
 func newFleet(m *model) fleet {
-	f := fleet{on: m.rng.IntN(2) == 0, forcedTo: -1, offDials: map[*dial]bool{}, aborted: map[*backend.Conn]bool{}}
+	f := fleet{on: m.rng.IntN(2) == 0, forcedTo: -1, canceledDials: map[*dial]bool{}, aborted: map[*backend.Conn]bool{}}
 	if f.on && m.rng.IntN(2) == 0 {
 		m.st.entitled.governed, m.limit = true, 0
 	}
 	return f
 }
 
-// repeat sends the bucket an outdated Entitle.
-func (m *model) repeat() {
+// sendStaleEntitle sends the bucket an outdated Entitle.
+func (m *model) sendStaleEntitle() {
 	if f := &m.fleet; f.version > 0 {
 		if out := m.st.entitle(Entitle{Version: f.version - 1, Slots: m.rng.IntN(7), Force: true}); len(out) > 0 {
 			m.fail("an old version had the effects %v", out)
@@ -78,7 +78,7 @@ func (m *model) cut(e effect) {
 		}
 		f.aborted[e.cleaning.conn] = true
 	case doCancelDial:
-		f.offDials[e.dial] = true
+		f.canceledDials[e.dial] = true
 	case doRevokeLease:
 		l := e.lease
 		c := m.clients[l.session]
@@ -87,14 +87,14 @@ func (m *model) cut(e effect) {
 		}
 		c.cut = true
 		if l.Conn == nil {
-			f.ownCut++
+			f.abortingDedicated++
 		} else {
 			m.move(l.Conn, placeClosing, placeLeased)
 		}
 		m.later(func() {
 			if l.Conn == nil {
-				f.ownCut--
-				m.own--
+				f.abortingDedicated--
+				m.dedicatedConns--
 			} else {
 				m.move(l.Conn, placeClosed, placeClosing)
 				delete(m.places, l.Conn)
@@ -110,22 +110,22 @@ func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Tim
 	m.dials--
 	m.dialsTo[d.to]--
 	if m.yielded[d] && m.rng.IntN(4) > 0 {
-		delete(m.fleet.offDials, d)
-		return nil, errNoAnswer
+		delete(m.fleet.canceledDials, d)
+		return nil, errNoLoginResponse
 	}
-	off := m.fleet.offDials[d]
-	delete(m.fleet.offDials, d)
+	off := m.fleet.canceledDials[d]
+	delete(m.fleet.canceledDials, d)
 	if off && m.rng.IntN(4) > 0 || m.fleet.on && m.rng.IntN(40) == 0 {
 		return nil, errSlotLost
 	}
 	return m.login(k, password, began)
 }
 
-// reports checks after every step that a report is due exactly when it must be, that it is
+// checkReporting checks after every step that a report is due exactly when it must be, that it is
 // accurate, and that Open stays within the acknowledged bound.
-func (m *model) reports() {
+func (m *model) checkReporting() {
 	st, f := m.st, &m.fleet
-	kept := m.dials - len(f.offDials) + m.own - f.ownCut
+	kept := m.dials - len(f.canceledDials) + m.dedicatedConns - f.abortingDedicated
 	for c, p := range m.places {
 		if p == placeIdle || p == placeLeased || p == placeBusy && !f.aborted[c] {
 			kept++
@@ -137,9 +137,9 @@ func (m *model) reports() {
 	if f.cuts > 0 && (!f.forced || kept < m.limit || st.conns.idle.len() > 0) {
 		m.fail("%d were cut (force %t), %d of %d are left, %d idle", f.cuts, f.forced, kept, m.limit, st.conns.idle.len())
 	}
-	t, ticked := f.told, f.ticked
+	t, ticked := f.lastReport, f.ticked
 	f.cuts, f.ticked = 0, false
-	must := f.pending || (st.queue.waiting > 0 && !m.paused && st.waitsLocally() == 0) != (t.Waiting > 0) ||
+	must := f.pending || (st.queue.waiting > 0 && !m.paused && st.localWaitRemaining() == 0) != (t.Waiting > 0) ||
 		st.conns.open != t.Open && (st.queue.waiting > 0 || st.closed || st.conns.open > m.limit || t.Open > m.limit)
 	switch due := st.reportDue(ticked); {
 	case must && !due:
@@ -148,8 +148,8 @@ func (m *model) reports() {
 		m.fail("needless report: %+v, last %+v", st.usage(), t)
 	case due:
 		u := st.report()
-		m.believe(u)
-		f.told = u
+		m.checkReport(u)
+		f.lastReport = u
 	}
 	if f.acked && st.conns.open > f.ceiling {
 		m.fail("%d open; version %d was acknowledged with %d slots, and since then no more than %d were", st.conns.open, t.Version, m.limit, f.ceiling)
@@ -159,11 +159,11 @@ func (m *model) reports() {
 	}
 }
 
-// believe checks a report against the model.
-func (m *model) believe(u Usage) {
+// checkReport checks a report against the model.
+func (m *model) checkReport(u Usage) {
 	f := &m.fleet
 	var oldest time.Time
-	waiting, inUse := 0, m.own-f.ownCut
+	waiting, inUse := 0, m.dedicatedConns-f.abortingDedicated
 	for _, c := range m.clients {
 		if !c.queued || m.paused {
 			continue
@@ -197,7 +197,7 @@ func (m *model) believe(u Usage) {
 	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired, Keys: u.Keys}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)
 	}
-	if u.Acquired < f.told.Acquired {
+	if u.Acquired < f.lastReport.Acquired {
 		m.fail("grants were taken back")
 	}
 	if f.pending {

@@ -15,7 +15,7 @@ func (m *model) checkOvertaking(c *client) {
 	}
 	var first *client
 	for _, o := range m.clients {
-		if m.waits(o) && !o.started && o.precedes(c) && !m.heldUp(o) && (first == nil || o.arrival < first.arrival) {
+		if m.waits(o) && !o.started && o.precedes(c) && !m.mayBeOvertaken(o) && (first == nil || o.arrival < first.arrival) {
 			first = o
 		}
 	}

@@ -20,8 +20,8 @@ func (m *model) settle() {
 		if m.progress() {
 			continue
 		}
-		if m.st.queue.waitsFor(func(r *Request) bool { return !r.deadline.After(m.now) }) {
-			m.step(m.st.timedOut(m.now)) // the queue triggers this call in a real bucket
+		if m.st.queue.anyWaiter(func(r *Request) bool { return !r.deadline.After(m.now) }) {
+			m.step(m.st.refuseTimedOut(m.now)) // the queue triggers this call in a real bucket
 			continue
 		}
 		if m.hasLockedOutWaiter() { // the last connection that the waiter could use has closed
@@ -31,7 +31,7 @@ func (m *model) settle() {
 			}
 			continue
 		}
-		m.rested()
+		m.checkQuiescent()
 		if !m.anyLeaseBack() {
 			break
 		}
@@ -55,7 +55,7 @@ func (m *model) settle() {
 
 func (m *model) hasLockedOutWaiter() bool {
 	connected := m.st.conns.hasKey()
-	return m.st.queue.waitsFor(func(r *Request) bool { return m.st.lockedOut(r, connected) })
+	return m.st.queue.anyWaiter(func(r *Request) bool { return m.st.lockedOut(r, connected) })
 }
 
 func (m *model) anyLeaseBack() bool {
@@ -74,18 +74,18 @@ func (m *model) anyLeaseBack() bool {
 // servable reports whether any waiter could be served.
 func (m *model) servable() bool {
 	st := m.st
-	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.spare() > 0)
-	return st.queue.waitsFor(func(r *Request) bool {
+	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.unreservedCount() > 0)
+	return st.queue.anyWaiter(func(r *Request) bool {
 		return !st.atTenantLimit(r) && (st.hasIdleFor(r, m.now) || slot && st.mayOpen(r))
 	})
 }
 
-// rested checks that, with no work in progress, no request waits for capacity that is available.
-func (m *model) rested() {
+// checkQuiescent checks that, with no work in progress, no request waits for capacity that is available.
+func (m *model) checkQuiescent() {
 	st := m.st
 	free := !m.paused && (st.conns.open < m.limit || st.conns.open == m.limit && st.conns.idle.len() > 0)
 	// A request whose password is revoked can only wait for a connection with its key.
-	mayLogIn := st.queue.waitsFor(func(r *Request) bool {
+	mayLogIn := st.queue.anyWaiter(func(r *Request) bool {
 		p, _ := st.permission(r)
 		return p != logins.Never
 	})

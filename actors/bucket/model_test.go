@@ -45,37 +45,37 @@ type client struct {
 type model struct {
 	background bool // this run includes background requests
 
-	rng   *rand.Rand
-	st    *state
-	q     *queue.State[*Request]
-	now   time.Time
-	works []func() // pending dials, cleanings, closes, releases and stops; each runs once, in any order
+	rng         *rand.Rand
+	st          *state
+	q           *queue.State[*Request]
+	now         time.Time
+	pendingWork []func() // pending dials, cleanings, closes, releases and stops; each runs once, in any order
 
-	limit     int // the configured or entitled limit
-	fleet     fleet
-	clients   map[actor.ID]*client
-	places    map[*backend.Conn]place
-	dials     int
-	dialsTo   map[destination]int
-	yielded   map[*dial]bool    // logins that were canceled in favor of other requests
-	own       int               // number of dedicated connections
-	passwords map[string]string // the valid passwords, by user and database
-	proofs    map[backend.Key]proof
-	steady    bool // credentials neither expire nor change in this run
-	paused    bool
-	away      bool                 // the server is unreachable
-	awayDB    map[string]bool      // databases that do not respond
-	vacates   bool                 // this run vacates databases, which leaves few idle connections
-	vacant    map[string]time.Time // the end of each database's vacancy
-	broken    bool                 // the governor has seen that the server is unreachable
-	reached   bool                 // the server had responded at least once before the outage
-	noQueue   bool                 // the queue's actor has failed
-	deaf      func() bool          // reports whether to drop a call to the queue; may be nil
-	lastOpen  int
-	replaced  time.Time // when a connection was last replaced avoidably
-	timeout   time.Duration
-	crowded   bool // this run has long waits of connected clients with two pool keys
-	tenants   bool // requests have tenants in this run
+	limit           int // the configured or entitled limit
+	fleet           fleet
+	clients         map[actor.ID]*client
+	places          map[*backend.Conn]place
+	dials           int
+	dialsTo         map[destination]int
+	yielded         map[*dial]bool    // logins that were canceled in favor of other requests
+	dedicatedConns  int               // number of dedicated connections
+	passwords       map[string]string // the valid passwords, by user and database
+	proofs          map[backend.Key]proof
+	steady          bool // credentials neither expire nor change in this run
+	paused          bool
+	unreachable     bool                 // the server is unreachable
+	unresponsiveDBs map[string]bool      // databases that do not respond
+	vacates         bool                 // this run vacates databases, which leaves few idle connections
+	vacant          map[string]time.Time // the end of each database's vacancy
+	broken          bool                 // the governor has seen that the server is unreachable
+	reached         bool                 // the server had responded at least once before the outage
+	noQueue         bool                 // the queue's actor has failed
+	dropsQueueCall  func() bool          // reports whether to drop a call to the queue; may be nil
+	lastOpen        int
+	replaced        time.Time // when a connection was last replaced avoidably
+	timeout         time.Duration
+	crowded         bool // this run has long waits of connected clients with two pool keys
+	tenants         bool // requests have tenants in this run
 
 	// mutate, where a test sets it, breaks something on purpose. It returns
 	// the effects to carry out in place of e.
@@ -96,7 +96,7 @@ func newModel(seed uint64) *model {
 		clients: map[actor.ID]*client{}, places: map[*backend.Conn]place{},
 		// ann is a different user in each database.
 		passwords: map[string]string{"ann/db1": "p", "ann/db2": "q", "bob/db1": "p", "bob/db2": "p", "eve/db1": "p", "eve/db2": "p"},
-		proofs:    map[backend.Key]proof{}, awayDB: map[string]bool{}, vacant: map[string]time.Time{}, dialsTo: map[destination]int{}, yielded: map[*dial]bool{},
+		proofs:    map[backend.Key]proof{}, unresponsiveDBs: map[string]bool{}, vacant: map[string]time.Time{}, dialsTo: map[destination]int{}, yielded: map[*dial]bool{},
 		steady: rng.IntN(2) == 0, timeout: time.Duration(1+rng.IntN(20)) * 100 * time.Millisecond,
 	}
 	set := Settings{
@@ -151,7 +151,7 @@ func (m *model) run(n int) (err error) {
 		case p < 38 && m.fleet.on:
 			m.entitleAny()
 		case p == 38:
-			m.repeat()
+			m.sendStaleEntitle()
 		case p == 39 && !m.steady:
 			m.passwords["ann/db1"] = fmt.Sprint("p", m.rng.IntN(2))
 		case p == 40:
@@ -168,8 +168,8 @@ func (m *model) run(n int) (err error) {
 			m.progress()
 		}
 	}
-	m.away = false
-	clear(m.awayDB)
+	m.unreachable = false
+	clear(m.unresponsiveDBs)
 	switch m.rng.IntN(6) { // shut down while connections are in use
 	case 0:
 		m.noQueue = m.rng.IntN(2) == 0
@@ -181,18 +181,18 @@ func (m *model) run(n int) (err error) {
 
 // progress completes one random piece of pending work.
 func (m *model) progress() bool {
-	if len(m.works) == 0 {
+	if len(m.pendingWork) == 0 {
 		return false
 	}
-	i := m.rng.IntN(len(m.works))
-	w := m.works[i]
-	m.works = slices.Delete(m.works, i, i+1)
+	i := m.rng.IntN(len(m.pendingWork))
+	w := m.pendingWork[i]
+	m.pendingWork = slices.Delete(m.pendingWork, i, i+1)
 	m.st.now = m.now
 	w()
 	return true
 }
 
-func (m *model) later(f func()) { m.works = append(m.works, f) }
+func (m *model) later(f func()) { m.pendingWork = append(m.pendingWork, f) }
 
 // arrive starts a new session, which sends a request.
 func (m *model) arrive() {
@@ -238,7 +238,7 @@ func (m *model) down(c *client) {
 			m.backFrom(c)
 		}
 	}
-	m.step(m.st.down(c.req.Session, m.now))
+	m.step(m.st.handleSessionDown(c.req.Session, m.now))
 }
 
 // giveBack releases a lease normally, or lets it rest.
@@ -279,7 +279,7 @@ func (m *model) giveBack(c *client) {
 
 func (m *model) backFrom(c *client) {
 	if c.lease.Conn == nil {
-		m.own--
+		m.dedicatedConns--
 	} else {
 		m.move(c.lease.Conn, placeHeld, placeLeased)
 	}
@@ -296,7 +296,7 @@ func (m *model) tick() {
 	if m.rng.IntN(4) == 0 {
 		m.now = m.now.Add(time.Second)
 	}
-	m.later(func() { m.step(m.st.timedOut(m.now)) })
+	m.later(func() { m.step(m.st.refuseTimedOut(m.now)) })
 	m.fleet.ticked = true
 	m.step(m.st.tick(m.now, &backend.Key{User: "eve", Database: "db1"}))
 }
@@ -315,7 +315,7 @@ func (m *model) configure() {
 func (m *model) breakIdle() {
 	for _, c := range m.st.conns.idle.oldestFirst() {
 		if m.rng.IntN(2) == 0 {
-			out, _ := m.st.died(c)
+			out, _ := m.st.handleConnDeath(c)
 			m.step(out)
 			return
 		}
@@ -324,16 +324,16 @@ func (m *model) breakIdle() {
 
 // ask runs the state's calls to the queue.
 func (m *model) ask(f func(*queue.State[*Request])) {
-	if m.noQueue || m.deaf != nil && m.deaf() {
+	if m.noQueue || m.dropsQueueCall != nil && m.dropsQueueCall() {
 		return
 	}
 	f(m.q)
-	m.lookAtQueue()
+	m.recordQueue()
 }
 
-// lookAtQueue records which requests wait. If the queue has failed, it uses the state's record of
+// recordQueue records which requests wait. If the queue has failed, it uses the state's record of
 // those that the next queue will get.
-func (m *model) lookAtQueue() {
+func (m *model) recordQueue() {
 	for _, c := range m.clients {
 		c.queued = m.noQueue && c.req.queued
 	}

@@ -68,7 +68,7 @@ func outcomeOf(err error, address string) outcome {
 			return destinationUnavailable
 		}
 		return loginDecided
-	case errors.Is(err, errNoAnswer):
+	case errors.Is(err, errNoLoginResponse):
 		return destinationUnavailable
 	case errors.Is(err, errSlotLost), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
 		return loginUntried
@@ -84,5 +84,5 @@ func outcomeOf(err error, address string) outcome {
 // suggest that the server is misconfigured.
 func inconclusive(err error) bool {
 	var search interface{ Incomplete() bool }
-	return errors.Is(err, errNoAnswer) || errors.As(err, &search) && search.Incomplete()
+	return errors.Is(err, errNoLoginResponse) || errors.As(err, &search) && search.Incomplete()
 }

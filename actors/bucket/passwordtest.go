@@ -40,7 +40,7 @@ func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 func (s *state) awaitsChecks(r *Request, d Digest) bool {
 	since, ok := s.lockout.InDoubt(d)
 	return ok && r.Trusted && s.now.Sub(since) < checkWait &&
-		slices.ContainsFunc(s.conns.busy, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
+		slices.ContainsFunc(s.conns.cleanings, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
 }
 
 // passwordTestKey returns the pool key with which to test r's password. It prefers a database with a

@@ -25,8 +25,8 @@ func (s *state) resume() []effect {
 	return s.serveNext()
 }
 
-// whilePaused makes a queue error report the pause, if the bucket is paused.
-func (g *Governor) whilePaused(e *refusal.Error) {
+// attributeToPause makes a queue error report the pause, if the bucket is paused.
+func (g *Governor) attributeToPause(e *refusal.Error) {
 	if !g.state.paused {
 		return
 	}

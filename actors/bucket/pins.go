@@ -15,8 +15,8 @@ const (
 	// marginWait is how long a pinning request waits for a part of the margin that
 	// other requests do not need.
 	marginWait = time.Second
-	// lastWait limits a pinning request's wait for the last connection, while no pinning request is served.
-	lastWait = 10 * time.Second
+	// lastConnectionWait limits a pinning request's wait for the last connection, while no pinning request is served.
+	lastConnectionWait = 10 * time.Second
 )
 
 // pinMargin decides whether another connection may be pinned.
@@ -54,7 +54,7 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	if left <= 0 || left > margin-m.ceded { // without any connection left, the limit itself applies
 		return
 	}
-	long := min(lastWait, first.deadline.Sub(first.arrived)/2)
+	long := min(lastConnectionWait, first.deadline.Sub(first.arrived)/2)
 	short := min(marginWait, long/2)
 	stuckSince := later(first.arrived, m.servedAt)
 	due, cede := stuckSince.Add(long), margin
@@ -73,9 +73,9 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	m.ceded = cede
 }
 
-// released records the end of a lease. After a brief pin the margin stays open to pins. Otherwise
+// recordRelease records the end of a lease. After a brief pin the margin stays open to pins. Otherwise
 // each brief pin would have to wait again behind pins that never end.
-func (m *pinMargin) released(l *Lease, now time.Time) {
+func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now
 		return

@@ -89,7 +89,7 @@ func TestPinningRequestsDoNotStarve(t *testing.T) {
 	var again func(func())
 	again = func(release func()) { done++; release(); x.pin(1, again) }
 	x.pin(1, again)
-	x.run(lastWait + 5*time.Second)
+	x.run(lastConnectionWait + 5*time.Second)
 	if done < 10 {
 		t.Errorf("%d brief pins were served: only the first should wait for the margin", done)
 	}

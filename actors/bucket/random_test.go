@@ -166,7 +166,7 @@ func TestModelNotices(t *testing.T) {
 		{"a question to the queue unheard", "", func() func(m *model, e effect) []effect {
 			n := 0
 			return func(m *model, e effect) []effect {
-				m.deaf = func() bool { n++; return n == 30 }
+				m.dropsQueueCall = func() bool { n++; return n == 30 }
 				return []effect{e}
 			}
 		}},

@@ -37,8 +37,8 @@ const (
 	minLoginTime = 10 * time.Millisecond
 )
 
-// claim describes a request that needs a connection replaced, and the waiter that competes with it.
-type claim struct {
+// replacementRequest describes a request that needs a connection replaced, and the waiter that competes with it.
+type replacementRequest struct {
 	*Request
 	stranded  bool // no connection that is open or being opened can serve the request
 	contested bool // another waiter can use an idle connection
@@ -53,7 +53,7 @@ type claim struct {
 
 // overtakenFor returns how long the request has been overtaken, and the limit on that time.
 // The limit is low enough that a short queue timeout does not expire first.
-func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
+func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 	if !c.overtaken.IsZero() {
 		elapsed = now.Sub(c.overtaken)
 	}
@@ -62,25 +62,25 @@ func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 
 // pace limits how often connections are replaced.
 type pace struct {
-	last  time.Time     // time of the latest paced replacement
-	calls uint64        // the bucket's number of grants at that time
-	lag   time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
-	next  time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
-	login time.Duration // moving average of the duration of logins; 0 before the first
+	last          time.Time     // time of the latest paced replacement
+	calls         uint64        // the bucket's number of grants at that time
+	lag           time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
+	next          time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
+	meanLoginTime time.Duration // moving average of the duration of logins; 0 before the first
 }
 
-// loggedIn records the duration of a successful login.
-func (p *pace) loggedIn(took time.Duration) {
+// recordLoginTime records the duration of a successful login.
+func (p *pace) recordLoginTime(took time.Duration) {
 	took = min(max(took, minLoginTime), unusedAfter)
-	p.login = cmp.Or(p.login, took)
-	p.login += (took - p.login) / 4
+	p.meanLoginTime = cmp.Or(p.meanLoginTime, took)
+	p.meanLoginTime += (took - p.meanLoginTime) / 4
 }
 
 // uncontestedAt returns when an idle connection that no waiter can use may be replaced for c. paced is
 // when the pace would allow that.
-func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time.Time {
+func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.Duration) time.Time {
 	// Taking a connection that its key needs costs two logins: this one, and one to take it back.
-	cost := min(2*cmp.Or(p.login, unusedAfter), unusedAfter, bound)
+	cost := min(2*cmp.Or(p.meanLoginTime, unusedAfter), unusedAfter, bound)
 	// A key that has just used the connection may be about to use it again, as after a stall.
 	at := c.idleSince.Add(cost)
 	if paced.Before(at) {
@@ -97,7 +97,7 @@ func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time
 
 // admit reports whether a connection may be replaced for c now. limit is the size of
 // the pool, and calls is its number of grants so far.
-func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
+func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Time) bool {
 	elapsed, bound := c.overtakenFor(now)
 	overdue := elapsed >= bound/3
 	if !overdue {
@@ -137,7 +137,7 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 // mayReplace reports whether an idle connection may be closed for r. rival is the
 // first waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
-	c := claim{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.proven(r, s.now))}
+	c := replacementRequest{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.hasVerifiedLogin(r, s.now))}
 	if !c.contested && !c.stranded {
 		idle := s.use.leastNeeded(&s.conns, s.now)
 		c.idleSince, c.busySince = idle.conn.IdleSince, s.conns.busySince(r)

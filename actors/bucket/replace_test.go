@@ -117,9 +117,9 @@ func (x *traffic) carryOut(effects []effect) {
 			})
 		case doDial:
 			x.logins++
-			x.onServer(x.login, func() { x.carryOut(x.st.dialed(e.dial, newConn(e.dial.req.Key, x.now), nil, x.now)) })
+			x.onServer(x.login, func() { x.carryOut(x.st.handleDialResult(e.dial, newConn(e.dial.req.Key, x.now), nil, x.now)) })
 		case doClose:
-			x.onServer(time.Millisecond, func() { x.carryOut(x.st.slotClosed(e.then)) })
+			x.onServer(time.Millisecond, func() { x.carryOut(x.st.slotClosed(e.slotRecipient)) })
 		case doAwaitLogin:
 			x.after(e.after, func() { x.carryOut(x.st.loginMayBegin(x.now)) })
 		case doAnticipate:
@@ -318,19 +318,19 @@ func TestPace(t *testing.T) {
 	}
 	patient, overdue := waiter(time.Minute, 0), waiter(time.Minute, maxOvertaken/3)
 	for name, tt := range map[string]struct {
-		claim claim
+		claim replacementRequest
 		after time.Duration // time since the last replacement, in a pool of 20
 	}{
-		"contested":            {claim{Request: patient, contested: true}, 500 * ms},
-		"overdue":              {claim{Request: overdue, contested: true}, 125 * ms},
-		"at the bound":         {claim{Request: waiter(time.Minute, maxOvertaken), contested: true, needed: true}, 0},
-		"stranded":             {claim{Request: patient, stranded: true, contested: true}, 125 * ms},
-		"stranded and overdue": {claim{Request: overdue, stranded: true, contested: true}, 0},
-		"unavoidable":          {claim{Request: patient, stranded: true, idleSince: epoch}, 0},
-		"just released":        {claim{Request: patient, idleSince: epoch.Add(-100 * ms)}, unusedAfter - 100*ms},
-		"long idle":            {claim{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
-		"short timeout":        {claim{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
-		"no queue":             {claim{Request: waiter(0, 0), idleSince: epoch}, 0},
+		"contested":            {replacementRequest{Request: patient, contested: true}, 500 * ms},
+		"overdue":              {replacementRequest{Request: overdue, contested: true}, 125 * ms},
+		"at the bound":         {replacementRequest{Request: waiter(time.Minute, maxOvertaken), contested: true, needed: true}, 0},
+		"stranded":             {replacementRequest{Request: patient, stranded: true, contested: true}, 125 * ms},
+		"stranded and overdue": {replacementRequest{Request: overdue, stranded: true, contested: true}, 0},
+		"unavoidable":          {replacementRequest{Request: patient, stranded: true, idleSince: epoch}, 0},
+		"just released":        {replacementRequest{Request: patient, idleSince: epoch.Add(-100 * ms)}, unusedAfter - 100*ms},
+		"long idle":            {replacementRequest{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
+		"short timeout":        {replacementRequest{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
+		"no queue":             {replacementRequest{Request: waiter(0, 0), idleSince: epoch}, 0},
 	} {
 		p, due := pace{last: epoch}, epoch.Add(tt.after)
 		if tt.after > 0 && (p.admit(tt.claim, 20, callsPerLogin, epoch) || !p.next.Equal(due)) {
@@ -341,7 +341,7 @@ func TestPace(t *testing.T) {
 		}
 	}
 	p := pace{last: epoch}
-	if p.admit(claim{Request: patient, contested: true}, 20, callsPerLogin-1, epoch) || !p.next.Equal(epoch.Add(maxInterval)) {
+	if p.admit(replacementRequest{Request: patient, contested: true}, 20, callsPerLogin-1, epoch) || !p.next.Equal(epoch.Add(maxInterval)) {
 		t.Errorf("after few calls, the next look is after %v", p.next.Sub(epoch))
 	}
 }

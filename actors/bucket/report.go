@@ -28,7 +28,7 @@ func (s *state) usage() Usage {
 	idle := s.conns.idle.len() + int(s.conns.rests.n.Load())
 	u := Usage{
 		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.active,
-		InUse: s.conns.open - idle - len(s.conns.busy) - s.conns.closing - s.conns.unclaimedDials,
+		InUse: s.conns.open - idle - len(s.conns.cleanings) - s.conns.closing - s.conns.unclaimedDials,
 	}
 	if !s.paused && !s.closed {
 		u.Keys = s.use.active

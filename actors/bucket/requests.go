@@ -29,10 +29,10 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	r.order = s.arrivals
 	s.accounts.lookUp(r)
 	s.pending[r.Session] = r
-	if out := s.answer(r, now); out != nil {
+	if out := s.replyFromCache(r, now); out != nil {
 		return out
 	}
-	if s.throttled(r, now) && !s.proven(r, now) {
+	if s.throttled(r, now) && !s.hasVerifiedLogin(r, now) {
 		return s.refuse(r, errThrottled)
 	}
 	if s.lockout.Restricts() && s.lockedOut(r, s.conns.hasKey()) {
@@ -40,7 +40,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	}
 	back := s.recallFor(r, now)
 	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters would pin, so r may use the margin
-	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) || s.paused && s.endsPins(r) {
+	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
@@ -57,13 +57,13 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 
 func (s *state) hasIdleFor(r *Request, now time.Time) bool {
 	in := s.conns.idle.stack(&r.Key)
-	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now)
+	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.blockedByReservation(in, r) && s.hasVerifiedLogin(r, now)
 }
 
-// keptFrom reports whether r must wait because the idle connections with its
+// blockedByReservation reports whether r must wait because the idle connections with its
 // key are kept for other tenants.
-func (s *state) keptFrom(in *idleStack, r *Request) bool {
-	return s.conns.open >= s.limit() && s.conns.idle.keptFrom(in, r.tenant)
+func (s *state) blockedByReservation(in *idleStack, r *Request) bool {
+	return s.conns.open >= s.limit() && s.conns.idle.reservedForOthers(in, r.tenant)
 }
 
 // serve gives r a warm connection, or starts to open one for it. If all slots are taken, it
@@ -73,10 +73,10 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if r.Pins && !chosen {
 		s.reviewPins(r)
 	}
-	if s.paused && !s.endsPins(r) || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
+	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
 		return nil, false
 	}
-	if out := s.answer(r, now); out != nil { // the same login may have succeeded while r waited
+	if out := s.replyFromCache(r, now); out != nil { // the same login may have succeeded while r waited
 		return out, true
 	}
 	if s.hasIdleFor(r, now) {
@@ -100,14 +100,14 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	switch {
 	case s.conns.open < s.limit():
 		s.conns.takeSlot()
-		s.loginStarts(r, now)
+		s.recordLoginStart(r, now)
 		s.accounts.serve(r, now)
 		return s.useSlot(r), true
-	case s.conns.open == s.limit() && s.conns.idle.spare() > 0 && (chosen || r.Background || s.mayReplace(r, nil)):
-		s.loginStarts(r, now)
+	case s.conns.open == s.limit() && s.conns.idle.unreservedCount() > 0 && (chosen || r.Background || s.mayReplace(r, nil)):
+		s.recordLoginStart(r, now)
 		s.accounts.serve(r, now)
 		if !r.Dedicated {
-			s.reach.loginBegins(destinationOf(&r.Key))
+			s.reach.addPendingLogin(destinationOf(&r.Key))
 		}
 		return []effect{s.conns.closeAndTransfer(s.use.takeLeastNeeded(&s.conns, now), r)}, true
 	}
@@ -130,7 +130,7 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
 	if c != nil {
-		s.use.granted(c, r, s.now)
+		s.use.recordGrant(c, r, s.now)
 	}
 	if r.Pins {
 		l.Pin()
@@ -152,7 +152,7 @@ func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 // regrant closes a warm connection that the client has not seen, and serves the request again.
 func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effect {
 	s.conns.ungrant(l)
-	s.accounts.done(&l.charge, now)
+	s.accounts.settleCharge(&l.charge, now)
 	out := []effect{s.close(l.Conn, why)}
 	s.pending[r.Session] = r
 	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // a free slot belongs to the first waiter
@@ -164,24 +164,24 @@ func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effec
 	return append(out, s.serveNext()...)
 }
 
-// storedAnswer returns the response for a login that needs no connection, or nil.
-func (s *state) storedAnswer(r *Request, now time.Time) *backend.Answer {
-	if !r.AnswerOnly || !s.proven(r, now) {
+// cachedLoginResponse returns the response for a login that needs no connection, or nil.
+func (s *state) cachedLoginResponse(r *Request, now time.Time) *backend.Answer {
+	if !r.AnswerOnly || !s.hasVerifiedLogin(r, now) {
 		return nil
 	}
 	return s.logins.Answer(r.Key)
 }
 
-// answer serves a login from the cache, or returns nil if it needs a
+// replyFromCache serves a login from the cache, or returns nil if it needs a
 // connection.
-func (s *state) answer(r *Request, now time.Time) []effect {
-	a := s.storedAnswer(r, now)
+func (s *state) replyFromCache(r *Request, now time.Time) []effect {
+	a := s.cachedLoginResponse(r, now)
 	if a == nil || !s.logins.Store(r.loginID(), r.Login) {
 		return nil
 	}
 	s.forget(r)
 	r.gone = true
-	return []effect{doAnswer{r, a}}
+	return []effect{doReplyFromCache{r, a}}
 }
 
 // withdraw cancels a pending request.
@@ -196,7 +196,7 @@ func (s *state) withdraw(r *Request) []effect {
 func (s *state) forget(r *Request) {
 	if r.queued {
 		s.queue.ask(func(q *queue.State[*Request]) { q.Remove(r.Session) })
-		s.queue.dequeued(r, s.accounts)
+		s.queue.recordDequeue(r, s.accounts)
 	}
 	if s.pending[r.Session] == r {
 		delete(s.pending, r.Session)
@@ -215,7 +215,7 @@ func (s *state) cancelRequest(r *Request) (out []effect) {
 // refuse ends a request that got no slot.
 func (s *state) refuse(r *Request, err error) []effect {
 	s.forget(r)
-	s.accounts.done(&r.charge, s.now)
+	s.accounts.settleCharge(&r.charge, s.now)
 	if r.gone {
 		return nil
 	}

@@ -16,8 +16,8 @@ type stall struct {
 	completedAt time.Time // when a request outside the reserve last completed
 }
 
-// completed records the end of a lease. Requests that the reserve serves do not end a stall.
-func (st *stall) completed(l *Lease, now time.Time) {
+// recordCompletion records the end of a lease. Requests that the reserve serves do not end a stall.
+func (st *stall) recordCompletion(l *Lease, now time.Time) {
 	if !st.active || l.ID <= st.lastLease {
 		*st = stall{completedAt: now}
 	}

@@ -21,12 +21,12 @@ import (
 // It is always restarted, because a bucket cannot work without one.
 const restartPause = time.Second
 
-var restarts = actor.With(actor.Mailbox(governorMailbox), actor.Restart(1000, time.Minute, restartPause))
+var governorOptions = actor.With(actor.Mailbox(governorMailbox), actor.Restart(1000, time.Minute, restartPause))
 
 type (
-	// addressed is a message from a governor's worker or queue, tagged with that governor. A
+	// governorTaggedMsg is a message from a governor's worker or queue, tagged with that governor. A
 	// replacement governor discards it, because its connection was aborted.
-	addressed struct {
+	governorTaggedMsg struct {
 		governor *Governor
 		msg      Msg
 	}
@@ -36,11 +36,11 @@ type (
 	settled struct{}
 )
 
-func (addressed) bucketMsg() {}
-func (settled) bucketMsg()   {}
+func (governorTaggedMsg) bucketMsg() {}
+func (settled) bucketMsg()           {}
 
 // Discarded implements actor.Discarder.
-func (m addressed) Discarded() {
+func (m governorTaggedMsg) Discarded() {
 	if d, ok := m.msg.(actor.Discarder); ok {
 		d.Discarded()
 	}
@@ -61,7 +61,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	}
 	g.newQueue = func() actor.Ref[queue.Msg[*Request]] {
 		return actor.Spawn(s, "queue", func() actor.Actor[queue.Msg[*Request]] {
-			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(addressed{g, waitExpired{}}) })
+			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(governorTaggedMsg{g, waitExpired{}}) })
 		}, nil)
 	}
 	g.state.queue.inQueue = func(f func(*queue.State[*Request])) { _ = g.queue.Ask(queue.Turn[*Request]{Do: f}) }
@@ -71,7 +71,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 // openQueue starts the bucket's queue.
 func (g *Governor) openQueue(c *actor.Context[Msg]) {
 	g.queue = g.newQueue()
-	actor.Watch(c, g.queue, func(actor.Down) Msg { return addressed{g, queueDown{}} })
+	actor.Watch(c, g.queue, func(actor.Down) Msg { return governorTaggedMsg{g, queueDown{}} })
 }
 
 // inheritFrom takes over the configuration, commands and stored logins of a
@@ -92,7 +92,7 @@ func (g *Governor) inheritFrom(before *Governor) {
 // settle records that the connections of one failed governor are closed. Grants resume after the last
 // failed governor has settled.
 func (s *state) settle() []effect {
-	s.conns.settled()
+	s.conns.finishPredecessor()
 	if s.conns.recovering() {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (g *Governor) abortAll() {
 	}
 	for _, l := range s.conns.leases {
 		if l.socket != nil {
-			g.goTask(func() { l.socket.cut(nil) })
+			g.goTask(func() { l.socket.revoke(nil) })
 		}
 		l.died(l)
 	}

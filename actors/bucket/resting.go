@@ -152,19 +152,19 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	}
 	cs.rests.n.Add(-1)
 	delete(cs.leases, l.session)
-	a.usedUntil(l, l.restedSince())
+	a.chargeUntil(l, l.restedSince())
 	c := l.Conn
 	l.Conn = nil // the session may keep a reference to the lease for a long time
 	return c
 }
 
-// usedUntil charges a lease's tenant for its last use. Resting time is free,
+// chargeUntil charges a lease's tenant for its last use. Resting time is free,
 // because no other request wanted the connection.
-func (a *accounts) usedUntil(l *Lease, now time.Time) {
+func (a *accounts) chargeUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
 		l.served, _ = l.Held()
 	}
-	a.done(&l.charge, now)
+	a.settleCharge(&l.charge, now)
 }
 
 // resting returns the resting leases, oldest first.
@@ -214,7 +214,7 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 			longest = l
 		}
 	}
-	if longest != nil && s.proven(r, now) {
+	if longest != nil && s.hasVerifiedLogin(r, now) {
 		if out := s.recall(longest, now); out != nil {
 			return out
 		}

@@ -130,7 +130,7 @@ func (s *script) enqueued() (out []string) {
 
 var errWords = map[string]error{
 	"dial": errDial, "password": errPassword, "database": errDatabase, "timeout": errors.New("timeout"), "clean": errors.New("not reset"), "lost": errSlotLost,
-	"away": errAway, "hung": errHung, "later": errLater, "given_up": errNoAnswer, "access": refusedWith(916, 4060, 18456),
+	"away": errAway, "hung": errHung, "later": errLater, "given_up": errNoLoginResponse, "access": refusedWith(916, 4060, 18456),
 }
 
 var giveBacks = map[string]GiveBack{"unused": Unused, "used": Used, "broken": Broken, "gone": Gone, "known": Known}
@@ -223,7 +223,7 @@ func (s *script) message(args []string) ([]effect, error) {
 	case "resume":
 		return st.resume(), nil
 	case "timedOut":
-		return st.timedOut(s.now), nil
+		return st.refuseTimedOut(s.now), nil
 	case "queueFailed":
 		next := queue.NewState[*Request](0)
 		st.queue.inQueue = func(f func(*queue.State[*Request])) { f(next) }
@@ -246,9 +246,9 @@ func (s *script) message(args []string) ([]effect, error) {
 			delete(s.then, about)
 			return st.slotClosed(then), nil
 		case "cleaned":
-			return st.cleaned(c, opt["check"] != "", err, s.now), nil
+			return st.handleCleanResult(c, opt["check"] != "", err, s.now), nil
 		case "died":
-			out, _ := st.died(c)
+			out, _ := st.handleConnDeath(c)
 			return out, nil
 		}
 	}
@@ -271,11 +271,11 @@ func (s *script) ofRequest(words []string, r *Request, opt map[string]string, er
 			}
 			c.Born = s.now.Add(-d)
 		}
-		return st.dialed(d, c, err, s.now), nil
+		return st.handleDialResult(d, c, err, s.now), nil
 	case "closed": // the socket of a dedicated lease that was revoked
 		return st.slotClosed(nil), nil
 	case "down":
-		return st.down(r.Session, s.now), nil
+		return st.handleSessionDown(r.Session, s.now), nil
 	case "deadOnGrant":
 		return st.deadOnGrant(r, st.conns.leases[r.Session], s.now), nil
 	case "withdraw":

@@ -19,7 +19,7 @@ func (s *script) effect(e effect) string {
 			conn = s.names[l.Conn]
 		}
 		return fmt.Sprintf("grant %s %s %s lease=%d waited=%v", s.names[e.req], conn, how, l.ID, l.Waited)
-	case doAnswer:
+	case doReplyFromCache:
 		return "answer the login of " + s.names[e.req]
 	case doRefuse:
 		return fmt.Sprintf("refuse %s: %v", s.names[e.req], e.err)
@@ -27,14 +27,14 @@ func (s *script) effect(e effect) string {
 		return s.dialName(e.dial)
 	case doClose:
 		c := s.names[e.conn]
-		if e.cut {
+		if e.abort {
 			return fmt.Sprintf("close %s at once: %s", c, e.why)
 		}
-		if e.then == nil {
+		if e.slotRecipient == nil {
 			return fmt.Sprintf("close %s: %s", c, e.why)
 		}
-		s.then[c] = e.then
-		return fmt.Sprintf("close %s: %s, slot for %s", c, e.why, s.names[e.then])
+		s.then[c] = e.slotRecipient
+		return fmt.Sprintf("close %s: %s, slot for %s", c, e.why, s.names[e.slotRecipient])
 	case doClean:
 		if e.check {
 			return "check " + s.names[e.conn]
@@ -70,7 +70,7 @@ func (s *script) effect(e effect) string {
 func (s *script) counts() string {
 	st := s.state
 	return fmt.Sprintf("open %d: %d dialing, %d idle, %d leased, %d busy, %d closing; %d waiting",
-		st.conns.open, st.reach.dialing, st.conns.idle.len(), len(st.conns.leases), len(st.conns.busy), st.conns.closing, st.queue.waiting)
+		st.conns.open, st.reach.dialing, st.conns.idle.len(), len(st.conns.leases), len(st.conns.cleanings), st.conns.closing, st.queue.waiting)
 }
 
 func (s *script) dialName(d *dial) string {

@@ -69,17 +69,17 @@ type Request struct {
 	// only for its connection limit.
 	Tenant, User Tenant
 
-	arrived  time.Time
-	deadline time.Time     // end of the queue timeout
-	answerBy time.Time     // deadline for a login response, queued or not; zero if there is none
-	order    uint64        // position in arrival order
-	waited   time.Duration // time spent in the queue
-	queued   bool          // the request is in the queue
-	reply    actor.Reply[Grant]
-	cancel   func()       // ends the death watch
-	died     func(*Lease) // tells the session that its backend is gone
-	gone     bool         // the session has stopped, or has been sent a reply
-	yielded  bool         // cancelSlowLogin has canceled a login for this request
+	arrived           time.Time
+	deadline          time.Time     // end of the queue timeout
+	loginDeadline     time.Time     // deadline for a login response, queued or not; zero if there is none
+	order             uint64        // position in arrival order
+	waited            time.Duration // time spent in the queue
+	queued            bool          // the request is in the queue
+	reply             actor.Reply[Grant]
+	cancel            func()       // ends the death watch
+	died              func(*Lease) // tells the session that its backend is gone
+	gone              bool         // the session has stopped, or has been sent a reply
+	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
 	charge
 	group     *keyGroup    // set while the request is queued
 	overtaken time.Time    // when another request was first served ahead of this one; zero if never
@@ -158,8 +158,8 @@ type (
 		req   *Request
 		lease *Lease
 	}
-	// doAnswer replies to a login with a cached response instead of a lease.
-	doAnswer struct {
+	// doReplyFromCache replies to a login with a cached response instead of a lease.
+	doReplyFromCache struct {
 		req    *Request
 		answer *backend.Answer
 	}
@@ -172,10 +172,10 @@ type (
 	doDial struct{ dial *dial }
 	// doClose closes a connection. A closed message follows.
 	doClose struct {
-		conn *backend.Conn
-		then *Request // the request that takes over the slot; may be nil
-		why  string
-		cut  bool // abort instead of closing gracefully
+		conn          *backend.Conn
+		slotRecipient *Request // the request that takes over the slot; may be nil
+		why           string
+		abort         bool // abort instead of closing gracefully
 	}
 	// doClean cleans or checks a connection.
 	doClean struct {
@@ -189,14 +189,14 @@ type (
 	doNotifyDied struct{ lease *Lease }
 )
 
-func (doGrant) effect()      {}
-func (doAnswer) effect()     {}
-func (doRefuse) effect()     {}
-func (doDial) effect()       {}
-func (doClose) effect()      {}
-func (doClean) effect()      {}
-func (doCancelled) effect()  {}
-func (doNotifyDied) effect() {}
+func (doGrant) effect()          {}
+func (doReplyFromCache) effect() {}
+func (doRefuse) effect()         {}
+func (doDial) effect()           {}
+func (doClose) effect()          {}
+func (doClean) effect()          {}
+func (doCancelled) effect()      {}
+func (doNotifyDied) effect()     {}
 
 // newState returns the state of a bucket with an empty in-memory queue, which
 // the Governor replaces with an actor.

@@ -13,11 +13,11 @@ import (
 
 // serverCounts is the governor's state for counting connections by server.
 type serverCounts struct {
-	census    backend.Census
-	limit     int       // the limit last given to census
-	addresses []string  // the target's addresses
-	granted   uint64    // number of leases granted as of the last review
-	movedAt   time.Time // time of the last review that found the bucket idle or making progress
+	census     backend.Census
+	limit      int       // the limit last given to census
+	addresses  []string  // the target's addresses
+	granted    uint64    // number of leases granted as of the last review
+	progressAt time.Time // time of the last review that found the bucket idle or making progress
 }
 
 // excused counts the connections that count only against the limit of an unresponsive server.
@@ -71,11 +71,11 @@ func (g *Governor) reviewServers(now time.Time) {
 		return
 	}
 	if cs := &g.state.conns; t.granted != cs.granted || !cs.mostlyAwaitServer() {
-		t.granted, t.movedAt = cs.granted, now
+		t.granted, t.progressAt = cs.granted, now
 	}
 	// A dedicated request cannot wait for a server to have capacity.
 	first := g.state.queue.head
-	stalled := first != nil && !first.Dedicated && now.Sub(t.movedAt) >= target.DeadServerTimeout
+	stalled := first != nil && !first.Dedicated && now.Sub(t.progressAt) >= target.DeadServerTimeout
 	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {
 		g.cfg.Log.Warn("server is not responding; looking for a primary among the other hosts", "bucket", g.cfg.ID, "server", address)
 	}

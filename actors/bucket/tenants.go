@@ -22,13 +22,13 @@ type Tenant struct {
 // A request's duration is unknown when it is served, so it prepays the mean
 // duration and settles the difference on release.
 type accounts struct {
-	tenants  map[string]*tenant
-	users    map[string]*tenant // users with a connection limit
-	waiting  int                // tenants with requests in the queue
-	changed  []*tenant          // waiting tenants whose paid total the queue has not seen yet
-	paid     float64            // virtual time: the total of the last tenant served, before that request
-	meanHold float64            // moving average of the seconds that a request holds a connection
-	active   int                // total weight of recently active tenants
+	tenants          map[string]*tenant
+	users            map[string]*tenant // users with a connection limit
+	waiting          int                // tenants with requests in the queue
+	changed          []*tenant          // waiting tenants whose paid total the queue has not seen yet
+	paid             float64            // virtual time: the total of the last tenant served, before that request
+	meanLeaseSeconds float64            // moving average of the seconds that a request holds a connection
+	active           int                // total weight of recently active tenants
 }
 
 // tenant is the account of a Tenant that has active requests or has paid more
@@ -45,7 +45,7 @@ type tenant struct {
 }
 
 func newAccounts() *accounts {
-	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanHold: 0.01}
+	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanLeaseSeconds: 0.01}
 }
 
 // charge records the accounts that pay for a request or lease, and the amount prepaid.
@@ -87,12 +87,12 @@ func (a *accounts) markActive(n *tenant) {
 	n.counted = n.Weight
 }
 
-func (r *Request) bounded() bool { return r.tenant.Most > 0 || r.user != nil }
+func (r *Request) hasConnectionLimit() bool { return r.tenant.Most > 0 || r.user != nil }
 
-// enqueued records that r enters the queue, and refunds its prepayment.
-func (a *accounts) enqueued(r *Request) {
+// recordEnqueue records that r enters the queue, and refunds its prepayment.
+func (a *accounts) recordEnqueue(r *Request) {
 	if r.charged > 0 {
-		a.returned(&r.charge, -r.charged)
+		a.endUse(&r.charge, -r.charged)
 	}
 	a.lookUp(r)
 	r.queued = true
@@ -107,8 +107,8 @@ func (a *accounts) enqueued(r *Request) {
 	}
 }
 
-// dequeued records that r has left the queue.
-func (a *accounts) dequeued(r *Request) {
+// recordDequeue records that r has left the queue.
+func (a *accounts) recordDequeue(r *Request) {
 	r.queued = false
 	if r.user != nil {
 		r.user.queued--
@@ -127,7 +127,7 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	n := r.tenant
 	n.paid = max(n.paid, a.paid)
 	a.paid = n.paid
-	r.charged, r.served = a.meanHold, now
+	r.charged, r.served = a.meanLeaseSeconds, now
 	n.busy++
 	a.markActive(n)
 	if r.user != nil {
@@ -136,17 +136,17 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	a.pay(n, r.charged)
 }
 
-// done ends the use of a connection, and corrects the prepaid charge to the actual time.
-func (a *accounts) done(u *charge, now time.Time) {
+// settleCharge ends the use of a connection, and corrects the prepaid charge to the actual time.
+func (a *accounts) settleCharge(u *charge, now time.Time) {
 	if u.charged == 0 {
 		return
 	}
 	took := max(now.Sub(u.served).Seconds(), 0)
-	a.returned(u, took-u.charged)
-	a.meanHold = max(a.meanHold+(took-a.meanHold)/64, 1e-6)
+	a.endUse(u, took-u.charged)
+	a.meanLeaseSeconds = max(a.meanLeaseSeconds+(took-a.meanLeaseSeconds)/64, 1e-6)
 }
 
-func (a *accounts) returned(u *charge, difference float64) {
+func (a *accounts) endUse(u *charge, difference float64) {
 	u.charged = 0
 	u.tenant.busy--
 	a.markActive(u.tenant)

@@ -30,7 +30,7 @@ func (g *turnsRig) serveNext(took time.Duration) string {
 	}
 	g.s.accounts.serve(r, g.s.now)
 	g.s.now = g.s.now.Add(took)
-	g.s.accounts.done(&r.charge, g.s.now)
+	g.s.accounts.settleCharge(&r.charge, g.s.now)
 	g.used[r.Tenant.Name] += took
 	return r.Tenant.Name
 }

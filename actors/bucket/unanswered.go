@@ -40,11 +40,11 @@ func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	return &own
 }
 
-func (g *Governor) endingUnanswered(m unanswered) {
+func (g *Governor) awaitUnansweredClose(m unanswered) {
 	if g.state.conns.unanswered == 0 {
 		g.cfg.Log.Warn("server has not acknowledged closed connections; their slots stay reserved until it does", "bucket", g.cfg.ID)
 	}
-	g.state.conns.endUnanswered()
+	g.state.conns.addUnansweredClose()
 	g.goAndReport(func() Msg {
 		defer context.AfterFunc(g.ctx, m.ending.GiveUp)()
 		m.ending.Wait()
@@ -52,22 +52,22 @@ func (g *Governor) endingUnanswered(m unanswered) {
 	})
 }
 
-// endUnanswered counts a connection whose close the server has not
+// addUnansweredClose counts a connection whose close the server has not
 // acknowledged.
-func (cs *connections) endUnanswered() {
+func (cs *connections) addUnansweredClose() {
 	cs.unanswered++
 	cs.closing++
 	cs.takeSlot()
 }
 
-// endAnswered is called when the server has acknowledged the close, or must
+// removeUnansweredClose is called when the server has acknowledged the close, or must
 // have dropped the connection.
-func (cs *connections) endAnswered() {
+func (cs *connections) removeUnansweredClose() {
 	cs.unanswered--
-	cs.closed()
+	cs.finishClose()
 }
 
-func (s *state) endingOver() []effect {
-	s.conns.endAnswered()
+func (s *state) finishUnansweredClose() []effect {
+	s.conns.removeUnansweredClose()
 	return s.serveNext()
 }

@@ -36,9 +36,9 @@ func (v Vacate) Discarded() {
 // to the database are closed on release, and none is opened for MinIdle.
 const vacantFor = 5 * time.Second
 
-// loginChangesWithin is how soon after a Vacate the server is assumed to have changed the login. It
+// loginChangeDelay is how soon after a Vacate the server is assumed to have changed the login. It
 // includes the wait for other nodes. Connections that are opened sooner may have the old defaults.
-const loginChangesWithin = 3 * time.Second
+const loginChangeDelay = 3 * time.Second
 
 // scope selects the connections of a login or to a database, by lowercase name. The zero value selects all.
 type scope struct{ database, login string }
@@ -59,8 +59,8 @@ func (s scope) has(c *backend.Conn) bool {
 	return s.all() || c.MayBeIn(s.database)
 }
 
-// mayGet reports whether a new connection may be in the scope. An empty name matches any.
-func (s scope) mayGet(user, database string) bool {
+// mayInclude reports whether a new connection may be in the scope. An empty name matches any.
+func (s scope) mayInclude(user, database string) bool {
 	if s.login != "" {
 		return user == "" || logins.FoldName(user) == s.login
 	}
@@ -86,7 +86,7 @@ func newVacancies() vacancies {
 func (s *state) vacate(which scope, now time.Time) []effect {
 	why := "database released"
 	if which.login != "" {
-		changed := now.Add(loginChangesWithin)
+		changed := now.Add(loginChangeDelay)
 		s.vacancies.vacant[which], why = vacancy{changed, changed}, "login changed"
 		s.logins.ForgetLogin(which.login)
 	} else {
@@ -136,7 +136,7 @@ func (s *vacancies) countToClose(cs *connections) (n int) {
 // with key k.
 func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	for which, v := range s.vacant {
-		if now.Before(v.until) && !which.all() && which.mayGet(k.User, k.Database) {
+		if now.Before(v.until) && !which.all() && which.mayInclude(k.User, k.Database) {
 			return true
 		}
 	}
@@ -172,13 +172,13 @@ func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bo
 			return true
 		}
 	}
-	for _, b := range cs.busy {
+	for _, b := range cs.cleanings {
 		if in(b.conn) {
 			return true
 		}
 	}
 	for _, d := range cs.dials { // an unclaimed dial is closed as soon as it completes
-		if d.unclaimed() && which.mayGet("", d.to.database) {
+		if d.unclaimed() && which.mayInclude("", d.to.database) {
 			return true
 		}
 	}
@@ -207,10 +207,10 @@ const (
 
 func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
 	g.run(c, append(g.state.vacate(m.scope(), now), g.state.serveNext()...))
-	g.vacating(c, vacating{m, now.Add(leaveGrace)}, now)
+	g.pollVacate(c, vacating{m, now.Add(leaveGrace)}, now)
 }
 
-func (g *Governor) vacating(c *actor.Context[Msg], m vacating, now time.Time) {
+func (g *Governor) pollVacate(c *actor.Context[Msg], m vacating, now time.Time) {
 	switch {
 	case m.Done == nil:
 	case g.state.vacancies.mayBeConnected(&g.state.conns, m.scope(), now.Before(m.grace)):

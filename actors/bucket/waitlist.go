@@ -13,15 +13,15 @@ import (
 // the waiters cannot change during a call.
 type waitList struct {
 	// inQueue calls f in a turn of the queue.
-	inQueue    func(f func(*queue.State[*Request]))
-	turn       func(*queue.State[*Request]) // calls asks, and updates head; allocated once
-	asks       func(*queue.State[*Request]) // the argument of the current call of ask
-	waiting    int                          // requests in the queue
-	head       *Request                     // the longest-waiting request; nil if none waits
-	background []*Request                   // the waiting background requests, in arrival order
-	pinning    []*Request                   // the waiting requests that will pin, in arrival order
-	groups     keyGroups
-	throughput throughput
+	inQueue     func(f func(*queue.State[*Request]))
+	turn        func(*queue.State[*Request]) // calls asks, and updates head; allocated once
+	currentCall func(*queue.State[*Request]) // the argument of the current call of ask
+	waiting     int                          // requests in the queue
+	head        *Request                     // the longest-waiting request; nil if none waits
+	background  []*Request                   // the waiting background requests, in arrival order
+	pinning     []*Request                   // the waiting requests that will pin, in arrival order
+	groups      keyGroups
+	throughput  throughput
 
 	entry   entry
 	pick    pick
@@ -48,11 +48,11 @@ type (
 func (l *waitList) ask(f func(*queue.State[*Request])) {
 	if l.turn == nil {
 		l.turn = func(q *queue.State[*Request]) {
-			l.asks(q)
+			l.currentCall(q)
 			l.head = q.Oldest()
 		}
 	}
-	l.asks = f
+	l.currentCall = f
 	l.inQueue(l.turn)
 }
 
@@ -61,7 +61,7 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
 	r.dialing.Store(0)
-	s.accounts.enqueued(r)
+	s.accounts.recordEnqueue(r)
 	e := &s.queue.entry
 	if e.ask == nil {
 		e.ask = func(q *queue.State[*Request]) { e.err = q.Enqueue(e.waiter, e.again, s.now) }
@@ -73,7 +73,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.ask(e.ask)
 	e.waiter.Request = nil
 	if e.err != nil {
-		s.accounts.dequeued(r)
+		s.accounts.recordDequeue(r)
 		return s.refuse(r, e.err)
 	}
 	s.queue.waiting++
@@ -95,8 +95,8 @@ func (s *state) requeue(r *Request) []effect {
 	return s.enqueue(r, true)
 }
 
-// dequeued records that r has left the queue.
-func (l *waitList) dequeued(r *Request, a *accounts) {
+// recordDequeue records that r has left the queue.
+func (l *waitList) recordDequeue(r *Request, a *accounts) {
 	if l.waiting--; l.waiting == 0 {
 		l.head = nil
 	}
@@ -107,7 +107,7 @@ func (l *waitList) dequeued(r *Request, a *accounts) {
 	if r.Background {
 		l.background = slices.DeleteFunc(l.background, func(o *Request) bool { return o == r })
 	}
-	a.dequeued(r)
+	a.recordDequeue(r)
 }
 
 // serveNext serves the next waiting request that can be served, and makes sure that it is
@@ -157,13 +157,13 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 	p.choose = choose
 	s.queue.ask(p.ask)
 	if r, p.found, p.choose = p.found, nil, nil; r != nil {
-		s.queue.dequeued(r, s.accounts)
+		s.queue.recordDequeue(r, s.accounts)
 	}
 	return r
 }
 
-// waitsFor reports whether f is true for any waiting request.
-func (l *waitList) waitsFor(f func(*Request) bool) (found bool) {
+// anyWaiter reports whether f is true for any waiting request.
+func (l *waitList) anyWaiter(f func(*Request) bool) (found bool) {
 	l.ask(func(q *queue.State[*Request]) {
 		for r := range q.All() {
 			if found = f(r); found {
@@ -183,13 +183,13 @@ func (s *state) nextInTurn() (r *Request) {
 	return r
 }
 
-// timedOut refuses the requests that have reached their deadline.
-func (s *state) timedOut(now time.Time) (out []effect) {
+// refuseTimedOut refuses the requests that have reached their deadline.
+func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 	s.now = now
 	var late []*Request
 	s.queue.ask(func(q *queue.State[*Request]) { late = q.Expire(now) })
 	for _, r := range late {
-		s.queue.dequeued(r, s.accounts)
+		s.queue.recordDequeue(r, s.accounts)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}
 	return append(out, s.serveNext()...)
@@ -199,7 +199,7 @@ func (s *state) timedOut(now time.Time) (out []effect) {
 func (s *state) refillQueue() (out []effect) {
 	all := s.queuedRequests()
 	for _, r := range all {
-		s.queue.dequeued(r, s.accounts)
+		s.queue.recordDequeue(r, s.accounts)
 	}
 	s.queue.head = nil
 	for _, r := range all {

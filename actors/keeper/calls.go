@@ -22,8 +22,8 @@ const maxRelays = 2
 
 var errFrame = errors.New("keeper: invalid peer message")
 
-// relayed is a ledger call that a peer makes on the sender's behalf.
-type relayed struct {
+// relayedCall is a ledger call that a peer makes on the sender's behalf.
+type relayedCall struct {
 	Call uint64          `json:"call"`
 	Op   json.RawMessage `json:"op"`
 }
@@ -66,7 +66,7 @@ func IsNudge(msg []byte) bool {
 	return ok
 }
 
-func (k *Keeper) received(c *actor.Context[Msg], m Received) {
+func (k *Keeper) handlePeerMessage(c *actor.Context[Msg], m Received) {
 	if err := k.read(c, m); err != nil {
 		k.cfg.Log.Warn("failed to decode message from peer", "from", m.From, "err", err)
 	}
@@ -89,7 +89,7 @@ func (k *Keeper) read(c *actor.Context[Msg], m Received) error {
 		k.step(c, limits.Received{From: m.From, Msg: msg})
 		return nil
 	case tagCall:
-		var r relayed
+		var r relayedCall
 		if err := json.Unmarshal(body, &r); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
@@ -119,13 +119,13 @@ func (k *Keeper) call(x limits.CallLedger) {
 		k.callVia(x)
 		return
 	}
-	k.work(func() Msg {
-		reply, err := k.ask(x.Op)
-		return answered{answer: limits.Answer{Call: x.Call, Reply: reply, Failed: err != nil}, asked: true, err: err}
+	k.runAsync(func() Msg {
+		reply, err := k.callLedger(x.Op)
+		return ledgerResult{answer: limits.Answer{Call: x.Call, Reply: reply, Failed: err != nil}, calledDirectly: true, err: err}
 	})
 }
 
-func (k *Keeper) ask(op limits.Op) (limits.Reply, error) {
+func (k *Keeper) callLedger(op limits.Op) (limits.Reply, error) {
 	ctx, cancel := context.WithTimeout(k.ctx, k.cfg.CallTimeout)
 	defer cancel()
 	reply, err := k.cfg.Ledger.Do(ctx, op)
@@ -135,15 +135,15 @@ func (k *Keeper) ask(op limits.Op) (limits.Reply, error) {
 	return reply, err
 }
 
-// work runs f on a goroutine and sends its result to the keeper.
-func (k *Keeper) work(f func() Msg) {
+// runAsync runs f on a goroutine and sends its result to the keeper.
+func (k *Keeper) runAsync(f func() Msg) {
 	k.workers.Go(func() { _ = k.self.Send(k.ctx, f()) })
 }
 
 func (k *Keeper) callVia(x limits.CallLedger) {
 	op, err := limits.EncodeOp(x.Op)
 	if err == nil {
-		op, err = json.Marshal(relayed{x.Call, op})
+		op, err = json.Marshal(relayedCall{x.Call, op})
 	}
 	if err != nil {
 		k.cfg.Log.Error("failed to start ledger call", "err", err)
@@ -151,11 +151,11 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 		k.relays[x.Call] = true
 		k.cfg.Send(x.Via, append([]byte{tagCall}, op...))
 	}
-	k.work(func() Msg { // reports a timeout, which the node ignores if the reply arrives first
+	k.runAsync(func() Msg { // reports a timeout, which the node ignores if the reply arrives first
 		ctx, cancel := context.WithTimeout(k.ctx, k.cfg.CallTimeout)
 		defer cancel()
 		<-ctx.Done()
-		return answered{answer: limits.Answer{Call: x.Call, Failed: true}}
+		return ledgerResult{answer: limits.Answer{Call: x.Call, Failed: true}}
 	})
 }
 
@@ -167,18 +167,18 @@ func (k *Keeper) relay(from limits.Process, call uint64, op limits.Op) {
 	}
 	k.relaying[from]++
 	k.registry.relayed.Add(1)
-	k.work(func() Msg {
-		reply, err := k.ask(op)
-		return answered{answer: limits.Answer{Call: call, Reply: reply, Failed: err != nil}, relay: from, asked: true, err: err}
+	k.runAsync(func() Msg {
+		reply, err := k.callLedger(op)
+		return ledgerResult{answer: limits.Answer{Call: call, Reply: reply, Failed: err != nil}, relay: from, calledDirectly: true, err: err}
 	})
 }
 
-func (k *Keeper) answered(c *actor.Context[Msg], m answered) {
+func (k *Keeper) handleLedgerResult(c *actor.Context[Msg], m ledgerResult) {
 	switch {
-	case m.asked && m.err == nil:
-		k.ledgerAnswered()
-	case m.asked && k.ctx.Err() == nil:
-		k.ledgerFailed(m.err)
+	case m.calledDirectly && m.err == nil:
+		k.recordLedgerSuccess()
+	case m.calledDirectly && k.ctx.Err() == nil:
+		k.recordLedgerFailure(m.err)
 	}
 	if m.relay == "" {
 		delete(k.relays, m.answer.Call)

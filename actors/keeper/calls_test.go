@@ -25,7 +25,7 @@ func TestLedgerIsReachedByWayOfAnother(t *testing.T) {
 		r.declare(b, 10)
 		a := r.spawn("a", p, nil)
 		r.declare(a, 10)
-		r.meet()
+		r.connectPeers()
 		ga, gb := r.govern(a, 10), r.govern(b, 10)
 		a.shared.Register("b", ga.ref)
 		b.shared.Register("b", gb.ref)
@@ -40,7 +40,7 @@ func TestLedgerIsReachedByWayOfAnother(t *testing.T) {
 		if _, _, _, relayed := b.shared.Counts(); relayed == 0 {
 			t.Error("no call was made for the other node")
 		}
-		r.uses(ga, use{open: 5, inUse: 5, waiting: 4})
+		r.setUsage(ga, use{open: 5, inUse: 5, waiting: 4})
 		r.eventually(5*time.Second, "slots are granted by way of the other node", func() bool { return ga.last().Slots >= 9 })
 
 		b.ledger.down.Store(true) // now no node can reach the ledger
@@ -54,12 +54,12 @@ func TestCallsForOthersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		defer r.close()
-		n := r.spawn("a", testParams, func(_ *testNode, c *Config) { c.Ledger = stuck{} })
+		n := r.spawn("a", testParams, func(_ *testNode, c *Config) { c.Ledger = hangingLedger{} })
 		op, err := limits.EncodeOp(limits.List{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		frame, err := json.Marshal(relayed{1, op})
+		frame, err := json.Marshal(relayedCall{1, op})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,10 +73,10 @@ func TestCallsForOthersAreBounded(t *testing.T) {
 	})
 }
 
-// stuck is a ledger that never responds.
-type stuck struct{}
+// hangingLedger is a ledger that never responds.
+type hangingLedger struct{}
 
-func (stuck) Do(ctx context.Context, _ limits.Op) (limits.Reply, error) {
+func (hangingLedger) Do(ctx context.Context, _ limits.Op) (limits.Reply, error) {
 	<-ctx.Done()
 	return limits.Reply{}, ctx.Err()
 }
@@ -111,8 +111,8 @@ func TestGarbageChangesNothing(t *testing.T) {
 	})
 }
 
-// still returns a keeper that owns slots but has no running goroutine.
-func still(t testing.TB) *Keeper {
+// newUnstartedKeeper returns a keeper that owns slots but has no running goroutine.
+func newUnstartedKeeper(t testing.TB) *Keeper {
 	t.Helper()
 	now := time.Hour
 	ledger := limits.NewLedger()
@@ -167,14 +167,14 @@ func FuzzFrame(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	call, err := json.Marshal(relayed{7, op})
+	call, err := json.Marshal(relayedCall{7, op})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(append([]byte{tagCall}, call...))
 	f.Add([]byte(`r{"call":1,"reply":{"status":"OK","epoch":{"n":9},"buckets":{"b":{"held":1000}}}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		k := still(t)
+		k := newUnstartedKeeper(t)
 		before := k.node.View(k.cfg.Clock())
 		err := k.read(nil, Received{From: "b#2", Bytes: b})
 		k.cancel()

@@ -109,37 +109,37 @@ type (
 		Done actor.Reply[struct{}]
 	}
 
-	usageReady struct{}
-	answered   struct {
-		answer limits.Answer
-		relay  limits.Process // the peer for which the call was relayed; empty for our own call
-		asked  bool           // this process called the ledger itself
-		err    error          // why the ledger did not reply
+	usageReady   struct{}
+	ledgerResult struct {
+		answer         limits.Answer
+		relay          limits.Process // the peer for which the call was relayed; empty for our own call
+		calledDirectly bool           // this process called the ledger itself
+		err            error          // why the ledger did not reply
 	}
 	wake struct{}
 )
 
-func (Received) keeperMsg()   {}
-func (Peers) keeperMsg()      {}
-func (Hint) keeperMsg()       {}
-func (Configure) keeperMsg()  {}
-func (Quit) keeperMsg()       {}
-func (Connected) keeperMsg()  {}
-func (usageReady) keeperMsg() {}
-func (answered) keeperMsg()   {}
-func (wake) keeperMsg()       {}
+func (Received) keeperMsg()     {}
+func (Peers) keeperMsg()        {}
+func (Hint) keeperMsg()         {}
+func (Configure) keeperMsg()    {}
+func (Quit) keeperMsg()         {}
+func (Connected) keeperMsg()    {}
+func (usageReady) keeperMsg()   {}
+func (ledgerResult) keeperMsg() {}
+func (wake) keeperMsg()         {}
 
 // Ref addresses a keeper.
 type Ref = actor.Ref[Msg]
 
-// mailbox is the size of the keeper's mailbox: enough for several seconds of a fleet's messages.
-const mailbox = 16 << 10
+// mailboxSize is the size of the keeper's mailbox: enough for several seconds of a fleet's messages.
+const mailboxSize = 16 << 10
 
 // Spawn starts a keeper. workers counts the goroutines that make its ledger calls.
 func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup) (Ref, *Registry) {
 	k := newKeeper(cfg, workers)
 	sh := k.registry
-	ref := actor.Spawn(s, "keeper", func() actor.Actor[Msg] { return k }, actor.With(actor.Mailbox(mailbox)))
+	ref := actor.Spawn(s, "keeper", func() actor.Actor[Msg] { return k }, actor.With(actor.Mailbox(mailboxSize)))
 	sh.setNotify(func() error { return ref.Tell(usageReady{}) })
 	return ref, sh
 }
@@ -177,13 +177,13 @@ func (k *Keeper) Stopped(reason error) {
 func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 	switch m := m.(type) {
 	case usageReady:
-		for _, u := range k.registry.take() {
+		for _, u := range k.registry.takeReports() {
 			k.step(c, k.usage(u))
 		}
 	case Received:
-		k.received(c, m)
-	case answered:
-		k.answered(c, m)
+		k.handlePeerMessage(c, m)
+	case ledgerResult:
+		k.handleLedgerResult(c, m)
 	case wake:
 		k.timer = nil
 		k.step(c, limits.Tick{})
@@ -201,12 +201,12 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 		k.quit = append(k.quit, m.Done)
 		k.step(c, limits.Quit{})
 	case Connected:
-		k.connected(c, m)
+		k.setConnected(c, m)
 	}
 	k.arm(c)
 }
 
-func (k *Keeper) connected(c *actor.Context[Msg], m Connected) {
+func (k *Keeper) setConnected(c *actor.Context[Msg], m Connected) {
 	k.step(c, limits.Witnessing{On: m.To})
 	if m.To {
 		clear(k.published) // no peer has received these statuses, so publish them again

@@ -35,7 +35,7 @@ func TestFirstSlotsReachTheGovernor(t *testing.T) {
 		if !admit() {
 			t.Error("no dial is admitted with ten slots")
 		}
-		if _, slots := r.held(n); slots != 10 {
+		if _, slots := r.ledgerCounts(n); slots != 10 {
 			t.Errorf("the ledger counts %d slots", slots)
 		}
 		r.advance(2 * time.Second)
@@ -76,16 +76,16 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 		n := r.spawn("a", testParams, nil)
 		g := r.govern(n, 1)
 		gate := make(chan struct{})
-		if err := g.ref.Tell(hold{gate: gate}); err != nil {
+		if err := g.ref.Tell(blockGovernor{gate: gate}); err != nil {
 			t.Fatal(err)
 		}
 		<-g.held
-		if err := g.ref.Tell(look{}); err != nil { // this fills the mailbox
+		if err := g.ref.Tell(reportUsage{}); err != nil { // this fills the mailbox
 			t.Fatal(err)
 		}
 		n.shared.Register("b", g.ref)
 		r.declare(n, 10)
-		r.eventually(time.Second, "the ledger has given ten", func() bool { _, slots := r.held(n); return slots == 10 })
+		r.eventually(time.Second, "the ledger has given ten", func() bool { _, slots := r.ledgerCounts(n); return slots == 10 })
 		r.advance(time.Second)
 		if g.last().Slots != -1 {
 			t.Fatalf("told %+v although its mailbox was full", g.last())
@@ -121,11 +121,11 @@ func TestReportsAreCoalesced(t *testing.T) {
 	if pokes != 3 {
 		t.Errorf("200 reports took %d messages, not one", pokes-2)
 	}
-	got := s.take()
+	got := s.takeReports()
 	if len(got) != 2 || got[0].Bucket != "a" || got[0].Open != -99 || got[1].Open != 99 {
 		t.Errorf("took %+v", got)
 	}
-	if len(s.take()) != 0 {
+	if len(s.takeReports()) != 0 {
 		t.Error("taken twice")
 	}
 	s.Report(bucket.Usage{Bucket: "b"})
@@ -153,7 +153,7 @@ func TestRightEndsThoughTheKeeperStandsStill(t *testing.T) {
 		r.declare(n, 10)
 		r.eventually(time.Second, "slots", func() bool { return g.last().Slots == 10 })
 		blocked = true
-		r.uses(g, use{open: 3})
+		r.setUsage(g, use{open: 3})
 		r.advance(testParams.Hold + time.Second)
 		if admit() {
 			t.Error("dials are admitted after the right to the slots has ended")
@@ -174,7 +174,7 @@ func TestUnheardNodeFencesAndComesBack(t *testing.T) {
 		r.declare(n, 10)
 		r.eventually(time.Second, "slots", func() bool { return g.last().Slots == 10 })
 		g.stubborn = true
-		r.uses(g, use{open: 7, inUse: 7})
+		r.setUsage(g, use{open: 7, inUse: 7})
 		first := r.view(n).Session
 
 		n.ledger.down.Store(true)
@@ -199,13 +199,13 @@ func TestUnheardNodeFencesAndComesBack(t *testing.T) {
 		if why := n.shared.Why(); !strings.Contains(why, "not part of the fleet") || !strings.Contains(why, "unreachable") {
 			t.Errorf("why: %q", why)
 		}
-		r.uses(g, use{})
+		r.setUsage(g, use{})
 		if v := r.view(n); v.Phase != "outside" || v.Session == first {
 			t.Errorf("%s in session %s after all was closed", v.Phase, v.Session)
 		}
 		n.ledger.down.Store(false)
 		r.eventually(5*time.Second, "ten slots again, of one session", func() bool {
-			sessions, slots := r.held(n)
+			sessions, slots := r.ledgerCounts(n)
 			return sessions == 1 && slots == 10 && g.last().Slots == 10 && admit()
 		})
 		if !strings.Contains(r.log.String(), `msg=fenced`) {
@@ -234,7 +234,7 @@ func TestQuitWaitsForTheLedger(t *testing.T) {
 		r.tell(n, Quit{done})
 		n.ledger.down.Store(false)
 		r.eventually(5*time.Second, "both are answered", func() bool { return len(left) == 2 })
-		if sessions, _ := r.held(n); sessions != 0 {
+		if sessions, _ := r.ledgerCounts(n); sessions != 0 {
 			t.Errorf("the ledger still has %d sessions", sessions)
 		}
 		<-n.ref.Done()
@@ -266,18 +266,18 @@ func TestCrashedKeeperClosesEverything(t *testing.T) {
 		r.declare(n, 10)
 		r.eventually(time.Second, "slots", func() bool { return g.last().Slots == 10 })
 		gate := make(chan struct{})
-		if err := unread.ref.Tell(hold{gate: gate}); err != nil {
+		if err := unread.ref.Tell(blockGovernor{gate: gate}); err != nil {
 			t.Fatal(err)
 		}
 		<-unread.held
-		if err := unread.ref.Tell(look{}); err != nil {
+		if err := unread.ref.Tell(reportUsage{}); err != nil {
 			t.Fatal(err)
 		}
 		unread.mu.Lock()
 		unread.usage.Bucket = "c"
 		unread.mu.Unlock()
 		broken = true
-		r.uses(g, use{open: 5, inUse: 5})
+		r.setUsage(g, use{open: 5, inUse: 5})
 		r.eventually(5*time.Second, "the keeper is dead", func() bool {
 			select {
 			case <-n.ref.Done():
@@ -344,7 +344,7 @@ func TestRememberedBeforeSlotsAreLent(t *testing.T) {
 					}
 				})
 				b := r.spawn("b", p, nil)
-				r.meet()
+				r.connectPeers()
 				ga, gb := r.govern(a, 10), r.govern(b, 10)
 				a.shared.Register("b", ga.ref)
 				b.shared.Register("b", gb.ref)
@@ -353,7 +353,7 @@ func TestRememberedBeforeSlotsAreLent(t *testing.T) {
 				r.eventually(5*time.Second, "both have slots", func() bool { return ga.last().Slots == 5 && gb.last().Slots == 5 })
 				a.ledger.down.Store(true)
 				b.ledger.down.Store(true)
-				r.uses(gb, use{open: 5, inUse: 5, waiting: 3})
+				r.setUsage(gb, use{open: 5, inUse: 5, waiting: 3})
 				if fails {
 					r.advance(5 * time.Second)
 					if told := a.noted(); slices.Contains(told, "lent") || !slices.Contains(told, "remembered") {

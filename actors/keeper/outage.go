@@ -14,8 +14,8 @@ type outage struct {
 	logged map[string]bool // causes already logged during this outage
 }
 
-// failed records a failed call. isNew means that the cause is new in this outage.
-func (o *outage) failed(err error, within time.Duration) (cause string, isNew bool) {
+// recordFailure records a failed call. isNew means that the cause is new in this outage.
+func (o *outage) recordFailure(err error, within time.Duration) (cause string, isNew bool) {
 	o.cause = causeOf(err, within)
 	if o.logged[o.cause] {
 		return o.cause, false
@@ -27,7 +27,7 @@ func (o *outage) failed(err error, within time.Duration) (cause string, isNew bo
 	return o.cause, true
 }
 
-func (o *outage) over() { *o = outage{} }
+func (o *outage) reset() { *o = outage{} }
 
 // causeOf describes a failure with a text that is stable across retries: it omits the
 // connection's local address.
@@ -42,19 +42,19 @@ func causeOf(err error, within time.Duration) string {
 	return err.Error()
 }
 
-// ledgerFailed logs the cause of a failed call once per outage, and exposes it through
+// recordLedgerFailure logs the cause of a failed call once per outage, and exposes it through
 // Registry.LedgerError until a call succeeds.
-func (k *Keeper) ledgerFailed(err error) {
-	cause, isNew := k.outage.failed(err, k.cfg.CallTimeout)
+func (k *Keeper) recordLedgerFailure(err error) {
+	cause, isNew := k.outage.recordFailure(err, k.cfg.CallTimeout)
 	k.registry.ledgerError.Store(&cause)
 	if isNew {
 		k.cfg.Log.Warn("ledger call failed", "err", cause)
 	}
 }
 
-func (k *Keeper) ledgerAnswered() {
+func (k *Keeper) recordLedgerSuccess() {
 	if k.outage.cause != "" {
-		k.outage.over()
+		k.outage.reset()
 		k.registry.ledgerError.Store(nil)
 	}
 }

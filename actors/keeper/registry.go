@@ -45,10 +45,10 @@ type entry struct {
 	unsent     bool           // last was not delivered, because the governor's mailbox was full
 }
 
-// tell sends the latest entitlement to the registered governor. If its mailbox is full,
+// sendEntitlement sends the latest entitlement to the registered governor. If its mailbox is full,
 // the governor's next report triggers a retry. That report will come, because a
 // governor with a backlog is not idle.
-func (st *entry) tell() {
+func (st *entry) sendEntitlement() {
 	if st.registered && st.last.Version > 0 {
 		st.unsent = st.governor.Tell(st.last) != nil
 	}
@@ -98,7 +98,7 @@ func (s *Registry) Report(u bucket.Usage) {
 		return // the report is from a governor that has not taken over yet, and so has nothing open
 	}
 	if st.unsent {
-		st.tell()
+		st.sendEntitlement()
 	}
 	s.report(u)
 }
@@ -110,8 +110,8 @@ func (s *Registry) report(u bucket.Usage) {
 	}
 }
 
-// take removes and returns the unread reports.
-func (s *Registry) take() []bucket.Usage {
+// takeReports removes and returns the unread reports.
+func (s *Registry) takeReports() []bucket.Usage {
 	ready := make(map[string]bucket.Usage)
 	s.mu.Lock()
 	ready, s.ready, s.notified = s.ready, ready, false
@@ -138,7 +138,7 @@ func (s *Registry) install(st *entry, g bucket.Ref) {
 	if s.closed {
 		st.last = revokeAll
 	}
-	st.tell()
+	st.sendEntitlement()
 }
 
 // Unregister removes a governor, which must have closed all its connections.
@@ -166,7 +166,7 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	st := s.entry(e.Bucket)
 	st.until.Store(int64(until)) // must precede tell: the entry may be new, and the governor may dial at once
 	st.last = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
-	st.tell()
+	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open
 		s.report(bucket.Usage{Bucket: e.Bucket, Version: e.Version})
 	}
@@ -205,7 +205,7 @@ func (s *Registry) closeAll() {
 	for _, st := range s.buckets {
 		st.until.Store(0)
 		st.last = revokeAll
-		st.tell()
+		st.sendEntitlement()
 	}
 }
 

@@ -34,21 +34,21 @@ type testNode struct {
 	self   limits.Process
 	ref    Ref
 	shared *Registry
-	ledger *scripted
+	ledger *scriptedLedger
 
-	mu   sync.Mutex
-	told []string // the node's externally visible actions, in order
+	mu      sync.Mutex
+	actions []string // the node's externally visible actions, in order
 }
 
 var errDown = errors.New("down")
 
-// scripted is one node's controllable connection to the ledger.
-type scripted struct {
+// scriptedLedger is one node's controllable connection to the ledger.
+type scriptedLedger struct {
 	Ledger
 	down atomic.Bool
 }
 
-func (s *scripted) Do(ctx context.Context, op limits.Op) (limits.Reply, error) {
+func (s *scriptedLedger) Do(ctx context.Context, op limits.Op) (limits.Reply, error) {
 	if s.down.Load() {
 		return limits.Reply{}, errDown
 	}
@@ -99,7 +99,7 @@ var testParams = limits.Params{Hold: 6 * time.Second, Heartbeat: time.Second, Lo
 
 // spawn starts a keeper; change may modify its configuration.
 func (r *rig) spawn(name string, p limits.Params, change func(*testNode, *Config)) *testNode {
-	n := &testNode{self: limits.NewProcess(name, uint64(len(r.nodes)+1)), ledger: &scripted{Ledger: r.ledger}}
+	n := &testNode{self: limits.NewProcess(name, uint64(len(r.nodes)+1)), ledger: &scriptedLedger{Ledger: r.ledger}}
 	r.nodes[n.self] = n
 	tags := 0
 	cfg := Config{
@@ -119,8 +119,8 @@ func (r *rig) spawn(name string, p limits.Params, change func(*testNode, *Config
 	return n
 }
 
-// meet makes all keepers peers of each other.
-func (r *rig) meet() {
+// connectPeers makes all keepers peers of each other.
+func (r *rig) connectPeers() {
 	for _, n := range r.nodes {
 		var others []limits.Process
 		for p := range r.nodes {
@@ -166,13 +166,13 @@ func (r *rig) eventually(d time.Duration, what string, f func() bool) time.Durat
 func (n *testNode) note(format string, args ...any) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.told = append(n.told, fmt.Sprintf(format, args...))
+	n.actions = append(n.actions, fmt.Sprintf(format, args...))
 }
 
 func (n *testNode) noted() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return append([]string(nil), n.told...)
+	return append([]string(nil), n.actions...)
 }
 
 // governor is a fake that applies entitlements immediately, unless stubborn is set.
@@ -190,21 +190,21 @@ type governor struct {
 // use is the usage that a test makes a governor report.
 type use struct{ open, inUse, waiting int }
 
-// hold blocks a governor until gate is closed.
-type hold struct {
+// blockGovernor blocks a governor until gate is closed.
+type blockGovernor struct {
 	bucket.Msg
 	gate chan struct{}
 }
 
-// look makes a governor report its usage.
-type look struct {
+// reportUsage makes a governor report its usage.
+type reportUsage struct {
 	bucket.Msg
 	use use
 }
 
 func (g *governor) Receive(_ *actor.Context[bucket.Msg], m bucket.Msg) {
 	switch m := m.(type) {
-	case hold:
+	case blockGovernor:
 		close(g.held)
 		<-m.gate
 		return
@@ -216,7 +216,7 @@ func (g *governor) Receive(_ *actor.Context[bucket.Msg], m bucket.Msg) {
 			g.usage.Open, g.usage.InUse = m.Slots, min(g.usage.InUse, m.Slots)
 		}
 		g.mu.Unlock()
-	case look:
+	case reportUsage:
 		g.mu.Lock()
 		g.usage.Open, g.usage.InUse, g.usage.Waiting = m.use.open, m.use.inUse, m.use.waiting
 		g.mu.Unlock()
@@ -243,9 +243,9 @@ func (r *rig) govern(n *testNode, mailbox int) *governor {
 	return g
 }
 
-func (r *rig) uses(g *governor, u use) {
+func (r *rig) setUsage(g *governor, u use) {
 	r.t.Helper()
-	if err := g.ref.Tell(look{use: u}); err != nil {
+	if err := g.ref.Tell(reportUsage{use: u}); err != nil {
 		r.t.Fatal(err)
 	}
 	synctest.Wait()
@@ -261,8 +261,8 @@ func (r *rig) view(n *testNode) limits.View {
 	return v.(limits.View)
 }
 
-// held returns the sessions and slots that the ledger records for a process.
-func (r *rig) held(n *testNode) (sessions, slots int) {
+// ledgerCounts returns the sessions and slots that the ledger records for a process.
+func (r *rig) ledgerCounts(n *testNode) (sessions, slots int) {
 	r.t.Helper()
 	reply, err := r.ledger.Do(context.Background(), limits.List{})
 	if err != nil {

@@ -94,7 +94,9 @@ func (l *Library) failed(p storedcode.Problem) {
 }
 
 // Shelf returns the stored code of a place.
-func (l *Library) Shelf(p Place) *Shelf { return &Shelf{lib: l.Core(), place: p, lent: new(loan)} }
+func (l *Library) Shelf(p Place) *Shelf {
+	return &Shelf{lib: l.Core(), place: p, login: new(shelfLogin)}
+}
 
 // ReaderShelf returns a shelf that only the Reader fills. An unqualified name matches the
 // objects of that name in every schema.

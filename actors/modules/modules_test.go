@@ -78,7 +78,7 @@ func TestLookAndRead(t *testing.T) {
 		t.Error("a new shelf is not due, or has a reader")
 	}
 	expect(t, s, ask, "EXEC p", "", "DELETE t", "rand_seed", "EXEC no_such", "", "EXEC other..q", "")
-	if !s.Due(time.Now().Add(lookEvery)) || s.Outdated(time.Now().Add(lookEvery)) {
+	if !s.Due(time.Now().Add(checkInterval)) || s.Outdated(time.Now().Add(checkInterval)) {
 		t.Error("a look lasts too long for requests that run code, or not long enough for others")
 	}
 

@@ -15,17 +15,17 @@ import (
 // Shelf is the stored code of one database as one login sees it. It implements statement.Code.
 // Without a Reader, queries run only during calls of Look, Read and Refresh.
 type Shelf struct {
-	lib    *storedcode.Library
-	place  Place
-	looked atomic.Int64 // when Look last returned, in Unix nanoseconds
-	lent   *loan
+	lib       *storedcode.Library
+	place     Place
+	checkedAt atomic.Int64 // when Look last returned, in Unix nanoseconds
+	login     *shelfLogin
 }
 
 // maxOthers bounds the other databases that Look checks.
 const maxOthers = 32
 
-// loan implements storedcode.Login for a Shelf, with the Ask of the Look or Read call in progress.
-type loan struct {
+// shelfLogin implements storedcode.Login for a Shelf, with the Ask of the Look or Read call in progress.
+type shelfLogin struct {
 	call sync.Mutex // held during a call of Look or Read
 	mu   sync.Mutex // held during a query
 	user string
@@ -37,13 +37,13 @@ type loan struct {
 
 var errNoAsk = errors.New("modules: no call is in progress that could run a query")
 
-func (l *loan) User() string {
+func (l *shelfLogin) User() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.user
 }
 
-func (l *loan) Connect(context.Context, string) (storedcode.Conn, error) {
+func (l *shelfLogin) Connect(context.Context, string) (storedcode.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ask == nil { // fail, so that the login of another shelf is tried
@@ -60,8 +60,8 @@ func (l *loan) Connect(context.Context, string) (storedcode.Conn, error) {
 	}}, nil
 }
 
-// lend replaces the Ask, and returns the error of the previous one.
-func (l *loan) lend(user string, ask Ask) (err error) {
+// swapAsk replaces the Ask, and returns the error of the previous one.
+func (l *shelfLogin) swapAsk(user string, ask Ask) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.user, l.ask, l.err, err = user, ask, nil, l.err
@@ -95,42 +95,42 @@ func (s *Shelf) Known(ref statement.Reference) *statement.Module { return s.clie
 
 // How long the result of Look stays valid for requests that run code, and for those that only read.
 const (
-	lookEvery    = time.Second
-	queriesTrust = 10 * time.Minute
+	checkInterval         = time.Second
+	readOnlyCheckInterval = 10 * time.Minute
 )
 
 // Due reports whether the caller must call Look before it relies on cached code.
 func (s *Shelf) Due(now time.Time) bool {
-	return now.UnixNano()-s.looked.Load() >= int64(lookEvery) || !s.client().Valid()
+	return now.UnixNano()-s.checkedAt.Load() >= int64(checkInterval) || !s.client().Valid()
 }
 
 // Expired is the same as Due.
 func (s *Shelf) Expired(now time.Time) bool { return s.Due(now) }
 
 // Outdated is like Due, for a request that only reads.
-func (s *Shelf) Outdated(now time.Time) bool { return s.Due(now.Add(-queriesTrust)) }
+func (s *Shelf) Outdated(now time.Time) bool { return s.Due(now.Add(-readOnlyCheckInterval)) }
 
 // Look queries whether any of the code has changed, and if so drops all of it from the cache.
 func (s *Shelf) Look(ask Ask) error {
-	defer func() { s.looked.Store(time.Now().UnixNano()) }()
-	return s.with(ask, func(k *storedcode.Client) {
+	defer func() { s.checkedAt.Store(time.Now().UnixNano()) }()
+	return s.withAsk(ask, func(k *storedcode.Client) {
 		k.Check()
-		for _, database := range s.lent.others {
-			s.borrower(database).Check()
+		for _, database := range s.login.others {
+			s.clientFor(database).Check()
 		}
 	})
 }
 
 // Read fetches uncached code, and all code that it calls. Code that cannot be read stays unknown.
 func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
-	return s.with(ask, func(k *storedcode.Client) {
+	return s.withAsk(ask, func(k *storedcode.Client) {
 		for _, ref := range refs {
 			if ref.Database == "" || ref.Database == s.place.Database {
 				continue
 			}
-			s.borrower(ref.Database)
-			s.lent.others = append(slices.DeleteFunc(s.lent.others, func(o string) bool { return o == ref.Database }), ref.Database)
-			s.lent.others = s.lent.others[max(len(s.lent.others)-maxOthers, 0):]
+			s.clientFor(ref.Database)
+			s.login.others = append(slices.DeleteFunc(s.login.others, func(o string) bool { return o == ref.Database }), ref.Database)
+			s.login.others = s.login.others[max(len(s.login.others)-maxOthers, 0):]
 		}
 		k.Read(refs)
 	})
@@ -139,19 +139,19 @@ func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
 // ReadAt is the same as Read.
 func (s *Shelf) ReadAt(_ Moment, refs []statement.Reference, ask Ask) error { return s.Read(refs, ask) }
 
-func (s *Shelf) with(ask Ask, f func(*storedcode.Client)) error {
-	s.lent.call.Lock()
-	defer s.lent.call.Unlock()
-	_ = s.lent.lend(s.place.User, ask)
-	f(s.borrower(s.place.Database))
-	return s.lent.lend(s.place.User, nil)
+func (s *Shelf) withAsk(ask Ask, f func(*storedcode.Client)) error {
+	s.login.call.Lock()
+	defer s.login.call.Unlock()
+	_ = s.login.swapAsk(s.place.User, ask)
+	f(s.clientFor(s.place.Database))
+	return s.login.swapAsk(s.place.User, nil)
 }
 
-// borrower returns a client for a database, whose queries use the Ask of the call in progress.
-func (s *Shelf) borrower(database string) *storedcode.Client {
+// clientFor returns a client for a database, whose queries use the Ask of the call in progress.
+func (s *Shelf) clientFor(database string) *storedcode.Client {
 	k := new(storedcode.Client)
 	k.Begin(s.lib, storedcode.Place{User: s.place.User, Home: s.place.Home, Database: database}, nil)
-	k.Lend(s.lent)
+	k.Lend(s.login)
 	return k
 }
 

@@ -23,7 +23,7 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	drops, ok := parseUnprepareBatch(text)
 	if !ok {
 		var d Verdict
-		if without := dropAmongOthers(text, h); without != nil {
+		if without := freeHandlesInMixedBatch(text, h); without != nil {
 			d.Text = tds.DecodeUTF16(without)
 			uses, makes = callsWithHandles(without)
 		}
@@ -173,10 +173,10 @@ func mentionsHandles(text []byte) bool {
 	}
 }
 
-// dropAmongOthers frees the node's handles that EXEC sp_unprepare statements name in a
+// freeHandlesInMixedBatch frees the node's handles that EXEC sp_unprepare statements name in a
 // batch with other statements. It returns the text with each of them replaced by a
 // no-op that has the same response, or nil if it freed none.
-func dropAmongOthers(text []byte, h *Handles) (without []byte) {
+func freeHandlesInMixedBatch(text []byte, h *Handles) (without []byte) {
 	var drops []unprepareCall
 	s := statement.NewScanner(text)
 	for more := s.Next(); more; {

@@ -41,16 +41,16 @@ func (p *Plan) BeforeToken(t tds.Token, body []byte) error {
 		if err != nil {
 			return err
 		}
-		if n, ok := rv.Int(); ok && p.answered < len(p.missing) {
-			p.missing[p.answered].real, p.missing[p.answered].got = n, true
+		if n, ok := rv.Int(); ok && p.beforeCallsDone < len(p.missing) {
+			p.missing[p.beforeCallsDone].serverHandle, p.missing[p.beforeCallsDone].hasHandle = n, true
 		}
 	case tds.TokenDoneProc:
-		p.answered++
+		p.beforeCallsDone++
 	case tds.TokenError:
 		p.keep(t, body)
 	case tds.TokenEnvChange:
 		if len(body) > 0 && isTransactionChange(tds.EnvType(body[0])) {
-			p.changed = true
+			p.transactionChanged = true
 			p.keep(t, body)
 		}
 	}
@@ -68,11 +68,11 @@ func isTransactionChange(t tds.EnvType) bool {
 
 // keep saves a token for a possible error response. The token must have a 16-bit length field.
 func (p *Plan) keep(t tds.Token, body []byte) {
-	if len(p.kept)+len(body) > maxKept || len(body) > 0xFFFF {
+	if len(p.beforeTokens)+len(body) > maxKept || len(body) > 0xFFFF {
 		return
 	}
-	p.kept = binary.LittleEndian.AppendUint16(append(p.kept, byte(t)), uint16(len(body)))
-	p.kept = append(p.kept, body...)
+	p.beforeTokens = binary.LittleEndian.AppendUint16(append(p.beforeTokens, byte(t)), uint16(len(body)))
+	p.beforeTokens = append(p.beforeTokens, body...)
 }
 
 // BeforeEnd must be called after the whole response to Before, with the payload and
@@ -82,42 +82,42 @@ func (p *Plan) keep(t tds.Token, body []byte) {
 // unusable.
 func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) {
 	p.before = nil
-	if undone := len(p.missing) + len(p.freed) - p.answered; undone > 0 {
+	if undone := len(p.missing) + len(p.freed) - p.beforeCallsDone; undone > 0 {
 		p.cache.garbage = append(p.cache.garbage, p.freed[max(len(p.freed)-undone, 0):]...)
 	}
 	all := true
 	for _, m := range p.missing {
 		switch {
-		case !m.got:
+		case !m.hasHandle:
 			all = false
 		case !m.once:
-			p.cache.put(m.key, m.real)
+			p.cache.put(m.key, m.serverHandle)
 		}
 	}
 	for _, m := range p.missing {
 		switch {
-		case !m.got || !m.once:
+		case !m.hasHandle || !m.once:
 		case all:
-			setHandle(payload, Handle{At: m.at}, m.real)
+			setHandle(payload, Handle{At: m.at}, m.serverHandle)
 		default:
-			p.cache.discard(m.key, m.real)
+			p.cache.discard(m.key, m.serverHandle)
 		}
 	}
 	switch {
-	case all && p.changed:
+	case all && p.transactionChanged:
 		return nil, ErrTransaction
 	case all && p.writeHandles(payload, r):
 		return nil, nil
-	case !all && len(p.kept) > 0:
+	case !all && len(p.beforeTokens) > 0:
 		return p.failure(r.Len()), nil
 	}
-	return nil, fmt.Errorf("%w: %d of %d calls answered", ErrNoHandle, p.answered, len(p.missing)+len(p.freed))
+	return nil, fmt.Errorf("%w: %d of %d calls answered", ErrNoHandle, p.beforeCallsDone, len(p.missing)+len(p.freed))
 }
 
 // failure builds a response that fails every call of the request. It includes the
 // errors and transaction changes from the response to Before only once.
 func (p *Plan) failure(calls int) []byte {
-	out := p.kept
+	out := p.beforeTokens
 	for i := range calls {
 		status := tds.DoneError
 		if i < calls-1 {

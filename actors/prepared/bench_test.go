@@ -13,7 +13,7 @@ func executeAgain(tb testing.TB) func() {
 	c := newClient(tb, s)
 	c.scope = Scope{Database: "app", Settings: 7}
 	b := &backend{newServer(tb), s.NewCache()}
-	h := readAnswer(tb, c.send(b, prepare("SELECT a, b, c FROM t WHERE a = @a")), c.v).handles[0]
+	h := parseResponse(tb, c.send(b, prepare("SELECT a, b, c FROM t WHERE a = @a")), c.v).handles[0]
 
 	request := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, 0, c.v))
 	request = append(tds.ParamHeader{Name: "@handle", Type: intType}.Append(request), 4, byte(h), byte(h>>8), byte(h>>16), byte(h>>24))

@@ -24,8 +24,8 @@ type key struct {
 
 // entry is a statement that a connection has prepared.
 type entry struct {
-	real int32
-	used uint64 // the value of Cache.request when the statement was last used
+	serverHandle int32
+	used         uint64 // the value of Cache.request when the statement was last used
 }
 
 // Evicted handles are freed in batches. Cleanup frees up to cleanupBatchSize of them, and Due reports
@@ -77,7 +77,7 @@ func (c *Cache) use(k key) (real int32, ok bool) {
 		return 0, false
 	}
 	e.used = c.request
-	return e.real, true
+	return e.serverHandle, true
 }
 
 // put records a server handle. A previous handle for the same key is queued to be freed.
@@ -88,10 +88,10 @@ func (c *Cache) put(k key, real int32) {
 		c.entries.Add(k, &entry{real, c.request})
 		return
 	}
-	if e.real != real {
-		c.discard(k, e.real)
+	if e.serverHandle != real {
+		c.discard(k, e.serverHandle)
 	}
-	e.real, e.used = real, c.request
+	e.serverHandle, e.used = real, c.request
 }
 
 // remove deletes a statement. The caller becomes responsible for its handle.
@@ -101,13 +101,13 @@ func (c *Cache) remove(k key) (real int32, ok bool) {
 		return 0, false
 	}
 	c.entries.Remove(k)
-	return e.real, true
+	return e.serverHandle, true
 }
 
 // owns reports whether a number is one of the handles recorded here.
 func (c *Cache) owns(real int32) bool {
 	for _, e := range c.entries.Values() {
-		if e.real == real {
+		if e.serverHandle == real {
 			return true
 		}
 	}
@@ -124,7 +124,7 @@ func (c *Cache) trim(more int) {
 		}
 		c.entries.RemoveOldest()
 		c.store.evicted.Add(1)
-		c.discard(k, e.real)
+		c.discard(k, e.serverHandle)
 	}
 }
 

@@ -67,9 +67,9 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 		b = append(b, payload[done:c.start()]...)
 		b = appendPrepareHead(b, tds.RPCHeader{ProcID: tds.ProcPrepExec, Options: c.sentOptions()}, c.stmt, p.version)
 		done = c.ValuesAt
-		p.shift(x.call, prepExecShift)
+		p.setShift(x.call, prepExecShift)
 		if x.call+1 < r.Len() {
-			p.shift(x.call+1, 0)
+			p.setShift(x.call+1, 0)
 		}
 	}
 	p.combined, p.hidden, p.missing = append(b, payload[done:]...), calls, nil

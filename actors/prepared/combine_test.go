@@ -81,9 +81,9 @@ func TestCombinedEviction(t *testing.T) {
 	}
 }
 
-// endless sends a request that repeats calls until it has size bytes, and returns the
+// sendLongRequest sends a request that repeats calls until it has size bytes, and returns the
 // largest number of bytes that the plan buffered at once. The plan is not ended.
-func (c *client) endless(b *backend, size int, calls []byte) (held int) {
+func (c *client) sendLongRequest(b *backend, size int, calls []byte) (held int) {
 	c.t.Helper()
 	first := message(c.v, 0, executeSQL("SELECT 1"))
 	r, err := Inspect(first, false, c.v)
@@ -134,8 +134,8 @@ func TestLongRequestIsBounded(t *testing.T) {
 	c, b, calls := endlessCalls(t)
 	p := &c.plan
 	for name, size := range map[string]int{"missing": 1 << 18, "long text": 1 << 14, "unprepare": 1 << 18, "prepare": 1 << 19, "alternating": 6 << 20} {
-		held := c.endless(b, size, calls[name])
-		entries, pin := len(p.shifts)+len(p.learns)+len(p.drops)+len(p.moreUsed), Pin("")
+		held := c.sendLongRequest(b, size, calls[name])
+		entries, pin := len(p.shifts)+len(p.expectedHandles)+len(p.drops)+len(p.moreUsed), Pin("")
 		most := 2
 		switch name {
 		case "prepare":
@@ -163,7 +163,7 @@ func BenchmarkLongRequest(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				before := heap()
-				c.endless(on, 200<<20, calls[name])
+				c.sendLongRequest(on, 200<<20, calls[name])
 				b.ReportMetric(heap()-before, "MB-held")
 				c.plan.End()
 			}

@@ -26,7 +26,7 @@ type cursorCall struct {
 	outputs      uint16      // output parameters seen so far
 }
 
-func (p *Plan) cursorOf(c *Call) {
+func (p *Plan) trackCursorCall(c *Call) {
 	if p.single && isCursor(c.Proc) {
 		p.cursor = cursorCall{proc: c.Proc, handle: c.Handle.Value}
 	}
@@ -61,8 +61,8 @@ func (c *cursorCall) nextOrdinal() uint16 {
 	return n
 }
 
-// output records a handle from an output parameter.
-func (c *cursorCall) output(rv tds.ReturnValue, v tds.Version) {
+// recordOutput records a handle from an output parameter.
+func (c *cursorCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 	if !v.AtLeast(tds.V72) {
 		rv.Ordinal = c.nextOrdinal()
 	}

@@ -20,7 +20,7 @@ func TestCursorHandleInTDS71(t *testing.T) {
 	} {
 		c := cursorCall{proc: tt.proc}
 		for _, n := range tt.outputs {
-			c.output(tds.ReturnValue{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: []byte{4, n, 0, 0, 0}}, tds.V71)
+			c.recordOutput(tds.ReturnValue{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: []byte{4, n, 0, 0, 0}}, tds.V71)
 		}
 		if c.opened != tt.want {
 			t.Errorf("%v with outputs %v: cursor %d, want %d", tt.proc, tt.outputs, c.opened, tt.want)

@@ -28,11 +28,11 @@ func (d *Verdict) pin(p Pin) {
 type action byte
 
 const (
-	actRelay   action = iota
-	actRun            // execute or free one of the node's handles, for a statement or a cursor
-	actUnknown        // sp_execute or sp_unprepare of a handle that is not valid for the client
-	actLearn          // prepare: the response contains a new handle
-	actNamed          // sp_execute of an ODBC call, turned into a call by name
+	actRelay        action = iota
+	actRun                 // execute or free one of the node's handles, for a statement or a cursor
+	actUnknown             // sp_execute or sp_unprepare of a handle that is not valid for the client
+	actRecordHandle        // prepare: the response contains a new handle
+	actNamed               // sp_execute of an ODBC call, turned into a call by name
 )
 
 // Decide analyzes a request before it has a connection, and records in r what Prepare
@@ -55,13 +55,13 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		case tds.ProcExecute, tds.ProcUnprepare:
 			d.pin(c.decideRun(h, pinned))
 		case tds.ProcPrepare, tds.ProcPrepExec:
-			if pin := c.decideLearn(h, pinned); pin != PinTooLong { // the text may follow in a later packet; see Plan.Pin
+			if pin := c.decidePrepare(h, pinned); pin != PinTooLong { // the text may follow in a later packet; see Plan.Pin
 				d.pin(pin)
 			}
 		case tds.ProcPrepExecRPC:
 			if _, ok := tds.ODBCCall(c.Stmt.UTF16); ok && !c.unusual {
 				c.Params = Text{Present: true, Null: true}
-				d.pin(c.decideLearn(h, pinned))
+				d.pin(c.decidePrepare(h, pinned))
 			} else {
 				d.pin(PinPrepExecRPC)
 			}
@@ -112,7 +112,7 @@ func (c *Call) decideCursor(r *Request, h *Handles) {
 	case c.unusual || c.Handle.Kind == HandleNone:
 	case prepares:
 		if r.Len() == 1 && c.Params.Present && c.Stmt.Present && !c.Stmt.Null && !h.full() {
-			c.act = actLearn
+			c.act = actRecordHandle
 		}
 	case c.Handle.Kind == HandleInt:
 		if c.stmt = h.usedBy(c); c.stmt != nil {
@@ -121,7 +121,7 @@ func (c *Call) decideCursor(r *Request, h *Handles) {
 	}
 }
 
-func (c *Call) decideLearn(h *Handles, pinned *Cache) Pin {
+func (c *Call) decidePrepare(h *Handles, pinned *Cache) Pin {
 	c.foreign = c.Handle.Kind == HandleInt && isForeign(c.Handle.Value, pinned)
 	switch {
 	case !c.Stmt.Present && c.Cut:
@@ -131,7 +131,7 @@ func (c *Call) decideLearn(h *Handles, pinned *Cache) Pin {
 	case h.full():
 		return PinTooMany
 	}
-	c.act = actLearn
+	c.act = actRecordHandle
 	return ""
 }
 

@@ -151,7 +151,7 @@ func FuzzDecideText(f *testing.F) {
 		h := s.NewHandles()
 		d := DecideText(text, &h, nil, tds.V74)
 		if d.Answer != nil {
-			readAnswer(t, d.Answer, tds.V74)
+			parseResponse(t, d.Answer, tds.V74)
 			if d.Pin != "" || d.Text != "" {
 				t.Fatalf("%+v", d)
 			}

@@ -64,7 +64,7 @@ func (r *Request) Take(w *tds.RPCWalker) {
 		c.Cut = !r.Whole // until a separator is seen, the call may have more parameters
 	case tds.RPCParam:
 		if w.Param.Size > 0 {
-			c.param(w)
+			c.recordParam(w)
 		}
 	case tds.RPCSeparator: // a separator may also end the message
 		c.Cut = false
@@ -93,24 +93,24 @@ func (c *Call) begin(h *tds.RPCScan, at int) {
 	c.ValuesAt = c.End
 }
 
-// param records a parameter according to its position.
-func (c *Call) param(w *tds.RPCWalker) {
+// recordParam records a parameter according to its position.
+func (c *Call) recordParam(w *tds.RPCWalker) {
 	c.End = w.At + w.Param.Size
 	if roles := rolesOf(c.Proc); w.Index < len(roles) {
-		c.take(roles[w.Index], &w.Param, w.Value, w.At+w.Param.ValueAt)
+		c.recordRole(roles[w.Index], &w.Param, w.Value, w.At+w.Param.ValueAt)
 		c.ValuesAt = c.End
 	}
 }
 
-// take records parameter p, whose value is at offset at of the payload.
-func (c *Call) take(r paramRole, p *tds.ParamScan, value []byte, at int) {
+// recordRole records parameter p, whose value is at offset at of the payload.
+func (c *Call) recordRole(r paramRole, p *tds.ParamScan, value []byte, at int) {
 	if !r.acceptsName(p.Name) {
 		c.unusual = true
 		return
 	}
 	switch r {
 	case roleHandle:
-		c.Handle, c.handleOut = handleParam(p, value, at), p.Status&tds.ParamByRef != 0
+		c.Handle, c.handleOut = parseHandleParam(p, value, at), p.Status&tds.ParamByRef != 0
 		c.unusual = c.unusual || c.Handle.Kind == HandleOther
 	case roleParams, roleStmt:
 		text, null, ok := tds.TextParam(p.Type, value)
@@ -122,7 +122,7 @@ func (c *Call) take(r paramRole, p *tds.ParamScan, value []byte, at int) {
 			c.Params = t
 		}
 	case roleScroll, roleConcur:
-		h := handleParam(p, value, at)
+		h := parseHandleParam(p, value, at)
 		c.unusual = c.unusual || h.Kind == HandleOther
 		if r == roleScroll {
 			c.Scroll = h.Value
@@ -132,8 +132,8 @@ func (c *Call) take(r paramRole, p *tds.ParamScan, value []byte, at int) {
 	}
 }
 
-// handleParam reads a handle, whose value begins at offset at of the payload.
-func handleParam(p *tds.ParamScan, value []byte, at int) Handle {
+// parseHandleParam reads a handle, whose value begins at offset at of the payload.
+func parseHandleParam(p *tds.ParamScan, value []byte, at int) Handle {
 	switch {
 	case p.Status&tds.ParamDefault != 0:
 		return Handle{Kind: HandleNull}

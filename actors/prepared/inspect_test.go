@@ -236,7 +236,7 @@ func TestDecideText(t *testing.T) {
 			t.Errorf("%q: %+v, %d handles left", tc.text, d, c.handles.Len())
 		}
 		if d.Answer != nil {
-			a := readAnswer(t, d.Answer, tds.V74)
+			a := parseResponse(t, d.Answer, tds.V74)
 			if len(a.errors) != tc.errs || len(a.dones) != tc.errs+tc.drops || a.dones[len(a.dones)-1]&tds.DoneMore != 0 {
 				t.Errorf("%q: answer %+v", tc.text, a)
 			}

@@ -20,17 +20,17 @@ type streamedRequest struct {
 	ordinalShift int // ordinal shift of the current call
 	err          error
 
-	out   []byte // the rewritten request bytes
-	ready int    // length of the prefix of out that Ready has returned
-	base  int    // offset in out of the current payload, adjusted for replaced calls
-	begun int    // offset of the current call while its handle is pending; otherwise -1
+	out           []byte // the rewritten request bytes
+	ready         int    // length of the prefix of out that Ready has returned
+	base          int    // offset in out of the current payload, adjusted for replaced calls
+	pendingCallAt int    // offset of the current call while its handle is pending; otherwise -1
 }
 
 func newStreamedRequest(p *Plan, r *Request) *streamedRequest {
 	last := r.Len() - 1
-	l := &streamedRequest{plan: p, pinned: r.pinned, call: *r.At(last), calls: r.Len(), begun: -1}
+	l := &streamedRequest{plan: p, pinned: r.pinned, call: *r.At(last), calls: r.Len(), pendingCallAt: -1}
 	if c := &l.call; c.Cut && c.Handle.Kind == HandleNone && l.takesHandle() {
-		l.begun = c.start()
+		l.pendingCallAt = c.start()
 	}
 	return l
 }
@@ -55,7 +55,7 @@ func (p *Plan) Add(payload []byte) {
 	l := p.long
 	if l.ready > 0 { // otherwise everything is still buffered, possibly across many small packets
 		l.out = l.out[:copy(l.out, l.out[l.ready:])]
-		l.begun = max(l.begun-l.ready, -1)
+		l.pendingCallAt = max(l.pendingCallAt-l.ready, -1)
 	}
 	l.base, l.ready = len(l.out), 0
 	l.out = append(l.out, payload...)
@@ -71,12 +71,12 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 	case tds.RPCCall:
 		l.begin(&w.Call, l.base+w.At)
 	case tds.RPCParam:
-		l.param(w, l.base+w.At)
+		l.rewriteParam(w, l.base+w.At)
 		if w.Param.Status&tds.ParamByRef != 0 { // only calls with output parameters need a shift
-			p.shift(l.calls-1, l.ordinalShift)
+			p.setShift(l.calls-1, l.ordinalShift)
 		}
 	case tds.RPCSeparator:
-		l.begun = -1
+		l.pendingCallAt = -1
 	case tds.RPCLost:
 		l.err = w.Err()
 	}
@@ -95,12 +95,12 @@ func (p *Plan) Ready(w *tds.RPCWalker, last bool) ([]byte, error) {
 	}
 	if last && p.OneCall() {
 		p.single = true
-		p.cursorOf(&l.call)
+		p.trackCursorCall(&l.call)
 	}
 	switch l.ready = len(l.out); {
 	case last || l.err != nil:
-	case l.begun >= 0:
-		l.ready = l.begun
+	case l.pendingCallAt >= 0:
+		l.ready = l.pendingCallAt
 	default:
 		l.ready -= w.Pending()
 	}
@@ -122,12 +122,12 @@ func (l *streamedRequest) begin(h *tds.RPCScan, at int) {
 	c := &l.call
 	c.begin(h, at)
 	if c.Proc == 0 { // a function returns a value even without an output parameter
-		l.plan.shift(l.calls-1, 0)
+		l.plan.setShift(l.calls-1, 0)
 	}
 	c.Name = nil // it aliases the walker's buffer
 	clearOptions(l.out, c)
-	if l.begun = -1; l.takesHandle() {
-		l.begun = at
+	if l.pendingCallAt = -1; l.takesHandle() {
+		l.pendingCallAt = at
 	}
 	switch {
 	case c.Proc == tds.ProcPrepExecRPC:
@@ -151,8 +151,8 @@ func (l *streamedRequest) pin(p Pin) {
 	}
 }
 
-// param handles a parameter at offset at of out.
-func (l *streamedRequest) param(w *tds.RPCWalker, at int) {
+// rewriteParam handles a parameter at offset at of out.
+func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 	c := &l.call
 	roles := rolesOf(c.Proc)
 	if w.Index >= len(roles) {
@@ -160,26 +160,26 @@ func (l *streamedRequest) param(w *tds.RPCWalker, at int) {
 	}
 	whole := w.Param.Size > 0 // otherwise the value arrives in parts
 	if whole {
-		c.take(roles[w.Index], &w.Param, w.Value, at+w.Param.ValueAt)
+		c.recordRole(roles[w.Index], &w.Param, w.Value, at+w.Param.ValueAt)
 	}
 	switch role := roles[w.Index]; {
 	case w.Index == 0 && role == roleHandle:
-		l.handle(at + w.Param.Size)
+		l.translateHandle(at + w.Param.Size)
 	case c.Proc != tds.ProcPrepare && c.Proc != tds.ProcPrepExec:
 	case role == roleParams:
 		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // it aliases the walker's buffer
 	case role == roleStmt:
-		l.pin(c.decideLearn(l.plan.handles, l.pinned))
-		if c.act == actLearn {
-			l.plan.learn(c, l.calls-1)
+		l.pin(c.decidePrepare(l.plan.handles, l.pinned))
+		if c.act == actRecordHandle {
+			l.plan.expectHandle(c, l.calls-1)
 		}
 	}
 }
 
-// handle translates the call's first parameter, a handle, which ends at offset end.
-func (l *streamedRequest) handle(end int) {
-	c, p, from := &l.call, l.plan, l.begun
-	l.begun = -1
+// translateHandle translates the call's first parameter, a handle, which ends at offset end.
+func (l *streamedRequest) translateHandle(end int) {
+	c, p, from := &l.call, l.plan, l.pendingCallAt
+	l.pendingCallAt = -1
 	if c.unusual {
 		l.pin(PinNotUnderstood)
 	}
@@ -189,26 +189,26 @@ func (l *streamedRequest) handle(end int) {
 	c.stmt, c.foreign = p.handles.usedBy(c), isForeign(c.Handle.Value, l.pinned)
 	switch c.Proc {
 	case tds.ProcPrepare, tds.ProcPrepExec:
-		p.oldHandle(l.out, c)
+		p.translateOldHandle(l.out, c)
 	case tds.ProcCursorPrepare, tds.ProcCursorPrepExec:
 		if c.stmt != nil {
-			p.oldHandle(l.out, c)
+			p.translateOldHandle(l.out, c)
 		}
 	case tds.ProcExecute, tds.ProcUnprepare, tds.ProcCursorExecute, tds.ProcCursorUnprepare:
 		switch {
 		case c.stmt != nil && isUnprepare(c.Proc):
 			p.drop(c.Handle.Value)
-			l.runText(from, end, noOp)
+			l.rewriteAsText(from, end, noOp)
 		case c.stmt != nil:
-			l.run(from, end)
+			l.rewriteExecute(from, end)
 		case !isCursor(c.Proc) && !c.foreign && c.Handle.Value < firstHandle:
 			setHandle(l.out, c.Handle, firstHandle) // this handle is never issued, so the server rejects it
 		}
 	}
 }
 
-// run rewrites a call that executes one of the node's handles.
-func (l *streamedRequest) run(from, end int) {
+// rewriteExecute rewrites a call that executes one of the node's handles.
+func (l *streamedRequest) rewriteExecute(from, end int) {
 	c, p := &l.call, l.plan
 	k := p.keyOf(c)
 	real, ok := p.cache.use(k)
@@ -224,13 +224,13 @@ func (l *streamedRequest) run(from, end int) {
 		l.pin(PinTooMany) // the handle stays untranslated, which gives error 8179
 	default:
 		p.cache.store.misses.Add(1)
-		l.runText(from, end, c.stmt)
+		l.rewriteAsText(from, end, c.stmt)
 	}
 }
 
-// runText replaces out[from:end], the call's header and handle, with a call that runs
+// rewriteAsText replaces out[from:end], the call's header and handle, with a call that runs
 // the statement's text.
-func (l *streamedRequest) runText(from, end int, st *Statement) {
+func (l *streamedRequest) rewriteAsText(from, end int, st *Statement) {
 	c, v := &l.call, l.plan.version
 	options := c.sentOptions()
 	var b []byte

@@ -86,7 +86,7 @@ func TestLongBatch(t *testing.T) {
 	// The window may end even before the first handle.
 	for _, window := range []int{37, 28, 30, 32, 34, 36, 44, 51, 58, 65, 72, 79, 86, 93, 100, 300, 1000} {
 		two.ran = nil
-		a := readAnswer(t, c.sendLong(two, payload, window, 64+window%50), c.v)
+		a := parseResponse(t, c.sendLong(two, payload, window, 64+window%50), c.v)
 		if !slices.Equal(two.ran, want) || len(a.errors) > 0 || c.pin != "" {
 			t.Fatalf("window %d: ran %d calls, %d errors, pin %q", window, len(two.ran), len(a.errors), c.pin)
 		}
@@ -116,7 +116,7 @@ func testLongBatchOfSeveralStatements(t *testing.T, v tds.Version) {
 		if window >= len(payload) {
 			break
 		}
-		a := readAnswer(t, c.sendLong(two, payload, window, 16+window%90), c.v)
+		a := parseResponse(t, c.sendLong(two, payload, window, 16+window%90), c.v)
 		two.wantRan("@a int|a[1]", "@a int|b[2]", "@a int|a[4]", "@a int|c[5]", "@a int|b[6]")
 		if !slices.Equal(a.errors, []int32{errUnknownHandle}) || len(a.handles) != 1 || a.handles[0] <= h3 || c.pin != "" || c.handles.Len() != 2 {
 			t.Fatalf("window %d: answer %+v, pin %q, %d handles", window, a, c.pin, c.handles.Len())
@@ -141,7 +141,7 @@ func TestLongText(t *testing.T) {
 		b = appendText(appendInt(b, tds.ParamByRef, nil), ptr("@a int"))
 		b = appendTextParam(b, text, false, c.v)
 		b = appendIntParam(b, 1)
-		h := oneHandle(t, readAnswer(t, c.sendLong(one, b, min(window, len(b)-1), 512), c.v))
+		h := oneHandle(t, parseResponse(t, c.sendLong(one, b, min(window, len(b)-1), 512), c.v))
 		if pinned := c.pin == PinTooLong; pinned != (h < firstHandle) || !pinned && window < 10000 {
 			t.Fatalf("window %d of %d: handle %d, pin %q", window, len(b), h, c.pin)
 		}
@@ -154,7 +154,7 @@ func TestLongValues(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
 	values := make([]int32, 500)
-	h := oneHandle(t, readAnswer(t, c.sendLong(one, message(c.v, 0, prepExec("a", nil, values...)), 300, 512), c.v))
+	h := oneHandle(t, parseResponse(t, c.sendLong(one, message(c.v, 0, prepExec("a", nil, values...)), 300, 512), c.v))
 	if h < firstHandle || c.pin != "" {
 		t.Errorf("handle %d, pin %q", h, c.pin)
 	}

@@ -63,7 +63,7 @@ func (s *server) serve(payload []byte) (out []byte) {
 		if i == len(calls)-1 {
 			status = 0
 		}
-		body, err := s.one(c)
+		body, err := s.serveCall(c)
 		if err {
 			status |= tds.DoneError
 		}
@@ -82,7 +82,7 @@ func (s *server) serve(payload []byte) (out []byte) {
 
 var returnStatus = []byte{byte(tds.TokenReturnStatus), 0, 0, 0, 0}
 
-func (s *server) one(c seen) (out []byte, failed bool) {
+func (s *server) serveCall(c decodedCall) (out []byte, failed bool) {
 	text := func() string {
 		if c.nulls[0] {
 			return c.texts[1]
@@ -241,14 +241,14 @@ func (c *client) feed(response []byte, feed func(*tds.Walker, []byte) (bool, err
 	return got
 }
 
-// answer is a response as a driver reads it.
-type answer struct {
+// parsedResponse is a response as a driver reads it.
+type parsedResponse struct {
 	handles []int32 // output parameters
 	errors  []int32
 	dones   []tds.DoneStatus // statuses of the DONEPROC tokens
 }
 
-func readAnswer(t testing.TB, response []byte, v tds.Version) (a answer) {
+func parseResponse(t testing.TB, response []byte, v tds.Version) (a parsedResponse) {
 	t.Helper()
 	w := tds.Walker{Handler: handlerFunc(func(k tds.Token, body []byte, _ int) error {
 		switch k {
@@ -285,7 +285,7 @@ func readAnswer(t testing.TB, response []byte, v tds.Version) (a answer) {
 }
 
 // do sends calls and reads the response.
-func (c *client) do(b *backend, calls ...callSpec) answer {
+func (c *client) do(b *backend, calls ...callSpec) parsedResponse {
 	c.t.Helper()
-	return readAnswer(c.t, c.send(b, calls...), c.v)
+	return parseResponse(c.t, c.send(b, calls...), c.v)
 }

@@ -32,7 +32,7 @@ func (p *Plan) rewriteAsNamedCall(payload []byte, r *Request) bool {
 	if b = append(b, payload[c.ValuesAt:]...); len(b) > maxNamedCallBytes {
 		return false
 	}
-	p.instead = b
+	p.replacement = b
 	// Prepare may see the request again, for another connection.
 	r.First = Call{OptionsAt: at, act: actNamed}
 	return true
@@ -40,4 +40,4 @@ func (p *Plan) rewriteAsNamedCall(payload []byte, r *Request) bool {
 
 // Instead returns the payload to send instead of the client's, or nil. It may be longer
 // than the original.
-func (p *Plan) Instead() []byte { return p.instead }
+func (p *Plan) Instead() []byte { return p.replacement }

@@ -46,7 +46,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 		}
 		return r.Message.Payload
 	}
-	run := func(on connection, payload []byte) ([]byte, answer) {
+	run := func(on connection, payload []byte) ([]byte, parsedResponse) {
 		r, err := Inspect(payload, true, c.v)
 		if err != nil {
 			t.Fatal(err)
@@ -55,7 +55,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 		if d.Pin != "" {
 			t.Fatalf("the session is pinned: %s", d.Pin)
 		} else if d.Answer != nil {
-			return nil, readAnswer(t, d.Answer, c.v)
+			return nil, parseResponse(t, d.Answer, c.v)
 		}
 		c.plan.Prepare(payload, &r, &c.handles, on.cache, c.scope, 0)
 		defer c.plan.End()
@@ -64,7 +64,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 		}
 		c.walker.Handler = handlerFunc(c.plan.Token)
 		got := c.feed(exchange(on, tds.PacketRPC, payload), c.plan.Walk)
-		return got, readAnswer(t, got, c.v)
+		return got, parseResponse(t, got, c.v)
 	}
 	one, two := connect(), connect()
 	exchange(one, tds.PacketSQLBatch, tds.SQLBatch{Text: "CREATE PROCEDURE twice @a int, @b int OUTPUT AS SET @b = 2 * @a SELECT @a AS a RETURN 7"}.Append(nil, c.v))

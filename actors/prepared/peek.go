@@ -26,7 +26,7 @@ func Peek(b []byte, v tds.Version) (Call, error) {
 			break
 		}
 		if r == roleHandle {
-			c.Handle = handleParam(&p, b[at+p.ValueAt:at+p.Size], at+p.ValueAt)
+			c.Handle = parseHandleParam(&p, b[at+p.ValueAt:at+p.Size], at+p.ValueAt)
 		}
 		at += p.Size
 	}

@@ -17,27 +17,27 @@ type Plan struct {
 	version tds.Version
 	pin     Pin
 
-	missing   []missingStatement // statements to prepare before the request
-	before    []byte
-	freed     []int32 // handles whose sp_unprepare is in the Before message
-	answered  int     // number of completed calls in the Before message
-	kept      []byte  // errors and transaction changes from the response to the Before message
-	changed   bool    // the response to the Before message began or ended a transaction
-	learns    []expectedHandle
-	pending   int // number of expected handles that have not arrived
-	used      key // the statement that a single-call request executes
-	moreUsed  []key
-	drops     []int32 // client handles to free when the request ends, sorted
-	replaced  replacedHandle
-	single    bool // the request is complete and has exactly one call
-	began     bool // the response has begun
-	stale     bool // the server rejected a handle with error 8179 or 586
-	call      int  // index of the call whose response is being read
-	encrypted bool
-	long      *streamedRequest
-	cursor    cursorCall
-	instead   []byte  // replaces the client's payload; see rewriteAsNamedCall
-	shifts    []shift // sorted by call
+	missing            []missingStatement // statements to prepare before the request
+	before             []byte
+	freed              []int32 // handles whose sp_unprepare is in the Before message
+	beforeCallsDone    int     // number of completed calls in the Before message
+	beforeTokens       []byte  // errors and transaction changes from the response to the Before message
+	transactionChanged bool    // the response to the Before message began or ended a transaction
+	expectedHandles    []expectedHandle
+	pending            int // number of expected handles that have not arrived
+	used               key // the statement that a single-call request executes
+	moreUsed           []key
+	drops              []int32 // client handles to free when the request ends, sorted
+	replaced           replacedHandle
+	single             bool // the request is complete and has exactly one call
+	responseBegan      bool // the response has begun
+	stale              bool // the server rejected a handle with error 8179 or 586
+	call               int  // index of the call whose response is being read
+	encrypted          bool
+	long               *streamedRequest
+	cursor             cursorCall
+	replacement        []byte  // replaces the client's payload; see rewriteAsNamedCall
+	shifts             []shift // sorted by call
 
 	combined         []byte         // see combine.go
 	hidden           []combinedCall // combined calls whose handle has not arrived
@@ -51,9 +51,9 @@ type Plan struct {
 
 // missingStatement is a statement that the connection lacks.
 type missingStatement struct {
-	key  key
-	real int32
-	got  bool
+	key          key
+	serverHandle int32
+	hasHandle    bool
 	// once means that the handle serves only one call, an sp_unprepare among other calls.
 	// It is written at offset at of the payload, and is not cached.
 	once bool
@@ -71,8 +71,8 @@ type expectedHandle struct {
 // replacedHandle is a server handle that an sp_prepexec asks the server to free in exchange
 // for the new one.
 type replacedHandle struct {
-	key  key
-	real int32
+	key          key
+	serverHandle int32
 }
 
 // Prepare adapts a request to a connection. It replaces the handles in payload with
@@ -94,15 +94,15 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 	p.End()
 	p.handles, p.cache, p.scope, p.version, p.single = h, c, scope, r.version, r.Whole && r.Len() == 1
 	c.request++
-	p.cursorOf(&r.First)
+	p.trackCursorCall(&r.First)
 	for i := range r.Len() {
 		call := r.At(i)
 		clearOptions(payload, call)
 		switch call.act {
-		case actLearn:
-			p.learn(call, i)
+		case actRecordHandle:
+			p.expectHandle(call, i)
 		case actRun:
-			p.run(payload, r, call)
+			p.planHandleCall(payload, r, call)
 		case actUnknown:
 			if call.Handle.Value <= firstHandle {
 				// This number may identify another statement on this connection. firstHandle is
@@ -111,19 +111,19 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 			}
 		}
 		if call.act == actNamed {
-			p.shift(i, 1)
+			p.setShift(i, 1)
 		}
 		switch call.Proc {
 		case tds.ProcPrepare, tds.ProcPrepExec, tds.ProcPrepExecRPC:
-			p.oldHandle(payload, call)
+			p.translateOldHandle(payload, call)
 		case tds.ProcCursorPrepExec:
-			if call.act == actLearn || h.statement(call.Handle.Value) != nil {
-				p.oldHandle(payload, call)
+			if call.act == actRecordHandle || h.statement(call.Handle.Value) != nil {
+				p.translateOldHandle(payload, call)
 			}
 		}
 	}
-	if len(p.learns)+len(p.missing) > 0 {
-		c.trim(len(p.learns) + len(p.missing))
+	if len(p.expectedHandles)+len(p.missing) > 0 {
+		c.trim(len(p.expectedHandles) + len(p.missing))
 	}
 	if !r.Whole {
 		p.long = newStreamedRequest(p, r)
@@ -143,9 +143,9 @@ func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 // Pin returns a reason to pin the session that was found after Decide.
 func (p *Plan) Pin() Pin { return p.pin }
 
-// learn records that the response to call i will return a new handle.
-func (p *Plan) learn(c *Call, i int) {
-	if p.handles.Len()+len(p.learns) >= p.handles.store.limits.Handles {
+// expectHandle records that the response to call i will return a new handle.
+func (p *Plan) expectHandle(c *Call, i int) {
+	if p.handles.Len()+len(p.expectedHandles) >= p.handles.store.limits.Handles {
 		p.pin = PinTooMany
 		return
 	}
@@ -158,7 +158,7 @@ func (p *Plan) learn(c *Call, i int) {
 		p.pin = PinStoreFull
 		return
 	}
-	p.learns = append(p.learns, expectedHandle{key: key{st, p.scope, f.cursor}, call: i})
+	p.expectedHandles = append(p.expectedHandles, expectedHandle{key: key{st, p.scope, f.cursor}, call: i})
 	p.pending++
 }
 
@@ -173,8 +173,8 @@ func (p *Plan) drop(handle int32) {
 // query, drivers may run it through sp_execute, which needs a statement handle.
 func (p *Plan) keyOf(c *Call) key { return key{c.stmt, p.scope, c.stmt.cursor && isCursor(c.Proc)} }
 
-// run plans a call that uses one of the node's handles.
-func (p *Plan) run(payload []byte, r *Request, c *Call) {
+// planHandleCall plans a call that uses one of the node's handles.
+func (p *Plan) planHandleCall(payload []byte, r *Request, c *Call) {
 	k := p.keyOf(c)
 	if isUnprepare(c.Proc) {
 		// Other calls may still use the cached server handle, so prepare a separate one for
@@ -230,10 +230,10 @@ func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 	return all
 }
 
-// oldHandle translates the input handle of a call that prepares. The server frees that
+// translateOldHandle translates the input handle of a call that prepares. The server frees that
 // handle, so it must be a server handle that is no longer needed. If the connection
 // already has the statement, its old handle is passed in exchange for the new one.
-func (p *Plan) oldHandle(payload []byte, c *Call) {
+func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 	if c.Handle.Kind != HandleInt {
 		return
 	}
@@ -245,8 +245,8 @@ func (p *Plan) oldHandle(payload []byte, c *Call) {
 		return
 	}
 	now := int32(0)
-	if p.single && c.act == actLearn && len(p.learns) == 1 && c.Proc == tds.ProcPrepExec {
-		k := p.learns[0].key
+	if p.single && c.act == actRecordHandle && len(p.expectedHandles) == 1 && c.Proc == tds.ProcPrepExec {
+		k := p.expectedHandles[0].key
 		if real, ok := p.cache.remove(k); ok {
 			p.replaced, now = replacedHandle{k, real}, real
 		}
@@ -278,14 +278,14 @@ func (p *Plan) End() {
 		return
 	}
 	switch {
-	case p.replaced.real == 0 || p.learns[0].done:
-	case p.began:
+	case p.replaced.serverHandle == 0 || p.expectedHandles[0].done:
+	case p.responseBegan:
 		// The call failed, and may or may not have freed the old handle.
-		p.cache.garbage = append(p.cache.garbage, p.replaced.real)
+		p.cache.garbage = append(p.cache.garbage, p.replaced.serverHandle)
 	default:
-		p.cache.put(p.replaced.key, p.replaced.real)
+		p.cache.put(p.replaced.key, p.replaced.serverHandle)
 	}
-	for _, l := range p.learns {
+	for _, l := range p.expectedHandles {
 		if !l.done {
 			p.cache.store.release(l.key.stmt)
 		}
@@ -296,7 +296,7 @@ func (p *Plan) End() {
 			p.invalidate(k)
 		}
 	}
-	if p.began {
+	if p.responseBegan {
 		p.cursor.end(p.handles)
 		for _, n := range p.drops {
 			p.handles.drop(n)

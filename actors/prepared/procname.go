@@ -116,16 +116,16 @@ func lastPart(name []byte) []byte {
 			break
 		}
 	}
-	for from < to && outside(name, from) {
+	for from < to && isQuoteOrSpace(name, from) {
 		from++
 	}
-	for from < to && outside(name, to-1) {
+	for from < to && isQuoteOrSpace(name, to-1) {
 		to--
 	}
 	return name[2*from : 2*to]
 }
 
-func outside(name []byte, i int) bool {
+func isQuoteOrSpace(name []byte, i int) bool {
 	ch := binary.LittleEndian.Uint16(name[2*i:])
 	return tds.IsSpace(ch) || ch == '[' || ch == ']' || ch == '"'
 }

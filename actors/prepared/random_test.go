@@ -16,11 +16,11 @@ type world struct {
 	rnd      *rand.Rand
 	store    *Store
 	backends []*backend
-	sessions []*modelled
+	sessions []*modelSession
 	texts    []string
 }
 
-type modelled struct {
+type modelSession struct {
 	*client
 	known map[int32]string // the statement of each live handle
 	stale []int32
@@ -36,7 +36,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.backends = append(w.backends, &backend{newServer(t), w.store.NewCache()})
 	}
 	for range 6 {
-		w.sessions = append(w.sessions, &modelled{client: newClient(t, w.store), known: map[int32]string{}})
+		w.sessions = append(w.sessions, &modelSession{client: newClient(t, w.store), known: map[int32]string{}})
 	}
 	return w
 }
@@ -44,7 +44,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 func pick[T any](w *world, s []T) T { return s[w.rnd.IntN(len(s))] }
 
 // handle returns a number that a client could send, usually a valid handle.
-func (w *world) handle(s *modelled) int32 {
+func (w *world) handle(s *modelSession) int32 {
 	live := make([]int32, 0, len(s.known))
 	for h := range s.known {
 		live = append(live, h)
@@ -59,7 +59,7 @@ func (w *world) handle(s *modelled) int32 {
 	return int32(w.rnd.IntN(6)) - 1 // may collide with a server handle
 }
 
-func (s *modelled) drop(h int32) {
+func (s *modelSession) drop(h int32) {
 	if _, ok := s.known[h]; ok {
 		delete(s.known, h)
 		s.stale = append(s.stale, h)
@@ -74,7 +74,7 @@ type expected struct {
 }
 
 // call generates a random call.
-func (w *world) call(s *modelled) (callSpec, expected) {
+func (w *world) call(s *modelSession) (callSpec, expected) {
 	v := int32(w.rnd.IntN(1000))
 	text := pick(w, w.texts)
 	var e expected
@@ -136,12 +136,12 @@ func (w *world) request() {
 		}
 	}
 	b.ran = nil
-	var a answer
+	var a parsedResponse
 	if payload := message(s.v, s.tran, calls...); w.rnd.IntN(4) == 0 { // send it as a streamed request
 		const least = 28 // size of ALL_HEADERS and one RPC header
-		a = readAnswer(w.t, s.sendLong(b, payload, least+w.rnd.IntN(len(payload)-least), 8+w.rnd.IntN(100)), s.v)
+		a = parseResponse(w.t, s.sendLong(b, payload, least+w.rnd.IntN(len(payload)-least), 8+w.rnd.IntN(100)), s.v)
 	} else {
-		a = readAnswer(w.t, s.sendPayload(b, payload), s.v)
+		a = parseResponse(w.t, s.sendPayload(b, payload), s.v)
 	}
 	// In this model, no call uses a handle that an earlier call of the same request has freed, because
 	// drivers do not do that.
@@ -163,7 +163,7 @@ func (w *world) request() {
 	w.check(s, b)
 }
 
-func (w *world) check(s *modelled, b *backend) {
+func (w *world) check(s *modelSession, b *backend) {
 	if s.handles.Len() != len(s.known) {
 		w.t.Fatalf("%d handles, want %d", s.handles.Len(), len(s.known))
 	}
@@ -195,7 +195,7 @@ func (w *world) step() {
 		s := pick(w, w.sessions)
 		h := w.handle(s)
 		d := DecideText(tds.AppendUTF16(nil, fmt.Sprintf("EXEC sp_unprepare %d;", max(h, 0))), &s.handles, nil, tds.V74)
-		if a := readAnswer(w.t, d.Answer, tds.V74); (len(a.errors) == 0) != (s.known[h] != "") {
+		if a := parseResponse(w.t, d.Answer, tds.V74); (len(a.errors) == 0) != (s.known[h] != "") {
 			w.t.Fatalf("sp_unprepare %d: %+v", h, a)
 		}
 		s.drop(h)

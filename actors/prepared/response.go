@@ -18,8 +18,8 @@ const msgRanWithoutCursor = 16954
 // RETURNVALUE that Token may change or omit begins in this packet. The caller must then
 // keep the packet, unsent and unmodified, until it has fed the next one.
 func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
-	if !p.began {
-		p.began, p.encrypted = true, w.ColumnEncryption
+	if !p.responseBegan {
+		p.responseBegan, p.encrypted = true, w.ColumnEncryption
 		p.cursor.expect(p.handles, w)
 	}
 	if !p.mayRewrite() {
@@ -51,14 +51,14 @@ func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 	switch t {
 	case tds.TokenReturnValue:
 		if p.mayRewrite() {
-			return p.returnValue(body, at)
+			return p.translateReturnValue(body, at)
 		}
 		if p.cursor.expectsMetadata() {
 			rv, err := tds.DecodeReturnValue(body, p.version, p.encrypted)
 			if err != nil {
 				return err
 			}
-			p.cursor.output(rv, p.version)
+			p.cursor.recordOutput(rv, p.version)
 		}
 	case tds.TokenDoneProc:
 		if len(body) >= 2 && tds.DoneStatus(binary.LittleEndian.Uint16(body))&tds.DoneRPCInBatch != 0 {
@@ -80,9 +80,9 @@ func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 // mayRewrite reports whether the rest of the response may need rewriting.
 func (p *Plan) mayRewrite() bool { return p.pending > 0 || len(p.shifts) > 0 }
 
-// returnValue translates a RETURNVALUE. A call's handle is the output parameter with
+// translateReturnValue translates a RETURNVALUE. A call's handle is the output parameter with
 // ordinal 0, which need not arrive first.
-func (p *Plan) returnValue(body []byte, at int) error {
+func (p *Plan) translateReturnValue(body []byte, at int) error {
 	if hidden, err := p.hideHandle(body, at); hidden || err != nil {
 		return err
 	}
@@ -94,14 +94,14 @@ func (p *Plan) returnValue(body []byte, at int) error {
 		return err
 	}
 	if p.cursor.expectsMetadata() {
-		p.cursor.output(rv, p.version)
+		p.cursor.recordOutput(rv, p.version)
 	}
 	real, ok := rv.Int()
 	if !ok || rv.Ordinal != 0 || real <= 0 {
 		return nil
 	}
-	for i := range p.learns {
-		l := &p.learns[i]
+	for i := range p.expectedHandles {
+		l := &p.expectedHandles[i]
 		if l.done || l.call != p.call && !p.single {
 			continue
 		}

@@ -49,7 +49,7 @@ func (on connection) exchange(t *testing.T, payload []byte) []byte {
 }
 
 // run executes a session's request on the connection.
-func (on connection) run(t *testing.T, c *client, payload []byte) answer {
+func (on connection) run(t *testing.T, c *client, payload []byte) parsedResponse {
 	t.Helper()
 	r, err := Inspect(payload, true, c.v)
 	if err != nil {
@@ -57,7 +57,7 @@ func (on connection) run(t *testing.T, c *client, payload []byte) answer {
 	}
 	d := Decide(&r, &c.handles, nil)
 	if c.pin = d.Pin; d.Answer != nil {
-		return readAnswer(t, d.Answer, c.v)
+		return parseResponse(t, d.Answer, c.v)
 	}
 	c.plan.Prepare(payload, &r, &c.handles, on.cache, c.scope, 0)
 	defer c.plan.End()
@@ -69,18 +69,18 @@ func (on connection) run(t *testing.T, c *client, payload []byte) answer {
 			t.Fatal(err)
 		}
 		if answer != nil {
-			return readAnswer(t, answer, c.v)
+			return parseResponse(t, answer, c.v)
 		}
 	}
 	c.walker.Handler = handlerFunc(c.plan.Token)
-	return readAnswer(t, c.feed(on.exchange(t, payload), c.plan.Walk), c.v)
+	return parseResponse(t, c.feed(on.exchange(t, payload), c.plan.Walk), c.v)
 }
 
-// tidy frees the connection's evicted handles.
-func (on connection) tidy(t *testing.T) {
+// freeEvicted frees the connection's evicted handles.
+func (on connection) freeEvicted(t *testing.T) {
 	t.Helper()
 	for on.cache.Due(); on.cache.Garbage() > 0; {
-		if a := readAnswer(t, on.exchange(t, on.cache.Cleanup(nil, tds.V74)), tds.V74); len(a.errors) > 0 {
+		if a := parseResponse(t, on.exchange(t, on.cache.Cleanup(nil, tds.V74)), tds.V74); len(a.errors) > 0 {
 			t.Errorf("%+v", a)
 		}
 	}
@@ -91,10 +91,10 @@ func (on connection) tidy(t *testing.T) {
 func TestOnSandbox(t *testing.T) {
 	s := NewStore(Limits{Cached: 2})
 	connect := connections(t, s)
-	run := func(c *client, on connection, calls ...callSpec) answer {
+	run := func(c *client, on connection, calls ...callSpec) parsedResponse {
 		return on.run(t, c, message(c.v, 0, calls...))
 	}
-	ok := func(a answer) answer {
+	ok := func(a parsedResponse) parsedResponse {
 		t.Helper()
 		if len(a.errors) > 0 {
 			t.Fatalf("%+v", a)
@@ -118,8 +118,8 @@ func TestOnSandbox(t *testing.T) {
 	if a := run(a, one, prepare("SELECT FROM")); len(a.errors) == 0 {
 		t.Errorf("%+v", a)
 	}
-	one.tidy(t)
-	two.tidy(t)
+	one.freeEvicted(t)
+	two.freeEvicted(t)
 }
 
 // A prepared cursor does not pin. It is prepared again on other connections with the
@@ -144,7 +144,7 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 		return b
 	}
 	const forward, readOnly = int32(4), int32(1)
-	closed := func(on connection, a answer, cursor int) {
+	closed := func(on connection, a parsedResponse, cursor int) {
 		t.Helper()
 		if len(a.errors) > 0 || len(a.handles) <= cursor || c.pin != "" {
 			t.Fatalf("%+v, pin %q", a, c.pin)
@@ -207,6 +207,6 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 		if on.cache.Garbage() == 0 {
 			t.Error("nothing is left to be freed")
 		}
-		on.tidy(t)
+		on.freeEvicted(t)
 	}
 }

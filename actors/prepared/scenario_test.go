@@ -21,7 +21,7 @@ func (b *backend) wantRan(want ...string) {
 	b.ran = nil
 }
 
-func oneHandle(t *testing.T, a answer) int32 {
+func oneHandle(t *testing.T, a parsedResponse) int32 {
 	t.Helper()
 	if len(a.handles) != 1 || len(a.errors) != 0 {
 		t.Fatalf("answer %+v", a)

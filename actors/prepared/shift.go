@@ -15,9 +15,9 @@ type shift struct{ call, by int }
 // maxShifts limits the shifts of a request to 4 MB.
 const maxShifts = 1 << 18
 
-// shift sets the offset for a call and those after it. Calls must be passed in
+// setShift sets the offset for a call and those after it. Calls must be passed in
 // ascending order.
-func (p *Plan) shift(call, by int) {
+func (p *Plan) setShift(call, by int) {
 	if n := len(p.shifts); n > 0 && p.shifts[n-1].call == call {
 		p.shifts = p.shifts[:n-1]
 	}

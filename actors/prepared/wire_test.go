@@ -85,8 +85,8 @@ func message(v tds.Version, tran uint64, calls ...callSpec) []byte {
 	return b
 }
 
-// seen is a call as a server reads it, with decoders that Inspect does not use.
-type seen struct {
+// decodedCall is a call as a server reads it, with decoders that Inspect does not use.
+type decodedCall struct {
 	proc   tds.ProcID
 	handle *int32
 	texts  []string
@@ -95,7 +95,7 @@ type seen struct {
 }
 
 // read parses an RPC message as a server does.
-func read(t testing.TB, payload []byte, v tds.Version) (calls []seen) {
+func read(t testing.TB, payload []byte, v tds.Version) (calls []decodedCall) {
 	t.Helper()
 	a, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
@@ -108,7 +108,7 @@ func read(t testing.TB, payload []byte, v tds.Version) (calls []seen) {
 			t.Fatal(err)
 		}
 		b = b[h.Size:]
-		s := seen{proc: h.ProcID}
+		s := decodedCall{proc: h.ProcID}
 		if h.Name == "sp_execute" {
 			s.proc = tds.ProcExecute
 		}

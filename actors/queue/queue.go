@@ -21,7 +21,7 @@ func (wakeUp[R]) queueMsg() {}
 // Queue is the actor that owns a State.
 type Queue[R any] struct {
 	state            *State[R]
-	tell             func() error
+	notify           func() error
 	timer            *actor.Timer
 	wakeAt           time.Time
 	notifiedDeadline time.Time // the deadline of which the governor was last notified
@@ -35,7 +35,7 @@ const wakeSlack = 2 * time.Millisecond
 // New returns the actor. It calls tell when a deadline has passed, so that the governor
 // calls Expire. tell must not block, and is retried after an error.
 func New[R any](limit int, tell func() error) actor.Actor[Msg[R]] {
-	return &Queue[R]{state: NewState[R](limit), tell: tell}
+	return &Queue[R]{state: NewState[R](limit), notify: tell}
 }
 
 // Receive implements actor.Actor.
@@ -46,7 +46,7 @@ func (q *Queue[R]) Receive(c *actor.Context[Msg[R]], m Msg[R]) {
 	case wakeUp[R]:
 		q.timer = nil
 		if q.state.due(time.Now()) {
-			if q.unsent = q.tell() != nil; !q.unsent {
+			if q.unsent = q.notify() != nil; !q.unsent {
 				q.notifiedDeadline = q.state.earliest
 			}
 		}

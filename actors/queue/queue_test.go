@@ -16,16 +16,16 @@ var errFull = errors.New("mailbox full")
 // governor drives a queue and receives its deadline notifications. Tests inspect it
 // when all goroutines are idle.
 type governor struct {
-	t     *testing.T
-	sys   *actor.System
-	queue actor.Ref[Msg[int]]
-	began time.Time
-	full  atomic.Bool // its mailbox is full
-	deaf  atomic.Bool // it ignores notifications
-	told  atomic.Int64
+	t                    *testing.T
+	sys                  *actor.System
+	queue                actor.Ref[Msg[int]]
+	began                time.Time
+	full                 atomic.Bool // its mailbox is full
+	ignoresNotifications atomic.Bool // it ignores notifications
+	notificationCount    atomic.Int64
 
-	late  []int // the requests that have timed out
-	times []time.Duration
+	timedOut []int // the requests that have timed out
+	times    []time.Duration
 }
 
 // start runs a queue in a synctest bubble until the test ends it.
@@ -37,7 +37,7 @@ func start(t *testing.T, limit int) (g *governor, end func()) {
 			if g.full.Load() {
 				return errFull
 			}
-			g.told.Add(1)
+			g.notificationCount.Add(1)
 			expire <- struct{}{}
 			return nil
 		})
@@ -46,7 +46,7 @@ func start(t *testing.T, limit int) (g *governor, end func()) {
 	go func() {
 		defer close(done)
 		for range expire {
-			if !g.deaf.Load() {
+			if !g.ignoresNotifications.Load() {
 				g.expire()
 			}
 		}
@@ -70,7 +70,7 @@ func (g *governor) ask(f func(*State[int])) {
 func (g *governor) expire() {
 	g.ask(func(s *State[int]) {
 		for _, r := range s.Expire(time.Now()) {
-			g.late = append(g.late, r)
+			g.timedOut = append(g.timedOut, r)
 			g.times = append(g.times, time.Since(g.began))
 		}
 	})
@@ -104,15 +104,15 @@ func TestTimeouts(t *testing.T) {
 		}
 		<-time.After(5 * time.Second)
 		synctest.Wait()
-		if len(g.late) != len(waits) {
-			t.Fatalf("%v have left", g.late)
+		if len(g.timedOut) != len(waits) {
+			t.Fatalf("%v have left", g.timedOut)
 		}
-		for i, id := range g.late {
+		for i, id := range g.timedOut {
 			if late := g.times[i] - due[id]; late < 0 || late > wakeSlack {
 				t.Errorf("waiter %d left %v after its deadline", id, late)
 			}
 		}
-		if n := g.told.Load(); n > int64(len(waits)) {
+		if n := g.notificationCount.Load(); n > int64(len(waits)) {
 			t.Errorf("the governor was told %d times", n)
 		}
 	})
@@ -127,23 +127,23 @@ func TestToldOnce(t *testing.T) {
 		g.enqueue(2, 2*time.Second)
 		g.ask(func(s *State[int]) { s.Remove(1) })
 		<-time.After(1900 * time.Millisecond)
-		if n := g.told.Load(); n != 0 {
+		if n := g.notificationCount.Load(); n != 0 {
 			t.Errorf("told %d times before a deadline", n)
 		}
-		g.deaf.Store(true)
+		g.ignoresNotifications.Store(true)
 		<-time.After(10 * time.Second)
 		g.enqueue(3, time.Hour)
 		<-time.After(10 * time.Second)
-		if n := g.told.Load(); n != 1 {
+		if n := g.notificationCount.Load(); n != 1 {
 			t.Errorf("told %d times of one deadline", n)
 		}
-		g.deaf.Store(false)
+		g.ignoresNotifications.Store(false)
 		g.expire()
 		g.enqueue(4, time.Second)
 		<-time.After(10 * time.Second)
 		synctest.Wait()
-		if !slices.Equal(g.late, []int{2, 4}) {
-			t.Errorf("%v have left", g.late)
+		if !slices.Equal(g.timedOut, []int{2, 4}) {
+			t.Errorf("%v have left", g.timedOut)
 		}
 	})
 }
@@ -165,8 +165,8 @@ func TestFullGovernor(t *testing.T) {
 		g.full.Store(false)
 		<-time.After(2 * wakeSlack)
 		synctest.Wait()
-		if !slices.Equal(g.late, []int{2}) {
-			t.Errorf("%v have left", g.late)
+		if !slices.Equal(g.timedOut, []int{2}) {
+			t.Errorf("%v have left", g.timedOut)
 		}
 	})
 }

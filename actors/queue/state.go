@@ -59,9 +59,9 @@ type entry[R any] struct {
 
 // tenantQueue holds the waiters of one tenant, in order of arrival.
 type tenantQueue[R any] struct {
-	paid    float64
-	waiting []*entry[R]
-	at      int // index in State.next
+	virtualTime float64
+	waiting     []*entry[R]
+	heapIndex   int // index in State.next
 }
 
 // NewState returns an empty queue for at most limit waiters; 0 means unlimited.
@@ -90,7 +90,7 @@ func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 	p := &entry[R]{Waiter: w}
 	s.byID[w.ID] = p
 	s.insert(p)
-	s.join(p)
+	s.addToTenantQueue(p)
 	s.noteDeadline(w.Deadline)
 	return nil
 }
@@ -114,20 +114,20 @@ func (s *State[R]) insert(p *entry[R]) {
 	}
 }
 
-// join puts p into its tenant's queue.
-func (s *State[R]) join(p *entry[R]) {
+// addToTenantQueue puts p into its tenant's queue.
+func (s *State[R]) addToTenantQueue(p *entry[R]) {
 	l := s.tenants[p.Tenant]
 	if l == nil {
 		l = &tenantQueue[R]{}
 		s.tenants[p.Tenant] = l
 	}
-	p.queue, l.paid = l, p.Paid
+	p.queue, l.virtualTime = l, p.Paid
 	at, _ := slices.BinarySearchFunc(l.waiting, p, func(a, b *entry[R]) int { return cmp.Compare(a.Order, b.Order) })
 	l.waiting = slices.Insert(l.waiting, at, p)
 	if len(l.waiting) == 1 {
 		heap.Push(&s.next, l)
 	} else {
-		heap.Fix(&s.next, l.at)
+		heap.Fix(&s.next, l.heapIndex)
 	}
 }
 
@@ -155,10 +155,10 @@ func (s *State[R]) remove(p *entry[R]) {
 		l.waiting = slices.Delete(l.waiting, at, at+1)
 	}
 	if len(l.waiting) > 0 {
-		heap.Fix(&s.next, l.at)
+		heap.Fix(&s.next, l.heapIndex)
 		return
 	}
-	heap.Remove(&s.next, l.at)
+	heap.Remove(&s.next, l.heapIndex)
 	if len(s.tenants) > 1 { // keep the last queue, which a bucket without tenants always reuses
 		delete(s.tenants, p.Tenant)
 	}

@@ -9,8 +9,8 @@ import (
 // Among waiting tenants, the one with the lowest total is served next.
 func (s *State[R]) Pay(tenant string, paid float64) {
 	if l := s.tenants[tenant]; l != nil && len(l.waiting) > 0 {
-		l.paid = paid
-		heap.Fix(&s.next, l.at)
+		l.virtualTime = paid
+		heap.Fix(&s.next, l.heapIndex)
 	}
 }
 
@@ -68,10 +68,10 @@ func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time)
 
 // before reports whether p is to be served before o.
 func (p *entry[R]) before(o *entry[R]) bool {
-	if p.queue.paid == o.queue.paid {
+	if p.queue.virtualTime == o.queue.virtualTime {
 		return p.Order < o.Order
 	}
-	return p.queue.paid < o.queue.paid
+	return p.queue.virtualTime < o.queue.virtualTime
 }
 
 // tenantHeap implements heap.Interface, with the tenant to serve next at the root.
@@ -82,13 +82,13 @@ func (t tenantHeap[R]) Less(i, j int) bool { return t[i].waiting[0].before(t[j].
 
 func (t tenantHeap[R]) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
-	t[i].at, t[j].at = i, j
+	t[i].heapIndex, t[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (t *tenantHeap[R]) Push(x any) {
 	l := x.(*tenantQueue[R])
-	l.at = len(*t)
+	l.heapIndex = len(*t)
 	*t = append(*t, l)
 }
 

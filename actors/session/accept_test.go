@@ -47,7 +47,7 @@ func TestAcceptsAnyConnection(t *testing.T) {
 					t.Errorf("%d sessions: %+v", all, list)
 				}
 				_ = c.Close()
-				n.gone()
+				n.awaitNoClients()
 			})
 		}
 	}

@@ -20,7 +20,7 @@ func interruptible(end func(c *tdstest.ServerConn) error) handler {
 		case text == "slow":
 			return nil
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	}
 }
 
@@ -28,8 +28,8 @@ func reply(status tds.DoneStatus) func(*tdstest.ServerConn) error {
 	return func(c *tdstest.ServerConn) error { return c.Reply(tds.Done{Status: status}.Append(nil, c.Version)) }
 }
 
-// inTwo ends a canceled request in two messages, as SQL Server does.
-func inTwo(c *tdstest.ServerConn) error {
+// cancelInTwoMessages ends a canceled request in two messages, as SQL Server does.
+func cancelInTwoMessages(c *tdstest.ServerConn) error {
 	if err := reply(tds.DoneError)(c); err != nil {
 		return err
 	}
@@ -45,8 +45,8 @@ func startSlow(t *testing.T, s *tdstest.Server, c *tdstest.Client) {
 	s.WaitReceived(tds.PacketSQLBatch, before+1)
 }
 
-// statuses reads n messages and returns the statuses of their final DONE tokens.
-func statuses(t *testing.T, c *tdstest.Client, n int) (all []tds.DoneStatus) {
+// readDoneStatuses reads n messages and returns the statuses of their final DONE tokens.
+func readDoneStatuses(t *testing.T, c *tdstest.Client, n int) (all []tds.DoneStatus) {
 	t.Helper()
 	for range n {
 		r, err := c.Read()
@@ -66,7 +66,7 @@ func TestAttentionWhileRunning(t *testing.T) {
 		end  func(*tdstest.ServerConn) error
 		n    int // number of messages that the client receives
 	}{
-		{"response, then acknowledgement", inTwo, 2},
+		{"response, then acknowledgement", cancelInTwoMessages, 2},
 		{"acknowledged in the response", reply(tds.DoneError | tds.DoneAttention), 1},
 		{"acknowledgement only", tdstest.AcknowledgeAttention, 1},
 	} {
@@ -79,7 +79,7 @@ func TestAttentionWhileRunning(t *testing.T) {
 				if err := c.Attention(); err != nil {
 					t.Fatal(err)
 				}
-				got := statuses(t, c, tc.n)
+				got := readDoneStatuses(t, c, tc.n)
 				if got[tc.n-1]&tds.DoneAttention == 0 {
 					t.Errorf("got %v", got)
 				}
@@ -88,7 +88,7 @@ func TestAttentionWhileRunning(t *testing.T) {
 				}
 			}
 			_ = c.Close()
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 			if k := len(received(s, tds.PacketLogin7)); k != 1 {
 				t.Errorf("%d backend logins", k)
 			}
@@ -103,7 +103,7 @@ func TestAttentionTwice(t *testing.T) {
 	release := make(chan struct{})
 	s := newServer(t, sqlServer(interruptible(func(c *tdstest.ServerConn) error {
 		<-release
-		return inTwo(c)
+		return cancelInTwoMessages(c)
 	})))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -115,10 +115,10 @@ func TestAttentionTwice(t *testing.T) {
 	}
 	s.WaitReceived(tds.PacketAttention, 1)
 	close(release)
-	statuses(t, c, 2)
+	readDoneStatuses(t, c, 2)
 	query(t, c, "next")
 	_ = c.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // An attention with nothing to interrupt is acknowledged by the server, as is one that arrives just
@@ -132,13 +132,13 @@ func TestAttentionWhenIdle(t *testing.T) {
 		if err := c.Attention(); err != nil {
 			t.Fatal(err)
 		}
-		if got := statuses(t, c, 1); got[0] != tds.DoneAttention {
+		if got := readDoneStatuses(t, c, 1); got[0] != tds.DoneAttention {
 			t.Errorf("got %v", got)
 		}
 		query(t, c, "next")
 	}
 	_ = c.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // Attentions repeatedly race the end of their responses. The client gets a complete or truncated
@@ -161,14 +161,14 @@ func TestAttentionRacesTheResponse(t *testing.T) {
 			t.Fatalf("request %d: %d rows, %v", i, r.Rows, err)
 		}
 		if i%2 == 0 {
-			if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+			if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 				t.Fatalf("request %d: %v", i, got)
 			}
 		}
 		racing.Wait()
 	}
 	_ = c.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	if k := len(received(s, tds.PacketAttention)); k != 75 {
 		t.Errorf("%d attentions at the server", k)
 	}
@@ -178,7 +178,7 @@ func TestAttentionRacesTheResponse(t *testing.T) {
 // and the backend is not reused.
 func TestAttentionOfPipelinedRequests(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, sqlServer(interruptible(inTwo)))
+	s := newServer(t, sqlServer(interruptible(cancelInTwoMessages)))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
 	startSlow(t, s, c)
@@ -189,9 +189,9 @@ func TestAttentionOfPipelinedRequests(t *testing.T) {
 	if err := c.Attention(); err != nil {
 		t.Fatal(err)
 	}
-	statuses(t, c, 2)
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	readDoneStatuses(t, c, 2)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 // A message that is abandoned halfway ends with the IGNORE bit and gets one response and no
@@ -202,7 +202,7 @@ func TestIgnoredRequest(t *testing.T) {
 		if m.Status&tds.StatusIgnore != 0 {
 			return reply(tds.DoneError)(c)
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	}))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -212,20 +212,20 @@ func TestIgnoredRequest(t *testing.T) {
 	if _, err := c.Conn().Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if got := statuses(t, c, 1); got[0] != tds.DoneError {
+	if got := readDoneStatuses(t, c, 1); got[0] != tds.DoneError {
 		t.Errorf("got %v", got)
 	}
 	query(t, c, "next")
 }
 
-// unfinished returns the first packet of a longer message.
-func unfinished(typ tds.PacketType, payload []byte) []byte {
+// nonFinalPacket returns the first packet of a longer message.
+func nonFinalPacket(typ tds.PacketType, payload []byte) []byte {
 	h := tds.Header{Type: typ, Length: tds.HeaderSize + len(payload), PacketID: 1}
 	return append(h.Append(nil), payload...)
 }
 
-// poolings runs f in each pooling mode.
-func poolings(t *testing.T, f func(t *testing.T, change func(*setup))) {
+// forEachPoolingMode runs f in each pooling mode.
+func forEachPoolingMode(t *testing.T, f func(t *testing.T, change func(*setup))) {
 	t.Run("session", func(t *testing.T) { f(t, nil) })
 	t.Run("transaction", func(t *testing.T) { f(t, transactionPooled(1)) })
 }
@@ -236,7 +236,7 @@ func TestAttentionAmidAMessage(t *testing.T) {
 	t.Parallel()
 	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
-	poolings(t, func(t *testing.T, change func(*setup)) {
+	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(answerAll))
 		n := startNode(t, s.Addr(), change)
 		c := n.connect(credentials())
@@ -244,14 +244,14 @@ func TestAttentionAmidAMessage(t *testing.T) {
 			name string
 			b    []byte
 		}{
-			{"batch", unfinished(tds.PacketSQLBatch, batch)},
-			{"procedure", unfinished(tds.PacketRPC, tds.AppendAllHeaders(nil, 0, tds.V74))},
-			{"longer than what is read ahead", unended(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))},
+			{"batch", nonFinalPacket(tds.PacketSQLBatch, batch)},
+			{"procedure", nonFinalPacket(tds.PacketRPC, tds.AppendAllHeaders(nil, 0, tds.V74))},
+			{"longer than what is read ahead", withoutEOM(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))},
 		} {
 			if _, err := c.Conn().Write(append(tt.b, tds.AppendAttention(nil)...)); err != nil {
 				t.Fatal(err)
 			}
-			if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+			if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 				t.Errorf("%s: got %v", tt.name, got)
 			}
 			if r := query(t, c, "next"); r.Rows != 1 {
@@ -260,10 +260,10 @@ func TestAttentionAmidAMessage(t *testing.T) {
 		}
 		// Cancel a bulk load, whose rows the server expects after INSERT BULK.
 		query(t, c, "INSERT BULK t (a int)")
-		if _, err := c.Conn().Write(append(unfinished(tds.PacketBulkLoad, make([]byte, 100)), tds.AppendAttention(nil)...)); err != nil {
+		if _, err := c.Conn().Write(append(nonFinalPacket(tds.PacketBulkLoad, make([]byte, 100)), tds.AppendAttention(nil)...)); err != nil {
 			t.Fatal(err)
 		}
-		if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+		if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 			t.Errorf("bulk load: got %v", got)
 		}
 		if k := len(received(s, tds.PacketAttention)); k == 0 {
@@ -271,8 +271,8 @@ func TestAttentionAmidAMessage(t *testing.T) {
 		}
 		query(t, c, "next")
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	})
 }
 
@@ -284,7 +284,7 @@ func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	query(t, other, "CREATE TABLE #t (a int)")
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
 	n.withQueueTimeout(time.Millisecond, func() {
-		if _, err := c.Conn().Write(unended(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))); err != nil {
+		if _, err := c.Conn().Write(withoutEOM(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "it is refused", func() bool { return n.governor.QueueTimeout.(*count).get() == 1 })
@@ -292,24 +292,24 @@ func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	if err := c.Attention(); err != nil {
 		t.Fatal(err)
 	}
-	if got := statuses(t, c, 2); got[0] != tds.DoneError || got[1]&tds.DoneAttention == 0 {
+	if got := readDoneStatuses(t, c, 2); got[0] != tds.DoneError || got[1]&tds.DoneAttention == 0 {
 		t.Errorf("got %v", got)
 	}
 	_ = other.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	query(t, c, "next")
 }
 
-// unended clears the EOM bit of a message's last packet.
-func unended(msg []byte) []byte {
-	notLast(msg)
+// withoutEOM clears the EOM bit of a message's last packet.
+func withoutEOM(msg []byte) []byte {
+	clearEOM(msg)
 	return msg
 }
 
 // A request that is canceled before its first byte is an empty message with the IGNORE bit.
 func TestRequestTakenBackEmpty(t *testing.T) {
 	t.Parallel()
-	poolings(t, func(t *testing.T, change func(*setup)) {
+	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 			if m.Status&tds.StatusIgnore != 0 {
 				return reply(tds.DoneError)(c)
@@ -322,7 +322,7 @@ func TestRequestTakenBackEmpty(t *testing.T) {
 			if err := c.Send(typ, tds.StatusIgnore, nil); err != nil {
 				t.Fatal(err)
 			}
-			if got := statuses(t, c, 1); got[0] != tds.DoneError {
+			if got := readDoneStatuses(t, c, 1); got[0] != tds.DoneError {
 				t.Errorf("%v: got %v", typ, got)
 			}
 			query(t, c, "next")
@@ -331,21 +331,21 @@ func TestRequestTakenBackEmpty(t *testing.T) {
 		if err := c.Send(tds.PacketBulkLoad, tds.StatusIgnore, nil); err != nil {
 			t.Fatal(err)
 		}
-		statuses(t, c, 1)
+		readDoneStatuses(t, c, 1)
 		if k := received(s, tds.PacketBulkLoad); len(k) != 1 || k[0].Message.Status&tds.StatusIgnore == 0 {
 			t.Errorf("the server, which waits for rows, got %+v", k)
 		}
 		query(t, c, "next")
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	})
 }
 
 // The next request, or the next attention, may immediately follow an attention.
 func TestRequestBehindAnAttention(t *testing.T) {
 	t.Parallel()
-	poolings(t, func(t *testing.T, change func(*setup)) {
+	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
 		n := startNode(t, s.Addr(), change)
 		c := n.connect(credentials())
@@ -358,7 +358,7 @@ func TestRequestBehindAnAttention(t *testing.T) {
 			if _, err := c.Conn().Write(b); err != nil {
 				t.Fatal(err)
 			}
-			if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+			if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 				t.Fatalf("%d: %v instead of the acknowledgement", i, got)
 			}
 			r, err := c.Read()
@@ -367,13 +367,13 @@ func TestRequestBehindAnAttention(t *testing.T) {
 				t.Fatalf("%d: %d rows, %v", i, r.Rows, err)
 			}
 			if i%2 == 0 {
-				if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+				if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 					t.Fatalf("%d: %v instead of the second acknowledgement", i, got)
 				}
 			}
 		}
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	})
 }

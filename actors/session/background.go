@@ -6,7 +6,7 @@ import "sluice.internal/sluice.git/actors/session/internal/gate"
 // background work then avoids that database too.
 func (s *Server) Held(database string) bool {
 	st := (*serverGate)(s).state()
-	return st.serving != nil || st.hold(&gate.Client{Database: database}) != ""
+	return st.serving != nil || st.waitReason(&gate.Client{Database: database}) != ""
 }
 
 // Left reports whether logins that name only this database are known to be routed to a server other

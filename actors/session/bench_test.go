@@ -18,14 +18,14 @@ func echoServer(request, response []byte) tdstest.Script {
 		afterReset := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, append(ack, response[tds.HeaderSize:]...))
 		for {
 			if _, err := io.ReadFull(c.Conn(), got); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 			out := response
 			if tds.Status(got[1])&tds.StatusReset != 0 {
 				out = afterReset
 			}
 			if _, err := c.Conn().Write(out); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 		}
 	}}
@@ -95,7 +95,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 				cfg.Encryption, cfg.TLS = tds.EncryptOn, n.clientTLS()
 				c = n.connect(cfg)
 			case "MARS":
-				c = tdstest.NewClient(&framed{Conn: n.promisedMARS()})
+				c = tdstest.NewClient(&smpStream{Conn: n.loginWithMARS()})
 			default:
 				c = n.connect(cfg)
 			}
@@ -134,11 +134,11 @@ func BenchmarkIdleSession(b *testing.B) {
 	}
 	grown := func(addr string, cfg tdstest.ClientConfig) (total, stacks float64) {
 		conns := make([]net.Conn, sessions)
-		before, stacksBefore := inUse()
+		before, stacksBefore := memoryInUse()
 		for i := range conns {
 			conns[i] = connect(addr, cfg)
 		}
-		after, stacksAfter := inUse()
+		after, stacksAfter := memoryInUse()
 		for _, c := range conns {
 			_ = c.Close()
 		}
@@ -162,7 +162,7 @@ func BenchmarkIdleSession(b *testing.B) {
 				}
 				all, allStacks := grown(n.addr(), cfg)
 				total, stacks = all-direct, allStacks-directStacks
-				n.gone()
+				n.awaitNoClients()
 			}
 			b.ReportMetric(total, "B/session")
 			b.ReportMetric(stacks, "stackB/session")

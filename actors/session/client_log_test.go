@@ -21,27 +21,27 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// logBook is a log buffer that is safe for concurrent reads and writes.
-type logBook struct {
+// logBuffer is a log buffer that is safe for concurrent reads and writes.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logBook) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *logBook) lines() []string {
+func (l *logBuffer) lines() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Split(strings.TrimSpace(l.b.String()), "\n")
 }
 
-// logged makes a node log at info level, sampling one in sample clients.
-func (n *node) logged(sample int, slow time.Duration) *logBook {
-	l := &logBook{}
+// captureLog makes a node log at info level, sampling one in sample clients.
+func (n *node) captureLog(sample int, slow time.Duration) *logBuffer {
+	l := &logBuffer{}
 	n.log.to(l)
 	r := *n.srv.Routing.Load()
 	r.ClientSample, r.ClientSlow = sample, slow
@@ -49,7 +49,7 @@ func (n *node) logged(sample int, slow time.Duration) *logBook {
 	return l
 }
 
-func value(t *testing.T, line, name string) string {
+func logField(t *testing.T, line, name string) string {
 	t.Helper()
 	_, rest, ok := strings.Cut(line, " "+name+"=")
 	if !ok {
@@ -70,7 +70,7 @@ func TestClientLine(t *testing.T) {
 					o.transaction = transactionSettings()
 				}
 			})
-			log := n.logged(1, 0)
+			log := n.captureLog(1, 0)
 			holder := n.connect(credentials())
 			r, err := holder.Query("BEGIN TRAN")
 			if err != nil || r.Err() != nil {
@@ -92,13 +92,13 @@ func TestClientLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			_ = waiter.Close()
-			n.gone()
+			n.awaitNoClients()
 			lines := log.lines()
 			if len(lines) != 2 {
 				t.Fatalf("%d lines: %q", len(lines), lines)
 			}
 			first, second := lines[0], lines[1]
-			if value(t, first, "waits") != "0" { // the sessions end concurrently, so either may be logged first
+			if logField(t, first, "waits") != "0" { // the sessions end concurrently, so either may be logged first
 				first, second = second, first
 			}
 			for line, want := range map[string][]string{
@@ -106,20 +106,20 @@ func TestClientLine(t *testing.T) {
 				second: {"client_left", "1", "", "1", "u", "b1"},
 			} {
 				for i, name := range []string{"reason", "requests", "queued", "waits", "user", "bucket"} {
-					if got := value(t, line, name); got != want[i] && want[i] != "" {
+					if got := logField(t, line, name); got != want[i] && want[i] != "" {
 						t.Errorf("%s is %s, want %s, in %s", name, got, want[i], line)
 					}
 				}
 				for _, name := range []string{"bytes_in", "bytes_out", "lasted"} {
-					if got := value(t, line, name); got == "0" || got == "0s" {
+					if got := logField(t, line, name); got == "0" || got == "0s" {
 						t.Errorf("%s is %s in %s", name, got, line)
 					}
 				}
 			}
-			if q, err := time.ParseDuration(value(t, second, "queued")); err != nil || q < 20*time.Millisecond || q > testwait.Timeout {
+			if q, err := time.ParseDuration(logField(t, second, "queued")); err != nil || q < 20*time.Millisecond || q > testwait.Timeout {
 				t.Errorf("queued for %v, %v", q, err)
 			}
-			if d, err := time.ParseDuration(value(t, first, "in_transaction")); err != nil || d < 20*time.Millisecond {
+			if d, err := time.ParseDuration(logField(t, first, "in_transaction")); err != nil || d < 20*time.Millisecond {
 				t.Errorf("in a transaction for %v, %v", d, err)
 			}
 		})
@@ -129,16 +129,16 @@ func TestClientLine(t *testing.T) {
 // Clients are logged at the sample rate, and always if they failed or waited long.
 func TestClientSample(t *testing.T) {
 	t.Parallel()
-	var out logBook
-	s := sampled(t, &out, 3, time.Second)
+	var out logBuffer
+	s := newSampledSession(t, &out, 3, time.Second)
 	for range 9 {
 		s.logEnd(nil)
 	}
 	if n := len(out.lines()); n != 3 {
 		t.Errorf("%d of 9 are logged, not each third", n)
 	}
-	var rest logBook
-	s = sampled(t, &rest, 0, time.Second)
+	var rest logBuffer
+	s = newSampledSession(t, &rest, 0, time.Second)
 	s.logEnd(nil)
 	s.logEnd(errors.New("torn"))
 	s.conn.Usage.BeginWait(nil)
@@ -149,7 +149,7 @@ func TestClientSample(t *testing.T) {
 	}
 }
 
-func sampled(t *testing.T, out io.Writer, sample int, slow time.Duration) *Session {
+func newSampledSession(t *testing.T, out io.Writer, sample int, slow time.Duration) *Session {
 	t.Helper()
 	c, _ := tdstest.Pair(t)
 	srv := &Server{Log: slog.New(slog.NewTextHandler(out, nil)), Metrics: new(Metrics)}
@@ -162,7 +162,7 @@ func sampled(t *testing.T, out io.Writer, sample int, slow time.Duration) *Sessi
 
 // Logging allocates nothing for a client that is not sampled.
 func TestUnsampledClientsCostNothing(t *testing.T) {
-	s := sampled(t, io.Discard, 1<<30, time.Hour)
+	s := newSampledSession(t, io.Discard, 1<<30, time.Hour)
 	if n := testing.AllocsPerRun(100, func() { s.logEnd(nil) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -189,7 +189,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 					o.transaction = transactionSettings()
 				}
 			})
-			log := n.logged(0, 20*time.Millisecond)
+			log := n.captureLog(0, 20*time.Millisecond)
 			if !opening {
 				holder := n.connect(credentials())
 				if r, err := holder.Query("BEGIN TRAN"); err != nil || r.Err() != nil {
@@ -216,15 +216,15 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 			dialing.Wait()
 			eventually(t, "it is logged", func() bool { return strings.Contains(log.lines()[0], "reason=") })
 			line := log.lines()[0]
-			if got := value(t, line, "reason"); got != "client_left" {
+			if got := logField(t, line, "reason"); got != "client_left" {
 				t.Errorf("%s pooling: %s", pooling, line)
 			}
 			name, other := "queued", "connecting"
 			if opening {
 				name, other = other, name
 			}
-			long, err1 := time.ParseDuration(value(t, line, name))
-			short, err2 := time.ParseDuration(value(t, line, other))
+			long, err1 := time.ParseDuration(logField(t, line, name))
+			short, err2 := time.ParseDuration(logField(t, line, other))
 			if err1 != nil || err2 != nil || long < 50*time.Millisecond || short >= long {
 				t.Errorf("%s pooling, %s is %v, %s is %v: %s", pooling, name, long, other, short, line)
 			}

@@ -35,7 +35,7 @@ func TestSlowRequestHoldsNoConnection(t *testing.T) {
 	}
 	took += time.Since(begin)
 	_ = c.Close()
-	n.gone()
+	n.awaitNoClients()
 	top := n.srv.Metrics.Tenants.Top(tenantstats.Use, 1, nil).Tenants
 	if len(top) != 1 || top[0].Used > (took+pause/2).Seconds() {
 		t.Errorf("the client had a connection for %+v, and requests for %v", top, took)

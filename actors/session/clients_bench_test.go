@@ -28,7 +28,7 @@ func busyServer(login time.Duration, resets *atomic.Int64) tdstest.Script {
 		for {
 			m, err := c.Receive()
 			if err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 			var body []byte
 			if m.Status&tds.StatusReset != 0 {
@@ -36,14 +36,14 @@ func busyServer(login time.Duration, resets *atomic.Int64) tdstest.Script {
 				resets.Add(1)
 			}
 			if q, err := tds.DecodeSQLBatch(m.Payload, c.Version); err == nil && q.Text == statement.ReadBack {
-				if err := c.Reply(append(body, textAnswer("0|2147483647|-1|7|mdy|2|us_english|app")(c)...)); err != nil {
-					return hangup(err)
+				if err := c.Reply(append(body, textResponse("0|2147483647|-1|7|mdy|2|us_english|app")(c)...)); err != nil {
+					return ignoreDisconnect(err)
 				}
 				continue
 			}
 			testwait.Pause(context.Background(), 5*time.Millisecond+rand.N(5*time.Millisecond))
 			if err := c.Reply(tds.Done{}.Append(body, c.Version)); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 		}
 	}}

@@ -27,7 +27,7 @@ var endings = map[string]func(net.Conn){
 func TestClientVanishesWhileRunning(t *testing.T) {
 	t.Parallel()
 	for name, leave := range endings {
-		for how, end := range map[string]func(*tdstest.ServerConn) error{"two messages": inTwo, "merged": reply(tds.DoneError | tds.DoneAttention)} {
+		for how, end := range map[string]func(*tdstest.ServerConn) error{"two messages": cancelInTwoMessages, "merged": reply(tds.DoneError | tds.DoneAttention)} {
 			t.Run(name+" "+how, func(t *testing.T) {
 				s := newServer(t, sqlServer(interruptible(end)))
 				n := startNode(t, s.Addr(), nil)
@@ -35,7 +35,7 @@ func TestClientVanishesWhileRunning(t *testing.T) {
 				startSlow(t, s, c)
 				leave(c.Conn())
 				s.WaitReceived(tds.PacketAttention, 1)
-				n.gauges(1, 1, 0)
+				n.awaitGauges(1, 1, 0)
 				query(t, n.connect(credentials()), "next")
 				if k := len(received(s, tds.PacketLogin7)); k != 1 {
 					t.Errorf("%d backend logins", k)
@@ -66,13 +66,13 @@ func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 				for {
 					select {
 					case <-stop:
-						if err := inTwo(c); err != nil {
+						if err := cancelInTwoMessages(c); err != nil {
 							return err
 						}
 						return loop(answerAll)(c)
 					default:
 						if _, err := c.Conn().Write(row); err != nil {
-							return hangup(err)
+							return ignoreDisconnect(err)
 						}
 					}
 				}
@@ -92,7 +92,7 @@ func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 				leave(c.Conn())
 			}
 			<-stop
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 		})
 	}
 }
@@ -106,7 +106,7 @@ func TestClientVanishesBetweenRequests(t *testing.T) {
 			c := n.connect(credentials())
 			query(t, c, "SELECT n")
 			leave(c.Conn())
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 			if k := len(received(s, tds.PacketAttention)); k != 0 {
 				t.Errorf("%d attentions", k)
 			}
@@ -130,7 +130,7 @@ func TestClientVanishesMidRequest(t *testing.T) {
 				return n.srv.Routing.Load().Buckets["b1"].Metrics.ClientPackets[tds.PacketSQLBatch].(*count).get() == 1
 			})
 			leave(c.Conn())
-			n.gauges(0, 0, 0)
+			n.awaitGauges(0, 0, 0)
 			eventually(t, "the server's connection ends", func() bool { return s.Open() == 0 })
 			if len(received(s, tds.PacketSQLBatch)) != 0 {
 				t.Error("the server got a whole request")
@@ -149,7 +149,7 @@ func TestClientVanishesMidHeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // When the server dies, the client gets an error if no response has begun, and is disconnected
@@ -191,12 +191,12 @@ func TestBackendDies(t *testing.T) {
 						t.Fatal(err)
 					}
 					close(read)
-				} else if r, err := c.Read(); err != nil || !slices.Equal(numbers(r), []int32{50007}) {
-					t.Fatalf("got %v, %v", numbers(r), err)
+				} else if r, err := c.Read(); err != nil || !slices.Equal(errorNumbers(r), []int32{50007}) {
+					t.Fatalf("got %v, %v", errorNumbers(r), err)
 				}
-				closed(t, c)
-				n.gauges(0, 0, 0)
-				n.gone()
+				expectClosed(t, c)
+				n.awaitGauges(0, 0, 0)
+				n.awaitNoClients()
 				if n.errors.get("backend_lost") != 1 {
 					t.Errorf("counted %d times", n.errors.get("backend_lost"))
 				}
@@ -220,8 +220,8 @@ func TestBackendDiesWhileIdle(t *testing.T) {
 			c := n.connect(credentials())
 			query(t, c, "SELECT n")
 			close(die)
-			closed(t, c)
-			n.gauges(0, 0, 0)
+			expectClosed(t, c)
+			n.awaitGauges(0, 0, 0)
 			if n.errors.get("backend_lost") != 1 {
 				t.Errorf("counted %d times", n.errors.get("backend_lost"))
 			}
@@ -239,11 +239,11 @@ func TestBackendDiesInThePool(t *testing.T) {
 	}}, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	_ = n.connect(credentials()).Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	close(die)
 	<-dead
 	query(t, n.connect(credentials()), "SELECT n")
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 }
 
 // The server dies without reading a request that exceeds the socket buffers. The client can finish
@@ -266,11 +266,11 @@ func TestBackendDiesMidRequest(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, err := c.Read()
-			if err != nil || !slices.Equal(numbers(r), []int32{50007}) {
-				t.Fatalf("got %v, %v", numbers(r), err)
+			if err != nil || !slices.Equal(errorNumbers(r), []int32{50007}) {
+				t.Fatalf("got %v, %v", errorNumbers(r), err)
 			}
-			closed(t, c)
-			n.gauges(0, 0, 0)
+			expectClosed(t, c)
+			n.awaitGauges(0, 0, 0)
 		})
 	}
 }
@@ -285,9 +285,9 @@ func TestStalledDrain(t *testing.T) {
 	startSlow(t, s, c)
 	_ = c.Close()
 	s.WaitReceived(tds.PacketAttention, 1)
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 	query(t, n.connect(credentials()), "next")
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 }
 
 // The server dies after the client has disconnected.
@@ -298,5 +298,5 @@ func TestBackendDiesDuringDrain(t *testing.T) {
 	c := n.connect(credentials())
 	startSlow(t, s, c)
 	_ = c.Close()
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 }

@@ -18,7 +18,7 @@ type Directory interface {
 
 // awaitDirectory delays a login, at most once, if it may belong to a new tenant. The login is routed
 // afterwards.
-func (s *Session) awaitDirectory(r *Routing, m *loggedIn) bool {
+func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 	if r.Directory == nil || m.reread {
 		return false
 	}
@@ -40,10 +40,10 @@ func (s *Session) noteAccepted() {
 	}
 }
 
-// misplaced returns the bucket of a database that a client creates, if that bucket has a different
+// bucketIfMisplaced returns the bucket of a database that a client creates, if that bucket has a different
 // server from the client's. The directory takes precedence, because a route may have chosen the
 // server for the client that provisions tenants.
-func (s *Server) misplaced(c *client.Profile, database string) (bucket string) {
+func (s *Server) bucketIfMisplaced(c *client.Profile, database string) (bucket string) {
 	who := c.Client()
 	who.Database = database
 	if d := s.Routing.Load().Directory; d != nil {

@@ -43,8 +43,8 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 
 			n.srv.DrainBy(time.Now().Add(time.Hour))
 			n.srv.Drain()
-			closed(t, chained)
-			closed(t, chainedByText)
+			expectClosed(t, chained)
+			expectClosed(t, chainedByText)
 			eventually(t, "the others have been idle for longer than a drain waits otherwise", func() bool {
 				found, _ := n.srv.List("", ByAge, 10)
 				for _, c := range found {
@@ -58,9 +58,9 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 				query(t, c, "SELECT n")
 			}
 			manage(begun, tds.TransMgr{Type: tds.TMCommit})
-			closed(t, begun)
+			expectClosed(t, begun)
 			query(t, begunByText, "COMMIT TRAN")
-			closed(t, begunByText)
+			expectClosed(t, begunByText)
 
 			n.srv.DrainBy(time.Now())
 			eventually(t, "all have gone at the deadline", func() bool {

@@ -24,7 +24,7 @@ func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 	stays := n.connect(credentials())
 	cfg := credentials()
 	cfg.Login.Version, cfg.Login.Features = tds.V74, []tds.Feature{{ID: tds.FeatureSessionRecovery}}
-	const clients = drainStep + 5
+	const clients = minDrainBatch + 5
 	for range clients {
 		c := n.connect(cfg)
 		defer func() {
@@ -34,7 +34,7 @@ func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 		}()
 	}
 	n.srv.Drain()
-	eventually(t, "the first have gone", func() bool { return n.srv.Connections() == 1+clients-drainStep })
+	eventually(t, "the first have gone", func() bool { return n.srv.Connections() == 1+clients-minDrainBatch })
 	if _, err := stays.Query("SELECT 1"); err != nil {
 		t.Errorf("a client that cannot go on elsewhere went first: %v", err)
 	}

@@ -40,7 +40,7 @@ func transactional(gate <-chan struct{}) handler {
 		case "wait":
 			<-gate
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	}
 }
 
@@ -66,9 +66,9 @@ func TestDrain(t *testing.T) {
 	s.WaitReceived(tds.PacketSQLBatch, 4)
 	eventually(t, "the silent client is here", func() bool { return len(n.srv.sessions.all()) == 6 })
 	n.srv.Drain()
-	closed(t, fresh)
-	closed(t, idle)
-	closed(t, silent)
+	expectClosed(t, fresh)
+	expectClosed(t, idle)
+	expectClosed(t, silent)
 	eventually(t, "three stay", func() bool { return n.srv.Connections() == 3 })
 	// A client in a transaction can keep sending requests.
 	query(t, inText, "SELECT n")
@@ -77,19 +77,19 @@ func TestDrain(t *testing.T) {
 	if r, err := busy.Read(); err != nil || r.Rows != 1 {
 		t.Errorf("got %d rows, %v", r.Rows, err)
 	}
-	closed(t, busy)
+	expectClosed(t, busy)
 	eventually(t, "two stay", func() bool { return n.srv.Connections() == 2 })
 	query(t, inText, "SELECT n")
 	query(t, inText, "COMMIT")
-	closed(t, inText)
+	expectClosed(t, inText)
 	if err := inTM.TransMgr(tds.TransMgr{Type: tds.TMCommit}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := inTM.Read(); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, inTM)
-	n.gauges(5, 5, 0)
+	expectClosed(t, inTM)
+	n.awaitGauges(5, 5, 0)
 }
 
 // A client sends its next request just as its session is drained. The backend must not be released
@@ -124,7 +124,7 @@ func TestDrainRacesRequests(t *testing.T) {
 		}
 		_ = c.Batch("y", tds.StatusReset)
 		_ = c.Close()
-		n.gone()
+		n.awaitNoClients()
 		eventually(t, "the backend is back", func() bool {
 			g := &n.governor.Gauges
 			return g.InUse() == 0 && g.Cleaning.Load() == 0 && g.Open.Load() == g.Unused()
@@ -137,19 +137,19 @@ func TestDrainRacesRequests(t *testing.T) {
 
 func TestKill(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, sqlServer(interruptible(inTwo)))
+	s := newServer(t, sqlServer(interruptible(cancelInTwoMessages)))
 	n := startNode(t, s.Addr(), nil)
 	idle, busy, silent := n.connect(credentials()), n.connect(credentials()), n.dial()
 	query(t, idle, "SELECT n")
 	startSlow(t, s, busy)
 	eventually(t, "three clients", func() bool { return len(n.srv.sessions.all()) == 3 })
 	n.srv.KillAll(refusal.Killed)
-	closed(t, idle)
-	closed(t, busy)
-	closed(t, silent)
+	expectClosed(t, idle)
+	expectClosed(t, busy)
+	expectClosed(t, silent)
 	s.WaitReceived(tds.PacketAttention, 1)
-	n.gone()
-	n.gauges(2, 2, 0)
+	n.awaitNoClients()
+	n.awaitGauges(2, 2, 0)
 }
 
 // A session is killed while its request is blocked, because the server does not read.
@@ -170,7 +170,7 @@ func TestKillWhileTheServerDoesNotRead(t *testing.T) {
 	eventually(t, "the request is under way", func() bool { return packets.get() > 0 })
 	n.srv.KillAll(refusal.Killed)
 	<-sent
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 }
 
 func TestSessionTimeout(t *testing.T) {
@@ -185,13 +185,13 @@ func TestSessionTimeout(t *testing.T) {
 	}
 	eventually(t, "the request runs", func() bool { return len(received(s, tds.PacketSQLBatch)) == 2 })
 	n.expire("one stays", func() bool { return n.srv.Connections() == 1 && n.errors.get(refusal.SessionExpired.String()) >= 2 })
-	closed(t, idle)
+	expectClosed(t, idle)
 	close(gate)
 	if r, err := busy.Read(); err != nil || r.Rows != 1 {
 		t.Errorf("got %d rows, %v", r.Rows, err)
 	}
-	closed(t, busy)
-	n.gauges(2, 2, 0)
+	expectClosed(t, busy)
+	n.awaitGauges(2, 2, 0)
 }
 
 // The actor stops without a notification that its client is gone. The backend must not stay leased, or
@@ -200,7 +200,7 @@ func TestActorStops(t *testing.T) {
 	t.Parallel()
 	for name, attach := range map[string]string{"pooled": "", "dedicated": "x.mdf"} {
 		t.Run(name, func(t *testing.T) {
-			s := newServer(t, sqlServer(interruptible(inTwo)))
+			s := newServer(t, sqlServer(interruptible(cancelInTwoMessages)))
 			n := startNode(t, s.Addr(), nil)
 			cfg := credentials()
 			cfg.Login.AtchDBFile = attach
@@ -209,10 +209,10 @@ func TestActorStops(t *testing.T) {
 			for _, ref := range n.srv.sessions.all() {
 				ref.Stop(errTest)
 			}
-			closed(t, idle)
-			closed(t, busy)
-			n.gone()
-			n.gauges(0, 0, 0)
+			expectClosed(t, idle)
+			expectClosed(t, busy)
+			n.awaitNoClients()
+			n.awaitGauges(0, 0, 0)
 			eventually(t, "the server's connections end", func() bool { return s.Open() == 0 })
 		})
 	}
@@ -232,16 +232,16 @@ func TestPanicEndsOneSession(t *testing.T) {
 	other, victim := n.connect(credentials()), n.connect(credentials())
 	query(t, other, "SELECT n")
 	b := n.srv.Routing.Load().Buckets["b1"]
-	b.Metrics.ClientPackets[tds.PacketTransMgr] = bomb{}
+	b.Metrics.ClientPackets[tds.PacketTransMgr] = panickingCounter{}
 	if err := victim.TransMgr(tds.TransMgr{Type: tds.TMBegin}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, victim)
-	n.gauges(1, 0, 1)
+	expectClosed(t, victim)
+	n.awaitGauges(1, 0, 1)
 	query(t, other, "SELECT n")
 }
 
-type bomb struct{}
+type panickingCounter struct{}
 
-func (bomb) Inc()    { panic("bomb") }
-func (bomb) Add(int) { panic("bomb") }
+func (panickingCounter) Inc()    { panic("bomb") }
+func (panickingCounter) Add(int) { panic("bomb") }

@@ -12,7 +12,7 @@ import (
 // can be reset.
 func TestBackendThatFailsForEverybody(t *testing.T) {
 	t.Parallel()
-	poolings(t, func(t *testing.T, change func(*setup)) {
+	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 			spoilt := false
 			return loop(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -37,7 +37,7 @@ func TestBackendThatFailsForEverybody(t *testing.T) {
 		run := func(text string) bool {
 			t.Helper()
 			c := n.connect(credentials())
-			defer func() { _ = c.Close(); n.gone() }()
+			defer func() { _ = c.Close(); n.awaitNoClients() }()
 			r, err := c.Query(text)
 			if err != nil {
 				t.Fatal(err)

@@ -68,8 +68,8 @@ func (g *serverGate) advance(change func(*gateState)) *gateState {
 	return &next
 }
 
-// checked returns the state after checking the node's membership, which may change the state.
-func (g *serverGate) checked() (st *gateState, lapsed bool) {
+// checkedState returns the state after checking the node's membership, which may change the state.
+func (g *serverGate) checkedState() (st *gateState, lapsed bool) {
 	if st = g.state(); st.lapsed != nil && st.lapsed() {
 		return g.state(), true
 	}
@@ -78,7 +78,7 @@ func (g *serverGate) checked() (st *gateState, lapsed bool) {
 
 // Epoch implements client.Gate.
 func (g *serverGate) Epoch() uint32 {
-	st, _ := g.checked()
+	st, _ := g.checkedState()
 	return st.epoch
 }
 
@@ -114,16 +114,16 @@ const defaultPauseWait = 30 * time.Second
 
 // Check implements client.Gate. A client whose login has no route any more stays where it is.
 func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bool) client.Verdict {
-	st, lapsed := g.checked()
+	st, lapsed := g.checkedState()
 	who := c.Client()
-	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.hold(&subject), Lapsed: lapsed}
+	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.waitReason(&subject), Lapsed: lapsed}
 	if v.Pause == "" {
 		v.Pause = g.gate.stranded.check(st, who)
 	}
 	switch {
 	case v.Pause != "", st.serving == nil:
 	case st.serving() || hasBackend:
-		v.Pause = inDoubt
+		v.Pause = pausesUnknown
 	default: // if the node has no slots, the request waits in the bucket's queue and the client is checked again
 		v.Epoch = 0
 	}
@@ -143,7 +143,7 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 		at, server = to, r.Buckets[to].Server
 	}
 	for _, place := range subject.Others {
-		if moved := st.elsewhere(place, who, at, server); moved != "" {
+		if moved := st.describeIfElsewhere(place, who, at, server); moved != "" {
 			v.Moved, v.To, v.SameServer = moved, "", false
 		}
 	}
@@ -153,13 +153,13 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 // CheckPlace implements client.Gate.
 func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.Verdict) {
 	st, who := g.state(), c.Client()
-	v.Pause = st.hold(&gate.Client{Database: place.Name})
-	v.Moved = st.elsewhere(place, who, who.Bucket, c.Bucket().Server.Value())
+	v.Pause = st.waitReason(&gate.Client{Database: place.Name})
+	v.Moved = st.describeIfElsewhere(place, who, who.Bucket, c.Bucket().Server.Value())
 	return v
 }
 
-// elsewhere describes the location of a database if it is not on the given server.
-func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server string) string {
+// describeIfElsewhere describes the location of a database if it is not on the given server.
+func (st *gateState) describeIfElsewhere(place gate.Place, who Client, bucket, server string) string {
 	r, l := st.routing, routedLogin(who)
 	l.Database = place.Name
 	home, recorded := st.home(Pause{Kind: PauseDatabase, Name: place.Name})
@@ -168,7 +168,7 @@ func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server stri
 		return fmt.Sprintf("database %q is on bucket %s", place.Name, to)
 	}
 	who.Database = place.Name
-	if recorded && !place.System() && r.outdated(bucket, who, home) {
+	if recorded && !place.System() && r.isFormerHome(bucket, who, home) {
 		return fmt.Sprintf("database %q is on bucket %s", place.Name, home.Bucket)
 	}
 	return ""
@@ -244,8 +244,8 @@ func (g *serverGate) Moved(c *client.Conn) {
 	}
 }
 
-// holdLogin makes a login wait if a pause applies to it. It is routed afterwards.
-func (s *Session) holdLogin(m *loggedIn) bool {
+// delayPausedLogin makes a login wait if a pause applies to it. It is routed afterwards.
+func (s *Session) delayPausedLogin(m *loginReceived) bool {
 	g := (*serverGate)(s.srv)
 	st := g.state()
 	if st.pauses.Empty() && st.homes == nil && st.serving == nil {

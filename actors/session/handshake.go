@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/mars"
 )
 
-// greet reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
+// runHandshake reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
 // over from then on, because the TLS handshake has grown this one's stack.
-func (s *Session) greet(socket net.Conn) {
+func (s *Session) runHandshake(socket net.Conn) {
 	srv, conn := s.srv, s.conn
 	offer := login.Offer{
 		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.MARS.Limit > 0,
@@ -57,7 +57,7 @@ func (s *Session) greet(socket net.Conn) {
 		hello.Login.HostName, _, _ = net.SplitHostPort(from.String())
 	}
 	conn.Greeted(greeting)
-	if s.ref.Tell(loggedIn{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate, identified: identified, refused: refused}) != nil {
+	if s.ref.Tell(loginReceived{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate, identified: identified, refused: refused}) != nil {
 		conn.Close(bucket.Unused, errors.New("the node is shutting down"))
 		return
 	}

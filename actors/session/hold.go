@@ -20,7 +20,7 @@ type (
 	Homes = gate.Homes
 )
 
-const inDoubt = "this node cannot read the fleet's list of pauses"
+const pausesUnknown = "this node cannot read the fleet's list of pauses"
 
 // SetHolds replaces the pauses in force and the recorded homes in one step. homes may be nil.
 func (s *Server) SetHolds(pauses []Pause, homes Homes) {
@@ -35,12 +35,12 @@ func (s *Server) WatchMembership(lapsed func() bool) {
 
 // HoldOf returns why a login's requests must wait now, or "" if they need not.
 func (s *Server) HoldOf(who Client) string {
-	st, _ := (*serverGate)(s).checked()
+	st, _ := (*serverGate)(s).checkedState()
 	_, stranded := st.stranded(who)
-	if why := cmp.Or(st.hold(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}), stranded); why != "" || st.serving == nil {
+	if why := cmp.Or(st.waitReason(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}), stranded); why != "" || st.serving == nil {
 		return why
 	}
-	return inDoubt
+	return pausesUnknown
 }
 
 func (st *gateState) home(tenant Pause) (Home, bool) {
@@ -50,8 +50,8 @@ func (st *gateState) home(tenant Pause) (Home, bool) {
 	return st.homes(tenant)
 }
 
-// hold returns why a client must wait, or "" if it need not.
-func (st *gateState) hold(c *gate.Client) string {
+// waitReason returns why a client must wait, or "" if it need not.
+func (st *gateState) waitReason(c *gate.Client) string {
 	if p, paused := st.pauses.Match(c); paused {
 		return "an operator has paused " + p.String()
 	}
@@ -92,7 +92,7 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	if routed.Bucket == home.Bucket {
 		return ""
 	}
-	if r.leadsHome(routed, home) {
+	if r.usesHomeServer(routed, home) {
 		return ""
 	}
 	to := "bucket " + routed.Bucket
@@ -102,8 +102,8 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	return fmt.Sprintf("%v has moved to bucket %s, but this node routes it to %s", tenant, home.Bucket, to)
 }
 
-// leadsHome reports whether a bucket uses the same server as a tenant's home.
-func (r *Routing) leadsHome(bucket, home Home) bool {
+// usesHomeServer reports whether a bucket uses the same server as a tenant's home.
+func (r *Routing) usesHomeServer(bucket, home Home) bool {
 	var current Home
 	for _, b := range r.Buckets {
 		if strings.EqualFold(b.ID, home.Bucket) || current.Bucket == "" && strings.EqualFold(b.FormerID, home.Bucket) {

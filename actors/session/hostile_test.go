@@ -31,9 +31,9 @@ func login7(change func([]byte)) []byte {
 
 const recordTypeHandshake = 0x16 // the first byte of a TLS handshake
 
-// helloOf returns TLS records with the beginning of a handshake message whose declared length is
+// partialClientHello returns TLS records with the beginning of a handshake message whose declared length is
 // size.
-func helloOf(size, have int) []byte {
+func partialClientHello(size, have int) []byte {
 	body := make([]byte, have)
 	body[0] = 1 // ClientHello
 	body[1], body[2], body[3] = byte(size>>16), byte(size>>8), byte(size)
@@ -47,7 +47,9 @@ func helloOf(size, have int) []byte {
 	return b
 }
 
-func wrapped(b []byte) []byte { return tds.AppendMessage(nil, tds.PacketPreLogin, 0, 0, 4096, b) }
+func wrapInPreLogin(b []byte) []byte {
+	return tds.AppendMessage(nil, tds.PacketPreLogin, 0, 0, 4096, b)
+}
 
 func TestHostileClients(t *testing.T) {
 	t.Parallel()
@@ -87,14 +89,14 @@ func TestHostileClients(t *testing.T) {
 		{"LOGIN7 user outside", plainHello, answered, login7(func(b []byte) { binary.LittleEndian.PutUint16(b[40:], 0xFFF0) }), false, true, "protocol"},
 		{"LOGIN7 for TDS 7.0", plainHello, answered, login7(func(b []byte) { binary.LittleEndian.PutUint32(b[4:], uint32(tds.V70)) }), false, true, "protocol"},
 		{"a batch instead of LOGIN7", plainHello, answered, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, []byte("x")), false, true, "protocol"},
-		{"garbage for wrapped TLS", tlsHello, answered, wrapped([]byte("this is no TLS record")), false, true, "tls"},
+		{"garbage for wrapped TLS", tlsHello, answered, wrapInPreLogin([]byte("this is no TLS record")), false, true, "tls"},
 		{"no packets for wrapped TLS", tlsHello, answered, []byte("this is no TDS packet"), false, true, "tls"},
-		{"wrapped ClientHello above the budget", tlsHello, answered, wrapped(helloOf(60000, 40000)), false, true, "tls"},
-		{"half a wrapped ClientHello", tlsHello, answered, wrapped(helloOf(16000, 10000)), false, true, "login_timeout"},
+		{"wrapped ClientHello above the budget", tlsHello, answered, wrapInPreLogin(partialClientHello(60000, 40000)), false, true, "tls"},
+		{"half a wrapped ClientHello", tlsHello, answered, wrapInPreLogin(partialClientHello(16000, 10000)), false, true, "login_timeout"},
 		{"garbage for strict TLS", append([]byte{recordTypeHandshake}, []byte("this is no TLS record")...), false, nil, false, true, "tls"},
-		{"strict ClientHello above the budget", helloOf(60000, 40000), false, nil, false, true, "tls"},
-		{"half a strict ClientHello", helloOf(16000, 10000), false, nil, false, true, "login_timeout"},
-		{"strict where it is off", helloOf(1000, 1000), false, nil, false, false, "strict_disabled"},
+		{"strict ClientHello above the budget", partialClientHello(60000, 40000), false, nil, false, true, "tls"},
+		{"half a strict ClientHello", partialClientHello(16000, 10000), false, nil, false, true, "login_timeout"},
+		{"strict where it is off", partialClientHello(1000, 1000), false, nil, false, false, "strict_disabled"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -126,7 +128,7 @@ func TestHostileClients(t *testing.T) {
 				_, _ = io.Copy(io.Discard, c) // read until the node disconnects
 			}
 			eventually(t, "dropped", func() bool { return n.dropped.total() == 1 })
-			n.gone()
+			n.awaitNoClients()
 			if n.dropped.get(tc.reason) != 1 {
 				t.Errorf("not dropped as %s but as %v", tc.reason, n.dropped.names())
 			}
@@ -147,7 +149,7 @@ func TestSlowClientIsDropped(t *testing.T) {
 			break
 		}
 	}
-	n.gone()
+	n.awaitNoClients()
 	if n.dropped.get("login_timeout") != 1 {
 		t.Error("not dropped for its login's time-out")
 	}
@@ -164,7 +166,7 @@ func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
 			return err
 		}
 		silent := n.dial()
-		closed(t, silent) // this takes as long as the timeout
+		expectClosed(t, silent) // this takes as long as the timeout
 		query(t, c, "SELECT n")
 		return nil
 	})
@@ -186,6 +188,6 @@ func TestGarbageInsideTLS(t *testing.T) {
 	if _, err := below.Write([]byte("this is no TLS record, and long enough to be seen as none")); err != nil {
 		t.Fatal(err)
 	}
-	n.gauges(1, 1, 0)
-	n.gone()
+	n.awaitGauges(1, 1, 0)
+	n.awaitNoClients()
 }

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// registered returns a Server with n sessions. One in 100 waits for a backend, and one in 1,000 is
+// serverWithSessions returns a Server with n sessions. One in 100 waits for a backend, and one in 1,000 is
 // pinned.
-func registered(n int) *Server {
+func serverWithSessions(n int) *Server {
 	var testRef Ref
 	srv := &Server{Node: "n1"}
 	b := &client.Bucket{ID: "b1"}
@@ -38,7 +38,7 @@ func registered(n int) *Server {
 // Find returns the first sessions in order, and keeps no more than requested.
 func TestFind(t *testing.T) {
 	t.Parallel()
-	srv := registered(5000)
+	srv := serverWithSessions(5000)
 	var top []ranked
 	for _, c := range []struct {
 		order Order
@@ -49,7 +49,7 @@ func TestFind(t *testing.T) {
 		{ByWait, 5000, func(r ranked) time.Duration { return r.time }},
 		{ByPinned, 5, func(r ranked) time.Duration { return r.time }},
 	} {
-		found, all := srv.first("", c.order, 7, nil)
+		found, all := srv.topSessions("", c.order, 7, nil)
 		if all != c.all || len(found) != min(7, c.all) {
 			t.Errorf("order %d: %d of %d", c.order, len(found), all)
 		}
@@ -61,19 +61,19 @@ func TestFind(t *testing.T) {
 	if top[0].time < 4000*time.Second {
 		t.Errorf("pinned longest for %v", top[0].time)
 	}
-	if found, all := srv.first("b2", ByAge, 7, nil); len(found) != 0 || all != 0 {
+	if found, all := srv.topSessions("b2", ByAge, 7, nil); len(found) != 0 || all != 0 {
 		t.Errorf("%d of another bucket", all)
 	}
-	if found, all := srv.first("b1", ByAge, 0, nil); len(found) != 0 || all != 5000 {
+	if found, all := srv.topSessions("b1", ByAge, 0, nil); len(found) != 0 || all != 5000 {
 		t.Errorf("none were asked for, %d of %d came", len(found), all)
 	}
 }
 
 // BenchmarkFind searches 300,000 sessions.
 func BenchmarkFind(b *testing.B) {
-	srv := registered(300_000)
+	srv := serverWithSessions(300_000)
 	b.ReportAllocs()
 	for b.Loop() {
-		srv.first("b1", ByWait, 200, nil)
+		srv.topSessions("b1", ByWait, 200, nil)
 	}
 }

@@ -24,7 +24,7 @@ const (
 // Find is List for the sessions that match; nil matches all. If only a MARS branch of a session
 // matches, the Info is that of the branch, as with Look.
 func (s *Server) Find(bucket string, order Order, n int, match func(Info) bool) (found []Info, all int) {
-	top, all := s.first(bucket, order, n, match)
+	top, all := s.topSessions(bucket, order, n, match)
 	found = make([]Info, len(top))
 	for i, r := range top {
 		found[i] = r.conn.Info()
@@ -47,7 +47,7 @@ func (s *Server) matchingBranches(match func(Info) bool) map[actor.ID]*client.Co
 	return found
 }
 
-func (s *Server) first(bucket string, order Order, n int, match func(Info) bool) (top []ranked, all int) {
+func (s *Server) topSessions(bucket string, order Order, n int, match func(Info) bool) (top []ranked, all int) {
 	now, branches := time.Now(), s.matchingBranches(match)
 	s.sessions.each(func(m member) {
 		r, ok := rank(m.conn.Status(now), order, bucket)

@@ -21,7 +21,7 @@ func startLegacy(t *testing.T, pooled bool, limits Timeouts) (n *node, direct *t
 		}
 	})
 	direct = connectDirectly(t, srv)
-	play(t, direct, "CREATE TABLE k (n int)",
+	runSteps(t, direct, "CREATE TABLE k (n int)",
 		"CREATE PROCEDURE opens AS SET NOCOUNT ON BEGIN TRAN",
 		"CREATE PROCEDURE aborts AS SET NOCOUNT ON ROLLBACK",
 		"CREATE PROCEDURE writes AS SET NOCOUNT ON INSERT k VALUES (1)",
@@ -80,19 +80,19 @@ func TestTDS71Drain(t *testing.T) {
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, direct := startLegacy(t, pooled, Timeouts{})
 		idle, busy := n.connect71(), n.connect71()
-		play(t, idle, "BEGIN TRAN DELETE k", "COMMIT")
-		play(t, busy, "SET IMPLICIT_TRANSACTIONS ON", "EXEC writes", "SAVE TRAN a", "DELETE k", "ROLLBACK TRAN a")
+		runSteps(t, idle, "BEGIN TRAN DELETE k", "COMMIT")
+		runSteps(t, busy, "SET IMPLICIT_TRANSACTIONS ON", "EXEC writes", "SAVE TRAN a", "DELETE k", "ROLLBACK TRAN a")
 		eventually(t, "the idle client has left", func() bool {
 			n.srv.Drain()
 			return n.srv.Connections() == 1
 		})
-		closed(t, idle)
-		play(t, busy, "INSERT k VALUES (2)", "IF @@TRANCOUNT > 0 COMMIT TRAN")
+		expectClosed(t, idle)
+		runSteps(t, busy, "INSERT k VALUES (2)", "IF @@TRANCOUNT > 0 COMMIT TRAN")
 		eventually(t, "the other has left", func() bool {
 			n.srv.Drain()
 			return n.srv.Connections() == 0
 		})
-		holds(t, direct, "(SELECT COUNT(*) FROM k) = 2")
+		assertCondition(t, direct, "(SELECT COUNT(*) FROM k) = 2")
 	})
 }
 
@@ -106,7 +106,7 @@ func TestTDS71Timeouts(t *testing.T) {
 			query(t, other, "SELECT 1 AS a")
 			_, _ = c.Query("EXEC opens INSERT k VALUES (1)") // error 266: the procedure leaves a transaction open
 			n.expire("the transaction has timed out", func() bool { return n.errors.get(cause.String()) == 1 })
-			eventually(t, "it is rolled back", func() bool { return answerTo(t, direct, "SELECT COUNT(*) AS n FROM k") == "0" })
+			eventually(t, "it is rolled back", func() bool { return queryScalar(t, direct, "SELECT COUNT(*) AS n FROM k") == "0" })
 			query(t, other, "SELECT 1 AS a")
 		})
 	}
@@ -118,8 +118,8 @@ func TestTDS71QueryTimeout(t *testing.T) {
 		n, _ := startLegacy(t, pooled, Timeouts{Query: 100 * time.Millisecond})
 		n.srv.KeepTime()
 		r, err := n.connect71().Query("WAITFOR DELAY '00:10'")
-		if err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueryTimeout)}) {
-			t.Errorf("got %v, %v", numbers(r), err)
+		if err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.QueryTimeout)}) {
+			t.Errorf("got %v, %v", errorNumbers(r), err)
 		}
 	})
 }

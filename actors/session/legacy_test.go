@@ -21,27 +21,27 @@ func TestAbandonedBulkLoad(t *testing.T) {
 	for _, inTransaction := range []bool{false, true} {
 		n, srv, _ := startPrepared(t, 1)
 		c := n.connect(credentials())
-		play(t, c, "CREATE TABLE k (n int)", "SET DATEFIRST 3")
+		runSteps(t, c, "CREATE TABLE k (n int)", "SET DATEFIRST 3")
 		if inTransaction {
-			play(t, c, "begin", "INSERT k VALUES (1)")
+			runSteps(t, c, "begin", "INSERT k VALUES (1)")
 		}
 		query(t, c, "INSERT BULK k (n int)")
 		if err := c.Attention(); err != nil {
 			t.Fatal(err)
 		}
-		statuses(t, c, 1)
+		readDoneStatuses(t, c, 1)
 		if got := srv.Stats().Attentions; got != 1 {
 			t.Errorf("the server got %d attentions", got)
 		}
 		if inTransaction {
-			play(t, c, "COMMIT")
-			holds(t, c, "EXISTS (SELECT 1 FROM k)")
+			runSteps(t, c, "COMMIT")
+			assertCondition(t, c, "EXISTS (SELECT 1 FROM k)")
 		}
-		if got := pinned(n); got != "" {
+		if got := pinReasons(n); got != "" {
 			t.Fatalf("in a transaction %v: pinned by %q", inTransaction, got)
 		}
-		holds(t, n.connect(credentials()), "@@DATEFIRST = 7")
-		holds(t, c, "@@DATEFIRST = 3")
+		assertCondition(t, n.connect(credentials()), "@@DATEFIRST = 7")
+		assertCondition(t, c, "@@DATEFIRST = 3")
 	}
 }
 
@@ -64,8 +64,8 @@ func TestCancelPinsOnlyForLastingState(t *testing.T) {
 		if err := c.Attention(); err != nil {
 			t.Fatal(err)
 		}
-		statuses(t, c, 2)
-		if got := pinned(n); got != want {
+		readDoneStatuses(t, c, 2)
+		if got := pinReasons(n); got != want {
 			t.Errorf("withdrawn %v: pinned by %q, want %q", withdrawn, got, want)
 		}
 	}

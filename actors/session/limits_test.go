@@ -8,19 +8,19 @@ import (
 
 // Limits and texts of the internal packages. Tests check them from the outside.
 const (
-	maxLogin     = 20 << 10 // bytes of a LOGIN7
-	maxLoginLegs = 16       // messages of a relayed login
-	maxJudged    = 64 << 10 // bytes of a request that are read before it gets a backend
-	maxKept      = 16 << 10 // bytes of the response to a probe
-	resetAlone   = "IF 1 = 0 SELECT 1"
-	whyEmpty     = "no statement has run in its transaction yet"
+	maxLogin         = 20 << 10 // bytes of a LOGIN7
+	maxLoginLegs     = 16       // messages of a relayed login
+	maxReadAhead     = 64 << 10 // bytes of a request that are read before it gets a backend
+	maxProbeResponse = 16 << 10 // bytes of the response to a probe
+	resetAlone       = "IF 1 = 0 SELECT 1"
+	whyEmpty         = "no statement has run in its transaction yet"
 
 	dbLibrary = "DB-Library"
 	freeTDS   = 0xf8f28306
 )
 
-// notLast clears the EOM bit of a message's last packet.
-func notLast(msg []byte) {
+// clearEOM clears the EOM bit of a message's last packet.
+func clearEOM(msg []byte) {
 	for n := 0; n < len(msg); n = int(binary.BigEndian.Uint16(msg[2:])) {
 		msg = msg[n:]
 	}

@@ -67,9 +67,9 @@ func TestLoginsAndEncryption(t *testing.T) {
 			}
 		})
 	}
-	n.gone()
-	plain.gone()
-	optional.gone()
+	n.awaitNoClients()
+	plain.awaitNoClients()
+	optional.awaitNoClients()
 	if n.srv.Metrics.LoginSeconds.(*count).get() != 6 {
 		t.Errorf("%d logins timed", n.srv.Metrics.LoginSeconds.(*count).get())
 	}
@@ -83,8 +83,8 @@ func TestLoginRequiresTLS(t *testing.T) {
 	if err := c.Connect(credentials()); !errors.Is(err, tds.ErrNoAgreement) {
 		t.Errorf("got %v", err)
 	}
-	closed(t, c)
-	n.gone()
+	expectClosed(t, c)
+	n.awaitNoClients()
 	if n.dropped.get("encryption") != 1 || len(s.Received()) != 0 {
 		t.Errorf("dropped %d, the server received %d messages", n.dropped.get("encryption"), len(s.Received()))
 	}
@@ -104,8 +104,8 @@ func TestWarmReuse(t *testing.T) {
 			query(t, c, "SELECT n")
 		}
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	}
 	for _, a := range answers[1:] {
 		if !bytes.Equal(a, answers[0]) {
@@ -131,7 +131,7 @@ func TestWrongPasswordNeverGetsAWarmBackend(t *testing.T) {
 	s := newServer(t, sqlServer(answerAll), tdstest.Script{plainBegin(), tdstest.LoginFail(words)}, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	_ = n.connect(credentials()).Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	cfg := credentials()
 	cfg.Login.Password = "guess"
 	c := n.dial()
@@ -139,8 +139,8 @@ func TestWrongPasswordNeverGetsAWarmBackend(t *testing.T) {
 	if e := (*tds.ServerError)(nil); !errors.As(err, &e) || e.Number != 18456 || e.Text != words.Text || e.Server != "sql1" {
 		t.Fatalf("got %v", err)
 	}
-	closed(t, c)
-	n.gauges(1, 1, 0)
+	expectClosed(t, c)
+	n.awaitGauges(1, 1, 0)
 	c = n.connect(credentials())
 	query(t, c, "SELECT n")
 	if k := len(received(s, tds.PacketLogin7)); k != 2 {
@@ -161,11 +161,11 @@ func TestNoRoute(t *testing.T) {
 	if err := c.Connect(cfg); err == nil {
 		t.Fatal("logged in")
 	}
-	if got := numbers(c.Login); !slices.Equal(got, []int32{4060, 50002}) {
+	if got := errorNumbers(c.Login); !slices.Equal(got, []int32{4060, 50002}) {
 		t.Errorf("errors %v", got)
 	}
-	closed(t, c)
-	n.gone()
+	expectClosed(t, c)
+	n.awaitNoClients()
 	if len(s.Received()) != 0 || n.dropped.get("no_route") != 1 {
 		t.Error("a server was asked, or nothing counted")
 	}
@@ -198,10 +198,10 @@ func TestMappedCredentials(t *testing.T) {
 		err := c.Connect(cfg)
 		logins := received(s, tds.PacketLogin7)[before:]
 		if tc.atServer == "" {
-			if got := numbers(c.Login); err == nil || !slices.Equal(got, []int32{18456, 50010}) || len(logins) > 0 {
+			if got := errorNumbers(c.Login); err == nil || !slices.Equal(got, []int32{18456, 50010}) || len(logins) > 0 {
 				t.Errorf("%s: %v, %v, %d backend logins", tc.user, err, got, len(logins))
 			}
-			closed(t, c)
+			expectClosed(t, c)
 			continue
 		}
 		if err != nil || len(logins) != 1 {
@@ -223,18 +223,18 @@ func TestBackendUnavailable(t *testing.T) {
 	if err := c.Connect(credentials()); err == nil {
 		t.Fatal("logged in")
 	}
-	if got := numbers(c.Login); !slices.Equal(got, []int32{50003}) {
+	if got := errorNumbers(c.Login); !slices.Equal(got, []int32{50003}) {
 		t.Errorf("errors %v", got)
 	}
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 func TestQueueing(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
-		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: patience, MaxSize: 2}
+		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: generousTimeout, MaxSize: 2}
 	})
 	holder := n.connect(credentials())
 	query(t, holder, "SELECT n")
@@ -261,10 +261,10 @@ func TestQueueing(t *testing.T) {
 	waiting(2)
 	// The queue is full, so the next login gets an error.
 	c := n.dial()
-	if err := c.Connect(credentials()); err == nil || !slices.Equal(numbers(c.Login), []int32{50005}) {
-		t.Errorf("got %v, %v", err, numbers(c.Login))
+	if err := c.Connect(credentials()); err == nil || !slices.Equal(errorNumbers(c.Login), []int32{50005}) {
+		t.Errorf("got %v, %v", err, errorNumbers(c.Login))
 	}
-	closed(t, c)
+	expectClosed(t, c)
 	_ = leaves.Close()
 	waiting(1)
 	// An attention makes no sense before the login is answered.
@@ -273,7 +273,7 @@ func TestQueueing(t *testing.T) {
 	if err := odd.Attention(); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, odd)
+	expectClosed(t, odd)
 	waiting(1)
 	_ = holder.Close()
 	if r, err := stays.Read(); err != nil || r.Err() != nil {
@@ -293,10 +293,10 @@ func TestQueueTimeout(t *testing.T) {
 	})
 	n.connect(credentials())
 	c := n.dial()
-	if err := c.Connect(credentials()); err == nil || !slices.Equal(numbers(c.Login), []int32{50004}) {
-		t.Errorf("got %v, %v", err, numbers(c.Login))
+	if err := c.Connect(credentials()); err == nil || !slices.Equal(errorNumbers(c.Login), []int32{50004}) {
+		t.Errorf("got %v, %v", err, errorNumbers(c.Login))
 	}
-	closed(t, c)
+	expectClosed(t, c)
 }
 
 // The password of a login that cannot be pooled must reach the server.
@@ -312,9 +312,9 @@ func TestDedicatedPasswordLogin(t *testing.T) {
 	if err != nil || l.Password != "p" || l.AtchDBFile != "x.mdf" || l.ServerName != "srv.example" {
 		t.Errorf("the server got %v, password %v, %v", l, l.Password == "p", err)
 	}
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	_ = c.Close()
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 	eventually(t, "the server's connection ends", func() bool { return s.Open() == 0 })
 }
 
@@ -324,8 +324,8 @@ func TestServerRefusesWithBackendTLSOff(t *testing.T) {
 	s := newServer(t, tdstest.Script{tdstest.Begin(tdstest.Handshake{Encryption: tds.EncryptRequired, Certificate: &cert})})
 	n := startNode(t, s.Addr(), func(o *setup) { o.target.Encryption = backend.EncryptOff })
 	c := n.dial()
-	if err := c.Connect(credentials()); err == nil || !slices.Equal(numbers(c.Login), []int32{50003}) {
-		t.Errorf("got %v, %v", err, numbers(c.Login))
+	if err := c.Connect(credentials()); err == nil || !slices.Equal(errorNumbers(c.Login), []int32{50003}) {
+		t.Errorf("got %v, %v", err, errorNumbers(c.Login))
 	}
 	_ = s.Wait(1)
 }
@@ -342,11 +342,11 @@ func TestClearLoginIsToldToEncrypt(t *testing.T) {
 		t.Fatalf("got %v, %v", got.Encryption, err)
 	}
 	r, err := c.SendLogin(tds.Login7{Version: tds.V74, UserName: "u", Password: "p"})
-	if got := numbers(r); len(got) != 1 || got[0] != int32(refusal.EncryptionRequired) {
+	if got := errorNumbers(r); len(got) != 1 || got[0] != int32(refusal.EncryptionRequired) {
 		t.Errorf("told %v, %v", got, err)
 	}
-	closed(t, c)
-	n.gone()
+	expectClosed(t, c)
+	n.awaitNoClients()
 	if n.dropped.get("encryption") != 1 || len(s.Received()) != 0 {
 		t.Errorf("dropped %d, the server received %d messages", n.dropped.get("encryption"), len(s.Received()))
 	}
@@ -372,10 +372,10 @@ func TestLoginWithoutPreLogin(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !tc.served {
-			if got := numbers(r); !slices.Equal(got, []int32{int32(refusal.EncryptionRequired)}) {
+			if got := errorNumbers(r); !slices.Equal(got, []int32{int32(refusal.EncryptionRequired)}) {
 				t.Errorf("offer %d: told %v", tc.offer, got)
 			}
-			closed(t, c)
+			expectClosed(t, c)
 			continue
 		}
 		if r.Err() != nil {

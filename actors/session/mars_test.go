@@ -16,15 +16,15 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// framed is one stream of a client with MARS, without a goroutine of its own. Its reads
+// smpStream is one stream of a client with MARS, without a goroutine of its own. Its reads
 // are of a known length.
-type framed struct {
+type smpStream struct {
 	net.Conn
 	seq, got uint32
 	frame    []byte
 }
 
-func (f *framed) Write(packet []byte) (int, error) {
+func (f *smpStream) Write(packet []byte) (int, error) {
 	f.frame = f.frame[:0]
 	if f.seq == 0 {
 		f.frame = smp.Header{Flag: smp.Syn, Length: smp.HeaderSize, Window: smp.Window}.Append(f.frame)
@@ -35,7 +35,7 @@ func (f *framed) Write(packet []byte) (int, error) {
 	return len(packet), err
 }
 
-func (f *framed) Read(b []byte) (int, error) {
+func (f *smpStream) Read(b []byte) (int, error) {
 	for {
 		var head [smp.HeaderSize]byte
 		h, err := smp.ReadHeader(f.Conn, &head)
@@ -49,15 +49,15 @@ func (f *framed) Read(b []byte) (int, error) {
 	}
 }
 
-// multiplexed logs a client in with MARS.
-func (n *node) multiplexed() *smp.Mux {
-	m := smp.New(n.promisedMARS(), smp.Client, 0)
+// connectMux logs a client in with MARS.
+func (n *node) connectMux() *smp.Mux {
+	m := smp.New(n.loginWithMARS(), smp.Client, 0)
 	n.t.Cleanup(func() { _ = m.Close() })
 	return m
 }
 
-// promisedMARS logs in a client that sends SMP frames from then on.
-func (n *node) promisedMARS() net.Conn {
+// loginWithMARS logs in a client that sends SMP frames from then on.
+func (n *node) loginWithMARS() net.Conn {
 	n.t.Helper()
 	c := n.dial()
 	h := tds.ClientHandshake{Encryption: tds.EncryptNotSupported, MARS: true, Budget: 1 << 16}
@@ -100,7 +100,7 @@ func TestIdleClientsWithMARSAreParked(t *testing.T) {
 			n.park(10 * time.Millisecond)
 			var clients []*smp.Mux
 			for range 4 {
-				clients = append(clients, n.multiplexed())
+				clients = append(clients, n.connectMux())
 			}
 			for range 3 {
 				eventually(t, "all are parked", func() bool { return n.parkedSessions() == len(clients) })
@@ -123,7 +123,7 @@ func TestIdleClientsWithMARSAreParked(t *testing.T) {
 			n.srv.Kill(n.srv.sessions.all()[0].ID(), refusal.Killed)
 			eventually(t, "the one that was killed is gone", func() bool { return n.srv.Connections() == 2 })
 			n.srv.Drain()
-			n.gone()
+			n.awaitNoClients()
 		})
 	}
 }
@@ -135,7 +135,7 @@ func TestParkingRacesRequestsOfStreams(t *testing.T) {
 	n.park(2 * time.Millisecond)
 	var wg sync.WaitGroup
 	for i := range 4 {
-		m := n.multiplexed()
+		m := n.connectMux()
 		for k := range 2 {
 			c := openStream(t, m)
 			wg.Go(func() {
@@ -176,7 +176,7 @@ func TestClientThatWaitsOnABranchIsNotIdle(t *testing.T) {
 	})
 	n.srv.KeepTime()
 	defer open()
-	client := n.multiplexed()
+	client := n.connectMux()
 	a, b := openStream(t, client), openStream(t, client)
 	if err := a.Batch("SELECT slow FROM t", 0); err != nil {
 		t.Fatal(err)

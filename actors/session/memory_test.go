@@ -21,8 +21,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// inUse returns the reachable memory and the stack memory, in bytes.
-func inUse() (total, stacks int64) {
+// memoryInUse returns the reachable memory and the stack memory, in bytes.
+func memoryInUse() (total, stacks int64) {
 	runtime.GC()
 	runtime.GC() // the contents of a sync.Pool survive one collection
 	var m runtime.MemStats
@@ -30,8 +30,8 @@ func inUse() (total, stacks int64) {
 	return int64(m.HeapAlloc + m.StackInuse), int64(m.StackInuse)
 }
 
-// unread returns how many received bytes are unread on the connections of a listening port.
-func unread(t testing.TB, port int) int {
+// unreadBytes returns how many received bytes are unread on the connections of a listening port.
+func unreadBytes(t testing.TB, port int) int {
 	t.Helper()
 	f, err := os.Open("/proc/net/tcp")
 	if err != nil {
@@ -55,8 +55,10 @@ func unread(t testing.TB, port int) int {
 	return sum
 }
 
-// parked reports whether the node has read all that clients have sent.
-func (n *node) parked() bool { return unread(n.t, n.listener.Addr().(*net.TCPAddr).Port) == 0 }
+// hasReadAllInput reports whether the node has read all that clients have sent.
+func (n *node) hasReadAllInput() bool {
+	return unreadBytes(n.t, n.listener.Addr().(*net.TCPAddr).Port) == 0
+}
 
 // A client that has not logged in costs less than 64 KiB, at whatever point it stops, including its
 // goroutine's whole stack.
@@ -113,8 +115,8 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 		{"half a PRELOGIN", []step{write(plainHello[:15])}},
 		{"PRELOGIN answered", []step{write(plainHello), read}},
 		{"the largest LOGIN7 but for a byte", []step{write(plainHello), read, write(large)}},
-		{"a wrapped ClientHello of 16 KB but for a byte", []step{write(tlsHello), read, write(wrapped(helloOf(15900, 15900)))}},
-		{"a strict ClientHello of 16 KB but for a byte", []step{write(helloOf(16000, 16000))}},
+		{"a wrapped ClientHello of 16 KB but for a byte", []step{write(tlsHello), read, write(wrapInPreLogin(partialClientHello(15900, 15900)))}},
+		{"a strict ClientHello of 16 KB but for a byte", []step{write(partialClientHello(16000, 16000))}},
 		{"wrapped TLS, no LOGIN7", []step{handshake(nil)}},
 		{"wrapped TLS, the largest LOGIN7 but for a byte", []step{handshake(large)}},
 	} {
@@ -127,9 +129,9 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 						_ = c.Close()
 					}
 				}
-				n.gone()
+				n.awaitNoClients()
 			}()
-			before, stacksBefore := inUse()
+			before, stacksBefore := memoryInUse()
 			for i := range conns {
 				c, err := net.Dial("tcp", n.addr())
 				if err != nil {
@@ -143,8 +145,8 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 					}
 				}
 			}
-			eventually(t, "all clients are parked", func() bool { return n.srv.Connections() == clients && n.parked() })
-			after, stacks := inUse()
+			eventually(t, "all clients are parked", func() bool { return n.srv.Connections() == clients && n.hasReadAllInput() })
+			after, stacks := memoryInUse()
 			each := (after - before) / clients
 			t.Logf("%.1f KiB a client, %.1f of it stack", float64(each)/1024, float64(stacks-stacksBefore)/clients/1024)
 			if each > most {

@@ -138,9 +138,9 @@ func rounds(n int) int {
 	return n
 }
 
-// patience replaces the default of each timeout that a busy machine could exceed. It is shorter
+// generousTimeout replaces the default of each timeout that a busy machine could exceed. It is shorter
 // than testwait.Timeout, so that a test fails with the node's error.
-const patience = testwait.Timeout * 3 / 4
+const generousTimeout = testwait.Timeout * 3 / 4
 
 // startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere"
 // have no route. It has the shipped defaults, except that it has long timeouts, encrypts nothing
@@ -149,10 +149,10 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	t.Helper()
 	d := configs.Defaults()
 	o := setup{
-		limit: 4, queue: bucket.QueueSettings{Timeout: patience, MaxSize: d.Proxy.MaxQueueSize},
-		loginTimeout: patience, cleanTimeout: patience, strict: d.TLS.Strict, mars: d.Proxy.MARSMemory << 20,
+		limit: 4, queue: bucket.QueueSettings{Timeout: generousTimeout, MaxSize: d.Proxy.MaxQueueSize},
+		loginTimeout: generousTimeout, cleanTimeout: generousTimeout, strict: d.TLS.Strict, mars: d.Proxy.MARSMemory << 20,
 		target: backend.Target{
-			Bucket: "b1", Address: address, ConnectTimeout: patience, CleanTimeout: patience,
+			Bucket: "b1", Address: address, ConnectTimeout: generousTimeout, CleanTimeout: generousTimeout,
 			KeepAlive: d.Proxy.ClientKeepAlive, ServerKeepAlive: d.Pool.ServerKeepAlive, DeadServerTimeout: d.Pool.DeadServerTimeout,
 			SkipResetCheck: !d.Pool.ResetCheck, ShareDatabases: d.Pool.ShareDatabases, Enclaves: new(backend.Enclaves),
 		},
@@ -301,8 +301,8 @@ func (n *node) timesOutInQueue(c *tdstest.Client, text string, d time.Duration) 
 	n.t.Helper()
 	n.withQueueTimeout(d, func() {
 		n.t.Helper()
-		if r, err := c.Query(text); err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueueTimeout)}) {
-			n.t.Errorf("got %v, %v, want a queue timeout", numbers(r), err)
+		if r, err := c.Query(text); err != nil || !slices.Equal(errorNumbers(r), []int32{int32(refusal.QueueTimeout)}) {
+			n.t.Errorf("got %v, %v, want a queue timeout", errorNumbers(r), err)
 		}
 	})
 }
@@ -313,8 +313,8 @@ func eventually(t testing.TB, what string, cond func() bool) {
 	testwait.Until(t, what, cond)
 }
 
-// gauges waits until the bucket has these numbers of connections open, idle and leased.
-func (n *node) gauges(open, idle, leased int64) {
+// awaitGauges waits until the bucket has these numbers of connections open, idle and leased.
+func (n *node) awaitGauges(open, idle, leased int64) {
 	n.t.Helper()
 	g := &n.governor.Gauges
 	reached := false
@@ -329,8 +329,8 @@ func (n *node) gauges(open, idle, leased int64) {
 	reached = true
 }
 
-// gone waits until no client is connected.
-func (n *node) gone() {
+// awaitNoClients waits until no client is connected.
+func (n *node) awaitNoClients() {
 	n.t.Helper()
 	eventually(n.t, "all sessions end", func() bool { return n.srv.Connections() == 0 })
 }
@@ -406,8 +406,8 @@ func query(t testing.TB, c *tdstest.Client, text string) tdstest.Response {
 	return r
 }
 
-// closed checks that the node has closed c's connection.
-func closed(t testing.TB, c *tdstest.Client) {
+// expectClosed checks that the node has closed c's connection.
+func expectClosed(t testing.TB, c *tdstest.Client) {
 	t.Helper()
 	if r, err := c.Read(); err == nil {
 		t.Fatalf("the connection lives on and gave %+v", r)
@@ -420,8 +420,8 @@ func asTimeout(err error, ne *net.Error) bool {
 	return errors.As(err, ne) && (*ne).Timeout()
 }
 
-// numbers returns the error numbers of a response.
-func numbers(r tdstest.Response) (all []int32) {
+// errorNumbers returns the error numbers of a response.
+func errorNumbers(r tdstest.Response) (all []int32) {
 	for _, e := range r.Errors() {
 		all = append(all, e.Number)
 	}

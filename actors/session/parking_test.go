@@ -64,7 +64,7 @@ func TestIdleSessionsAreParked(t *testing.T) {
 			n.srv.Kill(n.srv.sessions.all()[0].ID(), refusal.Killed)
 			eventually(t, "the one that was killed is gone", func() bool { return n.srv.Connections() == 4 })
 			n.srv.Drain()
-			n.gone()
+			n.awaitNoClients()
 			eventually(t, "nobody but the servers of idle backends is waited for", func() bool {
 				return int64(n.srv.Poller.Len()) == n.governor.Gauges.Open.Load()
 			})
@@ -81,8 +81,8 @@ func TestBackendDiesWhileItsClientIsParked(t *testing.T) {
 	query(t, c, "SELECT n")
 	eventually(t, "it is parked", func() bool { return n.parkedSessions() == 1 })
 	s.Close()
-	closed(t, c)
-	n.gone()
+	expectClosed(t, c)
+	n.awaitNoClients()
 }
 
 // Clients are unaffected if their sessions are parked repeatedly.
@@ -132,5 +132,5 @@ func TestWhoseRequestHasComeIsNotIdle(t *testing.T) {
 	if r, err := c.Read(); err != nil || r.Err() != nil {
 		t.Fatal(err, r.Err())
 	}
-	closed(t, c)
+	expectClosed(t, c)
 }

@@ -46,8 +46,8 @@ func dotnet() tdstest.ClientConfig {
 	return cfg
 }
 
-// encrypting is a server that agrees to column encryption, with an enclave.
-func encrypting(enclave bool) tdstest.Script {
+// columnEncryptionServer is a server that agrees to column encryption, with an enclave.
+func columnEncryptionServer(enclave bool) tdstest.Script {
 	login := func(c *tdstest.ServerConn) error {
 		asked, _ := c.Login.Feature(tds.FeatureColumnEncryption)
 		ack := asked
@@ -65,7 +65,7 @@ func TestDotnetIsPooled(t *testing.T) {
 	for name, share := range map[string]*TransactionSettings{"session": nil, "transaction": transactionSettings()} {
 		for _, enclave := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
-				s := newServer(t, encrypting(enclave))
+				s := newServer(t, columnEncryptionServer(enclave))
 				n := startNode(t, s.Addr(), func(o *setup) { o.transaction = share })
 				pins := &pinCounts{}
 				n.srv.Routing.Load().Buckets["b1"].Pins = pins
@@ -78,9 +78,9 @@ func TestDotnetIsPooled(t *testing.T) {
 						t.Errorf("enclave %v: %d are counted, shown are %+v", enclave, got, list)
 					}
 					_ = c.Close()
-					n.gone()
+					n.awaitNoClients()
 					if !enclave { // wait for the cleanup, so that the next client reuses the connection
-						n.gauges(1, 1, 0)
+						n.awaitGauges(1, 1, 0)
 					}
 					if got := pins.get(backend.UnpooledEnclaves); got != 0 {
 						t.Errorf("%d are still counted", got)

@@ -40,7 +40,7 @@ type pendingLogin struct {
 }
 
 // acquire routes and checks a login, and asks its bucket for a backend.
-func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
+func (s *Session) acquire(c *actor.Context[Msg], m *loginReceived) {
 	r, l := s.srv.Routing.Load(), m.login
 	err, unavailable := s.rejection, s.srv.unavailable.Load()
 	switch {
@@ -49,7 +49,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 		err = s.openConsole(r.Console, l)
 	case unavailable != nil:
 		err = &refusal.Error{Cause: refusal.NodeUnavailable, Detail: *unavailable}
-	case s.awaitDirectory(r, m), s.holdLogin(m):
+	case s.awaitDirectory(r, m), s.delayPausedLogin(m):
 	default:
 		s.pending = &pendingLogin{login7: l, certificate: m.certificate, identified: m.identified}
 		var b *Bucket
@@ -129,9 +129,9 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	case unpooled != "" && r.Mapping.On:
 		return &refusal.Error{Cause: refusal.LoginNotSupported, Detail: strings.ReplaceAll(unpooled, "_", " ") + " with auth.mode mapped"}
 	case unpooled != "":
-		return s.askDedicated(unpooled)
+		return s.requestDedicated(unpooled)
 	case resumes && passesRecovery:
-		return s.askDedicated(backend.UnpooledRecovery)
+		return s.requestDedicated(backend.UnpooledRecovery)
 	case p.transaction == nil || s.srv.Recovery == nil || !asksRecovery(l):
 	case p.identified != nil:
 		p.recoveryKeys = s.srv.identityRecovery(b.ID, p.identified.Identity, l.Database)
@@ -163,12 +163,12 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	if p.serverRecovery && passesRecovery {
 		backend.Recover(req.Login, &req.Key)
 	}
-	if s.state.transaction = p.transaction != nil; s.state.transaction {
+	if s.state.transactionPooling = p.transaction != nil; s.state.transactionPooling {
 		backend.ForTransactionPooling(req.Login, &req.Key)
 		req.AnswerOnly = true
 	}
 	p.key, p.digest = req.Key, req.Digest
-	return s.ask(req)
+	return s.sendAcquire(req)
 }
 
 func asksRecovery(l *tds.Login7) bool {
@@ -192,9 +192,9 @@ func (s *Session) serverRecovery(l *tds.Login7) (allowed, resumes bool) {
 	return resumes, resumes
 }
 
-// askDedicated asks for a slot in which the session opens a connection that is not pooled. The
+// requestDedicated asks for a slot in which the session opens a connection that is not pooled. The
 // first client of each kind is logged.
-func (s *Session) askDedicated(why string) *refusal.Error {
+func (s *Session) requestDedicated(why string) *refusal.Error {
 	p, l, id := s.pending, s.pending.login7, s.conn.Bucket().ID
 	s.conn.Pins.BeginDedicated(why, s.conn.Bucket().Pins)
 	if p.observing != nil {
@@ -206,13 +206,13 @@ func (s *Session) askDedicated(why string) *refusal.Error {
 	if why != backend.UnpooledRecovery { // transaction pooling recovers sessions itself
 		p.unpooled = why
 	}
-	p.transaction, s.state.transaction = nil, false
+	p.transaction, s.state.transactionPooling = nil, false
 	_, key := backend.Request(l, s.srv.Match)
-	return s.ask(&bucket.Request{Key: key, Dedicated: true})
+	return s.sendAcquire(&bucket.Request{Key: key, Dedicated: true})
 }
 
-// ask sends the bucket's governor the login's request.
-func (s *Session) ask(req *bucket.Request) *refusal.Error {
+// sendAcquire sends the bucket's governor the login's request.
+func (s *Session) sendAcquire(req *bucket.Request) *refusal.Error {
 	governor := s.conn.Bucket().Governor
 	req.Session = s.id
 	s.conn.Charge(req)
@@ -225,15 +225,15 @@ func (s *Session) ask(req *bucket.Request) *refusal.Error {
 	return nil
 }
 
-// answered starts the client's service after the bucket has replied. It returns false if the client
+// handleGrant starts the client's service after the bucket has replied. It returns false if the client
 // turns out to need a dedicated connection, which it then requests.
-func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
+func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 	p := s.pending
 	s.conn.Usage.EndWait(g.Grant, time.Now())
 	switch {
 	case errors.Is(g.Err, backend.ErrEnclaves) && s.state.stage == stageAcquiring:
 		p.login7.Password = p.password
-		if err := s.askDedicated(backend.UnpooledEnclaves); err != nil {
+		if err := s.requestDedicated(backend.UnpooledEnclaves); err != nil {
 			s.refuse(c, err)
 		}
 		return false

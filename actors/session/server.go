@@ -100,7 +100,7 @@ func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
 	a.conn = client.New(s.clientHost(), &a.owner, conn)
 	s.countClient(1)
 	a.start(s.System, "session", a)
-	a.conn.Go(func() { a.greet(conn) })
+	a.conn.Go(func() { a.runHandshake(conn) })
 	return a.ref
 }
 
@@ -109,7 +109,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout,
-			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.misplaced, Gate: (*serverGate)(s),
+			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -32,7 +32,7 @@ func resettingServer(h handler) tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Status&tds.StatusReset != 0 {
 			ack := tds.AppendMessage(nil, tds.PacketReply, 0, 0, 4096, tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil))
-			notLast(ack)
+			clearEOM(ack)
 			if _, err := c.Conn().Write(ack); err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ func loopAll(h handler) tdstest.Step {
 		for {
 			m, err := c.Receive()
 			if err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 			var text string
 			if m.Type == tds.PacketSQLBatch && m.Status&tds.StatusIgnore == 0 {
@@ -67,14 +67,14 @@ func loopAll(h handler) tdstest.Step {
 				text = b.Text
 			}
 			if err := h(c, m, text); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 		}
 	}
 }
 
-// hangup treats a closed connection as the normal end of a script.
-func hangup(err error) error {
+// ignoreDisconnect treats a closed connection as the normal end of a script.
+func ignoreDisconnect(err error) error {
 	for _, h := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, h) {
 			return nil
@@ -83,8 +83,8 @@ func hangup(err error) error {
 	return err
 }
 
-// rows answers a request with one row.
-func rows(c *tdstest.ServerConn, m tds.Message) error {
+// replyOneRow answers a request with one row.
+func replyOneRow(c *tdstest.ServerConn, m tds.Message) error {
 	return c.Reply(tdstest.IntRows(1)(c, m))
 }
 
@@ -93,7 +93,7 @@ func answerAll(c *tdstest.ServerConn, m tds.Message, _ string) error {
 	if m.Type == tds.PacketAttention {
 		return tdstest.AcknowledgeAttention(c)
 	}
-	return rows(c, m)
+	return replyOneRow(c, m)
 }
 
 func received(s *tdstest.Server, typ tds.PacketType) (all []tdstest.Record) {

@@ -26,8 +26,8 @@ type Drain struct{ Cause refusal.Cause } // 0 is refusal.Draining
 type Kill struct{ Cause refusal.Cause }
 
 type (
-	// loggedIn comes from the connection: the client's LOGIN7.
-	loggedIn struct {
+	// loginReceived comes from the connection: the client's LOGIN7.
+	loginReceived struct {
 		login       *tds.Login7
 		claimed     string // see login.Hello.Claimed
 		certificate *login.Certificate
@@ -37,13 +37,13 @@ type (
 	}
 	// loginResumed ends the wait of a login at the gate. Without an error, the login is routed now.
 	loginResumed struct {
-		login *loggedIn
+		login *loginReceived
 		err   *refusal.Error
 	}
 	// granted comes from the bucket.
 	granted struct {
 		bucket.Grant
-		leave func(kept uint64) // releases the login that the bucket has stored for this client
+		releaseLogin func(kept uint64) // releases the login that the bucket has stored for this client
 	}
 	// connEnded comes from the connection, which is closed.
 	connEnded struct {
@@ -57,20 +57,20 @@ type (
 	rolledBack struct{ how bucket.GiveBack }
 )
 
-func (Drain) sessionMsg()        {}
-func (Kill) sessionMsg()         {}
-func (loggedIn) sessionMsg()     {}
-func (loginResumed) sessionMsg() {}
-func (granted) sessionMsg()      {}
-func (connEnded) sessionMsg()    {}
-func (backendDied) sessionMsg()  {}
-func (rolledBack) sessionMsg()   {}
+func (Drain) sessionMsg()         {}
+func (Kill) sessionMsg()          {}
+func (loginReceived) sessionMsg() {}
+func (loginResumed) sessionMsg()  {}
+func (granted) sessionMsg()       {}
+func (connEnded) sessionMsg()     {}
+func (backendDied) sessionMsg()   {}
+func (rolledBack) sessionMsg()    {}
 
 // Discarded implements actor.Discarder. It releases the login that the bucket has stored, because
 // the session stopped before it received the grant.
 func (m granted) Discarded() {
-	if m.leave != nil && m.Kept != 0 {
-		m.leave(m.Kept)
+	if m.releaseLogin != nil && m.Kept != 0 {
+		m.releaseLogin(m.Kept)
 	}
 }
 
@@ -106,7 +106,7 @@ func (s *Session) Receive(c *actor.Context[Msg], m Msg) {
 	case connEnded:
 		s.logEnd(m.err)
 	case granted:
-		if !s.answered(c, &m) {
+		if !s.handleGrant(c, &m) {
 			return
 		}
 	}

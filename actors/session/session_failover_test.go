@@ -32,7 +32,7 @@ func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 			t.Errorf("the principal got %d batches", got)
 		}
 		_ = c.Close()
-		n.gauges(0, 0, 0)
+		n.awaitGauges(0, 0, 0)
 	}
 }
 
@@ -40,11 +40,11 @@ func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 func TestNTLMLoginFindsThePrimaryAtTheSecondAttempt(t *testing.T) {
 	t.Parallel()
 	response := tdstest.Expect(tds.PacketSSPI, nil)
-	mirror := newServer(t, tdstest.Script{plainBegin(), leg("first"), response, refuseAsMirror()})
-	principal := newServer(t, tdstest.Script{plainBegin(), leg("second"), response, tdstest.LoginOK(), loop(answerAll)})
+	mirror := newServer(t, tdstest.Script{plainBegin(), sspiStep("first"), response, refuseAsMirror()})
+	principal := newServer(t, tdstest.Script{plainBegin(), sspiStep("second"), response, tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, mirror.Addr(), func(o *setup) { o.target.FailoverAddresses = []string{principal.Addr()} })
-	if _, r := ntlmLogin(t, n, "sluice.example"); !slices.Equal(numbers(r), []int32{954}) {
-		t.Fatalf("the first login got %v", numbers(r))
+	if _, r := ntlmLogin(t, n, "sluice.example"); !slices.Equal(errorNumbers(r), []int32{954}) {
+		t.Fatalf("the first login got %v", errorNumbers(r))
 	}
 	if _, r := ntlmLogin(t, n, "sluice.example"); r.Err() != nil {
 		t.Fatal(r.Err())

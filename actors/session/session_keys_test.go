@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// keeper is a server whose sessions keep CONTEXT_INFO and keys at a reset, if keeps is set. A query
+// contextKeepingServer is a server whose sessions keep CONTEXT_INFO and keys at a reset, if keeps is set. A query
 // for the key returns one row if the key is not set, else two.
-func keeper(keeps bool) tdstest.Script {
+func contextKeepingServer(keeps bool) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 		var info, key int32
 		return loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -44,12 +44,12 @@ func keeper(keeps bool) tdstest.Script {
 func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
 	t.Parallel()
 	for _, keeps := range []bool{true, false} {
-		srv := newServer(t, keeper(keeps))
+		srv := newServer(t, contextKeepingServer(keeps))
 		n := startNode(t, srv.Addr(), func(o *setup) { o.limit = 1 })
 		run := func(text string) int {
 			t.Helper()
 			c := n.connect(credentials())
-			defer func() { _ = c.Close(); n.gone() }()
+			defer func() { _ = c.Close(); n.awaitNoClients() }()
 			r, err := c.Query(text)
 			if err != nil || r.Err() != nil {
 				t.Fatal(err, r.Err())

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// leg sends one SSPI message of a multi-step login.
-func leg(blob string) tdstest.Step {
+// sspiStep sends one SSPI message of a multi-step login.
+func sspiStep(blob string) tdstest.Step {
 	return func(c *tdstest.ServerConn) error { return c.Reply(tds.AppendSSPI(nil, []byte(blob))) }
 }
 
@@ -47,8 +47,8 @@ func sspi(t *testing.T, r tdstest.Response, err error) string {
 func TestRelayedLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{
-		plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), leg("more"),
-		tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(interruptible(inTwo)),
+		plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), sspiStep("more"),
+		tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(interruptible(cancelInTwoMessages)),
 	})
 	n := startNode(t, s.Addr(), nil)
 	for round := 1; round <= 2; round++ {
@@ -80,8 +80,8 @@ func TestRelayedLogin(t *testing.T) {
 		if err := c.Attention(); err != nil {
 			t.Fatal(err)
 		}
-		statuses(t, c, 2)
-		n.gauges(1, 0, 1)
+		readDoneStatuses(t, c, 2)
+		n.awaitGauges(1, 0, 1)
 		l, err := tds.DecodeLogin7(received(s, tds.PacketLogin7)[round-1].Message.Payload)
 		if err != nil || string(l.SSPI) != "negotiate" || len(l.Features) != 1 {
 			t.Errorf("the server got %v, %v", l, err)
@@ -90,7 +90,7 @@ func TestRelayedLogin(t *testing.T) {
 			t.Errorf("the server got %d legs", len(legs))
 		}
 		_ = c.Close()
-		n.gauges(0, 0, 0) // the connection is never pooled
+		n.awaitGauges(0, 0, 0) // the connection is never pooled
 		eventually(t, "the server's connection ends", func() bool { return s.Open() == 0 })
 	}
 }
@@ -98,7 +98,7 @@ func TestRelayedLogin(t *testing.T) {
 func TestRelayedLoginRefused(t *testing.T) {
 	t.Parallel()
 	words := tds.ServerError{Number: 18452, State: 1, Class: 14, Text: "Login failed. The login is from an untrusted domain.", Server: "sql1"}
-	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginFail(words)})
+	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginFail(words)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
 	greet(t, c)
@@ -111,8 +111,8 @@ func TestRelayedLoginRefused(t *testing.T) {
 	if err != nil || len(r.Errors()) != 1 || r.Errors()[0].Text != words.Text || r.Errors()[0].Server != "sql1" {
 		t.Errorf("got %v, %v", r.Errors(), err)
 	}
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 func TestRelayedLoginFails(t *testing.T) {
@@ -132,11 +132,11 @@ func TestRelayedLoginFails(t *testing.T) {
 			c := n.dial()
 			greet(t, c)
 			r, err := c.SendLogin(integrated())
-			if err != nil || !slices.Equal(numbers(r), []int32{tc.number}) {
-				t.Fatalf("got %v, %v", numbers(r), err)
+			if err != nil || !slices.Equal(errorNumbers(r), []int32{tc.number}) {
+				t.Fatalf("got %v, %v", errorNumbers(r), err)
 			}
-			closed(t, c)
-			n.gauges(0, 0, 0)
+			expectClosed(t, c)
+			n.awaitGauges(0, 0, 0)
 		})
 	}
 }
@@ -146,11 +146,11 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), func(c *tdstest.ServerConn) error {
 		for {
-			if err := leg("again")(c); err != nil {
-				return hangup(err)
+			if err := sspiStep("again")(c); err != nil {
+				return ignoreDisconnect(err)
 			}
 			if _, err := c.Expect(tds.PacketSSPI); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 		}
 	}})
@@ -174,7 +174,7 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 		r, err = c.Read()
 	}
 	_ = s.Wait(1)
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 }
 
 // The client disconnects at each stage of the login. The slot is freed once the connection closes.
@@ -209,8 +209,8 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 					return errors.New("the login ended before that stage")
 				}
 				_ = c.Close()
-				n.gauges(0, 0, 0)
-				n.gone()
+				n.awaitGauges(0, 0, 0)
+				n.awaitNoClients()
 				return nil
 			})
 		})
@@ -219,21 +219,21 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 
 func TestRelayedLoginKilled(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), loop(answerAll)})
+	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
 	greet(t, c)
 	r, err := c.SendLogin(integrated())
 	sspi(t, r, err)
 	n.srv.KillAll(refusal.Killed)
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 // A drain during a login takes effect after the login.
 func TestRelayedLoginDrained(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(answerAll)})
+	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
 	greet(t, c)
@@ -247,8 +247,8 @@ func TestRelayedLoginDrained(t *testing.T) {
 	if _, ok := r.LoginAck(); err != nil || !ok {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 // The FEDAUTH echo bit must reflect the server's PRELOGIN response, not the node's.

@@ -52,8 +52,8 @@ func message(r *rand.Rand, typ tds.PacketType, size, max int, extra tds.Status) 
 	}
 }
 
-// inPieces writes b in pieces of random size, or byte by byte.
-func inPieces(r *rand.Rand, w io.Writer, b []byte) error {
+// writeInPieces writes b in pieces of random size, or byte by byte.
+func writeInPieces(r *rand.Rand, w io.Writer, b []byte) error {
 	dribble := len(b) < 3000 && r.IntN(3) == 0
 	whole := r.IntN(3) == 0
 	for len(b) > 0 {
@@ -92,7 +92,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 						if !bytes.Equal(got, x.request) {
 							return fmt.Errorf("the server got another request of %d bytes", len(got))
 						}
-						if err := inPieces(r, c.Conn(), x.response); err != nil {
+						if err := writeInPieces(r, c.Conn(), x.response); err != nil {
 							return err
 						}
 					}
@@ -117,7 +117,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 					sent := make(chan error, 1)
 					go func() {
 						r := rand.New(rand.NewPCG(seed, uint64(i)))
-						sent <- inPieces(r, c.Conn(), x.request)
+						sent <- writeInPieces(r, c.Conn(), x.request)
 					}()
 					next <- x
 					got := make([]byte, len(x.masked))
@@ -192,7 +192,7 @@ func TestPipelining(t *testing.T) {
 	}
 	// All requests are answered, so the connection can be reused.
 	_ = c.Close()
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	if n.governor.CleanFailed.(*count).get() != 0 {
 		t.Error("cleaning failed")
 	}
@@ -209,8 +209,8 @@ func TestUnsolicitedBytesEndTheSession(t *testing.T) {
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
 	query(t, c, "SELECT n")
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 }
 
 func TestMixedMessageBreaksTheBackend(t *testing.T) {
@@ -224,8 +224,8 @@ func TestMixedMessageBreaksTheBackend(t *testing.T) {
 	if _, err := c.Conn().Write(b); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, c)
-	n.gauges(0, 0, 0)
+	expectClosed(t, c)
+	n.awaitGauges(0, 0, 0)
 	if k := len(received(s, tds.PacketSQLBatch)); k != 0 {
 		t.Errorf("%d batches reached the server", k)
 	}
@@ -244,8 +244,8 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 		if err != nil || len(r.Errors()) != 1 || r.Errors()[0].Number != 50015 {
 			t.Errorf("%v: got %v, %v", typ, r.Errors(), err)
 		}
-		closed(t, c)
-		n.gauges(1, 1, 0) // nothing was sent on the server connection
+		expectClosed(t, c)
+		n.awaitGauges(1, 1, 0) // nothing was sent on the server connection
 	}
 	if k := len(received(s, tds.PacketSQLBatch)); k != 0 {
 		t.Errorf("%d batches at the server", k)

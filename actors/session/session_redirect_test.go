@@ -36,7 +36,7 @@ func TestRelayedLoginFollowsRedirects(t *testing.T) {
 		t.Errorf("the second server got a ticket of %d bytes, %v", len(got.SSPI), err)
 	}
 	_ = c.Close()
-	n.gauges(0, 0, 0)
+	n.awaitGauges(0, 0, 0)
 	eventually(t, "both connections end", func() bool { return first.Open()+last.Open() == 0 })
 }
 
@@ -101,16 +101,16 @@ func TestRedirectedNTLMLoginIsRepeated(t *testing.T) {
 	for name, back := range map[string]*tds.Routing{"tcp:sluice.example,14330": {Server: "sluice.example", Port: 14330}, "sluice.example": nil} {
 		t.Run(name, func(t *testing.T) {
 			response := tdstest.Expect(tds.PacketSSPI, nil)
-			last := newServer(t, tdstest.Script{plainBegin(), leg("second"), response, tdstest.LoginOK(), loop(answerAll)})
-			first := newServer(t, tdstest.Script{plainBegin(), leg("first"), response, redirectTo(last)})
+			last := newServer(t, tdstest.Script{plainBegin(), sspiStep("second"), response, tdstest.LoginOK(), loop(answerAll)})
+			first := newServer(t, tdstest.Script{plainBegin(), sspiStep("first"), response, redirectTo(last)})
 			n := startNode(t, first.Addr(), func(o *setup) { o.limit = 1 })
 			_, r := ntlmLogin(t, n, name)
 			e := r.EnvChanges(tds.EnvRouting)
 			routed := len(e) > 0
-			if routed != (back != nil) || routed && (len(e) > 1 || e[0].Routing != *back || r.Err() != nil) || !routed && !slices.Equal(numbers(r), []int32{50003}) {
-				t.Errorf("got routing %+v and errors %v", e, numbers(r))
+			if routed != (back != nil) || routed && (len(e) > 1 || e[0].Routing != *back || r.Err() != nil) || !routed && !slices.Equal(errorNumbers(r), []int32{50003}) {
+				t.Errorf("got routing %+v and errors %v", e, errorNumbers(r))
 			}
-			n.gauges(0, 0, 0)
+			n.awaitGauges(0, 0, 0)
 
 			c, r := ntlmLogin(t, n, name)
 			if r.Err() != nil {
@@ -127,12 +127,12 @@ func TestRedirectedNTLMLoginIsRepeated(t *testing.T) {
 func TestRememberedRedirectIsForgottenAfterAFailure(t *testing.T) {
 	t.Parallel()
 	response := tdstest.Expect(tds.PacketSSPI, nil)
-	last := newServer(t, tdstest.Script{plainBegin(), leg("second"), response})
-	first := newServer(t, tdstest.Script{plainBegin(), leg("first"), response, redirectTo(last)})
+	last := newServer(t, tdstest.Script{plainBegin(), sspiStep("second"), response})
+	first := newServer(t, tdstest.Script{plainBegin(), sspiStep("first"), response, redirectTo(last)})
 	n := startNode(t, first.Addr(), nil)
 	for range 3 {
 		ntlmLogin(t, n, "sluice.example,1433")
-		n.gauges(0, 0, 0)
+		n.awaitGauges(0, 0, 0)
 	}
 	if a, b := len(received(first, tds.PacketLogin7)), len(received(last, tds.PacketLogin7)); a != 2 || b != 1 {
 		t.Errorf("%d logins at the first server and %d at the second, want 2 and 1", a, b)

@@ -16,7 +16,7 @@ func TestTransactionStateWithoutAnAnnouncement(t *testing.T) {
 		open, empty bool
 	}{
 		"type information in an empty transaction": {func(t *testing.T, c *tdstest.Client) {
-			begins(t, c)
+			mustBegin(t, c)
 			query(t, c, "exec sp_datatype_info 12")
 			if err := c.RPC(tds.RPCHeader{Name: "sp_datatype_info"}, intParam(nil, 12), 0); err != nil {
 				t.Fatal(err)
@@ -26,19 +26,19 @@ func TestTransactionStateWithoutAnAnnouncement(t *testing.T) {
 			}
 		}, false, true},
 		"type information after a query": {func(t *testing.T, c *tdstest.Client) {
-			begins(t, c)
+			mustBegin(t, c)
 			query(t, c, "SELECT 1")
 			query(t, c, "exec sp_datatype_info 12")
 		}, true, false},
 		"rollback and begin without a transaction": {func(t *testing.T, c *tdstest.Client) {
-			if r := manage(t, c, tds.TransMgr{Type: tds.TMRollback, BeginNext: true}); r.Err() == nil {
+			if r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback, BeginNext: true}); r.Err() == nil {
 				t.Error("the rollback has succeeded")
 			}
 		}, false, false},
 		"commit of a nested transaction": {func(t *testing.T, c *tdstest.Client) {
-			begins(t, c)
+			mustBegin(t, c)
 			query(t, c, "BEGIN TRAN")
-			manage(t, c, tds.TransMgr{Type: tds.TMCommit})
+			runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit})
 		}, true, false},
 	} {
 		for mode, change := range map[string]func(*setup){"session": nil, "transaction": transactionPooled(2)} {

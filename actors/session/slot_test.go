@@ -37,9 +37,9 @@ func sockets(t *testing.T, s *tdstest.Server) int {
 	return n
 }
 
-// governed starts a node with the given number of slots. At each usage report, it checks that the
+// startWithSlots starts a node with the given number of slots. At each usage report, it checks that the
 // connections counted as closed really are closed.
-func governed(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *node {
+func startWithSlots(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *node {
 	t.Helper()
 	n := startNode(t, s.Addr(), func(o *setup) {
 		abortsSilentServers(o)
@@ -69,13 +69,13 @@ func (n *node) entitle(version uint64, slots int, force bool) {
 	}
 }
 
-// forceWithin limits the time until no slot is in use, whatever clients and server do. That takes less
+// revokeTimeout limits the time until no slot is in use, whatever clients and server do. That takes less
 // than a second on an idle machine, and must fit within [limits.Params.Guard]. Other load on the
 // machine is not counted.
-const forceWithin = 5 * time.Second
+const revokeTimeout = 5 * time.Second
 
-// force takes all slots away, and waits until none is in use.
-func (n *node) force() {
+// revokeSlots takes all slots away, and waits until none is in use.
+func (n *node) revokeSlots() {
 	n.t.Helper()
 	began, withheld := time.Now(), tdstest.Withheld()
 	n.entitle(100, 0, true)
@@ -83,7 +83,7 @@ func (n *node) force() {
 		g := &n.governor.Gauges
 		return g.Open.Load() == 0 && g.Slots.Load() == 0
 	})
-	if d := time.Since(began) - (tdstest.Withheld() - withheld); d > forceWithin {
+	if d := time.Since(began) - (tdstest.Withheld() - withheld); d > revokeTimeout {
 		n.t.Errorf("it took %v", d)
 	}
 }
@@ -94,13 +94,13 @@ func pooledLogin() tds.Login7 {
 	return l
 }
 
-// told checks that the client receives the slot-lost error and nothing else.
-func told(t *testing.T, c *tdstest.Client) {
+// expectSlotLost checks that the client receives the slot-lost error and nothing else.
+func expectSlotLost(t *testing.T, c *tdstest.Client) {
 	t.Helper()
-	if r, err := c.Read(); err != nil || !slices.Equal(numbers(r), []int32{50016}) {
-		t.Fatalf("got %v, %v", numbers(r), err)
+	if r, err := c.Read(); err != nil || !slices.Equal(errorNumbers(r), []int32{50016}) {
+		t.Fatalf("got %v, %v", errorNumbers(r), err)
 	}
-	closed(t, c)
+	expectClosed(t, c)
 }
 
 // A client that awaits a response gets an error. An idle client, and one whose response has begun, is
@@ -120,7 +120,7 @@ func TestSlotLost(t *testing.T) {
 	}))
 	for _, tls := range []bool{false, true} {
 		t.Run(fmt.Sprintf("tls %t", tls), func(t *testing.T) {
-			n := governed(t, s, 3, func(o *setup) { o.tls = tls })
+			n := startWithSlots(t, s, 3, func(o *setup) { o.tls = tls })
 			connect := func() *tdstest.Client {
 				cfg := credentials()
 				if tls {
@@ -137,14 +137,14 @@ func TestSlotLost(t *testing.T) {
 			if _, err := io.ReadFull(reading.Conn(), make([]byte, len(part))); err != nil {
 				t.Fatal(err)
 			}
-			n.force()
+			n.revokeSlots()
 			if k := sockets(t, s); k != 0 {
 				t.Errorf("%d sockets are open", k)
 			}
-			told(t, busy)
-			closed(t, idle)
-			closed(t, reading)
-			n.gone()
+			expectSlotLost(t, busy)
+			expectClosed(t, idle)
+			expectClosed(t, reading)
+			n.awaitNoClients()
 			if k := n.errors.get("slot_lost"); k != 3 || n.errors.total() != k {
 				t.Errorf("counted %d times, with others %d", k, n.errors.total())
 			}
@@ -165,26 +165,26 @@ func TestSlotLostMidRequest(t *testing.T) {
 		_, err := io.ReadFull(c.Conn(), make([]byte, 100))
 		close(reached)
 		<-stall
-		return hangup(err)
+		return ignoreDisconnect(err)
 	}})
 	defer close(stall)
-	n := governed(t, s, 1, nil)
+	n := startWithSlots(t, s, 1, nil)
 	c := n.connect(credentials())
 	sent := make(chan error, 1)
 	go func() { sent <- c.Send(tds.PacketSQLBatch, 0, append([]byte{4, 0, 0, 0}, make([]byte, 16<<20)...)) }()
 	<-reached
-	n.force()
+	n.revokeSlots()
 	if err := <-sent; err != nil {
 		t.Fatal(err)
 	}
-	told(t, c)
+	expectSlotLost(t, c)
 }
 
 // A login whose connection is being opened is canceled.
 func TestSlotLostWhileDialling(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]tdstest.Step{
-		"prelogin": func(c *tdstest.ServerConn) error { _, err := c.Receive(); return hangup(err) },
+		"prelogin": func(c *tdstest.ServerConn) error { _, err := c.Receive(); return ignoreDisconnect(err) },
 		"login":    plainBegin(),
 	} {
 		for _, dedicated := range []bool{false, true} {
@@ -196,7 +196,7 @@ func TestSlotLostWhileDialling(t *testing.T) {
 					<-stall
 					return nil
 				}})
-				n := governed(t, s, 1, nil)
+				n := startWithSlots(t, s, 1, nil)
 				c := n.dial()
 				greet(t, c)
 				answer := make(chan []int32, 1)
@@ -209,14 +209,14 @@ func TestSlotLostWhileDialling(t *testing.T) {
 					if err != nil {
 						t.Error(err)
 					}
-					answer <- numbers(r)
+					answer <- errorNumbers(r)
 				}()
 				<-reached
-				n.force()
+				n.revokeSlots()
 				if got := <-answer; !slices.Equal(got, []int32{50016}) {
 					t.Errorf("got %v", got)
 				}
-				closed(t, c)
+				expectClosed(t, c)
 			})
 		}
 	}
@@ -243,34 +243,34 @@ func TestSlotLostWithAnOwnConnection(t *testing.T) {
 			t.Fatalf("got %+v, %v", r, err)
 		}
 	}
-	serve := tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(interruptible(inTwo))}
+	serve := tdstest.Script{plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(interruptible(cancelInTwoMessages))}
 	t.Run("login", func(t *testing.T) {
-		s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), func(c *tdstest.ServerConn) error {
+		s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), func(c *tdstest.ServerConn) error {
 			_, err := c.Receive()
-			return hangup(err)
+			return ignoreDisconnect(err)
 		}})
-		n := governed(t, s, 1, nil)
+		n := startWithSlots(t, s, 1, nil)
 		c := relayed(t, n)
-		n.force()
-		told(t, c)
+		n.revokeSlots()
+		expectSlotLost(t, c)
 	})
 	t.Run("idle", func(t *testing.T) {
 		s := newServer(t, serve)
-		n := governed(t, s, 1, nil)
+		n := startWithSlots(t, s, 1, nil)
 		c := relayed(t, n)
 		login(t, c)
 		query(t, c, "SELECT n")
-		n.force()
-		closed(t, c)
+		n.revokeSlots()
+		expectClosed(t, c)
 	})
 	t.Run("busy", func(t *testing.T) {
 		s := newServer(t, serve)
-		n := governed(t, s, 1, nil)
+		n := startWithSlots(t, s, 1, nil)
 		c := relayed(t, n)
 		login(t, c)
 		startSlow(t, s, c)
-		n.force()
-		told(t, c)
+		n.revokeSlots()
+		expectSlotLost(t, c)
 	})
 }
 
@@ -287,13 +287,13 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 				}
 				for {
 					if _, err := c.Conn().Write(row); err != nil {
-						return hangup(err)
+						return ignoreDisconnect(err)
 					}
 					written.Add(1)
 				}
 			}
 			s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), stream})
-			n := governed(t, s, 1, nil)
+			n := startWithSlots(t, s, 1, nil)
 			l := pooledLogin()
 			if dedicated {
 				l = integrated()
@@ -313,9 +313,9 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 				}
 				return last > 0 && time.Since(still) > 50*time.Millisecond
 			})
-			n.force()
+			n.revokeSlots()
 			_ = c.Close()
-			n.gone()
+			n.awaitNoClients()
 		})
 	}
 }
@@ -332,11 +332,11 @@ func TestNoRightToDial(t *testing.T) {
 		c := n.dial()
 		greet(t, c)
 		r, err := c.SendLogin(l)
-		if err != nil || !slices.Equal(numbers(r), []int32{40613, 50016}) {
-			t.Errorf("got %v, %v", numbers(r), err)
+		if err != nil || !slices.Equal(errorNumbers(r), []int32{40613, 50016}) {
+			t.Errorf("got %v, %v", errorNumbers(r), err)
 		}
-		closed(t, c)
-		n.gauges(0, 0, 0)
+		expectClosed(t, c)
+		n.awaitGauges(0, 0, 0)
 	}
 	if len(s.Received()) != 0 {
 		t.Error("the server was dialled")

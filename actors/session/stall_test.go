@@ -51,10 +51,10 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 				}
 				t.Run(fmt.Sprint(name, ", shared ", pooled, ", MARS ", mars), func(t *testing.T) {
 					t.Parallel()
-					n, tx, log := lateRig(t, pooled, tt.limits, nil, func(o *setup) { o.limit = 1 })
+					n, tx, log := timeoutRig(t, pooled, tt.limits, nil, func(o *setup) { o.limit = 1 })
 					var c *tdstest.Client
 					if mars {
-						c = openStream(t, n.multiplexed())
+						c = openStream(t, n.connectMux())
 					} else {
 						c = n.connect(credentials())
 					}
@@ -62,7 +62,7 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 					sendUnfinished(t, c, tt.typ, tt.packets)
 					n.expireOne(tt.cause)
 					if r, err := c.Read(); err == nil {
-						t.Errorf("the client is still connected, and got %v", numbers(r))
+						t.Errorf("the client is still connected, and got %v", errorNumbers(r))
 					}
 					query(t, n.connect(credentials()), "SELECT 2")
 					if ran := strings.Join(tx.texts(), "\n"); strings.Contains(ran, "DELETE") {

@@ -9,14 +9,14 @@ import (
 // state is the session's state machine. It maps messages to effects, without sockets, goroutines
 // or a clock.
 type state struct {
-	stage       stage
-	lease       *bucket.Lease
-	ending      bool // the connection has been interrupted or closed
-	transaction bool // transaction pooling: backends are taken request by request
-	identified  bool // the client is listed in Server.identified
-	draining    bool
-	console     bool          // the node itself serves the client
-	drainFor    refusal.Cause // the cause of the drain; 0 means that the node is draining
+	stage              stage
+	lease              *bucket.Lease
+	ending             bool // the connection has been interrupted or closed
+	transactionPooling bool // transaction pooling: backends are taken request by request
+	identified         bool // the client is listed in Server.identified
+	draining           bool
+	console            bool          // the node itself serves the client
+	drainCause         refusal.Cause // the cause of the drain; 0 means that the node is draining
 }
 
 type stage uint8
@@ -36,7 +36,7 @@ func (s stage) String() string {
 type effect interface{ effect() }
 
 type (
-	doAcquire struct{ login *loggedIn } // route, check, and ask the bucket
+	doAcquire struct{ login *loginReceived } // route, check, and ask the bucket
 	doServe   struct{ lease *bucket.Lease }
 	// doAnswerLogin answers the login, which holds no backend.
 	doAnswerLogin struct{ answer *backend.Answer }
@@ -67,41 +67,41 @@ func (s *state) enterConsole() { s.stage, s.console = stageServing, true }
 // step makes all decisions of a session.
 func (s *state) step(m Msg) []effect {
 	switch m := m.(type) {
-	case loggedIn:
+	case loginReceived:
 		if s.stage != stageLogin || s.ending {
 			return nil
 		}
 		s.stage = stageAcquiring
 		if m.refused != nil {
-			return s.granted(granted{Grant: bucket.Grant{Err: m.refused}})
+			return s.onGranted(granted{Grant: bucket.Grant{Err: m.refused}})
 		}
 		return []effect{doAcquire{&m}}
 	case loginResumed:
 		switch {
 		case s.stage != stageAcquiring || s.ending:
 		case m.err != nil:
-			return s.granted(granted{Grant: bucket.Grant{Err: m.err}})
+			return s.onGranted(granted{Grant: bucket.Grant{Err: m.err}})
 		default:
 			return []effect{doAcquire{m.login}}
 		}
 	case granted:
-		return s.granted(m)
+		return s.onGranted(m)
 	case connEnded:
-		return s.connEnded(m)
+		return s.onConnEnded(m)
 	case rolledBack:
 		if l := s.lease; l != nil {
 			s.lease = nil
 			return []effect{doRelease{l, m.how}}
 		}
 	case backendDied:
-		if s.stage == stageServing && !s.ending && (s.transaction || s.lease == m.lease) {
+		if s.stage == stageServing && !s.ending && (s.transactionPooling || s.lease == m.lease) {
 			return []effect{doBackendDied(m)}
 		}
 	case Drain:
 		if s.console {
 			return nil // operators use the console to watch a drain
 		}
-		s.draining, s.drainFor = true, m.Cause
+		s.draining, s.drainCause = true, m.Cause
 		switch s.stage {
 		case stageLogin:
 			return []effect{doDrainConn{m.Cause}}
@@ -119,7 +119,7 @@ func (s *state) step(m Msg) []effect {
 	return nil
 }
 
-func (s *state) granted(m granted) []effect {
+func (s *state) onGranted(m granted) []effect {
 	l := m.Lease
 	switch {
 	case s.stage != stageAcquiring:
@@ -139,21 +139,21 @@ func (s *state) granted(m granted) []effect {
 	s.stage = stageServing
 	var out []effect
 	switch {
-	case s.transaction && l != nil:
+	case s.transactionPooling && l != nil:
 		out = []effect{doRelease{l, bucket.Unused}, doAnswerLogin{l.Conn.Answer}}
-	case s.transaction:
+	case s.transactionPooling:
 		out = []effect{doAnswerLogin{m.Answer}}
 	default:
 		s.lease = l
 		out = []effect{doServe{l}}
 	}
 	if s.draining {
-		out = append(out, doDrainConn{s.drainFor})
+		out = append(out, doDrainConn{s.drainCause})
 	}
 	return out
 }
 
-func (s *state) connEnded(m connEnded) []effect {
+func (s *state) onConnEnded(m connEnded) []effect {
 	if s.stage == stageEnded {
 		return nil
 	}

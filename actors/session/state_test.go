@@ -19,7 +19,7 @@ func TestStep(t *testing.T) {
 	dedicated := &bucket.Lease{ID: 2}
 	other := &bucket.Lease{ID: 3, Conn: &backend.Conn{}}
 	failed := errors.New("no")
-	in := loggedIn{login: &tds.Login7{}}
+	in := loginReceived{login: &tds.Login7{}}
 	grant := func(l *bucket.Lease) Msg { return granted{Grant: bucket.Grant{Lease: l}} }
 	refused := granted{Grant: bucket.Grant{Err: failed}}
 	ended := connEnded{how: bucket.Used}

@@ -13,11 +13,11 @@ import (
 // A client is stranded if its login is routed to a server that its tenant has left, although the
 // tenant's name alone is routed correctly. A route by application name can cause that.
 
-// outdated reports whether a bucket has a server that a tenant has left. It exempts a client that
+// isFormerHome reports whether a bucket has a server that a tenant has left. It exempts a client that
 // was sent there for its read-only intent. The intent alone does not prevent writes.
-func (r *Routing) outdated(bucket string, who Client, home Home) bool {
+func (r *Routing) isFormerHome(bucket string, who Client, home Home) bool {
 	b := r.Buckets[bucket]
-	if b == nil || b.ID == home.Bucket || !home.HasLeft(b.ID, b.FormerID, b.Server) || r.leadsHome(Home{Bucket: b.ID, Server: b.Server}, home) {
+	if b == nil || b.ID == home.Bucket || !home.HasLeft(b.ID, b.FormerID, b.Server) || r.usesHomeServer(Home{Bucket: b.ID, Server: b.Server}, home) {
 		return false
 	}
 	writer := who
@@ -32,7 +32,7 @@ func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 	switch {
 	case tenant.Kind == PauseDatabase && !gate.SameName(tenant.Name, who.Database),
 		tenant.Kind == PauseUser && route("") != to, // a database with its own route does not move with a user
-		!r.outdated(to, who, home):
+		!r.isFormerHome(to, who, home):
 		return ""
 	}
 	return fmt.Sprintf("%v belongs on bucket %s, but this node routes application %q of user %q to bucket %s", tenant, home.Bucket, who.App, who.User, to)
@@ -50,8 +50,8 @@ func (st *gateState) stranded(who Client) (Pause, string) {
 	return Pause{}, ""
 }
 
-// reportStrandedFor is how long a stranded client is reported after its last attempt.
-const reportStrandedFor = 5 * time.Minute
+// strandedRetention is how long a stranded client is reported after its last attempt.
+const strandedRetention = 5 * time.Minute
 
 // strandedLog has the latest stranded client of each tenant. The record of moves bounds its size.
 type strandedLog struct {
@@ -84,7 +84,7 @@ func (s *Server) Stranded() map[Pause]Client {
 	l, logins := &s.gate.stranded, map[Pause]Client{}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.latest, func(_ Pause, c strandedClient) bool { return time.Since(c.at) > reportStrandedFor })
+	maps.DeleteFunc(l.latest, func(_ Pause, c strandedClient) bool { return time.Since(c.at) > strandedRetention })
 	for tenant, c := range l.latest {
 		logins[tenant] = c.who
 	}

@@ -114,8 +114,8 @@ func sweepInterval(shortest time.Duration) time.Duration {
 	return min(max(shortest/sweepsPerTimeout, minSweepInterval), maxSweepInterval)
 }
 
-// drainStep is the smallest batch of clients with session recovery that Drain disconnects.
-const drainStep = 20
+// minDrainBatch is the smallest batch of clients with session recovery that Drain disconnects.
+const minDrainBatch = 20
 
 // DrainBy sets the deadline of the drain. Call it before Drain.
 func (s *Server) DrainBy(t time.Time) { s.drainBy.Store(&t) }
@@ -137,7 +137,7 @@ func (s *Server) Drain() {
 			movable = append(movable, m.ref)
 		}
 	})
-	if few := max(len(all)/50, drainStep); len(movable) > few {
+	if few := max(len(all)/50, minDrainBatch); len(movable) > few {
 		all = movable[:few]
 	}
 	for _, r := range all {

@@ -36,8 +36,8 @@ func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
 	}
 }
 
-// lateRig starts a node with timeouts in front of one scripted server.
-func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.ServerConn, []byte) error, change ...func(*setup)) (*node, *txServer, *logged) {
+// timeoutRig starts a node with timeouts in front of one scripted server.
+func timeoutRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.ServerConn, []byte) error, change ...func(*setup)) (*node, *txServer, *capturedLog) {
 	t.Helper()
 	tx := &txServer{slow: slow}
 	s := newServer(t, tx.script())
@@ -50,23 +50,23 @@ func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.Serv
 			f(o)
 		}
 	})
-	log := new(logged)
+	log := new(capturedLog)
 	n.log.to(log)
 	return n, tx, log
 }
 
-type logged struct {
+type capturedLog struct {
 	mu sync.Mutex
 	b  strings.Builder
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *capturedLog) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *logged) String() string {
+func (l *capturedLog) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
@@ -78,15 +78,15 @@ func bothPoolings(t *testing.T, f func(t *testing.T, pooled bool)) {
 	}
 }
 
-// isTold reads a response that must end with only the error, after which the node closes the
+// expectFatalError reads a response that must end with only the error, after which the node closes the
 // connection.
-func isTold(t *testing.T, c *tdstest.Client, want refusal.Cause) {
+func expectFatalError(t *testing.T, c *tdstest.Client, want refusal.Cause) {
 	t.Helper()
 	r, err := c.Read()
-	if err != nil || !slices.Equal(numbers(r), []int32{int32(want)}) {
-		t.Fatalf("got %v, %v, want %v", numbers(r), err, want)
+	if err != nil || !slices.Equal(errorNumbers(r), []int32{int32(want)}) {
+		t.Fatalf("got %v, %v, want %v", errorNumbers(r), err, want)
 	}
-	closed(t, c)
+	expectClosed(t, c)
 }
 
 // The second half of a transaction that was rolled back must not run.
@@ -98,7 +98,7 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			cause = refusal.TransactionTimeout
 		}
 		bothPoolings(t, func(t *testing.T, pooled bool) {
-			n, tx, log := lateRig(t, pooled, limits, nil)
+			n, tx, log := timeoutRig(t, pooled, limits, nil)
 			c, other := n.connect(credentials()), n.connect(credentials())
 			query(t, c, "BEGIN TRAN")
 			query(t, c, "UPDATE t SET secret = 'hunter2'")
@@ -109,9 +109,9 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			})
 			n.expireOne(cause)
 			if pooled {
-				n.gauges(2, 2, 0)
+				n.awaitGauges(2, 2, 0)
 			} else {
-				n.gauges(2, 1, 1)
+				n.awaitGauges(2, 1, 1)
 			}
 			for _, conn := range n.srv.sessions.conns() {
 				conn.EnforceTimeouts(time.Now().Add(time.Hour)) // a transaction expires only once
@@ -119,7 +119,7 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			if err := c.Batch("UPDATE the second half", 0); err != nil {
 				t.Fatal(err)
 			}
-			isTold(t, c, cause)
+			expectFatalError(t, c, cause)
 			query(t, other, "SELECT n") // this client had no transaction
 			if slices.Contains(tx.texts(), "UPDATE the second half") {
 				t.Error("the second half has run")
@@ -138,17 +138,17 @@ func TestIdleTransactionTimeout(t *testing.T) {
 func TestClientIdleTimeout(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
-		n, _, _ := lateRig(t, pooled, Timeouts{ClientIdle: 100 * time.Millisecond}, nil)
+		n, _, _ := timeoutRig(t, pooled, Timeouts{ClientIdle: 100 * time.Millisecond}, nil)
 		fresh, idle, busy := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
 		query(t, busy, "BEGIN TRAN")
 		query(t, busy, "SELECT n")
 		query(t, idle, "SELECT n")
 		n.expire("one stays", func() bool { return n.srv.Connections() == 1 })
-		closed(t, fresh)
-		closed(t, idle)
+		expectClosed(t, fresh)
+		expectClosed(t, idle)
 		query(t, busy, "COMMIT")
 		n.expire("all have gone", func() bool { return n.srv.Connections() == 0 })
-		closed(t, busy)
+		expectClosed(t, busy)
 		if got := n.errors.get("client_idle_timeout"); got != 3 {
 			t.Errorf("counted %d times", got)
 		}
@@ -164,7 +164,7 @@ func TestQueryTimeout(t *testing.T) {
 			rows := tdstest.IntRows(3)(c, tds.Message{})
 			rows = rows[:len(rows)-len(tds.Done{}.Append(nil, c.Version))]
 			msg := tds.AppendMessage(nil, tds.PacketReply, 0, 0, tds.DefaultPacketSize, rows)
-			notLast(msg)
+			clearEOM(msg)
 			if _, err := c.Conn().Write(msg); err != nil {
 				return err
 			}
@@ -173,15 +173,15 @@ func TestQueryTimeout(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothPoolings(t, func(t *testing.T, pooled bool) {
-				n, _, log := lateRig(t, pooled, Timeouts{Query: 100 * time.Millisecond}, slow)
+				n, _, log := timeoutRig(t, pooled, Timeouts{Query: 100 * time.Millisecond}, slow)
 				c := n.connect(credentials())
 				query(t, c, "SELECT quick")
 				if err := c.Batch("slow 1", 0); err != nil {
 					t.Fatal(err)
 				}
 				n.expireOne(refusal.QueryTimeout)
-				isTold(t, c, refusal.QueryTimeout)
-				n.gauges(1, 1, 0)
+				expectFatalError(t, c, refusal.QueryTimeout)
+				n.awaitGauges(1, 1, 0)
 				query(t, n.connect(credentials()), "SELECT after it")
 				if got := n.errors.get("query_timeout"); got != 1 || !strings.Contains(log.String(), `statement="slow ?"`) {
 					t.Errorf("counted %d times, the log says %s", got, log.String())
@@ -195,7 +195,7 @@ func TestQueryTimeout(t *testing.T) {
 func TestQueryTimeoutOfDeafServer(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
-		n, _, _ := lateRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
+		n, _, _ := timeoutRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
 			for {
 				if _, err := c.Receive(); err != nil {
 					return err
@@ -207,15 +207,15 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 		if err := c.Batch("slow", 0); err != nil {
 			t.Fatal(err)
 		}
-		isTold(t, c, refusal.QueryTimeout)
-		n.gauges(0, 0, 0)
+		expectFatalError(t, c, refusal.QueryTimeout)
+		n.awaitGauges(0, 0, 0)
 	})
 }
 
 // A reload applies to clients that are already connected.
 func TestTimeoutsAfterReload(t *testing.T) {
 	t.Parallel()
-	n, _, _ := lateRig(t, false, Timeouts{Session: time.Hour}, nil)
+	n, _, _ := timeoutRig(t, false, Timeouts{Session: time.Hour}, nil)
 	n.srv.KeepTime()
 	c := n.connect(credentials())
 	query(t, c, "SELECT n")
@@ -227,14 +227,14 @@ func TestTimeoutsAfterReload(t *testing.T) {
 		return &Timeouts{ClientIdle: time.Millisecond}
 	}
 	n.srv.Routing.Store(&now)
-	closed(t, c)
+	expectClosed(t, c)
 }
 
 // When a timeout is set by a reload, the statements of clients that already exceed it are reported.
 func TestStatementFromBeforeTheTimeout(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
-		n, _, log := lateRig(t, pooled, Timeouts{Session: time.Hour}, nil)
+		n, _, log := timeoutRig(t, pooled, Timeouts{Session: time.Hour}, nil)
 		n.srv.KeepTime()
 		c := n.connect(credentials())
 		query(t, c, "BEGIN TRAN")

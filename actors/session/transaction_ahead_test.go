@@ -106,10 +106,10 @@ func startSetUpAhead(t *testing.T) (n *node, s *setupServer, a, b *tdstest.Clien
 	s = new(setupServer)
 	n = startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	a, b = n.connect(credentials()), n.connect(credentials())
-	play(t, a, arithAbort)
-	play(t, b, arithAbort)
-	play(t, a, "SELECT 0")
-	play(t, b, "SELECT 0")
+	runSteps(t, a, arithAbort)
+	runSteps(t, b, arithAbort)
+	runSteps(t, a, "SELECT 0")
+	runSteps(t, b, "SELECT 0")
 	s.expect(t, arithAbort, "!"+arithAbort, "!"+arithAbort, "SELECT 0", "!"+arithAbort, "SELECT 0", "!"+arithAbort)
 	return n, s, a, b
 }
@@ -118,16 +118,16 @@ func TestSetupIsSentAhead(t *testing.T) {
 	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
 	for _, c := range []*tdstest.Client{a, b, a} {
-		play(t, c, "SELECT 1")
+		runSteps(t, c, "SELECT 1")
 		s.expect(t, "SELECT 1", "!"+arithAbort)
 	}
 	// A client that gets its previous connection again needs no reset.
-	play(t, a, "SELECT 2", "SELECT 3")
+	runSteps(t, a, "SELECT 2", "SELECT 3")
 	s.expect(t, "SELECT 2", "SELECT 3")
-	play(t, b, "SELECT 4")
+	runSteps(t, b, "SELECT 4")
 	s.expect(t, "!"+arithAbort, "SELECT 4", "!"+arithAbort)
 	// A client with other settings gets a reset of its own.
-	play(t, n.connect(credentials()), "SELECT 5")
+	runSteps(t, n.connect(credentials()), "SELECT 5")
 	s.expect(t, "!SELECT 5")
 	if got := n.trips.get("setup"); got != 8 {
 		t.Errorf("counted %d setups, want 8", got)
@@ -137,25 +137,25 @@ func TestSetupIsSentAhead(t *testing.T) {
 func TestBeginIsPartOfTheSetup(t *testing.T) {
 	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
-	play(t, a, "begin")
-	play(t, b, "begin")
-	play(t, a, "SELECT 1", "commit")
+	runSteps(t, a, "begin")
+	runSteps(t, b, "begin")
+	runSteps(t, a, "SELECT 1", "commit")
 	s.expect(t, "begin", "SELECT 1", "commit", "!"+arithAbort+thenBegin)
-	play(t, b, "SELECT 2", "commit")
+	runSteps(t, b, "SELECT 2", "commit")
 	s.expect(t, "SELECT 2", "commit", "!"+arithAbort+thenBegin)
-	play(t, a, "SELECT 3", "commit")
+	runSteps(t, a, "SELECT 3", "commit")
 	s.expect(t, "SELECT 3", "commit", "!"+arithAbort+thenBegin)
 	// A client that is its connection's only user needs only the BEGIN.
-	play(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
+	runSteps(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
 	s.expect(t, "SELECT 4", "commit", "BEGIN TRANSACTION", "SELECT 5", "commit", "BEGIN TRANSACTION")
 	// The spare transaction began before the client's current one, so it is replaced.
-	play(t, a, "commit", "SELECT 6", "commit")
+	runSteps(t, a, "commit", "SELECT 6", "commit")
 	s.expect(t, rollBackFirst+thenBegin, "SELECT 6", "commit", "BEGIN TRANSACTION")
 	// Another client needs a reset first.
-	play(t, b, "SELECT 7", "commit")
+	runSteps(t, b, "SELECT 7", "commit")
 	s.expect(t, "!"+rollBackFirst+"\n"+arithAbort+thenBegin, "SELECT 7", "commit", "!"+arithAbort+thenBegin)
 	// A client in autocommit mode does not run in the spare transaction.
-	play(t, n.connect(credentials()), "SELECT 8")
+	runSteps(t, n.connect(credentials()), "SELECT 8")
 	s.expect(t, "!"+rollBackFirst, "SELECT 8")
 }
 
@@ -164,8 +164,8 @@ func TestNoSetupAheadOverValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"EXEC p", "SELECT @@ROWCOUNT"} {
 		n, s, a, _ := startSetUpAhead(t)
-		play(t, a, text)
-		play(t, n.connect(credentials()), "SELECT 1")
+		runSteps(t, a, text)
+		runSteps(t, n.connect(credentials()), "SELECT 1")
 		s.mu.Lock()
 		if after := s.got[slices.Index(s.got, text)+1:]; slices.Contains(after, "!"+arithAbort) {
 			t.Errorf("after %s the server got %q", text, after)
@@ -181,16 +181,16 @@ func TestUseIsNotSentAhead(t *testing.T) {
 	s := new(setupServer)
 	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
-	play(t, a, use)
-	play(t, b, use)
+	runSteps(t, a, use)
+	runSteps(t, b, use)
 	s.expect(t, use, "!"+use)
 	for _, c := range []*tdstest.Client{a, b, a, b} {
-		play(t, c, "SELECT 1")
+		runSteps(t, c, "SELECT 1")
 		s.expect(t, "!"+use, "SELECT 1")
 	}
-	play(t, b, "begin", "SELECT 2", "commit")
+	runSteps(t, b, "begin", "SELECT 2", "commit")
 	s.expect(t, "begin", "SELECT 2", "commit", "BEGIN TRANSACTION")
-	play(t, n.connect(credentials()), "SELECT 3")
+	runSteps(t, n.connect(credentials()), "SELECT 3")
 	s.expect(t, "!"+rollBackFirst, "SELECT 3")
 }
 
@@ -198,10 +198,10 @@ func TestUseIsNotSentAhead(t *testing.T) {
 func TestNamedTransactionTakesNoSpare(t *testing.T) {
 	t.Parallel()
 	_, s, a, _ := startSetUpAhead(t)
-	play(t, a, "begin", "SELECT 1", "commit", "SELECT 2", "commit")
+	runSteps(t, a, "begin", "SELECT 1", "commit", "SELECT 2", "commit")
 	s.expect(t, "begin", "SELECT 1", "commit", "!"+arithAbort+thenBegin, "SELECT 2", "commit", "BEGIN TRANSACTION")
-	manage(t, a, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, NextName: "order"})
-	play(t, a, "SELECT 3")
+	runTransMgr(t, a, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, NextName: "order"})
+	runSteps(t, a, "SELECT 3")
 	s.expect(t, rollBackFirst, "begin", "SELECT 3")
 }
 
@@ -226,7 +226,7 @@ func TestSetupAheadFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, s, a, b := startSetUpAhead(t)
 			s.onNextSetup(tt.answer)
-			play(t, a, "SELECT 1")
+			runSteps(t, a, "SELECT 1")
 			s.expect(t, "SELECT 1", "!"+arithAbort)
 			query(t, b, "SELECT 2")
 			s.expect(t, tt.want...)
@@ -238,8 +238,8 @@ func TestSetupAheadFails(t *testing.T) {
 func TestBeginInSetupIsNotAnnounced(t *testing.T) {
 	t.Parallel()
 	_, s, a, b := startSetUpAhead(t)
-	play(t, b, "begin")
-	play(t, a, "EXEC p") // no setup is sent ahead after a procedure call
+	runSteps(t, b, "begin")
+	runSteps(t, a, "EXEC p") // no setup is sent ahead after a procedure call
 	s.expect(t, "EXEC p")
 	s.onNextSetup(func(c *tdstest.ServerConn, reset []byte) error { return c.Reply(tds.Done{}.Append(reset, c.Version)) })
 	query(t, b, "SELECT 1")
@@ -251,7 +251,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
 	s.onNextSetup(untilAttention)
-	play(t, a, "SELECT 1")
+	runSteps(t, a, "SELECT 1")
 	s.expect(t, "SELECT 1", "!"+arithAbort)
 	if err := b.Batch("SELECT 2", 0); err != nil {
 		t.Fatal(err)
@@ -292,9 +292,9 @@ func TestSetupAheadRandom(t *testing.T) {
 			text = strings.ReplaceAll(text, "%d", fmt.Sprint(i))
 			history = append(history, fmt.Sprintf("%d: %.50s", i, text))
 			if !strings.HasPrefix(text, "SELECT CONCAT") {
-				play(t, pairs[i][0], text)
-				play(t, pairs[i][1], text)
-			} else if alone, shared := answerOrLost(t, pairs[i][0], text), answerOrLost(t, pairs[i][1], text); alone != shared {
+				runSteps(t, pairs[i][0], text)
+				runSteps(t, pairs[i][1], text)
+			} else if alone, shared := mustValueOrLost(t, pairs[i][0], text), mustValueOrLost(t, pairs[i][1], text); alone != shared {
 				t.Fatalf("seed %d: %s alone, %s shared, after\n%s", seed, alone, shared, strings.Join(history, "\n"))
 			}
 		}
@@ -323,7 +323,7 @@ func TestSetupAheadRandom(t *testing.T) {
 			}
 			if pairs[i][0].Transaction != 0 {
 				for _, c := range pairs[i] {
-					manage(t, c, tds.TransMgr{Type: []tds.TransMgrType{tds.TMCommit, tds.TMRollback}[len(history)%2], BeginNext: true})
+					runTransMgr(t, c, tds.TransMgr{Type: []tds.TransMgrType{tds.TMCommit, tds.TMRollback}[len(history)%2], BeginNext: true})
 				}
 			}
 		}

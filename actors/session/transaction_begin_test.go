@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// manage runs a request to the transaction manager.
-func manage(t testing.TB, c *tdstest.Client, m tds.TransMgr) tdstest.Response {
+// runTransMgr runs a request to the transaction manager.
+func runTransMgr(t testing.TB, c *tdstest.Client, m tds.TransMgr) tdstest.Response {
 	t.Helper()
 	if err := c.TransMgr(m); err != nil {
 		t.Fatal(err)
@@ -27,20 +27,20 @@ func manage(t testing.TB, c *tdstest.Client, m tds.TransMgr) tdstest.Response {
 	return r
 }
 
-// begins begins a transaction, and checks that the response has nothing else.
-func begins(t testing.TB, c *tdstest.Client) {
+// mustBegin begins a transaction, and checks that the response has nothing else.
+func mustBegin(t testing.TB, c *tdstest.Client) {
 	t.Helper()
-	if r := manage(t, c, tds.TransMgr{Type: tds.TMBegin}); r.Err() != nil || c.Transaction == 0 {
+	if r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMBegin}); r.Err() != nil || c.Transaction == 0 {
 		t.Fatalf("%+v", r)
 	}
 }
 
-// commits commits, and begins the next transaction as drivers with autocommit
+// commitAndBegin commits, and begins the next transaction as drivers with autocommit
 // off do.
-func commits(t testing.TB, c *tdstest.Client) {
+func commitAndBegin(t testing.TB, c *tdstest.Client) {
 	t.Helper()
 	was := c.Transaction
-	r := manage(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true})
+	r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true})
 	if r.Err() != nil || c.Transaction == 0 || c.Transaction == was {
 		t.Fatalf("%+v, %x after %x", r, c.Transaction, was)
 	}
@@ -54,9 +54,9 @@ func TestIdleTransactionsHoldNothing(t *testing.T) {
 	clients := make([]*tdstest.Client, 100)
 	for i := range clients {
 		clients[i] = n.connect(credentials())
-		begins(t, clients[i])
+		mustBegin(t, clients[i])
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	var wg sync.WaitGroup
 	for _, c := range clients {
 		wg.Go(func() {
@@ -67,7 +67,7 @@ func TestIdleTransactionsHoldNothing(t *testing.T) {
 						return
 					}
 				}
-				commits(t, c)
+				commitAndBegin(t, c)
 			}
 		})
 	}
@@ -81,21 +81,21 @@ func TestIdleTransactionsHoldNothing(t *testing.T) {
 	}
 }
 
-// beginner is a server that counts BEGIN requests and answers them as the test directs.
-type beginner struct {
+// beginServer is a server that counts BEGIN requests and answers them as the test directs.
+type beginServer struct {
 	mu    sync.Mutex
 	count int
 	do    func(c *tdstest.ServerConn, n int) (done bool, err error)
 }
 
-func (b *beginner) script() tdstest.Script {
+func (b *beginServer) script() tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch m.Type {
 		case tds.PacketAttention:
 			return tdstest.AcknowledgeAttention(c)
 		case tds.PacketTransMgr:
 		default:
-			return rows(c, m)
+			return replyOneRow(c, m)
 		}
 		tm, err := tds.DecodeTransMgr(m.Payload, c.Version)
 		if err != nil {
@@ -124,7 +124,7 @@ func (b *beginner) script() tdstest.Script {
 // that it has no transaction.
 func TestBeginIsRefused(t *testing.T) {
 	t.Parallel()
-	s := &beginner{do: func(c *tdstest.ServerConn, n int) (bool, error) {
+	s := &beginServer{do: func(c *tdstest.ServerConn, n int) (bool, error) {
 		if n > 1 {
 			return false, nil
 		}
@@ -133,32 +133,32 @@ func TestBeginIsRefused(t *testing.T) {
 	}}
 	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	c := n.connect(credentials())
-	begins(t, c)
+	mustBegin(t, c)
 	r, err := c.Query("SELECT 1")
-	if err != nil || !slices.Equal(numbers(r), []int32{40549}) || c.Transaction != 0 {
+	if err != nil || !slices.Equal(errorNumbers(r), []int32{40549}) || c.Transaction != 0 {
 		t.Errorf("%v, %v, transaction %x", r, err, c.Transaction)
 	}
-	n.gauges(1, 1, 0)
-	begins(t, c)
+	n.awaitGauges(1, 1, 0)
+	mustBegin(t, c)
 	query(t, c, "SELECT 1")
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 }
 
 // Losing the server does not affect a client whose transaction is empty.
 func TestServerGoesBeforeTheBegin(t *testing.T) {
 	t.Parallel()
-	s := &beginner{do: func(_ *tdstest.ServerConn, n int) (bool, error) { return n%2 == 1, io.EOF }}
+	s := &beginServer{do: func(_ *tdstest.ServerConn, n int) (bool, error) { return n%2 == 1, io.EOF }}
 	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	c := n.connect(credentials())
-	begins(t, c)
+	mustBegin(t, c)
 	for range 3 {
 		query(t, c, "SELECT 1")
-		commits(t, c)
+		commitAndBegin(t, c)
 	}
 	if s.count != 6 {
 		t.Errorf("%d begins", s.count)
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // A request that is refused or canceled in the queue leaves the transaction open and empty.
@@ -166,7 +166,7 @@ func TestEmptyTransactionOutlivesRequests(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	other, c := n.connect(credentials()), n.connect(credentials())
-	begins(t, c)
+	mustBegin(t, c)
 	query(t, other, "BEGIN TRAN")
 	if err := c.Batch("SELECT 1", 0); err != nil {
 		t.Fatal(err)
@@ -175,16 +175,16 @@ func TestEmptyTransactionOutlivesRequests(t *testing.T) {
 	if err := c.Attention(); err != nil {
 		t.Fatal(err)
 	}
-	if got := statuses(t, c, 2); got[1]&tds.DoneAttention == 0 {
+	if got := readDoneStatuses(t, c, 2); got[1]&tds.DoneAttention == 0 {
 		t.Errorf("%v", got)
 	}
 	query(t, other, "COMMIT")
 	if r := query(t, c, "SELECT 1 WHERE @@TRANCOUNT = 1"); r.Rows != 1 {
 		t.Error("it is not in its transaction")
 	}
-	n.gauges(1, 0, 1)
-	commits(t, c)
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 0, 1)
+	commitAndBegin(t, c)
+	n.awaitGauges(1, 1, 0)
 }
 
 // The client sees its own descriptor wherever a transaction ends, however the response is split
@@ -209,12 +209,12 @@ func TestDescriptorsInPieces(t *testing.T) {
 		b := stateToken(1, true, 70, 3)
 		b = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(real)}.Append(b)
 		b = append(b, tdstest.IntRows(1, 2)(c, m)...)
-		return inPackets(c, b, size)
+		return replyInPackets(c, b, size)
 	}))
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	c := n.connect(credentials())
 	for size = 1; size < 60; size++ {
-		begins(t, c)
+		mustBegin(t, c)
 		told := c.Transaction
 		r := query(t, c, "SELECT 1")
 		if r.Rows != 2 || len(r.Tokens) == 0 || r.Tokens[0].Kind != tds.TokenEnvChange {
@@ -235,14 +235,14 @@ func TestIsolationComesWithTheBegin(t *testing.T) {
 	c, o := n.connect(credentials()), n.connect(credentials())
 	query(t, o, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	before := srv.Stats().Requests
-	manage(t, c, tds.TransMgr{Type: tds.TMBegin, Isolation: 4})
+	runTransMgr(t, c, tds.TransMgr{Type: tds.TMBegin, Isolation: 4})
 	if r := query(t, c, fmt.Sprintf(level, 1)); r.Rows != 1 {
 		t.Error("it is not in a serializable transaction")
 	}
 	if n := srv.Stats().Requests - before; n != 2 {
 		t.Errorf("%d requests at the server", n)
 	}
-	manage(t, c, tds.TransMgr{Type: tds.TMCommit})
+	runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit})
 	for _, text := range []string{"SET TRANSACTION ISOLATION LEVEL READ COMMITTED", "SELECT 1"} {
 		query(t, o, text)
 		if r := query(t, c, fmt.Sprintf(level, 0)); r.Rows != 1 {
@@ -256,14 +256,14 @@ func TestStrayEmptyTransaction(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
-	begins(t, c)
+	mustBegin(t, c)
 	told := c.Transaction
-	manage(t, c, tds.TransMgr{Type: tds.TMRollback})
-	if got := numbers(inTran(t, c, "SELECT 1", told)); !slices.Equal(got, []int32{int32(refusal.StrayTransaction)}) {
+	runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
+	if got := errorNumbers(inTran(t, c, "SELECT 1", told)); !slices.Equal(got, []int32{int32(refusal.StrayTransaction)}) {
 		t.Errorf("got %v", got)
 	}
 	query(t, c, "SELECT 1")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // A client with an empty transaction counts as idle for drains and session_timeout, in both pooling
@@ -292,11 +292,11 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 					if way == "text" {
 						query(t, c, "BEGIN TRAN")
 					} else {
-						begins(t, c)
+						mustBegin(t, c)
 					}
 					if way == "commit and begin" {
 						query(t, c, "SELECT 1")
-						commits(t, c)
+						commitAndBegin(t, c)
 					}
 					p := n.srv.sessions.conns()[0]
 					eventually(t, "the client is idle", func() bool { return p.Info().Phase == "idle" })
@@ -313,8 +313,8 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 					} else {
 						n.srv.Drain()
 					}
-					closed(t, c)
-					n.gone()
+					expectClosed(t, c)
+					n.awaitNoClients()
 				})
 			}
 		}
@@ -333,18 +333,18 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 				}
 			})
 			c := n.connect(credentials())
-			begins(t, c)
+			mustBegin(t, c)
 			query(t, c, "SELECT 1")
 			n.srv.Drain()
 			query(t, c, "SELECT 1") // the session stays, whether the drain has reached it yet or not
 			if i := n.srv.sessions.conns()[0].Info(); !i.InTx || i.EmptyTx {
 				t.Errorf("%+v", i)
 			}
-			if r := manage(t, c, tds.TransMgr{Type: tds.TMCommit}); r.Err() != nil {
+			if r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit}); r.Err() != nil {
 				t.Error(r.Err())
 			}
-			closed(t, c)
-			n.gone()
+			expectClosed(t, c)
+			n.awaitNoClients()
 		})
 	}
 }
@@ -356,7 +356,7 @@ func TestEmptyTransactionInTheQueue(t *testing.T) {
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "BEGIN TRAN")
-	begins(t, b)
+	mustBegin(t, b)
 	told := b.Transaction
 	n.timesOutInQueue(b, "SELECT 1", 50*time.Millisecond)
 	if b.Transaction != told {
@@ -364,7 +364,7 @@ func TestEmptyTransactionInTheQueue(t *testing.T) {
 	}
 	query(t, a, "COMMIT")
 	query(t, b, "SELECT 1")
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 }
 
 // The identity value of an INSERT can be read after the commit too.
@@ -377,15 +377,15 @@ func TestIdentityAfterCommit(t *testing.T) {
 	})
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
-	begins(t, c)
+	mustBegin(t, c)
 	for range 3 {
 		query(t, c, "INSERT numbered (a) VALUES (1)")
-		commits(t, c)
-		n.gauges(1, 0, 1)
+		commitAndBegin(t, c)
+		n.awaitGauges(1, 0, 1)
 		if r := query(t, c, "SELECT 1 WHERE @@IDENTITY IS NOT NULL AND @@TRANCOUNT = 1"); r.Rows != 1 {
 			t.Error("the identity is gone")
 		}
-		commits(t, c)
+		commitAndBegin(t, c)
 	}
 }
 
@@ -394,10 +394,10 @@ func TestIdentityAfterCommit(t *testing.T) {
 func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 	t.Parallel()
 	for name, keep := range map[string]func(*testing.T, *tdstest.Client){
-		"a transaction that began late": func(t *testing.T, c *tdstest.Client) { begins(t, c) },
+		"a transaction that began late": func(t *testing.T, c *tdstest.Client) { mustBegin(t, c) },
 		"one that a commit has begun": func(t *testing.T, c *tdstest.Client) {
-			begins(t, c)
-			commits(t, c)
+			mustBegin(t, c)
+			commitAndBegin(t, c)
 		},
 		"implicit transactions": func(t *testing.T, c *tdstest.Client) { query(t, c, "SET IMPLICIT_TRANSACTIONS ON") },
 		"@@ROWCOUNT was read":   func(t *testing.T, c *tdstest.Client) { query(t, c, "SELECT @@ROWCOUNT") },
@@ -444,13 +444,13 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 					cfg.Login.Version = v
 					c := n.connect(cfg)
 					query(t, c, before)
-					manage(t, c, tds.TransMgr{Type: tds.TMBegin, Isolation: serializable})
+					runTransMgr(t, c, tds.TransMgr{Type: tds.TMBegin, Isolation: serializable})
 					if runs {
 						if got := level(c, v); got != "4" {
 							t.Errorf("in the transaction the level is %s", got)
 						}
 					}
-					manage(t, c, tds.TransMgr{Type: tds.TMRollback})
+					runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
 					if got := level(c, v); got != "4" {
 						t.Errorf("after the transaction the level is %s", got)
 					}
@@ -468,7 +468,7 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE #t (a int)") // so that it keeps its backend
 	for i := range rounds(200) {
-		begins(t, c)
+		mustBegin(t, c)
 		if err := c.Batch("SELECT 1", 0); err != nil {
 			t.Fatal(err)
 		}
@@ -484,7 +484,7 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 			d, _ := r.Done()
 			acknowledged = d.Status&tds.DoneAttention != 0
 		}
-		if r := manage(t, c, tds.TransMgr{Type: tds.TMRollback}); r.Err() != nil {
+		if r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback}); r.Err() != nil {
 			t.Fatalf("turn %d: %v", i, r.Err())
 		}
 		query(t, c, "SELECT 1") // this would fail with error 3989 if a transaction were open that the client does not know
@@ -497,7 +497,7 @@ func TestTypeInformationHoldsNothing(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c, other := n.connect(credentials()), n.connect(credentials())
-	begins(t, c)
+	mustBegin(t, c)
 	told := c.Transaction
 	query(t, c, "sp_datatype_info_100 12, @ODBCVer = 3")
 	query(t, other, "SELECT 1")
@@ -508,7 +508,7 @@ func TestTypeInformationHoldsNothing(t *testing.T) {
 		t.Fatalf("%d rows, %v, %v", r.Rows, r.Err(), err)
 	}
 	query(t, other, "SELECT 1")
-	holds(t, c, "@@TRANCOUNT = 1")
-	n.gauges(1, 0, 1)
-	commits(t, c)
+	assertCondition(t, c, "@@TRANCOUNT = 1")
+	n.awaitGauges(1, 0, 1)
+	commitAndBegin(t, c)
 }

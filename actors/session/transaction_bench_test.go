@@ -122,7 +122,7 @@ func BenchmarkTransactionIdleSession(b *testing.B) {
 		n := startNode(b, s.Addr(), transactionPooled(2))
 		grown := func(addr string) float64 {
 			conns := make([]net.Conn, sessions)
-			before, _ := inUse()
+			before, _ := memoryInUse()
 			for i := range conns {
 				raw, err := net.Dial("tcp", addr)
 				if err != nil {
@@ -139,7 +139,7 @@ func BenchmarkTransactionIdleSession(b *testing.B) {
 			}
 			n.srv.StartParking(20 * time.Millisecond)
 			eventually(b, "all are parked", func() bool { return n.parkedSessions() == sessions })
-			after, _ := inUse()
+			after, _ := memoryInUse()
 			for _, c := range conns {
 				_ = c.Close()
 			}
@@ -147,7 +147,7 @@ func BenchmarkTransactionIdleSession(b *testing.B) {
 			return float64(after-before) / sessions
 		}
 		all := grown(n.addr()) // includes the memory of the client's side
-		n.gone()
+		n.awaitNoClients()
 		n.srv.StopParking()
 		b.ReportMetric(all, "B/session")
 	}

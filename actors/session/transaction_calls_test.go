@@ -106,8 +106,8 @@ func TestCursorThatWasCancelled(t *testing.T) {
 		if err := a.Attention(); err != nil {
 			t.Fatal(err)
 		}
-		statuses(t, a, 2)
-		if got := pinned(n); got != "" {
+		readDoneStatuses(t, a, 2)
+		if got := pinReasons(n); got != "" {
 			t.Fatalf("%v: pinned by %q", proc, got)
 		}
 		for _, c := range []*tdstest.Client{a, b} {
@@ -201,16 +201,16 @@ func TestCursorRowsWithoutMetadata(t *testing.T) {
 				t.Errorf("shared %v, prepares %v: %x, %v", shared, prepares, m.Payload, err)
 			}
 		}
-		if got := pinned(n); shared && got != "cursor" {
+		if got := pinReasons(n); shared && got != "cursor" {
 			t.Errorf("an open cursor: pinned by %q", got)
 		}
 		call(t, c, tds.ProcCursorClose, intParam(nil, cursor))
 		query(t, c, "SELECT 1")
-		if got := pinned(n); got != "" {
+		if got := pinReasons(n); got != "" {
 			t.Errorf("shared %v: a closed cursor: pinned by %q", shared, got)
 		}
 		if shared {
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 		}
 	}
 }

@@ -24,11 +24,11 @@ func TestContextIsReadBack(t *testing.T) {
 		want   string // the expected pins
 		asked  int    // expected probe queries after two runs of the batch
 	}{
-		{"told", textAnswer("a"), "", 2},
+		{"told", textResponse("a"), "", 2},
 		{"not known", unknown, "session_context", 1},
 		{"no value", nothing, "session_context", 1},
-		{"long", textAnswer(strings.Repeat("a", 2000)), "session_context", 1},
-		{"longer than is read", textAnswer(strings.Repeat("a", maxKept)), "session_context", 1},
+		{"long", textResponse(strings.Repeat("a", 2000)), "session_context", 1},
+		{"longer than is read", textResponse(strings.Repeat("a", maxProbeResponse)), "session_context", 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -45,7 +45,7 @@ func TestContextIsReadBack(t *testing.T) {
 			for range 2 {
 				query(t, c, "EXEC sp_set_session_context N'tenant', @computed")
 			}
-			if got := pinned(n); got != tt.want {
+			if got := pinReasons(n); got != tt.want {
 				t.Errorf("pinned by %q", got)
 			}
 			texts := func() (all []string) {
@@ -62,11 +62,11 @@ func TestContextIsReadBack(t *testing.T) {
 				t.Errorf("asked %d times", got)
 			}
 			if tt.want != "" {
-				n.gauges(1, 0, 1)
+				n.awaitGauges(1, 0, 1)
 				query(t, c, "SELECT 1") // the connection is still usable
 				return
 			}
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 			query(t, n.connect(credentials()), "CREATE TABLE #mine (a int)") // takes the backend
 			query(t, c, "SELECT 1")
 			if got := strings.Join(texts(), "|"); !strings.Contains(got, "EXEC sys.sp_set_session_context N'tenant', N'a'") {

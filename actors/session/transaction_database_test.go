@@ -18,7 +18,7 @@ func TestTransactionClosedDatabase(t *testing.T) {
 		query(t, other, "CREATE DATABASE gone")
 		query(t, c, "USE gone")
 		if begun {
-			begins(t, c)
+			mustBegin(t, c)
 		}
 		query(t, other, "DROP DATABASE gone")
 		logins := srv.Stats().TotalLogins
@@ -55,7 +55,7 @@ func TestTransactionClosedDatabase(t *testing.T) {
 		query(t, c, "USE [db]")
 		query(t, c, "CREATE TABLE astray (a int)")
 		if begun {
-			commits(t, c)
+			commitAndBegin(t, c)
 		}
 		if got := srv.Stats().TotalLogins - logins; got > 1 {
 			t.Errorf("%d logins", got)

@@ -20,21 +20,21 @@ func TestTransactionResetKeepsTransaction(t *testing.T) {
 	if r, err := c.Read(); err != nil || r.Err() != nil || len(r.EnvChanges(tds.EnvResetConnection)) != 1 {
 		t.Fatal(r, err)
 	}
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	if r := inTran(t, c, "SELECT 2", descriptor); r.Err() != nil {
 		t.Error(r.Err())
 	}
 	if r := inTran(t, c, "COMMIT", descriptor); r.Err() != nil {
 		t.Error(r.Err())
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	if err := c.Batch("SELECT 3", tds.StatusResetSkipTran); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := c.Read(); err != nil || r.Err() != nil {
 		t.Fatal(r, err)
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // After a fatal error the connection is not reused, and the client is disconnected as the server would
@@ -48,8 +48,8 @@ func TestTransactionFatalError(t *testing.T) {
 		t.Fatal(r, err)
 	}
 	query(t, b, "SELECT 1")
-	closed(t, a)
-	n.gauges(1, 1, 0)
+	expectClosed(t, a)
+	n.awaitGauges(1, 1, 0)
 }
 
 // A client's backend dies just as its next request arrives. This test relies on the race detector.
@@ -66,14 +66,14 @@ func TestTransactionBackendDiesAsRequestComes(t *testing.T) {
 		}
 		_ = c.Close()
 	}
-	n.gone()
-	n.gauges(0, 0, 0)
+	n.awaitNoClients()
+	n.awaitGauges(0, 0, 0)
 }
 
 // A response is not forwarded if the server did not perform the node's reset.
 func TestAnswerWithoutResetIsNotPassedOn(t *testing.T) {
 	t.Parallel()
-	s := &txServer{deaf: true}
+	s := &txServer{ignoresResets: true}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC unseen")

@@ -15,9 +15,9 @@ import (
 // killer is a server that kills a session once, instead of answering a request that contains a given
 // word.
 type killer struct {
-	mu    sync.Mutex
-	word  string
-	heard []string // the words received from the node and the clients, in order
+	mu            sync.Mutex
+	word          string
+	receivedWords []string // the words received from the node and the clients, in order
 }
 
 func (k *killer) script() tdstest.Script {
@@ -32,7 +32,7 @@ func (k *killer) script() tdstest.Script {
 		}
 		for _, w := range []string{"sys.objects", "INSERT", "LOCK_TIMEOUT 7", "begin"} {
 			if strings.Contains(text, w) {
-				k.heard = append(k.heard, w)
+				k.receivedWords = append(k.receivedWords, w)
 				break
 			}
 		}
@@ -56,13 +56,13 @@ func (k *killer) script() tdstest.Script {
 func (k *killer) kill(word string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.word, k.heard = word, nil
+	k.word, k.receivedWords = word, nil
 }
 
 func (k *killer) all() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.Clone(k.heard)
+	return slices.Clone(k.receivedWords)
 }
 
 // If the server kills a session while the node prepares it, the request has not run, and is retried on
@@ -132,14 +132,14 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 		n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
 		a := n.connect(credentials())
 		query(t, a, "CREATE TABLE #t (a int)")
-		begins(t, a)
+		mustBegin(t, a)
 		k.kill("begin")
 		r, err := a.Query(text)
 		if err != nil || r.Err() == nil || !strings.Contains(r.Err().Error(), "lost") {
 			t.Errorf("%d characters: %v, %v", len(text), err, r.Err())
 		}
-		closed(t, a)
-		n.gauges(0, 0, 0)
+		expectClosed(t, a)
+		n.awaitGauges(0, 0, 0)
 	}
 }
 
@@ -165,11 +165,11 @@ func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 		if _, err := c.Query(step.text); err != nil {
 			t.Fatal(err)
 		}
-		if got := pinned(n); got != step.pinned {
+		if got := pinReasons(n); got != step.pinned {
 			t.Errorf("%s: pinned by %q, want %q", step.text, got, step.pinned)
 		}
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // An XML document that could not be prepared needs no call to remove it.
@@ -187,7 +187,7 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 		if _, err := c.Query("DECLARE @h int EXEC sp_xml_preparedocument @h OUTPUT, '" + doc + "'"); err != nil {
 			t.Fatal(err)
 		}
-		if got := pinned(n); got != want {
+		if got := pinReasons(n); got != want {
 			t.Errorf("%s: pinned by %q, want %q", doc, got, want)
 		}
 		query(t, c, "EXEC sp_xml_removedocument 1")
@@ -203,8 +203,8 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 	late := longText("SELECT 1 AS a") + "EXEC p"
 	for _, text := range []string{late, "SELECT 1 AS a", late} {
 		query(t, c, text)
-		if pinned(n) != "" {
-			t.Errorf("%.20s: pinned by %q", text, pinned(n))
+		if pinReasons(n) != "" {
+			t.Errorf("%.20s: pinned by %q", text, pinReasons(n))
 		}
 	}
 }
@@ -218,7 +218,7 @@ func TestTriggerLateInALongBatch(t *testing.T) {
 	query(t, direct, "CREATE TRIGGER sets ON t AFTER INSERT AS EXEC sp_set_session_context N'k', N'v'")
 	c, other := n.connect(credentials()), n.connect(credentials())
 	query(t, c, longText("SELECT 1 AS a")+"INSERT t VALUES (1)")
-	unpinned(t, n)
+	awaitUnpinned(t, n)
 	query(t, n.connect(credentials()), "CREATE TABLE #takes_one (a int)")
 	for i, client := range []*tdstest.Client{c, other, c} {
 		if r := query(t, client, "SELECT 1 AS a WHERE SESSION_CONTEXT(N'k') IS NOT NULL"); (r.Rows == 1) != (client == c) {

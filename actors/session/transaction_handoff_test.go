@@ -92,7 +92,7 @@ func TestHandoffResets(t *testing.T) {
 func TestHandoffByTheClientsReset(t *testing.T) {
 	t.Parallel()
 	for _, ignoresResets := range []bool{false, true} {
-		srv := newServer(t, (&txServer{deaf: ignoresResets}).script())
+		srv := newServer(t, (&txServer{ignoresResets: ignoresResets}).script())
 		n := startNode(t, srv.Addr(), transactionPooled(1))
 		a, b := n.connect(credentials()), n.connect(credentials())
 		query(t, a, "SELECT 1")
@@ -114,7 +114,7 @@ func TestHandoffWithoutAcknowledgement(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if strings.Contains(text, "SUBSTRING(CONTEXT_INFO()") { // the probe for state that survives a reset
-			return c.Reply(textAnswer("0")(c))
+			return c.Reply(textResponse("0")(c))
 		}
 		return c.Reply(tds.Done{}.Append(nil, c.Version))
 	})})
@@ -164,7 +164,7 @@ func TestHandoffResetFails(t *testing.T) {
 			if err := b.Attention(); err != nil {
 				t.Fatal(err)
 			}
-			statuses(t, b, 2)
+			readDoneStatuses(t, b, 2)
 		}
 		query(t, b, "SELECT 2")
 		if got := batches(t, srv, tds.V74); !slices.Equal(got, []string{"SELECT 1", "!SELECT 2", "SELECT 2"}) {
@@ -190,10 +190,10 @@ func TestKilledRequestIsNotRepeated(t *testing.T) {
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "SELECT 1")
-	if r, err := b.Query("SELECT 2"); err != nil || !slices.Equal(numbers(r), []int32{596}) {
-		t.Errorf("errors %v, %v", numbers(r), err)
+	if r, err := b.Query("SELECT 2"); err != nil || !slices.Equal(errorNumbers(r), []int32{596}) {
+		t.Errorf("errors %v, %v", errorNumbers(r), err)
 	}
-	closed(t, b)
+	expectClosed(t, b)
 	if got := batches(t, srv, tds.V74); !slices.Equal(got, []string{"SELECT 1", "!SELECT 2"}) {
 		t.Errorf("the server got %q", got)
 	}

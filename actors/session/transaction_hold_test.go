@@ -65,19 +65,19 @@ func TestLoopYieldsToAWaiter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
-			play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE p AS INSERT u (a) VALUES (1)")
+			runSteps(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE p AS INSERT u (a) VALUES (1)")
 			c, other := n.connect(credentials()), n.connect(credentials())
 			round := func() {
 				for _, text := range loop {
 					switch text {
 					case "begin":
 						if c.Transaction == 0 {
-							begins(t, c)
+							mustBegin(t, c)
 						}
 					case "commit":
-						commits(t, c)
+						commitAndBegin(t, c)
 					default:
-						if r, err := c.Query(text); err != nil || r.Err() != nil && !slices.Equal(numbers(r), []int32{8134}) {
+						if r, err := c.Query(text); err != nil || r.Err() != nil && !slices.Equal(errorNumbers(r), []int32{8134}) {
 							t.Fatal(text, err, r.Err())
 						}
 					}
@@ -104,8 +104,8 @@ func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	query(t, connectDirectly(t, srv), identityTables)
 	c := n.connect(credentials())
 	query(t, c, "INSERT t (a) VALUES (1)")
-	begins(t, c)
-	eventually(t, "the backend is released", func() bool { commits(t, c); return n.governor.Gauges.InUse() == 0 })
+	mustBegin(t, c)
+	eventually(t, "the backend is released", func() bool { commitAndBegin(t, c); return n.governor.Gauges.InUse() == 0 })
 }
 
 // After a change of target, neither an identity hold nor a resting lease keeps the old connection,
@@ -130,7 +130,7 @@ func TestShortcutsYieldToANewTarget(t *testing.T) {
 				query(t, c, "COMMIT")
 				want = "/"
 			}
-			if got := answerOrLost(t, c, readIdentities); got != want || n.logins.get() == logins {
+			if got := mustValueOrLost(t, c, readIdentities); got != want || n.logins.get() == logins {
 				t.Errorf("got %s after %d logins, want %s on a new connection", got, n.logins.get()-logins, want)
 			}
 		})
@@ -148,11 +148,11 @@ func TestHoldYieldsToAPause(t *testing.T) {
 	n.withQueueTimeout(time.Millisecond, func() {
 		eventually(t, "a request waits for the pause", func() bool {
 			r, err := c.Query(readIdentities)
-			return err == nil && slices.Equal(numbers(r), []int32{int32(refusal.Paused)})
+			return err == nil && slices.Equal(errorNumbers(r), []int32{int32(refusal.Paused)})
 		})
 	})
 	n.tellBucket(bucket.Resume{})
-	if got := answerOrLost(t, c, readIdentities); got != "41/41" {
+	if got := mustValueOrLost(t, c, readIdentities); got != "41/41" {
 		t.Errorf("got %s after the pause", got)
 	}
 }
@@ -161,7 +161,7 @@ func TestHoldYieldsToAPause(t *testing.T) {
 func TestReadOnlyProcedureTakesNoHold(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
-	play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS SELECT a FROM t", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
+	runSteps(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS SELECT a FROM t", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
 	for range 3 {
 		query(t, n.connect(credentials()), "EXEC p")
 	}
@@ -183,19 +183,19 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 			setup := []string{identityTables, "INSERT t (a) VALUES (1), (2)", "CREATE PROCEDURE p AS " + tt.body}
 			_, twin, _ := startPrepared(t, 1)
 			direct := connectDirectly(t, twin)
-			play(t, direct, setup...)
+			runSteps(t, direct, setup...)
 			direct = connectDirectly(t, twin)
 			query(t, direct, "EXEC p")
 
 			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
-			play(t, connectDirectly(t, srv), setup...)
+			runSteps(t, connectDirectly(t, srv), setup...)
 			c, other := n.connect(credentials()), n.connect(credentials())
 			query(t, c, "EXEC p")
 			if err := other.Batch("SELECT 1 AS a", 0); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "the other client waits", func() bool { return n.governor.Gauges.Waiting.Load() == 1 })
-			if got, want := answerOrLost(t, c, tt.read), answerOrLost(t, direct, tt.read); got != want {
+			if got, want := mustValueOrLost(t, c, tt.read), mustValueOrLost(t, direct, tt.read); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		})
@@ -225,11 +225,11 @@ func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 				query(t, other, "BEGIN TRAN SELECT 1 AS a")
 				n.timesOutInQueue(c, "SELECT 1 AS a", time.Millisecond)
 				query(t, other, "COMMIT")
-				if got := answerOrLost(t, c, guard); got != ended {
+				if got := mustValueOrLost(t, c, guard); got != ended {
 					t.Errorf("got %s", got)
 				}
 			}
-			closed(t, c)
+			expectClosed(t, c)
 		})
 	}
 }

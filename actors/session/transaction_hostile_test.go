@@ -23,7 +23,7 @@ func TestTransactionUnreadableResponse(t *testing.T) {
 		case text == "odd":
 			return c.Reply(garbage)
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	}))
 	n := startNode(t, srv.Addr(), transactionPooled(2))
 	c := n.connect(credentials())
@@ -34,12 +34,12 @@ func TestTransactionUnreadableResponse(t *testing.T) {
 	if err != nil || string(m.Payload) != string(garbage) {
 		t.Fatalf("%q, %v", m.Payload, err)
 	}
-	if got := pinned(n); got != "out_of_step" {
+	if got := pinReasons(n); got != "out_of_step" {
 		t.Errorf("pinned by %q", got)
 	}
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	query(t, c, "SELECT 1") // the client's own session continues
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	query(t, n.connect(credentials()), "SELECT 1")
 	_ = c.Close()
 	eventually(t, "the connection is closed", func() bool { return srv.Open() == 1 })
@@ -52,10 +52,10 @@ func TestUnparsableResponseIsLogged(t *testing.T) {
 			if text == "odd" {
 				return c.Reply(append(tds.Done{Status: tds.DoneMore}.Append(nil, tds.V74), 0x42, 0))
 			}
-			return rows(c, m)
+			return replyOneRow(c, m)
 		}))
 		n := startNode(t, srv.Addr(), pooling)
-		log, c := n.logged(1, 0), n.connect(credentials())
+		log, c := n.captureLog(1, 0), n.connect(credentials())
 		if err := c.Batch("odd", 0); err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestTransactionServerAnswersTwice(t *testing.T) {
 			_, err := c.Conn().Write(append(tds.AppendMessage(nil, tds.PacketReply, 0, 0, 4096, b), tds.AppendMessage(nil, tds.PacketReply, 0, 0, 4096, b)...))
 			return err
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	}))
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	c := n.connect(credentials())
@@ -114,7 +114,7 @@ func TestTransactionServerAnswersTwice(t *testing.T) {
 	if err != nil || r.Rows != 1 {
 		t.Fatal(r, err)
 	}
-	closed(t, c)
+	expectClosed(t, c)
 	other := n.connect(credentials())
 	if r, err := other.Query("SELECT 1"); err != nil || r.Rows != 1 || len(r.Tokens) != 2 {
 		t.Errorf("another client: %+v, %v", r, err)
@@ -131,9 +131,9 @@ func TestTransactionServerSpeaksUnasked(t *testing.T) {
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 		m, err := c.Receive()
 		if err != nil {
-			return hangup(err)
+			return ignoreDisconnect(err)
 		}
-		if err := rows(c, m); err != nil {
+		if err := replyOneRow(c, m); err != nil {
 			return err
 		}
 		<-late
@@ -168,7 +168,7 @@ func TestTransactionForeignHandle(t *testing.T) {
 			return tdstest.AcknowledgeAttention(c)
 		}
 		if m.Type != tds.PacketRPC {
-			return rows(c, m)
+			return replyOneRow(c, m)
 		}
 		ran <- m
 		rv := tds.ReturnValue{Status: 1, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: []byte{4, 1, 0, 0, 0}}
@@ -210,7 +210,7 @@ func TestTransactionForeignHandle(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := b.Read()
-		if got := numbers(r); err != nil || len(got) != 1 || got[0] != 8179 || r.Errors()[0].Server != "scripted" {
+		if got := errorNumbers(r); err != nil || len(got) != 1 || got[0] != 8179 || r.Errors()[0].Server != "scripted" {
 			t.Errorf("handle %d: %v, %v", number, got, err)
 		}
 	}
@@ -233,11 +233,11 @@ func TestTransactionStrayDescriptors(t *testing.T) {
 	owner, c := n.connect(credentials()), n.connect(credentials())
 	query(t, owner, "BEGIN TRAN")
 	query(t, c, "SELECT 1")
-	n.gauges(2, 1, 1)
+	n.awaitGauges(2, 1, 1)
 	ran := len(s.texts())
 	for _, d := range []uint64{owner.Transaction, 1 << 63, 4711} {
 		r := inTran(t, c, "DELETE everything", d)
-		if got := numbers(r); len(got) != 1 || got[0] != int32(refusal.StrayTransaction) {
+		if got := errorNumbers(r); len(got) != 1 || got[0] != int32(refusal.StrayTransaction) {
 			t.Errorf("descriptor %d: %v", d, got)
 		}
 		if !strings.Contains(r.Err().Error(), "transaction") {
@@ -247,7 +247,7 @@ func TestTransactionStrayDescriptors(t *testing.T) {
 	if got := len(s.texts()); got != ran {
 		t.Errorf("%d requests reached a server", got-ran)
 	}
-	n.gauges(2, 1, 1)
+	n.awaitGauges(2, 1, 1)
 	query(t, c, "SELECT 2")
 	query(t, owner, "COMMIT")
 }

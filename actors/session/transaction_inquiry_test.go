@@ -19,7 +19,7 @@ func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Mess
 		case m.Type == tds.PacketAttention && deaf.Load():
 			return nil
 		case m.Type == tds.PacketAttention:
-			return inTwo(c)
+			return cancelInTwoMessages(c)
 		case stuck(c, m, text):
 			return nil
 		case m.Type == tds.PacketRPC:
@@ -28,7 +28,7 @@ func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Mess
 			b := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(9)}.Append(nil)
 			return c.Reply(tds.Done{CurCmd: tds.CurCmdBegin}.Append(b, c.Version))
 		}
-		return rows(c, m)
+		return replyOneRow(c, m)
 	})
 }
 
@@ -70,10 +70,10 @@ func TestCancelWhilePreparing(t *testing.T) {
 			if err := c.Attention(); err != nil {
 				t.Fatal(err)
 			}
-			if got := statuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
+			if got := readDoneStatuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
 				t.Errorf("got %v", got)
 			}
-			n.gauges(tt.open, tt.open-1, 1)
+			n.awaitGauges(tt.open, tt.open-1, 1)
 			for _, m := range received(srv, tds.PacketSQLBatch) {
 				if b, err := tds.DecodeSQLBatch(m.Message.Payload, tds.V74); err != nil || b.Text == "SELECT 1" {
 					t.Errorf("%q reached the server, %v", b.Text, err)
@@ -122,29 +122,29 @@ func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 	if err := c.Attention(); err != nil {
 		t.Fatal(err)
 	}
-	if got := statuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
+	if got := readDoneStatuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
 		t.Errorf("got %v", got)
 	}
 	if c.Transaction == 0 {
 		t.Fatal("the transaction is gone")
 	}
-	n.gauges(2, 0, 2)
+	n.awaitGauges(2, 0, 2)
 	close(unlock)
 	execute()
-	if got := statuses(t, c, 1); got[0]&tds.DoneError != 0 {
+	if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneError != 0 {
 		t.Errorf("got %v", got)
 	}
 	_ = c.Close()
 	_ = other.Close()
-	n.gone()
-	n.gauges(2, 2, 0)
+	n.awaitNoClients()
+	n.awaitGauges(2, 2, 0)
 }
 
 // A client that disconnects frees the backend that is being prepared for it, even if its request is
 // incomplete.
 func TestLeavingWhilePreparing(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"SELECT 1", "SELECT 1 --" + strings.Repeat("x", maxJudged/2)} {
+	for _, text := range []string{"SELECT 1", "SELECT 1 --" + strings.Repeat("x", maxReadAhead/2)} {
 		var deaf atomic.Bool
 		reached := make(chan struct{}, 4)
 		srv := newServer(t, stuckServer(&deaf, func(c *tdstest.ServerConn, _ tds.Message, text string) bool {
@@ -156,7 +156,7 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}))
 		n := startNode(t, srv.Addr(), func(o *setup) {
 			transactionPooled(2)(o)
-			if len(text) > maxJudged/2 { // also the interval at which the client of an unfinished request is checked
+			if len(text) > maxReadAhead/2 { // also the interval at which the client of an unfinished request is checked
 				o.cleanTimeout = 20 * time.Millisecond
 			}
 		})
@@ -168,7 +168,7 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}
 		<-reached
 		_ = c.Close()
-		n.gauges(2, 1, 1)
+		n.awaitGauges(2, 1, 1)
 		eventually(t, "its session ends", func() bool { return n.srv.Connections() == 1 })
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// learned formats a response's transaction changes, errors and rows.
-func learned(r tdstest.Response) string {
+// summarizeResponse formats a response's transaction changes, errors and rows.
+func summarizeResponse(r tdstest.Response) string {
 	var b strings.Builder
 	payload := string(r.Message.Payload)
 	for _, tk := range r.Tokens {
@@ -21,7 +21,7 @@ func learned(r tdstest.Response) string {
 			payload = strings.Replace(payload, string(tk.Body), "", 1) // descriptors differ between the compared clients
 		}
 	}
-	fmt.Fprint(&b, numbers(r), r.Rows)
+	fmt.Fprint(&b, errorNumbers(r), r.Rows)
 	if i := strings.IndexByte(payload, byte(tds.TokenColMetadata)); i >= 0 && len(r.Errors()) == 0 {
 		fmt.Fprintf(&b, " % x", payload[i:])
 	}
@@ -106,7 +106,7 @@ func TestLateBeginRandom(t *testing.T) {
 					if err != nil {
 						t.Fatalf("%v after %q: %v", what, done, err)
 					}
-					got[i] = fmt.Sprint(learned(resp), " open: ", c.Transaction != 0)
+					got[i] = fmt.Sprint(summarizeResponse(resp), " open: ", c.Transaction != 0)
 				}
 				if got[0] != got[1] {
 					t.Fatalf("%q seed %d: %s: alone\n%s\nshared\n%s\nafter\n%s", library, seed, what, got[0], got[1], strings.Join(done, "\n"))
@@ -118,5 +118,5 @@ func TestLateBeginRandom(t *testing.T) {
 			}
 		}
 	}
-	n.gone()
+	n.awaitNoClients()
 }

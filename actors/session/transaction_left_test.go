@@ -55,7 +55,7 @@ func TestTransactionGivenUpBeforeSent(t *testing.T) {
 		return false
 	})
 	goOn <- struct{}{}
-	statuses(t, b, 2)
+	readDoneStatuses(t, b, 2)
 	query(t, b, "SELECT @@IDENTITY")
 	if got := resetTexts(t, srv); !slices.Equal(got[:2], []string{"INSERT INTO t VALUES (1)", "SET LOCK_TIMEOUT 5"}) {
 		t.Errorf("resets came with %q", got)
@@ -67,14 +67,14 @@ func TestProbeLeavesATransactionOpen(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, optionsServer(func(c *tdstest.ServerConn) []byte {
 		begin := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(7)}.Append(nil)
-		return append(begin, textAnswer("2|2147483647|-1|7|mdy|2|us_english|app")(c)...)
+		return append(begin, textResponse("2|2147483647|-1|7|mdy|2|us_english|app")(c)...)
 	}))
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	c := n.connect(credentials())
 	if _, err := c.Query("SET NOCOUNT ON SELECT 1/0"); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, c)
+	expectClosed(t, c)
 	query(t, n.connect(credentials()), "SELECT 1")
 	if l := len(received(srv, tds.PacketLogin7)); l != 2 {
 		t.Errorf("%d backend logins: another client is in that transaction", l)
@@ -176,7 +176,7 @@ func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 	cfg.Login.Database = "none"
 	if err := c.Connect(cfg); err == nil {
 		t.Fatal("logged in")
-	} else if got := numbers(c.Login); len(got) != 2 || got[1] != 18456 {
+	} else if got := errorNumbers(c.Login); len(got) != 2 || got[1] != 18456 {
 		t.Fatalf("got %v", got)
 	}
 	query(t, a, "BEGIN TRAN")
@@ -204,7 +204,7 @@ func TestTransactionLoginOfStoppedSession(t *testing.T) {
 	}()
 	<-arrived
 	s, left := n.srv.sessions.all()[0], make(chan uint64, 1)
-	if err := s.Tell(granted{Grant: bucket.Grant{Kept: 7}, leave: func(kept uint64) { left <- kept }}); err != nil {
+	if err := s.Tell(granted{Grant: bucket.Grant{Kept: 7}, releaseLogin: func(kept uint64) { left <- kept }}); err != nil {
 		t.Fatal(err)
 	}
 	s.Stop(nil)

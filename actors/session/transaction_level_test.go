@@ -18,7 +18,7 @@ func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
 	for afterReset, kept := range map[string]bool{"4": true, "2": false} {
 		srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
 			if text == statement.ReadBack {
-				return c.Reply(textAnswer("0|2147483647|-1|7|mdy|" + afterReset + "|us_english|db")(c))
+				return c.Reply(textResponse("0|2147483647|-1|7|mdy|" + afterReset + "|us_english|db")(c))
 			}
 			return c.Reply(tds.Done{}.Append(nil, c.Version))
 		}))
@@ -30,7 +30,7 @@ func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
 				if err := c.Batch(text, tds.StatusReset); err != nil {
 					t.Fatal(err)
 				}
-				statuses(t, c, 1)
+				readDoneStatuses(t, c, 1)
 			}
 			query(t, n.connect(credentials()), "SELECT 2")
 			query(t, c, "SELECT 3")

@@ -45,9 +45,9 @@ func TestLongResultsEndAsTheyShould(t *testing.T) {
 		query(t, b, "SELECT 1")
 	}
 	r, err := a.Query("SELECT 1/n FROM numbers")
-	if err != nil || r.Rows != rows || !slices.Equal(numbers(r), []int32{8134}) {
-		t.Errorf("%d rows, %v, %v", r.Rows, numbers(r), err)
+	if err != nil || r.Rows != rows || !slices.Equal(errorNumbers(r), []int32{8134}) {
+		t.Errorf("%d rows, %v, %v", r.Rows, errorNumbers(r), err)
 	}
 	query(t, b, "SELECT 1")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }

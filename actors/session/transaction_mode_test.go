@@ -40,5 +40,5 @@ func TestTransactionSingleUser(t *testing.T) {
 		t.Error("the migration lost its connection")
 	}
 	_ = migration.Close()
-	n.gauges(1, 1, 0) // only the other client's connection remains
+	n.awaitGauges(1, 1, 0) // only the other client's connection remains
 }

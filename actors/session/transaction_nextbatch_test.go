@@ -36,7 +36,7 @@ var nextBatchReads = []nextBatchRead{
 	}, "SELECT @@ROWCOUNT AS v", false},
 	{"ERROR", func(c *tdstest.Client, try int) (string, error) { // every other batch fails
 		r, err := c.Query("SELECT 1 / " + strconv.Itoa(try%2) + " AS a")
-		return strconv.Itoa(int(append(numbers(r), 0)[0])), err
+		return strconv.Itoa(int(append(errorNumbers(r), 0)[0])), err
 	}, "SELECT @@ERROR AS v", true},
 }
 

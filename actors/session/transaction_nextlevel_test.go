@@ -28,33 +28,33 @@ func TestNextTransactionAtAnotherLevel(t *testing.T) {
 			next := func(how tds.TransMgrType, isolation byte) {
 				t.Helper()
 				was := c.Transaction
-				r := manage(t, c, tds.TransMgr{Type: how, BeginNext: true, Isolation: isolation})
+				r := runTransMgr(t, c, tds.TransMgr{Type: how, BeginNext: true, Isolation: isolation})
 				if r.Err() != nil || c.Transaction == was || c.Transaction < 1<<63 {
 					t.Fatalf("transaction %x after %x is not the node's: %v", c.Transaction, was, r.Err())
 				}
 				if !tt.kept {
-					holds(t, other, fmt.Sprintf(level, 2, 0))
+					assertCondition(t, other, fmt.Sprintf(level, 2, 0))
 				}
 			}
-			begins(t, c)
-			play(t, c, tt.work)
+			mustBegin(t, c)
+			runSteps(t, c, tt.work)
 			for i, isolation := range []byte{4, 1, 2, 3} {
 				next([]tds.TransMgrType{tds.TMCommit, tds.TMRollback}[i%2], isolation)
-				holds(t, c, fmt.Sprintf(level, isolation, 1))
+				assertCondition(t, c, fmt.Sprintf(level, isolation, 1))
 			}
 			// The level outlasts an empty transaction, and a request that runs outside of it.
 			next(tds.TMCommit, 1)
 			next(tds.TMCommit, 0)
 			query(t, c, "sp_datatype_info 12")
-			holds(t, c, fmt.Sprintf(level, 1, 1))
+			assertCondition(t, c, fmt.Sprintf(level, 1, 1))
 			next(tds.TMRollback, 4)
-			manage(t, c, tds.TransMgr{Type: tds.TMCommit})
-			holds(t, c, fmt.Sprintf(level, 4, 0))
+			runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit})
+			assertCondition(t, c, fmt.Sprintf(level, 4, 0))
 			// A commit that ends only a nested transaction sets the level too.
-			begins(t, c)
+			mustBegin(t, c)
 			query(t, c, "BEGIN TRANSACTION")
-			manage(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, Isolation: 3})
-			holds(t, c, fmt.Sprintf(level, 3, 2))
+			runTransMgr(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, Isolation: 3})
+			assertCondition(t, c, fmt.Sprintf(level, 3, 2))
 		})
 	}
 }

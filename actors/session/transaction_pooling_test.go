@@ -46,7 +46,7 @@ func TestTransactionManyClientsOnFewBackends(t *testing.T) {
 	for _, c := range clients {
 		_ = c.Close()
 	}
-	n.gone()
+	n.awaitNoClients()
 	if n.governor.Gauges.Open.Load() > 2 {
 		t.Error("too many backends")
 	}
@@ -77,17 +77,17 @@ func TestTransactionTransactions(t *testing.T) {
 				t.Fatal("no transaction")
 			}
 			query(t, a, "SELECT 0") // a transaction holds no backend until a statement has run
-			n.gauges(1, 0, 1)
+			n.awaitGauges(1, 0, 1)
 			query(t, b, "SELECT 1")
 			query(t, a, "SELECT 2")
-			n.gauges(2, 1, 1)
+			n.awaitGauges(2, 1, 1)
 			tran(b, tds.TMBegin, "BEGIN TRAN")
 			query(t, b, "SELECT 3")
-			n.gauges(2, 0, 2)
+			n.awaitGauges(2, 0, 2)
 			tran(a, tds.TMCommit, "COMMIT")
-			n.gauges(2, 1, 1)
+			n.awaitGauges(2, 1, 1)
 			tran(b, tds.TMRollback, "ROLLBACK")
-			n.gauges(2, 2, 0)
+			n.awaitGauges(2, 2, 0)
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestTransactionStrayTransaction(t *testing.T) {
 	c := n.connect(credentials())
 	query(t, c, "SELECT 1")
 	r := inTran(t, c, "DELETE everything", 77)
-	if got := numbers(r); len(got) != 1 || got[0] != int32(refusal.StrayTransaction) {
+	if got := errorNumbers(r); len(got) != 1 || got[0] != int32(refusal.StrayTransaction) {
 		t.Errorf("got %v", got)
 	}
 	query(t, c, "SELECT 2")
@@ -127,7 +127,7 @@ func TestTransactionQueueTimeout(t *testing.T) {
 
 func longText(s string) string {
 	const more = " -- and so on, and so on, and so on\n"
-	return s + strings.Repeat(more, 3*maxJudged/len(more)+1)
+	return s + strings.Repeat(more, 3*maxReadAhead/len(more)+1)
 }
 
 // Requests that exceed the read-ahead limit are relayed too.
@@ -139,7 +139,7 @@ func TestTransactionLongRequest(t *testing.T) {
 	long := longText("SELECT 2")
 	for range 3 {
 		query(t, c, long)
-		n.gauges(1, 1, 0)
+		n.awaitGauges(1, 1, 0)
 	}
 	for _, text := range s.texts() {
 		if text != long {
@@ -157,15 +157,15 @@ func TestTransactionDisconnect(t *testing.T) {
 		c := n.connect(credentials())
 		query(t, c, "SELECT 1")
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	})
 	t.Run("in a transaction", func(t *testing.T) {
 		c := n.connect(credentials())
 		query(t, c, "BEGIN TRAN")
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 		if s.resets == 0 {
 			t.Error("the backend was not cleaned")
 		}
@@ -181,15 +181,15 @@ func TestTransactionDisconnect(t *testing.T) {
 		eventually(t, "it does not wait", func() bool { return n.governor.Gauges.Waiting.Load() == 0 })
 		query(t, a, "COMMIT")
 		_ = a.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 	})
 	t.Run("running", func(t *testing.T) {
 		c := n.connect(credentials())
 		startSlow(t, srv, c)
 		_ = c.Close()
-		n.gone()
-		n.gauges(1, 1, 0)
+		n.awaitNoClients()
+		n.awaitGauges(1, 1, 0)
 		if k := len(received(srv, tds.PacketAttention)); k != 1 {
 			t.Errorf("%d attentions", k)
 		}
@@ -213,17 +213,17 @@ func TestTransactionAttention(t *testing.T) {
 	query(t, c, "SELECT 1")
 	for range 3 { // a resting backend does not count as the client's
 		attention(c)
-		if got := statuses(t, c, 1); got[0] != tds.DoneAttention {
+		if got := readDoneStatuses(t, c, 1); got[0] != tds.DoneAttention {
 			t.Errorf("at rest: %v", got)
 		}
 	}
 	for range 3 {
 		startSlow(t, srv, c)
 		attention(c)
-		if got := statuses(t, c, 2); got[0]&tds.DoneError == 0 || got[1]&tds.DoneAttention == 0 {
+		if got := readDoneStatuses(t, c, 2); got[0]&tds.DoneError == 0 || got[1]&tds.DoneAttention == 0 {
 			t.Errorf("running: %v", got)
 		}
-		n.gauges(1, 1, 0)
+		n.awaitGauges(1, 1, 0)
 	}
 	other := n.connect(credentials())
 	query(t, other, "BEGIN TRAN")
@@ -233,14 +233,14 @@ func TestTransactionAttention(t *testing.T) {
 		}
 		eventually(t, "it waits", func() bool { return n.governor.Gauges.Waiting.Load() == 1 })
 		attention(c)
-		if got := statuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
+		if got := readDoneStatuses(t, c, 2); got[0] != tds.DoneError || got[1] != tds.DoneAttention {
 			t.Errorf("waiting: %v", got)
 		}
 		eventually(t, "it does not wait", func() bool { return n.governor.Gauges.Waiting.Load() == 0 })
 	}
 	query(t, other, "COMMIT")
 	query(t, c, "SELECT 3")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	if k := len(received(srv, tds.PacketAttention)); k != 3 {
 		t.Errorf("%d attentions reached the server", k)
 	}
@@ -285,7 +285,7 @@ func TestTransactionAttentionRaces(t *testing.T) {
 		}
 		d, _ := r.Done()
 		if d.Status&tds.DoneAttention == 0 {
-			if got := statuses(t, a, 1); got[0]&tds.DoneAttention == 0 {
+			if got := readDoneStatuses(t, a, 1); got[0]&tds.DoneAttention == 0 {
 				t.Fatalf("request %d: %v", i, got)
 			}
 		}
@@ -293,7 +293,7 @@ func TestTransactionAttentionRaces(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	query(t, a, "SELECT 3")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // A client that does not wait for its responses gets them in order.
@@ -350,10 +350,10 @@ func TestTransactionBackendDies(t *testing.T) {
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	c := n.connect(credentials())
 	r, err := c.Query("hangup")
-	if err != nil || numbers(r)[0] != int32(refusal.BackendLost) {
+	if err != nil || errorNumbers(r)[0] != int32(refusal.BackendLost) {
 		t.Fatal(r, err)
 	}
-	closed(t, c)
+	expectClosed(t, c)
 	c = n.connect(credentials())
 	query(t, c, "SELECT 1")
 }

@@ -115,7 +115,7 @@ func handleOf(t *testing.T, c *tdstest.Client) (handle int32) {
 func TestPreparedStatementThatTookTooLong(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1, func(o *setup) { o.timeouts.IdleTransaction = 100 * time.Millisecond })
-	log := new(logged)
+	log := new(capturedLog)
 	n.log.to(log)
 	c := n.connect(credentials())
 	h := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "SELECT @a * 2 AS r"))
@@ -181,7 +181,7 @@ func TestTransactionLongCallBeforeAnother(t *testing.T) {
 		n, _, pins := startPrepared(t, 1)
 		c := n.connect(credentials())
 		h := rpc(t, c, tds.ProcPrepare, prepareParams("@a nvarchar(max)", "SELECT LEN(@a) AS n"))
-		value := tds.AppendUTF16(nil, strings.Repeat("x", maxJudged))
+		value := tds.AppendUTF16(nil, strings.Repeat("x", maxReadAhead))
 		params := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: tds.Max}}.Append(intParam(nil, h))
 		params = binary.LittleEndian.AppendUint64(params, uint64(len(value)))
 		params = append(binary.LittleEndian.AppendUint32(params, uint32(len(value))), value...)
@@ -220,7 +220,7 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 			query(t, other, "BEGIN TRAN")
 			query(t, other, "SELECT 1 AS one")
 		}
-		value := tds.AppendUTF16(nil, strings.Repeat("x", maxJudged))
+		value := tds.AppendUTF16(nil, strings.Repeat("x", maxReadAhead))
 		b := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: tds.Max}}.Append(intParam(nil, handles[0]))
 		b = binary.LittleEndian.AppendUint64(b, uint64(len(value)))
 		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(value))), value...)
@@ -282,10 +282,10 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 	c := n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
 	prepare := textParam(textParam(output[:len(output):len(output)], "", "@a nvarchar(max)"), "", "SELECT LEN(@a) AS n")
-	value := tds.AppendUTF16(nil, strings.Repeat("x", maxJudged))
+	value := tds.AppendUTF16(nil, strings.Repeat("x", maxReadAhead))
 	for _, calls := range []int{1, 3} {
 		h := rpc(t, c, tds.ProcCursorPrepare, prepare)
-		if got := pinned(n); got != "" {
+		if got := pinReasons(n); got != "" {
 			t.Fatalf("prepared: pinned by %q", got)
 		}
 		query(t, n.connect(credentials()), "EXEC sp_executesql N'SELECT 1 AS one'") // a reset discards the prepared cursor
@@ -310,13 +310,13 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 				cursors = append(cursors, cursor)
 			}
 		}
-		if len(cursors) != calls || !strings.HasPrefix(pinned(n), "cursor") {
-			t.Fatalf("%d calls: cursors %v, pinned by %q", calls, cursors, pinned(n))
+		if len(cursors) != calls || !strings.HasPrefix(pinReasons(n), "cursor") {
+			t.Fatalf("%d calls: cursors %v, pinned by %q", calls, cursors, pinReasons(n))
 		}
 		for _, cursor := range cursors {
 			call(t, c, tds.ProcCursorClose, intParam(nil, cursor))
 		}
-		if got := pinned(n); calls == 1 && got != "" {
+		if got := pinReasons(n); calls == 1 && got != "" {
 			t.Errorf("closed: pinned by %q", got)
 		}
 	}

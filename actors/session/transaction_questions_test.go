@@ -31,25 +31,25 @@ func TestSilentTransactions(t *testing.T) {
 		if got := s.texts(); got != ran {
 			t.Errorf("%s: the server got %q, want %q", text, got, ran)
 		}
-		if got := pinned(n); got != want {
+		if got := pinReasons(n); got != want {
 			t.Errorf("%s: pinned by %q, want %q", text, got, want)
 		}
 	}
 	step("SELECT 1", "SELECT 1", "")
 	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	step("SELECT 1", "SELECT 1", "transaction")     // no probe, because the transaction is certainly open
 	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
 	step("COMMIT", "COMMIT"+asked, "transaction")
 	step("CREATE TABLE #t (a int)", "CREATE TABLE #t (a int)", "transaction temp_table")
 	step("DROP TABLE #t", "DROP TABLE #t", "transaction temp_table")
 	step("COMMIT", "COMMIT"+asked, "")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	step("BEGIN TRAN SELECT 1 COMMIT", "BEGIN TRAN SELECT 1 COMMIT"+asked, "transaction") // the scripted server runs only the BEGIN
 	step("SELECT 1/0", "SELECT 1/0"+asked, "")
 	step("EXEC begins", "EXEC begins"+asked, "transaction")
 	step("EXEC ends", "EXEC ends"+asked, "")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
 	if err := c.Batch("SELECT 2", tds.StatusResetSkipTran); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestSilentTransactions(t *testing.T) {
 	if _, err := c.Read(); err != nil {
 		t.Fatal(err)
 	}
-	if got := pinned(n); got != "transaction" {
+	if got := pinReasons(n); got != "transaction" {
 		t.Errorf("after a reset that leaves the transaction: pinned by %q", got)
 	}
 	if err := c.Batch("SELECT 2", tds.StatusReset); err != nil {
@@ -66,7 +66,7 @@ func TestSilentTransactions(t *testing.T) {
 	if _, err := c.Read(); err != nil {
 		t.Fatal(err)
 	}
-	if got := pinned(n); got != "" {
+	if got := pinReasons(n); got != "" {
 		t.Errorf("after a reset: pinned by %q", got)
 	}
 }
@@ -81,7 +81,7 @@ func TestContextOutlivesReset(t *testing.T) {
 		n := startQuiet(t, s, AskWhereDoubtful)
 		c := n.connect(credentials())
 		query(t, c, text)
-		if got := pinned(n); got != "server_state" && got != "session_context" {
+		if got := pinReasons(n); got != "server_state" && got != "session_context" {
 			t.Errorf("%s: pinned by %q", text, got)
 		}
 		if err := c.Batch("SELECT 2", tds.StatusReset); err != nil {
@@ -90,20 +90,20 @@ func TestContextOutlivesReset(t *testing.T) {
 		if _, err := c.Read(); err != nil {
 			t.Fatal(err)
 		}
-		if got := pinned(n); got != "server_state" {
+		if got := pinReasons(n); got != "server_state" {
 			t.Errorf("%s: after a reset: pinned by %q", text, got)
 		}
 		_ = c.Close()
-		n.gone()
-		n.gauges(0, 0, 0) // the connection is closed, not reused
+		n.awaitNoClients()
+		n.awaitGauges(0, 0, 0) // the connection is closed, not reused
 	}
 	n := startQuiet(t, &quietServer{ack: recovers}, AskWhereDoubtful)
 	c := n.connect(credentials())
 	query(t, c, "SET CONTEXT_INFO 0x0102")
-	if got := pinned(n); got != "" {
+	if got := pinReasons(n); got != "" {
 		t.Errorf("SQL Server: pinned by %q", got)
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 }
 
 // If the probe query returns no result, a transaction is assumed to be open.
@@ -115,14 +115,14 @@ func TestSilentTransactionsUntold(t *testing.T) {
 	s.deny = true
 	query(t, c, "BEGIN TRAN")
 	query(t, c, "COMMIT")
-	if got := pinned(n); got != "transaction" {
+	if got := pinReasons(n); got != "transaction" {
 		t.Errorf("pinned by %q", got)
 	}
 	s.deny = false
 	query(t, c, "COMMIT")
 	_ = c.Close()
-	n.gone()
-	n.gauges(1, 1, 0)
+	n.awaitNoClients()
+	n.awaitGauges(1, 1, 0)
 }
 
 func TestAnnouncingModes(t *testing.T) {
@@ -148,7 +148,7 @@ func TestAnnouncingModes(t *testing.T) {
 				query(t, c, text)
 				got = append(got, fmt.Sprint(strings.Count(s.texts(), "SELECT @@TRANCOUNT")))
 			}
-			got = append(got, pinned(n))
+			got = append(got, pinReasons(n))
 			if fmt.Sprint(got) != fmt.Sprint(tt.want) {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
@@ -185,21 +185,21 @@ func TestAskingIsInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer <- struct{}{}
-	if got := statuses(t, c, 2); got[0]&tds.DoneAttention != 0 || got[1]&tds.DoneAttention == 0 {
+	if got := readDoneStatuses(t, c, 2); got[0]&tds.DoneAttention != 0 || got[1]&tds.DoneAttention == 0 {
 		t.Errorf("attention while asking: %v", got)
 	}
 	if k := len(received(srv, tds.PacketAttention)); k != 0 {
 		t.Errorf("%d attentions reached the server, for a request that it had answered", k)
 	}
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	if err := c.Batch("EXEC p", 0); err != nil {
 		t.Fatal(err)
 	}
 	<-asked
 	_ = c.Close()
 	answer <- struct{}{}
-	n.gone()
-	n.gauges(1, 1, 0)
+	n.awaitNoClients()
+	n.awaitGauges(1, 1, 0)
 }
 
 // optionsServer answers ReadBack, and fails a batch that asks for an error.
@@ -222,7 +222,7 @@ func optionsServer(answer func(c *tdstest.ServerConn) []byte) tdstest.Script {
 	})
 }
 
-func textAnswer(text string) func(c *tdstest.ServerConn) []byte {
+func textResponse(text string) func(c *tdstest.ServerConn) []byte {
 	return func(c *tdstest.ServerConn) []byte {
 		b := tds.AppendColMetadata(nil, []tds.Column{{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000}}}, c.Version)
 		u := tds.AppendUTF16(nil, text)
@@ -247,12 +247,12 @@ func TestOptionsAreReadBack(t *testing.T) {
 		asked  int    // expected probe queries after two runs of the batch
 		replay string // expected setup on another backend
 	}{
-		{"told", textAnswer(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // in the second run, the option is already set
-		{"not set", textAnswer("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
+		{"told", textResponse(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // in the second run, the option is already set
+		{"not set", textResponse("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
 		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""}, // the full and the narrow query, once each
-		{"nonsense", textAnswer("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},
-		{"not to be told", textAnswer(nocount), "SET ROWCOUNT 7 SELECT 1/0", "set_option", 0, ""},
-		{"pinned anyway", textAnswer(nocount), "SET NOCOUNT ON CREATE TABLE #t (a int) SELECT 1/0", "temp_table set_option", 0, ""},
+		{"nonsense", textResponse("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},
+		{"not to be told", textResponse(nocount), "SET ROWCOUNT 7 SELECT 1/0", "set_option", 0, ""},
+		{"pinned anyway", textResponse(nocount), "SET NOCOUNT ON CREATE TABLE #t (a int) SELECT 1/0", "temp_table set_option", 0, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			srv := newServer(t, optionsServer(tt.answer))
@@ -264,7 +264,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 					t.Fatal(r, err)
 				}
 			}
-			if got := pinned(n); got != tt.want {
+			if got := pinReasons(n); got != tt.want {
 				t.Errorf("pinned by %q", got)
 			}
 			asked, replayed := 0, ""
@@ -290,7 +290,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 			if tt.want != "" {
 				return
 			}
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 			other := n.connect(credentials())
 			query(t, other, "CREATE TABLE #mine (a int)") // takes the backend
 			query(t, c, "SELECT 1")
@@ -323,7 +323,7 @@ func TestNothingIsAskedInABulkLoad(t *testing.T) {
 	if got := s.texts(); !strings.HasSuffix(got, "SELECT @@TRANCOUNT") {
 		t.Errorf("after the rows the server got %q", got)
 	}
-	if got := pinned(n); got != "transaction" {
+	if got := pinReasons(n); got != "transaction" {
 		t.Errorf("pinned by %q", got)
 	}
 }
@@ -336,13 +336,13 @@ func TestNoProbeBetweenBeginAndIsolationLevel(t *testing.T) {
 	c := s.connect(n)
 	for _, text := range []string{"BEGIN TRANSACTION;", "SET NOCOUNT ON", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"} {
 		query(t, c, text)
-		if got := s.texts(); got != text || pinned(n) != "transaction" {
-			t.Errorf("%s: the server got %q, pinned by %q", text, got, pinned(n))
+		if got := s.texts(); got != text || pinReasons(n) != "transaction" {
+			t.Errorf("%s: the server got %q, pinned by %q", text, got, pinReasons(n))
 		}
 	}
 	for _, text := range []string{"COMMIT", "IF 1 = 0 BEGIN TRAN"} {
 		query(t, c, text)
-		if got := pinned(n); got != "" {
+		if got := pinReasons(n); got != "" {
 			t.Errorf("%s: pinned by %q", text, got)
 		}
 	}

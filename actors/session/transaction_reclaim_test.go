@@ -36,8 +36,8 @@ func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	return n
 }
 
-// again sends a request with a reset, as a driver's pool does when it reuses a connection.
-func again(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
+// queryWithReset sends a request with a reset, as a driver's pool does when it reuses a connection.
+func queryWithReset(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	t.Helper()
 	sendReset(t, c, tds.PacketSQLBatch, 0, batchOf(text, 0))
 	r, err := c.Read()
@@ -47,12 +47,12 @@ func again(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	return r
 }
 
-// habitual teaches the node that the clients reset their connections.
-func habitual(t *testing.T, n *node) {
+// establishResetHistory teaches the node that the clients reset their connections.
+func establishResetHistory(t *testing.T, n *node) {
 	t.Helper()
 	c := n.connect(credentials())
 	for range reclaim.EnoughResets {
-		again(t, c, "SELECT 1")
+		queryWithReset(t, c, "SELECT 1")
 	}
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
@@ -64,14 +64,14 @@ func TestReclaimFromClientsThatReset(t *testing.T) {
 	t.Parallel()
 	const see = "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"
 	n := startUnreadable(t, 2, sandbox.Options{})
-	habitual(t, n)
+	establishResetHistory(t, n)
 	var clients []*tdstest.Client
 	for range 5 {
 		clients = append(clients, n.connect(credentials()))
 	}
 	for range 2 {
 		for _, c := range clients {
-			if r := again(t, c, see); r.Rows != 0 {
+			if r := queryWithReset(t, c, see); r.Rows != 0 {
 				t.Error("what the last user left is still there")
 			}
 			query(t, c, "EXEC sealed")
@@ -87,7 +87,7 @@ func TestReclaimFromClientsThatReset(t *testing.T) {
 func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	t.Parallel()
 	n := startUnreadable(t, 1, sandbox.Options{})
-	habitual(t, n)
+	establishResetHistory(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
 	query(t, b, "SELECT 1") // this waits for the only backend
@@ -98,12 +98,12 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(numbers(r), []int32{int32(refusal.StateLost)}) {
+	if !slices.Equal(errorNumbers(r), []int32{int32(refusal.StateLost)}) {
 		t.Errorf("%v", r.Err())
 	}
-	closed(t, a)
+	expectClosed(t, a)
 
-	again(t, b, "EXEC sealed")
+	queryWithReset(t, b, "EXEC sealed")
 	c := n.connect(credentials())
 	n.timesOutInQueue(c, "SELECT 1", time.Second)
 	query(t, b, "SELECT 1")
@@ -113,7 +113,7 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 func TestReclaimedBeforeABeginWithReset(t *testing.T) {
 	t.Parallel()
 	n := startUnreadable(t, 1, sandbox.Options{})
-	habitual(t, n)
+	establishResetHistory(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
 	query(t, b, "SELECT 1")
@@ -145,7 +145,7 @@ func TestNotReclaimed(t *testing.T) {
 			t.Parallel()
 			n := startUnreadable(t, 1, c.server)
 			if c.resets {
-				habitual(t, n)
+				establishResetHistory(t, n)
 			}
 			a, b := n.connect(credentials()), n.connect(credentials())
 			query(t, a, c.text)

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-func blind(o *setup) { o.transaction.Judge.Blind = true }
+func withoutAnalysis(o *setup) { o.transaction.Judge.Blind = true }
 
 // A change that the server reports is restored for its client and hidden from the next one, even if
 // the analyzer sees nothing.
@@ -31,18 +31,18 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 	} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			n, _, _ := startPrepared(t, 1, blind)
+			n, _, _ := startPrepared(t, 1, withoutAnalysis)
 			other := n.connect(credentials())
 			for range 2 { // the second client is served from the cache of read-backs
 				c := n.connect(credentials())
-				play(t, c, strings.Split(text, "; ")...)
-				if got := pinned(n); got != "" {
+				runSteps(t, c, strings.Split(text, "; ")...)
+				if got := pinReasons(n); got != "" {
 					t.Fatalf("pinned by %q", got)
 				}
 				if r := query(t, other, "IF "+condition+" SELECT 1 AS a"); r.Rows != 0 {
 					t.Errorf("another client finds %s", condition)
 				}
-				holds(t, c, condition)
+				assertCondition(t, c, condition)
 			}
 		})
 	}
@@ -51,10 +51,10 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 // A reported change that cannot be read back pins, unless the analyzer explains it.
 func TestUnreadableReportedChange(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string][]func(*setup){"": nil, "set_option": {blind}} {
+	for want, change := range map[string][]func(*setup){"": nil, "set_option": {withoutAnalysis}} {
 		n, _, _ := startPrepared(t, 1, change...)
 		query(t, n.connect(credentials()), "SET DEADLOCK_PRIORITY -3")
-		if got := pinned(n); got != want {
+		if got := pinReasons(n); got != want {
 			t.Errorf("pinned by %q, want %q", got, want)
 		}
 	}
@@ -66,7 +66,7 @@ func TestReportCorrectsThePrediction(t *testing.T) {
 	srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
 		switch {
 		case text == statement.ReadBack:
-			return c.Reply(textAnswer("0|2147483647|9|7|mdy|2|us_english|db")(c))
+			return c.Reply(textResponse("0|2147483647|9|7|mdy|2|us_english|db")(c))
 		case strings.HasPrefix(text, "SET LOCK_TIMEOUT"):
 			return c.Reply(tds.Done{}.Append(stateToken(1, true, 5, 4), c.Version))
 		}
@@ -92,7 +92,7 @@ func TestUseInAnRPC(t *testing.T) {
 			var b []byte
 			switch {
 			case text == statement.ReadBack:
-				return c.Reply(textAnswer("0|2147483647|-1|7|mdy|2|us_english|" + tt.after)(c))
+				return c.Reply(textResponse("0|2147483647|-1|7|mdy|2|us_english|" + tt.after)(c))
 			case m.Type == tds.PacketRPC && tt.announced != "":
 				b = tds.EnvChange{Type: tds.EnvDatabase, New: tt.announced, Old: "db"}.Append(b)
 			}
@@ -178,9 +178,9 @@ func TestErrorsThatProveNothingRan(t *testing.T) {
 		"SET STATISTICS IO ON SELECT 1/0":          "set_option",
 	} {
 		n, _, _ := startPrepared(t, 1)
-		play(t, n.connect(credentials()), text)
-		if pinned(n) != want {
-			t.Errorf("%s: pinned by %q", text, pinned(n))
+		runSteps(t, n.connect(credentials()), text)
+		if pinReasons(n) != want {
+			t.Errorf("%s: pinned by %q", text, pinReasons(n))
 		}
 	}
 }
@@ -195,12 +195,12 @@ func TestOptionsReturnToTheirDefaults(t *testing.T) {
 		cfg.Login.OptionFlags2 |= tds.LoginODBC
 		c, other := n.connect(cfg), n.connect(cfg)
 		for range 2 {
-			play(t, c, "SET IMPLICIT_TRANSACTIONS ON")
-			play(t, other, "SET NOCOUNT ON SET XACT_ABORT ON")
-			play(t, c, between, "SET IMPLICIT_TRANSACTIONS OFF")
-			play(t, other, "SELECT 1")
+			runSteps(t, c, "SET IMPLICIT_TRANSACTIONS ON")
+			runSteps(t, other, "SET NOCOUNT ON SET XACT_ABORT ON")
+			runSteps(t, c, between, "SET IMPLICIT_TRANSACTIONS OFF")
+			runSteps(t, other, "SELECT 1")
 			before := n.trips.get("setup")
-			holds(t, c, fmt.Sprint("@@OPTIONS & (2 + 512 + 16384) = ", options))
+			assertCondition(t, c, fmt.Sprint("@@OPTIONS & (2 + 512 + 16384) = ", options))
 			if setups := n.trips.get("setup") - before; (setups == 0) != (options == 0) {
 				t.Errorf("%d setups after %s", setups, between)
 			}

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// leavings lists state that a client's previous user can leave, each with a query that returns a row
+// leftoverStates lists state that a client's previous user can leave, each with a query that returns a row
 // if the state is visible.
-var leavings = []struct{ name, leave, see string }{
+var leftoverStates = []struct{ name, leave, see string }{
 	{"session context", "EXEC sp_set_session_context N'tenant', N'first'", "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"},
 	{"CONTEXT_INFO", "SET CONTEXT_INFO 0x01", "SELECT 1 WHERE CONTEXT_INFO() = 0x01"},
 	{"in a procedure", "EXEC p_context", "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"},
@@ -92,7 +92,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			if err := c.Attention(); err != nil {
 				t.Fatal(err)
 			}
-			if got := statuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
+			if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention == 0 {
 				t.Errorf("%v", got)
 			}
 		}},
@@ -114,7 +114,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			if err != nil || r.Tokens[0].Kind != tds.TokenEnvChange || tds.EnvType(r.Tokens[0].Body[0]) != tds.EnvResetConnection {
 				t.Fatalf("the reset is not acknowledged: %+v, %v", r, err)
 			}
-			manage(t, c, tds.TransMgr{Type: tds.TMRollback})
+			runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
 		}},
 	} {
 		t.Run(way.name, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			c := n.connect(credentials())
 			query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
 			query(t, c, "CREATE PROCEDURE p_context AS EXEC sp_set_session_context N'tenant', N'first'")
-			for _, left := range leavings {
+			for _, left := range leftoverStates {
 				t.Run(left.name, func(t *testing.T) {
 					query(t, c, left.leave)
 					if r := query(t, c, left.see); r.Rows != 1 {
@@ -148,7 +148,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 						query(t, o, "COMMIT")
 						_ = o.Close()
 					}
-					n.gauges(n.governor.Gauges.Open.Load(), n.governor.Gauges.Open.Load(), 0)
+					n.awaitGauges(n.governor.Gauges.Open.Load(), n.governor.Gauges.Open.Load(), 0)
 					if r := query(t, c, left.see); r.Rows != 0 {
 						t.Error("the next user sees it")
 					}
@@ -166,8 +166,8 @@ func TestUndoneTransactionIsTold(t *testing.T) {
 	c := n.connect(credentials())
 	for name, open := range map[string]func(){
 		"by a text":               func() { query(t, c, "BEGIN TRAN") },
-		"empty":                   func() { begins(t, c) },
-		"begun late, and at work": func() { begins(t, c); query(t, c, "SELECT 1") },
+		"empty":                   func() { mustBegin(t, c) },
+		"begun late, and at work": func() { mustBegin(t, c); query(t, c, "SELECT 1") },
 	} {
 		for _, lost := range []bool{false, true} {
 			open()
@@ -189,7 +189,7 @@ func TestUndoneTransactionIsTold(t *testing.T) {
 				t.Errorf("%s, lost %v: %+v, %v, transaction %x", name, lost, r, err, c.Transaction)
 			}
 			query(t, c, "SELECT 1")
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	}
 	eventually(t, "it waits", func() bool { return n.governor.Gauges.Waiting.Load() == 1 })
 	close(killed)
-	if got := statuses(t, a, 1); got[0] != tds.DoneError {
+	if got := readDoneStatuses(t, a, 1); got[0] != tds.DoneError {
 		t.Errorf("the killed query ends by %v", got)
 	}
 	if r, err := b.Read(); err != nil || r.Rows != 1 {
@@ -79,7 +79,7 @@ func TestUnresettableBackend(t *testing.T) {
 			for spoilt := false; ; {
 				m, err := c.Receive()
 				if err != nil {
-					return hangup(err)
+					return ignoreDisconnect(err)
 				}
 				var head []byte
 				if m.Type == tds.PacketSQLBatch {
@@ -94,7 +94,7 @@ func TestUnresettableBackend(t *testing.T) {
 				}
 				if head != nil && spoilt {
 					e := tds.ServerError{Number: number, Class: 20, Text: "The client was unable to reuse a session."}
-					return hangup(c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)))
+					return ignoreDisconnect(c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)))
 				}
 				if m.Type == tds.PacketRPC {
 					err = c.Reply(append(head, preparedAs(c, 7)...))
@@ -102,7 +102,7 @@ func TestUnresettableBackend(t *testing.T) {
 					err = c.Reply(append(head, tdstest.IntRows(1)(c, m)...))
 				}
 				if err != nil {
-					return hangup(err)
+					return ignoreDisconnect(err)
 				}
 			}
 		}})
@@ -133,7 +133,7 @@ func TestUnresettableBackend(t *testing.T) {
 // new one.
 func TestDriverDropsALostConnection(t *testing.T) {
 	t.Parallel()
-	poolings(t, func(t *testing.T, change func(*setup)) {
+	forEachPoolingMode(t, func(t *testing.T, change func(*setup)) {
 		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 			switch {
 			case text == "SELECT hangup":
@@ -179,15 +179,15 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			r, err := c.Query("SELECT hangup")
 			if driver.err != nil {
 				if !errors.Is(err, driver.err) {
-					t.Errorf("%s: got %v, %v, not half a response", driver.library, numbers(r), err)
+					t.Errorf("%s: got %v, %v, not half a response", driver.library, errorNumbers(r), err)
 				}
 				continue
 			}
 			d, _ := r.Done()
-			if err != nil || numbers(r)[0] != int32(refusal.BackendLost) || d.Status != tds.DoneError|tds.DoneServerError|driver.status {
-				t.Errorf("%q, version %x: got %v, %+v, %v", driver.library, driver.version, numbers(r), d, err)
+			if err != nil || errorNumbers(r)[0] != int32(refusal.BackendLost) || d.Status != tds.DoneError|tds.DoneServerError|driver.status {
+				t.Errorf("%q, version %x: got %v, %+v, %v", driver.library, driver.version, errorNumbers(r), d, err)
 			}
-			closed(t, c)
+			expectClosed(t, c)
 		}
 	})
 }

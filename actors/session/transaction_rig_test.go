@@ -32,12 +32,12 @@ func transactionPooled(limit int) func(*setup) {
 // first word of a batch, or transaction-manager requests. It answers
 // everything else with a row, and "slow" when its gate opens or an attention comes.
 type txServer struct {
-	mu     sync.Mutex
-	last   uint64 // the last descriptor issued
-	resets int
-	ran    []string
-	deaf   bool // the server ignores resets
-	slow   func(c *tdstest.ServerConn, head []byte) error
+	mu            sync.Mutex
+	last          uint64 // the last descriptor issued
+	resets        int
+	ran           []string
+	ignoresResets bool // the server ignores resets
+	slow          func(c *tdstest.ServerConn, head []byte) error
 }
 
 func (s *txServer) descriptor() uint64 {
@@ -59,10 +59,10 @@ func (s *txServer) script() tdstest.Script {
 		for {
 			m, err := c.Receive()
 			if err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 			var body []byte
-			if m.Status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 && !s.deaf {
+			if m.Status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 && !s.ignoresResets {
 				if m.Status&tds.StatusReset != 0 {
 					open = 0
 				}
@@ -73,7 +73,7 @@ func (s *txServer) script() tdstest.Script {
 			}
 			if m.Type == tds.PacketAttention {
 				if err := tdstest.AcknowledgeAttention(c); err != nil {
-					return hangup(err)
+					return ignoreDisconnect(err)
 				}
 				continue
 			}
@@ -109,31 +109,31 @@ func (s *txServer) script() tdstest.Script {
 				body, open = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: old}.Append(body), 0
 			case "slow":
 				if err := s.slow(c, body); err != nil {
-					return hangup(err)
+					return ignoreDisconnect(err)
 				}
 				continue
 			case "fatal":
 				e := tds.ServerError{Number: 824, State: 2, Class: 24, Text: "a page is torn"}
 				if err := c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(body, c.Version), c.Version)); err != nil {
-					return hangup(err)
+					return ignoreDisconnect(err)
 				}
 				_, err := c.Receive() // a real server closes the connection, but not immediately
-				return hangup(err)
+				return ignoreDisconnect(err)
 			case "hangup":
 				return nil
 			case "bye":
-				return hangup(c.Reply(tds.Done{}.Append(body, c.Version)))
+				return ignoreDisconnect(c.Reply(tds.Done{}.Append(body, c.Version)))
 			default:
 				if !strings.HasPrefix(word, "IF") && !strings.HasPrefix(word, "SET") && !strings.HasPrefix(word, "USE") {
 					body = append(body, tdstest.IntRows(1)(c, m)...)
 					if err := c.Reply(body); err != nil {
-						return hangup(err)
+						return ignoreDisconnect(err)
 					}
 					continue
 				}
 			}
 			if err := c.Reply(tds.Done{}.Append(body, c.Version)); err != nil {
-				return hangup(err)
+				return ignoreDisconnect(err)
 			}
 		}
 	}}

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// answerTo runs a batch and returns the only value in its response.
-func answerTo(t *testing.T, c *tdstest.Client, text string) string {
+// queryScalar runs a batch and returns the only value in its response.
+func queryScalar(t *testing.T, c *tdstest.Client, text string) string {
 	t.Helper()
 	got, err := tds.Texts(query(t, c, text).Message.Payload, c.Version, false)
 	if err != nil || len(got) != 1 {
@@ -47,7 +47,7 @@ func TestRowCountOfTheLastRequest(t *testing.T) {
 						other := n.connect(credentials())
 						query(t, other, "SELECT 7 AS a UNION SELECT 8 UNION SELECT 9 UNION SELECT 10 UNION SELECT 11")
 					}
-					answers = append(answers, answerOrLost(t, c, read))
+					answers = append(answers, mustValueOrLost(t, c, read))
 				}
 				if untold := by != "a batch" && strings.HasPrefix(text, "SELECT a FROM t ") && !strings.Contains(text, "WHERE") || strings.Contains(text, "EXEC") || strings.Contains(text, "NOCOUNT"); untold && answers[1] == lost && !strings.Contains(read, "@@ERROR") {
 					continue
@@ -131,14 +131,14 @@ func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS n")
 	c := n.connect(credentials())
-	if got := answerTo(t, c, "IF @@ROWCOUNT = 0 EXEC p ELSE SELECT 2 AS n"); got != "1" {
+	if got := queryScalar(t, c, "IF @@ROWCOUNT = 0 EXEC p ELSE SELECT 2 AS n"); got != "1" {
 		t.Error("the first request of all finds rows")
 	}
 	c = n.connect(credentials())
 	query(t, c, "CREATE TABLE #t (a int) INSERT #t VALUES (1), (2), (3)")
 	for text, want := range map[string]string{"SELECT a FROM #t": "3", "PRINT 'x'": "0"} {
 		query(t, c, "IF 1 = 0 DROP TABLE #t "+text) // makes the node probe whether #t still exists
-		if got := answerTo(t, c, "SELECT @@ROWCOUNT AS n"); got != want {
+		if got := queryScalar(t, c, "SELECT @@ROWCOUNT AS n"); got != want {
 			t.Errorf("%s: %s rows", text, got)
 		}
 	}
@@ -158,14 +158,14 @@ func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 					t.Fatal(err)
 				}
 				if begin {
-					begins(t, c)
+					mustBegin(t, c)
 				}
 				if quiet == "sp_prepare" {
 					rpc(t, c, tds.ProcPrepare, prepareParams("", "SELECT 1 AS a"))
 				} else {
 					query(t, c, quiet)
 				}
-				if got := answerTo(t, c, read); got != "0" {
+				if got := queryScalar(t, c, read); got != "0" {
 					t.Errorf("%s, then %s, in a transaction %v: %s of another client", quiet, read, begin, got)
 				}
 				_ = c.Close()
@@ -183,7 +183,7 @@ func TestRowCountInLongBatches(t *testing.T) {
 	for range 2 {
 		query(t, c, "SELECT a FROM t")
 		query(t, other, "SELECT 1 AS a")
-		if got := answerTo(t, c, longText("SELECT @@ROWCOUNT AS n")); got != "3" {
+		if got := queryScalar(t, c, longText("SELECT @@ROWCOUNT AS n")); got != "3" {
 			t.Errorf("%s rows", got)
 		}
 	}
@@ -237,7 +237,7 @@ func TestRowCountThatAServerRefuses(t *testing.T) {
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "SELECT a FROM t")
 	query(t, b, "SELECT 1")
-	if got := answerOrLost(t, a, "SELECT @@ROWCOUNT"); got != lost {
+	if got := mustValueOrLost(t, a, "SELECT @@ROWCOUNT"); got != lost {
 		t.Errorf("got %s", got)
 	}
 	var texts []string

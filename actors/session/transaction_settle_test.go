@@ -8,16 +8,16 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// play runs batches and ignores their errors. "begin" and "commit" stand for the transaction
+// runSteps runs batches and ignores their errors. "begin" and "commit" stand for the transaction
 // manager requests of a driver with autocommit off.
-func play(t *testing.T, c *tdstest.Client, steps ...string) {
+func runSteps(t *testing.T, c *tdstest.Client, steps ...string) {
 	t.Helper()
 	for _, text := range steps {
 		switch text {
 		case "begin":
-			begins(t, c)
+			mustBegin(t, c)
 		case "commit":
-			commits(t, c)
+			commitAndBegin(t, c)
 		default:
 			if _, err := c.Query(text); err != nil {
 				t.Fatalf("%s: %v", text, err)
@@ -26,18 +26,18 @@ func play(t *testing.T, c *tdstest.Client, steps ...string) {
 	}
 }
 
-// holds fails the test unless a condition is true in the client's session.
-func holds(t *testing.T, c *tdstest.Client, condition string) {
+// assertCondition fails the test unless a condition is true in the client's session.
+func assertCondition(t *testing.T, c *tdstest.Client, condition string) {
 	t.Helper()
 	if r := query(t, c, "IF "+condition+" SELECT 1 AS a"); r.Rows != 1 {
 		t.Errorf("%s is false", condition)
 	}
 }
 
-// unpinned waits until no client is pinned.
-func unpinned(t *testing.T, n *node) {
+// awaitUnpinned waits until no client is pinned.
+func awaitUnpinned(t *testing.T, n *node) {
 	t.Helper()
-	testwait.Until(t, "no client is pinned", func() bool { return pinned(n) == "" })
+	testwait.Until(t, "no client is pinned", func() bool { return pinReasons(n) == "" })
 }
 
 // On a node that has analyzed no code yet, a client releases its backend after its transaction,
@@ -79,12 +79,12 @@ func TestSettledAtTheCommit(t *testing.T) {
 				query(t, direct, text)
 			}
 			c, other := n.connect(credentials()), n.connect(credentials())
-			play(t, c, tt.steps...)
-			if got := pinned(n); got != "" {
+			runSteps(t, c, tt.steps...)
+			if got := pinReasons(n); got != "" {
 				t.Fatalf("pinned by %q", got)
 			}
-			holds(t, other, "SESSION_CONTEXT(N'tenant') IS NULL")
-			holds(t, c, tt.holds)
+			assertCondition(t, other, "SESSION_CONTEXT(N'tenant') IS NULL")
+			assertCondition(t, c, tt.holds)
 		})
 	}
 }

@@ -15,8 +15,8 @@ func stateToken(seq uint32, good bool, id byte, size int) []byte {
 	return tds.SessionState{SeqNo: seq, Recoverable: good, States: []tds.SessionStateValue{{ID: id, Value: make([]byte, size)}}}.Append(nil)
 }
 
-// inPackets sends a response in packets with size bytes of payload.
-func inPackets(c *tdstest.ServerConn, payload []byte, size int) error {
+// replyInPackets sends a response in packets with size bytes of payload.
+func replyInPackets(c *tdstest.ServerConn, payload []byte, size int) error {
 	var b []byte
 	for len(payload) > 0 {
 		n := min(size, len(payload))
@@ -47,7 +47,7 @@ func TestSessionStateIsLeftOut(t *testing.T) {
 				case m.Type == tds.PacketAttention:
 					return tdstest.AcknowledgeAttention(c)
 				case strings.HasPrefix(text, "SELECT"):
-					return inPackets(c, whole, size)
+					return replyInPackets(c, whole, size)
 				}
 				return c.Reply(tds.Done{}.Append(nil, c.Version))
 			}))
@@ -69,7 +69,7 @@ func TestSessionStateIsLeftOut(t *testing.T) {
 					t.Fatalf("packets of %d: %v, % x", size, err, r.Message.Payload)
 				}
 			}
-			n.gauges(1, 1, 0)
+			n.awaitGauges(1, 1, 0)
 			asked := false
 			for _, m := range received(srv, tds.PacketLogin7) {
 				l, err := tds.DecodeLogin7(m.Message.Payload)
@@ -104,9 +104,9 @@ func TestSessionPoolingAsksForNoRecovery(t *testing.T) {
 	}
 }
 
-// tellingServer adds tokens to its response according to the first word of a batch. BAD and GOOD
+// stateReportingServer adds tokens to its response according to the first word of a batch. BAD and GOOD
 // report a session state, TRANBAD also begins a transaction, and COMMIT ends it.
-func tellingServer() tdstest.Script {
+func stateReportingServer() tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketAttention {
 			return tdstest.AcknowledgeAttention(c)
@@ -135,13 +135,13 @@ func tellingServer() tdstest.Script {
 // A client is pinned while its server reports that the session is unrecoverable.
 func TestServerStatePins(t *testing.T) {
 	t.Parallel()
-	srv := newServer(t, tellingServer())
+	srv := newServer(t, stateReportingServer())
 	n := startNode(t, srv.Addr(), transactionPooled(2))
 	c := n.connect(credentials())
 	step := func(text, want string) {
 		t.Helper()
 		query(t, c, text)
-		if got := pinned(n); got != want {
+		if got := pinReasons(n); got != want {
 			t.Errorf("%s: pinned by %q, want %q", text, got, want)
 		}
 	}
@@ -151,9 +151,9 @@ func TestServerStatePins(t *testing.T) {
 	step("SELECT 'GOOD'", "temp_table") // a report can add a pin, but never removes the analyzer's
 	step("DROP TABLE #t", "")
 	step("BEGIN TRAN", "") // the transaction holds the backend anyway
-	n.gauges(1, 0, 1)
+	n.awaitGauges(1, 0, 1)
 	step("COMMIT", "")
-	n.gauges(1, 1, 0)
+	n.awaitGauges(1, 1, 0)
 	step("BEGIN TRAN", "")
 	step("SELECT 'BAD'", "")
 	step("COMMIT", "server_state")
@@ -167,20 +167,20 @@ func TestServerStatePins(t *testing.T) {
 	if r, err := c.Read(); err != nil || len(r.EnvChanges(tds.EnvResetConnection)) != 1 {
 		t.Fatal(r, err)
 	}
-	if got := pinned(n); got != "" {
+	if got := pinReasons(n); got != "" {
 		t.Errorf("after a reset: pinned by %q", got)
 	}
 	step("SELECT 'OFF'", "server_state") // the server's reports are no longer trusted
 	step("SELECT 'GOOD'", "server_state")
 	_ = c.Close()
-	n.gone()
-	n.gauges(0, 0, 0) // the connection is closed, because the next client's state would go unreported
+	n.awaitNoClients()
+	n.awaitGauges(0, 0, 0) // the connection is closed, because the next client's state would go unreported
 }
 
 // Silenced reasons do not pin, but the connection is reset before the next client.
 func TestSilencedReasons(t *testing.T) {
 	t.Parallel()
-	srv := newServer(t, tellingServer())
+	srv := newServer(t, stateReportingServer())
 	n := startNode(t, srv.Addr(), func(o *setup) {
 		transactionPooled(1)(o)
 		o.transaction.Silenced = statement.SetOf(statement.ServerState, statement.TempTable)
@@ -188,7 +188,7 @@ func TestSilencedReasons(t *testing.T) {
 	a, b := n.connect(credentials()), n.connect(credentials())
 	for i, text := range []string{"SELECT 'BAD'", "CREATE TABLE #t (a int)"} {
 		query(t, a, text)
-		n.gauges(1, 1, 0)
+		n.awaitGauges(1, 1, 0)
 		query(t, a, "SELECT 1") // the same client, with no other in between
 		if got := resetsSeen(srv); got != 2*i {
 			t.Errorf("%s: %d resets before the client's own request", text, got)
@@ -199,7 +199,7 @@ func TestSilencedReasons(t *testing.T) {
 		}
 		query(t, a, "SELECT 1")
 	}
-	if got := pinned(n); got != "" {
+	if got := pinReasons(n); got != "" {
 		t.Errorf("pinned by %q", got)
 	}
 }
@@ -214,8 +214,8 @@ func resetsSeen(srv *tdstest.Server) (n int) {
 	return n
 }
 
-// pinned returns the pin reasons of the node's sessions, as Inspect reports them.
-func pinned(n *node) string {
+// pinReasons returns the pin reasons of the node's sessions, as Inspect reports them.
+func pinReasons(n *node) string {
 	var all []string
 	for _, p := range n.srv.sessions.conns() {
 		for _, pin := range p.Info().Pins {
@@ -253,9 +253,9 @@ func TestSessionStateNumbersAfterReset(t *testing.T) {
 		a, b := n.connect(credentials()), n.connect(credentials())
 		for i, c := range []*tdstest.Client{a, a, b, a} {
 			query(t, c, "SELECT 'BAD'")
-			during := pinned(n)
+			during := pinReasons(n)
 			query(t, c, "SELECT 'GOOD'")
-			if after := pinned(n); during != "server_state" || after != "" {
+			if after := pinReasons(n); during != "server_state" || after != "" {
 				t.Fatalf("restarts %v, round %d: pinned by %q, then by %q", restarts, i, during, after)
 			}
 		}

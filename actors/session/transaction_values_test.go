@@ -37,7 +37,7 @@ func valueOrLost(c *tdstest.Client, text string) (string, error) {
 	return tds.ScalarText(r.Message.Payload, c.Version, false)
 }
 
-func answerOrLost(t *testing.T, c *tdstest.Client, text string) string {
+func mustValueOrLost(t *testing.T, c *tdstest.Client, text string) string {
 	t.Helper()
 	got, err := valueOrLost(c, text)
 	if err != nil {
@@ -109,7 +109,7 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 			t.Parallel()
 			n, srv, _ := startPrepared(t, 1, withHold(time.Microsecond))
 			direct := connectDirectly(t, srv)
-			play(t, direct, identityTables+" CREATE TABLE texts (s nvarchar(99)) INSERT texts VALUES ('SELECT STR(@@IDENTITY, 2) AS v')",
+			runSteps(t, direct, identityTables+" CREATE TABLE texts (s nvarchar(99)) INSERT texts VALUES ('SELECT STR(@@IDENTITY, 2) AS v')",
 				"CREATE PROCEDURE p AS INSERT u (a) VALUES (1)",
 				"CREATE PROCEDURE idle AS SET NOCOUNT ON",
 				"CREATE PROCEDURE last_id AS SELECT CONCAT(@@IDENTITY, '') AS v",
@@ -124,15 +124,15 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 				} else if _, err := c.Query(step); err != nil {
 					t.Fatal(err)
 				}
-				if got := answerOrLost(t, other, readIdentities); got != "/" {
+				if got := mustValueOrLost(t, other, readIdentities); got != "/" {
 					t.Errorf("after %s, another client reads %s", step, got)
 				}
 			}
-			if got := answerOrLost(t, c, tt.read); got != tt.want {
+			if got := mustValueOrLost(t, c, tt.read); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
 			if tt.want == ended {
-				closed(t, c)
+				expectClosed(t, c)
 				return
 			}
 			query(t, c, "SELECT 1 AS a") // the session is still usable
@@ -150,10 +150,10 @@ func TestValuesInALaterTransaction(t *testing.T) {
 		query(t, c, "INSERT t (a) VALUES (1)")
 		query(t, n.connect(credentials()), "SELECT 1 AS a")
 		query(t, c, "BEGIN TRAN UPDATE t SET a = 2")
-		if got := answerOrLost(t, c, readIdentities); got != want {
+		if got := mustValueOrLost(t, c, readIdentities); got != want {
 			t.Errorf("hold %v: got %s, want %s", hold, got, want)
 		}
-		if got := answerTo(t, c, "SELECT @@TRANCOUNT AS n"); got != "1" {
+		if got := queryScalar(t, c, "SELECT @@TRANCOUNT AS n"); got != "1" {
 			t.Errorf("hold %v: @@TRANCOUNT is %s", hold, got)
 		}
 	}

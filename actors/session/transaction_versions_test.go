@@ -30,7 +30,7 @@ func TestVersionedSystemProcedures(t *testing.T) {
 			} else if _, err := c.Read(); err != nil {
 				t.Fatal(err)
 			}
-			if got := pinned(n); (got == "") != system {
+			if got := pinReasons(n); (got == "") != system {
 				t.Errorf("%s (RPC: %v) is pinned by %q", name, rpc, got)
 			}
 		}
@@ -44,8 +44,8 @@ func TestProcedureNamedLikeAVersionIsRolledBack(t *testing.T) {
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE t (a int)")
 	query(t, c, "CREATE PROCEDURE sp_datatype_info_180 @a int AS INSERT t VALUES (@a)")
-	begins(t, c)
+	mustBegin(t, c)
 	query(t, c, "EXEC sp_datatype_info_180 12")
-	manage(t, c, tds.TransMgr{Type: tds.TMRollback})
-	holds(t, c, "NOT EXISTS (SELECT 1 FROM t)")
+	runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback})
+	assertCondition(t, c, "NOT EXISTS (SELECT 1 FROM t)")
 }

@@ -2,11 +2,11 @@ package statement
 
 import "strings"
 
-// call analyzes a procedure call. If ok is false, some arguments are unknown,
+// analyzeCall analyzes a procedure call. If ok is false, some arguments are unknown,
 // so nothing is inferred from a missing one.
-func (r *reader) call(name string, args []argument, ok bool) {
+func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	p := r.procedureCalled(name)
-	ok = nameByPlace(args, p.parameters()) && ok
+	ok = nameByPosition(args, p.parameters()) && ok
 	r.noteDatabaseCall(name)
 	switch p {
 	case procUser:
@@ -15,20 +15,20 @@ func (r *reader) call(name string, args []argument, ok bool) {
 		}
 	case procHarmless, procCursorUse:
 	case procCatalog:
-		r.calleeChangesCatalog()
+		r.noteCalleeCatalogChange()
 	case procText:
 		r.executeSQLCall(args, ok)
 	case procCursorWrite:
-		r.writesCursor(findArgument(args, "@optype", 1))
+		r.noteCursorWrite(findArgument(args, "@optype", 1))
 	case procPrepare:
-		r.event(event{kind: pinMade, reason: Prepared, name: name})
+		r.addEvent(event{kind: pinMade, reason: Prepared, name: name})
 		r.noteUnseenCode(name)
 	case procHandle:
 		if r.v.Effects |= Handles; !strings.EqualFold(name, "sp_unprepare") {
 			r.noteUnseenCode(name)
 		}
 	case procCursorOpen:
-		r.event(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
+		r.addEvent(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
 	case procCursorClose:
 		r.closeCursor(findArgument(args, "@cursor", 0), ok)
 	case procCursorUnprepare:
@@ -39,7 +39,7 @@ func (r *reader) call(name string, args []argument, ok bool) {
 		}
 	case procSetAppRole:
 		r.impersonations++
-		r.event(event{kind: pinMade, reason: AppRole})
+		r.addEvent(event{kind: pinMade, reason: AppRole})
 	case procUnsetAppRole:
 		r.revert(event{reason: AppRole})
 	case procSessionContext:
@@ -49,24 +49,24 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	case procReleaseAppLock:
 		r.releaseAppLock(args, ok)
 	case procXMLPrepare:
-		r.event(event{kind: pinMade, reason: XMLDocument})
+		r.addEvent(event{kind: pinMade, reason: XMLDocument})
 	case procXMLRemove:
 		r.notePinEnded(event{reason: XMLDocument})
 	case procReset:
 		r.resetConnectionCall(false)
 	case procBind:
-		r.event(event{kind: pinMade, reason: DTC, name: name})
+		r.addEvent(event{kind: pinMade, reason: DTC, name: name})
 	case procConfigure:
-		r.changesPostgresSetting(name)
+		r.notePostgresSetting(name)
 	case procRename:
-		r.calleeChangesCatalog()
+		r.noteCalleeCatalogChange()
 		r.v.defines = r.v.defines || r.j.Code != nil
 		if a := findArgument(args, "@objtype", 2); a != nil && equalFold(a.value.value(), "DATABASE") {
-			r.replacesDatabase(AnyName)
+			r.noteDatabaseReplaced(AnyName)
 		}
 		// A renamed #table can no longer be tracked by name.
 		if a := findArgument(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
-			r.event(event{kind: pinMade, reason: TempTable})
+			r.addEvent(event{kind: pinMade, reason: TempTable})
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (r *reader) executeSQLCall(args []argument, ok bool) {
 // in any other form, or after other calls in the message, is unknown.
 func (r *reader) resetConnectionCall(firstRPC bool) {
 	if !firstRPC || r.noExecOptions() != 0 {
-		r.event(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
+		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
 		return
 	}
 	r.v.Effects |= Resets
@@ -136,7 +136,7 @@ func (r *reader) getAppLock(args []argument, ok bool) {
 	if r.stored { // the response has another procedure's return status
 		kind = pinMade
 	}
-	r.event(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})
+	r.addEvent(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})
 	r.noteLockStatusKept()
 }
 

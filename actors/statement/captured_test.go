@@ -93,7 +93,7 @@ func TestCaptured(t *testing.T) {
 		if len(reasons) > 0 && !(bulk && len(reasons) == 1) || got.Effects&Cut != 0 {
 			t.Errorf("%s: pins %v (%s)", filepath.Base(f), reasons, got.Digest)
 		}
-		t.Logf("%s: %s", filepath.Base(f), told(&got, ^Effects(0)))
+		t.Logf("%s: %s", filepath.Base(f), formatVerdict(&got, ^Effects(0)))
 	}
 	if seen < 10 {
 		t.Errorf("only %d requests judged", seen)

@@ -69,7 +69,7 @@ func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 
 // maxCarriedText limits each string, in bytes. The longest is the session
 // context.
-const maxCarriedText = 2 * maxKeys
+const maxCarriedText = 2 * maxContextBytes
 
 // ParseCarried parses the output of AppendCarried, which must fill b exactly.
 func ParseCarried(b []byte) (s Settings, err error) {
@@ -110,7 +110,7 @@ func (s *Settings) valid() bool {
 	case s.on&^s.known != 0, s.isolation == ReadCommitted || int(s.isolation) >= len(isolationNames),
 		s.dateFirst > 7, int(s.dateFormat) > len(dateFormats), s.deadlock < -10 || s.deadlock > 10,
 		!s.known.Has(LockTimeout) && s.lockTimeout != 0, !s.known.Has(CostLimit) && s.costLimit != 0,
-		len(s.database) > maxCarriedText || len(s.language) > maxCarriedText || len(s.keys) > maxKeys:
+		len(s.database) > maxCarriedText || len(s.language) > maxCarriedText || len(s.keys) > maxContextBytes:
 		return false
 	}
 	if digits, ok := strings.CutPrefix(s.contextInfo, "0x"); s.contextInfo != "" && (!ok || strings.Trim(digits, "0123456789ABCDEF") != "") {

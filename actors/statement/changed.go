@@ -39,12 +39,12 @@ func (r *reader) noteChange(database []byte, known bool) {
 	r.v.addChanged(tds.DecodeUTF16(database))
 }
 
-// calleeChangesCatalog records a catalog change by a system procedure, which acts on the database
+// noteCalleeCatalogChange records a catalog change by a system procedure, which acts on the database
 // that its name is qualified with.
-func (r *reader) calleeChangesCatalog() {
+func (r *reader) noteCalleeCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
-		at := r.calleePlace()
+		at := r.calleeDatabase()
 		r.noteChange(at.name, !at.unknown)
 	}
 }
@@ -68,13 +68,13 @@ func (r *reader) noteDatabaseDDL(t *token) {
 	case *at == outsideDatabaseDDL, *at == beforeDatabaseName && (t.kw == kwIf || t.kw == kwExists):
 	case *at == beforeDatabaseName:
 		*at = afterDatabaseName
-		if !t.isName() || r.holeIn(t.text) {
-			r.replacesDatabase(AnyName)
+		if !t.isName() || r.placeholderIn(t.text) {
+			r.noteDatabaseReplaced(AnyName)
 		} else if t.kind != tokWord || !isPartOfDatabase(t) && !equalsWord(t.text, CurrentDatabase) {
-			r.replacesDatabase(t.value())
+			r.noteDatabaseReplaced(t.value())
 		}
 	case r.continuesName(t):
-		r.replacesDatabase(AnyName)
+		r.noteDatabaseReplaced(AnyName)
 	case t.is(','), t.is('='):
 		*at = beforeDatabaseName
 	case !equalsWord(t.text, "MODIFY") && !equalsWord(t.text, "NAME"):
@@ -86,12 +86,12 @@ func (r *reader) noteDatabaseDDL(t *token) {
 func (r *reader) noteDatabaseCall(name string) {
 	for _, p := range [...]string{"sp_renamedb", "sp_attach_db", "sp_attach_single_file_db", "sp_detach_db"} {
 		if equalFold(name, p) {
-			r.replacesDatabase(AnyName)
+			r.noteDatabaseReplaced(AnyName)
 		}
 	}
 }
 
-func (r *reader) replacesDatabase(name string) {
+func (r *reader) noteDatabaseReplaced(name string) {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
 		r.v.replaces = true

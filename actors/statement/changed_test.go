@@ -13,7 +13,7 @@ func changedBy(v Verdict) string {
 }
 
 func TestChangedDatabases(t *testing.T) {
-	j := Judge{Code: stock(
+	j := Judge{Code: newFakeCode(
 		[2]string{"migrate", "CREATE PROC migrate AS EXEC ('ALTER PROCEDURE p AS RETURN')"},
 		[2]string{"deploy", "CREATE PROC deploy AS EXEC migrate"},
 		[2]string{"refresh", "CREATE PROC refresh AS RESTORE DATABASE a"},
@@ -109,7 +109,7 @@ func TestLeavesState(t *testing.T) {
 		{"EXEC unknown", 0, true, true},
 		{"EXEC unknown", 1 << UnseenCode, false, false},
 	} {
-		m := Judge{Code: stock()}.Module("CREATE PROC p AS " + c.body)
+		m := Judge{Code: newFakeCode()}.Module("CREATE PROC p AS " + c.body)
 		if after, failed := m.LeavesState(false, c.silenced), m.LeavesState(true, c.silenced); after != c.after || failed != c.failed {
 			t.Errorf("%s, silenced %b: leaves state %v, and after an error %v", c.body, c.silenced, after, failed)
 		}
@@ -125,7 +125,7 @@ func TestDefinitionsRunNothing(t *testing.T) {
 		"BEGIN", "END", ";", "(", ")", "again:", "GRANT SELECT TO u", "CREATE TABLE #t (a int)", "SELECT * FROM dbo.f()",
 	}
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, j := range []Judge{{}, {Code: Unread{}}, {Code: stock()}} {
+	for _, j := range []Judge{{}, {Code: Unread{}}, {Code: newFakeCode()}} {
 		for _, header := range []string{"CREATE PROC p AS", "CREATE OR ALTER PROCEDURE dbo.p @a int AS", "ALTER TRIGGER g ON t AFTER INSERT AS", "CREATE VIEW v AS", "CREATE FUNCTION f() RETURNS int AS"} {
 			want := j.Batch(u16(header), true, Settings{})
 			if len(want.Unread()) > 0 || want.NamesObjects() || !want.Harmless() {

@@ -146,7 +146,7 @@ func (r *reader) callStored(n ObjectName) bool {
 		r.applyModule(r.j.Code.Procedure(n), n, false)
 	} else {
 		r.v.Effects |= Identity | Writes | Remembered
-		r.unknownCode(truncateName(tds.DecodeUTF16(n.Name)))
+		r.pinForUnknownCode(truncateName(tds.DecodeUTF16(n.Name)))
 	}
 	return true
 }

@@ -7,16 +7,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// shelf is a Code that looks up modules by name. Triggers are named "on TABLE".
-type shelf struct {
+// fakeCode is a Code that looks up modules by name. Triggers are named "on TABLE".
+type fakeCode struct {
 	modules map[string]*Module
 	names   *Names
 }
 
-func (s *shelf) Procedure(n ObjectName) *Module { return s.modules[tds.DecodeUTF16(n.Name)] }
-func (s *shelf) Names() *Names                  { return s.names }
+func (s *fakeCode) Procedure(n ObjectName) *Module { return s.modules[tds.DecodeUTF16(n.Name)] }
+func (s *fakeCode) Names() *Names                  { return s.names }
 
-func (s *shelf) Triggers(n ObjectName) (all *Module) {
+func (s *fakeCode) Triggers(n ObjectName) (all *Module) {
 	if string(n.Name) != anyName || s.modules == nil {
 		return s.modules["on "+tds.DecodeUTF16(n.Name)]
 	}
@@ -29,9 +29,9 @@ func (s *shelf) Triggers(n ObjectName) (all *Module) {
 	return all
 }
 
-// stock analyzes definitions, each of which may call the earlier ones.
-func stock(definitions ...[2]string) *shelf {
-	s := &shelf{map[string]*Module{}, NewNames(nil, nil)}
+// newFakeCode analyzes definitions, each of which may call the earlier ones.
+func newFakeCode(definitions ...[2]string) *fakeCode {
+	s := &fakeCode{map[string]*Module{}, NewNames(nil, nil)}
 	var tables []string
 	for _, d := range definitions {
 		s.modules[d[0]] = Judge{Code: s}.Module(d[1])
@@ -84,9 +84,9 @@ CLOSE c DEALLOCATE c`, ""},
 		{"CREATE FUNCTION dbo.f (@a int) RETURNS @t TABLE (a int) BEGIN INSERT @t VALUES (1) RETURN END", ""},
 		{"CREATE OR ALTER TRIGGER dbo.g ON dbo.t AFTER INSERT, UPDATE AS IF UPDATE(a) SET CONTEXT_INFO 0x01", "unknown CONTEXT_INFO"},
 	} {
-		s := stock([2]string{"inner_open", "CREATE PROC inner_open AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"}, [2]string{"p", c.definition})
+		s := newFakeCode([2]string{"inner_open", "CREATE PROC inner_open AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"}, [2]string{"p", c.definition})
 		v := Judge{Code: s}.Batch(u16("EXEC dbo.p 1"), true, Settings{})
-		if got := told(&v, 0); got != c.want {
+		if got := formatVerdict(&v, 0); got != c.want {
 			t.Errorf("%s\n got: %s\nwant: %s", c.definition, got, c.want)
 		}
 	}
@@ -94,7 +94,7 @@ CLOSE c DEALLOCATE c`, ""},
 
 // The analysis of a text includes the stored code that it runs, in execution order.
 func TestTextsWithStoredCode(t *testing.T) {
-	s := stock(
+	s := newFakeCode(
 		[2]string{"OpenKeys", "CREATE PROC OpenKeys AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"},
 		[2]string{"CloseKeys", "CREATE PROC CloseKeys AS CLOSE ALL SYMMETRIC KEYS"},
 		[2]string{"quiet", "CREATE PROC quiet AS SELECT 1"},
@@ -133,7 +133,7 @@ func TestTextsWithStoredCode(t *testing.T) {
 
 // DDL triggers are not read, and statements that may fire them are marked.
 func TestTriggersOfDDL(t *testing.T) {
-	j := Judge{Code: stock()}
+	j := Judge{Code: newFakeCode()}
 	for text, want := range map[string]bool{
 		"CREATE TABLE t (a int)":                          true,
 		"ALTER TABLE dbo.t ADD b int SELECT 1":            true,

@@ -25,9 +25,9 @@ func (p *Pin) resultColumns() int {
 	return 1
 }
 
-// learnProbed stores a session context key from the results of readOnlyProbe. It returns
+// storeProbedKey stores a session context key from the results of readOnlyProbe. It returns
 // false if the key cannot be restored.
-func (s *Settings) learnProbed(key, literal string, failure tds.Value) bool {
+func (s *Settings) storeProbedKey(key, literal string, failure tds.Value) bool {
 	if failure.Raw == nil {
 		return false
 	}

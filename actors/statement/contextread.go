@@ -56,7 +56,7 @@ func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	for _, p := range asked {
 		p.probed = true
 		if complete {
-			p.ended = next.learn(p, values)
+			p.ended = next.storeContextValue(p, values)
 			values = values[p.resultColumns():]
 		}
 	}
@@ -64,9 +64,9 @@ func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	st.Settle(next, now)
 }
 
-// learn stores a context value. It returns false if the value cannot be
+// storeContextValue stores a context value. It returns false if the value cannot be
 // replayed.
-func (s *Settings) learn(p *Pin, values []tds.Value) bool {
+func (s *Settings) storeContextValue(p *Pin, values []tds.Value) bool {
 	v := values[0]
 	a := argument{value: token{kind: tokWord, kw: kwNull}}
 	if v.Raw != nil {
@@ -79,7 +79,7 @@ func (s *Settings) learn(p *Pin, values []tds.Value) bool {
 	case p.Reason == SessionContext:
 		return s.setKey(p.Name, literal, false)
 	case p.Reason == SessionContextReadOnly:
-		return s.learnProbed(p.Name, literal, values[1])
+		return s.storeProbedKey(p.Name, literal, values[1])
 	case literal == "NULL": // CONTEXT_INFO was never set, because no statement makes it NULL again
 		s.unknown &^= 1 << ContextInfo
 		return true

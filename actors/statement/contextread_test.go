@@ -28,7 +28,7 @@ func TestContextIsAskedFor(t *testing.T) {
 		return tds.Value{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Raw: binary.LittleEndian.AppendUint32([]byte{4}, n)}
 	}
 	five, null := variant(tds.TypeInt4, nil, 5, 0, 0, 0), tds.Value{Type: tds.TypeInfo{ID: tds.TypeVariant, Size: 8009}, Raw: make([]byte, 4)}
-	j := Judge{Code: stock(
+	j := Judge{Code: newFakeCode(
 		[2]string{"tenant", "CREATE PROC tenant @t int AS EXEC sp_set_session_context N'tenant', @t"},
 		[2]string{"fixed", "CREATE PROC fixed @t int AS EXEC sp_set_session_context N'tenant', @t, @read_only = 1"},
 		[2]string{"any", "CREATE PROC any @k sysname, @t int AS EXEC sp_set_session_context @k, @t"},
@@ -53,7 +53,7 @@ func TestContextIsAskedFor(t *testing.T) {
 		{"key that is gone", "EXEC tenant NULL", tenant, []tds.Value{null}, "nothing"},
 		{"key that is gone, left out of the row", "EXEC tenant NULL", tenant, []tds.Value{{Type: null.Type}}, "nothing"},
 		{"key of a type that is not followed", "EXEC tenant 5", tenant, []tds.Value{variant(tds.TypeXML, nil, 1)}, ""},
-		{"key of a long text", "EXEC tenant 5", tenant, []tds.Value{text(string(bytes.Repeat([]byte("x"), maxKeys)))}, ""},
+		{"key of a long text", "EXEC tenant 5", tenant, []tds.Value{text(string(bytes.Repeat([]byte("x"), maxContextBytes)))}, ""},
 		{"key of half a character", "EXEC tenant 5", tenant, []tds.Value{variant(tds.TypeNVarChar, make([]byte, 7), 0x00, 0xD8)}, ""},
 		{"key that differs in case from another", "EXEC sp_set_session_context N'Tenant', 4 EXEC tenant 5", tenant, []tds.Value{five}, ""},
 		{"no answer", "EXEC tenant 5", tenant, nil, ""},

@@ -19,8 +19,8 @@ type cursorUse struct {
 // unknownCursor stands for the triggers of a cursor whose tables are not known.
 func unknownCursor() *Module { return Unreadable("triggers of a cursor's tables") }
 
-// opensCursor looks up the triggers of a cursor. query is nil if it is not known.
-func (r *reader) opensCursor(query *reader) {
+// noteCursorOpen looks up the triggers of a cursor. query is nil if it is not known.
+func (r *reader) noteCursorOpen(query *reader) {
 	if r.j.Code == nil {
 		return
 	}
@@ -38,16 +38,16 @@ func (r *reader) opensCursor(query *reader) {
 	r.v.cursor.triggers = m
 }
 
-// readsCursor looks up the triggers for a cursor's query, which r has read
+// lookUpCursorTriggers looks up the triggers for a cursor's query, which r has read
 // completely.
-func (r *reader) readsCursor(query []byte) {
+func (r *reader) lookUpCursorTriggers(query []byte) {
 	if r.j.Code != nil {
 		r.cursorTriggers = r.j.MayWrite(tds.DecodeUTF16(query))
 	}
 }
 
-// writesCursor analyzes sp_cursor, whose second argument selects the operation.
-func (r *reader) writesCursor(optype *argument) {
+// noteCursorWrite analyzes sp_cursor, whose second argument selects the operation.
+func (r *reader) noteCursorWrite(optype *argument) {
 	const update, remove, insert = 1, 2, 4
 	if optype != nil && !optype.minus {
 		if n, ok := optype.value.integer(); ok && n&(update|remove|insert) == 0 {
@@ -74,7 +74,7 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	if m == nil {
 		m = unknownCursor()
 	}
-	st.mayHaveRun(m, Pin{Digest: "sp_cursor", uncertain: o.Errors}, o.Now)
+	st.applyPossibleRuns(m, Pin{Digest: "sp_cursor", uncertain: o.Errors}, o.Now)
 	for _, ref := range m.unread {
 		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // otherwise Learn applies the trigger
 			st.pin(UnseenCode, truncateName(ref.Name), "sp_cursor", o.Now)
@@ -82,8 +82,8 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	}
 }
 
-// learnCursor replaces ref with its summary m in the triggers of the client's cursors.
-func (st *State) learnCursor(ref Reference, m *Module) {
+// resolveCursorTrigger replaces ref with its summary m in the triggers of the client's cursors.
+func (st *State) resolveCursorTrigger(ref Reference, m *Module) {
 	if c := st.cursorTriggers; c != nil && slices.Contains(c.unread, ref) {
 		rest := *c
 		rest.unread = slices.DeleteFunc(slices.Clone(c.unread), func(r Reference) bool { return r == ref })

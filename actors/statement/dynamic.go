@@ -28,10 +28,10 @@ type dynamicSites struct {
 // can identify.
 func (r *reader) noteOpaqueCode(what string) {
 	if what != "EXEC (...)" && what != "sp_executesql" {
-		r.unknownCode(what)
+		r.pinForUnknownCode(what)
 		return
 	}
-	in := r.calleePlace()
+	in := r.calleeDatabase()
 	in.unknown = in.unknown || r.sites > 0 && (r.siteIn.unknown || !bytes.Equal(in.name, r.siteIn.name))
 	r.siteIn = in
 	r.siteTry, r.siteAs = r.siteTry || r.inTry(), r.siteAs || r.impersonations > 0
@@ -52,20 +52,20 @@ const (
 type variableUse struct {
 	variable int
 	at       position
-	before   follower
+	before   followingText
 }
 
-// follower classifies the text that follows a value in dynamic SQL.
-type follower uint8
+// followingText classifies the text that follows a value in dynamic SQL.
+type followingText uint8
 
 const (
-	anyText follower = iota // the following text may continue the value's last word
+	anyText followingText = iota // the following text may continue the value's last word
 	newWord
 	textEnd
 )
 
-// need queues a variable whose value starts a statement or, if first is set, the whole text.
-func (t *tracer) need(id int, first bool) {
+// enqueueStart queues a variable whose value starts a statement or, if first is set, the whole text.
+func (t *tracer) enqueueStart(id int, first bool) {
 	if first {
 		t.enqueue(variableUse{variable: id, at: atStart})
 	} else {
@@ -93,8 +93,8 @@ func (r *reader) analyzeDynamicSQL() {
 		}
 	}
 	t := newTracer(log)
-	if t.lost || len(t.executed) < r.sites || r.level+1 >= maxLevels {
-		r.unknownCode(dynamicSQL)
+	if t.overLimit || len(t.executed) < r.sites || r.level+1 >= maxLevels {
+		r.pinForUnknownCode(dynamicSQL)
 		return
 	}
 	t.budget = 64<<10 + len(r.text) + log.size()
@@ -107,7 +107,7 @@ func (r *reader) analyzeDynamicSQL() {
 		u := t.queue[i]
 		v := &t.variables[u.variable]
 		if u.at != atMiddle && (v.outside || len(v.values) == 0) {
-			r.unknownCode(dynamicSQL)
+			r.pinForUnknownCode(dynamicSQL)
 		}
 		for _, value := range v.values {
 			if len(value) == 1 && !value[0].literal && len(v.replaced) == 0 {
@@ -122,9 +122,9 @@ func (r *reader) analyzeDynamicSQL() {
 // analyzeValue analyzes one value of a variable, using the reader n.
 func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part) {
 	w := valueExpander{tracer: t}
-	w.variable(u.variable, value)
+	w.writeVariable(u.variable, value)
 	text := w.text()
-	if u.at == atMiddle && len(strings.Fields(text)) < 2 && len(w.holes) == 0 {
+	if u.at == atMiddle && len(strings.Fields(text)) < 2 && len(w.placeholders) == 0 {
 		return // the value is only a name or a literal
 	}
 	end := len(w.out)
@@ -141,7 +141,7 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 	if n.lex.unterminated { // a placeholder may hide a quote, or the fragment may begin inside a string
 		r.analyzeFragment(n, t, "SELECT '"+text, atMiddle)
 	}
-	for _, h := range w.holes {
+	for _, h := range w.placeholders {
 		if !h.quoted || calls || n.lex.unterminated { // otherwise the placeholder is part of a string value
 			t.enqueue(variableUse{h.variable, atMiddle, w.after(h, end, u.before)})
 		}
@@ -159,7 +159,7 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position)
 	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	changes := summarize(n.v.events, n.v.Effects)
 	for i := range changes {
-		if c := &changes[i]; hasHole(c.name) { // the pin can be neither ended nor probed by name
+		if c := &changes[i]; hasPlaceholder(c.name) { // the pin can be neither ended nor probed by name
 			c.name, c.ends, c.mayEnd = "", 0, false
 		}
 	}

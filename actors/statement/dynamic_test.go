@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func dynamicStock() *shelf {
-	return stock(
+func dynamicFakeCode() *fakeCode {
+	return newFakeCode(
 		[2]string{"OpenKeys", "CREATE PROC OpenKeys AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"},
 		[2]string{"quiet", "CREATE PROC quiet AS SELECT 1"},
 		[2]string{"on marked", "CREATE TRIGGER g ON marked AFTER INSERT AS SET CONTEXT_INFO 0x01"},
@@ -111,7 +111,7 @@ var dynamicCases = []row{
 // Dynamic SQL is analyzed from the values that can flow into it: in a module, in a batch, and in a
 // streamed batch.
 func TestDynamicSQL(t *testing.T) {
-	s := dynamicStock()
+	s := dynamicFakeCode()
 	j := Judge{Code: s}
 	sc, rnd := j.NewScan(BatchText, Settings{}), rand.New(rand.NewPCG(1, 9))
 	for _, c := range dynamicCases {
@@ -123,7 +123,7 @@ func TestDynamicSQL(t *testing.T) {
 			"parts":  inParts(sc, BatchText, u16(text), 30, rnd),
 		} {
 			var got []string
-			for _, pin := range strings.Split(told(&v, 0), " | ") {
+			for _, pin := range strings.Split(formatVerdict(&v, 0), " | ") {
 				pin, _, _ = strings.Cut(pin, " *") // the count does not matter
 				got = append(got, pin)
 			}
@@ -136,7 +136,7 @@ func TestDynamicSQL(t *testing.T) {
 
 // A request that exceeds the tracing limits pins, and its log is dropped.
 func TestDynamicSQLOfLongRequests(t *testing.T) {
-	j := Judge{Code: dynamicStock()}
+	j := Judge{Code: dynamicFakeCode()}
 	const begin, run = "DECLARE @q nvarchar(max) = 'SELECT 1' ", " EXEC (@q)"
 	for _, c := range []struct{ repeated, want string }{
 		{"EXEC quiet 'a value' INSERT t VALUES (@a, 'b') SET NOCOUNT OFF ", "SET NOCOUNT OFF"},
@@ -152,8 +152,8 @@ func TestDynamicSQLOfLongRequests(t *testing.T) {
 			t.Errorf("%s: %d bytes are kept", c.repeated, n)
 		}
 		sc.Add(u16(run))
-		if v := sc.End(); told(&v, 0) != c.want {
-			t.Errorf("%s: got %q, want %q", c.repeated, told(&v, 0), c.want)
+		if v := sc.End(); formatVerdict(&v, 0) != c.want {
+			t.Errorf("%s: got %q, want %q", c.repeated, formatVerdict(&v, 0), c.want)
 		}
 	}
 }
@@ -164,8 +164,8 @@ func TestDynamicSQLThatDoubles(t *testing.T) {
 	for i := range int64(60) {
 		text += ", @v" + itoa(i+1) + " nvarchar(max) = @v" + itoa(i) + " + @v" + itoa(i)
 	}
-	v := Judge{Code: dynamicStock()}.Batch(u16(text+" EXEC (@v60)"), true, Settings{})
-	if got := told(&v, 0); !strings.Contains(got, openKey) {
+	v := Judge{Code: dynamicFakeCode()}.Batch(u16(text+" EXEC (@v60)"), true, Settings{})
+	if got := formatVerdict(&v, 0); !strings.Contains(got, openKey) {
 		t.Errorf("got %q", got)
 	}
 }
@@ -175,14 +175,14 @@ func sameInParts(t *testing.T, j Judge, text string) {
 	t.Helper()
 	whole := j.Batch(u16(text), true, Settings{})
 	parts := inParts(j.NewScan(BatchText, Settings{}), BatchText, u16(text), 20, rand.New(rand.NewPCG(1, 2)))
-	if a, b := told(&whole, 0), told(&parts, 0); a != b {
+	if a, b := formatVerdict(&whole, 0), formatVerdict(&parts, 0); a != b {
 		t.Fatalf("%s\nwhole: %s\nparts: %s", text, a, b)
 	}
 }
 
 // Words that are missing or out of place cause no panic.
 func TestDynamicSQLThatIsDamaged(t *testing.T) {
-	j, rnd := Judge{Code: dynamicStock()}, rand.New(rand.NewPCG(4, 4))
+	j, rnd := Judge{Code: dynamicFakeCode()}, rand.New(rand.NewPCG(4, 4))
 	words := func() []string {
 		return strings.Fields(strings.NewReplacer("(", " ( ", ")", " ) ", ",", " , ").Replace(dynamicCases[rnd.IntN(len(dynamicCases))].text))
 	}
@@ -199,6 +199,6 @@ func FuzzDynamicSQL(f *testing.F) {
 	for _, c := range dynamicCases {
 		f.Add("DECLARE @q nvarchar(max), @w nvarchar(max) " + c.text)
 	}
-	j := Judge{Code: dynamicStock()}
+	j := Judge{Code: dynamicFakeCode()}
 	f.Fuzz(func(t *testing.T, text string) { sameInParts(t, j, text[:min(len(text), maxKept/4)]) })
 }

@@ -5,9 +5,9 @@ import "strings"
 // expression parses the concatenation at the start of toks, and ignores the rest.
 func (t *tracer) expression(toks []token) (value []part) {
 	if t.nesting++; t.nesting > maxNesting {
-		t.lost = true
+		t.overLimit = true
 	}
-	for len(toks) > 0 && !t.lost {
+	for len(toks) > 0 && !t.overLimit {
 		n := termLength(toks)
 		value = t.term(value, toks[:n])
 		if toks = toks[n:]; len(toks) > 1 && equalsWord(toks[0].text, "COLLATE") {
@@ -49,16 +49,16 @@ func termLength(toks []token) int {
 func (t *tracer) term(value []part, toks []token) []part {
 	first := &toks[0]
 	switch {
-	case first.lost:
-		t.lost = true
+	case first.incomplete:
+		t.overLimit = true
 	case first.kind == tokString:
-		return append(value, part{text: withoutHoles(first.value()), literal: true})
+		return append(value, part{text: withoutPlaceholders(first.value()), literal: true})
 	case first.kind == tokNumber:
 		return append(value, part{text: first.value(), literal: true})
 	case first.kw == kwNull:
 		return value
 	case first.kind == tokVar && len(toks) == 1:
-		return append(value, part{variable: t.read(t.variable(first))})
+		return append(value, part{variable: t.markRead(t.variable(first))})
 	case first.kw == kwCase:
 		return append(value, t.either(caseResults(toks[1:])))
 	case first.is('('):
@@ -66,7 +66,7 @@ func (t *tracer) term(value []part, toks []token) []part {
 	case first.kind == tokWord && len(toks) > 1 && toks[1].is('('):
 		return t.function(value, strings.ToUpper(first.value()), splitAtCommas(parenContents(toks[1:])))
 	case first.kind == tokDouble: // a string, if QUOTED_IDENTIFIER is OFF
-		return append(value, t.unknownOf([]part{{text: withoutHoles(first.value()), literal: true}}))
+		return append(value, t.unknownOf([]part{{text: withoutPlaceholders(first.value()), literal: true}}))
 	case toks[len(toks)-1].is(')'): // a user-defined function
 		for i := range toks {
 			if toks[i].is('(') {
@@ -151,14 +151,14 @@ func (t *tracer) replace(args [][]token) []part {
 func (t *tracer) addReplacement(id int, placeholder string, with int) {
 	v := &t.variables[id]
 	for i := range v.replaced {
-		if r := &v.replaced[i]; r.placeholder == placeholder {
+		if r := &v.replaced[i]; r.pattern == placeholder {
 			w := &t.variables[r.variable]
 			w.values = append(w.values, []part{{variable: with}})
 			return
 		}
 	}
 	if len(v.replaced) == maxReplacements {
-		t.lost = true
+		t.overLimit = true
 		return
 	}
 	with = t.anonymous([]part{{variable: with}})

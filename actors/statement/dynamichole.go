@@ -11,27 +11,27 @@ import (
 // the number of a variable. The second plane is used if the value continues the
 // preceding word.
 const (
-	firstHole   = 0xF0000
-	firstJoined = 0x100000
+	firstPlaceholder = 0xF0000
+	firstJoined      = 0x100000
 )
 
-func isHole(c rune) bool { return c >= firstHole }
+func isPlaceholder(c rune) bool { return c >= firstPlaceholder }
 
-func hasHole(s string) bool { return strings.ContainsFunc(s, isHole) }
+func hasPlaceholder(s string) bool { return strings.ContainsFunc(s, isPlaceholder) }
 
-// withoutHoles replaces the characters of a literal that would be read as a variable's
+// withoutPlaceholders replaces the characters of a literal that would be read as a variable's
 // placeholder.
-func withoutHoles(s string) string {
-	return strings.Map(func(c rune) rune { return min(c, firstHole+outside) }, s)
+func withoutPlaceholders(s string) string {
+	return strings.Map(func(c rune) rune { return min(c, firstPlaceholder+outside) }, s)
 }
 
-// holeAt returns the placeholder at the start of UTF-16LE text.
-func holeAt(text []byte) (variable int, joined, ok bool) {
+// placeholderAt returns the placeholder at the start of UTF-16LE text.
+func placeholderAt(text []byte) (variable int, joined, ok bool) {
 	if len(text) < 4 {
 		return 0, false, false
 	}
 	c := utf16.DecodeRune(rune(utf16At(text, 0)), rune(utf16At(text, 2)))
-	return int(c & 0xFFFF), c >= firstJoined, isHole(c)
+	return int(c & 0xFFFF), c >= firstJoined, isPlaceholder(c)
 }
 
 // tracing is a reader's state for text that was expanded from variables.
@@ -42,11 +42,11 @@ type tracing struct {
 	fragment bool    // the text may not be valid on its own
 }
 
-// holeIn reports whether a name in a traced text is not known in full.
-func (r *reader) holeIn(names ...[]byte) bool {
+// placeholderIn reports whether a name in a traced text is not known in full.
+func (r *reader) placeholderIn(names ...[]byte) bool {
 	return r.tracer != nil && slices.ContainsFunc(names, func(name []byte) bool {
 		for i := 0; i < len(name); i += 2 {
-			if _, _, ok := holeAt(name[i:]); ok {
+			if _, _, ok := placeholderAt(name[i:]); ok {
 				return true
 			}
 		}
@@ -58,7 +58,7 @@ func (r *reader) holeIn(names ...[]byte) bool {
 // further handling. A placeholder is assumed to contain only names and values, except
 // at the start of a statement.
 func (r *reader) handleTracedToken(t *token) bool {
-	id, joined, ok := holeAt(t.text)
+	id, joined, ok := placeholderAt(t.text)
 	if !ok || t.kind != tokWord {
 		switch t.kw {
 		case kwExec, kwOpen, kwDeclare, kwCreate, kwDBCC, kwUse:
@@ -78,7 +78,7 @@ func (r *reader) handleTracedToken(t *token) bool {
 		return true
 	case !r.midway, r.stmt == kwUse && r.n == 1, r.stmt == kwSet && (r.prev == kwOn || r.prev == kwOff):
 		if id != gap {
-			r.tracer.need(id, r.first)
+			r.tracer.enqueueStart(id, r.first)
 			r.midway = !r.tracer.variables[id].blank
 			r.first = r.first && !r.midway
 		}
@@ -86,7 +86,7 @@ func (r *reader) handleTracedToken(t *token) bool {
 	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.bare && id == gap,
 		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
 		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
-		r.unknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
+		r.pinForUnknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
 	}
 	return false
 }

@@ -53,8 +53,8 @@ type overwrite struct {
 
 // replacement is the search string of a REPLACE call, and the variable that is substituted for it.
 type replacement struct {
-	placeholder string
-	variable    int
+	pattern  string
+	variable int
 }
 
 // tracer determines which strings of a text can flow into its dynamic SQL.
@@ -67,7 +67,7 @@ type tracer struct {
 	appended   int
 	current    loggedStatement
 	nesting    int
-	lost       bool // a limit was exceeded
+	overLimit  bool // a limit was exceeded
 
 	queue  []variableUse
 	budget int // remaining bytes for the expansion of variables
@@ -75,7 +75,7 @@ type tracer struct {
 
 func newTracer(l *variableLog) *tracer {
 	l.begin(noKeyword)
-	t := &tracer{variables: []variable{outside: {outside: true}, gap: {}}, named: map[string]int{}, lost: l.full, region: 1}
+	t := &tracer{variables: []variable{outside: {outside: true}, gap: {}}, named: map[string]int{}, overLimit: l.full, region: 1}
 	for _, s := range l.statements {
 		t.enter(s)
 		t.statement(s.kind, l.toks[s.from:s.to])
@@ -157,7 +157,7 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 		}
 		return
 	}
-	v := &t.variables[t.read(id)]
+	v := &t.variables[t.markRead(id)]
 	switch {
 	case len(v.values) == 0 && v.outside:
 		v.values = [][]part{{{variable: outside}}}
@@ -167,16 +167,16 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 	if v.region != t.region {
 		value, v.region = slices.Insert(value, 0, part{variable: gap}), t.region
 	}
-	for i := max(v.overwritten-1, 0); i < len(v.values) && !t.lost; i++ {
+	for i := max(v.overwritten-1, 0); i < len(v.values) && !t.overLimit; i++ {
 		v.values[i] = append(v.values[i], value...)
 		t.appended += len(value) + 1
-		t.lost = t.appended > maxAppended
+		t.overLimit = t.appended > maxAppended
 	}
 }
 
-// read records that a variable's value is used, which may be its initial
+// markRead records that a variable's value is used, which may be its initial
 // value.
-func (t *tracer) read(id int) int {
+func (t *tracer) markRead(id int) int {
 	switch v := &t.variables[id]; {
 	case v.overwritten > 0:
 	case !v.declared:
@@ -217,7 +217,7 @@ func (t *tracer) anonymous(values ...[]part) int {
 
 func (t *tracer) newVariable(v variable) int {
 	if len(t.variables) >= maxVariables {
-		t.lost = true
+		t.overLimit = true
 		return outside
 	}
 	t.variables = append(t.variables, v)

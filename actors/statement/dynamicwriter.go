@@ -8,15 +8,15 @@ import (
 
 // valueExpander expands the value of a variable into text.
 type valueExpander struct {
-	tracer *tracer
-	out    []byte
-	holes  []writtenHole
-	quoted bool
-	depth  int
-	gap    bool // a gap precedes the next output
+	tracer       *tracer
+	out          []byte
+	placeholders []writtenPlaceholder
+	quoted       bool
+	depth        int
+	gap          bool // a gap precedes the next output
 }
 
-type writtenHole struct {
+type writtenPlaceholder struct {
 	variable int
 	quoted   bool
 	end      int // offset in out
@@ -24,8 +24,8 @@ type writtenHole struct {
 
 func (w *valueExpander) text() string { return string(w.out) }
 
-// variable writes one value of a variable.
-func (w *valueExpander) variable(id int, value []part) {
+// writeVariable writes one value of a variable.
+func (w *valueExpander) writeVariable(id int, value []part) {
 	t := w.tracer
 	t.variables[id].inlining = true
 	w.depth++
@@ -33,41 +33,41 @@ func (w *valueExpander) variable(id int, value []part) {
 		t.budget -= len(p.text) + 8
 		switch {
 		case p.literal:
-			w.literal(p.text, t.variables[id].replaced)
+			w.writeLiteral(p.text, t.variables[id].replaced)
 		case p.variable == gap:
 			w.gap = len(w.out) > 0
 		case len(t.variables[id].replaced) > 0 && len(t.variables[p.variable].replaced) == 0:
 			t.variables[p.variable].replaced = t.variables[id].replaced // the replacements also apply to the variable's parts
 			fallthrough
 		default:
-			w.value(p.variable)
+			w.writeValue(p.variable)
 		}
 	}
 	w.depth--
 	t.variables[id].inlining = false
 }
 
-// value expands a variable that has exactly one value, and writes a placeholder
+// writeValue expands a variable that has exactly one value, and writes a placeholder
 // otherwise.
-func (w *valueExpander) value(id int) {
+func (w *valueExpander) writeValue(id int) {
 	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.outside && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
-		w.variable(id, v.values[0])
+		w.writeVariable(id, v.values[0])
 		return
 	}
 	w.flushGap(true)
-	w.hole(id)
-	w.holes = append(w.holes, writtenHole{id, w.quoted, len(w.out)})
+	w.writePlaceholder(id)
+	w.placeholders = append(w.placeholders, writtenPlaceholder{id, w.quoted, len(w.out)})
 }
 
-func (w *valueExpander) literal(s string, replaced []replacement) {
+func (w *valueExpander) writeLiteral(s string, replaced []replacement) {
 	if len(replaced) > 0 {
 		for {
-			before, after, found := strings.Cut(s, replaced[0].placeholder)
-			w.literal(before, replaced[1:])
+			before, after, found := strings.Cut(s, replaced[0].pattern)
+			w.writeLiteral(before, replaced[1:])
 			if !found {
 				return
 			}
-			w.value(replaced[0].variable)
+			w.writeValue(replaced[0].variable)
 			s = after
 		}
 	}
@@ -88,12 +88,12 @@ func (w *valueExpander) flushGap(joins bool) {
 	if w.gap = false; !joins {
 		w.out = append(w.out, ' ')
 	}
-	w.hole(gap)
+	w.writePlaceholder(gap)
 	w.out = append(w.out, '\n') // the next text is code even if a comment was left open
 }
 
-func (w *valueExpander) hole(id int) {
-	c := rune(firstHole + id)
+func (w *valueExpander) writePlaceholder(id int) {
+	c := rune(firstPlaceholder + id)
 	if last, _ := utf8.DecodeLastRune(w.out); inWord(last) {
 		c, w.out = rune(firstJoined+id), append(w.out, ' ')
 	}
@@ -102,7 +102,7 @@ func (w *valueExpander) hole(id int) {
 
 // after classifies the text that follows placeholder h. The enclosing value ends at
 // offset end, and rest classifies the text after that value.
-func (w *valueExpander) after(h writtenHole, end int, rest follower) follower {
+func (w *valueExpander) after(h writtenPlaceholder, end int, rest followingText) followingText {
 	if h.end >= end {
 		return rest
 	}
@@ -113,5 +113,5 @@ func (w *valueExpander) after(h writtenHole, end int, rest follower) follower {
 }
 
 func inWord(c rune) bool {
-	return unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune("_#@$", c) || isHole(c)
+	return unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune("_#@$", c) || isPlaceholder(c)
 }

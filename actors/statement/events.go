@@ -10,8 +10,8 @@ const (
 	maxSysname   = 128  // UTF-16 units of an identifier
 )
 
-// event records an event of the statement that is being analyzed.
-func (r *reader) event(e event) {
+// addEvent records an event of the statement that is being analyzed.
+func (r *reader) addEvent(e event) {
 	e.tran = r.tran
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
 	e.uncounted = e.uncounted || r.loops
@@ -53,16 +53,16 @@ func (r *reader) compact() {
 	r.v.events, r.v.compacted = append(events, r.v.events[old:]...), true
 }
 
-// unknownCode pins the client because code ran whose effect is not known.
-func (r *reader) unknownCode(name string) {
-	r.event(event{kind: pinMade, reason: UnseenCode, name: name})
+// pinForUnknownCode pins the client because code ran whose effect is not known.
+func (r *reader) pinForUnknownCode(name string) {
+	r.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
 }
 
 // noteUnreadCall records a call of stored code that Judge.Code does not know yet.
 func (r *reader) noteUnreadCall(n ObjectName, triggers bool) {
 	r.v.Effects |= Identity | Writes | Remembered
 	if max(len(n.Database), len(n.Schema), len(n.Name)) > 2*maxSysname {
-		r.unknownCode("a name that is too long")
+		r.pinForUnknownCode("a name that is too long")
 		return
 	}
 	r.v.hidesErrors = r.v.hidesErrors || r.inTry()
@@ -74,7 +74,7 @@ func (r *reader) addUnread(ref Reference) {
 	case len(r.v.unread) > 0 && r.v.unread[0] == ref, r.moreUnread[ref]:
 		return
 	case len(r.v.unread) == maxUnread:
-		r.unknownCode("more calls than are tracked")
+		r.pinForUnknownCode("more calls than are tracked")
 		return
 	case len(r.v.unread) == 1:
 		r.moreUnread = map[Reference]bool{ref: true}

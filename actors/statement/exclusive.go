@@ -48,9 +48,9 @@ func databasesIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) 
 	}
 	var found databases
 	if typ == tds.PacketRPC {
-		found.inRPC(payload[h.Size:], v)
+		found.scanRPC(payload[h.Size:], v)
 	} else {
-		found.inText(payload[h.Size:], whole)
+		found.scanText(payload[h.Size:], whole)
 	}
 	return found
 }
@@ -65,9 +65,9 @@ func Wanted(payload []byte) []string {
 	}
 	found := databasesIn(tds.PacketRPC, payload, true, tds.V74)
 	found.exclusive = append(found.exclusive, ExclusiveDatabases(tds.PacketSQLBatch, payload, true, tds.V74)...)
-	found.inRPC(payload, tds.V71)
-	found.inText(payload, true)
-	found.inText(payload[1:], true)
+	found.scanRPC(payload, tds.V71)
+	found.scanText(payload, true)
+	found.scanText(payload[1:], true)
 	return sorted(found.exclusive)
 }
 
@@ -117,16 +117,16 @@ func (d *databaseNames) add(name string) {
 	}
 }
 
-// inText reads the statements and calls that a text executes.
-func (d *databases) inText(text []byte, whole bool) {
+// scanText reads the statements and calls that a text executes.
+func (d *databases) scanText(text []byte, whole bool) {
 	eachRunText(text, whole, func(e *runText) bool {
 		for i := 1; i < len(e.toks); i++ {
 			verb, t := e.toks[i-1].kw, &e.toks[i]
 			if t.kw == kwDatabase && (verb == kwAlter || verb == kwDrop || verb == kwRestore) ||
 				verb == kwRestore && t.kind == tokWord && equalsWord(t.text, "LOG") {
-				d.exclusive.inList(e.toks[i+1:])
+				d.exclusive.addList(e.toks[i+1:])
 			} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(e.toks[:i-1], e.toks[i+1:]) {
-				d.created.inList(e.toks[i+1:])
+				d.created.addList(e.toks[i+1:])
 			}
 			if (verb == kwAlter || verb == kwDrop) && t.kind == tokWord && equalsWord(t.text, "LOGIN") && outdatesSessions(verb == kwDrop, e.toks[i+1:]) {
 				d.logins.add(e.toks[i+1].value())
@@ -134,8 +134,8 @@ func (d *databases) inText(text []byte, whole bool) {
 		}
 		for proc, rest := range e.calls() {
 			if proc.isSystem() {
-				args, _ := arguments(nil, rest)
-				d.inCall(proc.value(), args)
+				args, _ := parseArguments(nil, rest)
+				d.scanCall(proc.value(), args)
 			}
 		}
 		return true
@@ -172,8 +172,8 @@ func isPermission(before, after []token) bool {
 	return len(after) > 0 && after[0].kind == tokWord && (equalsWord(after[0].text, "TO") || equalsWord(after[0].text, "FROM"))
 }
 
-// inList reads a list of names after an optional IF EXISTS.
-func (d *databaseNames) inList(toks []token) {
+// addList reads a list of names after an optional IF EXISTS.
+func (d *databaseNames) addList(toks []token) {
 	if len(toks) > 1 && toks[0].kw == kwIf && toks[1].kw == kwExists {
 		toks = toks[2:]
 	}
@@ -193,8 +193,8 @@ func isPartOfDatabase(t *token) bool {
 	return equalsWord(t.text, "SCOPED") || equalsWord(t.text, "AUDIT") || equalsWord(t.text, "ENCRYPTION")
 }
 
-// inCall reads the arguments of a procedure.
-func (d *databases) inCall(proc string, args []argument) {
+// scanCall reads the arguments of a procedure.
+func (d *databases) scanCall(proc string, args []argument) {
 	name := ""
 	switch strings.ToLower(proc) {
 	case "sp_renamedb", "sp_detach_db", "sp_dboption":
@@ -210,8 +210,8 @@ func (d *databases) inCall(proc string, args []argument) {
 	d.exclusive.add(name)
 }
 
-// inRPC reads the calls of an RPC message after ALL_HEADERS, which may be truncated anywhere.
-func (d *databases) inRPC(b []byte, v tds.Version) {
+// scanRPC reads the calls of an RPC message after ALL_HEADERS, which may be truncated anywhere.
+func (d *databases) scanRPC(b []byte, v tds.Version) {
 	for len(b) > 0 {
 		h, err := tds.ScanRPC(b)
 		if err != nil {
@@ -233,9 +233,9 @@ func (d *databases) inRPC(b []byte, v tds.Version) {
 			b = b[p.Size:]
 		}
 		if a := statementOf(proc, args); a != nil {
-			d.inText(a.value.text, !a.value.lost)
+			d.scanText(a.value.text, !a.value.incomplete)
 		}
-		d.inCall(proc, args)
+		d.scanCall(proc, args)
 		b = b[min(1, len(b)):] // skip the separator between calls
 	}
 }
@@ -246,7 +246,7 @@ func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return token{kind: tokString, text: text}
 	}
-	cut := token{kind: tokString, lost: true}
+	cut := token{kind: tokString, incomplete: true}
 	switch {
 	case whole && !t.PLP():
 		return shortToken(t, b)

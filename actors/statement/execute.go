@@ -10,9 +10,9 @@ type Statements interface {
 	Runs(i int) *PreparedText
 }
 
-// systemCalled returns the procedure name in an ODBC call escape, if the
+// escapedSystemProc returns the procedure name in an ODBC call escape, if the
 // procedure's effect on the session depends on its arguments.
-func systemCalled(text []byte) string {
+func escapedSystemProc(text []byte) string {
 	if name, ok := tds.ODBCCall(text); ok {
 		if last := lastPart(tds.DecodeUTF16(name)); procedureNamed(last) > procHandle {
 			return last
@@ -21,10 +21,10 @@ func systemCalled(text []byte) string {
 	return ""
 }
 
-// callsNamed treats the request as a call of the procedure in an ODBC call
+// resolveCallEscape treats the request as a call of the procedure in an ODBC call
 // escape, with the remaining parameters as its arguments.
-func (c *rpc) callsNamed(text []byte) bool {
-	name := systemCalled(text)
+func (c *rpc) resolveCallEscape(text []byte) bool {
+	name := escapedSystemProc(text)
 	if name == "" {
 		return false
 	}
@@ -33,10 +33,10 @@ func (c *rpc) callsNamed(text []byte) bool {
 	return true
 }
 
-// callsSystem treats the text of sp_prepexecrpc as an ODBC call escape of a
+// resolvePrepExecRPC treats the text of sp_prepexecrpc as an ODBC call escape of a
 // system procedure, if it is one.
-func (c *rpc) callsSystem() bool {
-	return c.call.name == "sp_prepexecrpc" && c.heads < rpcDigest && c.callsNamed(c.head[c.begun:c.heads])
+func (c *rpc) resolvePrepExecRPC() bool {
+	return c.call.name == "sp_prepexecrpc" && c.headLen < rpcDigest && c.resolveCallEscape(c.head[c.textStart:c.headLen])
 }
 
 // execute analyzes a prepared statement as if the request contained its text.
@@ -44,11 +44,11 @@ func (c *rpc) execute(p *PreparedText) {
 	q := &c.call
 	opens := q.proc == procCursorOpen // a cursor's parameter values are not tracked
 	if !opens {
-		if c.callsNamed(p.Text) {
+		if c.resolveCallEscape(p.Text) {
 			return
 		}
 		if q.proc, q.values = procText, 1; len(p.Params) <= maxDeclared {
-			q.declare = append(q.declare, p.Params...)
+			q.declaration = append(q.declaration, p.Params...)
 		}
 	}
 	c.beginText(!opens)

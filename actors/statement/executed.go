@@ -20,10 +20,10 @@ const unknownPart = "\uA7FF"
 type runText struct {
 	text []byte
 	toks []token
-	// places maps each character to its offset in the batch, or to -1 if it is
+	// batchOffsets maps each character to its offset in the batch, or to -1 if it is
 	// not in the batch or is also used as a value. It is nil for the batch
 	// itself.
-	places []int32
+	batchOffsets []int32
 }
 
 // eachRunText visits a batch and the texts that it executes. If whole is false, the batch may be
@@ -76,12 +76,12 @@ func definesModule(toks []token) bool {
 // offset returns the offset in e.text at which the text of token t begins.
 func (e *runText) offset(t *token) int { return cap(e.text) - cap(t.text) }
 
-// place converts an offset in e.text to an offset in the batch, or -1 if there is none.
-func (e *runText) place(at int) int {
-	if e.places == nil {
+// batchOffset converts an offset in e.text to an offset in the batch, or -1 if there is none.
+func (e *runText) batchOffset(at int) int {
+	if e.batchOffsets == nil {
 		return at
 	}
-	return int(e.places[at/2])
+	return int(e.batchOffsets[at/2])
 }
 
 // calls yields the last part of the name of each procedure that the text calls, and the
@@ -149,10 +149,10 @@ func ExecutedCalls(batch []byte) iter.Seq[ExecutedCall] {
 					continue
 				}
 				c := ExecutedCall{Name: proc.text}
-				if args, _ := arguments(nil, rest); len(args) > 0 && args[0].value.kind == tokNumber && !args[0].minus {
+				if args, _ := parseArguments(nil, rest); len(args) > 0 && args[0].value.kind == tokNumber && !args[0].minus {
 					t := &args[0].value
 					at := e.offset(t)
-					if from := e.place(at); from >= 0 && e.place(at+len(t.text)-2) == from+len(t.text)-2 {
+					if from := e.batchOffset(at); from >= 0 && e.batchOffset(at+len(t.text)-2) == from+len(t.text)-2 {
 						c.From, c.To = from, from+len(t.text)
 					}
 				}

@@ -34,7 +34,7 @@ func (e *runText) dynamicTexts() [][]textPart {
 		if proc.kind == tokVar { // the variable holds the name of a procedure
 			statements[e.offset(proc)] = true
 		} else if proc.isSystem() {
-			args, _ := arguments(nil, rest)
+			args, _ := parseArguments(nil, rest)
 			if a := statementOf(proc.value(), args); a != nil && a.value.text != nil {
 				statements[e.offset(&a.value)] = true
 			}
@@ -106,7 +106,7 @@ func (v *textVariable) take() []textPart {
 func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPart, rest []token) {
 	for len(toks) > 0 {
 		switch t := &toks[0]; {
-		case t.isText() && !t.lost:
+		case t.isText() && !t.incomplete:
 			parts = append(parts, textPart{t, to})
 		case t.kind == tokVar && (to == nil || f.variable(t) == to):
 			f.followed[f.e.offset(t)] = true
@@ -144,10 +144,10 @@ func afterOperand(toks []token) []token {
 // join concatenates parts into a text, undoubling quotes and removing line
 // continuations.
 func (e *runText) join(parts []textPart) *runText {
-	inner := &runText{places: []int32{}}
+	inner := &runText{batchOffsets: []int32{}}
 	for _, p := range parts {
 		if p.literal == nil {
-			inner.text, inner.places = tds.AppendUTF16(inner.text, unknownPart), append(inner.places, -1)
+			inner.text, inner.batchOffsets = tds.AppendUTF16(inner.text, unknownPart), append(inner.batchOffsets, -1)
 			continue
 		}
 		b, at, quote := p.literal.text, e.offset(p.literal), byte('\'')
@@ -165,11 +165,11 @@ func (e *runText) join(parts []textPart) *runText {
 			case isUnit(b, i, quote):
 				i += 2
 			}
-			place := e.place(at + i)
+			place := e.batchOffset(at + i)
 			if p.holder != nil && p.holder.read {
 				place = -1
 			}
-			inner.text, inner.places = append(inner.text, b[i], b[i+1]), append(inner.places, int32(place))
+			inner.text, inner.batchOffsets = append(inner.text, b[i], b[i+1]), append(inner.batchOffsets, int32(place))
 		}
 	}
 	return inner

@@ -1,8 +1,8 @@
 package statement
 
-// keyword handles a word that may begin a statement. It returns false if the
+// handleKeyword handles a word that may begin a statement. It returns false if the
 // word is an ordinary token of the current statement.
-func (r *reader) keyword(t *token) bool {
+func (r *reader) handleKeyword(t *token) bool {
 	k := t.kw
 	if k >= kwLastRowCount {
 		r.noteLastValueRead(k)
@@ -19,7 +19,7 @@ func (r *reader) keyword(t *token) bool {
 	switch k {
 	case kwBegin, kwEnd:
 		r.endStatement()
-		r.wait = k
+		r.pendingBeginOrEnd = k
 	case kwElse:
 		r.endStatement()
 		r.guard, r.loopNext = true, r.loops
@@ -94,9 +94,9 @@ func (r *reader) startsStatement(k keyword) bool {
 		}
 		// ALTER DATABASE x SET, ALTER DATABASE SCOPED CONFIGURATION ... SET
 		if r.stmt == kwAlter && r.n >= 2 && r.toks[0].kw == kwDatabase && (r.n == 2 || r.n <= 5 && r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "SCOPED")) {
-			r.access = r.toks[1].value()
+			r.alteredDatabase = r.toks[1].value()
 			if r.n > 2 || r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "CURRENT") {
-				r.access = currentDatabase
+				r.alteredDatabase = currentDatabase
 			}
 			r.n = maxTokens // only the first SET belongs to the ALTER
 			return false
@@ -131,7 +131,7 @@ func (r *reader) startsStatement(k keyword) bool {
 	case kwBulk:
 		if r.prev == kwInsert || r.stmt == kwWritetext || r.stmt == kwUpdatetext {
 			r.v.Effects |= Bulk
-			r.event(event{kind: pinMade, reason: BulkLoad})
+			r.addEvent(event{kind: pinMade, reason: BulkLoad})
 			return false
 		}
 	}
@@ -203,8 +203,8 @@ func (r *reader) noteImplicitBegin(k keyword) {
 // afterBeginOrEnd reads the token after BEGIN or END. It returns true if the
 // token is part of that construct.
 func (r *reader) afterBeginOrEnd(t *token) bool {
-	w := r.wait
-	r.wait = noKeyword
+	w := r.pendingBeginOrEnd
+	r.pendingBeginOrEnd = noKeyword
 	if w == kwEnd {
 		switch t.kw {
 		case kwConversation:
@@ -223,7 +223,7 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 		return true
 	case kwDistributed:
 		r.start(kwBegin)
-		r.event(event{kind: pinMade, reason: DTC, name: DistributedTransaction})
+		r.addEvent(event{kind: pinMade, reason: DTC, name: DistributedTransaction})
 		return true
 	case kwDialog, kwConversation:
 		r.start(kwSend)
@@ -324,7 +324,7 @@ func (r *reader) endStatement() {
 	}
 	r.statements++
 	r.stmt, r.n, r.saved, r.truncated, r.collect, r.bare = noKeyword, 0, 0, false, false, false
-	r.access = ""
+	r.alteredDatabase = ""
 	r.update, r.rows, r.values, r.inPermissionList = false, false, false, false
 }
 
@@ -343,7 +343,7 @@ func (r *reader) notePinEnded(e event) {
 	case e.kind != pinsAllEnded:
 		e.kind = pinEnded
 	}
-	r.event(e)
+	r.addEvent(e)
 }
 
 // noExecOptions returns the options that are or may be ON and keep statements

@@ -58,7 +58,7 @@ func FuzzJudge(f *testing.F) {
 		sc := Judge{}.NewScan(BatchText, Settings{})
 		parts := inParts(sc, BatchText, b, 1+rnd.IntN(40), rnd)
 		if !sameVerdict(&whole, &parts) {
-			t.Fatalf("in parts %s %+v\n   whole %s %+v", told(&parts, ^Effects(0)), parts.events, told(&whole, ^Effects(0)), whole.events)
+			t.Fatalf("in parts %s %+v\n   whole %s %+v", formatVerdict(&parts, ^Effects(0)), parts.events, formatVerdict(&whole, ^Effects(0)), whole.events)
 		}
 		cut := Judge{}.Batch(b, false, Settings{})
 		if cut.Effects&Cut == 0 && !bytes.Contains(bytes.ToUpper(b), u16("CREATE")) && !bytes.Contains(bytes.ToUpper(b), u16("ALTER")) {
@@ -92,7 +92,7 @@ func FuzzRPC(f *testing.F) {
 		sc := Judge{Unseen: PinUnseen}.NewScan(RPCBody, Settings{})
 		parts := inParts(sc, RPCBody, b, 1+rnd.IntN(40), rnd)
 		if !sameVerdict(&whole, &parts) {
-			t.Fatalf("in parts %s %+v\n   whole %s %+v", told(&parts, ^Effects(0)), parts.events, told(&whole, ^Effects(0)), whole.events)
+			t.Fatalf("in parts %s %+v\n   whole %s %+v", formatVerdict(&parts, ^Effects(0)), parts.events, formatVerdict(&whole, ^Effects(0)), whole.events)
 		}
 		_ = Judge{}.RPC(b, false, Settings{})
 	})

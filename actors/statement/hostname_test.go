@@ -3,7 +3,7 @@ package statement
 import "testing"
 
 func TestUsesHostName(t *testing.T) {
-	code := stock(
+	code := newFakeCode(
 		[2]string{"stamp", "CREATE PROC stamp AS UPDATE t SET host = HOST_NAME()"},
 		[2]string{"on audited", "CREATE TRIGGER g ON audited AFTER UPDATE AS INSERT audit VALUES (HOST_NAME())"},
 	)
@@ -27,7 +27,7 @@ func TestUsesHostName(t *testing.T) {
 }
 
 func TestLoginValues(t *testing.T) {
-	code := stock([2]string{"stamp", "CREATE PROC stamp AS UPDATE t SET app = APP_NAME(), pid = HOST_ID()"})
+	code := newFakeCode([2]string{"stamp", "CREATE PROC stamp AS UPDATE t SET app = APP_NAME(), pid = HOST_ID()"})
 	names := NewNames(nil, nil)
 	code.names = names.WithBackendUses(map[string]BackendUse{"mine": names.BackendUseOf("CREATE VIEW mine AS SELECT PROGRAM_NAME() p")})
 	j := Judge{Code: code, Texts: NewTexts()}

@@ -57,7 +57,7 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 		r.end()
 	}
 	r.leaveScope()
-	r.v.digest(text)
+	r.v.setDigest(text)
 	return r.v
 }
 
@@ -71,7 +71,7 @@ func (j Judge) Procedure(name string, s Settings) Verdict {
 	if last := lastPart(name); procedureNamed(last) == procReset {
 		r.resetConnectionCall(true)
 	} else {
-		r.call(last, nil, false)
+		r.analyzeCall(last, nil, false)
 	}
 	r.maySetRowCount, r.didSetRowCount = true, true
 	r.end()
@@ -81,8 +81,8 @@ func (j Judge) Procedure(name string, s Settings) Verdict {
 	return r.v
 }
 
-// digest sets v.Digest if the request changes pins or settings.
-func (v *Verdict) digest(text []byte) {
+// setDigest sets v.Digest if the request changes pins or settings.
+func (v *Verdict) setDigest(text []byte) {
 	if v.Pins() || v.varied != 0 {
 		v.Digest = Digest(text)
 	}

@@ -48,24 +48,24 @@ func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time)
 		return p.awaits(ref)
 	})
 	was.Digest, was.uncertain = truncateDigest(ref.Name), was.uncertain || failed
-	st.learnCursor(ref, m)
-	st.mayHaveRun(m, was, now)
+	st.resolveCursorTrigger(ref, m)
+	st.applyPossibleRuns(m, was, now)
 	for i := range m.unread {
 		st.pin(UnseenCode, truncateName(m.unread[i].Name), was.Digest, now)
 	}
 	st.syncOptionPins(was.Digest, now)
 }
 
-// mayHaveRun applies code that ran any number of times. call supplies the
+// applyPossibleRuns applies code that ran any number of times. call supplies the
 // digest, whether it may have failed (uncertain), and whether it ran in the
 // current database (here).
-func (st *State) mayHaveRun(m *Module, call Pin, now time.Time) {
+func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 	for i := range m.changes {
 		c := &m.changes[i]
 		if c.ends > 0 || c.mayEnd {
 			st.markUncertain(c.reason)
 		}
-		if c.holds > 0 || c.transient && call.uncertain {
+		if c.acquisitions > 0 || c.transient && call.uncertain {
 			p := st.pin(c.reason, c.name, call.Digest, now)
 			p.inCurrentDB = call.inCurrentDB && !c.elsewhere && (p.count == 1 || p.inCurrentDB)
 			p.uncertain, p.uncounted, p.inTran, p.probed = true, true, false, false

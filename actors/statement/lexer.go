@@ -26,14 +26,14 @@ const (
 // token is one lexeme. Its text aliases the input: a name without delimiters,
 // the inside of a string with its quotes still doubled.
 type token struct {
-	kind    kind
-	kw      keyword // set for keywords and for functions such as @@ROWCOUNT
-	punct   byte
-	doubled bool // the delimiter occurs doubled inside text
-	unicode bool // N'...'
-	lost    bool // text is incomplete
-	origin  origin
-	text    []byte
+	kind       kind
+	kw         keyword // set for keywords and for functions such as @@ROWCOUNT
+	punct      byte
+	doubled    bool // the delimiter occurs doubled inside text
+	unicode    bool // N'...'
+	incomplete bool // text is incomplete
+	origin     origin
+	text       []byte
 }
 
 // mode is the construct that is open at the end of a part of the text.
@@ -189,7 +189,7 @@ func (l *lexer) quoted(t *token, i int) {
 		} else {
 			l.mode = m
 		}
-		t.kind, t.lost = k, true
+		t.kind, t.incomplete = k, true
 		return
 	}
 	t.kind, t.text, t.doubled = k, l.b[start:stop], doubled
@@ -360,7 +360,7 @@ func (l *lexer) word(t *token) {
 			t.kind = tokCut
 			return
 		}
-		l.mode, t.lost, plain = modeWord, true, false
+		l.mode, t.incomplete, plain = modeWord, true, false
 	}
 	l.pos = i
 	t.kind, t.text = tokWord, b[start:i]

@@ -10,7 +10,7 @@ func (l *lexer) number(t *token) {
 		t.kind = tokBinary
 		i = hexDigits(b, i+4)
 		for next := continuation(b, i); next > i; next = continuation(b, i) {
-			i, t.lost = hexDigits(b, next), true
+			i, t.incomplete = hexDigits(b, next), true
 		}
 	} else {
 		i = digits(b, i)
@@ -36,7 +36,7 @@ func (l *lexer) number(t *token) {
 			t.kind = tokCut
 			return
 		}
-		t.lost = true
+		t.incomplete = true
 	}
 	t.text = b[start:i]
 	l.pos = i

@@ -15,7 +15,7 @@ import (
 // another batch.
 func (a *argument) literal() (string, bool) {
 	t := &a.value
-	if t.lost || len(t.text) > 2*maxKeys || t.origin == fromUnpadded {
+	if t.incomplete || len(t.text) > 2*maxContextBytes || t.origin == fromUnpadded {
 		return "", false
 	}
 	sign := ""

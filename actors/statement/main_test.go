@@ -14,15 +14,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func u16(s string) []byte { return tds.AppendUTF16(nil, s) }
 
-// told formats a verdict: its settings as a replay from the login's, its unknown options, its
+// formatVerdict formats a verdict: its settings as a replay from the login's, its unknown options, its
 // remaining pins, and the selected effects.
-func told(v *Verdict, effects Effects) string {
+func formatVerdict(v *Verdict, effects Effects) string {
 	var out []string
 	known := v.Settings
 	unknown := known.unknown
 	known.unknown = 0
-	known.on &^= unfollowedOptions
-	known.known &^= unfollowedOptions
+	known.on &^= untrackedOptions
+	known.known &^= untrackedOptions
 	if sql, ok := Replay(Settings{}, known, Settings{}); !ok {
 		out = append(out, "no replay")
 	} else if sql != "" {
@@ -59,7 +59,7 @@ func table(t *testing.T, effects Effects, rows []row, judge func(string) Verdict
 	t.Helper()
 	for _, tc := range rows {
 		v := judge(tc.text)
-		if got := told(&v, effects); got != tc.want {
+		if got := formatVerdict(&v, effects); got != tc.want {
 			t.Errorf("%s\n got: %s\nwant: %s", tc.text, got, tc.want)
 		}
 	}

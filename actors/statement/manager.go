@@ -25,7 +25,7 @@ func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 	}
 	rollback := m.Type == tds.TMRollback
 	if rollback && m.Name == "" && o.RolledBack && o.WasOpen && !o.Errors {
-		st.rolledBack()
+		st.dropRolledBackPins()
 	}
 	// With BeginNext, the transaction that is open now is a new one.
 	st.TransactionDone(o.RolledBack || rollback, o.IsOpen && !m.BeginNext)

@@ -107,7 +107,7 @@ func (r *reader) mention(t *token) {
 // continuesName reports whether a token of dynamic SQL is a placeholder that continues the
 // preceding word.
 func (r *reader) continuesName(t *token) bool {
-	_, joined, ok := holeAt(t.text)
+	_, joined, ok := placeholderAt(t.text)
 	return ok && joined && r.tracer != nil && t.kind == tokWord
 }
 
@@ -152,7 +152,7 @@ func (r *reader) endName() {
 		return // temporary tables and system views have no triggers
 	}
 	r.v.namesObjects = true
-	known := !r.holeIn(o.Database)
+	known := !r.placeholderIn(o.Database)
 	if len(o.Database) == 0 {
 		o.Database, known = r.database()
 	}
@@ -160,10 +160,10 @@ func (r *reader) endName() {
 		r.mentions.lost = true
 		return
 	}
-	if r.holeIn(o.Schema) || len(o.Schema) == 0 && r.holeIn(o.Name) {
+	if r.placeholderIn(o.Schema) || len(o.Schema) == 0 && r.placeholderIn(o.Name) {
 		o.Schema = []byte(anyName)
 	}
-	if r.holeIn(o.Name) {
+	if r.placeholderIn(o.Name) {
 		o.Name = []byte(anyName)
 	}
 	if names := r.j.Code.Names(); len(o.Database) > 0 || names == nil || names.Has(o.Name) {
@@ -174,7 +174,7 @@ func (r *reader) endName() {
 // touchHere records a name in the text's initial database, unless a USE has
 // left that database.
 func (r *reader) touchHere(schema, name []byte) {
-	if r.holeIn(schema) {
+	if r.placeholderIn(schema) {
 		schema = []byte(anyName)
 	}
 	if database, _ := r.database(); len(database) == 0 {
@@ -220,25 +220,25 @@ func (r *reader) noteDDL(t *token) {
 	case t.kw == kwIf && s.ddl: // DROP TABLE IF EXISTS
 	case t.kw > noKeyword && t.kw < lastStarter:
 		if s.ddl || t.kw == kwGrant || t.kw == kwDeny || t.kw == kwRevoke {
-			r.changesCatalog()
+			r.noteCatalogChange()
 		}
 		s.drops = t.kw == kwDrop
 		s.ddl = s.drops || t.kw == kwCreate || t.kw == kwAlter
 	case s.drops && t.is(','):
 		if s.ddl {
-			r.changesCatalog()
+			r.noteCatalogChange()
 		}
 		s.ddl = true
 	case s.ddl && t.isName() && t.begins("#"):
 		s.ddl = false
 	case s.ddl && t.isName() && s.name.dot && s.name.parts == 2: // the last part of a three-part name
-		r.noteChange(s.name.part(0), !r.holeIn(s.name.part(0)))
+		r.noteChange(s.name.part(0), !r.placeholderIn(s.name.part(0)))
 	}
 }
 
-// changesCatalog records a statement that may fire a DDL trigger. It does
+// noteCatalogChange records a statement that may fire a DDL trigger. It does
 // nothing without a Code, since unseen code is then either trusted or pins.
-func (r *reader) changesCatalog() {
+func (r *reader) noteCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
 		r.noteChange(r.database())
@@ -263,14 +263,14 @@ func (r *reader) analyzeIndirect() {
 	s := &r.mentions
 	r.v.defines = r.v.defines || s.defines
 	if s.ddl {
-		r.changesCatalog()
+		r.noteCatalogChange()
 	}
 	if names := r.j.Code.Names(); s.writes && names != nil && names.partial {
 		r.v.Effects |= Private
 	}
 	s.ddl, s.drops = false, false
 	if s.writes && (s.lost || s.uses && r.hasGoto) {
-		r.unknownCode("triggers of tables that are not known")
+		r.pinForUnknownCode("triggers of tables that are not known")
 	}
 	if s.writes && len(s.touched) > 0 {
 		r.cond = true // the table may be named without being written
@@ -285,6 +285,6 @@ func (r *reader) analyzeIndirect() {
 		r.analyzeDynamicSQL()
 	}
 	if both := createsCode | callsMissing; r.v.Effects&both == both {
-		r.unknownCode("a procedure that is created and called at once")
+		r.pinForUnknownCode("a procedure that is created and called at once")
 	}
 }

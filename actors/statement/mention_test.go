@@ -20,7 +20,7 @@ func written(v *Verdict) string {
 // While the trigger names are not known, every table that a text may write is reported as
 // unread, wherever the text is split.
 func TestTablesOfAWrite(t *testing.T) {
-	j := Judge{Code: &shelf{}}
+	j := Judge{Code: &fakeCode{}}
 	for text, want := range map[string]string{
 		"SELECT * FROM a JOIN o.dbo.b ON 1 = 1":                                        "",
 		"INSERT a (x, y) SELECT s.b.x, b.y.value('.', 'int') FROM s.b":                 "a s.b",
@@ -58,13 +58,13 @@ func TestTablesOfAWrite(t *testing.T) {
 // Most keywords are not reserved, and so can name a table.
 func TestTablesNamedLikeKeywords(t *testing.T) {
 	for _, name := range strings.Fields("Call Conversation Dialog Level Local Global Try Catch Get Move Receive Send Enable Disable Rand Object_Id Throw Load Using") {
-		known := stock([2]string{"on " + name, "CREATE TRIGGER g ON t AFTER INSERT AS SELECT 1 INTO ##t"})
+		known := newFakeCode([2]string{"on " + name, "CREATE TRIGGER g ON t AFTER INSERT AS SELECT 1 INTO ##t"})
 		for _, form := range []string{"INSERT INTO % VALUES (1)", "UPDATE dbo.% SET a = 1", "DELETE x FROM a JOIN % x ON 1 = 1"} {
 			text := strings.Replace(form, "%", name, 1)
 			if v := (Judge{Code: known}).Batch(u16(text), true, Settings{}); !slices.Contains(v.Reasons(), GlobalTemp) {
 				t.Errorf("%s: pins %v", text, v.Reasons())
 			}
-			if v := (Judge{Code: &shelf{}}).Batch(u16(text), true, Settings{}); !strings.Contains(written(&v), name) {
+			if v := (Judge{Code: &fakeCode{}}).Batch(u16(text), true, Settings{}); !strings.Contains(written(&v), name) {
 				t.Errorf("%s: waits for %q", text, written(&v))
 			}
 		}
@@ -80,7 +80,7 @@ func TestWritesInUnknownDatabases(t *testing.T) {
 		"IF @a = 1 USE o SELECT * FROM a":                  false,
 		"DELETE a OPTION (USE HINT ('x')) GOTO done done:": false,
 	} {
-		if v := (Judge{Code: stock()}).Batch(u16(text), true, Settings{}); slices.Contains(v.Reasons(), UnseenCode) != want {
+		if v := (Judge{Code: newFakeCode()}).Batch(u16(text), true, Settings{}); slices.Contains(v.Reasons(), UnseenCode) != want {
 			t.Errorf("%s: pins %v", text, v.Reasons())
 		}
 	}
@@ -98,7 +98,7 @@ func TestTablesOfDynamicSQL(t *testing.T) {
 		"'SELECT 1 FROM ' + @n + '.s.t'":                  "",
 		"'INSERT #t SELECT 1 FROM ' + @n + '.sys.tables'": "",
 	} {
-		v := Judge{Code: &shelf{}}.Batch(u16("DECLARE @n sysname = DB_NAME(), @s nvarchar(99) SET @s = "+expression+" EXEC (@s)"), true, Settings{})
+		v := Judge{Code: &fakeCode{}}.Batch(u16("DECLARE @n sysname = DB_NAME(), @s nvarchar(99) SET @s = "+expression+" EXEC (@s)"), true, Settings{})
 		got := written(&v)
 		if got == "" && slices.Contains(v.Reasons(), UnseenCode) {
 			got = "unknown"
@@ -111,7 +111,7 @@ func TestTablesOfDynamicSQL(t *testing.T) {
 
 // A write is not cached as harmless while the trigger names are unknown.
 func TestWritesOfColdDatabasesAreNotRemembered(t *testing.T) {
-	code := &shelf{}
+	code := &fakeCode{}
 	j := Judge{Code: code, Texts: NewTexts()}
 	for i := range 8 {
 		want := "t"

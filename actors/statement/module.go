@@ -35,7 +35,7 @@ func (m *Module) Harmless() bool { return len(m.changes) == 0 && len(m.unread) =
 // a silenced reason. failed means that an error may have interrupted it.
 func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 	return m.sets || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
-		return (c.holds > 0 || c.transient && failed) && !silenced.Has(c.reason)
+		return (c.acquisitions > 0 || c.transient && failed) && !silenced.Has(c.reason)
 	})
 }
 
@@ -63,7 +63,7 @@ func Nothing() *Module { return new(Module) }
 // Unreadable returns a module whose definition the server does not show. It pins any client that
 // runs it. name describes the module and how to avoid the pin.
 func Unreadable(name string) *Module {
-	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, holds: 1, elsewhere: true}
+	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, acquisitions: 1, elsewhere: true}
 	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}}
 }
 
@@ -87,8 +87,8 @@ func Join(a, b *Module) *Module {
 		j := s.changeFor(c.stateKey)
 		j.mayEnd, j.all, j.anyCase = j.mayEnd || c.mayEnd || c.ends > 0, j.all || c.all, j.anyCase || c.anyCase
 		j.transient, j.elsewhere = j.transient || c.transient, j.elsewhere || c.elsewhere
-		if c.holds > 0 {
-			j.holds, j.cond, j.uncounted = 1, true, true
+		if c.acquisitions > 0 {
+			j.acquisitions, j.cond, j.uncounted = 1, true, true
 		}
 	}
 	m.changes = s.changes
@@ -124,16 +124,16 @@ func (m *Module) normalized() *Module {
 func (c change) saturated() change {
 	switch {
 	case !c.reason.counted():
-		c.holds, c.uncounted = min(c.holds, 1), false
+		c.acquisitions, c.uncounted = min(c.acquisitions, 1), false
 		c.mayEnd = c.mayEnd && c.ends == 0
-	case c.holds > maxCount || c.uncounted:
-		c.holds, c.uncounted = 1, true
+	case c.acquisitions > maxCount || c.uncounted:
+		c.acquisitions, c.uncounted = 1, true
 	}
 	if c.ends > maxCount {
 		c.ends, c.mayEnd = maxCount, true
 	}
 	c.cond = c.cond && c.reason != UnseenCode
-	c.transient = c.transient && c.holds == 0
+	c.transient = c.transient && c.acquisitions == 0
 	return c
 }
 
@@ -151,7 +151,7 @@ func compareReferences(a, b Reference) int {
 // module returns the effect of the stored code that r has read.
 func (r *reader) module() *Module {
 	if r.v.cursor.writes {
-		r.unknownCode("sp_cursor")
+		r.pinForUnknownCode("sp_cursor")
 	}
 	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, login: r.v.login}
 	m.changes = summarize(r.v.events, r.v.Effects)
@@ -174,13 +174,13 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.noteChange(n.Database, true)
 	}
 	if m.replaces {
-		r.replacesDatabase(AnyName)
+		r.noteDatabaseReplaced(AnyName)
 	}
-	r.moduleReads(m.effects, triggers)
+	r.noteModuleReads(m.effects, triggers)
 	r.v.login |= m.login
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
 	for i := range m.unread {
-		r.unknownCode(truncateName(m.unread[i].Name))
+		r.pinForUnknownCode(truncateName(m.unread[i].Name))
 	}
 	expand(m.changes, func(e event) {
 		if e.kind == pinEnded || e.kind == pinsAllEnded {
@@ -192,7 +192,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		}
 		e.inCurrentDB = e.inCurrentDB && r.runsHere(n) && !systemPrefix(n.Name)
 		e.uncounted = e.uncounted || triggers // a trigger fires once per statement that writes
-		r.event(e)
+		r.addEvent(e)
 	})
 	if m.sets {
 		next := r.v.Settings

@@ -131,7 +131,7 @@ func TestCyclicCallGraphs(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(29, 1))
 	for range 300 {
 		m := machine{rnd: rnd, procedures: make([][]node, 1+rnd.IntN(5))}
-		s, all := stock(), ""
+		s, all := newFakeCode(), ""
 		for i := range m.procedures {
 			m.procedures[i] = randomProgram(rnd, 2, len(m.procedures))
 			s.modules[fmt.Sprint("p", i)] = Nothing()
@@ -190,9 +190,9 @@ func TestModuleBudget(t *testing.T) {
 		repeated(500, "DECLARE c%d CURSOR FOR SELECT 1 DEALLOCATE c%d") + "DBCC TRACEON (1)": "trace_flag 1",
 		repeated(500, "EXEC sp_getapplock 'l', 'Shared', 'Session'"):                         "app_lock l",
 	} {
-		s := stock([2]string{"p", "CREATE PROC p AS " + body})
+		s := newFakeCode([2]string{"p", "CREATE PROC p AS " + body})
 		v := Judge{Code: s}.Batch(u16("EXEC p"), true, Settings{})
-		if got, size := told(&v, 0), s.modules["p"].Size(); got != want || size > 1<<10 {
+		if got, size := formatVerdict(&v, 0), s.modules["p"].Size(); got != want || size > 1<<10 {
 			t.Errorf("%.60s: %d bytes, got %q, want %q", body, size, got, want)
 		}
 	}
@@ -205,7 +205,7 @@ func TestModuleBudget(t *testing.T) {
 // A long request keeps a bounded number of events, and is pinned only for the state that it leaves.
 func TestLongRequestsAreBounded(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
-	j := Judge{Code: stock([2]string{"paired", "CREATE PROC p AS " + take + give})}
+	j := Judge{Code: newFakeCode([2]string{"paired", "CREATE PROC p AS " + take + give})}
 	tooMuch := "not_understood " + overBudget
 	for _, c := range []struct{ first, each, last, want string }{
 		{"", "EXEC p EXEC q EXEC p", "", "unseen_code p | unseen_code q"},
@@ -219,7 +219,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 		{"EXECUTE AS USER = 'u' ", "DECLARE c%d CURSOR FOR SELECT 1", "", tooMuch},
 	} {
 		v := j.Batch(u16(c.first+repeated(3*maxEvents, c.each)+c.last), true, Settings{})
-		got := told(&v, 0)
+		got := formatVerdict(&v, 0)
 		if c.want == tooMuch && strings.Contains(got, tooMuch) && strings.Contains(got, "execute_as") {
 			got = tooMuch // ignore the most recent pins, which are still listed by name
 		}
@@ -245,7 +245,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 // Stored code that is analyzed after it ran has the same effect in any order.
 func TestLearn(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
-	s := stock([2]string{"take", "CREATE PROC p AS " + take}, [2]string{"give", "CREATE PROC p AS " + give},
+	s := newFakeCode([2]string{"take", "CREATE PROC p AS " + take}, [2]string{"give", "CREATE PROC p AS " + give},
 		[2]string{"paired", "CREATE PROC p AS " + take + give}, [2]string{"quiet", "CREATE PROC p AS SELECT 1"},
 		[2]string{"forget", "CREATE PROC p AS SET CONTEXT_INFO 0x"})
 	for _, c := range []struct {

@@ -16,12 +16,12 @@ func TestEmptyLeadingPartsOfNamesChangeNothing(t *testing.T) {
 		"SET IDENTITY_INSERT %st ON", "SET IDENTITY_INSERT t ON SET IDENTITY_INSERT %st OFF",
 		"INSERT %st VALUES (1)", "UPDATE %st SET a = 1", "DELETE FROM %st", "SELECT a FROM %st WHERE id = @@SPID",
 	} {
-		for _, j := range []Judge{{}, {Code: Unread{}}, {Code: stock()}} {
+		for _, j := range []Judge{{}, {Code: Unread{}}, {Code: newFakeCode()}} {
 			want := j.Batch(u16(fmt.Sprintf(text, "")), true, Settings{})
 			for _, prefix := range []string{".", "..", "...", ". . "} {
 				sql := fmt.Sprintf(text, prefix)
 				got := j.Batch(u16(sql), true, Settings{})
-				if a, b := told(&got, ^Effects(0)), told(&want, ^Effects(0)); a != b || !reflect.DeepEqual(got.Unread(), want.Unread()) {
+				if a, b := formatVerdict(&got, ^Effects(0)), formatVerdict(&want, ^Effects(0)); a != b || !reflect.DeepEqual(got.Unread(), want.Unread()) {
 					t.Errorf("%s with %T: got %q %v, want %q %v", sql, j.Code, a, got.Unread(), b, want.Unread())
 				}
 			}

@@ -55,8 +55,8 @@ const (
 )
 
 const (
-	firstUnfollowed = ForcePlan
-	firstValued     = Isolation
+	firstUntracked = ForcePlan
+	firstValued    = Isolation
 )
 
 var optionNames = [optionCount]string{
@@ -81,11 +81,11 @@ func (o Option) String() string {
 type Options uint64
 
 const (
-	flagOptions       Options = 1<<firstValued - 1
-	followedFlags     Options = 1<<firstUnfollowed - 1
-	offAtLogin                = flagOptions &^ followedFlags
-	unfollowedOptions         = offAtLogin &^ restoredExtras
-	allOptions        Options = 1<<optionCount - 1
+	flagOptions      Options = 1<<firstValued - 1
+	trackedFlags     Options = 1<<firstUntracked - 1
+	offAtLogin               = flagOptions &^ trackedFlags
+	untrackedOptions         = offAtLogin &^ restoredExtras
+	allOptions       Options = 1<<optionCount - 1
 
 	// restoredExtras are OFF at login and are restored like other flags,
 	// because statements still run under them and return no extra result sets.

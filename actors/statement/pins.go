@@ -126,9 +126,9 @@ func (st *State) TransactionDone(rolledBack, stillOpen bool) {
 	}
 }
 
-// rolledBack ends the pins that were created in a transaction that was fully
+// dropRolledBackPins ends the pins that were created in a transaction that was fully
 // rolled back.
-func (st *State) rolledBack() {
+func (st *State) dropRolledBackPins() {
 	st.drop(func(p *Pin) bool { return p.inTran })
 	for i := range st.pins {
 		st.pins[i].dropped = false

@@ -3,8 +3,8 @@ package statement
 // Babelfish lets T-SQL change PostgreSQL's settings, such as the time zone. They cannot be read
 // back or restored.
 
-func (r *reader) changesPostgresSetting(by string) {
-	r.event(event{kind: pinMade, reason: NotUnderstood, name: by})
+func (r *reader) notePostgresSetting(by string) {
+	r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: by})
 }
 
 // setConfigCall tracks how much of "[pg_catalog.]set_config(" the last tokens have matched.
@@ -25,7 +25,7 @@ func (r *reader) followSetConfig(t *token) {
 	r.setConfig = outsideSetConfig
 	switch {
 	case was == inSetConfig && (t.kind == tokString || t.kind == tokVar):
-		r.changesPostgresSetting("set_config")
+		r.notePostgresSetting("set_config")
 	case was == afterSetConfig && t.is('(') && r.stmt != kwExec:
 		r.setConfig = inSetConfig
 	case was != afterPostgresSchema && t.is('.'):

@@ -98,10 +98,10 @@ var parameterNames = [procMsdb + 1][]string{
 	procCursorWrite:     {"@cursor", "@optype"},
 }
 
-// nameByPlace renames arguments with undocumented names by position, because
+// nameByPosition renames arguments with undocumented names by position, because
 // extended procedures ignore names: @readonly works as @read_only. It returns
 // false if another argument already has the resulting name.
-func nameByPlace(args []argument, names []string) bool {
+func nameByPosition(args []argument, names []string) bool {
 	for i := range args[:min(len(args), len(names))] {
 		a := &args[i]
 		if a.name == "" || slices.ContainsFunc(names, func(n string) bool { return equalFold(n, a.name) }) {
@@ -151,7 +151,7 @@ func anyNamed(args []argument) bool {
 
 // text returns an argument's value as a string.
 func (a *argument) text() (string, bool) {
-	if a == nil || a.value.lost {
+	if a == nil || a.value.incomplete {
 		return "", false
 	}
 	switch a.value.kind {

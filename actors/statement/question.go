@@ -30,14 +30,14 @@ func (st *State) Readable() bool {
 // Question returns a probe query for the unknown options and the uncertain
 // pins. It returns "" if there are none, or if only context values are
 // unknown. Recall reads its result.
-func (st *State) Question() string { return st.question(readableOptions) }
+func (st *State) Question() string { return st.probeQuery(readableOptions) }
 
 // NarrowQuestion is Question for a server that does not support all of
 // ReadBack: it selects only the unknown options. RecallNarrow reads its
 // result.
-func (st *State) NarrowQuestion() string { return st.question(st.unknownReadable()) }
+func (st *State) NarrowQuestion() string { return st.probeQuery(st.unknownReadable()) }
 
-func (st *State) question(options Options) string {
+func (st *State) probeQuery(options Options) string {
 	var ends []string
 	for i := range st.pins {
 		if c := st.pins[i].endedCondition(); c != "" {
@@ -141,15 +141,15 @@ func (p *Pin) endedCondition() string {
 // sets the unknown options. Other options are unchanged, so login defaults
 // stay implicit.
 func (st *State) Recall(answer string, now time.Time) error {
-	return st.recall(readableOptions, answer, now)
+	return st.applyProbeResult(readableOptions, answer, now)
 }
 
 // RecallNarrow is Recall for the result of NarrowQuestion.
 func (st *State) RecallNarrow(answer string, now time.Time) error {
-	return st.recall(st.unknownReadable(), answer, now)
+	return st.applyProbeResult(st.unknownReadable(), answer, now)
 }
 
-func (st *State) recall(fields Options, answer string, now time.Time) error {
+func (st *State) applyProbeResult(fields Options, answer string, now time.Time) error {
 	var asked []*Pin
 	for i := range st.pins {
 		if p := &st.pins[i]; p.endedCondition() != "" {
@@ -170,7 +170,7 @@ func (st *State) recall(fields Options, answer string, now time.Time) error {
 	}
 	var err error
 	if st.Settings.Unfollowed() != 0 || len(asked) == 0 {
-		err = st.recallOptions(fields, options, now)
+		err = st.applyProbedOptions(fields, options, now)
 	}
 	st.drop(func(p *Pin) bool { return p.ended })
 	return err

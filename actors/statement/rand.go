@@ -20,7 +20,7 @@ func (r *reader) seedToken(t *token) {
 
 func (r *reader) endSeed() {
 	if r.seeded && !r.random {
-		r.event(event{kind: pinMade, reason: RandSeed})
+		r.addEvent(event{kind: pinMade, reason: RandSeed})
 	}
 	r.randSeed = randSeed{}
 }

@@ -33,7 +33,7 @@ type readField struct {
 }
 
 var readFields = [...]readField{
-	{followedFlags & readableOptions, "@@OPTIONS", false, parseNumber((*Settings).setOptionBits)},
+	{trackedFlags & readableOptions, "@@OPTIONS", false, parseNumber((*Settings).setOptionBits)},
 	{1 << TextSize, "@@TEXTSIZE", false, parseOption(TextSize)},
 	{1 << LockTimeout, "@@LOCK_TIMEOUT", false, parseOption(LockTimeout)},
 	{1 << DateFirst, "@@DATEFIRST", false, parseOption(DateFirst)},
@@ -124,7 +124,7 @@ func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 }
 
 // readableOptions are the options that ReadBack reports.
-const readableOptions = followedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
+const readableOptions = trackedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
 
 // rowSuppressing are the options under which ReadBack returns no row. A row proves them OFF.
 const rowSuppressing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
@@ -142,8 +142,8 @@ func (st *State) unknownReadable() Options {
 	return lack
 }
 
-// recallOptions sets the unknown options from the result of readBackOf(asked).
-func (st *State) recallOptions(asked Options, answer string, now time.Time) error {
+// applyProbedOptions sets the unknown options from the result of readBackOf(asked).
+func (st *State) applyProbedOptions(asked Options, answer string, now time.Time) error {
 	read, err := parseReadBackOf(asked, answer, st.Settings)
 	if err != nil {
 		return err

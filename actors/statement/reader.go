@@ -74,19 +74,19 @@ type currentStatement struct {
 	collect   bool
 	cond      bool // the statement might not run
 
-	prev             keyword // keyword of the previous token
-	bare             bool    // the statement is a call without the word EXEC
-	paren            int
-	semicolon        bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
-	brace            bool   // ODBC's {call ...} is open
-	update           bool   // the next SET belongs to an UPDATE
-	rows             bool   // the INSERT's row source has been seen
-	inPermissionList bool   // a GRANT, DENY or REVOKE is still listing permissions
-	inModuleBody     bool   // the rest is a module's body, which is stored and not run
-	access           string // the database of ALTER DATABASE ... SET
-	wait             keyword
-	into             uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
-	target           token // last part of the name after SELECT INTO
+	prev              keyword // keyword of the previous token
+	bare              bool    // the statement is a call without the word EXEC
+	paren             int
+	semicolon         bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
+	brace             bool   // ODBC's {call ...} is open
+	update            bool   // the next SET belongs to an UPDATE
+	rows              bool   // the INSERT's row source has been seen
+	inPermissionList  bool   // a GRANT, DENY or REVOKE is still listing permissions
+	inModuleBody      bool   // the rest is a module's body, which is stored and not run
+	alteredDatabase   string // the database of ALTER DATABASE ... SET
+	pendingBeginOrEnd keyword
+	into              uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
+	target            token // last part of the name after SELECT INTO
 }
 
 // controlFlow tracks which statements of a text run, and how often.
@@ -152,7 +152,7 @@ func (r *reader) run() {
 			r.add(&t)
 			continue
 		}
-		r.token(&t)
+		r.handleToken(&t)
 		r.followSPID(&t)
 		r.followLoginValues(&t)
 		r.followSetConfig(&t)
@@ -163,8 +163,8 @@ func (r *reader) run() {
 
 // end completes the analysis. It is called once, after the last call of run.
 func (r *reader) end() {
-	if r.wait == kwEnd {
-		r.wait = noKeyword
+	if r.pendingBeginOrEnd == kwEnd {
+		r.pendingBeginOrEnd = noKeyword
 		r.pop()
 	}
 	r.endInto()
@@ -179,15 +179,15 @@ func (r *reader) end() {
 	r.analyzeIndirect()
 	open := r.frameCount > 0 || r.overflowFrames > 0 || r.paren != 0
 	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.inModuleBody && r.v.Effects&Cut == 0) {
-		r.event(event{kind: pinMade, reason: NotUnderstood})
+		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
 	}
 	if r.v.varied.Has(ParseOnly) && r.statements > 1 {
 		// PARSEONLY takes effect at parse time, so earlier statements may not
 		// run either.
-		r.event(event{kind: pinMade, reason: NotUnderstood, name: "SET PARSEONLY"})
+		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "SET PARSEONLY"})
 	}
 	if r.hasGoto && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
-		r.unknownCode("USE and GOTO") // earlier calls may have run again in the new database
+		r.pinForUnknownCode("USE and GOTO") // earlier calls may have run again in the new database
 	}
 	r.v.reported, r.v.scoped = r.v.reported&^r.undone, r.undone
 	for i := range r.v.events {
@@ -205,10 +205,10 @@ func (r *reader) noteTruncated() {
 		return
 	}
 	r.v.Effects |= Cut
-	r.event(event{kind: pinMade, reason: TooLong})
+	r.addEvent(event{kind: pinMade, reason: TooLong})
 }
 
-func (r *reader) token(t *token) {
+func (r *reader) handleToken(t *token) {
 	if r.semicolon { // no statement begins with a number
 		if r.semicolon = false; t.kind == tokNumber {
 			r.add(&token{kind: tokPunct, punct: ';'})
@@ -225,7 +225,7 @@ func (r *reader) token(t *token) {
 		}
 		r.mention(t)
 	}
-	if r.wait != noKeyword && r.afterBeginOrEnd(t) {
+	if r.pendingBeginOrEnd != noKeyword && r.afterBeginOrEnd(t) {
 		return
 	}
 	if r.into != 0 && r.intoPart(t) {
@@ -236,13 +236,13 @@ func (r *reader) token(t *token) {
 	}
 	switch t.kind {
 	case tokPunct:
-		r.punct(t)
+		r.handlePunct(t)
 		return
 	case tokWord:
-		if t.kw != noKeyword && r.keyword(t) {
+		if t.kw != noKeyword && r.handleKeyword(t) {
 			return
 		}
-		if r.access != "" {
+		if r.alteredDatabase != "" {
 			r.databaseAccess(t)
 		}
 	case tokVar:
@@ -277,7 +277,7 @@ func canStartStatement(k keyword) bool {
 	return false
 }
 
-func (r *reader) punct(t *token) {
+func (r *reader) handlePunct(t *token) {
 	if r.first && t.punct != ';' {
 		r.firstToken(t)
 	}

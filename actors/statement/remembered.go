@@ -44,14 +44,14 @@ func (r *reader) noteLastValueRead(k keyword) {
 		r.noteNeedsEarlier(NeedsError, r.maySetRowCount)
 	case kwLastIdentity:
 		r.v.Effects |= ReadsRemembered
-		r.needsIdentity(NeedsIdentity, r.hasInserted(Identity))
+		r.noteIdentityRead(NeedsIdentity, r.hasInserted(Identity))
 		certain = r.inserted
 	case kwScopeIdentity:
 		if r.nested { // in an inner scope, SCOPE_IDENTITY() is NULL until that scope inserts
 			return
 		}
 		r.v.Effects |= ReadsScopeIdentity
-		r.needsIdentity(NeedsScopeIdentity, r.hasInserted(BatchIdentity))
+		r.noteIdentityRead(NeedsScopeIdentity, r.hasInserted(BatchIdentity))
 		certain = r.inserted
 	case kwLastFetch, kwLastCursor:
 		if k == kwLastFetch && !r.fetched || k == kwLastCursor && !r.opened {
@@ -71,8 +71,8 @@ func (r *reader) noteNeedsEarlier(value Effects, set bool) {
 	}
 }
 
-// needsIdentity records a read of an identity value, which this request may have set.
-func (r *reader) needsIdentity(value Effects, maybeSet bool) {
+// noteIdentityRead records a read of an identity value, which this request may have set.
+func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
 	switch {
 	case r.generatedIn > 0:
 	case maybeSet:
@@ -85,20 +85,20 @@ func (r *reader) needsIdentity(value Effects, maybeSet bool) {
 // readsIdentity are the effects of an inner scope that depend on what ran before it.
 const readsIdentity = NeedsIdentity | MayNeedIdentity
 
-// innerReads records the reads of @@IDENTITY among the effects of an inner scope.
-func (r *reader) innerReads(e Effects) {
+// noteInnerReads records the reads of @@IDENTITY among the effects of an inner scope.
+func (r *reader) noteInnerReads(e Effects) {
 	if e&readsIdentity != 0 {
-		r.needsIdentity(NeedsIdentity, e&NeedsIdentity == 0 || r.hasInserted(Identity))
+		r.noteIdentityRead(NeedsIdentity, e&NeedsIdentity == 0 || r.hasInserted(Identity))
 	}
 }
 
-// moduleReads records which values of earlier requests a module with effects e reads. A trigger sees
+// noteModuleReads records which values of earlier requests a module with effects e reads. A trigger sees
 // the values of the statement that fired it, except for @@IDENTITY if that statement inserted nothing.
-func (r *reader) moduleReads(e Effects, trigger bool) {
+func (r *reader) noteModuleReads(e Effects, trigger bool) {
 	switch {
 	case !trigger:
 		r.noteNeedsEarlier(e&(NeedsRowCount|NeedsError), r.maySetRowCount)
-		r.innerReads(e)
+		r.noteInnerReads(e)
 	case e&readsIdentity != 0 && r.v.Effects&Inserts == 0:
 		r.v.Effects |= MayNeedIdentity
 	}

@@ -197,7 +197,7 @@ func (r *replay) flags(on bool) {
 	if set == 0 {
 		return
 	}
-	if set&unfollowedOptions != 0 {
+	if set&untrackedOptions != 0 {
 		r.ok = false // these options pin, so they are never replayed
 		return
 	}
@@ -206,7 +206,7 @@ func (r *replay) flags(on bool) {
 		word = " ON"
 	}
 	var names []string
-	(set & followedFlags).Each(func(o Option) { names = append(names, o.String()) })
+	(set & trackedFlags).Each(func(o Option) { names = append(names, o.String()) })
 	if len(names) > 0 {
 		r.add("SET ", strings.Join(names, ", "), word)
 	}
@@ -235,7 +235,7 @@ func (r *replay) flag(s *Settings, o Option) flagValue {
 			return byLogin
 		}
 	}
-	if o >= firstUnfollowed {
+	if o >= firstUntracked {
 		return isOff
 	}
 	return byLogin

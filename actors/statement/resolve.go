@@ -37,9 +37,9 @@ func (r *reader) database() (name []byte, ok bool) {
 	return tds.AppendUTF16(nil, now.database), true
 }
 
-// calleePlace returns the database in which the text of the current EXEC runs.
-func (r *reader) calleePlace() databaseRef {
-	name, ok := r.callee.Database, !r.holeIn(r.callee.Database)
+// calleeDatabase returns the database in which the text of the current EXEC runs.
+func (r *reader) calleeDatabase() databaseRef {
+	name, ok := r.callee.Database, !r.placeholderIn(r.callee.Database)
 	if len(name) == 0 {
 		name, ok = r.database()
 	}
@@ -50,7 +50,7 @@ func (r *reader) calleePlace() databaseRef {
 func (r *reader) noteUse() {
 	r.in.unknown = r.in.set
 	if r.loops && r.calls > 0 && r.j.Code != nil {
-		r.unknownCode("USE in a loop") // earlier calls may run again in the new database
+		r.pinForUnknownCode("USE in a loop") // earlier calls may run again in the new database
 	}
 }
 
@@ -60,7 +60,7 @@ func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.stored {
 		return n, false // the default schema belongs to another user
 	}
-	if r.holeIn(n.Database, n.Schema, n.Name) {
+	if r.placeholderIn(n.Database, n.Schema, n.Name) {
 		return ObjectName{Name: toUTF16(dynamicSQL)}, false
 	}
 	if len(n.Database) > 0 {

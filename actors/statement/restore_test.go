@@ -62,7 +62,7 @@ func TestParametersAreRestoredExactly(t *testing.T) {
 		b := tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil)
 		b = nvarchar(nvarchar(b, "", "EXEC sp_set_session_context N'k', @p"), "", "@o decimal(5, 2), @p "+c.typ)
 		v := Judge{Version: tds.V74}.RPC(append(b, c.param...), true, Settings{})
-		if got := told(&v, 0); got != c.want {
+		if got := formatVerdict(&v, 0); got != c.want {
 			t.Errorf("%s %x\n got: %q\nwant: %q", c.typ, c.param, got, c.want)
 		}
 		carried, err := v.Settings.AppendCarried(nil)
@@ -75,7 +75,7 @@ func TestParametersAreRestoredExactly(t *testing.T) {
 // A later statement that restores the original value overrides a parameter.
 func TestParameterIsOverwritten(t *testing.T) {
 	v := Judge{Version: tds.V74}.RPC(withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', NULL"), true, Settings{})
-	if got := told(&v, 0); !strings.HasSuffix(got, "session_context k") {
+	if got := formatVerdict(&v, 0); !strings.HasSuffix(got, "session_context k") {
 		t.Errorf("the value is not read back: %s", got)
 	}
 }
@@ -160,7 +160,7 @@ func TestLanguageAfterDateOptions(t *testing.T) {
 		{"SET DATEFORMAT mdy SET LANGUAGE Polish", "SET LANGUAGE 'Polish' | unknown DATEFORMAT"},
 	}, batch)
 	earlier := batch("SET DATEFORMAT ymd").Settings
-	if v := (Judge{}).Batch(u16("SET LANGUAGE us_english"), true, earlier); told(&v, 0) != english {
-		t.Errorf("after an earlier batch: %s", told(&v, 0))
+	if v := (Judge{}).Batch(u16("SET LANGUAGE us_english"), true, earlier); formatVerdict(&v, 0) != english {
+		t.Errorf("after an earlier batch: %s", formatVerdict(&v, 0))
 	}
 }

@@ -24,22 +24,22 @@ type rpc struct {
 	param parameter
 	calls int // calls started so far
 
-	separated bool // the last step was a separator, which may end a message
-	over      bool // the message has ended
-	truncated bool // the message ended in the middle of an element
-	lost      bool // the rest was not understood
+	separated  bool // the last step was a separator, which may end a message
+	over       bool // the message has ended
+	truncated  bool // the message ended in the middle of an element
+	unparsable bool // the rest was not understood
 
-	head  [rpcDigest]byte // the beginning of the SQL texts, for the digest
-	heads int
-	begun int // offset in head where the current text begins
+	head      [rpcDigest]byte // the beginning of the SQL texts, for the digest
+	headLen   int
+	textStart int // offset in head where the current text begins
 }
 
 func (c *rpc) begin(j Judge, s Settings) {
 	c.outer.begin(j, s, false, 0)
 	c.call.name, c.call.proc = "", procUser
 	c.param.parts, c.f.carry = false, c.f.carry[:0]
-	c.separated, c.over, c.truncated, c.lost = false, false, false, false
-	c.heads, c.begun, c.calls = 0, 0, 0
+	c.separated, c.over, c.truncated, c.unparsable = false, false, false, false
+	c.headLen, c.textStart, c.calls = 0, 0, 0
 }
 
 // RPC analyzes the requests of an RPC message (after ALL_HEADERS). If the body is
@@ -55,30 +55,30 @@ func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 	c.begin(j, s)
 	w.Reset(j.Version, false)
 	for w.Feed(body, complete); w.Next(); {
-		c.take(&w)
+		c.analyzeStep(&w)
 	}
 	c.end(complete)
 	return c.outer.v
 }
 
-// take analyzes the walker's current step.
-func (c *rpc) take(w *tds.RPCWalker) {
+// analyzeStep analyzes the walker's current step.
+func (c *rpc) analyzeStep(w *tds.RPCWalker) {
 	switch w.Step {
 	case tds.RPCCall:
 		c.separated = false
 		c.beginCall(&w.Call)
 	case tds.RPCParam:
-		c.parameter(&w.Param)
+		c.beginParam(&w.Param)
 		switch {
 		case w.Param.Size == 0:
 			c.param.parts = true
 		case c.param.isLong():
-			c.whole(tds.LongValue(w.Param.Type, w.Value))
+			c.handleWholeValue(tds.LongValue(w.Param.Type, w.Value))
 		default:
-			c.value(w.Value)
+			c.handleValue(w.Value)
 		}
 	case tds.RPCPart:
-		c.part(w.Value)
+		c.handleValuePart(w.Value)
 		if w.Last {
 			c.lastPart(w.Null)
 		}
@@ -90,12 +90,12 @@ func (c *rpc) take(w *tds.RPCWalker) {
 	case tds.RPCCut:
 		c.over, c.truncated = true, true
 	case tds.RPCLost:
-		c.over, c.lost = true, true
-		c.outer.event(event{kind: pinMade, reason: NotUnderstood, name: "RPC"})
+		c.over, c.unparsable = true, true
+		c.outer.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "RPC"})
 	}
 }
 
-func (c *rpc) keepHead(b []byte) { c.heads += copy(c.head[c.heads:], b) }
+func (c *rpc) keepHead(b []byte) { c.headLen += copy(c.head[c.headLen:], b) }
 
 // end completes the verdict in outer.v.
 func (c *rpc) end(complete bool) {
@@ -104,20 +104,20 @@ func (c *rpc) end(complete bool) {
 		c.f.finish(&c.inner, false)
 		r.applyInnerScope(&c.inner, r.j.Lasting)
 	}
-	if !c.lost && !c.separated {
+	if !c.unparsable && !c.separated {
 		c.endCall()
 	}
 	switch {
-	case c.lost:
+	case c.unparsable:
 	case !complete:
 		r.noteTruncated()
 	case c.truncated:
-		r.event(event{kind: pinMade, reason: NotUnderstood})
+		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
 	}
 	r.end()
 	if r.v.Pins() || r.v.varied != 0 {
-		if r.v.Digest = truncateDigest(c.call.name); c.heads > 0 {
-			r.v.Digest = Digest(bytes.Clone(c.head[:c.heads]))
+		if r.v.Digest = truncateDigest(c.call.name); c.headLen > 0 {
+			r.v.Digest = Digest(bytes.Clone(c.head[:c.headLen]))
 		}
 	}
 }

@@ -103,7 +103,7 @@ func rpcBodies() []struct {
 func TestRPC(t *testing.T) {
 	for _, tc := range rpcBodies() {
 		v := Judge{}.RPC(tc.body, true, Settings{})
-		if got := told(&v, ^Effects(0)); got != tc.want {
+		if got := formatVerdict(&v, ^Effects(0)); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
 		}
 	}
@@ -122,7 +122,7 @@ func TestRPCInParts(t *testing.T) {
 				b = b[n:]
 			}
 			v := sc.End()
-			if got := told(&v, ^Effects(0)); got != tc.want {
+			if got := formatVerdict(&v, ^Effects(0)); got != tc.want {
 				t.Errorf("%s in parts of %d: got %q, want %q", tc.name, size, got, tc.want)
 			}
 		}
@@ -146,16 +146,16 @@ func TestLongestNameOfAParameter(t *testing.T) {
 	name := "@" + strings.Repeat("n", 127)
 	body := intParam(nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "SELECT 1"), "", name+" int"), name, 5)
 	body = append(append(body, tds.RPCBatchFlag), executeSQL("SET CONTEXT_INFO 0x05", "")...)
-	judged(t, "7.4", Judge{Version: tds.V74}.RPC(body, true, Settings{}), "SET CONTEXT_INFO 0x05")
+	checkVerdict(t, "7.4", Judge{Version: tds.V74}.RPC(body, true, Settings{}), "SET CONTEXT_INFO 0x05")
 
 	both := append(append(executeSQL("SELECT 1", ""), tds.RPCBatchFlag71), executeSQL("SET CONTEXT_INFO 0x05", "")...)
-	judged(t, "7.1", Judge{Version: tds.V71}.RPC(both, true, Settings{}), "SET CONTEXT_INFO 0x05")
+	checkVerdict(t, "7.1", Judge{Version: tds.V71}.RPC(both, true, Settings{}), "SET CONTEXT_INFO 0x05")
 }
 
 // Servers ignore case in procedure names, so the analysis does too.
 func TestProceduresInAnyCase(t *testing.T) {
 	const text, want = "EXEC sp_set_session_context N'k', 7", "EXEC sys.sp_set_session_context N'k', 7"
-	judged(t, "sp_execute", executed(nil, u16(text), intParam(byName("SP_Execute"), "", 5)), want)
-	judged(t, "sp_executesql", Judge{}.RPC(nvarchar(byName("sys.SP_EXECUTESQL"), "", text), true, Settings{}), want)
-	judged(t, "sp_prepexec", Judge{}.RPC(nvarchar(nvarchar(intParam(byName("[Sp_PrepExec]"), "", 0), "", ""), "", text), true, Settings{}), want)
+	checkVerdict(t, "sp_execute", executed(nil, u16(text), intParam(byName("SP_Execute"), "", 5)), want)
+	checkVerdict(t, "sp_executesql", Judge{}.RPC(nvarchar(byName("sys.SP_EXECUTESQL"), "", text), true, Settings{}), want)
+	checkVerdict(t, "sp_prepexec", Judge{}.RPC(nvarchar(nvarchar(intParam(byName("[Sp_PrepExec]"), "", 0), "", ""), "", text), true, Settings{}), want)
 }

@@ -13,9 +13,9 @@ type rpcCall struct {
 	n    int  // parameters seen
 	from int  // leading parameters that are not the procedure's arguments
 	read bool // the text was read
-	// declare is the declaration of the text's parameters, for drivers that send
+	// declaration is the declaration of the text's parameters, for drivers that send
 	// them without names.
-	declare []byte
+	declaration []byte
 }
 
 // systemProc describes a system procedure.
@@ -57,14 +57,14 @@ var systemProcByID = func() (all [tds.ProcUnprepare + 1]systemProc) {
 
 // beginCall starts a call.
 func (c *rpc) beginCall(h *tds.RPCScan) {
-	declare := c.call.declare[:0]
+	declare := c.call.declaration[:0]
 	c.call = rpcCall{}
-	c.call.textIndex, c.call.declare = -1, declare
+	c.call.textIndex, c.call.declaration = -1, declare
 	c.calls++
 	c.outer.callee = ObjectName{}
 	switch {
 	case h.ProcID == 0:
-		c.named(h.Name)
+		c.resolveProcedure(h.Name)
 	case int(h.ProcID) < len(systemProcByID):
 		c.setProcedure(systemProcByID[h.ProcID])
 	default:
@@ -72,8 +72,8 @@ func (c *rpc) beginCall(h *tds.RPCScan) {
 	}
 }
 
-// named identifies the called procedure from a name such as [db].dbo.[p];1.
-func (c *rpc) named(text []byte) {
+// resolveProcedure identifies the called procedure from a name such as [db].dbo.[p];1.
+func (c *rpc) resolveProcedure(text []byte) {
 	var toks [12]token
 	l := lexer{b: text, final: true}
 	n := 0
@@ -113,44 +113,44 @@ func (c *rpc) setProcedure(s systemProc) {
 // endCall analyzes a call after its parameters have been read.
 func (c *rpc) endCall() {
 	r, q := &c.outer, &c.call
-	r.didSetRowCount = r.didSetRowCount || !q.idle(&c.inner)
+	r.didSetRowCount = r.didSetRowCount || !q.mayKeepRowCount(&c.inner)
 	r.noteDatabaseCall(q.name)
 	switch q.proc {
 	case procUser, procHarmless:
 	case procCatalog:
-		r.calleeChangesCatalog()
+		r.noteCalleeCatalogChange()
 	case procText:
 		if !q.read {
 			r.noteUnseenCode(q.name)
 		} else if len(c.inner.awaiting) > 0 {
-			r.bindParams(&c.inner, q.args[:], q.declare)
+			r.bindParams(&c.inner, q.args[:], q.declaration)
 		}
 	case procPrepare:
 		r.v.Effects |= Handles
 		if q.name == "sp_prepexec" && len(c.inner.awaiting) > 0 {
-			r.bindParams(&c.inner, q.args[:], q.declare)
+			r.bindParams(&c.inner, q.args[:], q.declaration)
 		}
 		if q.name == "sp_cursorprepare" {
-			r.event(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
 		}
 	case procHandle:
 		r.v.Effects |= Handles // the statement is analyzed where its text is known
 	case procCursorOpen:
 		r.v.Effects |= OpensCursor
 		if q.read {
-			r.opensCursor(&c.inner)
+			r.noteCursorOpen(&c.inner)
 		} else {
-			r.opensCursor(nil)
+			r.noteCursorOpen(nil)
 		}
-		r.event(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
+		r.addEvent(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
 		if q.name == "sp_cursorprepexec" {
-			r.event(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
 		}
 	case procReset:
 		r.resetConnectionCall(c.calls == 1 && q.from == 0)
 	default:
 		n := max(q.n-q.from, 0)
-		r.call(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.truncated && n <= maxArgs)
+		r.analyzeCall(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.truncated && n <= maxArgs)
 	}
 	r.calls++
 	q.proc = procUser
@@ -160,9 +160,9 @@ func (c *rpc) endCall() {
 // opens reports whether the request opens an API cursor.
 func (q *rpcCall) opens() bool { return q.proc == procCursorOpen }
 
-// idle reports whether the call may run no statement that sets @@ROWCOUNT.
+// mayKeepRowCount reports whether the call may run no statement that sets @@ROWCOUNT.
 // text is the reader of its SQL text.
-func (q *rpcCall) idle(text *reader) bool {
+func (q *rpcCall) mayKeepRowCount(text *reader) bool {
 	switch q.name {
 	case "sp_prepare", "sp_unprepare", "sp_cursorprepare", "sp_cursorunprepare":
 		return true
@@ -233,10 +233,10 @@ func valueToken(t tds.TypeInfo, b []byte) token {
 	case tds.TypeBigVarBinary, tds.TypeBigBinary:
 		const hex = "0123456789ABCDEF"
 		lit := []byte("0x")
-		for _, c := range b[:min(len(b), maxKeys)] {
+		for _, c := range b[:min(len(b), maxContextBytes)] {
 			lit = append(lit, hex[c>>4], hex[c&15])
 		}
-		return token{kind: tokBinary, origin: originOf(t, len(b)), text: toUTF16(string(lit)), lost: len(b) > maxKeys}
+		return token{kind: tokBinary, origin: originOf(t, len(b)), text: toUTF16(string(lit)), incomplete: len(b) > maxContextBytes}
 	}
 	return typedToken(t, b)
 }

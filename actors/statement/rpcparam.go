@@ -12,8 +12,8 @@ type parameter struct {
 	long     []byte
 }
 
-// parameter starts reading the next parameter of the call.
-func (c *rpc) parameter(h *tds.ParamScan) {
+// beginParam starts reading the next parameter of the call.
+func (c *rpc) beginParam(h *tds.ParamScan) {
 	p, r := &c.param, &c.call
 	p.typ, p.arg, p.long = h.Type, -1, p.long[:0]
 	// The SQL text is found by position, whatever its name. Later parameters
@@ -32,7 +32,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 	if waits && r.n >= r.values {
 		name := h.Name
 		if len(name) == 0 {
-			name = declaredParamName(r.declare, r.n-r.values)
+			name = declaredParamName(r.declaration, r.n-r.values)
 		}
 		var by string
 		if p.arg, by = c.inner.awaitedParam(name); p.arg >= 0 {
@@ -49,7 +49,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 func (c *rpc) beginText(params bool) {
 	c.outer.initInnerReader(&c.inner)
 	c.inner.params = params
-	c.call.read, c.begun = true, c.heads
+	c.call.read, c.textStart = true, c.headLen
 }
 
 // runText analyzes a complete text. p is its cache entry, or nil.
@@ -61,7 +61,7 @@ func (c *rpc) runText(b []byte, p *PreparedText) {
 		c.inner.analyzeWhole(b)
 	}
 	if c.call.opens() {
-		c.inner.readsCursor(b)
+		c.inner.lookUpCursorTriggers(b)
 	}
 }
 
@@ -78,15 +78,15 @@ func (p *parameter) unicode() bool {
 // that is too long is discarded.
 func (c *rpc) keepDeclaration(b []byte) {
 	r := &c.call
-	if len(r.declare)+len(b) > maxDeclared {
-		c.param.declared, r.declare = false, r.declare[:0]
+	if len(r.declaration)+len(b) > maxDeclared {
+		c.param.declared, r.declaration = false, r.declaration[:0]
 		return
 	}
-	r.declare = append(r.declare, b...)
+	r.declaration = append(r.declaration, b...)
 }
 
-// value handles a complete value with its length prefix.
-func (c *rpc) value(b []byte) {
+// handleValue handles a complete value with its length prefix.
+func (c *rpc) handleValue(b []byte) {
 	switch p := &c.param; {
 	case p.text && !p.unicode():
 		c.outer.noteUnseenCode(c.call.name)
@@ -102,19 +102,19 @@ func (c *rpc) value(b []byte) {
 	c.endParam()
 }
 
-// whole handles a complete value of a long type.
-func (c *rpc) whole(b []byte, null bool) {
+// handleWholeValue handles a complete value of a long type.
+func (c *rpc) handleWholeValue(b []byte, null bool) {
 	if p := &c.param; p.text && p.unicode() && !null {
 		c.runText(b, nil)
 		c.endParam()
 		return
 	}
-	c.part(b)
+	c.handleValuePart(b)
 	c.lastPart(null)
 }
 
-// part handles a part of a long value.
-func (c *rpc) part(b []byte) {
+// handleValuePart handles a part of a long value.
+func (c *rpc) handleValuePart(b []byte) {
 	switch p := &c.param; {
 	case len(b) == 0:
 	case p.text && p.unicode():
@@ -139,7 +139,7 @@ func (c *rpc) lastPart(null bool) {
 	case null:
 		c.call.args[p.arg].value = token{kind: tokWord, kw: kwNull}
 	case len(p.long) > maxValue:
-		c.call.args[p.arg].value = token{kind: tokString, lost: true}
+		c.call.args[p.arg].value = token{kind: tokString, incomplete: true}
 	default:
 		c.call.args[p.arg].value = valueToken(p.typ, p.long)
 	}
@@ -150,7 +150,7 @@ func (c *rpc) endParam() {
 	r := &c.call
 	switch {
 	case c.param.text:
-		if c.param.unicode() && r.name != "sp_prepare" && !c.callsSystem() { // sp_prepare runs nothing
+		if c.param.unicode() && r.name != "sp_prepare" && !c.resolvePrepExecRPC() { // sp_prepare runs nothing
 			c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
 		}
 	case r.n == 0 && (r.name == "sp_execute" || r.name == "sp_cursorexecute") && c.outer.j.Prepared != nil:

@@ -25,9 +25,9 @@ func executed(params, text, body []byte) Verdict {
 	return Judge{Prepared: prepared(func(int) *PreparedText { return p })}.RPC(body, true, Settings{})
 }
 
-func judged(t *testing.T, what string, v Verdict, want string) {
+func checkVerdict(t *testing.T, what string, v Verdict, want string) {
 	t.Helper()
-	if got := told(&v, 0); got != want {
+	if got := formatVerdict(&v, 0); got != want {
 		t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }
@@ -39,7 +39,7 @@ func TestLockOwnerAnywhere(t *testing.T) {
 	for _, p := range params {
 		call = nvarchar(call, "", p[1])
 	}
-	judged(t, "by place", Judge{}.RPC(call, true, Settings{}), "app_lock r")
+	checkVerdict(t, "by place", Judge{}.RPC(call, true, Settings{}), "app_lock r")
 	var order func(done, left [][2]string)
 	order = func(done, left [][2]string) {
 		if len(left) == 0 {
@@ -50,8 +50,8 @@ func TestLockOwnerAnywhere(t *testing.T) {
 				}
 				text += p[0] + " = N'" + p[1] + "'"
 			}
-			judged(t, text, Judge{}.RPC(call, true, Settings{}), "app_lock r")
-			judged(t, text, batch(text), "app_lock r")
+			checkVerdict(t, text, Judge{}.RPC(call, true, Settings{}), "app_lock r")
+			checkVerdict(t, text, batch(text), "app_lock r")
 			return
 		}
 		for i := range left {
@@ -62,8 +62,8 @@ func TestLockOwnerAnywhere(t *testing.T) {
 
 	byDefault := tds.ParamHeader{Name: "@LockOwner", Status: tds.ParamDefault, Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 64}}.
 		Append(nvarchar(nvarchar(byName("sp_getapplock"), "@Resource", "r"), "@LockMode", "Shared"))
-	judged(t, "the default", Judge{}.RPC(append(byDefault, 0xFF, 0xFF), true, Settings{}), "")
-	judged(t, "DEFAULT", batch("EXEC sp_getapplock 'r', 'Shared', DEFAULT, 0"), "")
+	checkVerdict(t, "the default", Judge{}.RPC(append(byDefault, 0xFF, 0xFF), true, Settings{}), "")
+	checkVerdict(t, "DEFAULT", batch("EXEC sp_getapplock 'r', 'Shared', DEFAULT, 0"), "")
 }
 
 // Session context is restored with the type of its value.
@@ -95,18 +95,18 @@ func TestSessionContextKeepsItsType(t *testing.T) {
 		{"float", tds.TypeFltN, []byte{0, 0, 0, 0, 0, 0, 0xF0, 0x7F}, "session_context k"}, // infinite
 	} {
 		const text = "EXEC sp_set_session_context N'k', @t"
-		judged(t, tt.declared+" of the procedure", Judge{}.RPC(value(nvarchar(byName("sp_set_session_context"), "@key", "k"), "@value", tt.typ, tt.b...), true, Settings{}), tt.want)
+		checkVerdict(t, tt.declared+" of the procedure", Judge{}.RPC(value(nvarchar(byName("sp_set_session_context"), "@key", "k"), "@value", tt.typ, tt.b...), true, Settings{}), tt.want)
 		head := nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", text), "", "@a decimal(5, 2), @t "+tt.declared)
-		judged(t, tt.declared+" by name", Judge{}.RPC(value(slices.Clone(head), "@t", tt.typ, tt.b...), true, Settings{}), tt.want)
-		judged(t, tt.declared+" by place", Judge{}.RPC(value(value(slices.Clone(head), "", tds.TypeIntN, 1), "", tt.typ, tt.b...), true, Settings{}), tt.want)
+		checkVerdict(t, tt.declared+" by name", Judge{}.RPC(value(slices.Clone(head), "@t", tt.typ, tt.b...), true, Settings{}), tt.want)
+		checkVerdict(t, tt.declared+" by place", Judge{}.RPC(value(value(slices.Clone(head), "", tds.TypeIntN, 1), "", tt.typ, tt.b...), true, Settings{}), tt.want)
 		head = nvarchar(nvarchar(intParam(tds.RPCHeader{ProcID: tds.ProcPrepExec}.Append(nil), "", 0), "", "@t "+tt.declared), "", text)
-		judged(t, tt.declared+" prepared", Judge{}.RPC(value(head, "", tt.typ, tt.b...), true, Settings{}), tt.want)
+		checkVerdict(t, tt.declared+" prepared", Judge{}.RPC(value(head, "", tt.typ, tt.b...), true, Settings{}), tt.want)
 		run := value(intParam(tds.RPCHeader{Name: "sp_execute"}.Append(nil), "", 5), "", tt.typ, tt.b...)
-		judged(t, tt.declared+" executed", executed(u16("@t "+tt.declared), u16(text), run), tt.want)
+		checkVerdict(t, tt.declared+" executed", executed(u16("@t "+tt.declared), u16(text), run), tt.want)
 	}
 	variant := tds.ParamHeader{Name: "@value", Type: tds.TypeInfo{ID: tds.TypeVariant, Size: 8009}}.Append(nvarchar(byName("sp_set_session_context"), "@key", "k"))
 	variant = append(binary.LittleEndian.AppendUint32(variant, 6), byte(tds.TypeInt4), 0, 9, 0, 0, 0)
-	judged(t, "a variant", Judge{}.RPC(variant, true, Settings{}), "EXEC sys.sp_set_session_context N'k', 9")
+	checkVerdict(t, "a variant", Judge{}.RPC(variant, true, Settings{}), "EXEC sys.sp_set_session_context N'k', 9")
 
 	for _, tt := range []struct {
 		typ  tds.TypeInfo
@@ -122,21 +122,21 @@ func TestSessionContextKeepsItsType(t *testing.T) {
 	} {
 		b := tds.ParamHeader{Name: "@value", Type: tt.typ}.Append(nvarchar(byName("sp_set_session_context"), "@key", "k"))
 		b = append(append(b, byte(len(tt.b))), tt.b...)
-		judged(t, tt.want, Judge{}.RPC(b, true, Settings{}), "DECLARE @v0 "+tt.want+" EXEC sys.sp_set_session_context N'k', @v0")
+		checkVerdict(t, tt.want, Judge{}.RPC(b, true, Settings{}), "DECLARE @v0 "+tt.want+" EXEC sys.sp_set_session_context N'k', @v0")
 	}
 	for text, want := range map[string]string{"1.50": "1.50", "-2e3": "-2e3", "NULL": ""} {
 		if want != "" {
 			want = "EXEC sys.sp_set_session_context N'k', " + want
 		}
-		judged(t, text, batch("EXEC sp_set_session_context 'k', "+text), want)
+		checkVerdict(t, text, batch("EXEC sp_set_session_context 'k', "+text), want)
 	}
 
 	waits := nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "EXEC sp_set_session_context N'a', @P1"), "", "@P1 int")
 	next := intParam(nvarchar(tds.RPCHeader{Name: "sp_set_session_context"}.Append(append(intParam(waits, "", 1), tds.RPCBatchFlag)), "", "b"), "", 2)
-	judged(t, "two calls", Judge{}.RPC(next, true, Settings{}), "EXEC sys.sp_set_session_context N'a', 1; EXEC sys.sp_set_session_context N'b', 2")
+	checkVerdict(t, "two calls", Judge{}.RPC(next, true, Settings{}), "EXEC sys.sp_set_session_context N'a', 1; EXEC sys.sp_set_session_context N'b', 2")
 
 	both := nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "EXEC sp_set_session_context @P1, @P2"), "", "@P1 nvarchar(9),@P2 nvarchar(9)")
-	judged(t, "key and value", Judge{}.RPC(nvarchar(nvarchar(both, "", "Tenant"), "", "a"), true, Settings{}), "EXEC sys.sp_set_session_context N'Tenant', N'a'")
+	checkVerdict(t, "key and value", Judge{}.RPC(nvarchar(nvarchar(both, "", "Tenant"), "", "a"), true, Settings{}), "EXEC sys.sp_set_session_context N'Tenant', N'a'")
 }
 
 // The first value after a handle is not a parameter declaration, even if it is text.
@@ -144,9 +144,9 @@ func TestExecutedWithText(t *testing.T) {
 	text := u16("EXEC sp_set_session_context N'k', @t")
 	run := intParam(tds.RPCHeader{ProcID: tds.ProcExecute}.Append(nil), "", 5)
 	const want = "EXEC sys.sp_set_session_context N'k', N'it''s'"
-	judged(t, "nvarchar", executed(u16("@t nvarchar(9)"), text, nvarchar(slices.Clone(run), "", "it's")), want)
-	judged(t, "nvarchar(max)", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 3)), want)
-	judged(t, "nvarchar(max) in one chunk", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
+	checkVerdict(t, "nvarchar", executed(u16("@t nvarchar(9)"), text, nvarchar(slices.Clone(run), "", "it's")), want)
+	checkVerdict(t, "nvarchar(max)", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 3)), want)
+	checkVerdict(t, "nvarchar(max) in one chunk", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
 }
 
 // Each call of a request is analyzed according to the statement that it runs.
@@ -173,8 +173,8 @@ func TestSeveralCallsOfPreparedStatements(t *testing.T) {
 		return b
 	}
 	b := run(run(run(nil), 7), 8)
-	judged(t, "unknown, context, table", Judge{Prepared: runs}.RPC(b, true, Settings{}), "EXEC sys.sp_set_session_context N'tenant', 7 | global_temp ##g")
-	judged(t, "context twice", Judge{Prepared: runs}.RPC(run(b, 9), true, Settings{}), "EXEC sys.sp_set_session_context N'tenant', 7; EXEC sys.sp_set_session_context N'user', 9 | global_temp ##g")
+	checkVerdict(t, "unknown, context, table", Judge{Prepared: runs}.RPC(b, true, Settings{}), "EXEC sys.sp_set_session_context N'tenant', 7 | global_temp ##g")
+	checkVerdict(t, "context twice", Judge{Prepared: runs}.RPC(run(b, 9), true, Settings{}), "EXEC sys.sp_set_session_context N'tenant', 7; EXEC sys.sp_set_session_context N'user', 9 | global_temp ##g")
 }
 
 // A procedure that ODBC calls as {call p(?)} is analyzed with the call's parameter values.
@@ -192,17 +192,17 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 	}
 	run := func(b []byte) []byte { return intParam(tds.RPCHeader{ProcID: tds.ProcExecute}.Append(b), "", 7) }
 	const lock, context = "{?=call sp_getapplock(?, ?, ?)}", "{call sys.sp_set_session_context(?, ?)}"
-	judged(t, "a lock of the session", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
-	judged(t, "a lock of the transaction", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Transaction"), true, Settings{}), "")
-	judged(t, "a lock, again", executed(nil, u16(lock), values(run(nil), "r", "Exclusive", "Session")), "app_lock r")
-	judged(t, "context", Judge{}.RPC(values(prepExecRPC(context), "k", "v"), true, Settings{}), "EXEC sys.sp_set_session_context N'k', N'v'")
-	judged(t, "context, again", executed(nil, u16(context), values(run(nil), "k", "w")), "EXEC sys.sp_set_session_context N'k', N'w'")
-	judged(t, "a literal among them", Judge{}.RPC(values(prepExecRPC("{call sp_getapplock(?, 'Shared', ?)}"), "r", "Session"), true, Settings{}), "app_lock")
-	judged(t, "a name alone", Judge{}.RPC(values(prepExecRPC("sys.sp_getapplock"), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
+	checkVerdict(t, "a lock of the session", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
+	checkVerdict(t, "a lock of the transaction", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Transaction"), true, Settings{}), "")
+	checkVerdict(t, "a lock, again", executed(nil, u16(lock), values(run(nil), "r", "Exclusive", "Session")), "app_lock r")
+	checkVerdict(t, "context", Judge{}.RPC(values(prepExecRPC(context), "k", "v"), true, Settings{}), "EXEC sys.sp_set_session_context N'k', N'v'")
+	checkVerdict(t, "context, again", executed(nil, u16(context), values(run(nil), "k", "w")), "EXEC sys.sp_set_session_context N'k', N'w'")
+	checkVerdict(t, "a literal among them", Judge{}.RPC(values(prepExecRPC("{call sp_getapplock(?, 'Shared', ?)}"), "r", "Session"), true, Settings{}), "app_lock")
+	checkVerdict(t, "a name alone", Judge{}.RPC(values(prepExecRPC("sys.sp_getapplock"), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
 	for _, text := range []string{"{call dbo.p(?)}", "dbo.p"} {
 		v := Judge{}.RPC(values(prepExecRPC(text), "x"), true, Settings{})
 		if v.Pins() || v.Effects&Unseen == 0 {
-			t.Errorf("%s, a procedure of a user: %s", text, told(&v, ^Effects(0)))
+			t.Errorf("%s, a procedure of a user: %s", text, formatVerdict(&v, ^Effects(0)))
 		}
 	}
 	var st State
@@ -219,7 +219,7 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 func TestPreparedCursorRunsItsText(t *testing.T) {
 	run := intParam(intParam(tds.RPCHeader{ProcID: tds.ProcCursorExecute}.Append(nil), "", 5), "", 0)
 	const cursor = "cursor API cursor"
-	judged(t, "a query", executed(nil, u16("SELECT 1"), run), cursor)
-	judged(t, "a lock", executed(nil, u16("EXEC sp_getapplock 'r', 'Exclusive', 'Session'"), run), "app_lock r | "+cursor)
-	judged(t, "not known", Judge{}.RPC(run, true, Settings{}), cursor)
+	checkVerdict(t, "a query", executed(nil, u16("SELECT 1"), run), cursor)
+	checkVerdict(t, "a lock", executed(nil, u16("EXEC sp_getapplock 'r', 'Exclusive', 'Session'"), run), "app_lock r | "+cursor)
+	checkVerdict(t, "not known", Judge{}.RPC(run, true, Settings{}), cursor)
 }

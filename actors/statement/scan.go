@@ -76,7 +76,7 @@ func (c *Scan) Add(part []byte) {
 // feed analyzes the next part of RPC requests.
 func (c *Scan) feed(part []byte, last bool) {
 	for c.walk.Feed(part, last); c.walk.Next(); {
-		c.rpc.take(&c.walk)
+		c.rpc.analyzeStep(&c.walk)
 	}
 }
 
@@ -84,7 +84,7 @@ func (c *Scan) feed(part []byte, last bool) {
 // analyzes w's current step.
 func (c *Scan) Take(w *tds.RPCWalker) {
 	if !c.j.Blind {
-		c.rpc.take(w)
+		c.rpc.analyzeStep(w)
 	}
 }
 
@@ -118,7 +118,7 @@ func (c *Scan) end(complete bool) *Verdict {
 	default:
 		c.f.finish(&c.r, complete)
 		c.r.leaveScope()
-		v.digest(c.head)
+		v.setDigest(c.head)
 	}
 	c.done = true
 	return v

@@ -48,7 +48,7 @@ func TestScanInParts(t *testing.T) {
 		for _, size := range []int{1, 2, 3, 10, 100} {
 			got := inParts(sc, BatchText, b, size, rnd)
 			if !sameVerdict(&got, &want) {
-				t.Fatalf("%q in parts of %d:\n got %s %+v\nwant %s %+v", text, size, told(&got, ^Effects(0)), got.events, told(&want, ^Effects(0)), want.events)
+				t.Fatalf("%q in parts of %d:\n got %s %+v\nwant %s %+v", text, size, formatVerdict(&got, ^Effects(0)), got.events, formatVerdict(&want, ^Effects(0)), want.events)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func TestLongScan(t *testing.T) {
 		t.Errorf("%d bytes are kept", n)
 	}
 	v := sc.End()
-	if got := told(&v, ^Effects(0)); got != "SET LOCK_TIMEOUT 5; SET NOCOUNT ON | Identity | Writes" {
+	if got := formatVerdict(&v, ^Effects(0)); got != "SET LOCK_TIMEOUT 5; SET NOCOUNT ON | Identity | Writes" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -122,7 +122,7 @@ func BenchmarkRepeated(b *testing.B) {
 	}
 }
 
-var soup = strings.Fields(`SET NOCOUNT ON OFF XACT_ABORT , ; ( ) BEGIN END TRY CATCH IF ELSE WHILE CASE WHEN THEN RETURN GOTO x : :: . 'a' 'it''s' N'b' "c" [d] [e]]f] #t ##g
+var sqlWords = strings.Fields(`SET NOCOUNT ON OFF XACT_ABORT , ; ( ) BEGIN END TRY CATCH IF ELSE WHILE CASE WHEN THEN RETURN GOTO x : :: . 'a' 'it''s' N'b' "c" [d] [e]]f] #t ##g
 @v @@ROWCOUNT @@IDENTITY 1 2.5 0xAB 1e5 -- \n /* */ = - SELECT INTO FROM INSERT UPDATE STATISTICS DELETE VALUES DEFAULT EXEC EXECUTE AS USER LOGIN REVERT sp_executesql
 sp_getapplock sp_releaseapplock 'r' 'Session' sp_set_session_context N'k' NULL sp_setapprole sp_reset_connection sp_xml_preparedocument USE app2 LANGUAGE Deutsch
 DATEFIRST DATEFORMAT dmy LOCK_TIMEOUT ROWCOUNT TEXTSIZE TRANSACTION ISOLATION LEVEL READ COMMITTED SNAPSHOT CONTEXT_INFO 0x01 CREATE TABLE PROCEDURE VIEW OR ALTER
@@ -143,7 +143,7 @@ func TestSoup(t *testing.T) {
 	for range rounds {
 		var b strings.Builder
 		for range 1 + rnd.IntN(40) {
-			w := soup[rnd.IntN(len(soup))]
+			w := sqlWords[rnd.IntN(len(sqlWords))]
 			if w == `\n` {
 				w = "\n"
 			}
@@ -156,7 +156,7 @@ func TestSoup(t *testing.T) {
 		whole := Judge{}.Batch(text, true, Settings{})
 		parts := inParts(sc, BatchText, text, 1+rnd.IntN(60), rnd)
 		if !sameVerdict(&whole, &parts) {
-			t.Fatalf("%q\nparts %s %+v\nwhole %s %+v", b.String(), told(&parts, ^Effects(0)), parts.events, told(&whole, ^Effects(0)), whole.events)
+			t.Fatalf("%q\nparts %s %+v\nwhole %s %+v", b.String(), formatVerdict(&parts, ^Effects(0)), parts.events, formatVerdict(&whole, ^Effects(0)), whole.events)
 		}
 		before := st.Settings
 		v := Judge{}.Batch(text, true, before)

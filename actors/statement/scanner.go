@@ -35,7 +35,7 @@ func (s *Scanner) IsWord(upper string) bool {
 // Quoted returns the content of a string token, with its quotes still doubled,
 // and its offset in the text. It returns nil for other tokens.
 func (s *Scanner) Quoted() (inside []byte, at int) {
-	if s.tok.kind != tokString || s.tok.lost {
+	if s.tok.kind != tokString || s.tok.incomplete {
 		return nil, 0
 	}
 	return s.tok.text, s.lex.pos - 2 - len(s.tok.text)

@@ -11,27 +11,27 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// answer collects the response from a session of the sandbox engine.
-type answer struct {
+// engineResponse collects the response from a session of the sandbox engine.
+type engineResponse struct {
 	rows               []string
 	errors             []string
 	database, language string
 	rolledBack         bool
 }
 
-func (a *answer) Columns([]tsql.Column) error { return nil }
-func (a *answer) Row(v []tsql.Value) error {
+func (a *engineResponse) Columns([]tsql.Column) error { return nil }
+func (a *engineResponse) Row(v []tsql.Value) error {
 	a.rows = append(a.rows, fmt.Sprint(v[0]))
 	return nil
 }
-func (a *answer) Done(d tsql.Done) {}
-func (a *answer) Message(m tsql.Message) {
+func (a *engineResponse) Done(d tsql.Done) {}
+func (a *engineResponse) Message(m tsql.Message) {
 	if m.Class > 10 {
 		a.errors = append(a.errors, m.Text)
 	}
 }
 
-func (a *answer) EnvChange(e tsql.EnvChange) {
+func (a *engineResponse) EnvChange(e tsql.EnvChange) {
 	switch e.Kind {
 	case tsql.EnvDatabase:
 		a.database = e.New
@@ -41,10 +41,10 @@ func (a *answer) EnvChange(e tsql.EnvChange) {
 		a.rolledBack = true
 	}
 }
-func (a *answer) ReturnStatus(int32)          {}
-func (a *answer) ReturnValue(int, tsql.Param) {}
+func (a *engineResponse) ReturnStatus(int32)          {}
+func (a *engineResponse) ReturnValue(int, tsql.Param) {}
 
-func (a *answer) outcome() Outcome {
+func (a *engineResponse) outcome() Outcome {
 	return Outcome{Errors: len(a.errors) > 0, Wire: true, Database: a.database, Language: a.language, RolledBack: a.rolledBack, Now: time.Now()}
 }
 
@@ -68,9 +68,9 @@ func newSession(t *testing.T, e *tsql.Engine, spid int, odbc bool) *tsql.Session
 	return s
 }
 
-func run(t *testing.T, s *tsql.Session, sql string) *answer {
+func run(t *testing.T, s *tsql.Session, sql string) *engineResponse {
 	t.Helper()
-	var a answer
+	var a engineResponse
 	if err := s.Run(context.Background(), sql, &a); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}

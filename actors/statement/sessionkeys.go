@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// maxKeys limits the tracked session context, in bytes of text.
-const maxKeys = 1024
+// maxContextBytes limits the tracked session context, in bytes of text.
+const maxContextBytes = 1024
 
 // Separators of stored entries. A key or value that contains one pins instead.
 const (
@@ -53,7 +53,7 @@ func (s *Settings) storeKey(key, literal string) bool {
 	}
 	slices.Sort(list)
 	keys := strings.Join(list, valueEnd)
-	if len(keys) > maxKeys {
+	if len(keys) > maxContextBytes {
 		return false
 	}
 	s.keys = keys
@@ -159,7 +159,7 @@ func (m keyMode) reason() Reason {
 func (r *reader) setSessionContext(args []argument, ok bool) {
 	key, value := findArgument(args, "@key", 0), findArgument(args, "@value", 1)
 	if !ok || key == nil || value == nil {
-		r.event(event{kind: pinMade, reason: SessionContext})
+		r.addEvent(event{kind: pinMade, reason: SessionContext})
 		return
 	}
 	mode := modeOf(findArgument(args, "@read_only", 2))
@@ -185,7 +185,7 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	case cond:
 		r.pinKey(key, mode)
 	default:
-		r.event(event{kind: keySet, reason: mode.reason(), name: name})
+		r.addEvent(event{kind: keySet, reason: mode.reason(), name: name})
 		r.assign(&next, false)
 	}
 }
@@ -193,5 +193,5 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 // pinKey pins for a key whose value or mode is not known.
 func (r *reader) pinKey(key *argument, mode keyMode) {
 	name, _ := key.contextKey()
-	r.event(event{kind: pinMade, reason: mode.reason(), name: name})
+	r.addEvent(event{kind: pinMade, reason: mode.reason(), name: name})
 }

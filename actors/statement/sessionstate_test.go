@@ -53,7 +53,7 @@ func TestSessionState(t *testing.T) {
 				t.Errorf("pins: %s", pins)
 			}
 			if does != "followed" && does != "pins" && changed {
-				t.Errorf("changes settings: %s", told(&v, 0))
+				t.Errorf("changes settings: %s", formatVerdict(&v, 0))
 			}
 			ok := true
 			switch does {
@@ -77,7 +77,7 @@ func TestSessionState(t *testing.T) {
 				t.Fatalf("%q is nothing that a node does", l.does)
 			}
 			if !ok {
-				t.Errorf("%s: want %s, got %q", l.sample, l.does, told(&v, ^Effects(0)))
+				t.Errorf("%s: want %s, got %q", l.sample, l.does, formatVerdict(&v, ^Effects(0)))
 			}
 			if l.undo != "" {
 				u := Judge{}.Batch(u16(l.undo), true, st.Settings)
@@ -88,7 +88,7 @@ func TestSessionState(t *testing.T) {
 			}
 			if l.observe != "" {
 				if o := batch(l.observe); !o.Harmless() {
-					t.Errorf("%s is not harmless: %s", l.observe, told(&o, ^Effects(0)))
+					t.Errorf("%s is not harmless: %s", l.observe, formatVerdict(&o, ^Effects(0)))
 				}
 			}
 		})

@@ -50,7 +50,7 @@ func (s *Settings) Unknown() Options { return s.unknown }
 // options, untracked options that are ON, and a database or language name that
 // no statement can spell exactly.
 func (s *Settings) Unfollowed() Options {
-	loose := s.unknown | s.on&unfollowedOptions
+	loose := s.unknown | s.on&untrackedOptions
 	if !isVerbatimSafe(s.database) {
 		loose |= 1 << Database
 	}

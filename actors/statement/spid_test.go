@@ -64,7 +64,7 @@ func TestSPID(t *testing.T) {
 		"CREATE PROC p AS DELETE who WHERE spid = @@SPID",
 		"EXEC whoAmI",
 	}
-	code := stock(
+	code := newFakeCode(
 		[2]string{"quiet", "CREATE PROC quiet @a int AS SELECT @a"},
 		[2]string{"whoAmI", "CREATE PROC whoAmI AS BEGIN SELECT @@SPID, login_name" + ownRow + " END"},
 		[2]string{"signIn", "CREATE PROC signIn AS BEGIN TRY INSERT who VALUES (@@SPID) END TRY BEGIN CATCH END CATCH"},
@@ -86,7 +86,7 @@ func TestSPID(t *testing.T) {
 }
 
 func TestSPIDInWrittenView(t *testing.T) {
-	j := Judge{Code: stock()}
+	j := Judge{Code: newFakeCode()}
 	for text, harmless := range map[string]bool{
 		"CREATE VIEW v AS SELECT a FROM work WHERE spid = @@SPID":                                false,
 		"CREATE VIEW v AS SELECT login_name FROM sys.dm_exec_sessions WHERE session_id = @@SPID": true,

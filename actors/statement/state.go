@@ -64,7 +64,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	}
 	for i := range v.events {
 		if i != failed {
-			st.event(&v.events[i], v, o)
+			st.applyEvent(&v.events[i], v, o)
 		}
 	}
 	for _, ref := range v.unread {
@@ -78,7 +78,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	const unsure = Begins | Commits | Unseen
 	switch {
 	case v.Effects&unsure == 0 && o.WasOpen && !o.IsOpen && o.RolledBack:
-		st.rolledBack() // the response overrides the text
+		st.dropRolledBackPins() // the response overrides the text
 	case v.Effects&(unsure|RollsBack)&^Begins != 0:
 		for i := range st.pins {
 			st.pins[i].inTran = false // the pin's transaction may have ended, and another begun
@@ -119,7 +119,7 @@ func (st *State) settingsAfter(v *Verdict, o Outcome) Settings {
 	return s
 }
 
-func (st *State) event(e *event, v *Verdict, o Outcome) {
+func (st *State) applyEvent(e *event, v *Verdict, o Outcome) {
 	switch e.kind {
 	case pinMade:
 		st.addEventPin(e, v, o)
@@ -160,7 +160,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 		}
 	case transactionRolledBack:
 		if !o.Errors && e.tran != tranUnclear {
-			st.rolledBack()
+			st.dropRolledBackPins()
 		}
 	}
 }

@@ -8,13 +8,13 @@ const currentDatabase = "CURRENT"
 // belongs to the connection, so another client on that connection would get it
 // too.
 func (r *reader) databaseAccess(t *token) {
-	e := event{reason: SingleUser, name: truncateName(r.access)}
+	e := event{reason: SingleUser, name: truncateName(r.alteredDatabase)}
 	if now := r.v.Settings.database; e.name == currentDatabase && now != "" && !r.v.Settings.unknown.Has(Database) {
 		e.name = truncateName(now)
 	}
 	switch {
 	case equalsWord(t.text, "SINGLE_USER"), equalsWord(t.text, "RESTRICTED_USER"):
-		r.event(event{kind: pinMade, reason: SingleUser, name: e.name})
+		r.addEvent(event{kind: pinMade, reason: SingleUser, name: e.name})
 	case equalsWord(t.text, "MULTI_USER"):
 		r.notePinEnded(e)
 	}

@@ -25,7 +25,7 @@ func (r *reader) doExec() {
 	case t.startsName():
 		n := parseName(toks)
 		last := n.last()
-		if last == nil || last.lost || n.n == 4 {
+		if last == nil || last.incomplete || n.n == 4 {
 			r.noteUnseenCode("EXEC") // the name is incomplete, or the procedure is on another server
 			return
 		}
@@ -64,11 +64,11 @@ func (r *reader) callToken(proc *token, toks []token) {
 	name := proc.value()
 	r.hiddenCount = procedureNamed(name) != procText
 	var buf [maxTokens]argument
-	args, ok := arguments(buf[:0], toks)
+	args, ok := parseArguments(buf[:0], toks)
 	if r.truncated {
 		ok = false
 	}
-	r.call(name, args, ok)
+	r.analyzeCall(name, args, ok)
 }
 
 func (r *reader) userProcedure(proc *token) {
@@ -82,9 +82,9 @@ func (r *reader) userProcedure(proc *token) {
 	r.noteUnseenCode(name)
 }
 
-// arguments parses the arguments of a call. ok is false if the call was not
+// parseArguments parses the arguments of a call. ok is false if the call was not
 // understood.
-func arguments(args []argument, toks []token) (_ []argument, ok bool) {
+func parseArguments(args []argument, toks []token) (_ []argument, ok bool) {
 	closes := len(toks) > 0 && toks[0].is('(') // {call p(...)}
 	if closes {
 		toks = toks[1:]
@@ -138,7 +138,7 @@ func (r *reader) executeAs(toks []token) {
 		}
 	}
 	r.impersonations++
-	r.event(event{kind: pinMade, reason: ExecuteAs, name: name, uncounted: r.truncated})
+	r.addEvent(event{kind: pinMade, reason: ExecuteAs, name: name, uncounted: r.truncated})
 }
 
 // revert analyzes a statement that ends an impersonation.
@@ -173,13 +173,13 @@ func (r *reader) execDynamicSQL(toks []token) {
 
 // analyzeLiteralScope analyzes a literal text that runs in a scope of its own.
 func (r *reader) analyzeLiteralScope(text *token) {
-	if text.lost {
+	if text.incomplete {
 		r.v.Effects |= Unseen
-		r.event(event{kind: pinMade, reason: TooLong})
+		r.addEvent(event{kind: pinMade, reason: TooLong})
 		return
 	}
 	if r.level+1 >= maxLevels {
-		r.event(event{kind: pinMade, reason: NotUnderstood, name: "EXEC inside EXEC"})
+		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "EXEC inside EXEC"})
 		return
 	}
 	b := text.text
@@ -219,14 +219,14 @@ func (r *reader) initInnerReader(n *reader) {
 	n.tran, n.transacted, n.looped = r.tran, r.transacted, r.loops
 	n.tracer, n.fragment = r.tracer, r.fragment
 	if n.nameResolution = r.nameResolution; len(r.callee.Database) > 0 {
-		n.in = r.calleePlace()
+		n.in = r.calleeDatabase()
 	}
 }
 
 // applyInnerScope applies the effects of an inner scope. If lasts is true, its SET
 // options survive too.
 func (r *reader) applyInnerScope(n *reader, lasts bool) {
-	r.innerReads(n.v.Effects)
+	r.noteInnerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	for _, e := range n.v.events {
 		e.lock, e.endedIn = 0, 0 // these numbers are local to the inner text
@@ -234,7 +234,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 			r.record(e)
 		}
 		if e.kind == pinTransient || e.kind == pinUndone && r.inTry() {
-			r.event(event{kind: pinTransient, reason: e.reason, name: e.name, inCurrentDB: e.inCurrentDB})
+			r.addEvent(event{kind: pinTransient, reason: e.reason, name: e.name, inCurrentDB: e.inCurrentDB})
 		}
 	}
 	for _, ref := range n.v.unread {
@@ -289,7 +289,7 @@ func (r *reader) noteUnseenCode(name string) {
 	r.noteImplicitBegin(kwExec)
 	switch {
 	case r.j.Unseen == PinUnseen:
-		r.event(event{kind: pinMade, reason: UnseenCode, name: name})
+		r.addEvent(event{kind: pinMade, reason: UnseenCode, name: name})
 	case r.j.Code != nil:
 		r.noteOpaqueCode(name)
 	}

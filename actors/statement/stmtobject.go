@@ -18,7 +18,7 @@ func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 	switch {
 	case t == nil || t.kind == tokPunct:
 		return 0, "", false
-	case r.holeIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
+	case r.placeholderIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
 		return GlobalTemp, truncateName(t.value()), true
 	case !t.begins("#"):
 		return 0, "", false
@@ -37,7 +37,7 @@ func (r *reader) makeTemporary(t *token) {
 	case reason == TempTable && r.nested:
 		r.madeTemp = true
 	default:
-		r.event(event{kind: pinMade, reason: reason, name: name})
+		r.addEvent(event{kind: pinMade, reason: reason, name: name})
 	}
 }
 
@@ -52,14 +52,14 @@ func (r *reader) doCreate() {
 	}
 	if toks[0].kw != kwTable && toks[0].kw != kwProcedure {
 		if e, ok := otherTemporary(toks); ok {
-			r.event(e)
+			r.addEvent(e)
 		}
 		return
 	}
 	n := parseName(toks[1:])
 	reason, name, ok := r.temporaryName(n.last())
 	if ok && toks[0].kw == kwProcedure { // a #procedure outlives EXEC('CREATE PROCEDURE #p ...')
-		r.event(event{kind: pinMade, reason: reason, name: name})
+		r.addEvent(event{kind: pinMade, reason: reason, name: name})
 		return
 	}
 	r.makeTemporary(n.last())
@@ -130,7 +130,7 @@ func (r *reader) doDrop() {
 // doIf recognizes IF OBJECT_ID('tempdb..#t' [, 'U']) IS NOT NULL.
 func (r *reader) doIf() {
 	toks := r.toks[:r.n]
-	if r.cond || r.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].lost {
+	if r.cond || r.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].incomplete {
 		return
 	}
 	what := &toks[2]
@@ -171,7 +171,7 @@ func (r *reader) endInto() {
 	r.into = 0
 	r.makeTemporary(&r.target)
 	if !r.target.begins("#") {
-		r.changesCatalog()
+		r.noteCatalogChange()
 	}
 	r.v.Effects |= Writes
 	r.noteInsert()
@@ -201,7 +201,7 @@ func (r *reader) doDeclare() {
 			return
 		}
 	}
-	r.event(event{kind: pinMade, reason: Cursor, name: truncateName(toks[0].value())})
+	r.addEvent(event{kind: pinMade, reason: Cursor, name: truncateName(toks[0].value())})
 }
 
 // doDeallocate analyzes DEALLOCATE [GLOBAL] c. A local cursor takes precedence
@@ -222,7 +222,7 @@ func (r *reader) doDeallocate() {
 // DECLARE instead.
 func (r *reader) doOpen() {
 	if name, ok := r.keyName(); ok {
-		r.event(event{kind: pinMade, reason: OpenKey, name: name})
+		r.addEvent(event{kind: pinMade, reason: OpenKey, name: name})
 	}
 }
 
@@ -257,7 +257,7 @@ func (r *reader) doSetuser() {
 		return
 	}
 	r.impersonations++
-	r.event(event{kind: pinMade, reason: ExecuteAs})
+	r.addEvent(event{kind: pinMade, reason: ExecuteAs})
 }
 
 // harmlessDBCC are the commands that leave no session state. Some undocumented
@@ -274,7 +274,7 @@ var harmlessDBCC = [...]string{
 func (r *reader) doDBCC() {
 	toks := r.toks[:r.n]
 	if len(toks) == 0 || r.truncated {
-		r.event(event{kind: pinMade, reason: TraceFlag})
+		r.addEvent(event{kind: pinMade, reason: TraceFlag})
 		return
 	}
 	on := equalsWord(toks[0].text, "TRACEON")
@@ -287,7 +287,7 @@ func (r *reader) doDBCC() {
 		if len(toks) == 4 && toks[1].is('(') && equalsWord(toks[2].text, "FREE") {
 			return // DBCC dllname (FREE) unloads a library of the server
 		}
-		r.event(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
+		r.addEvent(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
 		return
 	}
 	global := false
@@ -300,11 +300,11 @@ func (r *reader) doDBCC() {
 	for i := 1; i < len(toks) && !toks[i].is(')'); i++ {
 		switch t := &toks[i]; {
 		case t.kind == tokNumber && on:
-			r.event(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
+			r.addEvent(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
 		case t.kind == tokNumber:
 			r.notePinEnded(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
 		case t.kind == tokVar && on:
-			r.event(event{kind: pinMade, reason: TraceFlag})
+			r.addEvent(event{kind: pinMade, reason: TraceFlag})
 		}
 	}
 }

@@ -165,7 +165,7 @@ func (r *reader) setValue(o Option, toks []token) {
 		if n, isInt := toks[1].integer(); isInt {
 			ok = next.setNumber(o, -n)
 		}
-	case len(toks) != 1 || toks[0].lost:
+	case len(toks) != 1 || toks[0].incomplete:
 	case o == ContextInfo && r.deferToParams(pendingAssignment{option: o, value: argument{value: toks[0]}}):
 		return
 	case o == ContextInfo && len(r.awaiting) > 0: // the previous value is not known yet
@@ -242,16 +242,16 @@ func (r *reader) setIdentityInsert(toks []token) {
 	}
 	t := n.last()
 	if t == nil || len(rest) != 1 || rest[0].kw != kwOn && rest[0].kw != kwOff {
-		r.event(event{kind: pinMade, reason: IdentityInsert})
+		r.addEvent(event{kind: pinMade, reason: IdentityInsert})
 		return
 	}
 	full, certain := r.fullName(&n)
 	if rest[0].kw == kwOn {
-		r.event(event{kind: pinMade, reason: IdentityInsert, name: full})
+		r.addEvent(event{kind: pinMade, reason: IdentityInsert, name: full})
 	} else if certain {
 		r.notePinEnded(event{reason: IdentityInsert, name: full, exact: true})
 	} else if r.noExecOptions() == 0 {
-		r.event(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
+		r.addEvent(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
 	}
 }
 
@@ -291,7 +291,7 @@ func (r *reader) expectEnvChange(o Option) {
 
 // integer returns the value of a number without fraction or exponent.
 func (t *token) integer() (n int64, ok bool) {
-	if t.kind != tokNumber || t.lost || len(t.text) > 2*18 {
+	if t.kind != tokNumber || t.incomplete || len(t.text) > 2*18 {
 		return 0, false
 	}
 	for i := 0; i < len(t.text); i += 2 {
@@ -307,7 +307,7 @@ func (t *token) integer() (n int64, ok bool) {
 // doUse analyzes USE.
 func (r *reader) doUse() {
 	next := r.v.Settings
-	if r.n == 1 && r.toks[0].isName() && !r.toks[0].lost && len(r.toks[0].text) <= 2*maxName {
+	if r.n == 1 && r.toks[0].isName() && !r.toks[0].incomplete && len(r.toks[0].text) <= 2*maxName {
 		next.setDatabase(r.toks[0].valueOr(next.database))
 	} else {
 		next = next.Forget(1 << Database)

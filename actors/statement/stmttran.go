@@ -8,7 +8,7 @@ func (r *reader) doRollback() {
 		toks = toks[1:]
 	}
 	if len(toks) == 0 && !r.cond && r.noExecOptions() == 0 && r.tran != tranUnclear {
-		r.event(event{kind: transactionRolledBack})
+		r.addEvent(event{kind: transactionRolledBack})
 	}
 	r.v.rollsBackToName = r.v.rollsBackToName || len(toks) > 0
 	r.tran, r.transacted = tranUnclear, true

@@ -22,15 +22,15 @@ type stateKey struct {
 // state, and then creates state that remains.
 type change struct {
 	stateKey
-	ends      int  // how often the code certainly ends existing state
-	mayEnd    bool // the code may end existing state
-	all       bool // the code ends all state with this reason, whatever its name
-	anyCase   bool // the code also ends state whose name differs only in case
-	transient bool // the code creates and ends the state, so it remains only after an error
-	holds     int  // upper bound on the acquisitions that are not released
-	cond      bool // the acquisitions might not happen
-	uncounted bool // there may be more acquisitions than counted
-	elsewhere bool // a lock that APPLOCK_MODE cannot report, see canProbeLock
+	ends         int  // how often the code certainly ends existing state
+	mayEnd       bool // the code may end existing state
+	all          bool // the code ends all state with this reason, whatever its name
+	anyCase      bool // the code also ends state whose name differs only in case
+	transient    bool // the code creates and ends the state, so it remains only after an error
+	acquisitions int  // upper bound on the acquisitions that are not released
+	cond         bool // the acquisitions might not happen
+	uncounted    bool // there may be more acquisitions than counted
+	elsewhere    bool // a lock that APPLOCK_MODE cannot report, see canProbeLock
 }
 
 // summary folds events into one change per reason and name.
@@ -66,12 +66,12 @@ func (s *summary) changeFor(k stateKey) *change {
 // changeEndedBy returns the change that an event ends; compare State.pinEndedBy.
 func (s *summary) changeEndedBy(e *event) *change {
 	k := stateKey{e.reason, e.name}
-	if i, ok := s.index[k]; ok && s.changes[i].holds > 0 {
+	if i, ok := s.index[k]; ok && s.changes[i].acquisitions > 0 {
 		return &s.changes[i]
 	}
 	for i := range s.changes {
 		c := &s.changes[i]
-		if c.reason == e.reason && c.holds > 0 && (!e.exact && equalFold(c.name, e.name) || e.reason == AppLock && c.name == "") {
+		if c.reason == e.reason && c.acquisitions > 0 && (!e.exact && equalFold(c.name, e.name) || e.reason == AppLock && c.name == "") {
 			return c
 		}
 	}
@@ -82,7 +82,7 @@ func (s *summary) add(e *event) {
 	switch e.kind {
 	case pinMade, pinWithStatus:
 		c := s.changeFor(stateKey{e.reason, e.name})
-		c.holds += 1 + e.repeats
+		c.acquisitions += 1 + e.repeats
 		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
 		c.elsewhere = c.elsewhere || !e.inCurrentDB
 	case pinTransient, keySet:
@@ -94,11 +94,11 @@ func (s *summary) add(e *event) {
 		s.end(s.changeEndedBy(e), e)
 	case pinMayHaveEnded:
 		c := s.changeEndedBy(e)
-		c.mayEnd, c.anyCase, c.cond = true, c.anyCase || !e.exact, c.holds > 0
+		c.mayEnd, c.anyCase, c.cond = true, c.anyCase || !e.exact, c.acquisitions > 0
 	case pinsAllEnded:
 		for i := range s.changes {
 			if c := &s.changes[i]; c.reason == e.reason && closedByAll(c.name) {
-				s.release(c, c.holds)
+				s.release(c, c.acquisitions)
 			}
 		}
 		c := s.changeFor(stateKey{reason: e.reason})
@@ -113,8 +113,8 @@ func (s *summary) end(c *change, e *event) {
 	switch {
 	case !c.reason.counted():
 		c.ends = 1
-		s.release(c, c.holds)
-	case c.holds == 0:
+		s.release(c, c.acquisitions)
+	case c.acquisitions == 0:
 		c.ends++
 	case c.uncounted:
 		c.cond = true
@@ -126,14 +126,14 @@ func (s *summary) end(c *change, e *event) {
 
 // release cancels n of the acquisitions that the code itself made.
 func (s *summary) release(c *change, n int) {
-	if c.holds == 0 {
+	if c.acquisitions == 0 {
 		return
 	}
 	c.transient, c.cond = true, true
 	if c.reason.transactional() && s.transacted {
 		return
 	}
-	if c.holds -= n; c.holds == 0 {
+	if c.acquisitions -= n; c.acquisitions == 0 {
 		c.cond, c.uncounted = false, false
 	}
 }
@@ -146,13 +146,13 @@ func limitChanges(changes []change, limit int, overflow Reason) []change {
 	held := 0
 	for i := range changes {
 		if c := &changes[i]; c.stateKey == over.stateKey {
-			over.holds, over.transient = min(c.holds, 1), true
-		} else if c.holds > 0 {
+			over.acquisitions, over.transient = min(c.acquisitions, 1), true
+		} else if c.acquisitions > 0 {
 			held++
 		}
 	}
 	if held > limit {
-		over.holds = 1
+		over.acquisitions = 1
 	}
 	if over.transient = over.transient || len(changes) > limit; over.transient {
 		changes = replaceCovered(changes, over)
@@ -170,12 +170,12 @@ func replaceCovered(changes []change, over change) []change {
 	for _, c := range changes {
 		switch {
 		case c.stateKey == over.stateKey:
-		case c.reason.survivesReset() && c.name != overBudget && c.holds > 0 && over.holds == 0:
+		case c.reason.survivesReset() && c.name != overBudget && c.acquisitions > 0 && over.acquisitions == 0:
 			*kept.changeFor(c.stateKey) = c
-		case c.reason.survivesReset() && (c.holds > 0 || c.transient):
+		case c.reason.survivesReset() && (c.acquisitions > 0 || c.transient):
 			k := kept.changeFor(stateKey{c.reason, overBudget})
-			k.holds, k.transient, k.elsewhere = max(k.holds, min(c.holds, 1)), true, true
-		case c.holds > 0 && over.holds == 0:
+			k.acquisitions, k.transient, k.elsewhere = max(k.acquisitions, min(c.acquisitions, 1)), true, true
+		case c.acquisitions > 0 && over.acquisitions == 0:
 			*kept.changeFor(c.stateKey) = c
 		}
 	}
@@ -200,11 +200,11 @@ func expand(changes []change, emit func(event)) {
 	for i := range changes {
 		c := &changes[i]
 		e := event{kind: pinTransient, reason: c.reason, name: c.name, inCurrentDB: !c.elsewhere, tran: tranUnclear}
-		if c.holds > 0 {
-			e.kind, e.repeats, e.cond, e.uncounted = pinMade, c.holds-1, c.cond, c.uncounted
+		if c.acquisitions > 0 {
+			e.kind, e.repeats, e.cond, e.uncounted = pinMade, c.acquisitions-1, c.cond, c.uncounted
 			e.loose = c.uncounted && c.reason.counted()
 		}
-		if c.holds > 0 || c.transient {
+		if c.acquisitions > 0 || c.transient {
 			emit(e)
 		}
 	}

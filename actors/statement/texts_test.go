@@ -49,7 +49,7 @@ func TestTextsAgain(t *testing.T) {
 						again := j
 						again.Texts = all
 						if got := judge(again, p); !sameVerdict(&got, &want) {
-							t.Fatalf("%s %q, round %d, settings %d, judge %d: %s, want %s", way, text, round, i, k, told(&got, ^Effects(0)), told(&want, ^Effects(0)))
+							t.Fatalf("%s %q, round %d, settings %d, judge %d: %s, want %s", way, text, round, i, k, formatVerdict(&got, ^Effects(0)), formatVerdict(&want, ^Effects(0)))
 						}
 					}
 					check("batch", func(j Judge, _ *PreparedText) Verdict { return j.Batch(u16(text), true, s) })
@@ -128,7 +128,7 @@ func TestSoupAgain(t *testing.T) {
 			if i := rnd.IntN(2 * len(statements)); i < len(statements) {
 				words = append(words, statements[i])
 			} else {
-				words = append(words, soup[rnd.IntN(len(soup))])
+				words = append(words, sqlWords[rnd.IntN(len(sqlWords))])
 			}
 		}
 		text := u16(strings.Join(words, " "))
@@ -144,7 +144,7 @@ func TestSoupAgain(t *testing.T) {
 			want.analyzeWhole(text)
 			got.analyzeCached(text, p)
 			if !sameVerdict(&got.v, &want.v) {
-				t.Fatalf("%s: %s, want %s", words, told(&got.v, ^Effects(0)), told(&want.v, ^Effects(0)))
+				t.Fatalf("%s: %s, want %s", words, formatVerdict(&got.v, ^Effects(0)), formatVerdict(&want.v, ^Effects(0)))
 			}
 		}
 	}

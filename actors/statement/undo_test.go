@@ -65,7 +65,7 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 		"IF @x = 0 RETURN CREATE TABLE ##t (a int) BEGIN TRAN DROP TABLE ##t ROLLBACK":                       true,
 	} {
 		module := func(name, body string) [2]string { return [2]string{name, "CREATE PROC p AS " + words.Replace(body)} }
-		j := Judge{Code: stock(module("paired", "TAKE WORK GIVE"), module("take", "TAKE"), module("give", "GIVE"), module("p", text))}
+		j := Judge{Code: newFakeCode(module("paired", "TAKE WORK GIVE"), module("take", "TAKE"), module("give", "GIVE"), module("p", text))}
 		for _, request := range []string{words.Replace(text), "EXEC p"} {
 			v := j.Batch(u16(request), true, Settings{})
 			var st, failed State
@@ -84,7 +84,7 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 // A procedure's lock is probed only if it is in the session's database.
 func TestLocksOfProceduresAreAskedFor(t *testing.T) {
 	const body = "CREATE PROC p AS EXEC sp_getapplock 'job', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'job', 'Session'"
-	j := Judge{Code: stock([2]string{"p", body}, [2]string{"sp_p", body}, [2]string{"far", "CREATE PROC far AS EXEC other.dbo.p"})}
+	j := Judge{Code: newFakeCode([2]string{"p", body}, [2]string{"sp_p", body}, [2]string{"far", "CREATE PROC far AS EXEC other.dbo.p"})}
 	for text, asks := range map[string]bool{
 		"EXEC p": true, "EXEC ('EXEC p')": true,
 		"EXEC other.dbo.p": false, "EXEC far": false, "EXEC sp_p": false, "EXEC ('USE other EXEC p')": false,

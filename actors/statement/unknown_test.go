@@ -10,7 +10,7 @@ import (
 
 // Unusual spellings are recognized, or pin.
 func TestUnusualForms(t *testing.T) {
-	j := Judge{Code: dynamicStock()}
+	j := Judge{Code: dynamicFakeCode()}
 	table(t, 0, []row{
 		{"EXEC sp_executesql @statement = N'EXEC OpenKeys'", openKey},
 		{"EXEC sp_executesql @sql = N'EXEC OpenKeys', @params = N''", openKey},
@@ -52,8 +52,8 @@ func TestUnusualForms(t *testing.T) {
 		"unseen_code a numbered procedure":   byName("dbo.quiet;3"),
 		"not_understood sp_reset_connection": slices.Concat(byName("quiet"), []byte{tds.RPCBatchFlag}, byName("sp_reset_connection")),
 	} {
-		if v := j.RPC(body, true, Settings{}); told(&v, Resets) != want {
-			t.Errorf("got %q, want %q", told(&v, Resets), want)
+		if v := j.RPC(body, true, Settings{}); formatVerdict(&v, Resets) != want {
+			t.Errorf("got %q, want %q", formatVerdict(&v, Resets), want)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func TestCallsAfterUse(t *testing.T) {
 
 // Only a request that did not compile is known not to have run.
 func TestErrorsAreNoEvidence(t *testing.T) {
-	s := stock([2]string{"seeds", "CREATE PROC p AS SELECT RAND(7)"})
+	s := newFakeCode([2]string{"seeds", "CREATE PROC p AS SELECT RAND(7)"})
 	s.modules["hidden"] = Unreadable("hidden")
 	for text, want := range map[string]string{
 		"EXEC hidden SELECT 1/0":    "unseen_code hidden",
@@ -107,7 +107,7 @@ func TestErrorsAreNoEvidence(t *testing.T) {
 
 // A write through an API cursor runs the triggers of the cursor's tables.
 func TestWritesThroughCursors(t *testing.T) {
-	s := stock([2]string{"on keyed", "CREATE TRIGGER g ON keyed AFTER UPDATE AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"})
+	s := newFakeCode([2]string{"on keyed", "CREATE TRIGGER g ON keyed AFTER UPDATE AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"})
 	s.names = NewNames([]string{"keyed", "late"}, nil)
 	j := Judge{Code: s}
 	call := func(id tds.ProcID, handle int32) []byte {

@@ -66,8 +66,8 @@ func NewTable(statements int) *Table {
 		c := &t.cells[i]
 		t.texts[i].by = map[uint64]*Shape{}
 		c.capacity = max((statements+shards-1)/shards, 1)
-		c.began, c.before = t.began, t.began
-		c.now, c.old = map[cellKey]*cell{}, map[cellKey]*cell{}
+		c.began, c.previousBegan = t.began, t.began
+		c.currentCells, c.previousCells = map[cellKey]*cell{}, map[cellKey]*cell{}
 	}
 	return t
 }
@@ -78,35 +78,35 @@ func NewTable(statements int) *Table {
 func (t *Table) Shape(text []byte) *Shape {
 	text = text[:min(len(text), statement.ShapeReads)]
 	h := maphash.Bytes(t.seed, text)
-	if s := t.known(h); s != nil {
+	if s := t.cachedShape(h); s != nil {
 		return s
 	}
 	without, ok := roughHash(text)
 	if ok {
-		if s := t.known(without); s != nil {
+		if s := t.cachedShape(without); s != nil {
 			if rand.N(16) == 0 { // sample exact texts, in case they repeat
-				t.remember(h, s)
+				t.cacheShape(h, s)
 			}
 			return s
 		}
 	}
 	s := new(Shape)
 	s.Text, s.ID = statement.Shape(text)
-	t.remember(h, s)
+	t.cacheShape(h, s)
 	if ok {
-		t.remember(without, s)
+		t.cacheShape(without, s)
 	}
 	return s
 }
 
-func (t *Table) known(h uint64) *Shape {
+func (t *Table) cachedShape(h uint64) *Shape {
 	in := &t.texts[h%shards]
 	in.mu.RLock()
 	defer in.mu.RUnlock()
 	return in.by[h]
 }
 
-func (t *Table) remember(h uint64, s *Shape) {
+func (t *Table) cacheShape(h uint64, s *Shape) {
 	in := &t.texts[h%shards]
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -134,10 +134,10 @@ type cellKey struct {
 // When it is full, a new statement replaces the lightest one and inherits its weight.
 // So any statement with more than 1/capacity of the total weight is present.
 type statsShard struct {
-	mu            sync.Mutex
-	capacity      int
-	began, before time.Time // start of the current and of the previous window
-	now, old      map[cellKey]*cell
+	mu                          sync.Mutex
+	capacity                    int
+	began, previousBegan        time.Time // start of the current and of the previous window
+	currentCells, previousCells map[cellKey]*cell
 	// cells lists the values of the map now, and weights has their weights, including any inherited from an
 	// evicted statement. Weights are contiguous, because a node with many buckets searches them on most calls.
 	cells   []*cell
@@ -190,17 +190,17 @@ func (t *Table) Add(now time.Time, bucket string, s *Shape, by Who, sum Sum) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.rotate(now)
-	x := in.at(cellKey{bucket, s.ID}, s.Text)
+	x := in.cellFor(cellKey{bucket, s.ID}, s.Text)
 	in.weights[x.index] += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // frequent statements gain weight even if they are fast
 	x.sum.Add(sum)
 	if sum.Calls > 0 {
-		x.calledBy(by, sum.Calls)
+		x.countCaller(by, sum.Calls)
 	}
 }
 
-// at returns the cell for p, evicting the lightest one if necessary. mu must be held.
-func (c *statsShard) at(p cellKey, text string) *cell {
-	if x := c.now[p]; x != nil {
+// cellFor returns the cell for p, evicting the lightest one if necessary. mu must be held.
+func (c *statsShard) cellFor(p cellKey, text string) *cell {
+	if x := c.currentCells[p]; x != nil {
 		return x
 	}
 	i := len(c.cells)
@@ -208,11 +208,11 @@ func (c *statsShard) at(p cellKey, text string) *cell {
 		c.cells, c.weights = append(c.cells, new(cell)), append(c.weights, 0)
 	} else {
 		i = slices.Index(c.weights, slices.Min(c.weights))
-		delete(c.now, c.cells[i].key)
+		delete(c.currentCells, c.cells[i].key)
 	}
 	x := c.cells[i]
 	*x = cell{text: text, key: p, index: i}
-	c.now[p] = x
+	c.currentCells[p] = x
 	return x
 }
 
@@ -222,17 +222,17 @@ func (c *statsShard) rotate(now time.Time) {
 	if age < window {
 		return
 	}
-	c.old, c.now = c.now, map[cellKey]*cell{}
+	c.previousCells, c.currentCells = c.currentCells, map[cellKey]*cell{}
 	c.cells, c.weights = nil, nil
-	c.before, c.began = c.began, now
+	c.previousBegan, c.began = c.began, now
 	if age >= 2*window {
-		c.old, c.before = map[cellKey]*cell{}, now
+		c.previousCells, c.previousBegan = map[cellKey]*cell{}, now
 	}
 }
 
-// calledBy tracks the most frequent callers. A new caller replaces the least frequent
+// countCaller tracks the most frequent callers. A new caller replaces the least frequent
 // one and inherits its count.
-func (x *cell) calledBy(who Who, calls uint64) {
+func (x *cell) countCaller(who Who, calls uint64) {
 	rarest := 0
 	for i := range x.who {
 		c := &x.who[i]

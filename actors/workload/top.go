@@ -46,7 +46,7 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 	since = now
 	for i := range t.cells {
 		t.cells[i].addTo(all, bucket, now)
-		if b := t.cells[i].before; b.Before(since) {
+		if b := t.cells[i].previousBegan; b.Before(since) {
 			since = b
 		}
 	}
@@ -83,7 +83,7 @@ func (c *statsShard) addTo(all map[cellKey]*Row, bucket string, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rotate(now)
-	for _, window := range []map[cellKey]*cell{c.now, c.old} {
+	for _, window := range []map[cellKey]*cell{c.currentCells, c.previousCells} {
 		for p, x := range window {
 			if bucket != "" && p.bucket != bucket {
 				continue

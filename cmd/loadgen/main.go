@@ -29,8 +29,8 @@ func main() {
 	}
 }
 
-// errWrongAnswers means that clients read values other than those they had written.
-var errWrongAnswers = errors.New("some queries returned wrong results")
+// errWrongResults means that clients read values other than those they had written.
+var errWrongResults = errors.New("some queries returned wrong results")
 
 // run executes a command line. Canceling ctx is not an error: the report then covers the run so
 // far.
@@ -58,12 +58,12 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	summary(out, res)
+	printSummary(out, res)
 	if err := o.write(res); err != nil {
 		return err
 	}
 	if res.Wrong > 0 {
-		return fmt.Errorf("%w: %d", errWrongAnswers, res.Wrong)
+		return fmt.Errorf("%w: %d", errWrongResults, res.Wrong)
 	}
 	return nil
 }
@@ -86,5 +86,5 @@ func (o *options) write(res load.Result) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(page(f, res), f.Close())
+	return errors.Join(writeHTMLReport(f, res), f.Close())
 }

@@ -39,10 +39,10 @@ td.t, th.t { text-align: left; } .bad { color: #c01515; font-weight: bold; }
 </body></html>
 `
 
-// page writes the report of a run as HTML.
-func page(w io.Writer, res load.Result) error {
+// writeHTMLReport writes the report of a run as HTML.
+func writeHTMLReport(w io.Writer, res load.Result) error {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"ms": func(v float64) string { return fmt.Sprintf("%.2f", v) }, "number": number,
+		"ms": func(v float64) string { return fmt.Sprintf("%.2f", v) }, "number": formatErrorNumber,
 	}).Parse(pageText)
 	if err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// summary prints the main results of a run.
-func summary(w io.Writer, res load.Result) {
+// printSummary prints the main results of a run.
+func printSummary(w io.Writer, res load.Result) {
 	fmt.Fprintf(w, "%d operations in %.1f s, %.0f per second; %d errors, %d wrong answers; %d of %d clients never served\n\n",
 		res.Operations, res.Seconds, res.PerSecond, res.Errors, res.Wrong, res.PerClient.Unserved, res.PerClient.Clients)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -29,15 +29,15 @@ func summary(w io.Writer, res load.Result) {
 		fmt.Fprintln(w, "\nerrors")
 	}
 	for _, f := range res.Failures {
-		fmt.Fprintf(w, "  %6dx %s %s (%s), first at %.1f s: %s\n", f.Count, f.Class, number(f.Number), f.Kind, f.First, f.Text)
+		fmt.Fprintf(w, "  %6dx %s %s (%s), first at %.1f s: %s\n", f.Count, f.Class, formatErrorNumber(f.Number), f.Kind, f.First, f.Text)
 	}
 	for _, x := range res.WrongOnes {
 		fmt.Fprintf(w, "  WRONG at %.1f s (%s): %s\n", x.At.Sub(res.Started).Seconds(), x.Kind, x.Text)
 	}
 }
 
-// number formats an error number, or returns "" for an error without one.
-func number(n int32) string {
+// formatErrorNumber formats an error number, or returns "" for an error without one.
+func formatErrorNumber(n int32) string {
 	if n == 0 {
 		return ""
 	}

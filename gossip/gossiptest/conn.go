@@ -24,9 +24,9 @@ type stream struct {
 	size   int
 	wake   chan struct{} // closed and replaced at every change
 	// readerGone and writerGone record which ends have called Close.
-	readerGone, writerGone bool
-	readBy, writeBy        time.Time
-	last                   time.Time // when the newest chunk arrives
+	readerGone, writerGone      bool
+	readDeadline, writeDeadline time.Time
+	last                        time.Time // when the newest chunk arrives
 }
 
 // chunk is data with its arrival time. Empty data marks the end of the stream.
@@ -84,7 +84,7 @@ func (s *stream) read(b []byte) (int, error) {
 		switch {
 		case s.readerGone:
 			return 0, net.ErrClosed
-		case past(s.readBy):
+		case past(s.readDeadline):
 			return 0, os.ErrDeadlineExceeded
 		case len(s.chunks) > 0 && !s.path.cut.Load():
 			c := &s.chunks[0]
@@ -102,12 +102,12 @@ func (s *stream) read(b []byte) (int, error) {
 			s.changed()
 			return n, nil
 		}
-		s.wait(arrives, s.readBy)
+		s.wait(arrives, s.readDeadline)
 	}
 }
 
 func (s *stream) write(b []byte) (int, error) {
-	delay := s.from.net.travel()
+	delay := s.from.net.randomDelay()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sent := 0
@@ -115,7 +115,7 @@ func (s *stream) write(b []byte) (int, error) {
 		switch {
 		case s.writerGone:
 			return sent, net.ErrClosed
-		case past(s.writeBy):
+		case past(s.writeDeadline):
 			return sent, os.ErrDeadlineExceeded
 		case s.readerGone && !s.path.cut.Load():
 			return sent, syscall.EPIPE
@@ -130,7 +130,7 @@ func (s *stream) write(b []byte) (int, error) {
 			b, sent = b[len(part):], sent+len(part)
 			continue
 		}
-		s.wait(s.writeBy)
+		s.wait(s.writeDeadline)
 	}
 }
 
@@ -181,7 +181,7 @@ func (c *conn) wrap(op string, err error) error {
 // EOF.
 func (c *conn) Close() error {
 	c.once.Do(func() {
-		delay := c.out.from.net.travel()
+		delay := c.out.from.net.randomDelay()
 		c.out.mu.Lock()
 		c.out.writerGone = true
 		c.out.append(chunk{}, delay)
@@ -209,7 +209,7 @@ func (c *conn) SetDeadline(t time.Time) error {
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.in.mu.Lock()
 	defer c.in.mu.Unlock()
-	c.in.readBy = t
+	c.in.readDeadline = t
 	c.in.changed()
 	return nil
 }
@@ -217,7 +217,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
-	c.out.writeBy = t
+	c.out.writeDeadline = t
 	c.out.changed()
 	return nil
 }

@@ -82,7 +82,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 func (h *Host) dial(ctx context.Context, to string, port int) (net.Conn, error) {
 	n := h.net
-	if d := 2 * n.travel(); d > 0 {
+	if d := 2 * n.randomDelay(); d > 0 {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -143,14 +143,14 @@ func (n *Network) pathOf(from, to string) *path {
 	return p
 }
 
-// travel returns a random one-way delay.
-func (n *Network) travel() time.Duration {
+// randomDelay returns a random one-way delay.
+func (n *Network) randomDelay() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.travelLocked()
+	return n.randomDelayLocked()
 }
 
-func (n *Network) travelLocked() time.Duration {
+func (n *Network) randomDelayLocked() time.Duration {
 	d := n.delay
 	if n.jitter > 0 {
 		d += rand.N(n.jitter)

@@ -39,7 +39,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	h.packetBytes.Add(int64(len(b)))
 	n.mu.Lock()
 	lost := n.isCut(route{h.ip, to}) || n.loss > 0 && rand.Float64() < n.loss
-	delay := n.travelLocked()
+	delay := n.randomDelayLocked()
 	n.mu.Unlock()
 	if lost {
 		return now, nil

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// perCause bounds the entries of each cause, so that a flood of one cannot displace the others.
-	perCause   = 100
-	maxMessage = 600 // characters
+	// maxEntriesPerCause bounds the entries of each cause, so that a flood of one cannot displace the others.
+	maxEntriesPerCause = 100
+	maxMessage         = 600 // characters
 	// Threshold is the number of errors in a minute at which a Source becomes a problem.
 	Threshold = 10
 )
@@ -54,7 +54,7 @@ func (l *Log) Add(now time.Time, k Key, message string) {
 	defer l.mu.Unlock()
 	l.count(now, k.Source)
 	if l.entries[k.Cause] == nil {
-		l.entries[k.Cause], _ = simplelru.NewLRU[Key, Entry](perCause, nil) // the size is valid
+		l.entries[k.Cause], _ = simplelru.NewLRU[Key, Entry](maxEntriesPerCause, nil) // the size is valid
 	}
 	e, _ := l.entries[k.Cause].Peek(k)
 	l.entries[k.Cause].Add(k, Entry{Key: k, Message: message, First: cmp.Or(e.First, now), Last: now, Count: e.Count + 1})

@@ -50,7 +50,7 @@ func TestFloodIsBoundedAndHidesNoOtherCause(t *testing.T) {
 		l.Add(start.Add(time.Duration(i)), Key{Source: Source{Cause: "no_route"}, Database: strconv.Itoa(i)}, "")
 	}
 	all := l.Entries(start)
-	if len(all) != perCause+1 || all[0].Database != "2500" || all[0].Recent != 2500 || len(all[1].Message) != maxMessage {
+	if len(all) != maxEntriesPerCause+1 || all[0].Database != "2500" || all[0].Recent != 2500 || len(all[1].Message) != maxMessage {
 		t.Errorf("%d entries: %+v", len(all), all[:2])
 	}
 }

@@ -55,7 +55,7 @@ var memory = []scenario{
 		}
 	}},
 	{"a restarted store is not believed", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(4))
 		was := s.store.Replid(s)
 		s.store.Restart(s, Kept)
@@ -79,7 +79,7 @@ var memory = []scenario{
 		}
 	}},
 	{"a store that was emptied", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Wipe(s)
 		for _, op := range every(s.epoch) {
 			s.do(op, limits.Empty)
@@ -95,14 +95,14 @@ var memory = []scenario{
 		}
 	}},
 	{"a store that came back empty", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Restart(s, Empty)
 		if r := s.do(limits.Hello{}, limits.Empty); r.Version != 0 {
 			s.Errorf("%+v", r)
 		}
 	}},
 	{"a store that came back older", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Save(s)
 		s.store.Restart(s, Kept)
 		second := s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
@@ -130,7 +130,7 @@ var memory = []scenario{
 		}
 	}},
 	{"calls of another epoch", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		for _, e := range []limits.Epoch{{}, {N: s.epoch.N, Tag: "x"}, {N: s.epoch.N - 1, Tag: s.epoch.Tag}, {N: s.epoch.N + 1, Tag: s.epoch.Tag}} {
 			for _, op := range every(e)[3:] {
 				if r := s.twice(op, limits.OtherEpoch); r.Epoch != s.epoch {

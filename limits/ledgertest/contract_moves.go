@@ -8,7 +8,7 @@ import (
 
 var moving = []scenario{
 	{"a loan becomes the borrower's own", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(8))
 		has, had := s.held(a), s.held(b)
 		op := s.newSync(a, limits.Item{Bucket: db, Demand: 8, Moves: []limits.Move{{Loan: "l1", To: b, N: 2}, {Loan: "l2", To: b, N: 1}}})
@@ -29,7 +29,7 @@ var moving = []scenario{
 		}
 	}},
 	{"loans that stay loans", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(8))
 		r := s.sync(a, limits.Item{Bucket: db, Demand: 8, Moves: []limits.Move{
 			{Loan: "self", To: a, N: 1},
@@ -51,7 +51,7 @@ var moving = []scenario{
 		}
 	}},
 	{"moved to a session that had no share", func(s *scene) {
-		s.with(10, b)
+		s.beginWith(10, b)
 		s.do(limits.Join{Epoch: s.epoch, Session: a, Config: config}, limits.OK)
 		s.settle(a, b)
 		s.sync(b, wants(3))
@@ -64,7 +64,7 @@ var moving = []scenario{
 // slots and the booked sessions are known only from witness reports.
 func (s *scene) recovered(own limits.Counts, booked ...limits.Session) {
 	s.Helper()
-	s.with(10, append([]limits.Session{a}, booked...)...)
+	s.beginWith(10, append([]limits.Session{a}, booked...)...)
 	s.store.Restart(s, Kept)
 	s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config, Members: []limits.Session{a}}, limits.OK).Epoch
 	s.reassert(a, limits.Counts{db: 2}, limits.OK)

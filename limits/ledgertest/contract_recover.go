@@ -4,7 +4,7 @@ import "sluice.internal/sluice.git/limits"
 
 var recovering = []scenario{
 	{"the ledger opens when all have come", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.store.Restart(s, Empty)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config, Members: []limits.Session{a, b}}, limits.OK).Epoch
 		r := s.reassert(a, limits.Counts{db: 6}, limits.OK)
@@ -23,7 +23,7 @@ var recovering = []scenario{
 		}
 	}},
 	{"it does not open by the word of a session that does not know all", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Restart(s, Empty)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		if r := s.reassert(a, nil, limits.OK); r.Open {
@@ -39,7 +39,7 @@ var recovering = []scenario{
 		}
 	}},
 	{"reassert comes twice, late, or from elsewhere", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		op := limits.Reassert{Epoch: s.epoch, Session: a, Config: config, Seq: 50, Owned: limits.Counts{db: 2}}
@@ -55,7 +55,7 @@ var recovering = []scenario{
 		s.twice(late, limits.Stale)
 	}},
 	{"reassert in an open ledger", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.reassert(a, limits.Counts{db: 2}, limits.Stale)
 		s.reassert(stranger, limits.Counts{db: 2}, limits.NoSession)
 	}},
@@ -70,7 +70,7 @@ var recovering = []scenario{
 		}
 	}},
 	{"close needs everybody accounted for", func(s *scene) {
-		s.with(10, a, b, c)
+		s.beginWith(10, a, b, c)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		s.reassert(a, limits.Counts{db: 2}, limits.OK)
@@ -98,7 +98,7 @@ var recovering = []scenario{
 
 var ending = []scenario{
 	{"leave", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(5))
 		r := s.twice(limits.Leave{Session: a}, limits.OK)
 		if r.Version != 5 {
@@ -111,7 +111,7 @@ var ending = []scenario{
 		}
 	}},
 	{"reap with the consent of a quorum", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(b, wants(5))
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
 		yes := func(boots ...string) map[string]limits.Consent {
@@ -136,7 +136,7 @@ var ending = []scenario{
 		s.do(s.newSync(b), limits.NoSession)
 	}},
 	{"reap with the consent of witnesses that were restarted long ago", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
 		op := limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2, Consents: map[string]limits.Consent{"w1": {Boot: "new", Old: true}, "w9": {Boot: "x", Old: true}}}
 		s.twice(op, limits.Refused) // b never pinned w9
@@ -144,7 +144,7 @@ var ending = []scenario{
 		s.twice(op, limits.OK)
 	}},
 	{"reap of who counts on no witnesses", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		op := s.newSync(b)
 		op.Pins = map[string]string{"w1": "boot1"}
 		s.do(op, limits.OK)
@@ -161,7 +161,7 @@ var ending = []scenario{
 		s.twice(op, limits.OK)
 	}},
 	{"no reap while recovering", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		s.reassert(a, nil, limits.OK)
@@ -171,7 +171,7 @@ var ending = []scenario{
 
 var declaring = []scenario{
 	{"the limit changes when all say so", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		no := uint64(0)
 		declare := func(m limits.Session, n int, change bool) limits.Share {
 			no++
@@ -188,7 +188,7 @@ var declaring = []scenario{
 		}
 	}},
 	{"a declaration that comes late is not heard", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.do(limits.Declare{Epoch: s.epoch, Session: a, No: 5, Declared: limits.Counts{db: 12}, Change: true}, limits.OK)
 		r := s.twice(limits.Declare{Epoch: s.epoch, Session: a, No: 4, Declared: limits.Counts{db: 3, "new": 3}, Change: true}, limits.OK)
 		if r.Buckets[db].Limit != (limits.Limit{Max: 12, Ver: 2}) || len(r.Buckets) != 1 {
@@ -200,7 +200,7 @@ var declaring = []scenario{
 		}
 	}},
 	{"a bucket that nobody serves leaves the ledger with its last slot", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(4))
 		no := uint64(0)
 		drops := func(m limits.Session) bool {
@@ -229,7 +229,7 @@ var declaring = []scenario{
 		}
 	}},
 	{"a bucket leaves with who served it", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.do(limits.Join{Epoch: s.epoch, Session: b, Config: config, Declared: limits.Counts{other: 4}}, limits.OK)
 		s.sync(b)
 		s.do(limits.Leave{Session: a}, limits.OK)
@@ -239,7 +239,7 @@ var declaring = []scenario{
 		}
 	}},
 	{"a bucket stays while a node could bring its old limit back", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		old := s.newSync(b)
 		old.Forgets = false
 		s.do(old, limits.OK)
@@ -264,13 +264,13 @@ var declaring = []scenario{
 		}
 	}},
 	{"an answer about a bucket where a session has no share", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.do(limits.Join{Epoch: s.epoch, Session: b, Config: config, Declared: limits.Counts{other: 4}}, limits.OK)
 		r := s.do(limits.Join{Epoch: s.epoch, Session: b, Config: config, Declared: limits.Counts{db: 10}}, limits.OK)
 		s.wantShare(r, limits.Share{Limit: limits.Limit{Max: 10, Ver: 1}, Free: 10})
 	}},
 	{"declare of no session", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.twice(limits.Declare{Epoch: s.epoch, Session: stranger, Declared: limits.Counts{db: 1}, Change: true}, limits.NoSession)
 	}},
 	{"names that are not easy", func(s *scene) {

@@ -24,7 +24,7 @@ var joining = []scenario{
 		}
 	}},
 	{"a late join is not a reassert", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config, Members: []limits.Session{a}}, limits.OK).Epoch
 		s.twice(limits.Join{Epoch: s.epoch, Session: a, Config: config}, limits.Refused)
@@ -40,11 +40,11 @@ var joining = []scenario{
 
 var syncing = []scenario{
 	{"sync of no session", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		s.twice(s.newSync(stranger, wants(1)), limits.NoSession)
 	}},
 	{"sync grants and takes back", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		if r := s.twice(s.newSync(a, wants(4)), limits.OK); !r.Clear || r.Buckets[db].Held != 10 { // the only session gets all slots in advance
 			s.Errorf("%+v", r)
 		}
@@ -56,20 +56,20 @@ var syncing = []scenario{
 		s.wantShare(r, limits.Share{Held: 10, Limit: limits.Limit{Max: 10, Ver: 1}})
 	}},
 	{"sync of a bucket nobody declared", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		if r := s.sync(a, limits.Item{Bucket: "none", Demand: 3}); len(r.Buckets) > 0 {
 			s.Errorf("%+v", r.Buckets)
 		}
 	}},
 	{"sync of a bucket twice", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		r := s.sync(a, wants(8), limits.Item{Bucket: db, Return: 2})
 		if r.Buckets[db].Held != 6 {
 			s.Errorf("%+v", r.Buckets)
 		}
 	}},
 	{"a sync that comes again gets its answer again", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		op := s.newSync(a, limits.Item{Bucket: db, Return: 1, Demand: 9})
 		first := s.do(op, limits.OK)
 		s.sync(b, wants(9))
@@ -82,7 +82,7 @@ var syncing = []scenario{
 		}
 	}},
 	{"an overtaken sync is stale", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		op := s.newSync(a, limits.Item{Bucket: db, Return: 5})
 		s.do(op, limits.OK)
 		s.sync(a, wants(10))
@@ -90,7 +90,7 @@ var syncing = []scenario{
 		s.wantHeld(map[limits.Session]int{a: 10})
 	}},
 	{"no grants before all know of the session", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.join(c, 10)
 		if r := s.sync(c, wants(3)); r.Clear || r.Buckets[db].Held != 0 {
 			s.Errorf("%+v", r)
@@ -115,11 +115,11 @@ var syncing = []scenario{
 			func(op *limits.Sync) { op.Seq++ },      // the session has had a reply that the store has lost
 			func(op *limits.Sync) { op.Ack = 1000 }, // the session has a later member list
 		} {
-			s.with(10, a, b)
+			s.beginWith(10, a, b)
 			s.sync(a, wants(9))
 			op := s.newSync(a, wants(9))
 			later(&op)
-			s.changing(op, limits.Discont)
+			s.doAllowingChange(op, limits.Discont)
 			s.do(s.newSync(b), limits.Discont)
 			s.do(limits.Join{Epoch: s.epoch, Session: c, Config: config}, limits.Discont)
 			r := s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config, Members: []limits.Session{a, b}}, limits.OK)
@@ -136,16 +136,16 @@ var syncing = []scenario{
 		}
 	}},
 	{"a session that joined before the store was set back", func(s *scene) {
-		s.with(10, a)
+		s.beginWith(10, a)
 		op := s.newSync(b)
 		op.Ack++
-		s.changing(op, limits.Discont)
+		s.doAllowingChange(op, limits.Discont)
 	}},
 }
 
 var sharing = []scenario{
 	{"equal shares of what all want", func(s *scene) {
-		s.with(10, a, b, c)
+		s.beginWith(10, a, b, c)
 		s.sync(a, wants(10))
 		s.sync(b, wants(10))
 		s.sync(c, wants(10))
@@ -157,7 +157,7 @@ var sharing = []scenario{
 		}
 	}},
 	{"a session with too much owes it, and is named to others", func(s *scene) {
-		s.with(9, a, b)
+		s.beginWith(9, a, b)
 		s.sync(a, wants(9))
 		r := s.sync(b, wants(9))
 		s.wantShare(r, limits.Share{Limit: limits.Limit{Max: 9, Ver: 1}, Unmet: 4, Peers: []limits.Session{a}})
@@ -169,7 +169,7 @@ var sharing = []scenario{
 		s.wantShare(r, limits.Share{Held: 4, Limit: limits.Limit{Max: 9, Ver: 1}})
 	}},
 	{"the rest goes to the session that has waited longest", func(s *scene) {
-		s.with(10, a, b, c)
+		s.beginWith(10, a, b, c)
 		ages := map[limits.Session]int64{a: 5, b: 9, c: 7}
 		s.sync(a, wants(10))
 		for _, m := range []limits.Session{b, c, a} {
@@ -182,7 +182,7 @@ var sharing = []scenario{
 	}},
 	{"at most three peers, those with most first", func(s *scene) {
 		names := []limits.Session{"p1#/1", "p2#/1", "p3#/1", "p4#/1", "p5#/1"}
-		s.with(20, names...)
+		s.beginWith(20, names...)
 		for i, n := range []int{1, 3, 3, 6} {
 			s.sync(names[i], limits.Item{Bucket: db, Return: 20})
 			s.sync(names[i], limits.Item{Bucket: db, Demand: n})
@@ -197,7 +197,7 @@ var sharing = []scenario{
 		}
 	}},
 	{"ahead of need, less as the free slots do", func(s *scene) {
-		s.with(100, a, b)
+		s.beginWith(100, a, b)
 		s.sync(a, limits.Item{Bucket: db, Return: 100})
 		r := s.sync(b, limits.Item{Bucket: db, Return: 100, Demand: 2, Ahead: 60})
 		if got := r.Buckets[db].Held; got < 50 || got > 75 {
@@ -205,7 +205,7 @@ var sharing = []scenario{
 		}
 	}},
 	{"a limit that was lowered", func(s *scene) {
-		s.with(10, a, b)
+		s.beginWith(10, a, b)
 		s.sync(a, wants(5))
 		s.sync(b, wants(5))
 		s.do(limits.Declare{Epoch: s.epoch, Session: a, No: 1, Declared: limits.Counts{db: 4}, Change: true}, limits.OK)

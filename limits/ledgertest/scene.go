@@ -60,8 +60,8 @@ func (s *scene) do(op limits.Op, want limits.Status) limits.Reply {
 	return r
 }
 
-// changing executes op and checks its status, but allows the ledger to change.
-func (s *scene) changing(op limits.Op, want limits.Status) {
+// doAllowingChange executes op and checks its status, but allows the ledger to change.
+func (s *scene) doAllowingChange(op limits.Op, want limits.Status) {
 	s.Helper()
 	if r := s.store.Do(s, op); r.Status != want {
 		s.Fatalf("%T ended with %q, want %q: %+v", op, r.Status, want, r)
@@ -101,9 +101,9 @@ func (s *scene) begin() {
 	s.epoch = s.do(limits.Recover{Replid: s.store.Replid(s), Tag: "t1", Config: config, Open: true}, limits.OK).Epoch
 }
 
-// with creates an open ledger in which all members have joined, have declared the same
+// beginWith creates an open ledger in which all members have joined, have declared the same
 // limit, and are eligible for grants.
-func (s *scene) with(most int, members ...limits.Session) {
+func (s *scene) beginWith(most int, members ...limits.Session) {
 	s.Helper()
 	s.begin()
 	for _, m := range members {

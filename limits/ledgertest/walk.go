@@ -30,16 +30,16 @@ func Lockstep(t testing.TB, store Store, seed uint64, steps int) map[limits.Stat
 
 type walk struct {
 	testing.TB
-	seed     uint64
-	rnd      *rand.Rand
-	store    Store
-	memory   *Memory
-	sessions []*walker
-	now      limits.Reply // the latest reply
-	list     limits.Reply
-	past     []limits.Op
-	tags     int
-	seen     map[limits.Status]int
+	seed      uint64
+	rnd       *rand.Rand
+	store     Store
+	memory    *Memory
+	sessions  []*walker
+	lastReply limits.Reply // the latest reply
+	list      limits.Reply
+	past      []limits.Op
+	tags      int
+	seen      map[limits.Status]int
 }
 
 // walker is the node-side state of a session.
@@ -55,9 +55,9 @@ type walker struct {
 }
 
 var (
-	oddNames   = []string{"", "1", "a\"b\\", "x\n,\"y\",", "ü/", "\x00", "<&>\u2028", "n0"}
-	walkPlaces = []string{"db", "db2", "1", "", "q\"\n]", "ß", "meta"}
-	witnesses  = []string{"w1", "w2", "w3"}
+	oddNames    = []string{"", "1", "a\"b\\", "x\n,\"y\",", "ü/", "\x00", "<&>\u2028", "n0"}
+	walkBuckets = []string{"db", "db2", "1", "", "q\"\n]", "ß", "meta"}
+	witnesses   = []string{"w1", "w2", "w3"}
 )
 
 func (w *walk) sessionName(i int) limits.Session {
@@ -71,7 +71,7 @@ func (w *walk) chance(p float64) bool { return w.rnd.Float64() < p }
 
 func (w *walk) one() *walker { return w.sessions[w.rnd.IntN(len(w.sessions))] }
 
-func (w *walk) bucket() string { return walkPlaces[w.rnd.IntN(len(walkPlaces))] }
+func (w *walk) bucket() string { return walkBuckets[w.rnd.IntN(len(walkBuckets))] }
 
 // amount returns a number that is usually small, and occasionally negative or huge.
 func (w *walk) amount() int {
@@ -100,10 +100,10 @@ func (w *walk) step() {
 		op = w.corrupt(op)
 	}
 	w.past = append(w.past, op)
-	before := w.now.Version
+	before := w.lastReply.Version
 	r := w.send(op)
-	s.count(op, r, before)
-	s.heard(r)
+	s.updateSeq(op, r, before)
+	s.applyReply(r)
 }
 
 // injectFault snapshots, wipes or restarts the store.
@@ -130,15 +130,15 @@ func (w *walk) send(op limits.Op) limits.Reply {
 		w.Fatalf("seed %d: %T %+v answered\n%s, want\n%s", w.seed, op, op, g, m)
 	}
 	w.seen[got.Status]++
-	w.now = got
+	w.lastReply = got
 	if got.Sessions != nil {
 		w.list = got
 	}
 	return got
 }
 
-// heard applies a reply as a node would.
-func (s *walker) heard(r limits.Reply) {
+// applyReply applies a reply as a node would.
+func (s *walker) applyReply(r limits.Reply) {
 	if r.Status != limits.OK {
 		return
 	}
@@ -151,9 +151,9 @@ func (s *walker) heard(r limits.Reply) {
 	}
 }
 
-// count maintains the sequence number as a node does: a rejected number is reused, and
+// updateSeq maintains the sequence number as a node does: a rejected number is reused, and
 // a new session starts from the first.
-func (s *walker) count(op limits.Op, r limits.Reply, before uint64) {
+func (s *walker) updateSeq(op limits.Op, r limits.Reply, before uint64) {
 	switch op.(type) {
 	case limits.Join:
 		if r.Status == limits.OK && r.Version > before {
@@ -173,13 +173,13 @@ func (s *walker) count(op limits.Op, r limits.Reply, before uint64) {
 // next returns a plausible next op for s.
 func (w *walk) next(s *walker) limits.Op {
 	switch {
-	case w.now.Status == limits.Empty || w.now.Status == limits.Discont || w.now.Epoch.N == 0:
+	case w.lastReply.Status == limits.Empty || w.lastReply.Status == limits.Discont || w.lastReply.Epoch.N == 0:
 		if w.chance(0.5) {
 			return w.recover(s)
 		}
-	case s.epoch != w.now.Epoch && s.epoch.N > 0 && !w.now.Open && w.chance(0.7):
+	case s.epoch != w.lastReply.Epoch && s.epoch.N > 0 && !w.lastReply.Open && w.chance(0.7):
 		return w.reassert(s)
-	case s.epoch != w.now.Epoch && w.chance(0.7):
+	case s.epoch != w.lastReply.Epoch && w.chance(0.7):
 		return w.join(s)
 	}
 	switch k := w.rnd.IntN(100); {
@@ -224,7 +224,7 @@ func (w *walk) config() string {
 }
 
 func (w *walk) join(s *walker) limits.Op {
-	s.epoch, s.declared = w.now.Epoch, w.declarations()
+	s.epoch, s.declared = w.lastReply.Epoch, w.declarations()
 	s.own, s.limits, s.version, s.members = limits.Counts{}, map[string]limits.Limit{}, 0, nil
 	return limits.Join{Epoch: s.epoch, Session: s.name, Config: w.config(), Declared: s.declared}
 }
@@ -260,7 +260,7 @@ func (w *walk) sync(s *walker) limits.Op {
 }
 
 func (w *walk) reassert(s *walker) limits.Op {
-	s.epoch = w.now.Epoch
+	s.epoch = w.lastReply.Epoch
 	s.seq++
 	op := limits.Reassert{
 		Epoch: s.epoch, Session: s.name, Config: w.config(), Seq: s.seq, Pins: w.pins(), Owned: maps.Clone(s.own), Declared: s.declared,
@@ -282,7 +282,7 @@ func (w *walk) recover(s *walker) limits.Op {
 	case w.chance(0.1):
 		op.Replid = "elsewhere"
 	case w.chance(0.3):
-		op.Have = w.now.Epoch
+		op.Have = w.lastReply.Epoch
 	}
 	return op
 }
@@ -295,7 +295,7 @@ func (w *walk) declare(s *walker) limits.Op {
 
 func (w *walk) reap() limits.Op {
 	s := w.one().name
-	op := limits.Reap{Epoch: w.now.Epoch, Session: s, Renewals: w.list.Sessions[s].Renewals, Quorum: w.rnd.IntN(3), Consents: map[string]limits.Consent{}}
+	op := limits.Reap{Epoch: w.lastReply.Epoch, Session: s, Renewals: w.list.Sessions[s].Renewals, Quorum: w.rnd.IntN(3), Consents: map[string]limits.Consent{}}
 	for _, name := range witnesses {
 		boot := w.list.Sessions[s].Pins[name]
 		if boot == "" || w.chance(0.2) {
@@ -309,7 +309,7 @@ func (w *walk) reap() limits.Op {
 }
 
 func (w *walk) closing() limits.Op {
-	op := limits.Close{Epoch: w.now.Epoch, Booked: map[limits.Session]limits.Counts{}}
+	op := limits.Close{Epoch: w.lastReply.Epoch, Booked: map[limits.Session]limits.Counts{}}
 	for _, s := range w.sessions {
 		switch {
 		case w.chance(0.3):
@@ -323,7 +323,7 @@ func (w *walk) closing() limits.Op {
 
 // corrupt makes an op invalid in a way that no node would.
 func (w *walk) corrupt(op limits.Op) limits.Op {
-	epoch := []limits.Epoch{{}, {N: w.now.Epoch.N, Tag: "twisted"}, {N: w.now.Epoch.N + 1, Tag: w.now.Epoch.Tag}, {N: 1 << 49}}[w.rnd.IntN(4)]
+	epoch := []limits.Epoch{{}, {N: w.lastReply.Epoch.N, Tag: "twisted"}, {N: w.lastReply.Epoch.N + 1, Tag: w.lastReply.Epoch.Tag}, {N: 1 << 49}}[w.rnd.IntN(4)]
 	switch o := op.(type) {
 	case limits.Sync:
 		o.Items = slices.Clone(o.Items)

@@ -48,9 +48,9 @@ func items(n, demand int) []limits.Item {
 	return out
 }
 
-// inRedis reports the time that Redis itself measures for the scripts, and for the INFO
+// reportRedisTime reports the time that Redis itself measures for the scripts, and for the INFO
 // command that each script calls.
-func inRedis(b *testing.B, s *store) {
+func reportRedisTime(b *testing.B, s *store) {
 	b.Helper()
 	text, err := s.client.Info(b.Context(), "commandstats").Result()
 	if err != nil {
@@ -73,7 +73,7 @@ func inRedis(b *testing.B, s *store) {
 // benchmark measures multi-bucket Syncs, sent by each session in turn with constantly
 // changing demand. In the tight case, the total demand exceeds the limit.
 func benchmark(b *testing.B, buckets int) {
-	s := installed(b)
+	s := startInstalled(b)
 	for _, sessions := range []int{3, 100} {
 		for _, tight := range []bool{false, true} {
 			b.Run(fmt.Sprintf("sessions=%d/tight=%v", sessions, tight), func(b *testing.B) {
@@ -92,7 +92,7 @@ func benchmark(b *testing.B, buckets int) {
 						Epoch: e, Session: sessionName(n % sessions), Seq: uint64(4 + n/sessions), Ack: version, Pins: benchPins, Items: items(buckets, demand+n%3),
 					})
 				}
-				inRedis(b, st)
+				reportRedisTime(b, st)
 			})
 		}
 	}

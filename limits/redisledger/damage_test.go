@@ -10,10 +10,10 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// both runs a test on an embedded Redis and on an installed one.
-func both(t *testing.T, test func(t *testing.T, s *server)) {
-	t.Run("embedded", func(t *testing.T) { test(t, embedded(t)) })
-	t.Run("redis-server", func(t *testing.T) { test(t, installed(t)) })
+// onBothServers runs a test on an embedded Redis and on an installed one.
+func onBothServers(t *testing.T, test func(t *testing.T, s *server)) {
+	t.Run("embedded", func(t *testing.T) { test(t, startEmbedded(t)) })
+	t.Run("redis-server", func(t *testing.T) { test(t, startInstalled(t)) })
 }
 
 // everyOp returns one op of each kind, as a session that has joined would send it.
@@ -34,7 +34,7 @@ func everyOp(e limits.Epoch, replid string) []limits.Op {
 }
 
 func TestKeyOfAnotherType(t *testing.T) {
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
 		if err := s.client.Set(t.Context(), st.key, "mine", 0).Err(); err != nil {
 			t.Fatal(err)
@@ -62,7 +62,7 @@ func ready(t *testing.T, st *store) limits.Epoch {
 }
 
 func TestLedgerOfAnotherVersion(t *testing.T) {
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
 		e := ready(t, st)
 		newer := `{"format":2,"what":["is",{"this":"?"}]}`
@@ -96,7 +96,7 @@ func unchanged(t *testing.T, st *store, before map[string]string) {
 
 func TestDamagedFields(t *testing.T) {
 	texts := []string{"", "x", "[", "{", "7", "null", `"text"`, "{}", "[1]", `[1,2,3,4,5,6,7]`, `{"format":1}`, "\x00\xff", `[5,1` + "\n" + `,"a","many",0,0,0` + "\n]", `{"seq":"1"}`, `{"seq":{}}`, `[{"a":1}]`, strings.Repeat("[", 2000)}
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		texts := texts
 		if s.slow {
 			texts = texts[:4]
@@ -139,7 +139,7 @@ func TestDamagedFields(t *testing.T) {
 }
 
 func TestDamageIsNamed(t *testing.T) {
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
 		e := ready(t, st)
 		for _, c := range []struct {
@@ -174,7 +174,7 @@ func TestDamageIsNamed(t *testing.T) {
 // A hash without its "meta" field is an empty ledger, and the next ledger inherits none
 // of its data.
 func TestHeadIsGone(t *testing.T) {
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
 		e := ready(t, st)
 		if err := s.client.HDel(t.Context(), st.key, "meta").Err(); err != nil {
@@ -197,7 +197,7 @@ func TestHeadIsGone(t *testing.T) {
 }
 
 func TestScriptsAreForgotten(t *testing.T) {
-	both(t, func(t *testing.T, s *server) {
+	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
 		for range 3 {
 			if err := s.client.ScriptFlush(t.Context()).Err(); err != nil {
@@ -211,7 +211,7 @@ func TestScriptsAreForgotten(t *testing.T) {
 }
 
 func TestManyBucketsAndSessions(t *testing.T) {
-	s := installed(t)
+	s := startInstalled(t)
 	st := s.open(t, "f")
 	e := st.Do(t, limits.Recover{Replid: st.replid, Tag: "t1", Open: true}).Epoch
 	declared := limits.Counts{}
@@ -243,7 +243,7 @@ func TestNoAnswer(t *testing.T) {
 	if _, err := l.Do(t.Context(), limits.Hello{}); err == nil {
 		t.Error("an answer from nobody")
 	}
-	s := embedded(t)
+	s := startEmbedded(t)
 	quick, err := Open(Config{Addrs: []string{s.addr}, Key: Key("f"), Observe: func(op, st string, _ time.Duration) { status = append(status, op+" "+st) }})
 	if err != nil {
 		t.Fatal(err)
@@ -263,7 +263,7 @@ func TestNoAnswer(t *testing.T) {
 }
 
 func TestNumbersOutOfRange(t *testing.T) {
-	s := embedded(t)
+	s := startEmbedded(t)
 	st := s.open(t, "f")
 	e := ready(t, st)
 	for _, op := range []limits.Op{

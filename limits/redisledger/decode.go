@@ -20,8 +20,8 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("the ledger in Redis has format %s, but this version supports format %s", e.Found, e.Known)
 }
 
-// answer is a script's result: a reply or a fault.
-type answer struct {
+// scriptResult is a script's result: a reply or a fault.
+type scriptResult struct {
 	limits.Reply
 	Fault  string `json:"fault"`
 	Detail string `json:"detail"`
@@ -30,7 +30,7 @@ type answer struct {
 }
 
 func decode(text []byte) (limits.Reply, error) {
-	var a answer
+	var a scriptResult
 	if err := json.Unmarshal(text, &a); err != nil {
 		return limits.Reply{}, fmt.Errorf("%w: reply: %w", ErrData, err)
 	}

@@ -40,8 +40,8 @@ func follow(t *testing.T, replica, master *server) {
 	eventually(t, "the replica has everything", func() bool { return replica.client.Exists(t.Context(), Key("f")).Val() == 1 })
 }
 
-// soon polls until the new master replies, and logs how long that took.
-func soon(t *testing.T, l *Ledger, before limits.Reply) {
+// expectNewMaster polls until the new master replies, and logs how long that took.
+func expectNewMaster(t *testing.T, l *Ledger, before limits.Reply) {
 	t.Helper()
 	began := time.Now()
 	var last error
@@ -61,9 +61,9 @@ func soon(t *testing.T, l *Ledger, before limits.Reply) {
 // open. Its replies are not trusted, for reads or for writes, and the client finds the
 // new master on its own.
 func TestFailoverBehindAnAddress(t *testing.T) {
-	old, next := installed(t), installed(t)
+	old, next := startInstalled(t), startInstalled(t)
 	v := newVirtualAddress(t, old.addr)
-	l := works(t, Config{Addrs: []string{v.addr}, Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{v.addr}, Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestFailoverBehindAnAddress(t *testing.T) {
 		}
 	}
 	v.to.Store(next.addr)
-	soon(t, l, before)
+	expectNewMaster(t, l, before)
 }
 
 // After a cluster's master dies, calls resume as soon as a replica has taken over its hash slots.
@@ -88,8 +88,8 @@ func TestClusterFailover(t *testing.T) {
 		t.Skip("a failover takes seconds")
 	}
 	masterBus, replicaBus := portOf(freeAddr(t)), portOf(freeAddr(t))
-	master := installed(t, "--cluster-enabled", "yes", "--cluster-port", masterBus)
-	replica := installed(t, "--cluster-enabled", "yes", "--cluster-port", replicaBus)
+	master := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", masterBus)
+	replica := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", replicaBus)
 	if err := master.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestClusterFailover(t *testing.T) {
 		return strings.Contains(master.client.Do(t.Context(), "CLUSTER", "INFO").String(), "cluster_state:ok") &&
 			strings.Contains(replica.client.Info(t.Context(), "replication").Val(), "master_link_status:up")
 	})
-	l := works(t, Config{Addrs: []string{master.addr, replica.addr}, Cluster: true, Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{master.addr, replica.addr}, Cluster: true, Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestClusterFailover(t *testing.T) {
 	})
 	master.stop()
 	eventually(t, "the replica takes over", func() bool { return replica.client.Do(t.Context(), "CLUSTER", "FAILOVER", "TAKEOVER").Err() == nil })
-	soon(t, l, before)
+	expectNewMaster(t, l, before)
 }
 
 func portOf(addr string) string {
@@ -125,8 +125,8 @@ func portOf(addr string) string {
 
 // A temporary refusal is reported with the server's own message.
 func TestRefusalsOfTheServer(t *testing.T) {
-	s := installed(t)
-	l := works(t, Config{Addrs: []string{s.addr}, Key: Key("f")})
+	s := startInstalled(t)
+	l := expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Key: Key("f")})
 	if err := s.client.Do(t.Context(), "CONFIG", "SET", "min-replicas-to-write", 1).Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 // A password is changed in Redis and then in the client. A password that Redis rejects is not adopted.
 func TestAnotherPassword(t *testing.T) {
-	s := installed(t)
+	s := startInstalled(t)
 	acl := func(args ...any) {
 		t.Helper()
 		if err := s.client.Do(t.Context(), args...).Err(); err != nil {
@@ -17,7 +17,7 @@ func TestAnotherPassword(t *testing.T) {
 		}
 	}
 	acl("ACL", "SETUSER", "ledger", "on", ">old", "~*", "+@all")
-	l := works(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "old", Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "old", Key: Key("f")})
 	if err := l.LogIn(t.Context(), "ledger", "wrong"); err == nil || !strings.Contains(err.Error(), "WRONGPASS") {
 		t.Errorf("a wrong one: %v", err)
 	}

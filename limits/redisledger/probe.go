@@ -44,7 +44,7 @@ func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
 	}
 	steps := []step{
 		{"connect, log in and run a script", p.connects},
-		{"commands: " + strings.Join(needed, ", "), p.commands},
+		{"commands: " + strings.Join(requiredCommands, ", "), p.commands},
 		{"ledger scripts", p.scripts},
 		{"response time", p.latency},
 		{"eviction policy", p.eviction},
@@ -77,8 +77,8 @@ func (p *prober) eval(script string) *redis.Cmd {
 
 func (p *prober) connects() (string, error) { return "", p.eval("return 1").Err() }
 
-// needed are the commands that scripts call.
-var needed = []string{"HSET", "HGET", "HMGET", "HKEYS", "HDEL", "INFO"}
+// requiredCommands are the commands that scripts call.
+var requiredCommands = []string{"HSET", "HGET", "HMGET", "HKEYS", "HDEL", "INFO"}
 
 // commands tries every needed command, so that one error lists all that are refused.
 // The HDEL removes the key.

@@ -11,10 +11,10 @@ var rights = []any{"~sluice:*", "+eval", "+evalsha", "+hget", "+hmget", "+hset",
 
 func TestProbe(t *testing.T) {
 	t.Run("embedded", func(t *testing.T) {
-		s := embedded(t)
-		finds(t, s, Config{}, "", "")
+		s := startEmbedded(t)
+		expectFindings(t, s, Config{}, "", "")
 	})
-	s := installed(t)
+	s := startInstalled(t)
 	user := func(t *testing.T, rights ...any) Config {
 		t.Helper()
 		if err := s.client.Do(t.Context(), append([]any{"ACL", "SETUSER", "ledger", "reset", "on", ">secret"}, rights...)...).Err(); err != nil {
@@ -29,28 +29,28 @@ func TestProbe(t *testing.T) {
 		}
 		t.Cleanup(func() { s.client.ConfigSet(t.Context(), name, back) })
 	}
-	t.Run("all rights", func(t *testing.T) { finds(t, s, user(t, rights...), "", "") })
+	t.Run("all rights", func(t *testing.T) { expectFindings(t, s, user(t, rights...), "", "") })
 	t.Run("two commands are missing", func(t *testing.T) {
 		c := user(t, append(rights[:len(rights):len(rights)], "-hkeys", "-info")...)
-		finds(t, s, c, "", "refused: HKEYS", "INFO (")
+		expectFindings(t, s, c, "", "refused: HKEYS", "INFO (")
 	})
-	t.Run("no scripts", func(t *testing.T) { finds(t, s, user(t, "~sluice:*", "+hget"), "", "NOPERM") })
+	t.Run("no scripts", func(t *testing.T) { expectFindings(t, s, user(t, "~sluice:*", "+hget"), "", "NOPERM") })
 	t.Run("wrong password", func(t *testing.T) {
 		c := user(t, rights...)
 		c.Password = "other"
-		finds(t, s, c, "", "WRONGPASS")
+		expectFindings(t, s, c, "", "WRONGPASS")
 	})
 	t.Run("eviction", func(t *testing.T) {
 		set(t, "maxmemory-policy", "allkeys-lru", "noeviction")
-		finds(t, s, Config{}, "maxmemory-policy is allkeys-lru", "")
+		expectFindings(t, s, Config{}, "maxmemory-policy is allkeys-lru", "")
 	})
 	t.Run("replica without a minimum", func(t *testing.T) {
 		host, port, _ := strings.Cut(s.addr, ":")
-		installed(t, "--replicaof", host+" "+port)
+		startInstalled(t, "--replicaof", host+" "+port)
 		eventually(t, "the replica is there", func() bool {
 			return strings.Contains(s.client.Info(t.Context(), "replication").Val(), "connected_slaves:1")
 		})
-		finds(t, s, Config{}, "min-replicas-to-write is 0", "")
+		expectFindings(t, s, Config{}, "min-replicas-to-write is 0", "")
 	})
 	t.Run("idle connections are ended", func(t *testing.T) {
 		set(t, "timeout", "1", "0")
@@ -70,8 +70,8 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// finds probes s, and expects the given warning and error substrings. An empty string expects none.
-func finds(t *testing.T, s *server, c Config, warning string, fault ...string) {
+// expectFindings probes s, and expects the given warning and error substrings. An empty string expects none.
+func expectFindings(t *testing.T, s *server, c Config, warning string, fault ...string) {
 	t.Helper()
 	c.Addrs, c.Key = []string{s.addr}, Key("f")
 	warnings, faults := "", ""

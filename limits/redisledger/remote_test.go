@@ -23,8 +23,8 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// works opens c and expects an empty ledger.
-func works(t *testing.T, c Config) *Ledger {
+// expectEmptyLedger opens c and expects an empty ledger.
+func expectEmptyLedger(t *testing.T, c Config) *Ledger {
 	t.Helper()
 	l, err := Open(c)
 	if err != nil {
@@ -44,7 +44,7 @@ func works(t *testing.T, c Config) *Ledger {
 
 // The permissions in the package comment are sufficient, and all are necessary.
 func TestUserWithFewRights(t *testing.T) {
-	s := installed(t)
+	s := startInstalled(t)
 	rights := []string{"~sluice:*", "+eval", "+evalsha", "+hget", "+hmget", "+hset", "+hdel", "+hkeys", "+info"}
 	for i := -1; i < len(rights); i++ {
 		args := []any{"ACL", "SETUSER", "ledger", "reset", "on", ">secret"}
@@ -60,13 +60,13 @@ func TestUserWithFewRights(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i < 0 {
-			works(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "secret", Key: Key("f")})
+			expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "secret", Key: Key("f")})
 			continue
 		}
 		if err := s.client.Do(t.Context(), "SCRIPT", "FLUSH").Err(); err != nil {
 			t.Fatal(err)
 		}
-		if err := lifeOf(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "secret", Key: Key("f")}); err == nil {
+		if err := exerciseLedger(t, Config{Addrs: []string{s.addr}, Username: "ledger", Password: "secret", Key: Key("f")}); err == nil {
 			t.Errorf("%s is not needed", rights[i])
 		}
 	}
@@ -83,7 +83,7 @@ func TestUserWithFewRights(t *testing.T) {
 // A database other than 0 and a cluster each need the extra permissions in the package
 // comment. With them, the server denies no command.
 func TestRightsForDatabasesAndClusters(t *testing.T) {
-	cluster := installed(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
+	cluster := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
 	if err := cluster.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestRightsForDatabasesAndClusters(t *testing.T) {
 		config Config
 		rights []any
 	}{
-		{installed(t), Config{DB: 3}, []any{"+select"}},
+		{startInstalled(t), Config{DB: 3}, []any{"+select"}},
 		{cluster, Config{Cluster: true}, []any{"+cluster|slots", "+command"}},
 	} {
 		c.config.Addrs, c.config.Username, c.config.Password, c.config.Key = []string{c.server.addr}, "ledger", "secret", Key("f")
@@ -103,7 +103,7 @@ func TestRightsForDatabasesAndClusters(t *testing.T) {
 		if err := c.server.client.Do(t.Context(), basic...).Err(); err != nil {
 			t.Fatal(err)
 		}
-		if err := lifeOf(t, c.config); err == nil || !strings.Contains(err.Error(), "NOPERM") {
+		if err := exerciseLedger(t, c.config); err == nil || !strings.Contains(err.Error(), "NOPERM") {
 			t.Errorf("%v are not needed: %v", c.rights, err)
 		}
 		if err := c.server.client.Do(t.Context(), append(basic, c.rights...)...).Err(); err != nil {
@@ -112,7 +112,7 @@ func TestRightsForDatabasesAndClusters(t *testing.T) {
 		if err := c.server.client.Do(t.Context(), "ACL", "LOG", "RESET").Err(); err != nil {
 			t.Fatal(err)
 		}
-		if err := lifeOf(t, c.config); err != nil {
+		if err := exerciseLedger(t, c.config); err != nil {
 			t.Errorf("with %v: %v", c.rights, err)
 		}
 		if log := c.server.client.Do(t.Context(), "ACL", "LOG").String(); log != "ACL LOG: []" {
@@ -121,8 +121,8 @@ func TestRightsForDatabasesAndClusters(t *testing.T) {
 	}
 }
 
-// lifeOf runs ledger operations that together need every permission.
-func lifeOf(t *testing.T, c Config) error {
+// exerciseLedger runs ledger operations that together need every permission.
+func exerciseLedger(t *testing.T, c Config) error {
 	l, err := Open(c)
 	if err != nil {
 		return err
@@ -147,18 +147,18 @@ func lifeOf(t *testing.T, c Config) error {
 }
 
 func TestDatabaseAndDefaultPassword(t *testing.T) {
-	s := installed(t)
+	s := startInstalled(t)
 	if err := s.client.Do(t.Context(), "CONFIG", "SET", "requirepass", "pw").Err(); err != nil {
 		t.Fatal(err)
 	}
-	works(t, Config{Addrs: []string{s.addr}, Password: "pw", DB: 3, Key: Key("f")})
-	works(t, Config{Addrs: []string{s.addr}, Password: "pw", DB: 4, Key: Key("f")})
+	expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Password: "pw", DB: 3, Key: Key("f")})
+	expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Password: "pw", DB: 4, Key: Key("f")})
 }
 
 func TestTLS(t *testing.T) {
 	cert, roots := certificate(t)
-	addr := behindTLS(t, embedded(t).addr, cert)
-	works(t, Config{Addrs: []string{addr}, TLS: &tls.Config{RootCAs: roots, ServerName: "redis.test"}, Key: Key("f")})
+	addr := behindTLS(t, startEmbedded(t).addr, cert)
+	expectEmptyLedger(t, Config{Addrs: []string{addr}, TLS: &tls.Config{RootCAs: roots, ServerName: "redis.test"}, Key: Key("f")})
 	strange, err := Open(Config{Addrs: []string{addr}, TLS: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "redis.test"}, Key: Key("f")})
 	if err != nil {
 		t.Fatal(err)
@@ -223,14 +223,14 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 }
 
 func TestCluster(t *testing.T) {
-	s := installed(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
+	s := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
 	if err := s.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the cluster is up", func() bool {
 		return strings.Contains(s.client.Do(t.Context(), "CLUSTER", "INFO").String(), "cluster_state:ok")
 	})
-	works(t, Config{Addrs: []string{s.addr}, Cluster: true, Key: Key("f")})
+	expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Cluster: true, Key: Key("f")})
 }
 
 // After a failover the ledger is found on the new master, and is distrusted.
@@ -238,7 +238,7 @@ func TestSentinelFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a failover takes seconds")
 	}
-	master, replica := installed(t), installed(t)
+	master, replica := startInstalled(t), startInstalled(t)
 	host, port, _ := net.SplitHostPort(master.addr)
 	if err := replica.client.Do(t.Context(), "REPLICAOF", host, port).Err(); err != nil {
 		t.Fatal(err)
@@ -247,7 +247,7 @@ func TestSentinelFailover(t *testing.T) {
 	eventually(t, "the sentinel knows of the replica", func() bool {
 		return strings.Contains(plain(t, sentinel).Do(t.Context(), "SENTINEL", "REPLICAS", "m").String(), replica.addr)
 	})
-	l := works(t, Config{Addrs: []string{sentinel}, MasterName: "m", Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{sentinel}, MasterName: "m", Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
 	if err != nil {
 		t.Fatal(err)
@@ -284,7 +284,7 @@ func TestRedisRestartedWithItsData(t *testing.T) {
 	}
 	addr, args := freeAddr(t), []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir", t.TempDir()}
 	stop := launch(t, "redis-server", addr, args...)
-	l := works(t, Config{Addrs: []string{addr}, Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{addr}, Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})
 	if err != nil {
 		t.Fatal(err)
@@ -311,7 +311,7 @@ func TestReplicationIDIsHidden(t *testing.T) {
 		st.ledger.scripts["hello"] = redis.NewScript(strings.Replace(text, "redis.call('INFO', 'replication')", "("+shown+")", 1))
 		return st.ledger.Do(t.Context(), limits.Hello{})
 	}
-	s := installed(t)
+	s := startInstalled(t)
 	run := ""
 	for line := range strings.Lines(s.client.Info(t.Context(), "server").Val()) {
 		if id, ok := strings.CutPrefix(strings.TrimSpace(line), "run_id:"); ok {
@@ -323,7 +323,7 @@ func TestReplicationIDIsHidden(t *testing.T) {
 			t.Errorf("%+v, %v, want %s", r, err, run)
 		}
 	}
-	if _, err := hidden(embedded(t), "''"); err == nil || !strings.Contains(err.Error(), "neither master_replid nor run_id") {
+	if _, err := hidden(startEmbedded(t), "''"); err == nil || !strings.Contains(err.Error(), "neither master_replid nor run_id") {
 		t.Errorf("the embedded server has no run id: %v", err)
 	}
 }
@@ -335,7 +335,7 @@ func TestServerThatIsSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	l := works(t, Config{Addrs: []string{s.Addr()}, Key: Key("f")})
+	l := expectEmptyLedger(t, Config{Addrs: []string{s.Addr()}, Key: Key("f")})
 	s.Pause()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -359,7 +359,7 @@ func TestServerThatIsSilent(t *testing.T) {
 // Concurrent sessions together get no more slots than the limit.
 func TestSessionsAtTheSameTime(t *testing.T) {
 	const most, sessions, rounds = 20, 8, 60
-	s := installed(t)
+	s := startInstalled(t)
 	st := s.open(t, "f")
 	e := st.Do(t, limits.Recover{Replid: st.replid, Tag: "t1", Open: true}).Epoch
 	for i := range sessions {

@@ -19,11 +19,11 @@ import (
 
 // server is a Redis server that a test has started.
 type server struct {
-	addr   string
-	client *redis.Client // the test's own client, separate from the ledger's
-	renew  func()        // changes the replication ID, and may close connections
-	stop   func()        // kills the server
-	slow   bool
+	addr         string
+	client       *redis.Client // the test's own client, separate from the ledger's
+	changeReplid func()        // changes the replication ID, and may close connections
+	stop         func()        // kills the server
+	slow         bool
 }
 
 func plain(t testing.TB, addr string) *redis.Client {
@@ -32,24 +32,24 @@ func plain(t testing.TB, addr string) *redis.Client {
 	return c
 }
 
-// embedded starts a Redis inside the test.
-func embedded(t testing.TB) *server {
+// startEmbedded starts a Redis inside the test.
+func startEmbedded(t testing.TB) *server {
 	t.Helper()
 	s, err := redisd.Start("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	return &server{addr: s.Addr(), client: plain(t, s.Addr()), slow: true, renew: func() {
+	return &server{addr: s.Addr(), client: plain(t, s.Addr()), slow: true, changeReplid: func() {
 		if err := s.Restart(true); err != nil {
 			t.Fatal(err)
 		}
 	}}
 }
 
-// installed starts redis-server, 7.0 or newer, on a free port of the loopback
+// startInstalled starts redis-server, 7.0 or newer, on a free port of the loopback
 // interface.
-func installed(t testing.TB, args ...string) *server {
+func startInstalled(t testing.TB, args ...string) *server {
 	t.Helper()
 	return start(t, "redis-server", args...)
 }
@@ -68,7 +68,7 @@ func start(t testing.TB, program string, args ...string) *server {
 	addr := freeAddr(t)
 	stop := launch(t, program, addr, append([]string{"--save", "", "--appendonly", "no", "--enable-debug-command", "local", "--dir", t.TempDir()}, args...)...)
 	s := &server{addr: addr, client: plain(t, addr), stop: stop}
-	s.renew = func() {
+	s.changeReplid = func() {
 		if err := s.client.Do(t.Context(), "DEBUG", "CHANGE-REPL-ID").Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -142,12 +142,12 @@ func (s *server) open(t testing.TB, name string) *store {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	st := &store{server: s, ledger: l, key: key}
-	st.learn(t)
+	st.recordReplid(t)
 	return st
 }
 
-// learn waits until the ledger replies, and records its replication ID.
-func (s *store) learn(t testing.TB) {
+// recordReplid waits until the ledger replies, and records its replication ID.
+func (s *store) recordReplid(t testing.TB) {
 	t.Helper()
 	eventually(t, "the ledger answers", func() bool {
 		r, err := s.ledger.Do(t.Context(), limits.Hello{})
@@ -182,7 +182,7 @@ func (s *store) Save(t testing.TB) {
 
 func (s *store) Restart(t testing.TB, c ledgertest.Content) {
 	t.Helper()
-	s.renew()
+	s.changeReplid()
 	if c != ledgertest.Kept {
 		s.Wipe(t)
 	}
@@ -191,7 +191,7 @@ func (s *store) Restart(t testing.TB, c ledgertest.Content) {
 			t.Fatal(err)
 		}
 	}
-	s.learn(t)
+	s.recordReplid(t)
 }
 
 func (s *store) Wipe(t testing.TB) {
@@ -206,11 +206,11 @@ func TestContract(t *testing.T) {
 		if raceEnabled {
 			t.Skip("its interpreter of scripts takes long with the race detector: see raceEnabled")
 		}
-		s := embedded(t)
+		s := startEmbedded(t)
 		ledgertest.Run(t, func(t *testing.T) ledgertest.Store { return s.open(t, t.Name()) })
 	})
 	t.Run("redis-server", func(t *testing.T) {
-		s := installed(t)
+		s := startInstalled(t)
 		ledgertest.Run(t, func(t *testing.T) ledgertest.Store { return s.open(t, t.Name()) })
 	})
 	t.Run("valkey-server", func(t *testing.T) {
@@ -235,7 +235,7 @@ func walk(t *testing.T, s *server, walks, steps int) {
 }
 
 func TestLockstep(t *testing.T) {
-	t.Run("embedded", func(t *testing.T) { walk(t, embedded(t), 10, 100) })
-	t.Run("redis-server", func(t *testing.T) { walk(t, installed(t), 300, 150) })
+	t.Run("embedded", func(t *testing.T) { walk(t, startEmbedded(t), 10, 100) })
+	t.Run("redis-server", func(t *testing.T) { walk(t, startInstalled(t), 300, 150) })
 	t.Run("valkey-server", func(t *testing.T) { walk(t, valkey(t), 100, 150) })
 }

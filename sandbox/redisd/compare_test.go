@@ -78,8 +78,8 @@ var scripts = []string{
 	"return ('%d'):format(2^31)", "return string.format('%d', 2^53)", "return 2^53", "return string.format('%.0f', 2^53)", "local t = {10, 20, 30} t[2] = nil return {#t > 0, t[3]}", "return {string.char(65, 66), ('\\65'), '\\z' == 'z'}", "return tonumber('abc', 16)", "return math.floor(3.0) == 3 and tostring(math.floor(3.7))", "return {tostring(3.0), tostring(-0), 3 / 1}",
 }
 
-// wordings are scripts whose error text depends on the Lua implementation.
-var wordings = []string{
+// luaErrorScripts are scripts whose error text depends on the Lua implementation.
+var luaErrorScripts = []string{
 	"return (", "return 1 return 2", "goto = ", "local a = nil\nreturn a.b", "return 1 + {}", "return 'a' < 1", "return redis.nosuch()", "return #5",
 	"local t = {} t[1] = t return cjson.encode(t)", "return ('x'):rep(-1, 2)()", "return string.rep()",
 }
@@ -112,7 +112,7 @@ func TestScriptsAnswerAsWithRedis(t *testing.T) {
 			t.Errorf("%s\n redis %s, %s\n ours  %s, %s", script, want, wantSHA, got, gotSHA)
 		}
 	}
-	for _, script := range wordings {
+	for _, script := range luaErrorScripts {
 		want, _ := eval(theirs, script)
 		got, _ := eval(ours, script)
 		if !strings.HasPrefix(got, "error: ERR") || !strings.HasPrefix(want, "error: ") {

@@ -17,12 +17,12 @@ var ErrClosed = errors.New("redisd: closed")
 
 // Server is one embedded Redis. Its methods may be called from any goroutine.
 type Server struct {
-	life sync.Mutex // held during an entire start or stop
-	addr string     // host:port, fixed at the first start
-	shut bool
-	data *miniredis.Miniredis // nil if no data is kept
-	l    net.Listener         // nil: stopped
-	done chan struct{}        // closed when the accept loop has ended
+	lifecycleMu sync.Mutex // held during an entire start or stop
+	addr        string     // host:port, fixed at the first start
+	shut        bool
+	data        *miniredis.Miniredis // nil if no data is kept
+	l           net.Listener         // nil: stopped
+	done        chan struct{}        // closed when the accept loop has ended
 
 	gate gate
 
@@ -36,15 +36,15 @@ type Server struct {
 // which a restart keeps. The caller must Close it.
 func Start(addr string) (*Server, error) {
 	s := &Server{addr: addr, conns: map[*conn]struct{}{}}
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	return s, s.start()
 }
 
 // Addr returns host:port, the same over the whole life of the server.
 func (s *Server) Addr() string {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	return s.addr
 }
 
@@ -59,8 +59,8 @@ func (s *Server) ReplID() string {
 // Stop closes all connections and the port, like a process exit. The data is lost unless keep is
 // set. On a stopped server, Stop can only drop the data.
 func (s *Server) Stop(keep bool) {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	s.stop(keep)
 }
 
@@ -68,8 +68,8 @@ func (s *Server) Stop(keep bool) {
 // and stops it first if it runs. After a Stop that dropped the data there is none to keep. Restart
 // also ends a pause.
 func (s *Server) Restart(keep bool) error {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	if s.shut {
 		return ErrClosed
 	}
@@ -89,8 +89,8 @@ func (s *Server) Resume() { s.gate.open() }
 
 // FlushAll drops all data. The replication id and the scripts stay.
 func (s *Server) FlushAll() {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	if s.data != nil {
 		s.data.FlushAll()
 	}
@@ -98,13 +98,13 @@ func (s *Server) FlushAll() {
 
 // Close stops the server for good and waits for its goroutines.
 func (s *Server) Close() {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycleMu.Lock()
+	defer s.lifecycleMu.Unlock()
 	s.stop(false)
 	s.shut = true
 }
 
-// start starts the server. The caller holds s.life.
+// start starts the server. The caller holds s.lifecycleMu.
 func (s *Server) start() error {
 	id, err := newReplID()
 	if err != nil {
@@ -137,13 +137,13 @@ func (s *Server) start() error {
 	return nil
 }
 
-// stop stops the server. The caller holds s.life.
+// stop stops the server. The caller holds s.lifecycleMu.
 func (s *Server) stop(keep bool) {
 	if s.l != nil {
 		s.l.Close()
 		<-s.done
 		s.l = nil
-		s.cut()
+		s.closeConns()
 		s.data.Close() // waits for running commands
 		// Closing cancelled the context, to end blocking commands.
 		s.data.Ctx, s.data.CtxCancel = context.WithCancel(context.Background())
@@ -163,7 +163,7 @@ func (s *Server) accept(l net.Listener, srv connServer, done chan<- struct{}) {
 		if err != nil {
 			return
 		}
-		c := &conn{Conn: raw, gate: &s.gate, done: make(chan struct{}), gone: s.gone}
+		c := &conn{Conn: raw, gate: &s.gate, done: make(chan struct{}), gone: s.removeConn}
 		s.mu.Lock()
 		s.conns[c] = struct{}{}
 		s.mu.Unlock()
@@ -171,15 +171,15 @@ func (s *Server) accept(l net.Listener, srv connServer, done chan<- struct{}) {
 	}
 }
 
-func (s *Server) gone(c *conn) {
+func (s *Server) removeConn(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
 }
 
-// cut closes every connection, those that wait at the gate too: miniredis can
+// closeConns closes every connection, those that wait at the gate too: miniredis can
 // only be closed once none of them holds its lock.
-func (s *Server) cut() {
+func (s *Server) closeConns() {
 	s.mu.Lock()
 	open := make([]*conn, 0, len(s.conns))
 	for c := range s.conns {

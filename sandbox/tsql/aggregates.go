@@ -95,11 +95,11 @@ func (spec *querySpec) atMostOne(sc *scope) bool {
 type percentile struct {
 	at         float64
 	continuous bool
-	rows       []placed
+	rows       []percentileRow
 	sorted     bool
 }
 
-type placed struct {
+type percentileRow struct {
 	n float64
 	v driver.Value
 }
@@ -108,7 +108,7 @@ func (p *percentile) Step(_ *sqlite.FunctionContext, args []driver.Value) error 
 	p.at, _ = args[0].(float64)
 	p.continuous = args[1] == int64(1)
 	if n, ok := args[2].(float64); ok {
-		p.rows, p.sorted = append(p.rows, placed{n, args[3]}), false
+		p.rows, p.sorted = append(p.rows, percentileRow{n, args[3]}), false
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (p *percentile) WindowValue(*sqlite.FunctionContext) (driver.Value, error) 
 		return nil, nil
 	}
 	if !p.sorted {
-		slices.SortStableFunc(p.rows, func(a, b placed) int { return cmp.Compare(a.n, b.n) })
+		slices.SortStableFunc(p.rows, func(a, b percentileRow) int { return cmp.Compare(a.n, b.n) })
 		p.sorted = true
 	}
 	last := len(p.rows) - 1

@@ -263,8 +263,8 @@ func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
 	return c.choose(conds, append(vals, els))
 }
 
-// alike converts expressions to their common type, and returns that type.
-func (c *compiler) alike(all []*bexpr) (t typ, err error) {
+// unifyTypes converts expressions to their common type, and returns that type.
+func (c *compiler) unifyTypes(all []*bexpr) (t typ, err error) {
 	t = tNull
 	for _, x := range all {
 		t = commonType(t, x.t)
@@ -281,7 +281,7 @@ func (c *compiler) alike(all []*bexpr) (t typ, err error) {
 // else the last value.
 func (c *compiler) choose(conds, vals []*bexpr) (*bexpr, error) {
 	nullable := slices.ContainsFunc(vals, func(v *bexpr) bool { return v.nullable })
-	t, err := c.alike(vals)
+	t, err := c.unifyTypes(vals)
 	if err != nil {
 		return nil, err
 	}

@@ -209,7 +209,7 @@ func (c *compiler) stringAgg(x *funcExpr, args []*bexpr, sc *scope, over string)
 	if !t.isString() {
 		t = nvarchar(4000)
 	}
-	a, err := c.coerce(args[0], variable(t))
+	a, err := c.coerce(args[0], variableLengthType(t))
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func (c *compiler) stringAgg(x *funcExpr, args []*bexpr, sc *scope, over string)
 		}
 		order += c.orderTerm(e, it.desc)
 	}
-	r := variable(t)
+	r := variableLengthType(t)
 	if !r.isMax() {
 		r.size = map[bool]int{true: 4000, false: 8000}[r.isNational()]
 	}

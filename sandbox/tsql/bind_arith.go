@@ -80,12 +80,12 @@ func (c *compiler) concat(l, r *bexpr) (*bexpr, error) {
 	}
 	var err error
 	if !l.t.isFixedString() {
-		if l, err = c.coerce(l, variable(t)); err != nil {
+		if l, err = c.coerce(l, variableLengthType(t)); err != nil {
 			return nil, err
 		}
 	}
 	if !r.t.isFixedString() {
-		if r, err = c.coerce(r, variable(t)); err != nil {
+		if r, err = c.coerce(r, variableLengthType(t)); err != nil {
 			return nil, err
 		}
 	}
@@ -115,8 +115,8 @@ func (c *compiler) concat(l, r *bexpr) (*bexpr, error) {
 	}), nil
 }
 
-// variable returns the variable-length counterpart of a fixed-length string type.
-func variable(t typ) typ {
+// variableLengthType returns the variable-length counterpart of a fixed-length string type.
+func variableLengthType(t typ) typ {
 	switch t.kind {
 	case kChar:
 		t.kind = kVarChar

@@ -203,7 +203,7 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 			return "", err
 		}
 		for i := range 2 {
-			if args[i], err = c.coerce(args[i], variable(commonType(args[i].t, varchar(1)))); err != nil {
+			if args[i], err = c.coerce(args[i], variableLengthType(commonType(args[i].t, varchar(1)))); err != nil {
 				return "", err
 			}
 		}

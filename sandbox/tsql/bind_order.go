@@ -15,8 +15,8 @@ func ordinal(e expr, n int) (int, bool) {
 	return 0, false
 }
 
-// shows reports whether the table column e is in the query's select list.
-func (q *query) shows(e *bexpr) bool {
+// selectsColumn reports whether the table column e is in the query's select list.
+func (q *query) selectsColumn(e *bexpr) bool {
 	return slices.ContainsFunc(q.cols, func(o outCol) bool { return o.e != nil && o.e.sql == e.sql })
 }
 
@@ -60,7 +60,7 @@ func (c *compiler) orderSQL(spec *querySpec, sel *selectStmt, sc *scope, q *quer
 			if len(e.leaves) == 0 && !e.volatile {
 				continue
 			}
-			if _, isCol := it.e.(*colExpr); isCol && spec != nil && spec.distinct && !q.shows(e) {
+			if _, isCol := it.e.(*colExpr); isCol && spec != nil && spec.distinct && !q.selectsColumn(e) {
 				return "", abortf(145, "ORDER BY items must appear in the select list if SELECT DISTINCT is specified.").class(15)
 			}
 		}

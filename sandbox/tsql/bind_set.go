@@ -18,7 +18,7 @@ func (c *compiler) recursiveCTE(ct cte, set *setOp, info *cteInfo, sc *scope) (*
 		info.cols[i].nullable = true
 	}
 	sc.ctes[strings.ToLower(ct.name)] = &cteInfo{info.sql, append(info.cols[:len(info.cols):len(info.cols)], scol{name: depthColumn, t: tInt, sql: "c" + strconv.Itoa(len(info.cols)+1)})}
-	step, err := c.operandSQL(deeper(set.r), sc)
+	step, err := c.operandSQL(withDepthCounter(set.r), sc)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (c *compiler) recursiveCTE(ct cte, set *setOp, info *cteInfo, sc *scope) (*
 // it out.
 const depthColumn = "\x00depth"
 
-// deeper adds a depth counter to the recursive member of a CTE.
-func deeper(q queryExpr) queryExpr {
+// withDepthCounter adds a depth counter to the recursive member of a CTE.
+func withDepthCounter(q queryExpr) queryExpr {
 	spec, ok := q.(*querySpec)
 	if !ok {
 		return q

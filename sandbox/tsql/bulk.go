@@ -15,7 +15,7 @@ func (s *Session) BulkInsert(ctx context.Context, stmt string, cols []Column, ne
 	r := &runner{ctx: ctx, s: s, f: s.top, sink: discard{}}
 	n, err := r.bulk(stmt, cols, next)
 	if err != nil {
-		return 0, exported(err)
+		return 0, exportError(err)
 	}
 	s.rowcount, s.lastErr = n, 0
 	return n, nil

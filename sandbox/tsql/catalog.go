@@ -131,8 +131,8 @@ func (i *identity) next() int64 {
 	return i.last
 }
 
-// see records an explicitly inserted identity value.
-func (i *identity) see(n int64) {
+// recordExplicit records an explicitly inserted identity value.
+func (i *identity) recordExplicit(n int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.used || (i.inc > 0) == (n > i.last) {

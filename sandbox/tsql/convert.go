@@ -214,11 +214,11 @@ func toText(v Value, from typ, o convOpts) (string, error) {
 func formatFloat(x float64, from typ, style int) string {
 	switch {
 	case style == 1:
-		return expo(strconv.FormatFloat(x, 'e', 7, 64))
+		return padExponent(strconv.FormatFloat(x, 'e', 7, 64))
 	case style == 2:
-		return expo(strconv.FormatFloat(x, 'e', 15, 64))
+		return padExponent(strconv.FormatFloat(x, 'e', 15, 64))
 	case style == 3:
-		return expo(strconv.FormatFloat(x, 'e', 16, 64))
+		return padExponent(strconv.FormatFloat(x, 'e', 16, 64))
 	case x == 0:
 		return "0"
 	case math.Abs(x) >= 1e6 || math.Abs(x) < 1e-4:
@@ -227,7 +227,7 @@ func formatFloat(x float64, from typ, style int) string {
 		if strings.Contains(m, ".") {
 			m = strings.TrimRight(strings.TrimRight(m, "0"), ".")
 		}
-		return expo(m + "e" + e)
+		return padExponent(m + "e" + e)
 	}
 	return strconv.FormatFloat(roundSignificant(x, 6), 'f', -1, 64)
 }
@@ -240,8 +240,8 @@ func roundSignificant(x float64, digits int) float64 {
 	return r
 }
 
-// expo pads the exponent in s to three digits.
-func expo(s string) string {
+// padExponent pads the exponent in s to three digits.
+func padExponent(s string) string {
 	m, e, _ := strings.Cut(s, "e")
 	return m + "e" + e[:1] + strings.Repeat("0", max(0, 3-len(e[1:]))) + e[1:]
 }

@@ -22,8 +22,8 @@ func (p *parser) currentOf() (expr, error) {
 	return c, err
 }
 
-// current turns CURRENT OF into a condition on the key of the cursor's row.
-func (r *runner) current(where expr) (expr, error) {
+// resolveCurrentOf turns CURRENT OF into a condition on the key of the cursor's row.
+func (r *runner) resolveCurrentOf(where expr) (expr, error) {
 	x, ok := where.(*currentOf)
 	if !ok {
 		return where, nil

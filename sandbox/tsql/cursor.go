@@ -315,7 +315,7 @@ func (r *runner) sendCursor(c *cursor) error {
 			return err
 		}
 	}
-	r.counted(cmdSelect, int64(c.fetched))
+	r.doneWithCount(cmdSelect, int64(c.fetched))
 	return nil
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// seen records the events of a request.
-type seen struct {
+// eventLog records the events of a request.
+type eventLog struct {
 	discard
 	columns  []Column
 	rows     [][]Value
@@ -17,11 +17,11 @@ type seen struct {
 	outputs  []Param
 }
 
-func (s *seen) Columns(c []Column) error   { s.columns = c; return nil }
-func (s *seen) Row(v []Value) error        { s.rows = append(s.rows, slices.Clone(v)); return nil }
-func (s *seen) Message(m Message)          { s.messages = append(s.messages, m) }
-func (s *seen) ReturnStatus(n int32)       { s.status = n }
-func (s *seen) ReturnValue(_ int, p Param) { s.outputs = append(s.outputs, p) }
+func (s *eventLog) Columns(c []Column) error   { s.columns = c; return nil }
+func (s *eventLog) Row(v []Value) error        { s.rows = append(s.rows, slices.Clone(v)); return nil }
+func (s *eventLog) Message(m Message)          { s.messages = append(s.messages, m) }
+func (s *eventLog) ReturnStatus(n int32)       { s.status = n }
+func (s *eventLog) ReturnValue(_ int, p Param) { s.outputs = append(s.outputs, p) }
 
 // caller runs procedures as an RPC does, with arguments that may be outputs.
 type caller struct {
@@ -29,7 +29,7 @@ type caller struct {
 	s *Session
 }
 
-func (c caller) call(proc string, args ...any) (*seen, []int64) {
+func (c caller) call(proc string, args ...any) (*eventLog, []int64) {
 	c.t.Helper()
 	params := make([]Param, len(args))
 	for i, a := range args {
@@ -45,7 +45,7 @@ func (c caller) call(proc string, args ...any) (*seen, []int64) {
 			params[i] = v
 		}
 	}
-	r := &seen{}
+	r := &eventLog{}
 	if err := c.s.Execute(context.Background(), proc, params, r); err != nil {
 		c.t.Fatalf("%s: %v", proc, err)
 	}
@@ -75,9 +75,9 @@ func newCaller(t *testing.T) caller {
 	return c
 }
 
-func (c caller) run(sql string) *seen {
+func (c caller) run(sql string) *eventLog {
 	c.t.Helper()
-	r := &seen{}
+	r := &eventLog{}
 	if err := c.s.Run(context.Background(), sql, r); err != nil {
 		c.t.Fatal(err)
 	}

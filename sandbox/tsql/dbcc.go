@@ -51,10 +51,10 @@ func (r *runner) runDBCC(x *dbccStmt) error {
 		}
 		err = r.result([]scol{{name: "Database Name", t: tSysName}, {name: "Log Size (MB)", t: tReal}, {name: "Log Space Used (%)", t: tReal}, {name: "Status", t: tInt}}, rows)
 	case "OPENTRAN":
-		defer r.plain(cmdNone)
+		defer r.doneWithoutCount(cmdNone)
 		r.openTransaction()
 	default:
-		defer r.plain(cmdNone)
+		defer r.doneWithoutCount(cmdNone)
 	}
 	if err == nil {
 		r.message(errf(2528, "DBCC execution completed. If DBCC printed error messages, contact your system administrator.").class(0))
@@ -102,11 +102,11 @@ func (r *runner) checkIdentity(x *dbccStmt) error {
 		}
 		if word, ok := x.args[len(x.args)-1].(*colExpr); max != "NULL" && !(len(x.args) == 2 && ok && strings.EqualFold(word.parts[0], "NORESEED")) {
 			if v, err := convert(max, tVarCharMax, tBigInt, convOpts{}); err == nil {
-				t.identity.see(num(v))
+				t.identity.recordExplicit(num(v))
 			}
 		}
 		r.message(errf(7998, "Checking identity information: current identity value '%s', current column value '%s'.", was, max).class(0))
-		r.plain(cmdNone)
+		r.doneWithoutCount(cmdNone)
 		return nil
 	}
 	v, vt, err := r.eval(x.args[2], false)
@@ -118,7 +118,7 @@ func (r *runner) checkIdentity(x *dbccStmt) error {
 	}
 	t.identity.reseed(num(v))
 	r.message(errf(7998, "Checking identity information: current identity value '%s'.", was).class(0))
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 
@@ -176,7 +176,7 @@ func (r *runner) kill(x *killStmt) error {
 		return errf(6106, "Process ID %d is not an active process ID.", id).state(2)
 	}
 	r.s.eng.opts.Kill(int(id))
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 

@@ -31,15 +31,15 @@ func (d *database) checkOnline() error {
 func (r *runner) closeDatabase(d *database, state int64, evict bool) bool {
 	e := r.s.eng
 	evict = evict && e.opts.Kill != nil
-	if d == r.s.db || d.id <= 4 || !evict && !r.emptied(d, leavesWithin) {
+	if d == r.s.db || d.id <= 4 || !evict && !r.waitUntilEmpty(d, disconnectGrace) {
 		return false
 	}
-	old, wait := d.state.Swap(state), leavesWithin
+	old, wait := d.state.Swap(state), disconnectGrace
 	if evict {
 		e.evict(d, r.s)
 		wait = time.Minute
 	}
-	if !r.emptied(d, wait) {
+	if !r.waitUntilEmpty(d, wait) {
 		d.state.Store(old)
 		return false
 	}

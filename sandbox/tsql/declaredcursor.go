@@ -142,7 +142,7 @@ func (r *runner) declareCursor(x *declareCursorStmt) error {
 		f.vars[name] = &now
 	}
 	(*in)[x.name] = &declaredCursor{query: x.query, frame: f, scrolls: x.scrolls}
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 
@@ -165,7 +165,7 @@ func (r *runner) useCursor(x *cursorStmt) error {
 	default:
 		return r.fetchDeclared(c, x)
 	}
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 
@@ -185,7 +185,7 @@ func (r *runner) openDeclared(c *declaredCursor) error {
 		c.takeKeys(rows)
 	}
 	c.rows, r.s.cursorRows = rows, int64(rows.size())
-	r.plain(cmdOpen)
+	r.doneWithoutCount(cmdOpen)
 	return nil
 }
 
@@ -234,7 +234,7 @@ func (r *runner) fetchDeclared(c *declaredCursor, x *cursorStmt) error {
 			}
 		}
 	}
-	r.counted(cmdSelect, int64(c.rows.fetched))
+	r.doneWithCount(cmdSelect, int64(c.rows.fetched))
 	return nil
 }
 

@@ -8,8 +8,8 @@ import (
 // SQLite needs two steps for some queries: an inner query computes the select list and the sort
 // keys, and an outer query does the rest.
 
-// enclosed describes an inner query's columns, and the outer query that selects from them.
-type enclosed struct {
+// queryWrapper describes an inner query's columns, and the outer query that selects from them.
+type queryWrapper struct {
 	items  []selectItem // select list of the outer query
 	order  []orderItem
 	names  []string // generated names of all columns of the inner query
@@ -18,14 +18,14 @@ type enclosed struct {
 }
 
 // enclose prepares the outer query. It binds the inner one only to find its columns.
-func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*enclosed, error) {
+func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*queryWrapper, error) {
 	bare := *inner
 	bare.top, bare.distinct = nil, false
 	q, err := c.s.newCompiler(c.f).specSQL(&bare, outer, &selectStmt{}, false, false)
 	if err != nil {
 		return nil, err
 	}
-	e := &enclosed{}
+	e := &queryWrapper{}
 	column := func() expr {
 		e.names = append(e.names, "i"+strconv.Itoa(len(e.names)+1))
 		return &colExpr{[]string{e.names[len(e.names)-1]}}
@@ -54,7 +54,7 @@ func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*
 }
 
 // derived returns the inner query as a derived table for the outer one.
-func (e *enclosed) derived(specs []*querySpec) *derivedTable {
+func (e *queryWrapper) derived(specs []*querySpec) *derivedTable {
 	var body queryExpr
 	for _, spec := range specs {
 		one := *spec
@@ -84,7 +84,7 @@ func (c *compiler) enclosedSQL(specs []*querySpec, outer *scope, sel *selectStmt
 	return c.outerSQL(e, spec, outer, sel, exists, raw)
 }
 
-func (c *compiler) outerSQL(e *enclosed, spec *querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
+func (c *compiler) outerSQL(e *queryWrapper, spec *querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
 	all := *sel
 	all.ctes, all.body, all.order = nil, spec, e.order
 	q, err := c.specSQL(spec, outer, &all, exists, raw)

@@ -186,15 +186,15 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	}
 	d := e.cat.db(name)
 	if d == nil {
-		return nil, exported(errNoDatabase(name))
+		return nil, exportError(errNoDatabase(name))
 	}
 	if err := e.enter(d, nil); err != nil {
-		return nil, exported(err)
+		return nil, exportError(err)
 	}
 	o.Database = d.name
 	s := &Session{eng: e, spid: spid, login: o, db: d, loginTime: time.Now().UTC()}
 	if err := s.checkAccess(d); err != nil {
-		return nil, exported(err)
+		return nil, exportError(err)
 	}
 	s.opts = initialOptions(o)
 	s.top = &frame{s: s}
@@ -202,7 +202,7 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := d.checkOnline(); err != nil { // closeDatabase may have missed this session
-		return nil, exported(err)
+		return nil, exportError(err)
 	}
 	e.sessions[s] = struct{}{}
 	return s, nil

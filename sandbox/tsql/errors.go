@@ -107,8 +107,8 @@ func errConversionNotAllowed(from, to typ) *sqlError {
 	return abortf(529, "Explicit conversion from data type %s to %s is not allowed.", kindNames[from.kind], kindNames[to.kind]).state(2)
 }
 
-// realProcs are well-known SQL Server procedures that this engine does not implement.
-var realProcs = wordSet(`sp_attach_db sp_detach_db sp_attach_single_file_db sp_addlinkedserver sp_addlinkedsrvlogin sp_dropserver sp_linkedservers sp_serveroption sp_addmessage sp_dropmessage
+// unsupportedProcs are well-known SQL Server procedures that this engine does not implement.
+var unsupportedProcs = wordSet(`sp_attach_db sp_detach_db sp_attach_single_file_db sp_addlinkedserver sp_addlinkedsrvlogin sp_dropserver sp_linkedservers sp_serveroption sp_addmessage sp_dropmessage
 sp_send_dbmail sp_add_job sp_add_jobstep sp_add_jobserver sp_start_job sp_stop_job sp_help_job sp_delete_job sp_oacreate sp_oamethod sp_trace_create sp_trace_setstatus sp_cdc_enable_db
 sp_cdc_enable_table sp_fulltext_database sp_fulltext_catalog sp_adddistributor sp_replicationdboption sp_create_plan_guide sp_invoke_external_script sp_execute_external_script sp_estimate_data_compression_savings
 xp_readerrorlog sp_readerrorlog sp_cycle_errorlog xp_fixeddrives xp_dirtree xp_fileexist xp_logininfo xp_logevent xp_sqlagent_enum_jobs sp_xml_preparedocument sp_xml_removedocument`)

@@ -140,10 +140,10 @@ func onlyTable(body queryExpr) (string, error) {
 
 // node is a value or, for names like a.b, an object that holds others.
 type node struct {
-	name  string
-	value Value
-	col   *outCol
-	of    []*node
+	name     string
+	value    Value
+	col      *outCol
+	children []*node
 }
 
 // tree nests a row's values by their column names, which are split at sep.
@@ -156,7 +156,7 @@ func tree(cols []outCol, row []Value, sep string) []*node {
 			if n := len(*list); n == 0 || (*list)[n-1].name != part || (*list)[n-1].col != nil {
 				*list = append(*list, &node{name: part})
 			}
-			list = &(*list)[len(*list)-1].of
+			list = &(*list)[len(*list)-1].children
 		}
 		*list = append(*list, &node{name: parts[len(parts)-1], value: row[i], col: &cols[i]})
 	}

@@ -57,7 +57,7 @@ func (f *forClause) writeObject(b *strings.Builder, list []*node) error {
 		first = false
 		b.WriteString(quoteJSON(n.name) + ":")
 		if n.col == nil {
-			if err := f.writeObject(b, n.of); err != nil {
+			if err := f.writeObject(b, n.children); err != nil {
 				return err
 			}
 			continue

@@ -35,7 +35,7 @@ func writeElement(b *strings.Builder, name string, list []*node) error {
 	var attributes, content strings.Builder
 	for _, n := range list {
 		if n.col == nil {
-			if err := writeElement(&content, n.name, n.of); err != nil {
+			if err := writeElement(&content, n.name, n.children); err != nil {
 				return err
 			}
 			continue

@@ -10,18 +10,18 @@ type scalarFunc struct {
 	min, max int // number of arguments; max < 0: no limit
 	// args has one letter per parameter type, and the last repeats: s is any string
 	// (unconverted), n nvarchar(max), i int, b bigint, f float, and a any type (unconverted).
-	args    string
-	typ     func(args []*bexpr) typ
-	nulls   bool // accepts NULL arguments; otherwise one makes the result NULL
-	never   bool // the result is never NULL
-	changes bool // a different value for every row
-	eval    func(x *ectx, v []Value, t []typ) (Value, error)
+	args        string
+	typ         func(args []*bexpr) typ
+	acceptsNull bool // accepts NULL arguments; otherwise one makes the result NULL
+	neverNull   bool // the result is never NULL
+	volatile    bool // a different value for every row
+	eval        func(x *ectx, v []Value, t []typ) (Value, error)
 }
 
 func fixed(t typ) func([]*bexpr) typ { return func([]*bexpr) typ { return t } }
 
-// elsewhere lists the SQL Server functions that this engine does not implement.
-var elsewhere = wordSet("TERTIARY_WEIGHTS CERTENCODED CERTPRIVATEKEY TRIGGER_NESTLEVEL INDEX_COL TYPEPROPERTY PWDCOMPARE PWDENCRYPT STATS_DATE " +
+// unsupportedFuncs lists the SQL Server functions that this engine does not implement.
+var unsupportedFuncs = wordSet("TERTIARY_WEIGHTS CERTENCODED CERTPRIVATEKEY TRIGGER_NESTLEVEL INDEX_COL TYPEPROPERTY PWDCOMPARE PWDENCRYPT STATS_DATE " +
 	"FILE_ID FILE_IDEX FILE_NAME FILEGROUP_ID FILEGROUP_NAME FILEGROUPPROPERTY MIN_ACTIVE_ROWVERSION ASSEMBLYPROPERTY FULLTEXTCATALOGPROPERTY " +
 	"FULLTEXTSERVICEPROPERTY ENCRYPTBYPASSPHRASE DECRYPTBYPASSPHRASE ENCRYPTBYCERT DECRYPTBYCERT ENCRYPTBYASYMKEY DECRYPTBYASYMKEY SIGNBYCERT " +
 	"SIGNBYASYMKEY VERIFYSIGNEDBYCERT VERIFYSIGNEDBYASYMKEY PERMISSIONS ORIGINAL_DB_NAME VECTOR_DISTANCE REGEXP_LIKE REGEXP_REPLACE REGEXP_SUBSTR " +
@@ -50,7 +50,7 @@ func (c *compiler) bindFunc(x *funcExpr, sc *scope) (*bexpr, error) {
 		if strings.Contains(name, ".") {
 			return nil, abortf(4121, `Cannot find either column "%s" or the user-defined function or aggregate "%s", or the name is ambiguous.`, strings.ToLower(name[:strings.IndexByte(name, '.')]), strings.ToLower(name))
 		}
-		if elsewhere[name] {
+		if unsupportedFuncs[name] {
 			return nil, errUnsupported("the function " + name)
 		}
 		return nil, abortf(195, "'%s' is not a recognized built-in function name.", strings.ToLower(name)).class(15).state(10)
@@ -118,15 +118,15 @@ func (c *compiler) call(f scalarFunc, args []*bexpr) *bexpr {
 		vals := make([]Value, len(args))
 		for i, a := range args {
 			v, err := a.eval(x)
-			if err != nil || v == nil && !f.nulls {
+			if err != nil || v == nil && !f.acceptsNull {
 				return nil, err
 			}
 			vals[i] = v
 		}
 		return f.eval(x, vals, types)
 	})
-	e.nullable = !f.never
-	e.volatile = e.volatile || f.changes
+	e.nullable = !f.neverNull
+	e.volatile = e.volatile || f.volatile
 	return e
 }
 
@@ -179,7 +179,7 @@ func bindCoalesce(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.alike(args)
+	t, err := c.unifyTypes(args)
 	if err != nil {
 		return nil, err
 	}
@@ -314,7 +314,7 @@ func bindFixedWidth(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	}
 	t := varchar(8000)
 	if want == 2 {
-		t = variable(args[0].t)
+		t = variableLengthType(args[0].t)
 	}
 	limit := 8000
 	if t.isNational() {

@@ -159,7 +159,7 @@ func bindExtreme(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.alike(args)
+	t, err := c.unifyTypes(args)
 	if err != nil {
 		return nil, err
 	}

@@ -7,11 +7,11 @@ import (
 	"io"
 )
 
-// mostUnpacked is the maximum size of a DECOMPRESS result, in bytes.
-const mostUnpacked = 64 << 20
+// maxDecompressed is the maximum size of a DECOMPRESS result, in bytes.
+const maxDecompressed = 64 << 20
 
-// packingFuncs adds COMPRESS and DECOMPRESS, which use gzip, and CRYPT_GEN_RANDOM.
-func packingFuncs(m map[string]scalarFunc) {
+// compressionFuncs adds COMPRESS and DECOMPRESS, which use gzip, and CRYPT_GEN_RANDOM.
+func compressionFuncs(m map[string]scalarFunc) {
 	whole := fixed(typ{kind: kVarBinary, size: maxSize})
 	m["COMPRESS"] = scalarFunc{1, 1, "a", whole, false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
 		data, err := convert(v[0], t[0], typ{kind: kVarBinary, size: maxSize}, convOpts{})
@@ -31,9 +31,9 @@ func packingFuncs(m map[string]scalarFunc) {
 		r, err := gzip.NewReader(bytes.NewReader(data))
 		var out []byte
 		if err == nil {
-			out, err = io.ReadAll(io.LimitReader(r, mostUnpacked+1))
+			out, err = io.ReadAll(io.LimitReader(r, maxDecompressed+1))
 		}
-		if err != nil || len(out) > mostUnpacked {
+		if err != nil || len(out) > maxDecompressed {
 			return nil, errf(50000, "The data is corrupted: it cannot be decompressed.")
 		}
 		return out, nil

@@ -130,7 +130,7 @@ func (s *Session) tableProperty(t *table, name string) Value {
 
 // allColumns returns a call's arguments, with the * in CHECKSUM expanded to all columns.
 func allColumns(name string, args []expr, sc *scope) []expr {
-	if _, star := args0(args).(*starExpr); !star || sc == nil || name != "CHECKSUM" && name != "BINARY_CHECKSUM" {
+	if _, star := firstArg(args).(*starExpr); !star || sc == nil || name != "CHECKSUM" && name != "BINARY_CHECKSUM" {
 		return args
 	}
 	var all []expr
@@ -142,7 +142,7 @@ func allColumns(name string, args []expr, sc *scope) []expr {
 	return all
 }
 
-func args0(args []expr) expr {
+func firstArg(args []expr) expr {
 	if len(args) == 0 {
 		return nil
 	}

@@ -68,14 +68,14 @@ func replaceFold(s, old, repl string) string {
 	}
 }
 
-func sameType(args []*bexpr) typ { return variable(args[0].t) }
+func sameType(args []*bexpr) typ { return variableLengthType(args[0].t) }
 
 // maxOf returns the common type of the string arguments, at its maximum length.
 func maxOf(args []*bexpr) typ {
-	t := variable(args[0].t)
+	t := variableLengthType(args[0].t)
 	for _, a := range args[1:] {
 		if a.t.isString() {
-			t = variable(commonType(t, a.t))
+			t = variableLengthType(commonType(t, a.t))
 		}
 	}
 	if t.isMax() || t.kind == kText || t.kind == kXML {

@@ -12,7 +12,7 @@ func scalarFuncs() map[string]scalarFunc {
 	m := map[string]scalarFunc{}
 	stringFuncs(m)
 	bitFuncs(m)
-	packingFuncs(m)
+	compressionFuncs(m)
 	mathFuncs(m)
 	dateFuncs(m)
 	systemFuncs(m)

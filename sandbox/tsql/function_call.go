@@ -124,7 +124,7 @@ func (f *function) run(e *ectx, args []*bexpr) (v Value, rows [][]Value, err err
 		s.calls--
 		s.db, s.rowcount = db, rowcount
 	}()
-	r := &runner{ctx: ctx, s: s, f: in, sink: nowhere{}, tries: 1, below: s.calls * (maxNesting + 1)}
+	r := &runner{ctx: ctx, s: s, f: in, sink: functionSink{}, tryDepth: 1, callerDepth: s.calls * (maxNesting + 1)}
 	err = r.scoped(in, func() error {
 		if f.query != nil {
 			c := s.newCompiler(in)
@@ -158,13 +158,13 @@ func (r *runner) rowsOf(variable string) ([][]Value, error) {
 	return r.collect(c, q)
 }
 
-// nowhere is a sink that discards the output of a function's body.
-type nowhere struct{}
+// functionSink is a sink that discards the output of a function's body.
+type functionSink struct{}
 
-func (nowhere) Columns([]Column) error { return nil }
-func (nowhere) Row([]Value) error      { return nil }
-func (nowhere) Done(Done)              {}
-func (nowhere) Message(Message)        {}
-func (nowhere) EnvChange(EnvChange)    {}
-func (nowhere) ReturnStatus(int32)     {}
-func (nowhere) ReturnValue(int, Param) {}
+func (functionSink) Columns([]Column) error { return nil }
+func (functionSink) Row([]Value) error      { return nil }
+func (functionSink) Done(Done)              {}
+func (functionSink) Message(Message)        {}
+func (functionSink) EnvChange(EnvChange)    {}
+func (functionSink) ReturnStatus(int32)     {}
+func (functionSink) ReturnValue(int, Param) {}

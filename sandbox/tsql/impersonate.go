@@ -61,7 +61,7 @@ func (r *runner) actAs(x *asStmt) {
 	case x.who.name != "":
 		s.acting = append(s.acting, x.who)
 	}
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 }
 
 // Impersonates reports whether the session runs as a principal other than its login.
@@ -90,7 +90,7 @@ func (s *Session) loginName() Value {
 
 // setAppRole is sp_setapprole. Without a cookie the role lasts until the session ends.
 func setAppRole(r *runner, args []procArg) (int64, error) {
-	r.s.role = str(want(args, 4, "@rolename", "@password", "@encrypt", "@fCreateCookie")[0].val)
+	r.s.role = str(arrangeArgs(args, 4, "@rolename", "@password", "@encrypt", "@fCreateCookie")[0].val)
 	return 0, nil
 }
 

@@ -17,7 +17,7 @@ func jsonFuncs(m map[string]scalarFunc) {
 			if len(v) > 1 {
 				path = str(v[1])
 			}
-			return x.askJSON(sql, str(v[0]), path)
+			return x.queryJSON(sql, str(v[0]), path)
 		}
 	}
 	m["JSON_VALUE"] = scalarFunc{1, 2, "n", fixed(nvarchar(4000)), false, false, false, ask(
@@ -31,12 +31,12 @@ func jsonFuncs(m map[string]scalarFunc) {
 		return text[1 : len(text)-1], nil
 	}}
 	m["ISJSON"] = scalarFunc{1, 1, "n", fixed(tInt), false, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
-		return x.askJSON("SELECT CASE WHEN json_valid(?1) THEN json_type(?1) IN ('object','array') ELSE 0 END WHERE ?2=?2", str(v[0]), "$")
+		return x.queryJSON("SELECT CASE WHEN json_valid(?1) THEN json_type(?1) IN ('object','array') ELSE 0 END WHERE ?2=?2", str(v[0]), "$")
 	}}
 }
 
-// askJSON runs a SQLite query with a JSON text and a path as parameters.
-func (x *ectx) askJSON(sql, text, path string, more ...driverValue) (Value, error) {
+// queryJSON runs a SQLite query with a JSON text and a path as parameters.
+func (x *ectx) queryJSON(sql, text, path string, more ...driverValue) (Value, error) {
 	st, err := x.s.open()
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 		if len(v) == 1 {
 			v = append(v, "$")
 		}
-		return x.askJSON("SELECT CASE WHEN json_type(?1,?2) IN ('object','array') THEN ?1->?2 END", v[0], v[1])
+		return x.queryJSON("SELECT CASE WHEN json_type(?1,?2) IN ('object','array') THEN ?1->?2 END", v[0], v[1])
 	})
 	e.json = true
 	return e, nil
@@ -129,7 +129,7 @@ func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 			return nil, err
 		}
 		path, adds := strings.CutPrefix(v[1], "append ")
-		there, err := x.askJSON("SELECT json_type(?1,?2) IS NOT NULL", v[0], path)
+		there, err := x.queryJSON("SELECT json_type(?1,?2) IS NOT NULL", v[0], path)
 		if err != nil {
 			return nil, err
 		}
@@ -138,13 +138,13 @@ func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 		case strict && !exists:
 			return nil, abortf(13608, "Property cannot be found on the specified JSON path.")
 		case to == nil && !adds && strict:
-			return x.askJSON("SELECT json_set(?1,?2,json('null'))", v[0], path)
+			return x.queryJSON("SELECT json_set(?1,?2,json('null'))", v[0], path)
 		case to == nil && !adds && exists:
-			return x.askJSON("SELECT json_remove(?1,?2)", v[0], path)
+			return x.queryJSON("SELECT json_remove(?1,?2)", v[0], path)
 		case to == nil && !adds:
 			return v[0], nil
 		case !exists && !adds:
-			if holder, err := x.askJSON("SELECT ifnull(json_type(?1,?2),'none')", v[0], holderOf(path)); err != nil || holder == "none" {
+			if holder, err := x.queryJSON("SELECT ifnull(json_type(?1,?2),'none')", v[0], parentPath(path)); err != nil || holder == "none" {
 				return v[0], err // a missing parent object is not created
 			}
 		}
@@ -153,16 +153,16 @@ func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 			return nil, err
 		}
 		if adds {
-			return x.askJSON("SELECT json_insert(?1,?2||'[#]',json(?3))", v[0], path, text)
+			return x.queryJSON("SELECT json_insert(?1,?2||'[#]',json(?3))", v[0], path, text)
 		}
-		return x.askJSON("SELECT json_set(?1,?2,json(?3))", v[0], path, text)
+		return x.queryJSON("SELECT json_set(?1,?2,json(?3))", v[0], path, text)
 	})
 	e.json = true
 	return e, nil
 }
 
-// holderOf returns the path of the object that contains a path's last key.
-func holderOf(path string) string {
+// parentPath returns the path of the object that contains a path's last key.
+func parentPath(path string) string {
 	quoted, at := false, 0
 	for i, c := range path {
 		if c == '"' {
@@ -261,7 +261,7 @@ func (c *compiler) openJSONSQL(x *funcTable, args []*bexpr, sc *scope) (string, 
 		if objects {
 			sql = "SELECT CASE json_type(?1,?2) WHEN 'object' THEN json_array(json(?1->?2)) ELSE ?1->?2 END"
 		}
-		text, err := e.askJSON(sql, v[0], v[1])
+		text, err := e.queryJSON(sql, v[0], v[1])
 		if text == nil {
 			text = "[]"
 		}

@@ -66,7 +66,7 @@ func (c *credentials) apply(o loginOptions) {
 func (e *Engine) Authenticate(user, password string, newPassword *string) (database string, ok bool) {
 	e.cat.mu.Lock()
 	defer e.cat.mu.Unlock()
-	at := find(e.cat.logins, user)
+	at := findAccount(e.cat.logins, user)
 	if at < 0 {
 		return "", false
 	}
@@ -85,7 +85,7 @@ func (e *Engine) Authenticate(user, password string, newPassword *string) (datab
 func (e *Engine) DefaultLanguage(user string) string {
 	e.cat.mu.RLock()
 	defer e.cat.mu.RUnlock()
-	if at := find(e.cat.logins, user); at >= 0 {
+	if at := findAccount(e.cat.logins, user); at >= 0 {
 		return e.cat.logins[at].language
 	}
 	return ""

@@ -24,7 +24,7 @@ import (
 // Comment lines begin with #.
 type manualEntry struct {
 	sql, file string
-	answer    []string
+	response  []string
 	lacking   bool
 }
 
@@ -43,7 +43,7 @@ func readManual(t *testing.T, file string) (list []manualEntry) {
 			case line == "~":
 				e.lacking = true
 			case sql != nil && len(line) > 1 && line[1] == ' ' && strings.ContainsRune("@=>!", rune(line[0])):
-				e.answer = append(e.answer, line)
+				e.response = append(e.response, line)
 			default:
 				sql = append(sql, line)
 			}
@@ -56,14 +56,14 @@ func readManual(t *testing.T, file string) (list []manualEntry) {
 	return list
 }
 
-// printed records a response in the line format of manualEntry, with values as
+// lineRecorder records a response in the line format of manualEntry, with values as
 // sqlcmd prints them.
-type printed struct {
+type lineRecorder struct {
 	recorder
 	lines []string
 }
 
-func (p *printed) Columns(cols []Column) error {
+func (p *lineRecorder) Columns(cols []Column) error {
 	p.cols = cols
 	names := make([]string, len(cols))
 	for i, c := range cols {
@@ -73,7 +73,7 @@ func (p *printed) Columns(cols []Column) error {
 	return nil
 }
 
-func (p *printed) Row(row []Value) error {
+func (p *lineRecorder) Row(row []Value) error {
 	texts := make([]string, len(row))
 	for i, v := range row {
 		t, err := typeOf(p.cols[i].Type)
@@ -86,7 +86,7 @@ func (p *printed) Row(row []Value) error {
 	return nil
 }
 
-func (p *printed) Message(m Message) {
+func (p *lineRecorder) Message(m Message) {
 	if m.Class > 10 {
 		p.add("! %d %s", m.Number, m.Text)
 	} else if m.Number != 3621 {
@@ -94,7 +94,7 @@ func (p *printed) Message(m Message) {
 	}
 }
 
-func (p *printed) add(format string, args ...any) {
+func (p *lineRecorder) add(format string, args ...any) {
 	p.lines = append(p.lines, fmt.Sprintf(format, args...))
 }
 
@@ -124,10 +124,10 @@ func sqlcmdText(v Value, t typ) string {
 	return show(v)
 }
 
-// answer runs a batch and returns the lines of its response.
-func answer(t *testing.T, s *Session, sql string) []string {
+// responseLines runs a batch and returns the lines of its response.
+func responseLines(t *testing.T, s *Session, sql string) []string {
 	t.Helper()
-	p := &printed{}
+	p := &lineRecorder{}
 	if err := s.Run(context.Background(), sql, p); err != nil {
 		t.Fatalf("%s\n%v", sql, err)
 	}
@@ -137,7 +137,7 @@ func answer(t *testing.T, s *Session, sql string) []string {
 // compare returns "" if the response matches the manual's. It checks only the
 // columns and messages that the manual names.
 func (e manualEntry) compare(got []string) string {
-	named := strings.Join(e.answer, "\n")
+	named := strings.Join(e.response, "\n")
 	var seen []string
 	for _, line := range got {
 		switch {
@@ -147,7 +147,7 @@ func (e manualEntry) compare(got []string) string {
 		}
 	}
 	var pattern strings.Builder
-	for _, line := range e.answer {
+	for _, line := range e.response {
 		if line == "= ..." {
 			pattern.WriteString(`(= .*\n)+`)
 			continue
@@ -161,8 +161,8 @@ func (e manualEntry) compare(got []string) string {
 	return fmt.Sprintf("%s: %s\ngot:\n%swant:\n%s", e.file, e.sql, text, named)
 }
 
-// leastShare is the minimum percentage of statements that must be supported.
-const leastShare = 85
+// minSupportedPercent is the minimum percentage of statements that must be supported.
+const minSupportedPercent = 85
 
 // TestManual runs statements that new users try. Each must give the documented result, or a message
 // that names the missing feature and a server that has it.
@@ -176,14 +176,14 @@ func TestManual(t *testing.T) {
 		s := testSession(t, testEngine(t), 51)
 		for _, e := range readManual(t, file) {
 			total++
-			lines := answer(t, s, e.sql)
+			lines := responseLines(t, s, e.sql)
 			wrong := e.compare(lines)
 			switch {
 			case !e.lacking && wrong == "":
 				right++
 			case !e.lacking:
 				t.Error(wrong)
-			case wrong == "" && len(e.answer) > 0:
+			case wrong == "" && len(e.response) > 0:
 				t.Errorf("%s: %s\nworks; take the ~ away", e.file, e.sql)
 			case len(lines) != 1 || !strings.HasPrefix(lines[0], "! 40517 ") || !strings.Contains(lines[0], "real SQL Server"):
 				t.Errorf("%s: %s\nnot supported, which it must say:\n%s", e.file, e.sql, strings.Join(lines, "\n"))
@@ -191,7 +191,7 @@ func TestManual(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d statements answered as SQL Server does: %.1f%%", right, total, 100*float64(right)/float64(total))
-	if 100*right < leastShare*total {
-		t.Errorf("less than %d%%", leastShare)
+	if 100*right < minSupportedPercent*total {
+		t.Errorf("less than %d%%", minSupportedPercent)
 	}
 }

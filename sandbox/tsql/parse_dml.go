@@ -4,9 +4,9 @@ import (
 	"strings"
 )
 
-// written parses the common start of INSERT, UPDATE, DELETE and MERGE: TOP, an
+// dmlTarget parses the common start of INSERT, UPDATE, DELETE and MERGE: TOP, an
 // optional keyword, the target table and its hints.
-func (p *parser) written(word string) (top *topClause, target tableName, err error) {
+func (p *parser) dmlTarget(word string) (top *topClause, target tableName, err error) {
 	if top, err = p.topClause(); err != nil {
 		return nil, target, err
 	}
@@ -26,7 +26,7 @@ func (p *parser) insert(ctes []cte) (stmt, error) {
 		return nil, abortf(4022, "Bulk load data was expected but not sent. The batch will be terminated.").line(s.line)
 	}
 	var err error
-	if s.top, s.target, err = p.written("INTO"); err != nil {
+	if s.top, s.target, err = p.dmlTarget("INTO"); err != nil {
 		return nil, err
 	}
 	if p.isOp("(") && !p.startsSelect(0) {
@@ -113,7 +113,7 @@ func (p *parser) update(ctes []cte) (stmt, error) {
 		return &nopStmt{s.stmtPos}, nil
 	}
 	var err error
-	if s.top, s.target, err = p.written(""); err != nil {
+	if s.top, s.target, err = p.dmlTarget(""); err != nil {
 		return nil, err
 	}
 	if err = p.expectWord("SET"); err != nil {
@@ -189,7 +189,7 @@ func (p *parser) delete(ctes []cte) (stmt, error) {
 	s := &deleteStmt{stmtPos: p.at(), ctes: ctes}
 	p.advance()
 	var err error
-	if s.top, s.target, err = p.written("FROM"); err != nil {
+	if s.top, s.target, err = p.dmlTarget("FROM"); err != nil {
 		return nil, err
 	}
 	if s.output, err = p.output(); err != nil {

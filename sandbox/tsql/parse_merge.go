@@ -35,7 +35,7 @@ func (p *parser) merge(ctes []cte) (stmt, error) {
 	s := &mergeStmt{stmtPos: p.at(), ctes: ctes}
 	p.advance()
 	var err error
-	if s.top, s.target, err = p.written("INTO"); err != nil {
+	if s.top, s.target, err = p.dmlTarget("INTO"); err != nil {
 		return nil, err
 	}
 	if !p.is("USING") {

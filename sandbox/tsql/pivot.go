@@ -66,9 +66,9 @@ func (c *compiler) pivotSQL(x *pivotTable, sc *scope) (string, error) {
 	spec := &querySpec{from: []tableRef{x.source}}
 	var err error
 	if x.f != nil {
-		err = x.turn(spec, probe)
+		err = x.applyPivot(spec, probe)
 	} else {
-		err = x.turnBack(spec, probe)
+		err = x.applyUnpivot(spec, probe)
 	}
 	if err != nil {
 		return "", err
@@ -76,8 +76,8 @@ func (c *compiler) pivotSQL(x *pivotTable, sc *scope) (string, error) {
 	return c.derivedSQL(&derivedTable{sel: &selectStmt{body: spec}, alias: x.alias}, sc)
 }
 
-// rest returns the source's columns except those named in used. Every name in used must exist.
-func (x *pivotTable) rest(sc *scope, used []string) ([]expr, error) {
+// otherColumns returns the source's columns except those named in used. Every name in used must exist.
+func (x *pivotTable) otherColumns(sc *scope, used []string) ([]expr, error) {
 	left := map[string]bool{}
 	for _, name := range used {
 		if _, _, _, err := (&scope{sources: sc.sources}).find([]string{name}); err != nil {
@@ -101,13 +101,13 @@ func (x *pivotTable) rest(sc *scope, used []string) ([]expr, error) {
 	return list, nil
 }
 
-// turn implements PIVOT: each name becomes a column that aggregates the matching rows.
-func (x *pivotTable) turn(spec *querySpec, sc *scope) error {
+// applyPivot implements PIVOT: each name becomes a column that aggregates the matching rows.
+func (x *pivotTable) applyPivot(spec *querySpec, sc *scope) error {
 	value, ok := x.f.args[0].(*colExpr)
 	if !ok {
 		return errSyntax("*").line(x.line)
 	}
-	group, err := x.rest(sc, []string{value.parts[len(value.parts)-1], x.column})
+	group, err := x.otherColumns(sc, []string{value.parts[len(value.parts)-1], x.column})
 	if err != nil {
 		return err
 	}
@@ -124,9 +124,9 @@ func (x *pivotTable) turn(spec *querySpec, sc *scope) error {
 	return nil
 }
 
-// turnBack implements UNPIVOT: each named column that is not NULL becomes a row.
-func (x *pivotTable) turnBack(spec *querySpec, sc *scope) error {
-	rest, err := x.rest(sc, x.names)
+// applyUnpivot implements UNPIVOT: each named column that is not NULL becomes a row.
+func (x *pivotTable) applyUnpivot(spec *querySpec, sc *scope) error {
+	rest, err := x.otherColumns(sc, x.names)
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (p *parser) skipOptions() {
 	}
 }
 
-func find(list []*account, name string) int {
+func findAccount(list []*account, name string) int {
 	return slices.IndexFunc(list, func(a *account) bool { return strings.EqualFold(a.name, name) })
 }
 
@@ -94,7 +94,7 @@ func (r *runner) principal(x *principalStmt) error {
 	if x.kind == "LOGIN" || x.kind == "SERVER ROLE" {
 		list, fixed = &c.logins, fixedServerRoles
 	}
-	at := find(*list, x.name)
+	at := findAccount(*list, x.name)
 	known := at >= 0 || slices.Contains(fixed, strings.ToLower(x.name)) || strings.EqualFold(x.name, r.s.login.User) || strings.EqualFold(x.name, "dbo")
 	configured := x.kind == "LOGIN" && slices.ContainsFunc(r.s.eng.opts.Logins, func(name string) bool { return strings.EqualFold(name, x.name) })
 	known = known || configured
@@ -131,7 +131,7 @@ func (r *runner) principal(x *principalStmt) error {
 	case x.kind == "LOGIN" && at >= 0:
 		(*list)[at].apply(x.login)
 	case x.member != "":
-		if find(*list, x.member) < 0 && !strings.EqualFold(x.member, r.s.login.User) {
+		if findAccount(*list, x.member) < 0 && !strings.EqualFold(x.member, r.s.login.User) {
 			return absent("add", "principal", x.member)
 		}
 		if at < 0 { // a fixed role

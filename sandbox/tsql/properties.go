@@ -19,7 +19,7 @@ func propertyProcs() map[string]builtinProc {
 			if what == drop {
 				names = append(names[:1:1], names[2:]...)
 			}
-			a := want(args, len(names), names...)
+			a := arrangeArgs(args, len(names), names...)
 			levels := a[len(a)-6:]
 			p := property{name: str(a[0].val)}
 			if what != drop {

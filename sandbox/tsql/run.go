@@ -7,18 +7,18 @@ import (
 
 // runner executes the statements of one request.
 type runner struct {
-	ctx     context.Context
-	s       *Session
-	f       *frame
-	sink    Sink
-	tries   int // depth of enclosing TRY blocks
-	nested  int // depth of procedures and dynamic batches
-	below   int // in a function's body: the nesting depth of its callers
-	calls   int // depth of EXEC statements and of the RPC
-	firing  int // nesting depth of triggers
-	rpc     bool
-	anyDone bool
-	open    bool // a result set has begun and not ended
+	ctx          context.Context
+	s            *Session
+	f            *frame
+	sink         Sink
+	tryDepth     int // depth of enclosing TRY blocks
+	nested       int // depth of procedures and dynamic batches
+	callerDepth  int // in a function's body: the nesting depth of its callers
+	calls        int // depth of EXEC statements and of the RPC
+	triggerDepth int // nesting depth of triggers
+	rpc          bool
+	anyDone      bool
+	open         bool // a result set has begun and not ended
 }
 
 // flow is how a statement ended.
@@ -45,7 +45,7 @@ const maxNesting = 32
 func (r *runner) batch(sql string, vars []string) error {
 	list, err := r.s.parse(sql, vars)
 	if err != nil {
-		return r.failed(err, cmdNone)
+		return r.handleError(err, cmdNone)
 	}
 	if r.f.vars == nil {
 		r.f.vars = map[string]*localVar{}
@@ -115,28 +115,28 @@ func (r *runner) statement(st stmt) (flow, error) {
 		n.terminated = false
 		se = &n
 	}
-	if r.tries > 0 && se.msg.Class > 10 && se.msg.Class < 20 {
+	if r.tryDepth > 0 && se.msg.Class > 10 && se.msg.Class < 20 {
 		if r.open {
 			r.done(Done{CurCmd: cmdSelect})
 		}
 		return fl, se
 	}
-	return flowNext, r.failed(se, cmdOf(st))
+	return flowNext, r.handleError(se, cmdOf(st))
 }
 
-// failed handles a statement's error. It returns nil if the batch continues.
-func (r *runner) failed(err error, cmd uint16) error {
+// handleError handles a statement's error. It returns nil if the batch continues.
+func (r *runner) handleError(err error, cmd uint16) error {
 	var se *sqlError
 	if !errors.As(err, &se) {
 		return err
 	}
-	if r.tries > 0 && se.msg.Class > 10 && se.msg.Class < 20 {
+	if r.tryDepth > 0 && se.msg.Class > 10 && se.msg.Class < 20 {
 		return se
 	}
 	r.report(se)
 	r.s.lastErr = se.msg.Number
 	r.s.rowcount = 0
-	r.f.failed(se.msg)
+	r.f.recordError(se.msg)
 	r.open = false
 	abort := r.s.opts.on("XACT_ABORT") && !(se.raised && se.ends == endsStatement)
 	switch {
@@ -205,14 +205,14 @@ func (r *runner) columns(cols []Column) error {
 	return r.sink.Columns(cols)
 }
 
-// counted ends a statement that changed or returned n rows.
-func (r *runner) counted(cmd uint16, n int64) {
+// doneWithCount ends a statement that changed or returned n rows.
+func (r *runner) doneWithCount(cmd uint16, n int64) {
 	r.s.rowcount, r.s.lastErr = n, 0
 	r.done(Done{CurCmd: cmd, Count: uint64(n), HasCount: true})
 }
 
-// plain ends a statement without a count.
-func (r *runner) plain(cmd uint16) {
+// doneWithoutCount ends a statement without a count.
+func (r *runner) doneWithoutCount(cmd uint16) {
 	r.s.rowcount, r.s.lastErr = 0, 0
 	r.done(Done{CurCmd: cmd})
 }
@@ -342,7 +342,7 @@ func (r *runner) value(c *compiler, b *bexpr) (Value, error) {
 	if len(b.leaves) == 0 {
 		return b.eval(r.s.newECtx(r.ctx, r.f))
 	}
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return nil, err
 	}
 	var v Value
@@ -354,8 +354,8 @@ func (r *runner) value(c *compiler, b *bexpr) (Value, error) {
 	return v, err
 }
 
-// implicit begins a transaction if SET IMPLICIT_TRANSACTIONS ON requires one.
-func (r *runner) implicit() error {
+// beginImplicit begins a transaction if SET IMPLICIT_TRANSACTIONS ON requires one.
+func (r *runner) beginImplicit() error {
 	if r.s.tran.count == 0 && r.s.opts.on("IMPLICIT_TRANSACTIONS") {
 		r.s.begin("", r.sink)
 	}

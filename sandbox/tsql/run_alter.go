@@ -185,9 +185,9 @@ func (r *runner) dropParts(st *store, n *table, x *alterTableStmt) error {
 			}
 			return errf(4924, "ALTER TABLE DROP COLUMN failed because column '%s' does not exist in table '%s'.", name, n.name)
 		}
-		if users := n.users(i); len(users) > 0 {
+		if users := n.columnDependents(i); len(users) > 0 {
 			for _, user := range users {
-				if r.tries == 0 {
+				if r.tryDepth == 0 {
 					r.message(errf(5074, "The object '%s' is dependent on column '%s'.", user, name))
 				}
 			}
@@ -201,8 +201,8 @@ func (r *runner) dropParts(st *store, n *table, x *alterTableStmt) error {
 	return nil
 }
 
-// users returns the names of the constraints and indexes that depend on column i.
-func (t *table) users(i int) (names []string) {
+// columnDependents returns the names of the constraints and indexes that depend on column i.
+func (t *table) columnDependents(i int) (names []string) {
 	if c := t.cols[i]; c.deflt != nil {
 		names = append(names, c.defltName)
 	}
@@ -318,7 +318,7 @@ func (r *runner) alterColumn(st *store, t, n *table, def *columnDef) error {
 	}
 	for _, ch := range list {
 		if _, err := st.exec(r.ctx, "UPDATE "+t.store+" SET "+c.sql+"=?2 WHERE rowid=?1", ch.id, encode(ch.v, next.t)); err != nil {
-			return w.constraint(err, nil)
+			return w.constraintError(err, nil)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (r *runner) bindArgs(proc string, f *frame, params []procParam, args []proc
 			return errf(8162, `The formal parameter "%s" was not declared as an OUTPUT parameter, but the actual parameter passed in requested output.`, p.name).state(2)
 		}
 		if p.table != nil {
-			if err := r.giveTable(f, p, a); err != nil {
+			if err := r.bindTableParam(f, p, a); err != nil {
 				return err
 			}
 			given[at] = true
@@ -54,7 +54,7 @@ func (r *runner) bindArgs(proc string, f *frame, params []procParam, args []proc
 			continue
 		}
 		if p.table != nil {
-			if err := r.giveTable(f, p, procArg{}); err != nil {
+			if err := r.bindTableParam(f, p, procArg{}); err != nil {
 				return err
 			}
 			continue

@@ -7,7 +7,7 @@ import (
 
 // ddl runs the statements that define objects.
 func (r *runner) ddl(st stmt) error {
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	var err error
@@ -64,7 +64,7 @@ func (r *runner) ddl(st stmt) error {
 	if err != nil {
 		return err
 	}
-	r.plain(cmdOf(st))
+	r.doneWithoutCount(cmdOf(st))
 	return nil
 }
 
@@ -110,7 +110,7 @@ func (r *runner) checkNewName(n tableName) error {
 
 // level is the nesting level that temporary tables belong to. Table variables use level+1,
 // because they are dropped at the end of a batch while temporary tables are not.
-func (r *runner) level() int { return 2 * (r.below + r.nested) }
+func (r *runner) level() int { return 2 * (r.callerDepth + r.nested) }
 
 func (s *Session) tempLevel(t *table) int {
 	for _, x := range s.temps {

@@ -21,9 +21,9 @@ func (r *runner) target(n tableName) (*table, error) {
 	return t, nil
 }
 
-// changed binds the target and the FROM clause of an UPDATE or DELETE. It returns the scope
+// bindTarget binds the target and the FROM clause of an UPDATE or DELETE. It returns the scope
 // to bind expressions in, the target's source, and the SQLite text of WITH and FROM.
-func (r *runner) changed(c *compiler, ctes []cte, target tableName, from []tableRef, verb string) (sc *scope, src *source, with, fromSQL string, err error) {
+func (r *runner) bindTarget(c *compiler, ctes []cte, target tableName, from []tableRef, verb string) (sc *scope, src *source, with, fromSQL string, err error) {
 	outer := &scope{}
 	if with, err = c.bindCTEs(ctes, outer); err != nil {
 		return
@@ -151,14 +151,14 @@ func (r *runner) topCount(top *topClause, n int) (int, error) {
 
 // update runs UPDATE.
 func (r *runner) update(x *updateStmt) error {
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	x, err := r.updateThrough(x)
 	if err != nil {
 		return err
 	}
-	where, err := r.current(x.where)
+	where, err := r.resolveCurrentOf(x.where)
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (r *runner) update(x *updateStmt) error {
 	x = &one
 	x.where = where
 	c := r.s.newCompiler(r.f)
-	sc, src, with, from, err := r.changed(c, x.ctes, x.target, x.from, "UPDATE")
+	sc, src, with, from, err := r.bindTarget(c, x.ctes, x.target, x.from, "UPDATE")
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 	}
 	var n int64
 	changed := r.watch(t, "UPDATE")
-	instead := r.instead(t, "UPDATE")
+	instead := r.insteadOfTrigger(t, "UPDATE")
 	if instead != nil {
 		changed = &changedRows{}
 	}
@@ -254,7 +254,7 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 		return err
 	}
 	if instead != nil {
-		return r.replaceBy(instead, t, "UPDATE", cmdUpdate, changed, n)
+		return r.runInsteadOf(instead, t, "UPDATE", cmdUpdate, changed, n)
 	}
 	if err := r.fire(t, "UPDATE", changed, n); err != nil {
 		return err
@@ -289,14 +289,14 @@ func (r *runner) bindSet(c *compiler, sc *scope, src *source, set setClause, col
 
 // delete runs DELETE.
 func (r *runner) delete(x *deleteStmt) error {
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	x, err := r.deleteThrough(x)
 	if err != nil {
 		return err
 	}
-	where, err := r.current(x.where)
+	where, err := r.resolveCurrentOf(x.where)
 	if err != nil {
 		return err
 	}
@@ -304,7 +304,7 @@ func (r *runner) delete(x *deleteStmt) error {
 	x = &one
 	x.where = where
 	c := r.s.newCompiler(r.f)
-	sc, src, with, from, err := r.changed(c, x.ctes, x.target, x.from, "DELETE")
+	sc, src, with, from, err := r.bindTarget(c, x.ctes, x.target, x.from, "DELETE")
 	if err != nil {
 		return err
 	}
@@ -319,7 +319,7 @@ func (r *runner) deleteRows(x *deleteStmt, c *compiler, sc *scope, src *source, 
 	}
 	var n int64
 	changed := r.watch(t, "DELETE")
-	instead := r.instead(t, "DELETE")
+	instead := r.insteadOfTrigger(t, "DELETE")
 	if instead != nil {
 		changed = &changedRows{}
 	}
@@ -350,7 +350,7 @@ func (r *runner) deleteRows(x *deleteStmt, c *compiler, sc *scope, src *source, 
 		return err
 	}
 	if instead != nil {
-		return r.replaceBy(instead, t, "DELETE", cmdDelete, changed, n)
+		return r.runInsteadOf(instead, t, "DELETE", cmdDelete, changed, n)
 	}
 	if err := r.fire(t, "DELETE", changed, n); err != nil {
 		return err
@@ -363,5 +363,5 @@ func (r *runner) deleteError(st *store, t *table, err error) error {
 		return nil
 	}
 	w := &rowWriter{r: r, st: st, t: t, verb: "DELETE"}
-	return w.constraint(err, nil)
+	return w.constraintError(err, nil)
 }

@@ -39,7 +39,7 @@ func (r *runner) dropDatabase(name string, exists bool) error {
 		return errDrop("database", name)
 	case d.id <= 4:
 		return errf(3708, "Cannot drop the database '%s' because it is a system database.", name)
-	case d == r.s.db || !r.emptied(d, leavesWithin):
+	case d == r.s.db || !r.waitUntilEmpty(d, disconnectGrace):
 		return errf(3702, `Cannot drop database "%s" because it is currently in use.`, name).state(3)
 	}
 	if err := r.dropRows(d); err != nil {

@@ -106,7 +106,7 @@ func (r *runner) exec(x *execStmt) error {
 
 // endExec ends an EXEC. Only the outermost call reports its return status.
 func (r *runner) endExec(status int64, err error) error {
-	if !r.inCall() && (err == nil || status != 0 && r.tries == 0) {
+	if !r.inCall() && (err == nil || status != 0 && r.tryDepth == 0) {
 		r.sink.ReturnStatus(int32(status))
 	}
 	if err == nil {
@@ -158,7 +158,7 @@ func (r *runner) call(name tableName, args []procArg) (int64, error) {
 			return r.callProc(p, args)
 		}
 	}
-	if realProcs[strings.ToLower(name.name)] {
+	if unsupportedProcs[strings.ToLower(name.name)] {
 		return 0, errUnsupported(name.name)
 	}
 	return 0, errNoProcedure(name.full())

@@ -46,10 +46,10 @@ func (r *runner) while(x *whileStmt) (flow, error) {
 
 // try runs TRY and, for an error of class 11 to 19, CATCH.
 func (r *runner) try(x *tryStmt) (flow, error) {
-	r.tries++
+	r.tryDepth++
 	depth := r.nested
 	fl, err := r.block(x.try)
-	r.tries--
+	r.tryDepth--
 	r.nested = depth
 	var se *sqlError
 	if err == nil || !errors.As(err, &se) {
@@ -105,7 +105,7 @@ func (r *runner) use(x *useStmt) error {
 	r.sink.EnvChange(EnvChange{Kind: EnvDatabase, New: d.name, Old: old.name})
 	r.message(errf(5701, "Changed database context to '%s'.", d.name).class(0))
 	r.sink.EnvChange(EnvChange{Kind: EnvCollation})
-	r.plain(cmdUse)
+	r.doneWithoutCount(cmdUse)
 	return nil
 }
 
@@ -119,22 +119,22 @@ func (r *runner) transaction(x *tranStmt) error {
 	switch x.verb {
 	case "BEGIN":
 		r.s.begin(name, r.sink)
-		r.plain(cmdBegin)
+		r.doneWithoutCount(cmdBegin)
 	case "COMMIT":
 		if err := r.s.commit(r.sink); err != nil {
 			return err
 		}
-		r.plain(cmdCommit)
+		r.doneWithoutCount(cmdCommit)
 	case "ROLLBACK":
 		if err := r.s.rollbackTo(name, r.sink); err != nil {
 			return err
 		}
-		r.plain(cmdRollback)
+		r.doneWithoutCount(cmdRollback)
 	case "SAVE":
 		if err := r.s.save(name); err != nil {
 			return err
 		}
-		r.plain(cmdNone)
+		r.doneWithoutCount(cmdNone)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ func (r *runner) insert(x *insertStmt) error {
 		return err
 	}
 	return r.withTriggers(t, func() error {
-		if g := r.instead(t, "INSERT"); g != nil {
+		if g := r.insteadOfTrigger(t, "INSERT"); g != nil {
 			return r.insertInstead(g, t, x)
 		}
 		return r.insertInto(t, x)
@@ -23,7 +23,7 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 	if err != nil {
 		return err
 	}
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	out, err := r.bindOutput(x.output, t, "INSERT")
@@ -76,7 +76,7 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 	if n < int64(len(rows)) {
 		r.sink.Message(Message{Number: 3604, Text: "Duplicate key was ignored.", Proc: r.f.proc, Line: x.line})
 	}
-	if t.identity == nil && n > 0 && r.firing == 0 && r.s.calls == 0 {
+	if t.identity == nil && n > 0 && r.triggerDepth == 0 && r.s.calls == 0 {
 		r.s.identity, r.f.scopeID = nil, nil
 	}
 	if err := r.fire(t, "INSERT", changed, n); err != nil {
@@ -273,7 +273,7 @@ func (w *rowWriter) fill(row []Value, types []typ, cols []int) ([]Value, error) 
 		switch {
 		case col.identity && given[i]:
 			if n, ok := toInt(full[i]); ok {
-				w.t.identity.see(n)
+				w.t.identity.recordExplicit(n)
 				s.setIdentity(w.r.f, full[i], col.t)
 			}
 		case col.identity:

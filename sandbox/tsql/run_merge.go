@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// merging is the state of a running MERGE.
-type merging struct {
+// mergeState is the state of a running MERGE.
+type mergeState struct {
 	r       *runner
 	x       *mergeStmt
 	t       *table
@@ -31,12 +31,12 @@ type boundClause struct {
 
 // mergedRow is a row of the join of source and target.
 type mergedRow struct {
-	rowid  int64
-	found  bool // the row exists in the target
-	old    []Value
-	source []Value
-	holds  []bool    // whether each clause's condition is true
-	vals   [][]Value // the values of each clause's expressions
+	rowid        int64
+	found        bool // the row exists in the target
+	old          []Value
+	source       []Value
+	conditionMet []bool    // whether each clause's condition is true
+	vals         [][]Value // the values of each clause's expressions
 }
 
 // merge runs MERGE: first the rows of the source, then those that only the
@@ -46,14 +46,14 @@ func (r *runner) merge(x *mergeStmt) error {
 	if err != nil {
 		return err
 	}
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	return r.withTriggers(t, func() error { return r.mergeInto(t, x) })
 }
 
 func (r *runner) mergeInto(t *table, x *mergeStmt) error {
-	m := &merging{r: r, x: x, t: t, done: map[int64]bool{}, changed: map[string]*changedRows{}}
+	m := &mergeState{r: r, x: x, t: t, done: map[int64]bool{}, changed: map[string]*changedRows{}}
 	for _, verb := range mergeVerbs {
 		m.changed[verb] = r.watch(t, verb)
 	}
@@ -89,7 +89,7 @@ func (r *runner) mergeInto(t *table, x *mergeStmt) error {
 
 // join binds the statement and computes its rows. With missing, it returns the
 // target rows that have no match in the source.
-func (m *merging) join(missing bool) ([]mergedRow, error) {
+func (m *mergeState) join(missing bool) ([]mergedRow, error) {
 	wanted := !missing
 	for _, c := range m.x.clauses {
 		wanted = wanted || c.rows == rowsNotInSource
@@ -175,7 +175,7 @@ func (m *merging) join(missing bool) ([]mergedRow, error) {
 		}
 		vals = vals[len(sourceCols):]
 		for _, b := range m.clauses {
-			row.holds = append(row.holds, vals[0] == int64(1))
+			row.conditionMet = append(row.conditionMet, vals[0] == int64(1))
 			values := make([]Value, len(b.exprs))
 			for i, e := range b.exprs {
 				if e == nil {
@@ -194,7 +194,7 @@ func (m *merging) join(missing bool) ([]mergedRow, error) {
 }
 
 // bind binds the values of the WHEN clauses and, unless missing is set, the OUTPUT clause.
-func (m *merging) bind(c *compiler, sc *scope, of *source, sources []*source, missing bool) error {
+func (m *mergeState) bind(c *compiler, sc *scope, of *source, sources []*source, missing bool) error {
 	r, t := m.r, m.t
 	m.clauses = nil
 	for _, clause := range m.x.clauses {
@@ -250,7 +250,7 @@ func (m *merging) bind(c *compiler, sc *scope, of *source, sources []*source, mi
 }
 
 // apply applies to a row the first clause whose condition is true.
-func (m *merging) apply(st *store, row mergedRow, missing bool) error {
+func (m *mergeState) apply(st *store, row mergedRow, missing bool) error {
 	for i, b := range m.clauses {
 		kind := rowsMatched
 		switch {
@@ -259,7 +259,7 @@ func (m *merging) apply(st *store, row mergedRow, missing bool) error {
 		case !row.found:
 			kind = rowsNotInTarget
 		}
-		if b.rows != kind || !row.holds[i] {
+		if b.rows != kind || !row.conditionMet[i] {
 			continue
 		}
 		if row.found && m.done[row.rowid] {

@@ -252,6 +252,6 @@ func (r *runner) wait(x *waitStmt) error {
 	case <-r.ctx.Done():
 		return r.ctx.Err()
 	}
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }

@@ -115,7 +115,7 @@ func (r *runner) finishDML(out *outputRows, cmd uint16, n int64) error {
 	if err := out.finish(); err != nil {
 		return err
 	}
-	r.counted(cmd, n)
+	r.doneWithCount(cmd, n)
 	return nil
 }
 

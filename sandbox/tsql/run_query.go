@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// errEnough stops a query at SET ROWCOUNT.
-var errEnough = errors.New("tsql: enough rows")
+// errRowLimit stops a query at SET ROWCOUNT.
+var errRowLimit = errors.New("tsql: enough rows")
 
 // query runs a SELECT: rows to the client, into a new table, or to variables.
 func (r *runner) query(x *queryStmt) error {
@@ -39,14 +39,14 @@ func (r *runner) query(x *queryStmt) error {
 	if q.nofrom {
 		return r.literalRow(q)
 	}
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	n, err := r.send(c, q)
 	if err != nil {
 		return err
 	}
-	r.counted(cmdSelect, n)
+	r.doneWithCount(cmdSelect, n)
 	return nil
 }
 
@@ -73,13 +73,13 @@ func (r *runner) literalRow(q *query) error {
 		return err
 	}
 	if r.s.opts.fmtOnly {
-		r.counted(cmdSelect, 0)
+		r.doneWithCount(cmdSelect, 0)
 		return nil
 	}
 	if err := r.sink.Row(row); err != nil {
 		return err
 	}
-	r.counted(cmdSelect, 1)
+	r.doneWithCount(cmdSelect, 1)
 	return nil
 }
 
@@ -103,11 +103,11 @@ func (r *runner) send(c *compiler, q *query) (int64, error) {
 		}
 		n++
 		if limit > 0 && n >= limit {
-			return errEnough
+			return errRowLimit
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errRowLimit) {
 		err = nil
 	}
 	return n, err
@@ -136,11 +136,11 @@ func (r *runner) collect(c *compiler, q *query) ([][]Value, error) {
 		}
 		rows = append(rows, row)
 		if limit > 0 && int64(len(rows)) >= limit {
-			return errEnough
+			return errRowLimit
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errRowLimit) {
 		err = nil
 	}
 	return rows, err
@@ -167,7 +167,7 @@ func (r *runner) assign(c *compiler, q *query) error {
 			return err
 		}
 	} else {
-		if err := r.implicit(); err != nil {
+		if err := r.beginImplicit(); err != nil {
 			return err
 		}
 		err := r.s.runQuery(r.ctx, c, q, max(1, len(q.raw)), func(ex *execution, vals []driverValue) error {
@@ -180,7 +180,7 @@ func (r *runner) assign(c *compiler, q *query) error {
 			return err
 		}
 	}
-	r.counted(cmdSelect, n)
+	r.doneWithCount(cmdSelect, n)
 	return nil
 }
 
@@ -220,7 +220,7 @@ func (r *runner) setVar(x *setVarStmt) error {
 	if err := r.store(x.name, x.op, v, t); err != nil {
 		return err
 	}
-	r.counted(cmdSelect, 1)
+	r.doneWithCount(cmdSelect, 1)
 	return nil
 }
 
@@ -255,7 +255,7 @@ func (r *runner) selectInto(x *queryStmt) error {
 	sel := *x.sel
 	name := *sel.into
 	sel.into = nil
-	if err := r.implicit(); err != nil {
+	if err := r.beginImplicit(); err != nil {
 		return err
 	}
 	c := r.s.newCompiler(r.f)
@@ -307,6 +307,6 @@ func (r *runner) selectInto(x *queryStmt) error {
 	if err != nil {
 		return err
 	}
-	r.counted(cmdSelectInto, int64(len(rows)))
+	r.doneWithCount(cmdSelectInto, int64(len(rows)))
 	return nil
 }

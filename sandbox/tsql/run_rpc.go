@@ -45,7 +45,7 @@ func (s *Session) Execute(ctx context.Context, name string, params []Param, sink
 		if errors.As(err, &se) { // the call itself failed, not a statement in it
 			ended := *se
 			ended.ends = endsBatch
-			if err = r.failed(&ended, cmdExecute); errors.Is(err, errScopeEnd) && status != 0 {
+			if err = r.handleError(&ended, cmdExecute); errors.Is(err, errScopeEnd) && status != 0 {
 				err = nil
 			}
 		}

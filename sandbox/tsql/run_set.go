@@ -38,7 +38,7 @@ func (r *runner) setOption(x *setOptStmt) error {
 			r.setFlag(name, x.value == "ON")
 		}
 	}
-	r.plain(setCommand(x))
+	r.doneWithoutCount(setCommand(x))
 	return nil
 }
 
@@ -196,6 +196,6 @@ func (r *runner) userOptions() error {
 			return err
 		}
 	}
-	r.counted(cmdSelect, int64(len(rows)))
+	r.doneWithCount(cmdSelect, int64(len(rows)))
 	return nil
 }

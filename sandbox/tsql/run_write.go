@@ -121,7 +121,7 @@ func (w *rowWriter) assignValue(v Value, from typ, col *column) (Value, error) {
 	if (to.isString() || to.isBinary()) && !to.isMax() {
 		wide := to
 		wide.size = maxSize
-		wide = variable(wide)
+		wide = variableLengthType(wide)
 		if wide.kind == kBinary {
 			wide.kind = kVarBinary
 		}
@@ -217,7 +217,7 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 	}
 	out, err := w.st.first(w.r.ctx, w.sql, args...)
 	if err != nil {
-		return 0, w.constraint(err, row)
+		return 0, w.constraintError(err, row)
 	}
 	if out == nil {
 		return ignoredRow, nil
@@ -247,7 +247,7 @@ func (w *rowWriter) update(rowid int64, row []Value, cols []int) error {
 		args = append(args, encode(row[c], w.t.cols[c].t))
 	}
 	if _, err := w.st.exec(w.r.ctx, w.sql, args...); err != nil {
-		return w.constraint(err, row)
+		return w.constraintError(err, row)
 	}
 	return nil
 }
@@ -264,24 +264,24 @@ func (w *rowWriter) written(cols []int) []int {
 	return out
 }
 
-// constraint converts a SQLite constraint violation to SQL Server's error.
-func (w *rowWriter) constraint(err error, row []Value) error {
+// constraintError converts a SQLite constraint violation to SQL Server's error.
+func (w *rowWriter) constraintError(err error, row []Value) error {
 	var se *sqlite.Error
 	if !errors.As(err, &se) || se.Code()&0xff != sqlite3.SQLITE_CONSTRAINT {
 		return w.r.s.storeError(w.r.ctx, err)
 	}
 	switch se.Code() {
 	case sqlite3.SQLITE_CONSTRAINT_UNIQUE, sqlite3.SQLITE_CONSTRAINT_PRIMARYKEY:
-		return w.duplicate(se.Error(), row)
+		return w.duplicateError(se.Error(), row)
 	case sqlite3.SQLITE_CONSTRAINT_FOREIGNKEY:
 		return w.r.foreignError(w.st, w.t, w.verb, row)
 	}
 	return w.r.s.storeError(w.r.ctx, err)
 }
 
-// duplicate returns error 2627 or 2601 for the index whose columns SQLite's error
+// duplicateError returns error 2627 or 2601 for the index whose columns SQLite's error
 // text lists.
-func (w *rowWriter) duplicate(text string, row []Value) error {
+func (w *rowWriter) duplicateError(text string, row []Value) error {
 	for _, k := range w.t.keys {
 		var names []string
 		for _, c := range k.cols {

@@ -33,22 +33,22 @@ type Session struct {
 	caught   []*sqlError
 	context  []byte // CONTEXT_INFO
 	keys     map[string]sessionKey
-	opened   map[string]bool // open symmetric keys
+	openKeys map[string]bool // open symmetric keys
 	handles  map[int64]*prepared
 	lastID   int64 // last prepared statement handle
 
-	cursors     map[int64]*cursor
-	lastCursor  int64
-	declared    map[string]*declaredCursor // global cursors
-	cursorRows  int64                      // @@CURSOR_ROWS
-	fetchStatus int64                      // @@FETCH_STATUS
-	acting      []principal                // impersonation stack; the last is current
-	role        string                     // application role set by sp_setapprole
-	gotoLabel   string
-	text        string  // the last batch
-	calls       int     // nesting depth of function calls
-	replacing   []int64 // the running INSTEAD OF triggers
-	closed      bool
+	cursors           map[int64]*cursor
+	lastCursor        int64
+	declared          map[string]*declaredCursor // global cursors
+	cursorRows        int64                      // @@CURSOR_ROWS
+	fetchStatus       int64                      // @@FETCH_STATUS
+	acting            []principal                // impersonation stack; the last is current
+	role              string                     // application role set by sp_setapprole
+	gotoLabel         string
+	text              string  // the last batch
+	calls             int     // nesting depth of function calls
+	insteadOfTriggers []int64 // the running INSTEAD OF triggers
+	closed            bool
 }
 
 // sessionKey is a value of SESSION_CONTEXT.
@@ -75,9 +75,9 @@ type frame struct {
 	result    *localVar // the return value, in a function's body
 }
 
-// failed records an error. A procedure that returns no value of its own after
+// recordError records an error. A procedure that returns no value of its own after
 // an error of class 11 to 16 returns -1 to -6.
-func (f *frame) failed(m Message) {
+func (f *frame) recordError(m Message) {
 	f.failure = m.Number
 	if f.isProc && m.Class <= 16 {
 		f.status = 10 - int64(m.Class)
@@ -158,7 +158,7 @@ func (s *Session) Reset(keepTransaction bool) {
 		s.db = d
 	}
 	s.top = &frame{s: s}
-	s.rowcount, s.lastErr, s.identity, s.context, s.keys, s.opened = 0, 0, nil, nil, nil, nil
+	s.rowcount, s.lastErr, s.identity, s.context, s.keys, s.openKeys = 0, 0, nil, nil, nil, nil
 	s.handles, s.lastID, s.cursors, s.declared, s.cursorRows, s.fetchStatus = nil, 0, nil, nil, 0, 0
 	s.publish(false)
 }
@@ -237,8 +237,8 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message.Text }
 
-// exported turns an internal error into one callers can inspect.
-func exported(err error) error {
+// exportError turns an internal error into one callers can inspect.
+func exportError(err error) error {
 	var se *sqlError
 	if errors.As(err, &se) {
 		m := se.msg

@@ -61,24 +61,24 @@ func (r *runner) setAccess(x *accessStmt) error {
 	if x.single {
 		if x.evict && s.eng.opts.Kill != nil {
 			s.eng.evict(d, s)
-		} else if len(s.eng.inside(d, s)) > 0 {
+		} else if len(s.eng.sessionsIn(d, s)) > 0 {
 			return errf(5070, "Database state cannot be changed while other users are using the database '%s'", d.name).state(2)
 		}
-		if !r.emptied(d, 5*time.Second) {
+		if !r.waitUntilEmpty(d, 5*time.Second) {
 			return errDatabaseLocked(d)
 		}
 	}
 	d.single.Store(x.single)
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 
-// leavesWithin is how long a session that has disconnected may still be listed in its database.
-const leavesWithin = 500 * time.Millisecond
+// disconnectGrace is how long a session that has disconnected may still be listed in its database.
+const disconnectGrace = 500 * time.Millisecond
 
-// emptied waits until no other session is in a database.
-func (r *runner) emptied(d *database, most time.Duration) bool {
-	for deadline := time.Now().Add(most); len(r.s.eng.inside(d, r.s)) > 0; time.Sleep(time.Millisecond) {
+// waitUntilEmpty waits until no other session is in a database.
+func (r *runner) waitUntilEmpty(d *database, most time.Duration) bool {
+	for deadline := time.Now().Add(most); len(r.s.eng.sessionsIn(d, r.s)) > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) || r.ctx.Err() != nil {
 			return false
 		}
@@ -91,19 +91,19 @@ func (r *runner) emptied(d *database, most time.Duration) bool {
 func (e *Engine) evict(d *database, but *Session) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, spid := range e.insideLocked(d, but) {
+	for _, spid := range e.sessionsInLocked(d, but) {
 		e.opts.Kill(spid)
 	}
 }
 
-// inside returns the IDs of the other sessions that are in a database.
-func (e *Engine) inside(d *database, but *Session) (spids []int) {
+// sessionsIn returns the IDs of the other sessions that are in a database.
+func (e *Engine) sessionsIn(d *database, but *Session) (spids []int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.insideLocked(d, but)
+	return e.sessionsInLocked(d, but)
 }
 
-func (e *Engine) insideLocked(d *database, but *Session) (spids []int) {
+func (e *Engine) sessionsInLocked(d *database, but *Session) (spids []int) {
 	for s := range e.sessions {
 		if s != but && strings.EqualFold(s.info.Load().Database, d.name) {
 			spids = append(spids, s.spid)
@@ -114,7 +114,7 @@ func (e *Engine) insideLocked(d *database, but *Session) (spids []int) {
 
 // enter checks whether a session may use a database.
 func (e *Engine) enter(d *database, s *Session) error {
-	if d.single.Load() && len(e.inside(d, s)) > 0 {
+	if d.single.Load() && len(e.sessionsIn(d, s)) > 0 {
 		return errf(924, "Database '%s' is already open and can only have one user at a time.", d.name).class(14)
 	}
 	return nil

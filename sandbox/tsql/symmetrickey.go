@@ -52,18 +52,18 @@ func (p *parser) symmetricKey() (stmt, bool) {
 func (r *runner) useKey(x *keyStmt) error {
 	s := r.s
 	switch {
-	case x.open && s.opened == nil:
-		s.opened = map[string]bool{x.name: true}
+	case x.open && s.openKeys == nil:
+		s.openKeys = map[string]bool{x.name: true}
 	case x.open:
-		s.opened[x.name] = true
+		s.openKeys[x.name] = true
 	case x.name == "":
-		s.opened = nil
-	case !s.opened[x.name]:
+		s.openKeys = nil
+	case !s.openKeys[x.name]:
 		return errf(15315, "The key '%s' is not open. Please open the key before using it.", x.name)
 	default:
-		delete(s.opened, x.name)
+		delete(s.openKeys, x.name)
 	}
-	r.plain(cmdNone)
+	r.doneWithoutCount(cmdNone)
 	return nil
 }
 
@@ -80,7 +80,7 @@ func keyFuncs(m map[string]scalarFunc) {
 	}}
 	m["ENCRYPTBYKEY"] = scalarFunc{2, 2, "an", fixed(varbinary(8000)), false, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
 		want, _ := v[0].(GUID)
-		for name := range x.s.opened {
+		for name := range x.s.openKeys {
 			if guid(name) == want {
 				return append(want[:], str(v[1])...), nil
 			}
@@ -90,7 +90,7 @@ func keyFuncs(m map[string]scalarFunc) {
 }
 
 func openKeyRows(s *Session) (rows [][]Value) {
-	for _, name := range slices.Sorted(maps.Keys(s.opened)) {
+	for _, name := range slices.Sorted(maps.Keys(s.openKeys)) {
 		rows = append(rows, []Value{int64(s.db.id), name})
 	}
 	return rows

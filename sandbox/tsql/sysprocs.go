@@ -24,8 +24,8 @@ func builtinProcs() map[string]builtinProc {
 	return procs
 }
 
-// want arranges n arguments by name or position, and fills in missing ones with NULL.
-func want(args []procArg, n int, names ...string) []procArg {
+// arrangeArgs arranges n arguments by name or position, and fills in missing ones with NULL.
+func arrangeArgs(args []procArg, n int, names ...string) []procArg {
 	out := make([]procArg, n)
 	for i, a := range args {
 		at := i
@@ -116,7 +116,7 @@ func (r *runner) newHandle(sql, decl string) (int64, *prepared, error) {
 }
 
 func prepare(r *runner, args []procArg) (int64, error) {
-	a := want(args, 4, "@handle", "@params", "@stmt", "@options")
+	a := arrangeArgs(args, 4, "@handle", "@params", "@stmt", "@options")
 	h, p, err := r.newHandle(str(a[2].val), str(a[1].val))
 	if err != nil {
 		return 0, err
@@ -217,7 +217,7 @@ func resetConnection(r *runner, _ []procArg) (int64, error) {
 }
 
 func getAppLock(r *runner, args []procArg) (int64, error) {
-	a := want(args, 5, "@Resource", "@LockMode", "@LockOwner", "@LockTimeout", "@DbPrincipal")
+	a := arrangeArgs(args, 5, "@Resource", "@LockMode", "@LockOwner", "@LockTimeout", "@DbPrincipal")
 	mode, owner := strings.ToUpper(str(a[1].val)), strings.ToUpper(str(a[2].val))
 	if owner == "" {
 		owner = "TRANSACTION"
@@ -244,7 +244,7 @@ func getAppLock(r *runner, args []procArg) (int64, error) {
 }
 
 func releaseAppLock(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@Resource", "@LockOwner", "@DbPrincipal")
+	a := arrangeArgs(args, 3, "@Resource", "@LockOwner", "@DbPrincipal")
 	owner := strings.ToUpper(str(a[1].val))
 	if owner == "" {
 		owner = "TRANSACTION"
@@ -256,7 +256,7 @@ func releaseAppLock(r *runner, args []procArg) (int64, error) {
 }
 
 func setSessionContext(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@key", "@value", "@read_only")
+	a := arrangeArgs(args, 3, "@key", "@value", "@read_only")
 	key := strings.ToLower(str(a[0].val))
 	if key == "" {
 		return 0, errf(15666, "Cannot set key in the session context. The key is NULL or empty.")
@@ -285,7 +285,7 @@ func (r *runner) result(cols []scol, rows [][]Value) error {
 			return err
 		}
 	}
-	r.counted(cmdSelect, int64(len(rows)))
+	r.doneWithCount(cmdSelect, int64(len(rows)))
 	return nil
 }
 

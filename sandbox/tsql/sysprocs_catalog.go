@@ -13,7 +13,7 @@ func anyInt(v any) Value {
 }
 
 func dataTypeInfo(r *runner, args []procArg) (int64, error) {
-	a := want(args, 2, "@data_type", "@ODBCVer")
+	a := arrangeArgs(args, 2, "@data_type", "@ODBCVer")
 	only, _ := toInt(a[0].val)
 	cols := colList("TYPE_NAME:n DATA_TYPE:s PRECISION:i LITERAL_PREFIX:v LITERAL_SUFFIX:v CREATE_PARAMS:v NULLABLE:s CASE_SENSITIVE:s SEARCHABLE:s UNSIGNED_ATTRIBUTE:s MONEY:s AUTO_INCREMENT:s LOCAL_TYPE_NAME:n MINIMUM_SCALE:s MAXIMUM_SCALE:s SQL_DATA_TYPE:s SQL_DATETIME_SUB:s NUM_PREC_RADIX:i INTERVAL_PRECISION:s USERTYPE:s")
 	list := append([]sysType(nil), sysTypes...)
@@ -79,7 +79,7 @@ func describe(o any) (schema, name, kind string) {
 }
 
 func spTables(r *runner, args []procArg) (int64, error) {
-	a := want(args, 5, "@table_name", "@table_owner", "@table_qualifier", "@table_type", "@fUsePattern")
+	a := arrangeArgs(args, 5, "@table_name", "@table_owner", "@table_qualifier", "@table_type", "@fUsePattern")
 	types := strings.ToUpper(str(a[3].val))
 	var rows [][]Value
 	for _, o := range r.objects(a[0].val, a[1].val) {
@@ -97,7 +97,7 @@ func spColumns(r *runner, args []procArg) (int64, error) { return describeColumn
 func spColumns100(r *runner, args []procArg) (int64, error) { return describeColumns(r, args, true) }
 
 func describeColumns(r *runner, args []procArg, more bool) (int64, error) {
-	a := want(args, 6, "@table_name", "@table_owner", "@table_qualifier", "@column_name", "@ODBCVer", "@fUsePattern")
+	a := arrangeArgs(args, 6, "@table_name", "@table_owner", "@table_qualifier", "@column_name", "@ODBCVer", "@fUsePattern")
 	match := pattern(a[3].val)
 	var rows [][]Value
 	for _, o := range r.objects(a[0].val, a[1].val) {
@@ -162,7 +162,7 @@ func describeColumns(r *runner, args []procArg, more bool) (int64, error) {
 }
 
 func spPKeys(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@table_name", "@table_owner", "@table_qualifier")
+	a := arrangeArgs(args, 3, "@table_name", "@table_owner", "@table_qualifier")
 	var rows [][]Value
 	t, _, err := r.s.lookup(r.f, tableName{schema: str(a[1].val), name: str(a[0].val)})
 	if err != nil {
@@ -182,7 +182,7 @@ func spPKeys(r *runner, args []procArg) (int64, error) {
 }
 
 func spStatistics(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@table_name", "@table_owner", "@table_qualifier")
+	a := arrangeArgs(args, 3, "@table_name", "@table_owner", "@table_qualifier")
 	var rows [][]Value
 	t, _, err := r.s.lookup(r.f, tableName{schema: str(a[1].val), name: str(a[0].val)})
 	if err != nil {
@@ -201,7 +201,7 @@ func spStatistics(r *runner, args []procArg) (int64, error) {
 
 // describeFirst is sp_describe_first_result_set for a single SELECT.
 func describeFirst(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@tsql", "@params", "@browse_information_mode")
+	a := arrangeArgs(args, 3, "@tsql", "@params", "@browse_information_mode")
 	params, err := r.parseParams(str(a[1].val))
 	if err != nil {
 		return 0, err

@@ -29,7 +29,7 @@ func intArg(args []procArg, i int) int64 {
 	return n
 }
 
-func give(args []procArg, i int, n int64) error {
+func setOutputArg(args []procArg, i int, n int64) error {
 	if i >= len(args) || args[i].set == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (r *runner) openAs(sql string, params []procParam, args []procArg, cursorAt
 		handle, status = 0, 16
 	}
 	if err == nil {
-		err = errors.Join(give(args, cursorAt, handle), give(args, at, c.scroll), give(args, at+1, c.concur), give(args, at+2, rows))
+		err = errors.Join(setOutputArg(args, cursorAt, handle), setOutputArg(args, at, c.scroll), setOutputArg(args, at+1, c.concur), setOutputArg(args, at+2, rows))
 	}
 	return status, err
 }
@@ -113,7 +113,7 @@ func cursorPrepare(r *runner, args []procArg) (int64, error) {
 			return 0, err
 		}
 	}
-	return 0, give(args, 0, h)
+	return 0, setOutputArg(args, 0, h)
 }
 
 // cursorExecute is sp_cursorexecute @handle, @cursor OUT, @scrollopt, @ccopt,
@@ -138,7 +138,7 @@ func cursorPrepExec(r *runner, args []procArg) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := give(args, 0, h); err != nil {
+	if err := setOutputArg(args, 0, h); err != nil {
 		return 0, err
 	}
 	n := min(len(args), 7)
@@ -172,10 +172,10 @@ func cursorFetch(r *runner, args []procArg) (int64, error) {
 		if c.scroll&scrollDynamic != 0 {
 			size = -1
 		}
-		if err := give(args, 2, int64(c.first)); err != nil {
+		if err := setOutputArg(args, 2, int64(c.first)); err != nil {
 			return 0, err
 		}
-		return 0, give(args, 3, size)
+		return 0, setOutputArg(args, 3, size)
 	}
 	status := int64(0)
 	if c.move(how, int(at), int(n)) {
@@ -235,7 +235,7 @@ func cursorChange(r *runner, args []procArg) (int64, error) {
 		params, values = append(params, p), append(values, procArg{t: a.t, val: a.val})
 	}
 	if op&cursorInsert != 0 {
-		return 0, r.quietly("INSERT INTO "+target+" ("+strings.Join(names, ", ")+") VALUES ("+strings.Join(marks, ", ")+")", params, values)
+		return 0, r.runWithoutCounts("INSERT INTO "+target+" ("+strings.Join(names, ", ")+") VALUES ("+strings.Join(marks, ", ")+")", params, values)
 	}
 	if row < 1 || row > c.fetched {
 		return 0, errOutsideBuffer()
@@ -250,11 +250,11 @@ func cursorChange(r *runner, args []procArg) (int64, error) {
 	if op&cursorUpdate != 0 {
 		text = "UPDATE " + target + " SET " + strings.Join(sets, ", ")
 	}
-	return 0, r.quietly(text+" WHERE "+strings.Join(where, " AND "), params, values)
+	return 0, r.runWithoutCounts(text+" WHERE "+strings.Join(where, " AND "), params, values)
 }
 
-// quietly runs a statement whose counts the client does not see.
-func (r *runner) quietly(sql string, params []procParam, args []procArg) error {
+// runWithoutCounts runs a statement whose counts the client does not see.
+func (r *runner) runWithoutCounts(sql string, params []procParam, args []procArg) error {
 	outer, done := r.sink, r.anyDone
 	r.sink = &captureSink{Sink: outer}
 	defer func() { r.sink, r.anyDone = outer, done }()

@@ -45,7 +45,7 @@ const collationName = "SQL_Latin1_General_CP1_CI_AS"
 // managedParams describes the parameters of a procedure, beginning with its
 // return value.
 func managedParams(r *runner, args []procArg) (int64, error) {
-	a := want(args, 4, "@procedure_name", "@group_number", "@procedure_schema", "@parameter_name")
+	a := arrangeArgs(args, 4, "@procedure_name", "@group_number", "@procedure_schema", "@parameter_name")
 	d := r.s.db
 	p, _ := r.s.eng.cat.get(d, str(a[2].val), str(a[0].val)).(*proc)
 	cols := colList("PROCEDURE_CATALOG:n PROCEDURE_SCHEMA:n PROCEDURE_NAME:n PARAMETER_NAME:n ORDINAL_POSITION:s PARAMETER_TYPE:s PARAMETER_HASDEFAULT:t IS_NULLABLE:b MANAGED_DATA_TYPE:s CHARACTER_MAXIMUM_LENGTH:i CHARACTER_OCTET_LENGTH:i NUMERIC_PRECISION:s NUMERIC_SCALE:s TYPE_CATALOG_NAME:n TYPE_SCHEMA_NAME:n TYPE_NAME:n XML_CATALOGNAME:n XML_SCHEMANAME:n XML_SCHEMACOLLECTIONNAME:n SS_DATETIME_PRECISION:i")
@@ -92,7 +92,7 @@ var managedTypes = map[kind]Value{
 
 // managedColumns lists the columns for GetSchema("Columns").
 func managedColumns(r *runner, args []procArg) (int64, error) {
-	a := want(args, 5, "@Catalog", "@Owner", "@Table", "@Column", "@SchemaType")
+	a := arrangeArgs(args, 5, "@Catalog", "@Owner", "@Table", "@Column", "@SchemaType")
 	view := r.s.eng.views["information_schema.columns"]
 	cols := append(append([]scol(nil), view.cols...), colList("CHARACTER_SET_CATALOG:n CHARACTER_SET_SCHEMA:n COLLATION_CATALOG:n IS_SPARSE:b IS_COLUMN_SET:b IS_FILESTREAM:b")...)
 	like := func(filter procArg, v Value) bool {

@@ -4,7 +4,7 @@ import "strings"
 
 // rename implements sp_rename for tables, modules, synonyms, columns and indexes.
 func rename(r *runner, args []procArg) (int64, error) {
-	a := want(args, 3, "@objname", "@newname", "@objtype")
+	a := arrangeArgs(args, 3, "@objname", "@newname", "@objtype")
 	kind, to := strings.ToUpper(str(a[2].val)), str(a[1].val)
 	n, err := splitName(str(a[0].val))
 	if err != nil || to == "" {

@@ -30,7 +30,7 @@ func prepExecRPC(r *runner, args []procArg) (int64, error) {
 		return 0, err
 	}
 	p.call = call
-	if err := give(args, 0, h); err != nil {
+	if err := setOutputArg(args, 0, h); err != nil {
 		return 0, err
 	}
 	return r.callText(call, args[2:])

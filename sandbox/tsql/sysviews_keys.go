@@ -248,7 +248,7 @@ func schemaRoutines(s *Session) (rows [][]Value) {
 // spFKeys is sp_fkeys @pktable_name, @pktable_owner, @pktable_qualifier,
 // @fktable_name, @fktable_owner, @fktable_qualifier.
 func spFKeys(r *runner, args []procArg) (int64, error) {
-	a := want(args, 6, "@pktable_name", "@pktable_owner", "@pktable_qualifier", "@fktable_name", "@fktable_owner", "@fktable_qualifier")
+	a := arrangeArgs(args, 6, "@pktable_name", "@pktable_owner", "@pktable_qualifier", "@fktable_name", "@fktable_owner", "@fktable_qualifier")
 	is := func(v Value, name string) bool { return v == nil || str(v) == "" || strings.EqualFold(str(v), name) }
 	rule := func(action string) int64 { // ODBC's codes
 		return map[string]int64{"CASCADE": 0, "SET NULL": 2, "SET DEFAULT": 4}[action]

@@ -165,8 +165,8 @@ func (r *runner) tableParam(p procParam, a procArg) (*table, error) {
 	return t, nil
 }
 
-// giveTable makes a table-valued parameter a variable of frame f.
-func (r *runner) giveTable(f *frame, p procParam, a procArg) error {
+// bindTableParam makes a table-valued parameter a variable of frame f.
+func (r *runner) bindTableParam(f *frame, p procParam, a procArg) error {
 	t, err := r.tableParam(p, a)
 	if err != nil {
 		return err

@@ -10,17 +10,17 @@ const (
 	baseAlias = "\x00base" // the table that is changed, which only qualified names refer to
 )
 
-// shown is the query of a view or CTE through which a statement changes rows.
-type shown struct {
+// updatableQuery is the query of a view or CTE through which a statement changes rows.
+type updatableQuery struct {
 	name  string
 	cols  []string // column names from WITH name (cols) or CREATE VIEW name (cols)
 	sel   *selectStmt
 	table tableName
 }
 
-// behind returns the single-table query of a view or CTE, or nil if n names a table.
-func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
-	s := &shown{name: n.name}
+// findUpdatableQuery returns the single-table query of a view or CTE, or nil if n names a table.
+func (r *runner) findUpdatableQuery(ctes []cte, n tableName, verb string) (*updatableQuery, error) {
+	s := &updatableQuery{name: n.name}
 	for _, c := range ctes {
 		if n.schema == "" && strings.EqualFold(c.name, n.name) {
 			s.cols, s.sel = c.cols, c.sel
@@ -28,7 +28,7 @@ func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
 	}
 	if s.sel == nil {
 		_, v, err := r.s.lookup(r.f, n)
-		if err != nil || v == nil || r.instead(r.s.viewTable(v), verb) != nil {
+		if err != nil || v == nil || r.insteadOfTrigger(r.s.viewTable(v), verb) != nil {
 			return nil, nil // the calling statement handles these cases
 		}
 		s.cols, s.sel = v.colNames, v.sel
@@ -46,7 +46,7 @@ func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
 }
 
 // join returns the FROM clause that joins the query to its base table, aliased as baseAlias.
-func (s *shown) join() []tableRef {
+func (s *updatableQuery) join() []tableRef {
 	spec, sel := *s.sel.body.(*querySpec), *s.sel //nolint:forcetypeassert // checked when s was built
 	spec.items = append(spec.items[:len(spec.items):len(spec.items)], selectItem{e: &colExpr{[]string{rowColumn}}, alias: rowColumn})
 	sel.body = &spec
@@ -59,7 +59,7 @@ func (s *shown) join() []tableRef {
 }
 
 // column maps a column name of the query to its name in the base table.
-func (s *shown) column(r *runner, name string) (string, error) {
+func (s *updatableQuery) column(r *runner, name string) (string, error) {
 	cols, err := s.columns(r)
 	if err != nil {
 		return "", err
@@ -77,7 +77,7 @@ func (s *shown) column(r *runner, name string) (string, error) {
 
 // columns returns each column's name in the query and in the table. A computed value has no name in
 // the table.
-func (s *shown) columns(r *runner) (list [][2]string, err error) {
+func (s *updatableQuery) columns(r *runner) (list [][2]string, err error) {
 	t, _, err := r.s.lookup(r.f, s.table)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (r *runner) updateThrough(x *updateStmt) (*updateStmt, error) {
 	if len(x.from) > 0 {
 		return x, nil
 	}
-	s, err := r.behind(x.ctes, x.target, "UPDATE")
+	s, err := r.findUpdatableQuery(x.ctes, x.target, "UPDATE")
 	if s == nil || err != nil {
 		return x, err
 	}
@@ -128,7 +128,7 @@ func (r *runner) deleteThrough(x *deleteStmt) (*deleteStmt, error) {
 	if len(x.from) > 0 {
 		return x, nil
 	}
-	s, err := r.behind(x.ctes, x.target, "DELETE")
+	s, err := r.findUpdatableQuery(x.ctes, x.target, "DELETE")
 	if s == nil || err != nil {
 		return x, err
 	}
@@ -138,7 +138,7 @@ func (r *runner) deleteThrough(x *deleteStmt) (*deleteStmt, error) {
 }
 
 func (r *runner) insertThrough(x *insertStmt) (*insertStmt, error) {
-	s, err := r.behind(nil, x.target, "INSERT")
+	s, err := r.findUpdatableQuery(nil, x.target, "INSERT")
 	if s == nil || err != nil {
 		return x, err
 	}

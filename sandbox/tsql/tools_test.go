@@ -52,7 +52,7 @@ func TestToolsQueries(t *testing.T) {
 	for _, file := range files {
 		s := testSession(t, testEngine(t), 51)
 		for _, e := range readManual(t, file) {
-			if wrong := e.compare(answer(t, s, e.sql)); wrong != "" || e.lacking {
+			if wrong := e.compare(responseLines(t, s, e.sql)); wrong != "" || e.lacking {
 				t.Error(wrong)
 			}
 		}
@@ -76,7 +76,7 @@ func TestToolsFindTheirProperties(t *testing.T) {
 			continue
 		}
 		for _, name := range names {
-			got := strings.Join(answer(t, s, "SELECT "+function+strings.Replace(call, "%", name, 1)), " ")
+			got := strings.Join(responseLines(t, s, "SELECT "+function+strings.Replace(call, "%", name, 1)), " ")
 			if (got == "@  = NULL") != none[name] || strings.Contains(got, "!") {
 				t.Errorf("%s %s: %s", function, name, got)
 			}

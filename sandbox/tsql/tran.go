@@ -313,7 +313,7 @@ func (s *Session) Begin(isolation byte, name string, sink Sink) error {
 func (s *Session) Commit(_ string, sink Sink) error {
 	return s.request(context.Background(), sink, func(r *runner) error {
 		if err := s.commit(sink); err != nil {
-			return r.failed(err, cmdCommit)
+			return r.handleError(err, cmdCommit)
 		}
 		r.done(Done{CurCmd: cmdCommit})
 		return nil
@@ -324,7 +324,7 @@ func (s *Session) Commit(_ string, sink Sink) error {
 func (s *Session) Rollback(name string, sink Sink) error {
 	return s.request(context.Background(), sink, func(r *runner) error {
 		if err := s.rollbackTo(name, sink); err != nil {
-			return r.failed(err, cmdRollback)
+			return r.handleError(err, cmdRollback)
 		}
 		r.done(Done{CurCmd: cmdRollback})
 		return nil
@@ -335,7 +335,7 @@ func (s *Session) Rollback(name string, sink Sink) error {
 func (s *Session) Save(name string, sink Sink) error {
 	return s.request(context.Background(), sink, func(r *runner) error {
 		if err := s.save(name); err != nil {
-			return r.failed(err, cmdNone)
+			return r.handleError(err, cmdNone)
 		}
 		r.done(Done{CurCmd: cmdNone})
 		return nil

@@ -8,27 +8,27 @@ import (
 // An INSTEAD OF trigger receives the rows that the statement would have changed, and the statement
 // itself changes nothing. Unlike a table, a view may need such a trigger to be updatable.
 
-// instead is the trigger that runs in place of verb on t; nil if there is none, or
+// insteadOfTrigger is the trigger that runs in place of verb on t; nil if there is none, or
 // if the trigger itself is changing t.
-func (r *runner) instead(t *table, verb string) *trigger {
+func (r *runner) insteadOfTrigger(t *table, verb string) *trigger {
 	for _, g := range r.s.eng.cat.triggers(t) {
-		if g.instead && !g.disabled && slices.Contains(g.verbs, verb) && !slices.Contains(r.s.replacing, g.id) {
+		if g.instead && !g.disabled && slices.Contains(g.verbs, verb) && !slices.Contains(r.s.insteadOfTriggers, g.id) {
 			return g
 		}
 	}
 	return nil
 }
 
-// replaceBy runs an INSTEAD OF trigger for n rows.
-func (r *runner) replaceBy(g *trigger, t *table, verb string, cmd uint16, rows *changedRows, n int64) error {
-	r.s.replacing = append(r.s.replacing, g.id)
+// runInsteadOf runs an INSTEAD OF trigger for n rows.
+func (r *runner) runInsteadOf(g *trigger, t *table, verb string, cmd uint16, rows *changedRows, n int64) error {
+	r.s.insteadOfTriggers = append(r.s.insteadOfTriggers, g.id)
 	r.s.rowcount = n
 	err := r.runTrigger(g, t, verb, rows)
-	r.s.replacing = r.s.replacing[:len(r.s.replacing)-1]
+	r.s.insteadOfTriggers = r.s.insteadOfTriggers[:len(r.s.insteadOfTriggers)-1]
 	if err != nil {
 		return err
 	}
-	r.counted(cmd, n)
+	r.doneWithCount(cmd, n)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func (s *Session) viewTable(v *view) *table {
 // an INSTEAD OF trigger.
 func (r *runner) changeable(n tableName, verb string) (*table, error) {
 	if _, v, err := r.s.lookup(r.f, n); err == nil && v != nil {
-		if t := r.s.viewTable(v); r.instead(t, verb) != nil {
+		if t := r.s.viewTable(v); r.insteadOfTrigger(t, verb) != nil {
 			return t, nil
 		}
 	}
@@ -84,7 +84,7 @@ func (r *runner) insertInstead(g *trigger, t *table, x *insertStmt) error {
 		}
 		changed.add(nil, full)
 	}
-	return r.replaceBy(g, t, "INSERT", cmdInsert, changed, int64(len(rows)))
+	return r.runInsteadOf(g, t, "INSERT", cmdInsert, changed, int64(len(rows)))
 }
 
 // enableStmt is ENABLE or DISABLE TRIGGER.

@@ -15,7 +15,7 @@ type changedRows struct {
 // watch returns a collector for the rows that a statement changes, if a trigger needs them.
 func (r *runner) watch(t *table, verb string) *changedRows {
 	for _, g := range r.s.eng.cat.triggers(t) {
-		if g.after(verb) {
+		if g.firesAfter(verb) {
 			return &changedRows{}
 		}
 	}
@@ -41,7 +41,7 @@ func (r *runner) withTriggers(t *table, statement func() error) error {
 	if s.tran.count > 0 || len(s.eng.cat.triggers(t)) == 0 {
 		return statement()
 	}
-	quiet := unannounced{r.sink}
+	quiet := hiddenTranSink{r.sink}
 	s.begin("", quiet)
 	id := s.tran.id
 	err := statement()
@@ -55,10 +55,10 @@ func (r *runner) withTriggers(t *table, statement func() error) error {
 	return err
 }
 
-// unannounced hides the start and end of a transaction from the client.
-type unannounced struct{ Sink }
+// hiddenTranSink hides the start and end of a transaction from the client.
+type hiddenTranSink struct{ Sink }
 
-func (unannounced) EnvChange(EnvChange) {}
+func (hiddenTranSink) EnvChange(EnvChange) {}
 
 // fire runs the triggers of a table after a statement that has changed count rows.
 func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) error {
@@ -66,7 +66,7 @@ func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) err
 		return nil
 	}
 	for _, g := range r.s.eng.cat.triggers(t) {
-		if g.after(verb) {
+		if g.firesAfter(verb) {
 			r.s.rowcount = count
 			if err := r.runTrigger(g, t, verb, rows); err != nil {
 				return err
@@ -76,8 +76,8 @@ func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) err
 	return nil
 }
 
-// after reports whether g is an enabled AFTER trigger for verb.
-func (g *trigger) after(verb string) bool {
+// firesAfter reports whether g is an enabled AFTER trigger for verb.
+func (g *trigger) firesAfter(verb string) bool {
 	return !g.instead && !g.disabled && slices.Contains(g.verbs, verb)
 }
 
@@ -93,12 +93,12 @@ func (r *runner) runTrigger(g *trigger, t *table, verb string, rows *changedRows
 	}
 	db := r.s.db
 	r.s.db = g.db
-	r.firing++
+	r.triggerDepth++
 	err := r.scoped(f, func() error {
 		_, err := r.block(g.body)
 		return err
 	})
-	r.firing--
+	r.triggerDepth--
 	r.s.db = db
 	if err == nil && r.s.tran.id != id {
 		return errf(3609, "The transaction ended in the trigger. The batch has been aborted.").fatal()

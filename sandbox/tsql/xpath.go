@@ -111,7 +111,7 @@ func (n *xmlNavigator) MoveToNextAttribute() bool {
 	if n.kind != xmlAttribute {
 		return n.to(at(n.attrs, 0))
 	}
-	return n.beside(1)
+	return n.moveToSibling(1)
 }
 
 func (n *xmlNavigator) MoveToChild() bool { return n.to(at(n.children, 0)) }
@@ -120,15 +120,15 @@ func (n *xmlNavigator) MoveToFirst() bool {
 	return n.kind != xmlAttribute && n.parent != nil && n.to(at(n.parent.children, 0))
 }
 
-func (n *xmlNavigator) MoveToNext() bool     { return n.kind != xmlAttribute && n.beside(1) }
-func (n *xmlNavigator) MoveToPrevious() bool { return n.kind != xmlAttribute && n.beside(-1) }
+func (n *xmlNavigator) MoveToNext() bool     { return n.kind != xmlAttribute && n.moveToSibling(1) }
+func (n *xmlNavigator) MoveToPrevious() bool { return n.kind != xmlAttribute && n.moveToSibling(-1) }
 
 func (n *xmlNavigator) MoveTo(o xpath.NodeNavigator) bool {
 	other, ok := o.(*xmlNavigator)
 	return ok && n.to(other.xmlNode)
 }
 
-func (n *xmlNavigator) beside(by int) bool {
+func (n *xmlNavigator) moveToSibling(by int) bool {
 	if n.parent == nil {
 		return false
 	}

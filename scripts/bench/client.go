@@ -61,7 +61,7 @@ func dialAs(ctx context.Context, address string, l login, m manner, bufferSize i
 		return nil, err
 	}
 	c := &conn{net: raw}
-	c.within(patience)
+	c.setTimeout(hangTimeout)
 	if err := c.open(l, m, bufferSize); err != nil {
 		raw.Close()
 		return nil, err
@@ -69,8 +69,8 @@ func dialAs(ctx context.Context, address string, l login, m manner, bufferSize i
 	return c, nil
 }
 
-// patience is how far a measurement block may overrun before its target counts as hung.
-const patience = 15 * time.Second
+// hangTimeout is how far a measurement block may overrun before its target counts as hung.
+const hangTimeout = 15 * time.Second
 
 func (c *conn) open(l login, m manner, bufferSize int) error {
 	h := tds.ClientHandshake{Product: tds.ProductVersion{Major: 16}, Encryption: tds.EncryptNotSupported, Budget: handshakeBudget, MARS: m.mars}
@@ -173,8 +173,8 @@ func (c *conn) exec(request []byte) (size int64, err error) {
 	}
 }
 
-// within sets the connection's deadline to d from now.
-func (c *conn) within(d time.Duration) { _ = c.net.SetDeadline(time.Now().Add(d)) }
+// setTimeout sets the connection's deadline to d from now.
+func (c *conn) setTimeout(d time.Duration) { _ = c.net.SetDeadline(time.Now().Add(d)) }
 
 func (c *conn) close() {
 	_ = c.net.Close()

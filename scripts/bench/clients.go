@@ -16,8 +16,8 @@ import (
 // A client process keeps many connections open, and uses them as instructed by lines of JSON. A
 // single process may not have enough file descriptors for all clients.
 
-// clientsOrder is a command to a client process: open connections, or use the open ones.
-type clientsOrder struct {
+// clientsCommand is a command to a client process: open connections, or use the open ones.
+type clientsCommand struct {
 	Set     string        `json:"set"` // name of a set of connections
 	Open    int           `json:"open,omitempty"`
 	Address string        `json:"address,omitempty"` // with Open: the address to connect to
@@ -28,9 +28,9 @@ type clientsOrder struct {
 	Every   time.Duration `json:"every,omitempty"`   // interval between requests of the other clients; 0: none
 }
 
-// clientsAnswer holds the clients' results. Waits are in microseconds: the response time minus the
+// clientsResult holds the clients' results. Waits are in microseconds: the response time minus the
 // request's duration on the server.
-type clientsAnswer struct {
+type clientsResult struct {
 	Took   time.Duration `json:"took"`
 	Active []float64     `json:"active,omitempty"`
 	Now    []float64     `json:"now,omitempty"` // waits of the occasional clients
@@ -49,11 +49,11 @@ func runClients(ctx context.Context, args []string) error {
 	}
 	c := clients{sets: map[string][]*conn{}}
 	defer c.close()
-	orders := make(chan clientsOrder)
+	orders := make(chan clientsCommand)
 	go func() {
 		defer close(orders)
 		for in := json.NewDecoder(os.Stdin); ; {
-			o := clientsOrder{}
+			o := clientsCommand{}
 			if in.Decode(&o) != nil {
 				return // the parent has exited
 			}
@@ -73,7 +73,7 @@ func runClients(ctx context.Context, args []string) error {
 			if !ok {
 				return nil
 			}
-			if err := errors.Join(json.NewEncoder(out).Encode(c.follow(ctx, o)), out.Flush()); err != nil {
+			if err := errors.Join(json.NewEncoder(out).Encode(c.execute(ctx, o)), out.Flush()); err != nil {
 				return err
 			}
 		}
@@ -91,9 +91,9 @@ func (c *clients) close() {
 	}
 }
 
-func (c *clients) follow(ctx context.Context, o clientsOrder) clientsAnswer {
+func (c *clients) execute(ctx context.Context, o clientsCommand) clientsResult {
 	start := time.Now()
-	a := clientsAnswer{}
+	a := clientsResult{}
 	if o.Open > 0 {
 		s := subject{address: o.Address, login: login{o.Login[0], o.Login[1], o.Login[2]}}
 		conns, err := openSessions(ctx, s, o.Open)
@@ -111,19 +111,19 @@ func (c *clients) follow(ctx context.Context, o clientsOrder) clientsAnswer {
 }
 
 // use sends requests for the command's duration.
-func (c *clients) use(ctx context.Context, o clientsOrder) clientsAnswer {
+func (c *clients) use(ctx context.Context, o clientsCommand) clientsResult {
 	var (
-		request = order{takes: o.Takes}.batch()
+		request = echoInstruction{serviceTime: o.Takes}.batch()
 		set     = c.sets[o.Set]
 		over    atomic.Bool
 		wait    sync.WaitGroup
 		mu      sync.Mutex
-		a       clientsAnswer
+		a       clientsResult
 	)
 	timer := time.AfterFunc(o.For, func() { over.Store(true) })
 	defer timer.Stop()
 	ask := func(k *conn) (us float64, ok bool) {
-		k.within(patience)
+		k.setTimeout(hangTimeout)
 		start := time.Now()
 		if _, err := k.exec(request); err != nil {
 			mu.Lock()
@@ -191,13 +191,13 @@ func (l *lab) startClients(ctx context.Context, name string) (*clientProcess, er
 	if err != nil {
 		return nil, err
 	}
-	p, err := l.started(startTalking(ctx, l.dir, name, path, "clients"))
+	p, err := l.trackProcess(startWithPipes(ctx, l.dir, name, path, "clients"))
 	return &clientProcess{p}, err
 }
 
-// order sends a command and waits for its result.
-func (p *clientProcess) order(o clientsOrder) (clientsAnswer, error) {
-	a := clientsAnswer{}
+// sendCommand sends a command and waits for its result.
+func (p *clientProcess) sendCommand(o clientsCommand) (clientsResult, error) {
+	a := clientsResult{}
 	if err := json.NewEncoder(p.in).Encode(o); err != nil {
 		return a, p.explain(err)
 	}

@@ -38,10 +38,10 @@ func connectsOf(ctx context.Context, r *report, targets []target, s sizes, clien
 		t := targets[i]
 		address, l := t.address, t.login
 		if delay > 0 {
-			address, l = t.slow, t.slowLog
+			address, l = t.slow, t.slowCredentials
 		}
 		n, took, err := closedLoop(s.connectTime, clients, func(int) error {
-			return visit(ctx, address, l, t.encrypt)
+			return connectOnce(ctx, address, l, t.encrypt)
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
@@ -59,8 +59,8 @@ func connectsOf(ctx context.Context, r *report, targets []target, s sizes, clien
 	return nil
 }
 
-// visit connects, logs in, runs SELECT 1 and disconnects.
-func visit(ctx context.Context, address string, l login, encrypt bool) error {
+// connectOnce connects, logs in, runs SELECT 1 and disconnects.
+func connectOnce(ctx context.Context, address string, l login, encrypt bool) error {
 	c, err := dial(ctx, address, l, encrypt, idleReadSize)
 	if err != nil {
 		return err

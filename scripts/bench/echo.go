@@ -96,7 +96,7 @@ func (s *echoServer) serve(c net.Conn) error {
 	var answer []byte
 	handles := echoHandles{database: database}
 	one := tds.AppendMessage(nil, tds.PacketReply, 0, 51, packetSize, appendOne(nil, tds.Done{}))
-	ask := order{}
+	ask := echoInstruction{}
 	for first := true; ; {
 		h, p, err := r.Next()
 		if err != nil {
@@ -109,19 +109,19 @@ func (s *echoServer) serve(c net.Conn) error {
 			continue
 		}
 		if first {
-			answer, ask = answer[:0], order{}
+			answer, ask = answer[:0], echoInstruction{}
 			if h.Status&tds.StatusReset != 0 {
 				answer, handles = tds.EnvChange{Type: tds.EnvResetConnection}.Append(answer), echoHandles{database: database}
 			}
-			if answer, ask, err = handles.answer(answer, h.Type, p[tds.HeaderSize:]); err != nil {
+			if answer, ask, err = handles.appendResponse(answer, h.Type, p[tds.HeaderSize:]); err != nil {
 				return err
 			}
 		}
 		if first = h.EOM(); !first {
 			continue
 		}
-		if ask.takes > 0 {
-			time.Sleep(ask.takes)
+		if ask.serviceTime > 0 {
+			time.Sleep(ask.serviceTime)
 		}
 		if ask.rows > 0 {
 			err = ask.writeRows(c)
@@ -145,11 +145,11 @@ func (s *echoServer) greet(c net.Conn) (_ net.Conn, database string, err error) 
 		return nil, "", err
 	}
 	time.Sleep(s.delay)
-	_, err = client.Conn.Write(loginAnswer(l))
+	_, err = client.Conn.Write(loginResponse(l))
 	return client.Conn, l.Database, err
 }
 
-func loginAnswer(l tds.Login7) []byte {
+func loginResponse(l tds.Login7) []byte {
 	b := tds.EnvChange{Type: tds.EnvDatabase, New: l.Database, Old: "master"}.Append(nil)
 	b = tds.EnvChange{Type: tds.EnvLanguage, New: "us_english"}.Append(b)
 	b = tds.LoginAck{Interface: 1, Version: protocol, ProgName: "Microsoft SQL Server", ProgVersion: [4]byte{16}}.Append(b)

@@ -16,29 +16,29 @@ type echoHandles struct {
 	open     map[int32]bool
 }
 
-// answer appends the response to a request, given the payload of its first packet.
-func (e *echoHandles) answer(dst []byte, typ tds.PacketType, payload []byte) ([]byte, order, error) {
+// appendResponse appends the response to a request, given the payload of its first packet.
+func (e *echoHandles) appendResponse(dst []byte, typ tds.PacketType, payload []byte) ([]byte, echoInstruction, error) {
 	switch typ {
 	case tds.PacketRPC:
-		dst, err := e.calls(dst, payload)
-		return dst, order{}, err
+		dst, err := e.respondToCalls(dst, payload)
+		return dst, echoInstruction{}, err
 	case tds.PacketSQLBatch:
 		b, err := tds.DecodeSQLBatch(payload, protocol)
 		if err != nil {
-			return nil, order{}, err
+			return nil, echoInstruction{}, err
 		}
-		if dst, ok := e.question(dst, b.Text); ok {
-			return dst, order{}, nil
+		if dst, ok := e.respondToProbe(dst, b.Text); ok {
+			return dst, echoInstruction{}, nil
 		}
-		o, err := orderOf(b.Text)
+		o, err := parseInstruction(b.Text)
 		return appendOne(dst, tds.Done{}), o, err
 	}
-	return appendOne(dst, tds.Done{}), order{}, nil
+	return appendOne(dst, tds.Done{}), echoInstruction{}, nil
 }
 
-// question responds to a node's probe queries for the transaction count (always 0)
+// respondToProbe responds to a node's probe queries for the transaction count (always 0)
 // and the session settings. The node would misinterpret a canned row.
-func (e *echoHandles) question(dst []byte, text string) (answer []byte, ok bool) {
+func (e *echoHandles) respondToProbe(dst []byte, text string) (answer []byte, ok bool) {
 	switch {
 	case text == "SELECT @@TRANCOUNT":
 		dst = tds.AppendColMetadata(dst, []tds.Column{{Type: tds.TypeInfo{ID: tds.TypeInt4, Size: 4}}}, protocol)
@@ -63,8 +63,8 @@ func appendOne(dst []byte, done tds.Done) []byte {
 	return done.Append(dst, protocol)
 }
 
-// calls responds to the calls of an RPC message that came in one packet.
-func (e *echoHandles) calls(dst, payload []byte) ([]byte, error) {
+// respondToCalls responds to the calls of an RPC message that came in one packet.
+func (e *echoHandles) respondToCalls(dst, payload []byte) ([]byte, error) {
 	h, err := tds.DecodeAllHeaders(payload, protocol)
 	if err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ type link struct {
 	server   string
 	rtt      time.Duration
 	timer    *preciseTimer
-	queue    chan parcel // in the order of their due times, because the delay is constant
+	queue    chan delayedPacket // in the order of their due times, because the delay is constant
 	relays   sync.WaitGroup
 	done     chan struct{} // closed when deliver has returned
 
@@ -36,8 +36,8 @@ type link struct {
 	delays []time.Duration // actual delays since the last takeDelays
 }
 
-// parcel is a packet on its way to the server. A parcel without data closes the connection.
-type parcel struct {
+// delayedPacket is a packet on its way to the server. A parcel without data closes the connection.
+type delayedPacket struct {
 	to   net.Conn
 	data []byte
 	sent time.Time
@@ -57,7 +57,7 @@ func startLink(server string, rtt time.Duration) (*link, error) {
 	if err != nil {
 		return nil, errors.Join(err, timer.file.Close())
 	}
-	k := &link{listener: listener, server: server, rtt: rtt, timer: timer, queue: make(chan parcel, linkQueue), done: make(chan struct{})}
+	k := &link{listener: listener, server: server, rtt: rtt, timer: timer, queue: make(chan delayedPacket, linkQueue), done: make(chan struct{})}
 	k.relays.Go(k.accept)
 	go k.deliver()
 	return k, nil
@@ -95,14 +95,14 @@ func (k *link) accept() {
 }
 
 func (k *link) forward(id int, client, server net.Conn) {
-	defer func() { k.queue <- parcel{to: server, sent: time.Now()} }()
+	defer func() { k.queue <- delayedPacket{to: server, sent: time.Now()} }()
 	in, first := tds.NewPacketReader(client, tds.MaxPacketSize+1), true
 	for {
 		h, packet, err := in.Next()
 		if err != nil {
 			return
 		}
-		p := parcel{server, bytes.Clone(packet), time.Now()}
+		p := delayedPacket{server, bytes.Clone(packet), time.Now()}
 		switch {
 		case first && h.Type == tds.PacketLogin7:
 			k.logins.Add(1)

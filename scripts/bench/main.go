@@ -121,7 +121,7 @@ func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, meas
 	if o.backend != backendSandbox && o.backend != backendEcho {
 		return fmt.Errorf("--backend must be %s or %s, not %q", backendSandbox, backendEcho, o.backend)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(o.timeout, longest), errTooLong)
+	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(o.timeout, defaultRunTimeout), errTooLong)
 	defer cancel()
 	stamp := publish.NewStamp(ctx, shown)
 	r, err := measure(ctx)
@@ -145,8 +145,8 @@ func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, meas
 	return nil
 }
 
-// longest is the default timeout of a run.
-const longest = 6 * time.Minute
+// defaultRunTimeout is the default timeout of a run.
+const defaultRunTimeout = 6 * time.Minute
 
 var errTooLong = errors.New("the run took too long")
 

@@ -15,7 +15,7 @@ import (
 // manySizes holds the parameters of the command "many".
 type manySizes struct {
 	clients, active, backends int
-	takes                     time.Duration
+	serviceTime               time.Duration
 	rounds                    int
 	length                    time.Duration // duration of a block
 	every                     time.Duration // interval between requests of idle clients
@@ -33,7 +33,7 @@ func measureMany(takes time.Duration) string { return measureManyPrefix + takes.
 
 const (
 	measureManyMemory = "memory of the nodes, each idle plain client"
-	spareFiles        = 500 // descriptors that a node or client process needs besides its clients
+	reservedFiles     = 500 // descriptors that a node or client process needs besides its clients
 )
 
 // runMany is the command "many": very many clients in transaction pooling, of
@@ -46,7 +46,7 @@ func runMany(ctx context.Context, args []string) error {
 	fs.IntVar(&s.clients, "clients", 20000, "connected clients")
 	fs.IntVar(&s.active, "active", 300, "of them, those that ask without a pause")
 	fs.IntVar(&s.backends, "backends", 50, "max_connections of the bucket")
-	fs.DurationVar(&s.takes, "service", 10*time.Millisecond, "what a request takes at the server; it is measured with 0 as well")
+	fs.DurationVar(&s.serviceTime, "service", 10*time.Millisecond, "what a request takes at the server; it is measured with 0 as well")
 	fs.StringVar(&s.heap, "heap-profile", "", "file for a profile of the first node's heap while all clients are idle")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {
 		o.backend = backendEcho // the emulator cannot respond after an exact delay
@@ -64,20 +64,20 @@ func runMany(ctx context.Context, args []string) error {
 
 // manyNodes is a set of nodes, each with one client process.
 type manyNodes struct {
-	lab   *lab
-	nodes []*node
-	procs []*clientProcess
-	per   int // clients per node
-	sizes manySizes
+	lab            *lab
+	nodes          []*node
+	procs          []*clientProcess
+	clientsPerNode int // clients per node
+	sizes          manySizes
 }
 
 func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 	r, start := newReport(l), time.Now()
-	n := (s.clients + fileLimit() - spareFiles - 1) / (fileLimit() - spareFiles)
+	n := (s.clients + fileLimit() - reservedFiles - 1) / (fileLimit() - reservedFiles)
 	if _, err := exec.LookPath("redis-server"); err != nil && n > 1 {
 		n = 1
-		l.skipped[fmt.Sprintf("%d of the clients", s.clients-fileLimit()+spareFiles)] = "the limit of open files, and redis-server is not installed for a second node"
-		s.clients = fileLimit() - spareFiles
+		l.skipped[fmt.Sprintf("%d of the clients", s.clients-fileLimit()+reservedFiles)] = "the limit of open files, and redis-server is not installed for a second node"
+		s.clients = fileLimit() - reservedFiles
 	}
 	c, err := l.startManyNodes(ctx, s, n)
 	if err != nil {
@@ -86,11 +86,11 @@ func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 	if err := c.connect(ctx, r); err != nil {
 		return nil, err
 	}
-	for _, takes := range []time.Duration{s.takes, 0} {
+	for _, takes := range []time.Duration{s.serviceTime, 0} {
 		if err := c.measure(ctx, r, takes); err != nil {
 			return nil, err
 		}
-		if s.takes == 0 {
+		if s.serviceTime == 0 {
 			break
 		}
 	}
@@ -98,7 +98,7 @@ func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 		return nil, err
 	}
 	r.Took = time.Since(start).Round(time.Second).String()
-	m := measureMany(s.takes)
+	m := measureMany(s.serviceTime)
 	r.goal("throughput over as many direct connections as there are backends", m, targetTransaction, "of direct", true, 0.9)
 	r.goal("longest wait of an active client over the median", m, classActive, "max/p50", false, 5)
 	r.goal("longest wait of an idle client over the median", m, classIdle, "max/p50", false, 5)
@@ -112,7 +112,7 @@ func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 // startManyNodes starts n nodes that share the bucket, and a process of clients for
 // each.
 func (l *lab) startManyNodes(ctx context.Context, s manySizes, n int) (*manyNodes, error) {
-	c := &manyNodes{lab: l, sizes: s, per: s.clients / n}
+	c := &manyNodes{lab: l, sizes: s, clientsPerNode: s.clients / n}
 	f, err := l.startFleet(ctx, n)
 	if err != nil {
 		return nil, err
@@ -133,12 +133,12 @@ func (l *lab) startManyNodes(ctx context.Context, s manySizes, n int) (*manyNode
 	return c, nil
 }
 
-// all sends each process its command concurrently.
-func (c *manyNodes) all(f func(i int) clientsOrder) ([]clientsAnswer, error) {
-	answers, errs := make([]clientsAnswer, len(c.procs)), make([]error, len(c.procs))
+// commandAll sends each process its command concurrently.
+func (c *manyNodes) commandAll(f func(i int) clientsCommand) ([]clientsResult, error) {
+	answers, errs := make([]clientsResult, len(c.procs)), make([]error, len(c.procs))
 	var wait sync.WaitGroup
 	for i, p := range c.procs {
-		wait.Go(func() { answers[i], errs[i] = p.order(f(i)) })
+		wait.Go(func() { answers[i], errs[i] = p.sendCommand(f(i)) })
 	}
 	wait.Wait()
 	for _, err := range errs {
@@ -153,8 +153,8 @@ func (c *manyNodes) all(f func(i int) clientsOrder) ([]clientsAnswer, error) {
 func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	log := []string{c.lab.opts.user, c.lab.opts.password, fastDatabase}
 	open := func(set string, count func(i int) int, address func(i int) string) error {
-		answers, err := c.all(func(i int) clientsOrder {
-			return clientsOrder{Set: set, Open: count(i), Address: address(i), Login: log}
+		answers, err := c.commandAll(func(i int) clientsCommand {
+			return clientsCommand{Set: set, Open: count(i), Address: address(i), Login: log}
 		})
 		for _, a := range answers {
 			if a.Errors > 0 {
@@ -183,7 +183,7 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	if err != nil {
 		return err
 	}
-	if err := open(targetTransaction, func(int) int { return c.per }, pooled); err != nil {
+	if err := open(targetTransaction, func(int) int { return c.clientsPerNode }, pooled); err != nil {
 		return err
 	}
 	select {
@@ -198,7 +198,7 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	if err := saveTo(ctx, c.nodes[0].debug+"/heap", c.sizes.heap); err != nil {
 		return err
 	}
-	clients := float64(c.per * len(c.nodes))
+	clients := float64(c.clientsPerNode * len(c.nodes))
 	each := func(after, before float64) float64 { return (after - before) / clients }
 	r.add(measureManyMemory, targetTransaction, "clients", "", clients)
 	r.add(measureManyMemory, targetTransaction, "nodes", "", float64(len(c.nodes)))
@@ -239,14 +239,14 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 	rates := make([][]float64, len(sets))
 	active, idle, direct, relayed := waits{}, waits{}, waits{}, waits{}
 	block := func(set int) error {
-		answers, err := c.all(func(i int) clientsOrder {
+		answers, err := c.commandAll(func(i int) clientsCommand {
 			switch sets[set] {
 			case targetDirect:
-				return clientsOrder{Set: targetDirect, For: s.length, Takes: takes, Active: c.share(s.backends, i)}
+				return clientsCommand{Set: targetDirect, For: s.length, Takes: takes, Active: c.share(s.backends, i)}
 			case targetHAProxy:
-				return clientsOrder{Set: targetHAProxy, For: s.length, Takes: takes, Active: c.share(s.active, i)}
+				return clientsCommand{Set: targetHAProxy, For: s.length, Takes: takes, Active: c.share(s.active, i)}
 			}
-			return clientsOrder{
+			return clientsCommand{
 				Set: targetTransaction, For: s.length, Takes: takes, Active: c.share(s.active, i), Every: s.every * time.Duration(len(c.procs)),
 			}
 		})

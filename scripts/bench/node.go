@@ -59,7 +59,7 @@ func bucket(id, address string, limit int, databases ...string) rig.Settings {
 // launch starts a node that ends with the lab.
 func (l *lab) launch(ctx context.Context, n *rig.Launcher) (*node, error) {
 	started, err := n.Launch(ctx)
-	p, err := l.started(endingWith(ctx, &process{Process: started, name: n.Name}, err))
+	p, err := l.trackProcess(terminateOnCancel(ctx, &process{Process: started, name: n.Name}, err))
 	if err != nil {
 		return nil, err
 	}

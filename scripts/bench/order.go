@@ -11,12 +11,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// order is a request's instruction to the echo server. It is sent in a comment after a plain
+// echoInstruction is a request's instruction to the echo server. It is sent in a comment after a plain
 // statement, so that it does not affect the node's analysis.
-type order struct {
-	takes time.Duration // delay before the response
-	rows  int           // number of result rows; 0: one row of one column
-	cells cells
+type echoInstruction struct {
+	serviceTime time.Duration // delay before the response
+	rows        int           // number of result rows; 0: one row of one column
+	cells       cells
 }
 
 // cells selects the column types of a result.
@@ -29,12 +29,12 @@ const (
 	cellsNarrow cells = "narrow" // INT NOT NULL, two INT NULL, one of them NULL
 )
 
-const orderPrefix = "SELECT 1 -- echo"
+const instructionPrefix = "SELECT 1 -- echo"
 
-func (o order) text() string {
-	text := orderPrefix
-	if o.takes > 0 {
-		text += " takes=" + o.takes.String()
+func (o echoInstruction) text() string {
+	text := instructionPrefix
+	if o.serviceTime > 0 {
+		text += " takes=" + o.serviceTime.String()
 	}
 	if o.rows > 0 {
 		text += fmt.Sprintf(" rows=%d cells=%s", o.rows, o.cells)
@@ -42,11 +42,11 @@ func (o order) text() string {
 	return text
 }
 
-func (o order) batch() []byte { return batch(o.text()) }
+func (o echoInstruction) batch() []byte { return batch(o.text()) }
 
-// orderOf parses the echo instruction in a batch. It returns the zero value if there is none.
-func orderOf(text string) (o order, err error) {
-	rest, ok := strings.CutPrefix(text, orderPrefix)
+// parseInstruction parses the echo instruction in a batch. It returns the zero value if there is none.
+func parseInstruction(text string) (o echoInstruction, err error) {
+	rest, ok := strings.CutPrefix(text, instructionPrefix)
 	if !ok {
 		return o, nil
 	}
@@ -54,7 +54,7 @@ func orderOf(text string) (o order, err error) {
 		key, value, _ := strings.Cut(f, "=")
 		switch key {
 		case "takes":
-			o.takes, err = time.ParseDuration(value)
+			o.serviceTime, err = time.ParseDuration(value)
 		case "rows":
 			o.rows, err = strconv.Atoi(value)
 		case "cells":
@@ -103,7 +103,7 @@ func (c cells) size(n int) int {
 
 // writeRows sends a result, many packets at a time. The packets all have the
 // same size but for the first, which carries the metadata, and those at the end.
-func (o order) writeRows(w io.Writer) error {
+func (o echoInstruction) writeRows(w io.Writer) error {
 	const room = packetSize - tds.HeaderSize
 	columns, row := o.cells.row()
 	head := tds.AppendColMetadata(nil, columns, protocol)

@@ -58,9 +58,9 @@ type series struct {
 }
 
 func (s *series) measure(length time.Duration) error {
-	before := usedBy(s.pid)
+	before := cpuTimeOrZero(s.pid)
 	requests, rate, err := s.run(length)
-	s.rates, s.cost = append(s.rates, rate), append(s.cost, ratio(float64((usedBy(s.pid)-before).Microseconds()), requests))
+	s.rates, s.cost = append(s.rates, rate), append(s.cost, ratio(float64((cpuTimeOrZero(s.pid)-before).Microseconds()), requests))
 	return err
 }
 
@@ -171,12 +171,12 @@ func tdsLoop(conns []*conn, ways []string) func(time.Duration) (requests, rate f
 		}
 		uses, turn = stormUses, func(client int) error {
 			c := clients[client]
-			return c.turn(ways[c.next%len(ways)], stormUses)
+			return c.runNext(ways[c.next%len(ways)], stormUses)
 		}
 	}
 	return func(length time.Duration) (requests, rate float64, err error) {
 		for _, c := range conns {
-			c.within(length + patience)
+			c.setTimeout(length + hangTimeout)
 		}
 		turns, took, err := closedLoop(length, len(conns), turn)
 		if n := unknown.Load(); n > 0 {

@@ -21,10 +21,10 @@ import (
 
 // An echo instruction survives encoding, and otherwise looks like a plain statement.
 func TestOrders(t *testing.T) {
-	for _, o := range []order{
-		{}, {takes: 10 * time.Millisecond}, {rows: 7, cells: cellsNarrow}, {takes: time.Second, rows: 1, cells: cellsWide},
+	for _, o := range []echoInstruction{
+		{}, {serviceTime: 10 * time.Millisecond}, {rows: 7, cells: cellsNarrow}, {serviceTime: time.Second, rows: 1, cells: cellsWide},
 	} {
-		got, err := orderOf(o.text())
+		got, err := parseInstruction(o.text())
 		if err != nil || got != o {
 			t.Errorf("%+v became %+v, %v", o, got, err)
 		}
@@ -32,7 +32,7 @@ func TestOrders(t *testing.T) {
 			t.Errorf("%q is more than a statement with a comment", o.text())
 		}
 	}
-	if _, err := orderOf(orderPrefix + " flies=1"); err == nil {
+	if _, err := parseInstruction(instructionPrefix + " flies=1"); err == nil {
 		t.Error("an order that is not known is taken")
 	}
 }
@@ -49,7 +49,7 @@ func TestRowsOfAllKinds(t *testing.T) {
 		s := newStormClient(client, 0, &atomic.Int64{})
 		for _, n := range []int{1, 16, 17, 4088, 9000} {
 			before := s.walker.Rows()
-			if err := s.batch(order{rows: n, cells: c}.text()); err != nil {
+			if err := s.batch(echoInstruction{rows: n, cells: c}.text()); err != nil {
 				t.Fatalf("%s, %d rows: %v", c, n, err)
 			}
 			if got := s.walker.Rows() - before; got != uint64(n) {
@@ -70,7 +70,7 @@ func TestServiceTime(t *testing.T) {
 	}
 	defer c.close()
 	start := time.Now()
-	if _, err := c.exec(order{takes: 30 * time.Millisecond}.batch()); err != nil {
+	if _, err := c.exec(echoInstruction{serviceTime: 30 * time.Millisecond}.batch()); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(start); took < 30*time.Millisecond {
@@ -90,7 +90,7 @@ func TestStormWays(t *testing.T) {
 	s := newStormClient(c, 3, &unknown)
 	for range 3 {
 		for _, way := range stormWays {
-			if err := s.turn(way, 4); err != nil {
+			if err := s.runNext(way, 4); err != nil {
 				t.Fatalf("%s: %v", way, err)
 			}
 		}
@@ -111,18 +111,18 @@ func TestClients(t *testing.T) {
 	c := clients{sets: map[string][]*conn{}}
 	t.Cleanup(c.close)
 	log := []string{"u", "p", "app1"}
-	if a := c.follow(t.Context(), clientsOrder{Set: "s", Open: 5, Address: l.fast, Login: log}); a.Errors > 0 || len(c.sets["s"]) != 5 {
+	if a := c.execute(t.Context(), clientsCommand{Set: "s", Open: 5, Address: l.fast, Login: log}); a.Errors > 0 || len(c.sets["s"]) != 5 {
 		t.Fatalf("%+v, %d open", a, len(c.sets["s"]))
 	}
-	o := clientsOrder{Set: "s", For: 100 * time.Millisecond, Active: 2, Takes: time.Millisecond, Every: 5 * time.Millisecond}
-	a := c.follow(t.Context(), o)
+	o := clientsCommand{Set: "s", For: 100 * time.Millisecond, Active: 2, Takes: time.Millisecond, Every: 5 * time.Millisecond}
+	a := c.execute(t.Context(), o)
 	if a.Errors > 0 || len(a.Active) == 0 || len(a.Now) == 0 || a.Took < o.For {
 		t.Errorf("%+v", a)
 	}
-	if o.Active = 6; c.follow(t.Context(), o).Errors == 0 {
+	if o.Active = 6; c.execute(t.Context(), o).Errors == 0 {
 		t.Error("six of five clients were active")
 	}
-	if a := c.follow(t.Context(), clientsOrder{Set: "t", Open: 1, Address: "127.0.0.1:1", Login: log}); a.Error == "" {
+	if a := c.execute(t.Context(), clientsCommand{Set: "t", Open: 1, Address: "127.0.0.1:1", Login: log}); a.Error == "" {
 		t.Error("connected to nobody")
 	}
 }
@@ -266,12 +266,12 @@ func TestEchoAnswersQuestions(t *testing.T) {
 		"SELECT @@TRANCOUNT": "\xd1\x00\x00\x00\x00",
 		"SELECT CONCAT(@@OPTIONS, '|') FROM sys.dm_exec_sessions": string(tds.AppendUTF16(nil, "|us_english|app1")),
 	} {
-		answer, ok := e.question(nil, text)
+		answer, ok := e.respondToProbe(nil, text)
 		if !ok || !bytes.Contains(answer, []byte(want)) {
 			t.Errorf("%s: %x", text, answer)
 		}
 	}
-	if _, ok := e.question(nil, "SELECT 1"); ok {
+	if _, ok := e.respondToProbe(nil, "SELECT 1"); ok {
 		t.Error("an ordinary statement is taken for a question")
 	}
 }

@@ -69,7 +69,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 	}
 	start := func(name string, args ...string) (*process, error) {
 		p, err := rig.StartUnprivileged(name, g.dir, append([]string{programs[name]}, args...))
-		return l.started(endingWith(ctx, &process{Process: p, name: name}, err))
+		return l.trackProcess(terminateOnCancel(ctx, &process{Process: p, name: name}, err))
 	}
 	// MD5 logins are cheap, and every block begins with logins.
 	p, err := start("initdb", "--pgdata=data", "--username="+postgresUser, "--pwfile=password", "--auth=md5", "--no-locale", "--no-sync")
@@ -86,7 +86,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 	if p, err = start("postgres", "-D", "data", "-h", "127.0.0.1", "-p", port(g.address), "-k", "", "-N", strconv.Itoa(connections)); err != nil {
 		return nil, err
 	}
-	if err := p.AwaitReady(ctx, readyWithin, func() bool {
+	if err := p.AwaitReady(ctx, startTimeout, func() bool {
 		_, _, err := g.pgbench(ctx, g.address, "postgres", "--file="+selectOneScript, "--transactions=1")
 		return err == nil
 	}); err != nil {

@@ -20,37 +20,37 @@ import (
 // process is a child of the benchmark.
 type process struct {
 	*rig.Process
-	name  string
-	in    io.WriteCloser // in and out are the child's stdin and stdout; nil unless it was started with pipes
-	out   io.ReadCloser
-	lines *bufio.Reader // reads from out
-	spare func() bool   // cancels its termination at the end of the run
+	name              string
+	in                io.WriteCloser // in and out are the child's stdin and stdout; nil unless it was started with pipes
+	out               io.ReadCloser
+	lines             *bufio.Reader // reads from out
+	cancelTermination func() bool   // cancels its termination at the end of the run
 }
 
-// readyWithin is how long a child may take to start.
-const readyWithin = 15 * time.Second
+// startTimeout is how long a child may take to start.
+const startTimeout = 15 * time.Second
 
-// stopWithin is how long a child may take to exit by itself.
-const stopWithin = 5 * time.Second
+// stopTimeout is how long a child may take to exit by itself.
+const stopTimeout = 5 * time.Second
 
 // startProcess runs a command whose output goes to a file in dir. The child is
 // terminated when ctx ends.
 func startProcess(ctx context.Context, dir, name, path string, args ...string) (*process, error) {
 	p, err := rig.StartProcess(name, filepath.Join(dir, name+".log"), append([]string{path}, args...))
-	return endingWith(ctx, &process{Process: p, name: name}, err)
+	return terminateOnCancel(ctx, &process{Process: p, name: name}, err)
 }
 
-// startTalking is startProcess with pipes for standard input and output.
-func startTalking(ctx context.Context, dir, name, path string, args ...string) (*process, error) {
+// startWithPipes is startProcess with pipes for standard input and output.
+func startWithPipes(ctx context.Context, dir, name, path string, args ...string) (*process, error) {
 	p, in, out, err := rig.StartTalking(name, filepath.Join(dir, name+".log"), append([]string{path}, args...))
-	return endingWith(ctx, &process{Process: p, name: name, in: in, out: out, lines: bufio.NewReader(out)}, err)
+	return terminateOnCancel(ctx, &process{Process: p, name: name, in: in, out: out, lines: bufio.NewReader(out)}, err)
 }
 
-func endingWith(ctx context.Context, p *process, err error) (*process, error) {
+func terminateOnCancel(ctx context.Context, p *process, err error) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.spare = context.AfterFunc(ctx, func() { _ = p.Signal(syscall.SIGTERM) })
+	p.cancelTermination = context.AfterFunc(ctx, func() { _ = p.Signal(syscall.SIGTERM) })
 	return p, nil
 }
 
@@ -74,17 +74,17 @@ func (p *process) explain(err error) error {
 
 // stop ends the process and waits for it.
 func (p *process) stop() {
-	p.spare()
+	p.cancelTermination()
 	if p.out != nil { // the child must not block on a full pipe
 		_ = p.in.Close()
 		_ = p.out.Close()
 	}
-	_ = p.End(syscall.SIGTERM, stopWithin)
+	_ = p.End(syscall.SIGTERM, stopTimeout)
 }
 
 // waitListening connects to address until something listens there.
 func (p *process) waitListening(ctx context.Context, address string) error {
-	return p.AwaitReady(ctx, readyWithin, func() bool {
+	return p.AwaitReady(ctx, startTimeout, func() bool {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		return err == nil && c.Close() == nil
 	})
@@ -92,7 +92,7 @@ func (p *process) waitListening(ctx context.Context, address string) error {
 
 // waitReady connects to address until a client can log in.
 func (p *process) waitReady(ctx context.Context, address string, l login) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()

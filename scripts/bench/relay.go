@@ -41,13 +41,13 @@ func runRelay(ctx context.Context, args []string) error {
 		}
 		go func() {
 			defer c.Close()
-			_ = passOn(c, *to) // until one side hangs up
+			_ = relayConn(c, *to) // until one side hangs up
 		}()
 	}
 }
 
-// passOn forwards requests and responses alternately.
-func passOn(from net.Conn, to string) error {
+// relayConn forwards requests and responses alternately.
+func relayConn(from net.Conn, to string) error {
 	s, err := net.Dial("tcp", to)
 	if err != nil {
 		return err
@@ -57,10 +57,10 @@ func passOn(from net.Conn, to string) error {
 	client.Attach(from)
 	server.Attach(s)
 	for {
-		if err := message(&client, &server, true); err != nil {
+		if err := forwardMessage(&client, &server, true); err != nil {
 			return err
 		}
-		if err := message(&server, &client, false); err != nil {
+		if err := forwardMessage(&server, &client, false); err != nil {
 			return err
 		}
 	}
@@ -70,9 +70,9 @@ type sent struct{}
 
 func (sent) Sent() {}
 
-// message forwards one message, batching the complete packets that are available. If asks is set,
+// forwardMessage forwards one message, batching the complete packets that are available. If asks is set,
 // it also waits for a response.
-func message(from, to *packets.Conn, asks bool) error {
+func forwardMessage(from, to *packets.Conn, asks bool) error {
 	for {
 		h, _, err := from.Next()
 		if err != nil {

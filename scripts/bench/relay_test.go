@@ -19,7 +19,7 @@ func TestRelay(t *testing.T) {
 	go func() {
 		c, err := between.Accept()
 		if err == nil {
-			err = passOn(c, l.fast)
+			err = relayConn(c, l.fast)
 		}
 		ended <- err
 	}()
@@ -27,9 +27,9 @@ func TestRelay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.within(patience)
+	c.setTimeout(hangTimeout)
 	long := batch(string(make([]byte, 5*tds.DefaultPacketSize)))
-	for _, request := range [][]byte{selectOne, order{rows: 9000, cells: cellsMixed}.batch(), long, selectOne} {
+	for _, request := range [][]byte{selectOne, echoInstruction{rows: 9000, cells: cellsMixed}.batch(), long, selectOne} {
 		want, err := func() (int64, error) {
 			direct, err := dial(context.Background(), l.fast, login{}, false, readSize)
 			if err != nil {

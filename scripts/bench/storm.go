@@ -100,10 +100,10 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 	}
 	use := func(i int, way string, length time.Duration) (float64, error) {
 		for _, c := range clients[i] {
-			c.conn.within(length + patience)
+			c.conn.setTimeout(length + hangTimeout)
 		}
 		turns, took, err := closedLoop(length, len(clients[i]), func(client int) error {
-			return clients[i][client].turn(way, s.uses)
+			return clients[i][client].runNext(way, s.uses)
 		})
 		if err != nil {
 			return 0, fmt.Errorf("%s, %s: %w", l.targets[i].name, way, err)

@@ -30,19 +30,19 @@ func newStormClient(c *conn, number int, unknown *atomic.Int64) *stormClient {
 	return s
 }
 
-// turn runs the next statement uses times, with the given execution method.
-func (s *stormClient) turn(way string, uses int) error {
+// runNext runs the next statement uses times, with the given execution method.
+func (s *stormClient) runNext(way string, uses int) error {
 	number := s.next % stormTexts
 	s.next++
 	text := fmt.Sprintf("SELECT @p + %d AS v", number)
 	switch way {
 	case wayBatch:
-		return s.times(uses, func(i int) error { return s.batch(fmt.Sprintf("SELECT %d + %d AS v", i, number)) })
+		return s.repeat(uses, func(i int) error { return s.batch(fmt.Sprintf("SELECT %d + %d AS v", i, number)) })
 	case wayExecuteSQL:
-		return s.times(uses, func(i int) error { return s.call(stormExecuteSQL(text, i)...) })
+		return s.repeat(uses, func(i int) error { return s.call(stormExecuteSQL(text, i)...) })
 	case wayProcedure:
 		head := tds.RPCHeader{Name: stormProcedure}.Append
-		return s.times(uses, func(i int) error { return s.call(head, intValue(int32(i))) })
+		return s.repeat(uses, func(i int) error { return s.call(head, intValue(int32(i))) })
 	case wayKept:
 		h, ok := s.kept[text]
 		if !ok {
@@ -52,7 +52,7 @@ func (s *stormClient) turn(way string, uses int) error {
 			h = s.handle
 			s.kept[text] = h
 		}
-		return s.times(uses, func(i int) error { return s.call(stormExecute(h, i)...) })
+		return s.repeat(uses, func(i int) error { return s.call(stormExecute(h, i)...) })
 	}
 	done := 0
 	if way == wayPrepExec {
@@ -64,13 +64,13 @@ func (s *stormClient) turn(way string, uses int) error {
 		return err
 	}
 	h := s.handle
-	if err := s.times(uses-done, func(i int) error { return s.call(stormExecute(h, i)...) }); err != nil {
+	if err := s.repeat(uses-done, func(i int) error { return s.call(stormExecute(h, i)...) }); err != nil {
 		return err
 	}
 	return s.call(callHead(tds.ProcUnprepare), intValue(h))
 }
 
-func (s *stormClient) times(n int, f func(i int) error) error {
+func (s *stormClient) repeat(n int, f func(i int) error) error {
 	for i := range n {
 		if err := f(i); err != nil {
 			return err

@@ -18,7 +18,7 @@ func stream(ctx context.Context, r *report, targets []target, s sizes, request [
 	defer closeAll(conns)
 	rates := make([][]float64, len(targets))
 	err = rounds(ctx, s.streamBlocks, len(targets), func(i int) error {
-		conns[i].within(patience)
+		conns[i].setTimeout(hangTimeout)
 		start := time.Now()
 		size, err := conns[i].exec(request)
 		if err != nil {
@@ -46,7 +46,7 @@ const sqlRowData = 8000
 // streamRequest asks for a result of at least size bytes.
 func streamRequest(backend string, size int) []byte {
 	if backend == backendEcho {
-		return order{rows: (size + rowData - 1) / rowData, cells: cellsWide}.batch()
+		return echoInstruction{rows: (size + rowData - 1) / rowData, cells: cellsWide}.batch()
 	}
 	const digits = "(VALUES (0),(1),(2),(3),(4),(5),(6),(7),(8),(9))"
 	return batch(fmt.Sprintf("SELECT TOP (%d) REPLICATE('x', %d) FROM %s a(n) CROSS JOIN %s b(n) CROSS JOIN %s c(n) CROSS JOIN %s d(n)",

@@ -12,14 +12,14 @@ import (
 
 // target is one path to the server, direct or through a proxy.
 type target struct {
-	name    string
-	address string // leads to the server without a login delay
-	slow    string // leads to the server whose logins take slowLogin
-	login   login  // credentials for address
-	slowLog login  // credentials for slow
-	encrypt bool   // use TLS between the client and the target
-	pid     int    // the proxy's process ID; 0 for a direct connection
-	node    *node  // set if the proxy is a node
+	name            string
+	address         string // leads to the server without a login delay
+	slow            string // leads to the server whose logins take slowLogin
+	login           login  // credentials for address
+	slowCredentials login  // credentials for slow
+	encrypt         bool   // use TLS between the client and the target
+	pid             int    // the proxy's process ID; 0 for a direct connection
+	node            *node  // set if the proxy is a node
 }
 
 // lab holds the processes, files and targets of a run.
@@ -88,7 +88,7 @@ func buildLab(ctx context.Context, o options, add func(l *lab, direct target) er
 	}
 	plain := login{o.user, o.password, fastDatabase}
 	slow := login{o.user, o.password, slowDatabase}
-	direct := target{name: "direct", address: l.fast, slow: l.slow, login: plain, slowLog: slow}
+	direct := target{name: "direct", address: l.fast, slow: l.slow, login: plain, slowCredentials: slow}
 	l.targets = append(l.targets, direct)
 	return l, add(l, direct)
 }
@@ -106,10 +106,10 @@ func (l *lab) close() {
 
 // start runs a child that ends with the lab.
 func (l *lab) start(ctx context.Context, name, path string, args ...string) (*process, error) {
-	return l.started(startProcess(ctx, l.dir, name, path, args...))
+	return l.trackProcess(startProcess(ctx, l.dir, name, path, args...))
 }
 
-func (l *lab) started(p *process, err error) (*process, error) {
+func (l *lab) trackProcess(p *process, err error) (*process, error) {
 	if err == nil {
 		l.running = append(l.running, p)
 	}
@@ -136,7 +136,7 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 		}
 		args = []string{"echo"}
 	}
-	p, err := l.started(startTalking(ctx, l.dir, name, path, append(args, "--listen", address, "--login-delay", delay)...))
+	p, err := l.trackProcess(startWithPipes(ctx, l.dir, name, path, append(args, "--listen", address, "--login-delay", delay)...))
 	if err != nil {
 		return "", err
 	}
@@ -194,7 +194,7 @@ func (l *lab) startRelay(ctx context.Context, direct target) error {
 	if err != nil {
 		return err
 	}
-	p, err := l.started(startTalking(ctx, l.dir, "relay", path, "relay", "--to", l.fast))
+	p, err := l.trackProcess(startWithPipes(ctx, l.dir, "relay", path, "relay", "--to", l.fast))
 	if err != nil {
 		return err
 	}

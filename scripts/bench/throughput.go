@@ -32,9 +32,9 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) error
 	err := rounds(ctx, s.loopBlocks, len(targets), func(i int) error {
 		t := targets[i]
 		for _, c := range conns[i] {
-			c.within(s.loopTime + patience)
+			c.setTimeout(s.loopTime + hangTimeout)
 		}
-		before := usedBy(t.pid)
+		before := cpuTimeOrZero(t.pid)
 		n, took, err := closedLoop(s.loopTime, loopClients, func(client int) error {
 			_, err := conns[i][client].exec(selectOne)
 			return err
@@ -44,7 +44,7 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) error
 		}
 		rates[i] = append(rates[i], float64(n)/took.Seconds())
 		if t.pid != 0 {
-			cost[i] = append(cost[i], micros([]time.Duration{usedBy(t.pid) - before})[0]/float64(n))
+			cost[i] = append(cost[i], micros([]time.Duration{cpuTimeOrZero(t.pid) - before})[0]/float64(n))
 		}
 		return nil
 	})
@@ -71,8 +71,8 @@ func compare(r *report, measure string, targets []target, values [][]float64, i 
 	}
 }
 
-// usedBy returns the CPU time of a process, or 0 if it is unknown.
-func usedBy(pid int) time.Duration {
+// cpuTimeOrZero returns the CPU time of a process, or 0 if it is unknown.
+func cpuTimeOrZero(pid int) time.Duration {
 	if pid == 0 {
 		return 0
 	}

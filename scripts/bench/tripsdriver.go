@@ -44,7 +44,7 @@ func (l *lab) startDriver(ctx context.Context, d driver) (*driverProcess, error)
 		}
 	}
 	dsn := url.URL{Scheme: "tds", User: url.UserPassword(l.opts.user, l.opts.password), Host: "127.0.0.1"}
-	p, err := l.started(startTalking(ctx, l.dir, d.name, "scripts/drivers/run.sh", dsn.String(), d.suite, "--", "--trips"))
+	p, err := l.trackProcess(startWithPipes(ctx, l.dir, d.name, "scripts/drivers/run.sh", dsn.String(), d.suite, "--", "--trips"))
 	if err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (t *tripsLab) startServer(ctx context.Context) (string, error) {
 		return "", err
 	}
 	address := local(ports[0])
-	p, err := t.started(startTalking(ctx, t.dir, "server", t.opts.sluice, "sandbox", "--listen", address, "--encryption", "off",
+	p, err := t.trackProcess(startWithPipes(ctx, t.dir, "server", t.opts.sluice, "sandbox", "--listen", address, "--encryption", "off",
 		"--user", t.opts.user, "--password", t.opts.password, "--databases", strings.Join(t.databases, ",")))
 	if err != nil {
 		return "", err

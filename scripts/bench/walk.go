@@ -49,7 +49,7 @@ func runWalk(ctx context.Context, args []string) error {
 }
 
 func walk(ctx context.Context, r *report, targets []target, c cells, size, blocks int, cpu string) error {
-	request := order{rows: c.size(size), cells: c}.batch()
+	request := echoInstruction{rows: c.size(size), cells: c}.batch()
 	conns, err := dialEach(ctx, targets)
 	if err != nil {
 		return err
@@ -57,8 +57,8 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 	defer closeAll(conns)
 	rates, costs := make([][]float64, len(targets)), make([][]float64, len(targets))
 	err = rounds(ctx, blocks, len(targets), func(i int) error {
-		conns[i].within(4 * patience)
-		before, start := usedBy(targets[i].pid), time.Now()
+		conns[i].setTimeout(4 * hangTimeout)
+		before, start := cpuTimeOrZero(targets[i].pid), time.Now()
 		got, err := conns[i].exec(request)
 		if err != nil {
 			return fmt.Errorf("%s: %w", targets[i].name, err)
@@ -68,7 +68,7 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 		}
 		rates[i] = append(rates[i], float64(got)/1e6/time.Since(start).Seconds())
 		if targets[i].pid != 0 {
-			costs[i] = append(costs[i], (usedBy(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
+			costs[i] = append(costs[i], (cpuTimeOrZero(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
 		}
 		return nil
 	})
@@ -76,7 +76,7 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 		return err
 	}
 	if i := indexOf(targets, targetTransaction); cpu != "" && i >= 0 {
-		conns[i].within(4 * patience)
+		conns[i].setTimeout(4 * hangTimeout)
 		wait := profile(ctx, targets[i].node, cpu, profileLength)
 		for start := time.Now(); time.Since(start) < profileLength; {
 			if _, err := conns[i].exec(request); err != nil {

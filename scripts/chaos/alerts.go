@@ -24,7 +24,7 @@ func (r *trial) judgeAlerts(ctx context.Context) error {
 	}
 	r.res.measures = append(r.res.measures, fmt.Sprint("alerts: ", fired))
 	for _, name := range fired {
-		if alerts.BlamesSluice(name) && len(r.res.apart) == 0 {
+		if alerts.BlamesSluice(name) && len(r.res.toleratedOverruns) == 0 {
 			r.res.violate("alert: %s", name)
 		}
 	}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// normalWithin is how soon after a server's recovery clients must be able to use the full limit
+// serverRecoveryBound is how soon after a server's recovery clients must be able to use the full limit
 // again.
-const normalWithin = 2 * time.Second
+const serverRecoveryBound = 2 * time.Second
 
-// atServer reports whether a client had a server session when the server failed, which makes an
+// hadServerSession reports whether a client had a server session when the server failed, which makes an
 // error unavoidable. Such errors are immediate. A client that gets a later error should have waited
 // instead.
-func (f failure) atServer(gone time.Time) bool {
+func (f failure) hadServerSession(gone time.Time) bool {
 	const noticed = 100 * time.Millisecond // a recently used connection is assumed to be alive
-	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverTime))
+	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverDetectionTime))
 }
 
 // awayPhases reports the client errors and the recovery time of each server outage. missed lists
@@ -28,16 +28,16 @@ func awayPhases(list []Sample, failures []failure, refused int, done []Mark, lim
 		for _, f := range failures {
 			switch {
 			case f.at.Before(m.From):
-			case f.atServer(m.From):
+			case f.hadServerSession(m.From):
 				hit++
 			default:
 				others++
 			}
 		}
-		took, ok := reached(list, limit, m.To, end)
+		took, ok := timeUntilFull(list, limit, m.To, end)
 		text := fmt.Sprintf("%s for %.1fs: errors of %d clients that had a session there, and of %d others; clients held %d%% of the limit %.2fs after its return",
-			m.Step.Fault, m.To.Sub(m.From).Seconds(), hit, others, enough, took.Seconds())
-		if lines = append(lines, text); others > 0 || !ok || took > normalWithin {
+			m.Step.Fault, m.To.Sub(m.From).Seconds(), hit, others, requiredPercent, took.Seconds())
+		if lines = append(lines, text); others > 0 || !ok || took > serverRecoveryBound {
 			missed = append(missed, text)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// longest is how long a run may take in addition to its schedule.
-const longest = 3 * time.Minute
+// runTimeMargin is how long a run may take in addition to its schedule.
+const runTimeMargin = 3 * time.Minute
 
 var errTooLong = errors.New("the run took too long")
 
@@ -77,9 +77,9 @@ func runAndPrint(ctx context.Context, o *Options, i int, s Schedule, base string
 		end.broken = true
 	default:
 		if i == 0 {
-			lines(out, "the node warns: ", res.warnings)
+			printLines(out, "the node warns: ", res.warnings)
 		}
-		res.print(out, o.again(s, filepath.Join(dir, "schedule.txt")))
+		res.print(out, o.replayCommand(s, filepath.Join(dir, "schedule.txt")))
 		end.res = res
 	}
 	if end.failed() || o.Keep != "" || os.RemoveAll(dir) != nil {
@@ -94,7 +94,7 @@ func runOne(ctx context.Context, o *Options, s Schedule, dir string, n network, 
 	if err := rig.RunDir(dir); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, s.Duration+longest, errTooLong)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.Duration+runTimeMargin, errTooLong)
 	defer cancel()
 	var printing sync.Mutex // steps run concurrently
 	return runSchedule(ctx, o, s, dir, n, func(format string, args ...any) {

@@ -17,14 +17,14 @@ import (
 type failureKind int
 
 const (
-	failedOdd      failureKind = iota // an error that no fault explains
-	failedBusy                        // refused for lack of capacity, as documented
-	failedDraining                    // the node is shutting down
-	failedFenced                      // the node was fenced and closed its server connections
-	failedServer                      // the node could not reach the server, or lost it
-	failedNetwork                     // the connection was refused, was closed or timed out
-	failedKilled                      // the server reported that the session was killed
-	failedRole                        // the server is not the primary
+	failedUnexplained failureKind = iota // an error that no fault explains
+	failedBusy                           // refused for lack of capacity, as documented
+	failedDraining                       // the node is shutting down
+	failedFenced                         // the node was fenced and closed its server connections
+	failedServer                         // the node could not reach the server, or lost it
+	failedNetwork                        // the connection was refused, was closed or timed out
+	failedKilled                         // the server reported that the session was killed
+	failedRole                           // the server is not the primary
 )
 
 // failure is a session that failed.
@@ -48,7 +48,7 @@ func classify(err error) (failureKind, string) {
 		// go-mssqldb reports this when a canceled request gets an error response.
 		return failedNetwork, "no answer in time, then an error"
 	}
-	return failedOdd, err.Error()
+	return failedUnexplained, err.Error()
 }
 
 // isOthersTable reports whether a client found a temporary table that it did not create.
@@ -79,7 +79,7 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 	case slices.Contains([]int32{readOnly, mirrorDatabase, roleResolving, cannotOpen}, e.Number):
 		return failedRole, fmt.Sprintf("%d of the server", e.Number)
 	case class == load.SQL:
-		return failedOdd, fmt.Sprintf("%d (not documented): %s", e.Number, e.Message)
+		return failedUnexplained, fmt.Sprintf("%d (not documented): %s", e.Number, e.Message)
 	case class == load.Busy:
 		return failedBusy, text
 	case cause == refusal.Draining:
@@ -89,12 +89,12 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 	case cause == refusal.BackendUnavailable, cause == refusal.BackendLost:
 		return failedServer, text
 	}
-	return failedOdd, text + ": " + e.Message // no client of this rig should get this error
+	return failedUnexplained, text + ": " + e.Message // no client of this rig should get this error
 }
 
-// excuseTime is how long after a fault its effects may still appear, in addition to the time that
+// faultGrace is how long after a fault its effects may still appear, in addition to the time that
 // the fleet needs to detect a dead node.
-const excuseTime = 4 * time.Second
+const faultGrace = 4 * time.Second
 
 // unexplained is the result of explain if no fault accounts for a failure.
 const unexplained = ""
@@ -104,12 +104,12 @@ func explain(f failure, done []Mark, hold time.Duration) string {
 	switch f.kind {
 	case failedBusy:
 		return "no capacity"
-	case failedOdd:
+	case failedUnexplained:
 		return unexplained
 	}
 	why, best := unexplained, no
 	for _, m := range done {
-		after := m.To.IsZero() || f.at.Before(m.To.Add(hold+excuseTime))
+		after := m.To.IsZero() || f.at.Before(m.To.Add(hold+faultGrace))
 		if m.Step.Fault.quiet() || f.at.Before(m.From) || !after {
 			continue
 		}
@@ -137,7 +137,7 @@ func explains(s Step, f failure) likelihood {
 		}
 		return no
 	}
-	ofNode := s.Fault.ofNode() && (s.Node == f.node || f.node == 0)
+	ofNode := s.Fault.affectsNode() && (s.Node == f.node || f.node == 0)
 	switch f.kind {
 	case failedKilled:
 		return when(s.Fault == BackendKill || s.Fault == ServerAway || s.Fault == ServerOver, likely)
@@ -149,7 +149,7 @@ func explains(s Step, f failure) likelihood {
 	case failedFenced:
 		return when(ofNode || s.Fault.cuts() || faults[s.Fault].target == targetRedis, likely)
 	case failedServer:
-		return max(when(s.Fault.ofServer(), likely), when(ofNode, perhaps))
+		return max(when(s.Fault.affectsServer(), likely), when(ofNode, perhaps))
 	}
-	return max(when(ofNode, likely), when(s.Fault.cuts() || !s.Fault.ofNode(), perhaps))
+	return max(when(ofNode, likely), when(s.Fault.cuts() || !s.Fault.affectsNode(), perhaps))
 }

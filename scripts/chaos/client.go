@@ -12,17 +12,17 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// sessionWithin is the timeout of a session. Hung clients are disconnected, so that a stopped node
+// sessionTimeout is the timeout of a session. Hung clients are disconnected, so that a stopped node
 // does not absorb all load.
 const (
-	sessionWithin = 12 * time.Second
-	dialWithin    = 3 * time.Second
+	sessionTimeout = 12 * time.Second
+	dialTimeout    = 3 * time.Second
 )
 
 // open returns a database handle that connects for each use and keeps no idle connections.
 func open(addr, db string) (*sql.DB, error) {
 	return load.Open(load.Target{
-		Addr: addr, User: rig.User, Password: rig.Password, DialTimeout: dialWithin,
+		Addr: addr, User: rig.User, Password: rig.Password, DialTimeout: dialTimeout,
 		Params: map[string]string{"app name": "chaos", "dial timeout": "10"},
 	}, db)
 }
@@ -59,7 +59,7 @@ type client struct {
 // session connects to a node, works and closes. It returns the time until the
 // login was done.
 func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.load.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.load.sessionTimeout)
 	defer cancel()
 	start := time.Now()
 	conn, err := h.Conn(ctx)
@@ -72,10 +72,10 @@ func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.
 	if c.load.pooling == poolTransaction {
 		return waited, c.rounds(ctx, conn, node)
 	}
-	c.load.hold(c.bucket, node, 1)
+	c.load.addInUse(c.bucket, node, 1)
 	// Decrement before the close, because another client may get the slot before this goroutine runs
 	// again.
-	defer c.load.hold(c.bucket, node, -1)
+	defer c.load.addInUse(c.bucket, node, -1)
 	for _, do := range []work{c.echo, c.write, c.prepared, c.transaction, c.linger} {
 		if err := do(ctx, conn); err != nil {
 			return waited, err

@@ -9,7 +9,7 @@ import (
 // During a Redis failover, usage may be below this share of the limits for at most this long.
 const (
 	failoverPercent = 90
-	failoverWithin  = 5 * time.Second
+	failoverBound   = 5 * time.Second
 )
 
 // failoverPhases reports, for each failover, the longest time below the required share of the
@@ -35,7 +35,7 @@ func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines
 		}
 		text := fmt.Sprintf("%s: clients had less than %d%% of the limit for at most %.2fs, %.1f%% of it on average; nodes were without their ledger for %.1fs",
 			m.Step.Fault, failoverPercent, low.Seconds(), 100*share(list, limit, phase), strange.Seconds())
-		if lines = append(lines, text); low > failoverWithin {
+		if lines = append(lines, text); low > failoverBound {
 			missed = append(missed, text)
 		}
 	}

@@ -67,47 +67,47 @@ const (
 
 // traits are the properties of a kind of fault.
 type traits struct {
-	target  target
-	lasts   bool // the fault has a duration
-	network bool // the fault needs a network namespace per node
-	weight  int  // frequency in random schedules; 0: never chosen directly
+	target      target
+	hasDuration bool // the fault has a duration
+	network     bool // the fault needs a network namespace per node
+	weight      int  // frequency in random schedules; 0: never chosen directly
 }
 
 var faults = map[Fault]traits{
-	Kill:         {target: targetNode, lasts: true, weight: 4},
-	KillGuard:    {target: targetNode, lasts: true, weight: 2},
-	Leave:        {target: targetNode, lasts: true, weight: 3},
-	Pause:        {target: targetNode, lasts: true, weight: 4},
-	LongPause:    {target: targetNode, lasts: true, weight: 1},
-	Join:         {target: targetNode, lasts: true, weight: 2},
-	CutRedis:     {target: targetNode, lasts: true, network: true, weight: 5},
-	CutGossip:    {target: targetNode, lasts: true, network: true, weight: 5},
-	CutBoth:      {target: targetNode, lasts: true, network: true, weight: 3},
-	CutServer:    {target: targetWayToServers, lasts: true, network: true, weight: 8},
-	Freeze:       {target: targetNode, lasts: true, network: true, weight: 4},
-	Slow:         {target: targetNode, lasts: true, network: true, weight: 2},
-	RedisKill:    {target: targetRedis, lasts: true, weight: 3},
-	RedisBack:    {target: targetRedis, lasts: true, weight: 2},
-	RedisOld:     {target: targetRedis, lasts: true, weight: 2},
+	Kill:         {target: targetNode, hasDuration: true, weight: 4},
+	KillGuard:    {target: targetNode, hasDuration: true, weight: 2},
+	Leave:        {target: targetNode, hasDuration: true, weight: 3},
+	Pause:        {target: targetNode, hasDuration: true, weight: 4},
+	LongPause:    {target: targetNode, hasDuration: true, weight: 1},
+	Join:         {target: targetNode, hasDuration: true, weight: 2},
+	CutRedis:     {target: targetNode, hasDuration: true, network: true, weight: 5},
+	CutGossip:    {target: targetNode, hasDuration: true, network: true, weight: 5},
+	CutBoth:      {target: targetNode, hasDuration: true, network: true, weight: 3},
+	CutServer:    {target: targetWayToServers, hasDuration: true, network: true, weight: 8},
+	Freeze:       {target: targetNode, hasDuration: true, network: true, weight: 4},
+	Slow:         {target: targetNode, hasDuration: true, network: true, weight: 2},
+	RedisKill:    {target: targetRedis, hasDuration: true, weight: 3},
+	RedisBack:    {target: targetRedis, hasDuration: true, weight: 2},
+	RedisOld:     {target: targetRedis, hasDuration: true, weight: 2},
 	RedisSave:    {target: targetRedis},
 	RedisFlush:   {target: targetRedis, weight: 2},
-	RedisPause:   {target: targetRedis, lasts: true, weight: 2},
-	RedisHang:    {target: targetRedis, lasts: true, weight: 2},
+	RedisPause:   {target: targetRedis, hasDuration: true, weight: 2},
+	RedisHang:    {target: targetRedis, hasDuration: true, weight: 2},
 	RedisAway:    {target: targetRedis, weight: 1},
 	RedisOver:    {target: targetRedis, weight: 4},
-	RedisCrash:   {target: targetRedis, lasts: true, weight: 4},
-	SlowRedis:    {target: targetRedisLink, lasts: true, weight: 3},
-	SlowServer:   {target: targetServerLink, lasts: true, weight: 3},
+	RedisCrash:   {target: targetRedis, hasDuration: true, weight: 4},
+	SlowRedis:    {target: targetRedisLink, hasDuration: true, weight: 3},
+	SlowServer:   {target: targetServerLink, hasDuration: true, weight: 3},
 	BackendKill:  {target: targetServer, weight: 3},
-	ServerAway:   {target: targetServer, lasts: true, weight: 2},
-	Upgrade:      {target: targetNode, lasts: true, weight: 6},
-	ServerOver:   {target: targetServer, lasts: true, weight: 4},
+	ServerAway:   {target: targetServer, hasDuration: true, weight: 2},
+	Upgrade:      {target: targetNode, hasDuration: true, weight: 6},
+	ServerOver:   {target: targetServer, hasDuration: true, weight: 4},
 	ServerDemote: {target: targetServer, weight: 3},
-	ServerCrash:  {target: targetServer, lasts: true, weight: 4},
-	ServerVanish: {target: targetServer, lasts: true, weight: 4},
-	ServerHang:   {target: targetServer, lasts: true, weight: 4},
+	ServerCrash:  {target: targetServer, hasDuration: true, weight: 4},
+	ServerVanish: {target: targetServer, hasDuration: true, weight: 4},
+	ServerHang:   {target: targetServer, hasDuration: true, weight: 4},
 	DNSChange:    {target: targetServer, weight: 8},
-	Move:         {target: targetTenant, lasts: true, weight: 10},
+	Move:         {target: targetTenant, hasDuration: true, weight: 10},
 	LoadUniform:  {target: targetLoad},
 	LoadOn:       {target: targetLoad},
 }
@@ -116,16 +116,16 @@ var faults = map[Fault]traits{
 func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
 
 // namesNode reports whether a step of this kind names a node.
-func (f Fault) namesNode() bool { return f.ofNode() || f == LoadOn }
+func (f Fault) namesNode() bool { return f.affectsNode() || f == LoadOn }
 
-// ofNode reports whether a fault directly affects only one node.
-func (f Fault) ofNode() bool {
+// affectsNode reports whether a fault directly affects only one node.
+func (f Fault) affectsNode() bool {
 	t := faults[f].target
 	return t == targetNode || t == targetRedisLink || t == targetWayToServers
 }
 
-// ofServer reports whether a fault affects a bucket's server, which the step names.
-func (f Fault) ofServer() bool {
+// affectsServer reports whether a fault affects a bucket's server, which the step names.
+func (f Fault) affectsServer() bool {
 	t := faults[f].target
 	return t == targetServer || t == targetServerLink
 }

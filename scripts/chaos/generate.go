@@ -117,9 +117,9 @@ func (g *generator) add(at time.Duration) {
 	switch {
 	case s.Fault == Join:
 		s.Node = g.Nodes + 1
-	case s.Fault.ofNode():
+	case s.Fault.affectsNode():
 		s.Node = node
-	case s.Fault.ofServer():
+	case s.Fault.affectsServer():
 		s.Bucket = 1 + g.rng.IntN(g.Buckets)
 	}
 	switch {
@@ -160,12 +160,12 @@ func (g *generator) add(at time.Duration) {
 	g.busy[keyOf(s)] = end + rest
 	g.out.Steps = append(g.out.Steps, s)
 	if s.Fault == CutServer && late {
-		g.addWithin(s)
+		g.addDuringCut(s)
 	}
 }
 
-// addWithin terminates or freezes a node while it is cut off, so that no server notices.
-func (g *generator) addWithin(cut Step) {
+// addDuringCut terminates or freezes a node while it is cut off, so that no server notices.
+func (g *generator) addDuringCut(cut Step) {
 	var ends []Fault
 	for _, f := range []Fault{Kill, KillGuard, Leave, Freeze} {
 		if slices.Contains(g.Faults, f) {

@@ -108,10 +108,10 @@ func TestToleratedWithoutWitnesses(t *testing.T) {
 
 func TestBefore(t *testing.T) {
 	marks := []Mark{mark(Kill, 2, 1, 3), mark(LoadOn, 1, 4, 4), mark(RedisPause, 0, 5, 0), mark(Pause, 1, 30, 0)}
-	if got, want := before(marks, sec(6), 3), "redis-pause (on for 1s), kill node-2 (over for 3s)"; got != want {
+	if got, want := faultsBefore(marks, sec(6), 3), "redis-pause (on for 1s), kill node-2 (over for 3s)"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := before(marks, zero, 3); got != "nothing" {
+	if got := faultsBefore(marks, zero, 3); got != "nothing" {
 		t.Errorf("%q", got)
 	}
 }
@@ -184,20 +184,20 @@ func TestClassify(t *testing.T) {
 		{mssql.Error{Number: 50007}, failedServer},
 		{mssql.Error{Number: 50006}, failedDraining},
 		{mssql.Error{Number: 50016}, failedFenced},
-		{mssql.Error{Number: 50017}, failedOdd},
-		{mssql.Error{Number: 50000}, failedOdd},
-		{mssql.Error{Number: 208}, failedOdd},
+		{mssql.Error{Number: 50017}, failedUnexplained},
+		{mssql.Error{Number: 50000}, failedUnexplained},
+		{mssql.Error{Number: 208}, failedUnexplained},
 		{mssql.Error{Number: 596}, failedKilled},
 		{mssql.Error{Number: 983}, failedRole},
 		{mssql.Error{Number: 266, All: []mssql.Error{{Number: 3906}, {Number: 266}}}, failedRole},
-		{mssql.Error{Number: 266, All: []mssql.Error{{Number: 266}}}, failedOdd},
-		{mssql.Error{Number: 50999}, failedOdd},
+		{mssql.Error{Number: 266, All: []mssql.Error{{Number: 266}}}, failedUnexplained},
+		{mssql.Error{Number: 50999}, failedUnexplained},
 		{fmt.Errorf("login: %w", &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}), failedNetwork},
 		{fmt.Errorf("read: %w", io.EOF), failedNetwork},
 		{fmt.Errorf("%w: %w", net.ErrClosed, errors.New("during the login")), failedNetwork},
 		{errors.New("read tcp: connection reset by peer"), failedNetwork},
 		{context.DeadlineExceeded, failedNetwork},
-		{errors.New("no idea"), failedOdd},
+		{errors.New("no idea"), failedUnexplained},
 	} {
 		if got, text := classify(c.err); got != c.want {
 			t.Errorf("%v: %v %q", c.err, got, text)
@@ -214,7 +214,7 @@ func TestExplain(t *testing.T) {
 		want bool
 	}{
 		{"no capacity", failure{at: sec(1), kind: failedBusy}, mark(Kill, 1, 5, 6), true},
-		{"odd", failure{at: sec(5), node: 1, kind: failedOdd}, mark(Kill, 1, 5, 6), false},
+		{"odd", failure{at: sec(5), node: 1, kind: failedUnexplained}, mark(Kill, 1, 5, 6), false},
 		{"closed by its node's death", failure{at: sec(5), node: 1, kind: failedNetwork}, mark(Kill, 1, 5, 6), true},
 		{"closed by another node", failure{at: sec(5), node: 2, kind: failedNetwork}, mark(Kill, 1, 5, 6), false},
 		{"before the fault", failure{at: sec(4), node: 1, kind: failedNetwork}, mark(Kill, 1, 5, 6), false},

@@ -16,14 +16,14 @@ import (
 
 // demand is the client load of a run.
 type demand struct {
-	cluster   *rig.Cluster
-	pooling   string
-	lingerMax int           // longest time that a session keeps its connection busy, in ms
-	patience  time.Duration // a client's session timeout
-	handles   map[[2]int]*sql.DB
-	hot       atomic.Int64 // node that all clients use; 0: any
-	held      [][]atomic.Int64
-	clients   sync.WaitGroup
+	cluster        *rig.Cluster
+	pooling        string
+	lingerMax      int           // longest time that a session keeps its connection busy, in ms
+	sessionTimeout time.Duration // a client's session timeout
+	handles        map[[2]int]*sql.DB
+	hot            atomic.Int64 // node that all clients use; 0: any
+	inUse          [][]atomic.Int64
+	clients        sync.WaitGroup
 
 	mu       sync.Mutex
 	ok       int
@@ -44,9 +44,9 @@ type wait struct {
 const maxFailures = 20000
 
 func newDemand(c *rig.Cluster, pooling string, linger int, patience time.Duration) (*demand, error) {
-	l := &demand{cluster: c, pooling: pooling, lingerMax: linger, patience: patience, handles: map[[2]int]*sql.DB{}, refused: map[string]int{}, waits: map[int][]wait{}}
+	l := &demand{cluster: c, pooling: pooling, lingerMax: linger, sessionTimeout: patience, handles: map[[2]int]*sql.DB{}, refused: map[string]int{}, waits: map[int][]wait{}}
 	for b := range c.Servers {
-		l.held = append(l.held, make([]atomic.Int64, len(c.Nodes)+1))
+		l.inUse = append(l.inUse, make([]atomic.Int64, len(c.Nodes)+1))
 		for _, n := range c.Nodes {
 			if err := l.handle(b, n.Index, n.Addr(n.Ports.TDS)); err != nil {
 				return nil, errors.Join(err, l.close())
@@ -83,7 +83,7 @@ func (l *demand) close() error {
 // start runs count clients per bucket until ctx ends. home, if not nil, returns
 // client i's node.
 func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
-	for b := range l.held {
+	for b := range l.inUse {
 		for i := range min(count, maxClients) {
 			c := &client{load: l, bucket: b, row: i, rng: rand.New(rand.NewPCG(uint64(b), uint64(i))), values: []int64{0}}
 			if home != nil {
@@ -114,7 +114,7 @@ func (l *demand) run(ctx context.Context, c *client) {
 		if err != nil {
 			think += 50 * time.Millisecond
 		}
-		l.note(node, began, waited, err)
+		l.recordSession(node, began, waited, err)
 		if !rig.Sleep(ctx, think) {
 			return
 		}
@@ -144,16 +144,16 @@ func (l *demand) choose(c *client) int {
 	return up[c.rng.IntN(len(up))]
 }
 
-// hold adjusts the count of connections that clients are using, by bucket and node.
-func (l *demand) hold(bucket, node, change int) { l.held[bucket][node].Add(int64(change)) }
+// addInUse adjusts the count of connections that clients are using, by bucket and node.
+func (l *demand) addInUse(bucket, node, change int) { l.inUse[bucket][node].Add(int64(change)) }
 
 // sample records in s how many connections the clients are using.
 func (l *demand) sample(s *Sample) {
 	s.ByNode = make([]int, len(l.cluster.Nodes))
-	for b := range l.held {
+	for b := range l.inUse {
 		sum := 0
-		for node := range l.held[b] {
-			n := int(l.held[b][node].Load())
+		for node := range l.inUse[b] {
+			n := int(l.inUse[b][node].Load())
 			sum += n
 			if node > 0 {
 				s.ByNode[node-1] += n
@@ -163,8 +163,8 @@ func (l *demand) sample(s *Sample) {
 	}
 }
 
-// note records the outcome of a session.
-func (l *demand) note(node int, began time.Time, waited time.Duration, err error) {
+// recordSession records the outcome of a session.
+func (l *demand) recordSession(node int, began time.Time, waited time.Duration, err error) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,7 +176,7 @@ func (l *demand) note(node int, began time.Time, waited time.Duration, err error
 		return
 	}
 	if errors.Is(err, load.ErrWrong) || isOthersTable(err) {
-		l.wrong = append(l.wrong, failure{began, now, node, failedOdd, err.Error()})
+		l.wrong = append(l.wrong, failure{began, now, node, failedUnexplained, err.Error()})
 		return
 	}
 	kind, text := classify(err)
@@ -184,7 +184,7 @@ func (l *demand) note(node int, began time.Time, waited time.Duration, err error
 		l.refused[text]++
 		return
 	}
-	if kind == failedOdd {
+	if kind == failedUnexplained {
 		text = fmt.Sprintf("%v", err)
 	}
 	if len(l.failures) == maxFailures {

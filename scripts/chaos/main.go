@@ -55,7 +55,7 @@ func run(ctx context.Context, args []string) error {
 	if o.Sluice, err = filepath.Abs(o.Sluice); err != nil {
 		return err
 	}
-	if o.knows, err = rig.AskCapabilities(o.Sluice); err != nil {
+	if o.capabilities, err = rig.AskCapabilities(o.Sluice); err != nil {
 		return err
 	}
 	plans, err := o.plans()
@@ -85,7 +85,7 @@ func (o *Options) plans() ([]Schedule, error) {
 		}
 		defer f.Close()
 		s, err := ParseSchedule(f)
-		return []Schedule{s}, errors.Join(err, o.fits(s))
+		return []Schedule{s}, errors.Join(err, o.checkSchedule(s))
 	}
 	var all []Schedule
 	for _, name := range o.Scenarios {
@@ -98,15 +98,15 @@ func (o *Options) plans() ([]Schedule, error) {
 		}
 	}
 	for _, s := range all {
-		if err := errors.Join(s.Validate(), o.fits(s)); err != nil {
+		if err := errors.Join(s.Validate(), o.checkSchedule(s)); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// fits returns an error if a schedule cannot be run with these options.
-func (o *Options) fits(s Schedule) error {
+// checkSchedule returns an error if a schedule cannot be run with these options.
+func (o *Options) checkSchedule(s Schedule) error {
 	if o.Witnesses > s.Nodes {
 		return fmt.Errorf("--witnesses %d: there are %d nodes", o.Witnesses, s.Nodes)
 	}
@@ -118,8 +118,8 @@ func (o *Options) fits(s Schedule) error {
 	return nil
 }
 
-// again returns the command line that replays a schedule.
-func (o *Options) again(s Schedule, file string) string {
+// replayCommand returns the command line that replays a schedule.
+func (o *Options) replayCommand(s Schedule, file string) string {
 	words := []string{"scripts/chaos/run.sh"}
 	if s.Name != "" {
 		words = append(words, s.Name)
@@ -129,6 +129,6 @@ func (o *Options) again(s Schedule, file string) string {
 	} else {
 		words = append(words, "--schedule", file)
 	}
-	words = append(words, o.changed...)
+	words = append(words, o.replayFlags...)
 	return strings.Join(words, " ")
 }

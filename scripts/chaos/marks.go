@@ -33,8 +33,8 @@ func (m *marks) begin(s Step, now time.Time) int {
 	return len(m.list) - 1
 }
 
-// lent records the slots that a node that is about to be stopped has borrowed.
-func (m *marks) lent(i int, borrowed []int) {
+// recordBorrowed records the slots that a node that is about to be stopped has borrowed.
+func (m *marks) recordBorrowed(i int, borrowed []int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.list[i].Borrowed = borrowed
@@ -75,8 +75,8 @@ type span struct{ from, to time.Time }
 
 func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
 
-// before names the last n disturbances before t, the latest first.
-func before(list []Mark, t time.Time, n int) string {
+// faultsBefore names the last n disturbances before t, the latest first.
+func faultsBefore(list []Mark, t time.Time, n int) string {
 	var names []string
 	for i := len(list) - 1; i >= 0 && len(names) < n; i-- {
 		m := list[i]

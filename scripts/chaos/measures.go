@@ -29,11 +29,11 @@ func hotPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, mis
 			continue
 		}
 		after, mean, best := hotPhase(list, hot, limit, span{m.From, until})
-		text := fmt.Sprintf("never %d%%", enough)
+		text := fmt.Sprintf("never %d%%", requiredPercent)
 		if after < 0 {
-			missed = append(missed, fmt.Sprintf("%s: clients of node-%d never held %d%% of the limit", redis, hot, enough))
+			missed = append(missed, fmt.Sprintf("%s: clients of node-%d never held %d%% of the limit", redis, hot, requiredPercent))
 		} else {
-			text = fmt.Sprintf("%d%% after %.2fs", enough, after.Seconds())
+			text = fmt.Sprintf("%d%% after %.2fs", requiredPercent, after.Seconds())
 		}
 		lines = append(lines, fmt.Sprintf("hot node-%d, %s: %s, in the second half %.1f%% of the limit on average, at most %.0f%%", hot, redis, text, 100*mean, 100*best))
 	}
@@ -53,7 +53,7 @@ func hotPhase(list []Sample, node, limit int, phase span) (after time.Duration, 
 		}
 		all := limit * len(x.Held)
 		held := x.ByNode[node-1]
-		if after < 0 && held >= mostly(all) {
+		if after < 0 && held >= requiredUsage(all) {
 			after = x.At.Sub(phase.from)
 		}
 		part := float64(held) / float64(all)

@@ -13,14 +13,14 @@ import (
 
 // nemesis executes the steps of a schedule.
 type nemesis struct {
-	cluster  *rig.Cluster
-	net      network
-	load     *demand
-	tenant   *tenant
-	marks    *marks
-	schedule Schedule
-	zero     time.Time // start of the fault phase
-	log      func(format string, args ...any)
+	cluster     *rig.Cluster
+	net         network
+	load        *demand
+	tenant      *tenant
+	marks       *marks
+	schedule    Schedule
+	faultsStart time.Time // start of the fault phase
+	log         func(format string, args ...any)
 }
 
 // run executes each step on time, and undoes it when it ends or the schedule does.
@@ -29,26 +29,26 @@ func (n *nemesis) run(ctx context.Context) {
 	for _, s := range n.schedule.Steps {
 		steps.Go(func() { n.step(ctx, s) })
 	}
-	rig.Sleep(ctx, time.Until(n.zero.Add(n.schedule.Duration)))
+	rig.Sleep(ctx, time.Until(n.faultsStart.Add(n.schedule.Duration)))
 	steps.Wait()
 	n.load.hot.Store(0)
 	n.marks.endAll(time.Now())
 }
 
 func (n *nemesis) step(ctx context.Context, s Step) {
-	if !rig.Sleep(ctx, time.Until(n.zero.Add(s.At))) {
+	if !rig.Sleep(ctx, time.Until(n.faultsStart.Add(s.At))) {
 		return
 	}
-	n.log("  %6.2fs %s", time.Since(n.zero).Seconds(), s.what())
+	n.log("  %6.2fs %s", time.Since(n.faultsStart).Seconds(), s.describe())
 	var borrowed []int
 	if s.Fault.stops() {
 		borrowed = n.borrowed(ctx, n.cluster.Nodes[s.Node-1])
 	}
 	mark := n.marks.begin(s, time.Now())
-	n.marks.lent(mark, borrowed)
+	n.marks.recordBorrowed(mark, borrowed)
 	undo, err := n.do(ctx, s)
 	if err != nil {
-		n.log("  %6.2fs %s: %v", time.Since(n.zero).Seconds(), s.what(), err)
+		n.log("  %6.2fs %s: %v", time.Since(n.faultsStart).Seconds(), s.describe(), err)
 		n.marks.end(mark, time.Now(), err)
 		return
 	}
@@ -58,11 +58,11 @@ func (n *nemesis) step(ctx context.Context, s Step) {
 		return
 	}
 	// Undo the step even if the run is canceled, because later stages need a healthy fleet.
-	rig.Sleep(ctx, time.Until(n.zero.Add(end)))
+	rig.Sleep(ctx, time.Until(n.faultsStart.Add(end)))
 	err = undo()
 	n.marks.end(mark, time.Now(), err)
 	if err != nil {
-		n.log("  %6.2fs end of %s: %v", time.Since(n.zero).Seconds(), s.what(), err)
+		n.log("  %6.2fs end of %s: %v", time.Since(n.faultsStart).Seconds(), s.describe(), err)
 	}
 }
 

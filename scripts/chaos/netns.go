@@ -40,7 +40,7 @@ type namespaces struct {
 
 func newNamespaces(prefix string) namespaces {
 	return namespaces{prefix, &cuts{by: map[string]int{}, change: func(verb string, ways []string) error {
-		return tool("", "nft", verb, "element", "bridge", "chaos", "cut", "{ "+strings.Join(ways, ", ")+" }")
+		return runTool("", "nft", verb, "element", "bridge", "chaos", "cut", "{ "+strings.Join(ways, ", ")+" }")
 	}}}
 }
 
@@ -122,7 +122,7 @@ const slowness, slownessVaries = "60ms", "40ms"
 
 func (n namespaces) slow(node int) (func() error, error) {
 	tc := func(args ...string) error {
-		return tool("", append(append(n.Command(node), "tc", "qdisc"), args...)...)
+		return runTool("", append(append(n.Command(node), "tc", "qdisc"), args...)...)
 	}
 	if err := tc("add", "dev", "eth0", "root", "netem", "delay", slowness, slownessVaries); err != nil {
 		return nil, fmt.Errorf("%w: %w", errSkipped, err)
@@ -161,11 +161,11 @@ func (n namespaces) create(nodes int) error {
 		)
 	}
 	for _, argv := range lines {
-		if err := tool("", argv...); err != nil {
+		if err := runTool("", argv...); err != nil {
 			return err
 		}
 	}
-	return tool(packetFilter, "ip", "netns", "exec", hub, "nft", "-f", "-")
+	return runTool(packetFilter, "ip", "netns", "exec", hub, "nft", "-f", "-")
 }
 
 // remove deletes the existing namespaces, which also deletes their links.
@@ -178,14 +178,14 @@ func (n namespaces) remove() error {
 	for line := range strings.Lines(string(out)) {
 		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if strings.HasPrefix(name, n.prefix+"-") {
-			failed = append(failed, tool("", "ip", "netns", "del", name))
+			failed = append(failed, runTool("", "ip", "netns", "del", name))
 		}
 	}
 	return errors.Join(failed...)
 }
 
-// tool runs a command and waits for it to exit.
-func tool(input string, argv ...string) error {
+// runTool runs a command and waits for it to exit.
+func runTool(input string, argv ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)

@@ -46,9 +46,9 @@ type Options struct {
 	Witnesses       int
 	WarmUp          time.Duration // time to reach the limit at the start
 
-	knows   rig.Capabilities
-	stamp   publish.Stamp
-	changed []string // command-line flags that a replay needs, because a schedule does not store them
+	capabilities rig.Capabilities
+	stamp        publish.Stamp
+	replayFlags  []string // command-line flags that a replay needs, because a schedule does not store them
 }
 
 // inSchedule reports whether a flag is stored in a schedule, or is irrelevant to a replay.
@@ -56,8 +56,8 @@ func inSchedule(name string) bool {
 	return slices.Contains([]string{"seed", "schedules", "schedule", "duration", "faults", "nodes", "limit", "buckets", "pooling", "redis", "servers", "parallel", "keep", "sluice", "report"}, name)
 }
 
-// of returns the fully resolved options for one schedule.
-func (o *Options) of(s Schedule) *Options {
+// forSchedule returns the fully resolved options for one schedule.
+func (o *Options) forSchedule(s Schedule) *Options {
 	own := *o
 	if own.Witnesses < 0 {
 		own.Witnesses = 0
@@ -71,7 +71,7 @@ func (o *Options) of(s Schedule) *Options {
 // fleet returns the rig's options for a schedule.
 func (o *Options) fleet(s Schedule, dir string, n network) rig.Options {
 	return rig.Options{
-		Dir: dir, Sluice: o.Sluice, Knows: o.knows, Network: n, Name: "chaos", AdminToken: "token-of-the-chaos-rig",
+		Dir: dir, Sluice: o.Sluice, Knows: o.capabilities, Network: n, Name: "chaos", AdminToken: "token-of-the-chaos-rig",
 		Nodes: s.Nodes, Spare: 1, Limit: s.Limit, Buckets: s.Buckets, Prepare: prepareTable,
 		Persistence: s.Persistence, RedisForm: s.Redis, RelayRedis: s.slowsRedis(), HAProxy: o.HAProxy, Bootstrap: o.Bootstrap, Witnesses: o.Witnesses,
 		Hold: o.Hold, Loan: o.Loan, Heartbeat: o.Heartbeat, QueueTimeout: o.QueueTimeout, LogLevel: o.LogLevel,
@@ -146,10 +146,10 @@ func parseOptions(args []string, out io.Writer) (*Options, error) {
 		case inSchedule(f.Name):
 		case f.Name == "set":
 			for _, kv := range o.Set {
-				o.changed = append(o.changed, "--set", kv)
+				o.replayFlags = append(o.replayFlags, "--set", kv)
 			}
 		default:
-			o.changed = append(o.changed, "--"+f.Name+"="+f.Value.String())
+			o.replayFlags = append(o.replayFlags, "--"+f.Name+"="+f.Value.String())
 		}
 	})
 	if fs.NArg() > 0 {

@@ -20,26 +20,26 @@ func (r *trial) measureIdle(ctx context.Context) error {
 		if !rig.Eventually(ctx, within, func() bool { m, err = r.cluster.Probe.Metrics(ctx, n); return err == nil }) {
 			return fmt.Errorf("%s: %w", n.Name, err)
 		}
-		r.idle = max(r.idle, m[goroutines])
+		r.idleGoroutines = max(r.idleGoroutines, m[goroutines])
 	}
 	return nil
 }
 
 // Metrics of nodes.
 const (
-	goroutines    = "go_goroutines"
-	sessionActors = `proxy_actors{kind="session"}`
-	clientsThere  = "proxy_clients_connected"
-	slotsOwned    = "proxy_slots_owned"
-	slotsBorrowed = "proxy_slots_borrowed"
-	slotsLent     = "proxy_slots_lent"
+	goroutines       = "go_goroutines"
+	sessionActors    = `proxy_actors{kind="session"}`
+	clientsConnected = "proxy_clients_connected"
+	slotsOwned       = "proxy_slots_owned"
+	slotsBorrowed    = "proxy_slots_borrowed"
+	slotsLent        = "proxy_slots_lent"
 )
 
 // The extra goroutines allowed in a node without clients: per backend connection, and for transient
 // work.
 const (
-	goroutinesEach = 3
-	goroutinesMore = 20
+	goroutinesPerBackend = 3
+	goroutinesTransient  = 20
 )
 
 // checkQuiet checks that an idle fleet has no connection in use, and that the nodes' open
@@ -54,11 +54,11 @@ func (r *trial) checkQuiet(ctx context.Context) {
 
 var errLeak = errors.New("leak")
 
-// books are the sums of the nodes' counts for one bucket.
-type books struct{ open, owned, borrowed, lent int }
+// bucketTotals are the sums of the nodes' counts for one bucket.
+type bucketTotals struct{ open, owned, borrowed, lent int }
 
 func (r *trial) leaks(ctx context.Context) error {
-	all := make([]books, len(r.cluster.Servers))
+	all := make([]bucketTotals, len(r.cluster.Servers))
 	for _, n := range r.cluster.Nodes {
 		if !n.Running() {
 			continue
@@ -86,7 +86,7 @@ func (r *trial) leaks(ctx context.Context) error {
 }
 
 // leaksOf checks one node for leaks, and adds its counts to all.
-func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []books) error {
+func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []bucketTotals) error {
 	h, err := r.cluster.Probe.Health(ctx, n)
 	if err != nil {
 		return err
@@ -108,11 +108,11 @@ func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []books) error {
 			all[i].lent += int(m.Bucket(slotsLent, b.ID))
 		}
 	}
-	if m[clientsThere] != 0 || m[sessionActors] != 0 {
-		return fmt.Errorf("%.0f clients, %.0f sessions", m[clientsThere], m[sessionActors])
+	if m[clientsConnected] != 0 || m[sessionActors] != 0 {
+		return fmt.Errorf("%.0f clients, %.0f sessions", m[clientsConnected], m[sessionActors])
 	}
-	if most := r.idle + float64(goroutinesEach*open+goroutinesMore); m[goroutines] > most {
-		return fmt.Errorf("%.0f goroutines with %d connections open, before there were clients at most %.0f", m[goroutines], open, r.idle)
+	if most := r.idleGoroutines + float64(goroutinesPerBackend*open+goroutinesTransient); m[goroutines] > most {
+		return fmt.Errorf("%.0f goroutines with %d connections open, before there were clients at most %.0f", m[goroutines], open, r.idleGoroutines)
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ type recovery struct {
 	ok   bool
 }
 
-// shortTime is how long a bucket must be underused to count as a shortage. Client turnover causes
+// minShortage is how long a bucket must be underused to count as a shortage. Client turnover causes
 // shorter gaps.
-const shortTime = 200 * time.Millisecond
+const minShortage = 200 * time.Millisecond
 
 // shortage is an interval in which clients could not use the full limits.
 type shortage struct {
@@ -24,7 +24,7 @@ func shortages(list []Sample, limit int, end time.Time) []shortage {
 	var all []shortage
 	var now span // the current run of samples below the required usage
 	note := func(open bool) {
-		if !now.from.IsZero() && now.to.Sub(now.from) >= shortTime {
+		if !now.from.IsZero() && now.to.Sub(now.from) >= minShortage {
 			all = append(all, shortage{now, open})
 		}
 		now = span{}
@@ -45,9 +45,9 @@ func shortages(list []Sample, limit int, end time.Time) []shortage {
 	return all
 }
 
-// serverTime is how soon a server fault causes its shortage. Each node detects such a fault
+// serverDetectionTime is how soon a server fault causes its shortage. Each node detects such a fault
 // independently.
-const serverTime = 2 * time.Second
+const serverDetectionTime = 2 * time.Second
 
 // recoveries measures the time from the start and from the end of each fault until the shortage
 // that it caused is over. Unreachable nodes are declared dead only after the slot timeout, so a
@@ -76,12 +76,12 @@ func recoveries(list []Sample, done []Mark, limit int, hold time.Duration, end t
 		if m.Step.Fault.quiet() {
 			continue
 		}
-		within := hold + excuseTime
-		if m.Step.Fault.ofServer() {
-			within = serverTime
+		within := hold + faultGrace
+		if m.Step.Fault.affectsServer() {
+			within = serverDetectionTime
 		}
 		measure(string(m.Step.Fault), m.From, nextEdge(done, m.From, end), within)
-		if m.To.After(m.From.Add(shortTime)) {
+		if m.To.After(m.From.Add(minShortage)) {
 			measure(string(m.Step.Fault)+" end", m.To, nextEdge(done, m.To, end), within)
 		}
 	}

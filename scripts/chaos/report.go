@@ -17,8 +17,8 @@ func (s Schedule) title() string {
 	return fmt.Sprintf("seed %d", s.Seed)
 }
 
-// done returns a text that lists a schedule's faults and their counts.
-func (s Schedule) done() string {
+// faultSummary returns a text that lists a schedule's faults and their counts.
+func (s Schedule) faultSummary() string {
 	counts := map[Fault]int{}
 	for _, st := range s.Steps {
 		if !st.Fault.quiet() {
@@ -53,8 +53,8 @@ func (r *result) print(w io.Writer, command string) {
 		peaks = append(peaks, fmt.Sprintf("%d/%d", p, r.schedule.Limit))
 	}
 	fmt.Fprintf(w, "%s %s: faults %s | peak %s | in use %.0f%% calm, %.0f%% with faults | limit reached after %.1fs, again %.1fs after the faults | requests ok %d, refused %d, failed %d, odd %d | violations %d, in long pauses %d\n",
-		verdict, r.schedule.title(), r.schedule.done(), strings.Join(peaks, " "), 100*r.calm, 100*r.inUse, r.warmUp.Seconds(), r.recovered.Seconds(),
-		r.ok, r.refused, r.failed, len(r.odd), len(r.violations), len(r.apart))
+		verdict, r.schedule.title(), r.schedule.faultSummary(), strings.Join(peaks, " "), 100*r.baselineUsage, 100*r.inUse, r.warmUp.Seconds(), r.recovered.Seconds(),
+		r.ok, r.refused, r.failed, len(r.unexplainedErrors), len(r.violations), len(r.toleratedOverruns))
 	if len(r.recoveries) > 0 {
 		var parts []string
 		for _, x := range r.recoveries {
@@ -66,20 +66,20 @@ func (r *result) print(w io.Writer, command string) {
 		}
 		fmt.Fprintf(w, "     all in use again: %s\n", strings.Join(parts, ", "))
 	}
-	lines(w, "", r.measures)
-	lines(w, "VIOLATION ", r.violations)
-	lines(w, "in a long pause: ", r.apart)
-	lines(w, "doubtful, seen in one count only: ", r.doubtful)
-	lines(w, "odd: ", r.odd)
-	lines(w, "step: ", r.notes)
-	counted(w, "refused", r.refusedFor)
-	counted(w, "failed", r.failedOf)
+	printLines(w, "", r.measures)
+	printLines(w, "VIOLATION ", r.violations)
+	printLines(w, "in a long pause: ", r.toleratedOverruns)
+	printLines(w, "doubtful, seen in one count only: ", r.unverifiedOverruns)
+	printLines(w, "odd: ", r.unexplainedErrors)
+	printLines(w, "step: ", r.notes)
+	printCounts(w, "refused", r.refusedFor)
+	printCounts(w, "failed", r.failedOf)
 	if len(r.violations) > 0 {
 		fmt.Fprintf(w, "     again: %s\n", command)
 	}
 }
 
-func lines(w io.Writer, prefix string, list []string) {
+func printLines(w io.Writer, prefix string, list []string) {
 	for i, text := range list {
 		if i == maxLines {
 			fmt.Fprintf(w, "     %s... and %d more\n", prefix, len(list)-i)
@@ -89,7 +89,7 @@ func lines(w io.Writer, prefix string, list []string) {
 	}
 }
 
-func counted(w io.Writer, what string, counts map[string]int) {
+func printCounts(w io.Writer, what string, counts map[string]int) {
 	var parts []string
 	for _, text := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, fmt.Sprintf("%s x%d", text, counts[text]))
@@ -103,7 +103,7 @@ func counted(w io.Writer, what string, counts map[string]int) {
 func summary(w io.Writer, all []*result, took, bound time.Duration) {
 	violations, apart, odd, ok, failed := 0, 0, 0, 0, []string(nil)
 	for _, r := range all {
-		violations, apart, odd, ok = violations+len(r.violations), apart+len(r.apart), odd+len(r.odd), ok+r.ok
+		violations, apart, odd, ok = violations+len(r.violations), apart+len(r.toleratedOverruns), odd+len(r.unexplainedErrors), ok+r.ok
 		if len(r.violations) > 0 {
 			failed = append(failed, r.schedule.title())
 		}

@@ -13,24 +13,24 @@ import (
 
 // result is the outcome of a run.
 type result struct {
-	schedule  Schedule
-	loadStart time.Time
-	zero      time.Time // start of the fault phase
-	healed    time.Time // when all faults had ended
-	loadEnd   time.Time
+	schedule    Schedule
+	loadStart   time.Time
+	faultsStart time.Time // start of the fault phase
+	healed      time.Time // when all faults had ended
+	loadEnd     time.Time
 
-	warmUp    time.Duration // time until the limit was first reached
-	recovered time.Duration // recovery time after the last fault
-	calm      float64       // share of the limits in use before the faults
-	inUse     float64       // share of the limits in use during the faults
-	peaks     []int         // peak connections of each server
+	warmUp        time.Duration // time until the limit was first reached
+	recovered     time.Duration // recovery time after the last fault
+	baselineUsage float64       // share of the limits in use before the faults
+	inUse         float64       // share of the limits in use during the faults
+	peaks         []int         // peak connections of each server
 
-	violations []string
-	apart      []string // overruns of the limit while a node was stopped for too long
-	doubtful   []string // overruns seen in only one sample
-	odd        []string // client errors that nothing explains
-	notes      []string // steps that could not be executed, and gaps in observation
-	warnings   []string // the node's warnings about its configuration
+	violations         []string
+	toleratedOverruns  []string // overruns of the limit while a node was stopped for too long
+	unverifiedOverruns []string // overruns seen in only one sample
+	unexplainedErrors  []string // client errors that nothing explains
+	notes              []string // steps that could not be executed, and gaps in observation
+	warnings           []string // the node's warnings about its configuration
 
 	recoveries           []recovery
 	measures             []string // scenario-specific measurements
@@ -43,7 +43,9 @@ func (r *result) violate(format string, args ...any) {
 }
 
 // since formats t as seconds since the start of the faults.
-func (r *result) since(t time.Time) string { return fmt.Sprintf("%.2fs", t.Sub(r.zero).Seconds()) }
+func (r *result) since(t time.Time) string {
+	return fmt.Sprintf("%.2fs", t.Sub(r.faultsStart).Seconds())
+}
 
 // judge computes the result from the collected data.
 func (r *trial) judge() {
@@ -64,7 +66,7 @@ func (r *trial) judge() {
 			res.notes = append(res.notes, fmt.Sprintf("%d looks at a server came too late to see every event", w.Missed))
 		}
 	}
-	res.inUse = share(samples, r.schedule.Limit, span{res.zero, res.healed})
+	res.inUse = share(samples, r.schedule.Limit, span{res.faultsStart, res.healed})
 	res.recoveries = recoveries(samples, done, r.schedule.Limit, r.opts.Hold, res.loadEnd)
 	res.recoveries = append(res.recoveries, ledgerRecoveries(samples, done, res.loadEnd)...)
 	switch r.schedule.Name {
@@ -81,7 +83,7 @@ func (r *trial) judge() {
 		res.measures, missed = awayPhases(samples, r.load.failures, res.refused, done, r.schedule.Limit, res.loadEnd)
 		res.violations = append(res.violations, missed...)
 	case fairness:
-		res.measures = r.load.fairness(span{res.zero, res.healed})
+		res.measures = r.load.fairness(span{res.faultsStart, res.healed})
 	}
 }
 
@@ -95,16 +97,16 @@ func (r *trial) judgeOverruns(done []Mark, samples []Sample) {
 		r.res.peaks = append(r.res.peaks, m.Peak)
 		for _, o := range rig.Merged(m.Over, overrunGap) {
 			text := fmt.Sprintf("%s: %d connections, limit %d, at %s for %v; clients of each node held %v; last faults: %s",
-				w.name, o.Peak, m.Limit, r.res.since(o.From), o.To.Sub(o.From).Round(time.Millisecond), heldAt(samples, o.From), before(done, o.From, 3))
+				w.name, o.Peak, m.Limit, r.res.since(o.From), o.To.Sub(o.From).Round(time.Millisecond), heldAt(samples, o.From), faultsBefore(done, o.From, 3))
 			loans := min(onLoan(done, o.Bucket, o.From), onLoan(done, o.Bucket, o.To))
 			apart := o.Peak-m.Limit <= loans || slices.ContainsFunc(excusedIn, func(s span) bool { return s.has(o.From) && s.has(o.To) })
 			switch {
 			case apart:
-				r.res.apart = append(r.res.apart, text)
+				r.res.toleratedOverruns = append(r.res.toleratedOverruns, text)
 			case o.Certain():
 				r.res.violate("over the limit: %s", text)
 			default:
-				r.res.doubtful = append(r.res.doubtful, text)
+				r.res.unverifiedOverruns = append(r.res.unverifiedOverruns, text)
 			}
 		}
 	}
@@ -123,14 +125,14 @@ func (r *trial) judgeClients(done []Mark) {
 			res.failedOf[fmt.Sprintf("%s (%s)", f.text, why)]++
 			continue
 		}
-		text := fmt.Sprintf("%s at %s on node-%d; last faults: %s", f.text, res.since(f.at), f.node, before(done, f.at, 3))
-		res.odd = append(res.odd, text)
+		text := fmt.Sprintf("%s at %s on node-%d; last faults: %s", f.text, res.since(f.at), f.node, faultsBefore(done, f.at, 3))
+		res.unexplainedErrors = append(res.unexplainedErrors, text)
 		if r.opts.Strict {
 			res.violate("client error: %s", text)
 		}
 	}
 	for _, f := range l.wrong {
-		res.violate("%s at %s on node-%d; last faults: %s", f.text, res.since(f.at), f.node, before(done, f.at, 3))
+		res.violate("%s at %s on node-%d; last faults: %s", f.text, res.since(f.at), f.node, faultsBefore(done, f.at, 3))
 	}
 }
 

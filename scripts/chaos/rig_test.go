@@ -36,7 +36,7 @@ func runOf(t *testing.T, sluice, schedule string, args ...string) *result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.knows, err = rig.AskCapabilities(sluice); err != nil {
+	if o.capabilities, err = rig.AskCapabilities(sluice); err != nil {
 		t.Fatal(err)
 	}
 	s, err := ParseSchedule(strings.NewReader(schedule))
@@ -62,7 +62,7 @@ at 2s pause node-1 for 300ms
 at 2s redis-kill for 500ms
 `
 	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "50", "--strict")
-	if len(res.violations) > 0 || len(res.notes) > 0 || res.peaks[0] < mostly(8) || res.ok == 0 || res.failed == 0 {
+	if len(res.violations) > 0 || len(res.notes) > 0 || res.peaks[0] < requiredUsage(8) || res.ok == 0 || res.failed == 0 {
 		t.Errorf("%+v", res)
 	}
 }
@@ -81,7 +81,7 @@ at 2s backend-kill bucket-1
 at 3s server-away bucket-1 for 1s
 `
 	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "50")
-	if len(res.violations) > 0 || len(res.notes) > 0 || res.peaks[0] < mostly(8) || res.ok == 0 || res.failed == 0 {
+	if len(res.violations) > 0 || len(res.notes) > 0 || res.peaks[0] < requiredUsage(8) || res.ok == 0 || res.failed == 0 {
 		t.Errorf("%+v", res)
 	}
 }

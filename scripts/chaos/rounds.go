@@ -12,7 +12,7 @@ import (
 // rounds runs a client session in transaction pooling: several operations, each possibly on another
 // server session. The client counts as using a connection only while it has an open transaction.
 func (c *client) rounds(ctx context.Context, conn *sql.Conn, node int) error {
-	held := func(ctx context.Context, conn *sql.Conn) error { return c.held(ctx, conn, node) }
+	held := func(ctx context.Context, conn *sql.Conn) error { return c.keepTransactionOpen(ctx, conn, node) }
 	const most = 3
 	for range 1 + c.rng.IntN(most) {
 		for _, do := range []work{c.echo, c.write, c.prepared, held, c.temporaryTable} {
@@ -37,16 +37,16 @@ func (c *client) prepared(ctx context.Context, conn *sql.Conn) error {
 	return c.check(conn.QueryRowContext(ctx, "sp_execute", c.handle, int32(c.row)))
 }
 
-// held keeps a transaction open for a while, and checks that it stays open on the same server
+// keepTransactionOpen keeps a transaction open for a while, and checks that it stays open on the same server
 // session.
-func (c *client) held(ctx context.Context, conn *sql.Conn, node int) error {
+func (c *client) keepTransactionOpen(ctx context.Context, conn *sql.Conn, node int) error {
 	tx, err := conn.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
-	c.load.hold(c.bucket, node, 1)
+	c.load.addInUse(c.bucket, node, 1)
 	defer func() {
-		c.load.hold(c.bucket, node, -1)
+		c.load.addInUse(c.bucket, node, -1)
 		_ = tx.Rollback() // the transaction or its connection has already ended
 	}()
 	const text = "SELECT @@SPID, @@TRANCOUNT"

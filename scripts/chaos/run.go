@@ -23,24 +23,24 @@ type trial struct {
 	net      network
 	log      func(format string, args ...any)
 
-	cluster *rig.Cluster
-	load    *demand
-	tenant  *tenant // nil unless the schedule moves it
-	watcher *watcher
-	series  series
-	metrics alerts.History
-	marks   marks
-	res     *result
-	idle    float64 // highest goroutine count of any node before clients connected
+	cluster        *rig.Cluster
+	load           *demand
+	tenant         *tenant // nil unless the schedule moves it
+	watcher        *watcher
+	series         series
+	metrics        alerts.History
+	marks          marks
+	res            *result
+	idleGoroutines float64 // highest goroutine count of any node before clients connected
 }
 
-// calm is how long the fleet runs without faults after it has reached the limit
+// baselineDuration is how long the fleet runs without faults after it has reached the limit
 // and before the first fault, to provide a baseline.
-const calm = 2 * time.Second
+const baselineDuration = 2 * time.Second
 
 // runSchedule runs one schedule from the start of the servers to their end.
 func runSchedule(ctx context.Context, o *Options, s Schedule, dir string, n network, log func(string, ...any)) (res *result, err error) {
-	o = o.of(s)
+	o = o.forSchedule(s)
 	r := &trial{opts: o, schedule: s, dir: dir, net: n, log: log, res: &result{schedule: s}}
 	fleet := o.fleet(s, dir, n)
 	if s.movesTenant() {
@@ -71,7 +71,7 @@ func runSchedule(ctx context.Context, o *Options, s Schedule, dir string, n netw
 	if err := r.measureIdle(ctx); err != nil {
 		return nil, err
 	}
-	if r.load, err = newDemand(r.cluster, s.Pooling, r.opts.Linger, cmp.Or(scenarios()[s.Name].patience, sessionWithin)); err != nil {
+	if r.load, err = newDemand(r.cluster, s.Pooling, r.opts.Linger, cmp.Or(scenarios()[s.Name].sessionTimeout, sessionTimeout)); err != nil {
 		return nil, err
 	}
 	if err := r.underLoad(ctx); err != nil {
@@ -97,7 +97,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	loading, quiet := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { r.watcher.run(looking) })
-	watching.Go(func() { r.askWhenOver(looking) })
+	watching.Go(func() { r.saveOverrunDiagnostics(looking) })
 	watching.Go(func() { r.recordMetrics(looking) })
 	defer func() {
 		r.res.loadEnd = time.Now()
@@ -118,7 +118,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	} else {
 		demand := r.opts.Demand
 		if r.schedule.Pooling == poolTransaction {
-			demand *= betweenTransactions
+			demand *= transactionClientFactor
 		}
 		r.load.start(loading, int(demand*float64(r.schedule.Limit)+0.5), nil)
 	}
@@ -131,8 +131,8 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	r.res.zero = time.Now()
-	n := nemesis{cluster: r.cluster, net: r.net, load: r.load, tenant: r.tenant, marks: &r.marks, schedule: r.schedule, zero: r.res.zero, log: r.log}
+	r.res.faultsStart = time.Now()
+	n := nemesis{cluster: r.cluster, net: r.net, load: r.load, tenant: r.tenant, marks: &r.marks, schedule: r.schedule, faultsStart: r.res.faultsStart, log: r.log}
 	n.run(ctx)
 	r.res.healed = time.Now()
 	r.recover(ctx)
@@ -142,31 +142,31 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
-// betweenTransactions scales the number of clients so that they fill the pool although they use
+// transactionClientFactor scales the number of clients so that they fill the pool although they use
 // connections only during transactions.
-const betweenTransactions = 1.5
+const transactionClientFactor = 1.5
 
 // warmUp waits until clients use the required share of every limit, and a little longer.
 func (r *trial) warmUp(ctx context.Context) {
 	start := r.res.loadStart
 	if !rig.Eventually(ctx, r.opts.WarmUp, func() bool { return r.isFull(start) }) {
 		if ctx.Err() == nil {
-			r.res.violate("warm-up: clients never held %d%% of the limit within %v", enough, r.opts.WarmUp)
+			r.res.violate("warm-up: clients never held %d%% of the limit within %v", requiredPercent, r.opts.WarmUp)
 		}
 		return
 	}
 	r.res.warmUp = time.Since(start)
 	r.log("  the limit is reached after %v", r.res.warmUp.Round(grain))
-	rig.Sleep(ctx, calm)
-	r.watcher.isNormal()
-	r.res.calm = share(r.series.all(), r.schedule.Limit, span{time.Now().Add(-calm), time.Now()})
+	rig.Sleep(ctx, baselineDuration)
+	r.watcher.recordHealthyState()
+	r.res.baselineUsage = share(r.series.all(), r.schedule.Limit, span{time.Now().Add(-baselineDuration), time.Now()})
 }
 
 // isFull reports whether clients have reached the required share of every limit since the given time.
 func (r *trial) isFull(since time.Time) bool {
 	list := r.series.all()
 	const recent = 20
-	_, ok := reached(list[max(0, len(list)-recent):], r.schedule.Limit, since, time.Now())
+	_, ok := timeUntilFull(list[max(0, len(list)-recent):], r.schedule.Limit, since, time.Now())
 	return ok
 }
 
@@ -176,20 +176,20 @@ func (r *trial) recover(ctx context.Context) {
 	since := time.Now()
 	if !rig.Eventually(ctx, within, func() bool { return r.isFull(since) }) {
 		if ctx.Err() == nil {
-			r.res.violate("recovery: clients did not hold %d%% of the limit within %v after the last fault", enough, within)
+			r.res.violate("recovery: clients did not hold %d%% of the limit within %v after the last fault", requiredPercent, within)
 		}
 		return
 	}
 	r.res.recovered = time.Since(since)
-	rig.Sleep(ctx, calm)
+	rig.Sleep(ctx, baselineDuration)
 }
 
 // lookBack is how much history is saved from before an overrun of the limit.
 const lookBack = 10 * time.Second
 
-// askWhenOver saves the nodes' status and the servers' recent events for the first few overruns of
+// saveOverrunDiagnostics saves the nodes' status and the servers' recent events for the first few overruns of
 // the limit.
-func (r *trial) askWhenOver(ctx context.Context) {
+func (r *trial) saveOverrunDiagnostics(ctx context.Context) {
 	const most = 5
 	seen := 0
 	for file := 1; file <= most && rig.Sleep(ctx, rig.Look); {

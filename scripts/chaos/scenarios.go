@@ -16,9 +16,9 @@ type scenario struct {
 	redis   string   // Redis topology, if the scenario needs one
 	servers string   // server topology, if the scenario needs one
 	set     []string // key=value for every node's configuration
-	// patience overrides the clients' session timeout.
-	patience time.Duration
-	steps    func(o *Options) []Step
+	// sessionTimeout overrides the clients' session timeout.
+	sessionTimeout time.Duration
+	steps          func(o *Options) []Step
 }
 
 // at returns a step that starts the given number of seconds after the warm-up.
@@ -58,13 +58,13 @@ func scenarios() map[string]scenario {
 		"redis-hang":  {about: "Redis takes commands and answers late", length: 14 * s, steps: one(at(1, RedisHang, 0, 4*s))},
 		"redis-away":  {about: "Redis goes for good, a node is killed, another is started again", length: 24 * s, steps: one(at(1, RedisAway, 0, 0), at(4, Kill, 2, 8*s))},
 		"slow-redis": {about: "what a node and Redis say to each other is late, then later than it may be", length: 26 * s, steps: one(
-			late(1, SlowRedis, 100*time.Millisecond, 8*s), late(13, SlowRedis, 400*time.Millisecond, 8*s))},
-		"slow-server": {about: "what the server and the nodes say to each other is late", length: 16 * s, steps: one(late(1, SlowServer, 80*time.Millisecond, 8*s))},
+			latencyStep(1, SlowRedis, 100*time.Millisecond, 8*s), latencyStep(13, SlowRedis, 400*time.Millisecond, 8*s))},
+		"slow-server": {about: "what the server and the nodes say to each other is late", length: 16 * s, steps: one(latencyStep(1, SlowServer, 80*time.Millisecond, 8*s))},
 		"backend-kill": {about: "the server kills five sessions, then all, while clients use them", length: 14 * s, steps: one(
 			Step{At: s, Fault: BackendKill, Bucket: 1, Count: 5}, Step{At: 6 * s, Fault: BackendKill, Bucket: 1})},
 		serverAway: {
 			about:  "the server goes, resets who connects and comes back; who gets an error, and how soon all is well",
-			length: 20 * s, set: []string{"proxy.queue_timeout=30s"}, patience: 30 * s,
+			length: 20 * s, set: []string{"proxy.queue_timeout=30s"}, sessionTimeout: 30 * s,
 			steps: one(Step{At: s, Fault: ServerAway, Bucket: 1, For: 10 * s}),
 		},
 		"upgrade": {about: "every node is upgraded in place, one at a time", length: 16 * s, steps: func(o *Options) (all []Step) {
@@ -127,10 +127,10 @@ func failover(form string) scenario {
 	}
 }
 
-// late returns a step that adds latency to a link, timed in seconds after the warm-up.
-func late(seconds float64, f Fault, by, length time.Duration) Step {
+// latencyStep returns a step that adds latency to a link, timed in seconds after the warm-up.
+func latencyStep(seconds float64, f Fault, by, length time.Duration) Step {
 	st := at(seconds, f, 0, length)
-	if st.By = by; f.ofNode() {
+	if st.By = by; f.affectsNode() {
 		st.Node = 2
 	} else {
 		st.Bucket = 1

@@ -57,10 +57,10 @@ const (
 
 var errSchedule = errors.New("schedule")
 
-func (s Step) String() string { return fmt.Sprintf("at %v %s", s.At, s.what()) }
+func (s Step) String() string { return fmt.Sprintf("at %v %s", s.At, s.describe()) }
 
-// what describes the step, without its time.
-func (s Step) what() string {
+// describe describes the step, without its time.
+func (s Step) describe() string {
 	var b strings.Builder
 	b.WriteString(string(s.Fault))
 	if s.Node > 0 {
@@ -208,7 +208,7 @@ const (
 	maxLimit    = 200
 	maxBuckets  = 8
 	maxDuration = 10 * time.Minute
-	maxLate     = 2 * time.Second
+	maxLatency  = 2 * time.Second
 )
 
 // Validate reports everything that keeps a schedule from being run.
@@ -254,17 +254,17 @@ func (s Schedule) checkStep(st Step) error {
 		return fmt.Errorf("Redis is there as %s", s.Redis)
 	case !st.Fault.fitsServers(s.Servers):
 		return fmt.Errorf("it does not apply to servers %s", s.Servers)
-	case st.Fault.ofServer() && (st.Bucket < 1 || st.Bucket > s.Buckets):
+	case st.Fault.affectsServer() && (st.Bucket < 1 || st.Bucket > s.Buckets):
 		return fmt.Errorf("it must name a bucket from bucket-1 to bucket-%d", s.Buckets)
-	case !st.Fault.ofServer() && st.Bucket != 0:
+	case !st.Fault.affectsServer() && st.Bucket != 0:
 		return errors.New("it names a bucket")
-	case st.Fault.slows() != (st.By > 0) || st.By > maxLate:
-		return fmt.Errorf("slow links, and no other steps, are late by up to %v", maxLate)
+	case st.Fault.slows() != (st.By > 0) || st.By > maxLatency:
+		return fmt.Errorf("slow links, and no other steps, are late by up to %v", maxLatency)
 	case st.Count < 0 || st.Count > 0 && st.Fault != BackendKill:
 		return fmt.Errorf("no count %d", st.Count)
 	case st.At < 0 || st.For < 0 || st.At+st.For > s.Duration:
 		return fmt.Errorf("it is not within the duration %v", s.Duration)
-	case st.For > 0 && !t.lasts:
+	case st.For > 0 && !t.hasDuration:
 		return errors.New("it has no length")
 	case st.Fault.namesNode() && (st.Node < 1 || st.Node > last):
 		return fmt.Errorf("it must name a node from node-1 to node-%d", last)
@@ -290,7 +290,7 @@ func (s Step) overlaps(next Step, duration time.Duration) bool {
 
 // end is when a step is over at the latest.
 func (s Step) end(duration time.Duration) time.Duration {
-	if s.For == 0 && (faults[s.Fault].lasts || s.Fault == RedisAway) {
+	if s.For == 0 && (faults[s.Fault].hasDuration || s.Fault == RedisAway) {
 		return duration
 	}
 	return s.At + s.For

@@ -172,10 +172,10 @@ func TestScheduleMustFitOptions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := o.fits(s); (err == nil) != ok {
+		if err := o.checkSchedule(s); (err == nil) != ok {
 			t.Errorf("%q: %v", args, err)
 		}
-		if w := o.of(s).Witnesses; args == "" && w != 3 {
+		if w := o.forSchedule(s).Witnesses; args == "" && w != 3 {
 			t.Errorf("%d witnesses", w)
 		}
 	}
@@ -183,7 +183,7 @@ func TestScheduleMustFitOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := o.again(s, "file"), "scripts/chaos/run.sh --schedule file --hold=8s --netns=true --set limits.loan_time=1s"; got != want {
+	if got, want := o.replayCommand(s, "file"), "scripts/chaos/run.sh --schedule file --hold=8s --netns=true --set limits.loan_time=1s"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -33,25 +33,25 @@ func (s *series) all() []Sample {
 	return s.list[:len(s.list):len(s.list)]
 }
 
-// enough is the share of a limit that must be reachable, in percent.
-const enough = 95
+// requiredPercent is the share of a limit that must be reachable, in percent.
+const requiredPercent = 95
 
-// mostly returns the required share of a limit, rounded up.
-func mostly(limit int) int { return (limit*enough + 99) / 100 }
+// requiredUsage returns the required share of a limit, rounded up.
+func requiredUsage(limit int) int { return (limit*requiredPercent + 99) / 100 }
 
 // full reports whether clients use the required share of every bucket's limit.
 func (x Sample) full(limit int) bool {
 	for _, n := range x.Held {
-		if n < mostly(limit) {
+		if n < requiredUsage(limit) {
 			return false
 		}
 	}
 	return len(x.Held) > 0
 }
 
-// reached returns the delay after from until every bucket is first full. It
+// timeUntilFull returns the delay after from until every bucket is first full. It
 // ignores samples after until.
-func reached(list []Sample, limit int, from, until time.Time) (time.Duration, bool) {
+func timeUntilFull(list []Sample, limit int, from, until time.Time) (time.Duration, bool) {
 	for _, x := range list {
 		if x.At.Before(from) {
 			continue

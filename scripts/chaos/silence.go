@@ -20,7 +20,7 @@ func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []s
 		// the other nodes' clocks keep running while this machine is busy.
 		const step, percent = 50 * time.Millisecond, 80
 		last := silent
-		for last.After(until.Add(-unheard)) && !heard(list, m.Step.Node, witnesses, unheard, last) {
+		for last.After(until.Add(-unheard)) && !heartbeatsReachable(list, m.Step.Node, witnesses, unheard, last) {
 			last = last.Add(-step)
 		}
 		return until.Sub(last) > unheard*percent/100
@@ -60,12 +60,12 @@ func onLoan(list []Mark, bucket int, t time.Time) int {
 	return sum
 }
 
-// settle is how long Redis remains unusable after it returns.
-const settle = 2 * time.Second
+// redisSettleTime is how long Redis remains unusable after it returns.
+const redisSettleTime = 2 * time.Second
 
-// heard reports whether a node's heartbeats could reach Redis or a majority of the witnesses (the
+// heartbeatsReachable reports whether a node's heartbeats could reach Redis or a majority of the witnesses (the
 // first nodes) at t. It ignores a stop of that node that begins at t.
-func heard(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bool {
+func heartbeatsReachable(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bool {
 	redis := true
 	away := map[int]bool{} // witnesses that the node cannot reach
 	for _, m := range list {
@@ -76,10 +76,10 @@ func heard(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bo
 		own := m.Step.Node == node
 		switch m.Step.Fault {
 		case RedisKill, RedisBack, RedisOld, RedisPause, RedisHang, RedisAway, RedisFlush, RedisOver, RedisCrash:
-			redis = redis && !since(settle)
+			redis = redis && !since(redisSettleTime)
 		case SlowRedis:
 			// A heartbeat may arrive too late, and those in flight when the link is restored may be lost.
-			redis = redis && !(own && since(settle))
+			redis = redis && !(own && since(redisSettleTime))
 		case CutRedis:
 			redis = redis && !(own && since(0))
 		case Kill, KillGuard, Leave:

@@ -121,9 +121,9 @@ func newRecord(stamp publish.Stamp, all []*result, broken int, took, bound time.
 			rec.Failed[text] += n
 		}
 		rec.Runs = append(rec.Runs, runRecord{
-			Title: r.schedule.title(), Pooling: r.schedule.Pooling, Faults: r.schedule.done(), Limit: r.schedule.Limit, Peaks: r.peaks,
-			Calm: r.calm, InUse: r.inUse, Recovered: r.recovered.Seconds(), Ok: r.ok, Refused: r.refused, Failed: r.failed,
-			Odd: r.odd, Violations: r.violations, Apart: r.apart, Doubtful: r.doubtful, Skipped: r.notes, Schedule: r.schedule.String(),
+			Title: r.schedule.title(), Pooling: r.schedule.Pooling, Faults: r.schedule.faultSummary(), Limit: r.schedule.Limit, Peaks: r.peaks,
+			Calm: r.baselineUsage, InUse: r.inUse, Recovered: r.recovered.Seconds(), Ok: r.ok, Refused: r.refused, Failed: r.failed,
+			Odd: r.unexplainedErrors, Violations: r.violations, Apart: r.toleratedOverruns, Doubtful: r.unverifiedOverruns, Skipped: r.notes, Schedule: r.schedule.String(),
 		})
 	}
 	return rec

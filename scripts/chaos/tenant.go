@@ -15,8 +15,8 @@ import (
 const (
 	tenantDatabase = "mover"
 	// How long PAUSE and RESUME are retried.
-	pauseWithin, resumeWithin = 3 * time.Second, 20 * time.Second
-	writeEvery                = 25 * time.Millisecond
+	pauseTimeout, resumeTimeout = 3 * time.Second, 20 * time.Second
+	writeEvery                  = 25 * time.Millisecond
 )
 
 // tenant is a database that moves back and forth between two servers of its own. Both copies stay
@@ -77,7 +77,7 @@ func (t *tenant) write(ctx context.Context, c *rig.Cluster) error {
 		t.writers.Go(func() {
 			defer db.Close() //nolint:errcheck // nothing is pending
 			for rig.Sleep(ctx, writeEvery) {
-				attempt, cancel := context.WithTimeout(ctx, sessionWithin)
+				attempt, cancel := context.WithTimeout(ctx, sessionTimeout)
 				_, _ = db.ExecContext(attempt, "INSERT INTO orders VALUES (1)")
 				cancel()
 			}
@@ -129,9 +129,9 @@ func (t *tenant) remap(ctx context.Context) (err error) {
 func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
 	const pause, resume = "PAUSE DATABASE " + tenantDatabase + " 2", "RESUME DATABASE " + tenantDatabase
 	t.moving.Lock()
-	if err := t.command(ctx, pauseWithin, pause); err != nil {
+	if err := t.command(ctx, pauseTimeout, pause); err != nil {
 		defer t.moving.Unlock()
-		_ = t.command(ctx, pauseWithin, resume) // the pause may be in force; settle tries again
+		_ = t.command(ctx, pauseTimeout, resume) // the pause may be in force; settle tries again
 		return nil, err
 	}
 	from := t.home
@@ -143,7 +143,7 @@ func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
 		err := t.remap(ctx)
 		t.checkSealed(ctx, t.home, "during its pause")
 		to := resume + " TO " + rig.HomeName(t.home)
-		return errors.Join(err, t.command(ctx, resumeWithin, to, to+" FORCE"))
+		return errors.Join(err, t.command(ctx, resumeTimeout, to, to+" FORCE"))
 	}, nil
 }
 
@@ -153,8 +153,8 @@ func (t *tenant) settle(ctx context.Context, res *result) {
 	defer t.moving.Unlock()
 	before := t.rows(ctx, t.home)
 	var err error
-	if !rig.Eventually(ctx, resumeWithin, func() bool {
-		err = errors.Join(t.remap(ctx), t.command(ctx, pauseWithin, "RESUME DATABASE "+tenantDatabase))
+	if !rig.Eventually(ctx, resumeTimeout, func() bool {
+		err = errors.Join(t.remap(ctx), t.command(ctx, pauseTimeout, "RESUME DATABASE "+tenantDatabase))
 		return err == nil && t.rows(ctx, t.home) > before
 	}) && ctx.Err() == nil {
 		res.violate("the tenant is not served on %s after the last fault: %v", rig.HomeName(t.home), err)

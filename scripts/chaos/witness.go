@@ -39,13 +39,13 @@ func newWatcher(c *rig.Cluster, limit int, l *demand, s *series) *watcher {
 // run polls until ctx ends, and once more afterwards.
 func (w *watcher) run(ctx context.Context) {
 	for rig.Sleep(ctx, rig.LookEvery) {
-		w.look()
+		w.poll()
 	}
-	w.look()
+	w.poll()
 }
 
-// look processes the events since the last call.
-func (w *watcher) look() {
+// poll processes the events since the last call.
+func (w *watcher) poll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := Sample{At: time.Now()}
@@ -59,8 +59,8 @@ func (w *watcher) look() {
 	w.series.add(s)
 }
 
-// isNormal records the nodes' current ledger state as the healthy one.
-func (w *watcher) isNormal() {
+// recordHealthyState records the nodes' current ledger state as the healthy one.
+func (w *watcher) recordHealthyState() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if all := w.probe.Ledgers(w.nodes); len(all) > 0 {

@@ -50,7 +50,7 @@ func TestProgramRestartsReachNoApplication(t *testing.T) {
 	t.Parallel() // waits most of the time
 	judgeFleet(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
 		if suite == "jdbc" { // allow for connections that were never idle while their node drained
-			crossed += fleetClients * f.unpaused
+			crossed += fleetClients * f.forcedDrains
 		}
 		return crossed
 	})
@@ -126,9 +126,9 @@ func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, cr
 	f.t.Helper()
 	told = map[string]*counts{}
 	ends := float64(2 * rounds * fleetClients) // clients that leave a node may move to the next node to restart
-	late := lateness(f.t.Context(), func() {
+	late := schedulingDelay(f.t.Context(), func() {
 		for left := rounds; left > 0; {
-			left -= f.lap(told, left, end)
+			left -= f.runLap(told, left, end)
 		}
 	})
 	const each = 200 * time.Millisecond                        // a busy client's request interval
@@ -137,9 +137,9 @@ func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, cr
 	return told, crossed
 }
 
-// lateness is how late this machine wakes a sleeping goroutine while f runs, on
+// schedulingDelay is how late this machine wakes a sleeping goroutine while f runs, on
 // average.
-func lateness(ctx context.Context, f func()) time.Duration {
+func schedulingDelay(ctx context.Context, f func()) time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	var sum time.Duration
@@ -168,11 +168,11 @@ func (c *counts) String() string {
 	return fmt.Sprintf("%5d requests, %2d errors of busy clients, %2d of idle ones%s", c.requests, c.busy, c.idle, c.texts)
 }
 
-var toldBySuite = regexp.MustCompile(`fleet/clients\tbusy: (\d+) requests, (\d+) errors; idle: (\d+) requests, (\d+) errors(.*)`)
+var suiteTotalsPattern = regexp.MustCompile(`fleet/clients\tbusy: (\d+) requests, (\d+) errors; idle: (\d+) requests, (\d+) errors(.*)`)
 
 // add parses a suite's output and adds its totals.
 func (c *counts) add(out []byte) error {
-	m := toldBySuite.FindSubmatch(out)
+	m := suiteTotalsPattern.FindSubmatch(out)
 	if m == nil {
 		return fmt.Errorf("no counts in %q", out)
 	}
@@ -192,8 +192,8 @@ type fleet struct {
 	drain   time.Duration
 	env     []string // environment of the drivers' programs
 	ended   int      // number of node terminations
-	// unpaused counts the drains that had to close connections in use.
-	unpaused int
+	// forcedDrains counts the drains that had to close connections in use.
+	forcedDrains int
 }
 
 // startFleet runs three nodes behind HAProxy, in front of an emulated server. drain is their
@@ -261,9 +261,9 @@ func missing(programs []string) string {
 	return ""
 }
 
-// lap runs the clients of all drivers during up to rounds rolling restarts, which stop nodes with
+// runLap runs the clients of all drivers during up to rounds rolling restarts, which stop nodes with
 // the signal end. It returns the number of rounds completed.
-func (f *fleet) lap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
+func (f *fleet) runLap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
 	f.t.Helper()
 	folder := f.t.TempDir()
 	var running sync.WaitGroup
@@ -315,7 +315,7 @@ func (f *fleet) restart(n *rig.Node, end syscall.Signal) {
 	took := time.Since(begun)
 	f.ended++
 	if took > f.drain*9/10 {
-		f.unpaused++
+		f.forcedDrains++
 	}
 	if err := n.Start(); err != nil {
 		f.t.Fatal(err)

@@ -74,9 +74,9 @@ func parseReply(line string) (client int, r reply, ok bool) {
 	return client, r, ok
 }
 
-// ask runs SQL for a client. An error means that no reply came before ctx or the
+// runSQL runs SQL for a client. An error means that no reply came before ctx or the
 // program ended; the client cannot be used again then.
-func (a *application) ask(ctx context.Context, client int, sql string) (reply, error) {
+func (a *application) runSQL(ctx context.Context, client int, sql string) (reply, error) {
 	mode := "pooled"
 	if client >= busyClients {
 		mode = "held"

@@ -96,8 +96,8 @@ func TestProgramSurvivesFailovers(t *testing.T) {
 	for _, k := range some {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
-			k.window = startWithin
-			tr := &trial{kind: k, driver: goDriver[0], command: b.programs[0].command, sluice: b.sluice, gap: 200 * time.Millisecond, idleWithin: startWithin, dir: t.TempDir()}
+			k.window = startTimeout
+			tr := &trial{kind: k, driver: goDriver[0], command: b.programs[0].command, sluice: b.sluice, gap: 200 * time.Millisecond, idleTimeout: startTimeout, dir: t.TempDir()}
 			defer func() {
 				if err := tr.close(); err != nil {
 					t.Error(err)

@@ -78,7 +78,7 @@ func run(ctx context.Context, args []string) error {
 		defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
 	}
 	// The JDBC driver looks for a mirroring partner on the default port only.
-	b := &bench{sluice: o.sluice, dir: dir, mirrorPort: rig.DefaultPort, idleWithin: 20 * time.Second}
+	b := &bench{sluice: o.sluice, dir: dir, mirrorPort: rig.DefaultPort, idleTimeout: 20 * time.Second}
 	skipped, err := b.build(ctx, o.drivers)
 	if err != nil {
 		return err

@@ -22,12 +22,12 @@ type program struct {
 
 // bench runs trials.
 type bench struct {
-	sluice     string
-	programs   []program
-	dir        string
-	mirrorPort int
-	idleWithin time.Duration
-	starting   sync.Mutex // starting runtimes takes much CPU, so one round does it at a time
+	sluice      string
+	programs    []program
+	dir         string
+	mirrorPort  int
+	idleTimeout time.Duration
+	starting    sync.Mutex // starting runtimes takes much CPU, so one round does it at a time
 }
 
 // gapOf is the time without a primary in a round. The gaps differ so that no
@@ -81,7 +81,7 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 		for path, sluice := range map[string]string{"direct": "", "sluice": b.sluice} {
 			trials = append(trials, &trial{
 				kind: rows[i].kind, driver: p.driver, command: p.command, sluice: sluice,
-				gap: gapOf(round), mirrorPort: b.mirrorPort, idleWithin: b.idleWithin,
+				gap: gapOf(round), mirrorPort: b.mirrorPort, idleTimeout: b.idleTimeout,
 				dir: filepath.Join(b.dir, fmt.Sprintf("%s-%d-%s-%s", rows[i].kind.name, round+1, p.name, path)),
 			})
 			if sluice == "" {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	startWithin = 2 * time.Minute
+	startTimeout = 2 * time.Minute
 	// pause is the time between two writes of a busy client.
 	pause = 50 * time.Millisecond
 	// warmUp is how long busy clients write before the failover.
@@ -35,14 +35,14 @@ const (
 
 // trial is one failover for one application, with servers of its own.
 type trial struct {
-	kind       kind
-	driver     driver
-	command    []string // command line of the driver's program
-	sluice     string   // the node's binary; empty: a direct connection
-	gap        time.Duration
-	mirrorPort int           // 0: any free port
-	idleWithin time.Duration // how long idle clients wait for their write
-	dir        string
+	kind        kind
+	driver      driver
+	command     []string // command line of the driver's program
+	sluice      string   // the node's binary; empty: a direct connection
+	gap         time.Duration
+	mirrorPort  int           // 0: any free port
+	idleTimeout time.Duration // how long idle clients wait for their write
+	dir         string
 
 	site site
 	app  *application
@@ -68,14 +68,14 @@ func (t *trial) start(ctx context.Context) error {
 		return err
 	}
 	t.site.closers = append(t.site.closers, t.app.close)
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for client := range allClients {
 		sql := write
 		if client >= busyClients {
 			sql = setting
 		}
-		if r, err := t.app.ask(ctx, client, sql); err != nil {
+		if r, err := t.app.runSQL(ctx, client, sql); err != nil {
 			return err
 		} else if r.err != "" {
 			return fmt.Errorf("before the failover: error %s", r.err)
@@ -104,11 +104,11 @@ func (t *trial) run(ctx context.Context) (outcome, error) {
 		rig.Eventually(ctx, t.kind.window, func() bool { return recovered.Load() == busyClients })
 	}
 	stop()
-	waiting, cancel := context.WithTimeout(ctx, t.idleWithin)
+	waiting, cancel := context.WithTimeout(ctx, t.idleTimeout)
 	defer cancel()
 	for i := range idleClients {
 		clients.Go(func() {
-			r, err := t.app.ask(waiting, busyClients+i, write)
+			r, err := t.app.runSQL(waiting, busyClients+i, write)
 			if errors.Is(err, context.DeadlineExceeded) {
 				r, err = reply{err: noResponse}, nil
 			}
@@ -124,7 +124,7 @@ func (t *trial) keepWriting(ctx context.Context, client int, newPrimary string, 
 	streak := 0
 	for wait := pause * time.Duration(client) / busyClients; rig.Sleep(ctx, wait); wait = pause {
 		sent := time.Now()
-		r, err := t.app.ask(ctx, client, write)
+		r, err := t.app.runSQL(ctx, client, write)
 		if errors.Is(err, context.Canceled) {
 			break
 		} else if err != nil {

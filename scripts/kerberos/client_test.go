@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// patience is a generous timeout, whose only purpose is to turn a hang into a failure.
-const patience = 3 * time.Minute
+// hangTimeout is a generous timeout, whose only purpose is to turn a hang into a failure.
+const hangTimeout = 3 * time.Minute
 
 // user is an account with tickets.
 type user struct {
@@ -76,7 +76,7 @@ func (s *site) connectWith(token func(binding []byte) ([]byte, error)) (client, 
 }
 
 func (c client) logIn(token func(binding []byte) ([]byte, error)) error {
-	_ = c.Conn().SetDeadline(time.Now().Add(patience))
+	_ = c.Conn().SetDeadline(time.Now().Add(hangTimeout))
 	hello := tds.PreLogin{Encryption: tds.EncryptOn}
 	hello.Set(tds.OptVersion, tds.OptEncryption)
 	if _, err := c.PreLogin(hello); err != nil {
@@ -114,12 +114,14 @@ func (c client) close() {
 // errWrongSession means that a request ran, but as another login or on another server.
 var errWrongSession = errors.New("wrong session")
 
-// runsAs sends a request, and checks the login name and the server that it reports.
-func (c client) runsAs(login, server string) error { return c.runsAfter("", login, server) }
+// checkIdentity sends a request, and checks the login name and the server that it reports.
+func (c client) checkIdentity(login, server string) error {
+	return c.checkIdentityAfter("", login, server)
+}
 
-// runsAfter is runsAs for a request that begins with other statements.
-func (c client) runsAfter(statements, login, server string) error {
-	_ = c.Conn().SetDeadline(time.Now().Add(patience))
+// checkIdentityAfter is checkIdentity for a request that begins with other statements.
+func (c client) checkIdentityAfter(statements, login, server string) error {
+	_ = c.Conn().SetDeadline(time.Now().Add(hangTimeout))
 	r, err := c.Query(statements + "\nPRINT CONCAT(SUSER_SNAME(), ' on ', @@SERVERNAME)")
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
@@ -131,14 +133,14 @@ func (c client) runsAfter(statements, login, server string) error {
 	return nil
 }
 
-// visit logs in, checks the login name of a request on the primary, and disconnects.
-func (s *site) visit(u user, login string) error {
+// checkLogin logs in, checks the login name of a request on the primary, and disconnects.
+func (s *site) checkLogin(u user, login string) error {
 	c, err := s.connect(u)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	return c.runsAs(login, "primary")
+	return c.checkIdentity(login, "primary")
 }
 
 // wantRefusal checks that a login got an error message that contains text.
@@ -153,7 +155,7 @@ func wantRefusal(t *testing.T, what string, err error, text string) {
 // while they are still valid.
 func whileValid(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
 	t.Helper()
-	for ; lifetime < patience; lifetime *= 2 {
+	for ; lifetime < hangTimeout; lifetime *= 2 {
 		validUntil, err := attempt(lifetime)
 		if errors.Is(err, errWrongSession) || time.Now().Before(validUntil) {
 			check(t, err)

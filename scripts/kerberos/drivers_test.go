@@ -112,7 +112,7 @@ func testBusyPoolAtExpiry(t *testing.T, d *domain) {
 	s := d.poolingSite(t, transaction)
 	s.Settings["recovery.key"] = "MDEyMzQ1Njc4OWFiY2RlZg==" // lets the one idle connection recover its session
 	s.start(t)
-	for lifetime := 12 * time.Second; lifetime < patience; lifetime *= 2 {
+	for lifetime := 12 * time.Second; lifetime < hangTimeout; lifetime *= 2 {
 		u, validUntil, expiredBy, ticketErr := s.withShortTicket(t, s.newUser(t).account, lifetime)
 		// The pool stays busy for longer than a drain would wait.
 		out, err := sqlClient.output(t, nodeHost, s.Ports.TDS, u.tickets.Env(), "--busy-until", fmt.Sprint(expiredBy.Unix()+7))

@@ -25,7 +25,7 @@ func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 	s.Buckets = []rig.Settings{{"id": "b", "host": serverHost, "port": ports.primary, "max_connections": 10, "connection_timeout": "3m"}}
 	s.Settings.Add(rig.Settings{"proxy.login_timeout": "3m", "proxy.login_wait": "3m", "clients.failed_logins": 0, "shutdown_timeout": "1s"})
 	s.start(t)
-	testwait.Within(t, patience, "the node has the server's answer", func() bool { return s.offersEntra(t) == offered })
+	testwait.Within(t, hangTimeout, "the node has the server's answer", func() bool { return s.offersEntra(t) == offered })
 	env := s.newUser(t).tickets.Env()
 	for driver, keywords := range map[driver]int{sqlClient: 8, jdbc: 6} {
 		t.Run(driver.suite, func(t *testing.T) {
@@ -89,7 +89,7 @@ func rejectLogins(t *testing.T, port int, offersEntra bool) {
 
 func rejectLogin(h *tds.ServerHandshake, c net.Conn) {
 	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(hangTimeout))
 	g, err := h.Greet(c)
 	if err != nil {
 		return

@@ -11,8 +11,8 @@ import (
 
 const reverifyAfter = time.Second
 
-// present logs in with a token that was made in advance, and disconnects.
-func (s *site) present(token []byte) error {
+// logInWithToken logs in with a token that was made in advance, and disconnects.
+func (s *site) logInWithToken(token []byte) error {
 	c, err := s.connectWith(func([]byte) ([]byte, error) { return token, nil })
 	c.close()
 	return err
@@ -31,11 +31,11 @@ func testBadTokens(t *testing.T, d *domain, mode string) {
 	s.start(t)
 	u := s.newUser(t)
 	token := s.token(t, u, realmtest.TokenOptions{})
-	check(t, s.present(token))
-	wantRefusal(t, "a replay", s.present(token), "already used")
+	check(t, s.logInWithToken(token))
+	wantRefusal(t, "a replay", s.logInWithToken(token), "already used")
 
 	token = s.token(t, u, realmtest.TokenOptions{Binding: []byte("tls-unique:another connection")})
-	wantRefusal(t, "a wrong binding", s.present(token), "bound to another TLS connection")
+	wantRefusal(t, "a wrong binding", s.logInWithToken(token), "bound to another TLS connection")
 
 	var expired time.Time
 	whileValid(t, 4*time.Second, func(lifetime time.Duration) (time.Time, error) {
@@ -46,9 +46,9 @@ func testBadTokens(t *testing.T, d *domain, mode string) {
 		return validUntil, err
 	})
 	testwait.Pause(t.Context(), time.Until(expired))
-	wantRefusal(t, "an expired ticket", s.present(token), "expired")
+	wantRefusal(t, "an expired ticket", s.logInWithToken(token), "expired")
 
-	check(t, s.visit(u, u.loginName()))
+	check(t, s.checkLogin(u, u.loginName()))
 }
 
 func testRequiredBinding(t *testing.T, d *domain, mode string) {
@@ -56,8 +56,8 @@ func testRequiredBinding(t *testing.T, d *domain, mode string) {
 	s.Settings["kerberos.require_channel_binding"] = true
 	s.start(t)
 	u := s.newUser(t)
-	check(t, s.visit(u, u.loginName()))
-	wantRefusal(t, "no binding", s.present(s.token(t, u, realmtest.TokenOptions{})), "kerberos.require_channel_binding")
+	check(t, s.checkLogin(u, u.loginName()))
+	wantRefusal(t, "no binding", s.logInWithToken(s.token(t, u, realmtest.TokenOptions{})), "kerberos.require_channel_binding")
 }
 
 func testRefusedAccounts(t *testing.T, d *domain, mode string) {
@@ -66,16 +66,16 @@ func testRefusedAccounts(t *testing.T, d *domain, mode string) {
 	s.start(t)
 	disabled, sensitive, other := s.newUser(t), s.newUser(t), s.newUser(t)
 	for _, u := range []user{disabled, sensitive, other} {
-		check(t, s.visit(u, u.loginName()))
+		check(t, s.checkLogin(u, u.loginName()))
 	}
 
 	d.Disable(t, disabled.account)
 	d.MarkSensitive(t, sensitive.account)
 	testwait.Pause(t.Context(), reverifyAfter)
-	wantRefusal(t, "a disabled account's valid ticket", s.visit(disabled, disabled.loginName()), "disabled")
+	wantRefusal(t, "a disabled account's valid ticket", s.checkLogin(disabled, disabled.loginName()), "disabled")
 	sensitive = s.withNewTickets(t, sensitive.account)
-	wantRefusal(t, "a sensitive account", s.visit(sensitive, sensitive.loginName()), "sensitive")
-	check(t, s.visit(other, other.loginName()))
+	wantRefusal(t, "a sensitive account", s.checkLogin(sensitive, sensitive.loginName()), "sensitive")
+	check(t, s.checkLogin(other, other.loginName()))
 }
 
 // A server session keeps the groups of its login, so a user who has lost a group must
@@ -86,14 +86,14 @@ func testLostGroup(t *testing.T, d *domain, mode string) {
 	group := d.name("group")
 	d.AddGroup(t, group)
 	u := s.newUser(t, group)
-	check(t, s.visit(u, u.loginName()))
+	check(t, s.checkLogin(u, u.loginName()))
 
 	d.RemoveFromGroup(t, u.account, group)
 	const suffix = " after the change"
 	s.suffix.Store(new(suffix))
 	u = s.withNewTickets(t, u.account)
 	for range 3 {
-		check(t, s.visit(u, u.loginName()+suffix))
+		check(t, s.checkLogin(u, u.loginName()+suffix))
 	}
 	if sessionsOf(s.primary, u.account) == 0 {
 		t.Error("no older connection was in the pool, so the test proves nothing")
@@ -110,10 +110,10 @@ func testLostMappedGroup(t *testing.T, d *domain, mode string) {
 	})
 	s.start(t)
 	leaving, staying := s.newUser(t, group), s.newUser(t, group)
-	check(t, s.visit(leaving, app))
+	check(t, s.checkLogin(leaving, app))
 
 	d.RemoveFromGroup(t, leaving.account, group)
 	leaving = s.withNewTickets(t, leaving.account)
-	wantRefusal(t, "a former member", s.visit(leaving, app), "auth.users")
-	check(t, s.visit(staying, app))
+	wantRefusal(t, "a former member", s.checkLogin(leaving, app), "auth.users")
+	check(t, s.checkLogin(staying, app))
 }

@@ -13,9 +13,9 @@ import (
 // clientsPerAccount is half of the clients that share a site's 10 connections.
 const clientsPerAccount = 100
 
-// crowd is the clients of one account. In transaction pooling they stay connected. In
+// clientGroup is the clients of one account. In transaction pooling they stay connected. In
 // session pooling only successive clients share, so they disconnect after each round.
-type crowd struct {
+type clientGroup struct {
 	user
 	site    *site
 	stay    bool
@@ -23,14 +23,14 @@ type crowd struct {
 }
 
 // request sends three requests from one client, which logs in first if necessary.
-func (c *crowd) request(i int, server string) (err error) {
+func (c *clientGroup) request(i int, server string) (err error) {
 	if c.clients[i].Client == nil {
 		if c.clients[i], err = c.site.connect(c.user); err != nil {
 			return fmt.Errorf("login of %s: %w", c.account, err)
 		}
 	}
 	for n := 0; n < 3 && err == nil; n++ {
-		err = c.clients[i].runsAs(c.loginName(), server)
+		err = c.clients[i].checkIdentity(c.loginName(), server)
 	}
 	if !c.stay {
 		c.disconnect(i)
@@ -38,19 +38,19 @@ func (c *crowd) request(i int, server string) (err error) {
 	return err
 }
 
-func (c *crowd) disconnect(i int) {
+func (c *clientGroup) disconnect(i int) {
 	c.clients[i].close()
 	c.clients[i] = client{}
 }
 
-func (c *crowd) disconnectAll() {
+func (c *clientGroup) disconnectAll() {
 	for i := range c.clients {
 		c.disconnect(i)
 	}
 }
 
 // round lets all clients send requests concurrently, and returns the distinct errors.
-func round(server string, crowds ...*crowd) error {
+func round(server string, crowds ...*clientGroup) error {
 	var wg sync.WaitGroup
 	var distinct sync.Map
 	for i := range clientsPerAccount {
@@ -74,7 +74,7 @@ func round(server string, crowds ...*crowd) error {
 func testManyClients(t *testing.T, d *domain, mode string) {
 	s := d.poolingSite(t, mode)
 	s.start(t)
-	renewing, lapsing := &crowd{site: s, stay: mode == transaction}, &crowd{site: s, stay: mode == transaction}
+	renewing, lapsing := &clientGroup{site: s, stay: mode == transaction}, &clientGroup{site: s, stay: mode == transaction}
 	defer renewing.disconnectAll()
 	defer lapsing.disconnectAll()
 
@@ -90,7 +90,7 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 		renewing.user, lapsing.user, expired = first, second, expiredBy
 		err := errors.Join(err1, err2, round("primary", renewing, lapsing))
 		renewing.user = renewed
-		return validUntil, errors.Join(err, s.visit(renewed, renewed.loginName()))
+		return validUntil, errors.Join(err, s.checkLogin(renewed, renewed.loginName()))
 	})
 	testwait.Pause(t.Context(), time.Until(expired))
 
@@ -98,7 +98,7 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 		// The expired account's clients stay connected until it has no connection left.
 		s.primary.KillAll()
 		for _, c := range lapsing.clients {
-			_ = c.Conn().SetDeadline(time.Now().Add(patience))
+			_ = c.Conn().SetDeadline(time.Now().Add(hangTimeout))
 			r, err := c.Read()
 			check(t, err)
 			wantRefusal(t, "an idle client without a valid ticket", r.Err(), "expired")
@@ -137,14 +137,16 @@ func testKDCOutage(t *testing.T, d *domain, mode string) {
 		clients[i], err = s.connect(connected)
 		check(t, err)
 		defer clients[i].close()
-		check(t, clients[i].runsAs(connected.loginName(), "primary"))
+		check(t, clients[i].checkIdentity(connected.loginName(), "primary"))
 	}
 	allAreServed := func() {
 		t.Helper()
 		errs := make([]error, len(clients))
 		var wg sync.WaitGroup
 		for i, c := range clients {
-			wg.Go(func() { errs[i] = c.runsAfter("WAITFOR DELAY '00:00:00.010'", connected.loginName(), "primary") })
+			wg.Go(func() {
+				errs[i] = c.checkIdentityAfter("WAITFOR DELAY '00:00:00.010'", connected.loginName(), "primary")
+			})
 		}
 		wg.Wait()
 		check(t, errors.Join(errs...))
@@ -155,16 +157,16 @@ func testKDCOutage(t *testing.T, d *domain, mode string) {
 	testwait.Pause(t.Context(), reverifyAfter)
 	const cause = "no KDC of SLUICE.TEST is reachable"
 	for range 10 { // more failures than it takes to open a circuit breaker
-		wantRefusal(t, "a login while the KDC is down", s.visit(newcomer, newcomer.loginName()), cause)
+		wantRefusal(t, "a login while the KDC is down", s.checkLogin(newcomer, newcomer.loginName()), cause)
 		allAreServed()
 	}
 	// Another login of the same account cannot be verified, and must not close the account's connections.
-	wantRefusal(t, "a second login while the KDC is down", s.visit(connected, connected.loginName()), cause)
+	wantRefusal(t, "a second login while the KDC is down", s.checkLogin(connected, connected.loginName()), cause)
 	allAreServed()
 
 	d.StartKDC(t)
-	testwait.Within(t, patience, "logins work again", func() bool {
+	testwait.Within(t, hangTimeout, "logins work again", func() bool {
 		testwait.Pause(t.Context(), 100*time.Millisecond) // paces the attempts
-		return s.visit(newcomer, newcomer.loginName()) == nil
+		return s.checkLogin(newcomer, newcomer.loginName()) == nil
 	})
 }

@@ -124,7 +124,7 @@ func (s *site) startServer(t *testing.T, name string, port int, replicaOf *sandb
 	verifier := realmtest.Verifier{Realm: s.Realm, Keytab: s.serverKeytab, RequireBinding: requireBinding}
 	server, err := sandbox.Start(sandbox.Options{
 		Addr: fmt.Sprintf("%s:%d", serverAddress, port), ServerName: name, ReplicaOf: replicaOf, Databases: []string{database},
-		LoginTimeout: patience, KeepEvents: 1 << 16,
+		LoginTimeout: hangTimeout, KeepEvents: 1 << 16,
 		SSPI: &sandbox.SSPI{Verify: func(token []byte, state *tls.ConnectionState) (string, []byte, error) {
 			login, reply, err := verifier.Verify(token, state)
 			return login + *s.suffix.Load(), reply, err
@@ -145,7 +145,7 @@ func (s *site) start(t *testing.T) {
 			log := s.log()
 			t.Logf("the node's log ends with:\n%s", log[max(0, len(log)-6000):])
 		}
-		check(t, p.End(syscall.SIGTERM, patience))
+		check(t, p.End(syscall.SIGTERM, hangTimeout))
 	})
 }
 
@@ -162,7 +162,7 @@ func (s *site) failOver(t *testing.T) {
 	t.Helper()
 	s.primary.SetRole(sandbox.RoleSecondary)
 	s.primary.KillAll()
-	testwait.Within(t, patience, "the node has no connections", func() bool {
+	testwait.Within(t, hangTimeout, "the node has no connections", func() bool {
 		page, err := s.Get(t.Context(), s.Ports.Metrics, "/metrics")
 		open, found := rig.ParseMetrics(page)[`proxy_connections_open{bucket_id="b"}`]
 		return err == nil && found && open == 0

@@ -157,7 +157,7 @@ func TestReturnsDoNotDependOnOrder(t *testing.T) {
 		for _, f := range sources {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if r, ok := n.(*ast.ReturnStmt); ok {
-					for _, name := range changedBeside(r.Results) {
+					for _, name := range aliasedResults(r.Results) {
 						t.Errorf("%s: %s is returned beside a call that may change it", files.Position(r.Pos()), name)
 					}
 				}
@@ -167,9 +167,9 @@ func TestReturnsDoNotDependOnOrder(t *testing.T) {
 	}
 }
 
-// changedBeside returns the variables among results whose address another result
+// aliasedResults returns the variables among results whose address another result
 // hands to a call.
-func changedBeside(results []ast.Expr) (names []string) {
+func aliasedResults(results []ast.Expr) (names []string) {
 	for _, result := range results {
 		variable := root(result)
 		for _, other := range results {

@@ -25,12 +25,12 @@ type client struct {
 
 // Delays between a client's connection attempts.
 const (
-	retryFirst = 50 * time.Millisecond
-	retryMost  = 800 * time.Millisecond
+	firstRetryDelay = 50 * time.Millisecond
+	maxRetryDelay   = 800 * time.Millisecond
 )
 
-// live runs the client until ctx ends. An operation in progress still completes.
-func (c *client) live(ctx context.Context) {
+// runLoop runs the client until ctx ends. An operation in progress still completes.
+func (c *client) runLoop(ctx context.Context) {
 	defer c.disconnect()
 	start := c.run.start.Add(c.run.config.RampUp * time.Duration(c.index) / time.Duration(c.run.config.Clients))
 	if !sleep(ctx, time.Until(start)) {
@@ -43,11 +43,11 @@ func (c *client) live(ctx context.Context) {
 	for connected := false; ; connected = true {
 		// After its first connection, a paced client reconnects on demand, and the operation waits for
 		// that.
-		if (!connected || p.free()) && !c.reach(ctx) {
+		if (!connected || p.unpaced()) && !c.connectWithRetry(ctx) {
 			return
 		}
-		meant := p.take(time.Now())
-		if !sleep(ctx, time.Until(meant)) || !c.reach(ctx) || !c.run.admit() {
+		meant := p.nextStart(time.Now())
+		if !sleep(ctx, time.Until(meant)) || !c.connectWithRetry(ctx) || !c.run.admit() {
 			return
 		}
 		c.operate(ctx, meant)
@@ -57,9 +57,9 @@ func (c *client) live(ctx context.Context) {
 	}
 }
 
-// reach retries until the client is connected. It returns false if ctx ends.
-func (c *client) reach(ctx context.Context) bool {
-	for retry := retryFirst; c.conn == nil; retry = min(2*retry, retryMost) {
+// connectWithRetry retries until the client is connected. It returns false if ctx ends.
+func (c *client) connectWithRetry(ctx context.Context) bool {
+	for retry := firstRetryDelay; c.conn == nil; retry = min(2*retry, maxRetryDelay) {
 		if ctx.Err() != nil {
 			return false
 		}
@@ -82,7 +82,7 @@ func (c *client) connect(ctx context.Context) bool {
 	if err != nil && end.Err() != nil {
 		return false
 	}
-	c.run.record.done(c, Connect, start, start, time.Now(), err)
+	c.run.record.recordOperation(c, Connect, start, start, time.Now(), err)
 	if err != nil {
 		return false
 	}
@@ -125,7 +125,7 @@ func (c *client) operate(ctx context.Context, meant time.Time) {
 	kind := c.run.config.Mix.pick(c.rng)
 	start := time.Now()
 	err := operation(kind)(c, ctx)
-	c.run.record.done(c, kind, meant, start, time.Now(), err)
+	c.run.record.recordOperation(c, kind, meant, start, time.Now(), err)
 	if err != nil && !keepsConnection(err) {
 		c.disconnect()
 	}

@@ -14,8 +14,8 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 )
 
-// dialWithin is the default TCP connect timeout.
-const dialWithin = 5 * time.Second
+// defaultDialTimeout is the default TCP connect timeout.
+const defaultDialTimeout = 5 * time.Second
 
 // Open returns a handle that makes a connection for each use and keeps none.
 func Open(t Target, database string) (*sql.DB, error) {
@@ -28,19 +28,19 @@ func Open(t Target, database string) (*sql.DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	c.Dialer = &net.Dialer{Timeout: cmp.Or(t.DialTimeout, dialWithin)}
-	h := sql.OpenDB(oneTry{c})
+	c.Dialer = &net.Dialer{Timeout: cmp.Or(t.DialTimeout, defaultDialTimeout)}
+	h := sql.OpenDB(noRetryConnector{c})
 	h.SetMaxIdleConns(0)
 	return h, nil
 }
 
-// oneTry hides bad-connection errors from database/sql, which would otherwise retry silently.
-type oneTry struct{ driver.Connector }
+// noRetryConnector hides bad-connection errors from database/sql, which would otherwise retry silently.
+type noRetryConnector struct{ driver.Connector }
 
 // errDuringLogin means that the connection was lost during login.
 var errDuringLogin = errors.New("closed during the login")
 
-func (o oneTry) Connect(ctx context.Context) (driver.Conn, error) {
+func (o noRetryConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	c, err := o.Connector.Connect(ctx)
 	if errors.Is(err, driver.ErrBadConn) {
 		return nil, fmt.Errorf("%w: %w", net.ErrClosed, errDuringLogin)

@@ -101,23 +101,23 @@ func TestSpread(t *testing.T) {
 func TestOwnRow(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var r rowValue
-	if !r.may(5) || r.may(6) {
+	if !r.isPossible(5) || r.isPossible(6) {
 		t.Error("the first value read is the one it has")
 	}
-	r.lost(7)
-	if !r.may(5) || !r.may(7) || r.may(8) {
+	r.recordUnacknowledged(7)
+	if !r.isPossible(5) || !r.isPossible(7) || r.isPossible(8) {
 		t.Error("a write without an answer may have taken place")
 	}
-	r.wrote(9, now)
-	if !r.may(9) || !r.may(7) || r.may(5) {
+	r.recordAcknowledged(9, now)
+	if !r.isPossible(9) || !r.isPossible(7) || r.isPossible(5) {
 		t.Error("a write without an answer may still take place")
 	}
-	r.wrote(10, now.Add(lateWrite+time.Second))
-	if !r.may(10) || r.may(7) || r.may(9) {
+	r.recordAcknowledged(10, now.Add(lateWrite+time.Second))
+	if !r.isPossible(10) || r.isPossible(7) || r.isPossible(9) {
 		t.Error("not that late")
 	}
 	for i := range 2 * maxPossible {
-		r.lost(int64(100 + i))
+		r.recordUnacknowledged(int64(100 + i))
 	}
 	if len(r.maybe) != maxPossible {
 		t.Errorf("%d values kept", len(r.maybe))
@@ -127,19 +127,19 @@ func TestOwnRow(t *testing.T) {
 func TestPace(t *testing.T) {
 	now := time.Unix(1000, 0)
 	p := pace{next: now, interval: time.Second}
-	p.take(now)
+	p.nextStart(now)
 	// After a delay of ten seconds, the client catches up on the missed operations.
-	if got := p.take(now.Add(10 * time.Second)); !got.Equal(now.Add(time.Second)) {
+	if got := p.nextStart(now.Add(10 * time.Second)); !got.Equal(now.Add(time.Second)) {
 		t.Error(got)
 	}
 	p = pace{next: now, interval: time.Second, eager: 1}
-	if got := p.take(now.Add(3 * time.Second)); !got.Equal(now.Add(3 * time.Second)) {
+	if got := p.nextStart(now.Add(3 * time.Second)); !got.Equal(now.Add(3 * time.Second)) {
 		t.Error(got)
 	}
-	if got := p.take(now.Add(3 * time.Second)); !got.Equal(now.Add(4 * time.Second)) {
+	if got := p.nextStart(now.Add(3 * time.Second)); !got.Equal(now.Add(4 * time.Second)) {
 		t.Error(got)
 	}
-	if got := (&pace{}).take(now); !got.Equal(now) {
+	if got := (&pace{}).nextStart(now); !got.Equal(now) {
 		t.Error(got)
 	}
 }
@@ -172,14 +172,14 @@ func TestClassify(t *testing.T) {
 
 func TestRowThatIsNotRead(t *testing.T) {
 	c := &client{}
-	if err := c.unread(sql.ErrNoRows); !errors.Is(err, errNoRow) {
+	if err := c.readError(sql.ErrNoRows); !errors.Is(err, errNoRow) {
 		t.Error(err)
 	}
-	if err := c.unread(io.EOF); !errors.Is(err, io.EOF) {
+	if err := c.readError(io.EOF); !errors.Is(err, io.EOF) {
 		t.Error(err)
 	}
-	c.value.may(5)
-	if err := c.unread(sql.ErrNoRows); !errors.Is(err, ErrWrong) {
+	c.value.isPossible(5)
+	if err := c.readError(sql.ErrNoRows); !errors.Is(err, ErrWrong) {
 		t.Errorf("%v: a row that vanishes is a wrong answer", err)
 	}
 }
@@ -212,7 +212,7 @@ func TestManyKindsOfErrors(t *testing.T) {
 	r := newRecorder(1, 1)
 	c := &client{}
 	for i := range 3 * maxFailures {
-		r.done(c, Simple, time.Now(), time.Now(), time.Now(), fmt.Errorf("number %d", i))
+		r.recordOperation(c, Simple, time.Now(), time.Now(), time.Now(), fmt.Errorf("number %d", i))
 	}
 	all := r.errorsByText()
 	if len(all) != maxFailures+1 || all[0].count != 2*maxFailures {

@@ -35,10 +35,10 @@ func NamedMix(name string, procedures, ddl bool) (Mix, error) {
 	case "mixed":
 		m = Mix{Simple: 60, Prepared: 15, Transaction: 15, Procedure: 5, DDL: 5}
 		if !procedures {
-			m.give(Procedure, Simple)
+			m.moveShare(Procedure, Simple)
 		}
 		if !ddl {
-			m.give(DDL, Simple)
+			m.moveShare(DDL, Simple)
 		}
 	default:
 		return nil, fmt.Errorf("%w: no mix %q", ErrConfig, name)
@@ -46,8 +46,8 @@ func NamedMix(name string, procedures, ddl bool) (Mix, error) {
 	return m, nil
 }
 
-// give moves the share of one kind to another.
-func (m Mix) give(from, to Kind) {
+// moveShare moves the share of one kind to another.
+func (m Mix) moveShare(from, to Kind) {
 	m[to] += m[from]
 	delete(m, from)
 }

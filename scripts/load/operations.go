@@ -52,13 +52,13 @@ func (c *client) read(ctx context.Context, q queryer) error {
 	var v int64
 	row := q.QueryRowContext(ctx, fmt.Sprintf("SELECT id, v FROM %s WHERE id = %d", tableName, c.row))
 	if err := row.Scan(&id, &v); err != nil {
-		return c.unread(err)
+		return c.readError(err)
 	}
 	return c.check(id, v)
 }
 
-// unread interprets a failure to read the client's row.
-func (c *client) unread(err error) error {
+// readError interprets a failure to read the client's row.
+func (c *client) readError(err error) error {
 	switch {
 	case !errors.Is(err, sql.ErrNoRows):
 		return fmt.Errorf("read: %w", err)
@@ -73,7 +73,7 @@ func (c *client) check(id int, v int64) error {
 	if id != c.row {
 		return fmt.Errorf("%w: asked for row %d, got row %d", ErrWrong, c.row, id)
 	}
-	if !c.value.may(v) {
+	if !c.value.isPossible(v) {
 		return fmt.Errorf("%w: row %d has %d, written was %d or one of %v", ErrWrong, c.row, v, c.value.value, c.value.maybe)
 	}
 	return nil
@@ -82,16 +82,16 @@ func (c *client) check(id int, v int64) error {
 func (c *client) write(ctx context.Context, q queryer) error {
 	v := c.rng.Int64()
 	_, err := q.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET v = %d WHERE id = %d", tableName, v, c.row))
-	return c.wrote(v, err)
+	return c.recordWrite(v, err)
 }
 
-// wrote records the outcome of a write.
-func (c *client) wrote(v int64, err error) error {
+// recordWrite records the outcome of a write.
+func (c *client) recordWrite(v int64, err error) error {
 	if err != nil {
-		c.value.lost(v)
+		c.value.recordUnacknowledged(v)
 		return fmt.Errorf("update: %w", err)
 	}
-	c.value.wrote(v, time.Now())
+	c.value.recordAcknowledged(v, time.Now())
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (c *client) executeSQL(ctx context.Context) error {
 	if c.value.known && c.rng.IntN(writeOneIn) == 0 {
 		v := c.rng.Int64()
 		_, err := c.conn.ExecContext(ctx, writeText, sql.Named("v", v), sql.Named("id", int32(c.row)))
-		return c.wrote(v, err)
+		return c.recordWrite(v, err)
 	}
 	token := c.rng.Int64()
 	return c.scan(c.conn.QueryRowContext(ctx, readText, sql.Named("token", token), sql.Named("id", int32(c.row))), token)
@@ -117,7 +117,7 @@ func (c *client) scan(row *sql.Row, token int64) error {
 	var id int
 	var v, got int64
 	if err := row.Scan(&id, &v, &got); err != nil {
-		return c.unread(err)
+		return c.readError(err)
 	}
 	if got != token {
 		return fmt.Errorf("%w: sent %d, came back as %d", ErrWrong, token, got)
@@ -130,13 +130,13 @@ func (c *client) procedure(ctx context.Context) error {
 	v, was := c.rng.Int64(), sql.NullInt64{}
 	_, err := c.conn.ExecContext(ctx, procedureName, sql.Named("id", int32(c.row)), sql.Named("v", v), sql.Named("was", sql.Out{Dest: &was}))
 	if err != nil {
-		return c.wrote(v, err)
+		return c.recordWrite(v, err)
 	}
 	if !was.Valid {
-		return c.unread(sql.ErrNoRows)
+		return c.readError(sql.ErrNoRows)
 	}
 	err = c.check(c.row, was.Int64)
-	return orElse(err, c.wrote(v, nil))
+	return orElse(err, c.recordWrite(v, nil))
 }
 
 // orElse returns the first non-nil error.

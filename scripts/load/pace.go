@@ -12,12 +12,12 @@ type pace struct {
 	eager    int           // operations left before the interval applies
 }
 
-// free reports whether the next operation starts as soon as it can.
-func (p *pace) free() bool { return p.interval == 0 || p.eager > 0 }
+// unpaced reports whether the next operation starts as soon as it can.
+func (p *pace) unpaced() bool { return p.interval == 0 || p.eager > 0 }
 
-// take returns the next operation's scheduled start. Slow operations do not shift the schedule,
+// nextStart returns the next operation's scheduled start. Slow operations do not shift the schedule,
 // which would hide their latency (coordinated omission).
-func (p *pace) take(now time.Time) time.Time {
+func (p *pace) nextStart(now time.Time) time.Time {
 	if p.interval == 0 {
 		return now
 	}

@@ -22,7 +22,7 @@ func (c *client) prepared(ctx context.Context) error {
 		}
 		v := c.rng.Int64()
 		_, err := c.conn.ExecContext(ctx, "sp_execute", c.handles.write, v, int32(c.row))
-		return c.wrote(v, err)
+		return c.recordWrite(v, err)
 	}
 	if err := c.prepare(ctx, &c.handles.read, "@token bigint, @id int", readText); err != nil {
 		return err

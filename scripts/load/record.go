@@ -31,8 +31,8 @@ type tally struct {
 	service              *hdrhistogram.Histogram // from the actual start
 }
 
-// counted is a failure with its count and times.
-type counted struct {
+// failureCount is a failure with its count and times.
+type failureCount struct {
 	Failure
 	count       int64
 	first, last time.Time
@@ -47,24 +47,24 @@ const maxWrong = 20
 // recorder collects the clients' results. Its methods may be called from any
 // goroutine.
 type recorder struct {
-	mu       sync.Mutex
-	tallies  map[Kind]*tally
-	failures map[Failure]*counted
-	wrong    []WrongAnswer
-	clients  []int64 // successful operations, by client
-	buckets  []int64
-	held     []int // connections of each bucket
-	trying   int   // clients that wait for a connection
+	mu        sync.Mutex
+	tallies   map[Kind]*tally
+	failures  map[Failure]*failureCount
+	wrong     []WrongAnswer
+	clients   []int64 // successful operations, by client
+	buckets   []int64
+	openConns []int // connections of each bucket
+	trying    int   // clients that wait for a connection
 
-	now  Point // the current tick
-	tick *hdrhistogram.Histogram
+	currentPoint Point // the current tick
+	tick         *hdrhistogram.Histogram
 }
 
 func newRecorder(clients, buckets int) *recorder {
 	return &recorder{
-		tallies: map[Kind]*tally{}, failures: map[Failure]*counted{}, clients: make([]int64, clients),
-		buckets: make([]int64, buckets), held: make([]int, buckets),
-		now: Point{Buckets: make([]int64, buckets)}, tick: newHistogram(),
+		tallies: map[Kind]*tally{}, failures: map[Failure]*failureCount{}, clients: make([]int64, clients),
+		buckets: make([]int64, buckets), openConns: make([]int, buckets),
+		currentPoint: Point{Buckets: make([]int64, buckets)}, tick: newHistogram(),
 	}
 }
 
@@ -77,11 +77,11 @@ func (r *recorder) connecting(change int) {
 func (r *recorder) connected(bucket, change int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held[bucket] += change
+	r.openConns[bucket] += change
 }
 
-// done counts an operation that has ended.
-func (r *recorder) done(c *client, kind Kind, meant, start, end time.Time, err error) {
+// recordOperation counts an operation that has ended.
+func (r *recorder) recordOperation(c *client, kind Kind, meant, start, end time.Time, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.tallies[kind]
@@ -90,7 +90,7 @@ func (r *recorder) done(c *client, kind Kind, meant, start, end time.Time, err e
 		r.tallies[kind] = t
 	}
 	if err != nil {
-		r.failed(t, kind, end, err)
+		r.recordFailure(t, kind, end, err)
 		return
 	}
 	t.count++
@@ -99,27 +99,27 @@ func (r *recorder) done(c *client, kind Kind, meant, start, end time.Time, err e
 	_ = t.response.RecordValue(response)
 	_ = t.service.RecordValue(micros(end.Sub(start)))
 	if kind == Connect {
-		r.now.Connects++
+		r.currentPoint.Connects++
 		return
 	}
 	_ = r.tick.RecordValue(response)
-	r.now.Operations++
-	r.now.Buckets[c.bucket]++
+	r.currentPoint.Operations++
+	r.currentPoint.Buckets[c.bucket]++
 	r.buckets[c.bucket]++
 	r.clients[c.index]++
 }
 
-func (r *recorder) failed(t *tally, kind Kind, at time.Time, err error) {
+func (r *recorder) recordFailure(t *tally, kind Kind, at time.Time, err error) {
 	if errors.Is(err, ErrWrong) {
 		t.wrong++
-		r.now.Wrong++
+		r.currentPoint.Wrong++
 		if len(r.wrong) < maxWrong {
 			r.wrong = append(r.wrong, WrongAnswer{At: at, Kind: kind, Text: err.Error()})
 		}
 		return
 	}
 	t.errors++
-	r.now.Errors++
+	r.currentPoint.Errors++
 	f := classify(err)
 	f.Kind = kind
 	if r.failures[f] == nil {
@@ -127,7 +127,7 @@ func (r *recorder) failed(t *tally, kind Kind, at time.Time, err error) {
 			f = Failure{Class: Other, Text: "more kinds of errors than are kept", Kind: kind}
 		}
 		if r.failures[f] == nil {
-			r.failures[f] = &counted{Failure: f, first: at}
+			r.failures[f] = &failureCount{Failure: f, first: at}
 		}
 	}
 	r.failures[f].count++
@@ -138,28 +138,28 @@ func (r *recorder) failed(t *tally, kind Kind, at time.Time, err error) {
 func (r *recorder) endTick(at time.Duration) Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := r.now
-	p.At, p.Connecting, p.Held = at.Seconds(), r.trying, slices.Clone(r.held)
-	for _, n := range r.held {
+	p := r.currentPoint
+	p.At, p.Connecting, p.Held = at.Seconds(), r.trying, slices.Clone(r.openConns)
+	for _, n := range r.openConns {
 		p.Clients += n
 	}
 	if r.tick.TotalCount() > 0 {
 		p.P50, p.P99 = millis(r.tick.ValueAtQuantile(50)), millis(r.tick.ValueAtQuantile(99))
 	}
 	r.tick.Reset()
-	r.now = Point{Buckets: make([]int64, len(r.buckets))}
+	r.currentPoint = Point{Buckets: make([]int64, len(r.buckets))}
 	return p
 }
 
 // errorsByText are the failures so far, the most frequent first.
-func (r *recorder) errorsByText() []counted {
+func (r *recorder) errorsByText() []failureCount {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var all []counted
+	var all []failureCount
 	for _, c := range r.failures {
 		all = append(all, *c)
 	}
-	slices.SortFunc(all, func(a, b counted) int {
+	slices.SortFunc(all, func(a, b failureCount) int {
 		if a.count != b.count {
 			return int(b.count - a.count)
 		}

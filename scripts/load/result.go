@@ -115,7 +115,7 @@ func (r *Run) result(end time.Time) Result {
 	}
 	of := make([][]int64, len(buckets))
 	for i, n := range clients {
-		of[r.homes[i]] = append(of[r.homes[i]], n)
+		of[r.clientBuckets[i]] = append(of[r.clientBuckets[i]], n)
 	}
 	for b, n := range buckets {
 		res.Buckets = append(res.Buckets, BucketResult{r.config.Buckets[b].Database, len(of[b]), n, spreadOf(of[b])})

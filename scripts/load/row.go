@@ -23,8 +23,8 @@ type possibleValue struct {
 	until time.Time // zero: until a later write is acknowledged
 }
 
-// wrote records an acknowledged write.
-func (r *rowValue) wrote(v int64, now time.Time) {
+// recordAcknowledged records an acknowledged write.
+func (r *rowValue) recordAcknowledged(v int64, now time.Time) {
 	r.known, r.value = true, v
 	r.maybe = slices.DeleteFunc(r.maybe, func(d possibleValue) bool { return !d.until.IsZero() && now.After(d.until) })
 	for i := range r.maybe {
@@ -37,16 +37,16 @@ func (r *rowValue) wrote(v int64, now time.Time) {
 // maxPossible limits the unacknowledged writes that are tracked.
 const maxPossible = 1000
 
-// lost records an unacknowledged write.
-func (r *rowValue) lost(v int64) {
+// recordUnacknowledged records an unacknowledged write.
+func (r *rowValue) recordUnacknowledged(v int64) {
 	if len(r.maybe) == maxPossible {
 		r.maybe = slices.Delete(r.maybe, 0, 1)
 	}
 	r.maybe = append(r.maybe, possibleValue{value: v})
 }
 
-// may reports whether the row may have the value that was read.
-func (r *rowValue) may(got int64) bool {
+// isPossible reports whether the row may have the value that was read.
+func (r *rowValue) isPossible(got int64) bool {
 	if !r.known {
 		r.known, r.value = true, got
 		return true

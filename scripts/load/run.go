@@ -12,17 +12,17 @@ import (
 
 // Run is a run in progress. It is safe for concurrent use, but Wait may be called only once.
 type Run struct {
-	config  Config
-	homes   []int     // bucket of each client
-	handles []*sql.DB // database handle of each bucket
-	record  *recorder
-	start   time.Time
+	config        Config
+	clientBuckets []int     // bucket of each client
+	handles       []*sql.DB // database handle of each bucket
+	record        *recorder
+	start         time.Time
 
-	started atomic.Int64 // number of operations started
-	cancel  context.CancelFunc
-	stop    context.CancelFunc // stops the goroutine that records the time series
-	clients sync.WaitGroup
-	ticks   sync.WaitGroup
+	started   atomic.Int64 // number of operations started
+	cancel    context.CancelFunc
+	stopTicks context.CancelFunc // stops the goroutine that records the time series
+	clients   sync.WaitGroup
+	ticks     sync.WaitGroup
 
 	mu     sync.Mutex
 	series []Point
@@ -36,7 +36,7 @@ func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error)
 	if err != nil {
 		return nil, err
 	}
-	r := &Run{config: c, homes: assign(c.Clients, c.Buckets), record: newRecorder(c.Clients, len(c.Buckets))}
+	r := &Run{config: c, clientBuckets: assign(c.Clients, c.Buckets), record: newRecorder(c.Clients, len(c.Buckets))}
 	for _, b := range c.Buckets {
 		h, err := Open(c.Target, b.Database)
 		if err != nil {
@@ -46,10 +46,10 @@ func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error)
 	}
 	ticking, stop := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, cancel := context.WithTimeout(ctx, c.Duration)
-	r.cancel, r.stop, r.start = cancel, stop, time.Now()
-	for i, b := range r.homes {
+	r.cancel, r.stopTicks, r.start = cancel, stop, time.Now()
+	for i, b := range r.clientBuckets {
 		cl := &client{run: r, index: i, bucket: b, row: c.FirstRow + i, rng: rand.New(rand.NewPCG(c.Seed, uint64(i)))}
-		r.clients.Go(func() { cl.live(ctx) })
+		r.clients.Go(func() { cl.runLoop(ctx) })
 	}
 	r.ticks.Go(func() { r.tick(ticking, watch) })
 	return r, nil
@@ -63,7 +63,7 @@ func (r *Run) Wait() (Result, error) {
 	r.clients.Wait()
 	end := time.Now()
 	r.cancel()
-	r.stop()
+	r.stopTicks()
 	r.ticks.Wait()
 	return r.result(end), r.closeHandles()
 }

@@ -17,7 +17,7 @@ func (c *client) transaction(ctx context.Context) error {
 	}
 	defer tx.Rollback() //nolint:errcheck // it has ended already, or the connection has
 	if c.run.config.Hold > 0 {
-		err = c.held(ctx, tx)
+		err = c.keepOpen(ctx, tx)
 	} else {
 		err = c.update(ctx, tx)
 	}
@@ -47,12 +47,12 @@ func (c *client) update(ctx context.Context, tx *sql.Tx) error {
 		return c.read(ctx, c.conn)
 	}
 	// The outcome of an unacknowledged commit is unknown.
-	return c.wrote(v, tx.Commit())
+	return c.recordWrite(v, tx.Commit())
 }
 
-// held keeps a transaction open for a while, and checks that it is still open on the same server
+// keepOpen keeps a transaction open for a while, and checks that it is still open on the same server
 // session.
-func (c *client) held(ctx context.Context, tx *sql.Tx) error {
+func (c *client) keepOpen(ctx context.Context, tx *sql.Tx) error {
 	if err := c.read(ctx, tx); err != nil {
 		return err
 	}

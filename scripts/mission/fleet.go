@@ -77,7 +77,7 @@ func (f *fleet) stop() error {
 	errs := make([]error, len(f.nodes))
 	var wg sync.WaitGroup
 	for i, n := range f.nodes {
-		wg.Go(func() { errs[i] = n.process.End(syscall.SIGTERM, nodeStopWithin) })
+		wg.Go(func() { errs[i] = n.process.End(syscall.SIGTERM, nodeStopTimeout) })
 	}
 	wg.Wait()
 	if f.redis != nil {

@@ -63,8 +63,8 @@ type outcomes struct {
 	excused *outcomes // outcomes of the hanging tenant, whose calls may fail
 }
 
-// of returns where a tenant's outcomes are recorded.
-func (out *outcomes) of(t *tenant) *outcomes {
+// forTenant returns where a tenant's outcomes are recorded.
+func (out *outcomes) forTenant(t *tenant) *outcomes {
 	if out.hang.affects(t.database) {
 		return out.excused
 	}
@@ -109,7 +109,7 @@ func (out *outcomes) add(s sample) {
 	out.samples = append(out.samples, s)
 }
 
-func (out *outcomes) failed(stage string, err error) {
+func (out *outcomes) recordFailure(stage string, err error) {
 	kind := "connection error"
 	if e, ok := errors.AsType[*tds.ServerError](err); ok {
 		kind = fmt.Sprint("error ", e.Number)
@@ -124,7 +124,7 @@ func (out *outcomes) failed(stage string, err error) {
 	out.errors[stage+kind]++
 }
 
-const connectWithin = time.Minute
+const connectTimeout = time.Minute
 
 // connectAll connects the tenants, atOnce at a time and spread over the addresses, and returns those that logged in.
 // Tenants that log in on demand are returned too, with an address but no connection.
@@ -142,8 +142,8 @@ func connectAll(ctx context.Context, o options, w workload, addresses []string, 
 		connecting <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-connecting }()
-			if err := t.connect(w.manualCommit, time.Now().Add(connectWithin)); err != nil {
-				out.of(t).failed("login: ", err)
+			if err := t.connect(w.manualCommit, time.Now().Add(connectTimeout)); err != nil {
+				out.forTenant(t).recordFailure("login: ", err)
 				t.close()
 				return
 			}
@@ -235,10 +235,10 @@ func (l load) call(ctx context.Context, t *tenant, c call) bool {
 		case err == nil:
 			s.end, s.served = time.Since(l.start), true
 		case !errors.Is(err, os.ErrDeadlineExceeded):
-			l.out.of(t).failed("", err)
+			l.out.forTenant(t).recordFailure("", err)
 		}
 	}
-	l.out.of(t).add(s)
+	l.out.forTenant(t).add(s)
 	return s.served
 }
 

@@ -54,6 +54,6 @@ func (l load) alter(id int, address string, n int) {
 		err = t.batches("ALTER " + procedureDefinition(i, n))
 	}
 	if err != nil {
-		l.out.of(t).failed("migration: ", err)
+		l.out.forTenant(t).recordFailure("migration: ", err)
 	}
 }

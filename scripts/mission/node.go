@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	nodeStopWithin = 30 * time.Second
-	// releaseWithin leaves time for the connection on which the bucket's login reads definitions.
-	releaseWithin = 15 * time.Second
+	nodeStopTimeout = 30 * time.Second
+	// releaseTimeout leaves time for the connection on which the bucket's login reads definitions.
+	releaseTimeout = 15 * time.Second
 )
 
 // node is a running process of the binary under test.
@@ -67,7 +67,7 @@ func (f *fleet) startNode(ctx context.Context, o options, l layout, serverPort i
 // heldConnections returns how many server connections clients still hold after
 // the node has had some time to release them.
 func (n *node) heldConnections(ctx context.Context) (held int, err error) {
-	rig.Eventually(ctx, releaseWithin, func() bool {
+	rig.Eventually(ctx, releaseTimeout, func() bool {
 		var page []byte
 		var h rig.Health
 		if page, err = n.Get(ctx, n.Ports.Health, "/health"); err == nil {

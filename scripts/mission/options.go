@@ -124,7 +124,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				return nil, nil, fmt.Errorf("%s: %w", v.name, err)
 			}
 			realistic = append(realistic, v)
-			if v.floor && !v.trust {
+			if v.repeatWithTrust && !v.trust {
 				realistic = append(realistic, v.trusting())
 			}
 		}

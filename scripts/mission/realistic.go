@@ -12,7 +12,7 @@ import (
 type variant struct {
 	name, flags, summary string
 	direct               bool // tenants bypass Sluice
-	floor                bool // the variant is repeated with --trust
+	repeatWithTrust      bool // the variant is repeated with --trust
 	options                   // parsed from flags, and then from the command line
 }
 
@@ -42,11 +42,11 @@ func variants() []variant {
 		{name: "queue", flags: queue, summary: "More calls are in progress than there are connections"},
 		{name: "queue-failover", flags: queue + " --failover-hosts", summary: "As `queue`, with a failover host"},
 		{
-			name: "reconnect", flags: "--reconnect --warm-up 0s --duration 30s --grace 60s --catalog-time 20ms", floor: true,
+			name: "reconnect", flags: "--reconnect --warm-up 0s --duration 30s --grace 60s --catalog-time 20ms", repeatWithTrust: true,
 			summary: "All tenants reconnect to a new node under load",
 		},
 		{
-			name: "deployment", flags: "--deployers 16 --migrations 0 --duration 30s --grace 60s", floor: true,
+			name: "deployment", flags: "--deployers 16 --migrations 0 --duration 30s --grace 60s", repeatWithTrust: true,
 			summary: "A deployment alters five procedures in every database",
 		},
 		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10", summary: "As `bucket-login`, on ten nodes"},

@@ -199,8 +199,8 @@ func TestOnlyTheHangingTenantMayFail(t *testing.T) {
 	}
 	fail := func(id int, err error, want ...string) {
 		t.Helper()
-		out := m.out.of(&tenant{account: account{database: tenantName(id)}})
-		out.failed("", err)
+		out := m.out.forTenant(&tenant{account: account{database: tenantName(id)}})
+		out.recordFailure("", err)
 		out.add(sample{})
 		if !slices.Equal(m.faults(), want) {
 			t.Errorf("%q, want %q", m.faults(), want)

@@ -164,7 +164,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		c.watching.Go(func() { c.Probe.Watch(watched, n) })
 	}
-	if !Eventually(ctx, nodeStartWithin, func() bool { return c.Probe.IsUp(1) }) {
+	if !Eventually(ctx, nodeStartTimeout, func() bool { return c.Probe.IsUp(1) }) {
 		return errors.New("node-1 does not answer health checks")
 	}
 	if !c.opts.HAProxy {
@@ -175,8 +175,8 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return err
 }
 
-// died records a node's unexpected exit.
-func (c *Cluster) died(text string) {
+// recordExit records a node's unexpected exit.
+func (c *Cluster) recordExit(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deaths = append(c.deaths, text)
@@ -208,7 +208,7 @@ func (c *Cluster) Close() error {
 	c.watching.Wait()
 	var failed []error
 	if c.Balance != nil {
-		failed = append(failed, c.Balance.proc.End(syscall.SIGTERM, redisStopWithin))
+		failed = append(failed, c.Balance.proc.End(syscall.SIGTERM, redisStopTimeout))
 	}
 	failed = append(failed, c.StopNodes())
 	for _, n := range c.Nodes {

@@ -33,7 +33,7 @@ func (s *Store) FailOver(ctx context.Context) error {
 	}
 	switch s.form {
 	case RedisAddress:
-		if err := old.do(ctx, "FAILOVER", "TO", next.host, next.port, "TIMEOUT", takeOverWithin.Milliseconds()); err != nil {
+		if err := old.do(ctx, "FAILOVER", "TO", next.host, next.port, "TIMEOUT", takeOverTimeout.Milliseconds()); err != nil {
 			return err
 		}
 		return s.takeOver(ctx, next)
@@ -45,7 +45,7 @@ func (s *Store) FailOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.changed(ctx, old)
+	return s.awaitNewMaster(ctx, old)
 }
 
 // Crash kills the master. A replica takes over, and the old master returns as a replica.
@@ -86,7 +86,7 @@ func (s *Store) Crash(ctx context.Context) (comeBack func() error, err error) {
 // takeOver waits until next is a master, makes the others its replicas, and points the address to
 // it.
 func (s *Store) takeOver(ctx context.Context, next *Redis) error {
-	if !Eventually(ctx, takeOverWithin, func() bool {
+	if !Eventually(ctx, takeOverTimeout, func() bool {
 		info, err := next.info(ctx, "replication")
 		return err == nil && strings.Contains(info, "role:master")
 	}) {
@@ -103,9 +103,9 @@ func (s *Store) takeOver(ctx context.Context, next *Redis) error {
 	return errors.Join(failed...)
 }
 
-// changed waits until a server other than old is the master.
-func (s *Store) changed(ctx context.Context, old *Redis) error {
-	if !Eventually(ctx, takeOverWithin, func() bool { m, err := s.Master(ctx); return err == nil && m != old }) {
+// awaitNewMaster waits until a server other than old is the master.
+func (s *Store) awaitNewMaster(ctx context.Context, old *Redis) error {
+	if !Eventually(ctx, takeOverTimeout, func() bool { m, err := s.Master(ctx); return err == nil && m != old }) {
 		return fmt.Errorf("redis %s: %s is still the master", s.form, old.Address())
 	}
 	return nil

@@ -61,7 +61,7 @@ func (b *Balancer) command(line string) error {
 		return err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(redisStopWithin)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(redisStopTimeout)); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(c, line); err != nil {
@@ -106,7 +106,7 @@ func (c *Cluster) startBalancer(ctx context.Context) (*Balancer, error) {
 		return nil, err
 	}
 	b := &Balancer{p, addr, admin}
-	up := Eventually(ctx, redisStartWithin, func() bool {
+	up := Eventually(ctx, redisStartTimeout, func() bool {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			return !p.Running()

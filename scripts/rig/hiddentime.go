@@ -47,9 +47,9 @@ func withClock(ctx context.Context, dir string) ([]string, error) {
 
 // machineClock tracks how long a node's machine has been suspended.
 type machineClock struct {
-	path    string
-	lost    time.Duration
-	stopped time.Time
+	path         string
+	suspendedFor time.Duration
+	stopped      time.Time
 }
 
 // write updates the file in place, because nodes map it into memory. Like a machine's clock, it
@@ -59,12 +59,12 @@ func (c *machineClock) write() error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(c.lost)), 0)
+	_, err = f.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(c.suspendedFor)), 0)
 	return errors.Join(err, f.Close())
 }
 
 // resume must be called before the processes go on.
 func (c *machineClock) resume() error {
-	c.lost += time.Since(c.stopped)
+	c.suspendedFor += time.Since(c.stopped)
 	return c.write()
 }

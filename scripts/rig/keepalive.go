@@ -14,16 +14,16 @@ import (
 // after about 20 s.
 const DefaultServerKeepAlive = 4 * time.Second
 
-// patience holds the TCP timeouts with which a server detects a dead peer.
-type patience struct{ silent, probe, sending time.Duration }
+// tcpTimeouts holds the TCP timeouts with which a server detects a dead peer.
+type tcpTimeouts struct{ silent, probe, sending time.Duration }
 
-// patienceFor returns timeouts that drop a dead connection within keepAlive.
-func patienceFor(keepAlive time.Duration) patience {
-	return patience{silent: keepAlive / 2, probe: keepAlive / 4, sending: keepAlive * 5 / 8}
+// tcpTimeoutsFor returns timeouts that drop a dead connection within keepAlive.
+func tcpTimeoutsFor(keepAlive time.Duration) tcpTimeouts {
+	return tcpTimeouts{silent: keepAlive / 2, probe: keepAlive / 4, sending: keepAlive * 5 / 8}
 }
 
 // listen returns the servers' listener settings, which accepted connections inherit.
-func (p patience) listen() *net.ListenConfig {
+func (p tcpTimeouts) listen() *net.ListenConfig {
 	return &net.ListenConfig{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: p.silent, Interval: p.probe, Count: 1},
 		Control: func(_, _ string, c syscall.RawConn) error {

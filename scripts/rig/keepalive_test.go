@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// within runs a function in a network namespace. Sockets stay in the namespace in
+// inNamespace runs a function in a network namespace. Sockets stay in the namespace in
 // which they were created.
-func within(t *testing.T, namespace string, what func()) {
+func inNamespace(t *testing.T, namespace string, what func()) {
 	t.Helper()
 	done := make(chan error)
 	go func() {
@@ -64,7 +64,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 	}
 	var s *Server
 	var err error
-	within(t, server, func() { s, err = startServer(t.Context(), Options{}, 0, "10.232.0.1:0", nil) })
+	inNamespace(t, server, func() { s, err = startServer(t.Context(), Options{}, 0, "10.232.0.1:0", nil) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 	}
 	const soon = 10 * time.Second // allows for a busy machine
 	var all []net.Conn
-	within(t, client, func() {
+	inNamespace(t, client, func() {
 		for range 3 {
 			c, failed := (&net.Dialer{Timeout: soon}).DialContext(context.Background(), "tcp", s.Addr().String())
 			if err = failed; err != nil {
@@ -103,7 +103,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 	defer all[2].Close()
 	has(0, soon)
 	// The last packet arrived at most one keep-alive idle period before the cut.
-	if took, p := time.Since(cut), patienceFor(DefaultServerKeepAlive); took < p.sending-p.silent {
+	if took, p := time.Since(cut), tcpTimeoutsFor(DefaultServerKeepAlive); took < p.sending-p.silent {
 		t.Errorf("the server had connections that nobody answers for %s", took)
 	}
 }

@@ -121,8 +121,8 @@ func (l *Launcher) start() (*Process, error) {
 	return StartProcess(l.Name, filepath.Join(l.Dir, l.Name+".log"), slices.Concat(l.Prefix, serve, l.Flags))
 }
 
-// launchWithin is generous, because a node that exits is noticed immediately.
-const launchWithin = 2 * time.Minute
+// launchTimeout is generous, because a node that exits is noticed immediately.
+const launchTimeout = 2 * time.Minute
 
 // Launch writes the configuration, starts the node and waits until it is ready.
 // After an error, the node is not running.
@@ -134,11 +134,11 @@ func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.AwaitReady(ctx, launchWithin, func() bool {
+	if err := p.AwaitReady(ctx, launchTimeout, func() bool {
 		_, err := l.Get(ctx, l.Ports.Health, "/health/ready")
 		return err == nil
 	}); err != nil {
-		return nil, errors.Join(err, p.End(syscall.SIGTERM, nodeStopWithin))
+		return nil, errors.Join(err, p.End(syscall.SIGTERM, nodeStopTimeout))
 	}
 	return p, nil
 }

@@ -49,8 +49,8 @@ func (l Loopback) Port(int) (int, error)     { return l.taken.Take() }
 // it restarts. Ports come in blocks. A picker reserves a block against all other pickers and
 // processes by listening on its first port.
 type PortPicker struct {
-	next, end int
-	marks     []net.PacketConn // closed when the picker is garbage collected
+	next, end    int
+	reservations []net.PacketConn // closed when the picker is garbage collected
 }
 
 // Ports below firstPort are for tests of cmd/node.
@@ -81,7 +81,7 @@ func (p *PortPicker) Take() (int, error) {
 func (p *PortPicker) claim() {
 	first := firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize)
 	if mark, err := net.ListenPacket("udp", local(first)); err == nil {
-		p.marks = append(p.marks, mark)
+		p.reservations = append(p.reservations, mark)
 		p.next, p.end = first, first+blockSize
 	}
 }

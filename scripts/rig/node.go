@@ -31,8 +31,8 @@ type Node struct {
 }
 
 const (
-	nodeStartWithin = 30 * time.Second
-	nodeStopWithin  = 12 * time.Second // in addition to the drain time
+	nodeStartTimeout = 30 * time.Second
+	nodeStopTimeout  = 12 * time.Second // in addition to the drain time
 )
 
 // Addr returns host:port for one of the node's ports.
@@ -77,7 +77,7 @@ func (n *Node) Start(extra ...string) error {
 	n.watching.Go(func() {
 		<-p.done
 		if !p.expected.Load() {
-			n.cluster.died(fmt.Sprintf("%s ended by itself: %v; it said:\n%s", n.Name, p.err, p.Tail()))
+			n.cluster.recordExit(fmt.Sprintf("%s ended by itself: %v; it said:\n%s", n.Name, p.err, p.Tail()))
 		}
 	})
 	return nil
@@ -117,11 +117,11 @@ func (n *Node) End(s syscall.Signal, withGuard bool) error {
 		_ = p.signalGroup(s)
 	}
 	o := n.cluster.opts
-	if err := p.End(s, o.ShutdownDelay+cmp.Or(o.DrainTime, drainTime)+nodeStopWithin); err != nil {
+	if err := p.End(s, o.ShutdownDelay+cmp.Or(o.DrainTime, drainTime)+nodeStopTimeout); err != nil {
 		return err
 	}
 	// Processes that upgrades have started must exit by themselves.
-	if !Eventually(context.Background(), nodeStopWithin, func() bool { return !slices.ContainsFunc(members, Kin.Running) }) {
+	if !Eventually(context.Background(), nodeStopTimeout, func() bool { return !slices.ContainsFunc(members, Kin.Running) }) {
 		return fmt.Errorf("%s still runs after the end of its main process", n.Name)
 	}
 	return nil
@@ -173,7 +173,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	if p == nil {
 		return fmt.Errorf("%s was not started", n.Name)
 	}
-	return p.AwaitReady(ctx, nodeStartWithin, func() bool { return n.cluster.Probe.Ready(ctx, n) })
+	return p.AwaitReady(ctx, nodeStartTimeout, func() bool { return n.cluster.Probe.Ready(ctx, n) })
 }
 
 // Stop terminates the node in any state, and waits for all its processes to exit. The error names

@@ -18,8 +18,8 @@ type onIPv6 struct{ Loopback }
 
 func (onIPv6) Node(int) string { return "::1" }
 
-// operated returns a fleet that is not started yet.
-func operated(t *testing.T, program string, nodes int, change func(*Options)) *Cluster {
+// newTestFleet returns a fleet that is not started yet.
+func newTestFleet(t *testing.T, program string, nodes int, change func(*Options)) *Cluster {
 	t.Helper()
 	knows, err := AskCapabilities(program)
 	if err != nil {
@@ -45,16 +45,16 @@ func operated(t *testing.T, program string, nodes int, change func(*Options)) *C
 	return c
 }
 
-// gone kills a node that cannot reach the ledger, and its guard, which would keep retrying.
-func gone(t *testing.T, n *Node) {
+// killWithGuard kills a node that cannot reach the ledger, and its guard, which would keep retrying.
+func killWithGuard(t *testing.T, n *Node) {
 	t.Helper()
 	if err := n.End(syscall.SIGKILL, true); err != nil {
 		t.Error(err)
 	}
 }
 
-// starts runs the fleet's nodes, whether they become ready or not.
-func starts(t *testing.T, c *Cluster) {
+// startAllNodes runs the fleet's nodes, whether they become ready or not.
+func startAllNodes(t *testing.T, c *Cluster) {
 	t.Helper()
 	for i, n := range c.Nodes {
 		var extra []string
@@ -67,17 +67,17 @@ func starts(t *testing.T, c *Cluster) {
 	}
 }
 
-func becomes(t *testing.T, what string, within time.Duration, holds func(ctx context.Context) bool) {
+func awaitCondition(t *testing.T, what string, within time.Duration, holds func(ctx context.Context) bool) {
 	t.Helper()
 	if !Eventually(t.Context(), within, func() bool { return holds(t.Context()) }) {
 		t.Errorf("not within %v: %s", within, what)
 	}
 }
 
-// metricIs waits until a node's metric has the wanted value.
-func metricIs(t *testing.T, c *Cluster, node int, name, bucket string, want float64) {
+// awaitMetric waits until a node's metric has the wanted value.
+func awaitMetric(t *testing.T, c *Cluster, node int, name, bucket string, want float64) {
 	t.Helper()
-	becomes(t, name+" of "+c.Nodes[node].Name+" "+bucket, 30*time.Second, func(ctx context.Context) bool {
+	awaitCondition(t, name+" of "+c.Nodes[node].Name+" "+bucket, 30*time.Second, func(ctx context.Context) bool {
 		m, err := c.Probe.Metrics(ctx, c.Nodes[node])
 		if bucket == "" {
 			return err == nil && m[name] == want
@@ -114,11 +114,11 @@ func reloadLimits(t *testing.T, n *Node, limits map[string]int) {
 	}
 }
 
-// healthSays waits until a node's /health has one of the words.
-func healthSays(t *testing.T, c *Cluster, node int, words ...string) {
+// awaitHealthText waits until a node's /health has one of the words.
+func awaitHealthText(t *testing.T, c *Cluster, node int, words ...string) {
 	t.Helper()
 	var last []byte
-	becomes(t, "/health says "+strings.Join(words, " or "), time.Minute, func(ctx context.Context) bool {
+	awaitCondition(t, "/health says "+strings.Join(words, " or "), time.Minute, func(ctx context.Context) bool {
 		last, _, _ = c.Probe.Get(ctx, c.Nodes[node], "/health")
 		for _, w := range words {
 			if strings.Contains(strings.ToLower(string(last)), w) {
@@ -162,17 +162,17 @@ func TestProgramInAnOrdinaryWeek(t *testing.T) {
 }
 
 func changedLimits(t *testing.T, program string) {
-	c := operated(t, program, 2, nil)
+	c := newTestFleet(t, program, 2, nil)
 	if err := c.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	const limit = "proxy_fleet_limit"
-	metricIs(t, c, 1, limit, BucketName(1), 12)
+	awaitMetric(t, c, 1, limit, BucketName(1), 12)
 	reloadLimits(t, c.Nodes[0], map[string]int{BucketName(1): 5})
-	metricIs(t, c, 1, limit, BucketName(1), 5)
+	awaitMetric(t, c, 1, limit, BucketName(1), 5)
 	reloadLimits(t, c.Nodes[1], map[string]int{BucketName(0): 11})
-	metricIs(t, c, 0, limit, BucketName(0), 11)
-	metricIs(t, c, 0, limit, BucketName(1), 5)
+	awaitMetric(t, c, 0, limit, BucketName(0), 11)
+	awaitMetric(t, c, 0, limit, BucketName(1), 5)
 }
 
 func linksOfIPv6(t *testing.T, program string) {
@@ -181,65 +181,65 @@ func linksOfIPv6(t *testing.T, program string) {
 	} else {
 		l.Close()
 	}
-	c := operated(t, program, 2, func(o *Options) { o.Network, o.Witnesses = onIPv6{NewLoopback()}, 1 })
+	c := newTestFleet(t, program, 2, func(o *Options) { o.Network, o.Witnesses = onIPv6{NewLoopback()}, 1 })
 	if err := c.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for i := range c.Nodes {
-		metricIs(t, c, i, "proxy_peers_connected", "", 1)
+		awaitMetric(t, c, i, "proxy_peers_connected", "", 1)
 	}
 }
 
 func causeOfAnOutage(t *testing.T, program string) {
-	c := operated(t, program, 1, nil)
+	c := newTestFleet(t, program, 1, nil)
 	if err := c.Redis.Command("CONFIG SET requirepass secret"); err != nil {
 		t.Fatal(err)
 	}
-	starts(t, c)
-	healthSays(t, c, 0, "noauth", "password")
-	gone(t, c.Nodes[0])
+	startAllNodes(t, c)
+	awaitHealthText(t, c, 0, "noauth", "password")
+	killWithGuard(t, c.Nodes[0])
 }
 
 func portWithoutSlots(t *testing.T, program string) {
-	c := operated(t, program, 1, nil)
+	c := newTestFleet(t, program, 1, nil)
 	if err := c.Redis.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	starts(t, c)
+	startAllNodes(t, c)
 	n := c.Nodes[0]
-	becomes(t, "the node answers health checks", 30*time.Second, func(ctx context.Context) bool {
+	awaitCondition(t, "the node answers health checks", 30*time.Second, func(ctx context.Context) bool {
 		_, _, err := c.Probe.Get(ctx, n, "/health")
 		return err == nil
 	})
-	becomes(t, "its port for clients is closed", 30*time.Second, func(context.Context) bool {
+	awaitCondition(t, "its port for clients is closed", 30*time.Second, func(context.Context) bool {
 		conn, err := net.Dial("tcp", n.Addr(n.Ports.TDS))
 		if err == nil {
 			conn.Close()
 		}
 		return err != nil
 	})
-	gone(t, n)
+	killWithGuard(t, n)
 }
 
 func fleetsWithOneName(t *testing.T, program string) {
-	c := operated(t, program, 1, nil)
+	c := newTestFleet(t, program, 1, nil)
 	if err := c.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	other := operated(t, program, 1, func(o *Options) {
+	other := newTestFleet(t, program, 1, func(o *Options) {
 		o.Set = []string{"redis.addr=" + c.Redis.Address(), "proxy.instance_id=stranger"}
 	})
-	starts(t, other)
-	healthSays(t, c, 0, "cluster_name")
+	startAllNodes(t, other)
+	awaitHealthText(t, c, 0, "cluster_name")
 }
 
 func differentSettings(t *testing.T, program string) {
-	c := operated(t, program, 2, nil)
+	c := newTestFleet(t, program, 2, nil)
 	if err := c.Nodes[0].Start("--limits.failover_lag=2s"); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Nodes[1].Start("--limits.failover_lag=4s"); err != nil {
 		t.Fatal(err)
 	}
-	healthSays(t, c, 0, "failover_lag")
+	awaitHealthText(t, c, 0, "failover_lag")
 }

@@ -58,7 +58,7 @@ func (h *holders) start(ctx context.Context, t *testing.T, n *Node, count int) {
 // The server keeps the node's connections for longer than hold_time.
 func pausedMachine(t *testing.T, program string) {
 	const limit, paused = 12, 12 * time.Second
-	c := operated(t, program, 3, func(o *Options) {
+	c := newTestFleet(t, program, 3, func(o *Options) {
 		o.Buckets, o.Witnesses, o.ServerKeepAlive = 1, 3, 3*DefaultServerKeepAlive
 	})
 	if err := c.Start(t.Context()); err != nil {
@@ -68,10 +68,10 @@ func pausedMachine(t *testing.T, program string) {
 	defer stop()
 	var there, others holders
 	there.start(ctx, t, c.Nodes[2], limit/3)
-	becomes(t, "clients of the node have connections", 30*time.Second, func(context.Context) bool { return there.held() == limit/3 })
+	awaitCondition(t, "clients of the node have connections", 30*time.Second, func(context.Context) bool { return there.held() == limit/3 })
 	others.start(ctx, t, c.Nodes[0], limit)
 	others.start(ctx, t, c.Nodes[1], limit)
-	becomes(t, "the others use all that is left", 30*time.Second, func(context.Context) bool { return others.held() == limit-limit/3 })
+	awaitCondition(t, "the others use all that is left", 30*time.Second, func(context.Context) bool { return others.held() == limit-limit/3 })
 	w := NewWitness(c.Servers[0], 0, limit)
 	if err := c.Nodes[2].Freeze(); err != nil {
 		t.Fatal(err)

@@ -33,15 +33,15 @@ type Probe struct {
 }
 
 // ProbeEvery is the time between two checks; one that is not answered in
-// probeWithin has failed.
+// probeTimeout has failed.
 const (
-	ProbeEvery  = 150 * time.Millisecond
-	probeWithin = 400 * time.Millisecond
+	ProbeEvery   = 150 * time.Millisecond
+	probeTimeout = 400 * time.Millisecond
 )
 
 func newProbe() *Probe {
 	return &Probe{
-		http: &http.Client{Timeout: probeWithin, Transport: &http.Transport{DisableKeepAlives: true}},
+		http: &http.Client{Timeout: probeTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
 		up:   map[int]bool{}, ledger: map[int]string{},
 	}
 }

@@ -39,12 +39,12 @@ type Redis struct {
 }
 
 const (
-	redisPort        = 6379
-	redisStartWithin = 10 * time.Second
-	redisStopWithin  = 5 * time.Second
-	dumpFile         = "dump.rdb"
-	oldDumpFile      = "old.rdb"
-	appendDir        = "appendonlydir"
+	redisPort         = 6379
+	redisStartTimeout = 10 * time.Second
+	redisStopTimeout  = 5 * time.Second
+	dumpFile          = "dump.rdb"
+	oldDumpFile       = "old.rdb"
+	appendDir         = "appendonlydir"
 )
 
 // Address is host:port.
@@ -80,7 +80,7 @@ func (r *Redis) run(ctx context.Context, argv []string) error {
 		return err
 	}
 	r.proc = p
-	if !Eventually(ctx, redisStartWithin, func() bool { return !p.Running() || r.Command("PING") == nil }) || !p.Running() {
+	if !Eventually(ctx, redisStartTimeout, func() bool { return !p.Running() || r.Command("PING") == nil }) || !p.Running() {
 		return fmt.Errorf("redis does not answer at %s:\n%s", r.Address(), p.Tail())
 	}
 	return nil
@@ -93,7 +93,7 @@ func (r *Redis) Command(line string) error {
 		return err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(redisStopWithin)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(redisStopTimeout)); err != nil {
 		return err
 	}
 	words := strings.Fields(line)
@@ -122,7 +122,7 @@ func (r *Redis) Kill() error {
 	if r.proc == nil {
 		return nil
 	}
-	return r.proc.End(syscall.SIGKILL, redisStopWithin)
+	return r.proc.End(syscall.SIGKILL, redisStopTimeout)
 }
 
 // Empty deletes the data, so that the next start is empty.
@@ -133,7 +133,7 @@ func (r *Redis) Empty() error {
 // Save writes the RDB snapshot, which the next start reads if there is no append-only file. Redis
 // refuses it during a background save.
 func (r *Redis) Save() (err error) {
-	Eventually(context.Background(), redisStopWithin, func() bool {
+	Eventually(context.Background(), redisStopTimeout, func() bool {
 		err = r.Command("SAVE")
 		return err == nil || !strings.Contains(err.Error(), "save already in progress")
 	})

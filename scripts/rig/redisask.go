@@ -9,19 +9,19 @@ import (
 )
 
 func (r *Redis) info(ctx context.Context, section string) (text string, err error) {
-	err = r.ask(ctx, func(c *redis.Client) (err error) { text, err = c.Info(ctx, section).Result(); return err })
+	err = r.withClient(ctx, func(c *redis.Client) (err error) { text, err = c.Info(ctx, section).Result(); return err })
 	return text, err
 }
 
 func (r *Redis) do(ctx context.Context, words ...any) error {
-	return r.ask(ctx, func(c *redis.Client) error { return c.Do(ctx, words...).Err() })
+	return r.withClient(ctx, func(c *redis.Client) error { return c.Do(ctx, words...).Err() })
 }
 
-// ask calls a function with a client for the server.
-func (r *Redis) ask(_ context.Context, what func(*redis.Client) error) error {
+// withClient calls a function with a client for the server.
+func (r *Redis) withClient(_ context.Context, what func(*redis.Client) error) error {
 	c := redis.NewClient(&redis.Options{
 		Addr: r.Address(), Protocol: 2, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1,
-		DialTimeout: time.Second, ReadTimeout: redisStopWithin, PoolSize: 1,
+		DialTimeout: time.Second, ReadTimeout: redisStopTimeout, PoolSize: 1,
 	})
 	defer c.Close() //nolint:errcheck // what matters was answered
 	if err := what(c); err != nil {

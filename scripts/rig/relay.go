@@ -22,9 +22,9 @@ type Relay struct {
 }
 
 const (
-	relayDialWithin = time.Second
-	relayChunk      = 16 << 10 // bytes
-	relayChunks     = 64       // chunks in flight, per connection and direction
+	relayDialTimeout = time.Second
+	relayChunk       = 16 << 10 // bytes
+	relayChunks      = 64       // chunks in flight, per connection and direction
 )
 
 // startRelay listens at a free port of host. Close must be called.
@@ -70,7 +70,7 @@ func (r *Relay) join(near *net.TCPConn) {
 	if !Sleep(r.ctx, r.Link.Late(0)) {
 		return
 	}
-	d := net.Dialer{Timeout: relayDialWithin}
+	d := net.Dialer{Timeout: relayDialTimeout}
 	c, err := d.DialContext(r.ctx, "tcp", *r.to.Load())
 	if err != nil {
 		_ = near.SetLinger(0) // reset: the server cannot be reached
@@ -81,20 +81,20 @@ func (r *Relay) join(near *net.TCPConn) {
 	unhook := context.AfterFunc(r.ctx, func() { _, _ = near.Close(), far.Close() })
 	defer unhook()
 	var ways sync.WaitGroup
-	ways.Go(func() { r.carry(near, far) })
-	ways.Go(func() { r.carry(far, near) })
+	ways.Go(func() { r.forward(near, far) })
+	ways.Go(func() { r.forward(far, near) })
 	ways.Wait()
 }
 
-// parcel is the data of one read, with its delivery time.
-type parcel struct {
+// delayedChunk is the data of one read, with its delivery time.
+type delayedChunk struct {
 	data []byte
 	due  time.Time
 }
 
-// carry forwards one direction with a delay, and then forwards the close.
-func (r *Relay) carry(from, to *net.TCPConn) {
-	road := make(chan parcel, relayChunks)
+// forward forwards one direction with a delay, and then forwards the close.
+func (r *Relay) forward(from, to *net.TCPConn) {
+	road := make(chan delayedChunk, relayChunks)
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		defer close(road)
@@ -108,7 +108,7 @@ func (r *Relay) carry(from, to *net.TCPConn) {
 			}
 			last = due
 			select {
-			case road <- parcel{buf[:n], due}:
+			case road <- delayedChunk{buf[:n], due}:
 			case <-r.ctx.Done():
 				return
 			}

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// far starts a server behind a relay.
-func far(t *testing.T) (relay *Relay, accept func() *net.TCPConn) {
+// startRelayedServer starts a server behind a relay.
+func startRelayedServer(t *testing.T) (relay *Relay, accept func() *net.TCPConn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -39,7 +39,7 @@ func far(t *testing.T) (relay *Relay, accept func() *net.TCPConn) {
 	}
 }
 
-func near(t *testing.T, r *Relay) *net.TCPConn {
+func dialRelay(t *testing.T, r *Relay) *net.TCPConn {
 	t.Helper()
 	c, err := net.Dial("tcp", r.Address())
 	if err != nil {
@@ -52,8 +52,8 @@ func near(t *testing.T, r *Relay) *net.TCPConn {
 
 // Data arrives delayed and in order, even if its sender has disconnected.
 func TestRelayIsLate(t *testing.T) {
-	relay, accept := far(t)
-	client := near(t, relay)
+	relay, accept := startRelayedServer(t)
+	client := dialRelay(t, relay)
 	server := accept()
 	const delay = 60 * time.Millisecond
 	relay.Link.Set(sandbox.Shape{Delay: delay, Jitter: delay / 2})
@@ -76,8 +76,8 @@ func TestRelayIsLate(t *testing.T) {
 }
 
 func TestRelayCarriesAnswersAndEnds(t *testing.T) {
-	relay, accept := far(t)
-	client := near(t, relay)
+	relay, accept := startRelayedServer(t)
+	client := dialRelay(t, relay)
 	server := accept()
 	if _, err := server.Write([]byte("answer")); err != nil {
 		t.Fatal(err)

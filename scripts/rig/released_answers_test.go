@@ -24,11 +24,11 @@ import (
 // buildVersion matches the one label whose value differs between releases.
 var buildVersion = regexp.MustCompile(`proxy_build_info\{version="[^"]*"`)
 
-// forms maps the names in a response to their types.
-type forms map[string]string
+// fieldTypes maps the names in a response to their types.
+type fieldTypes map[string]string
 
-// different matches the names that the current version is allowed to lack.
-var different = []*regexp.Regexp{
+// allowedMissing matches the names that the current version is allowed to lack.
+var allowedMissing = []*regexp.Regexp{
 	// The current version's Redis client does not send HELLO.
 	regexp.MustCompile(`^proxy_redis_.*"hello"`),
 	// Only the node that starts a fleet recovers the ledger. Here that is the first release's node.
@@ -36,9 +36,9 @@ var different = []*regexp.Regexp{
 }
 
 // missing lists the names in a release's response that the current version lacks.
-func (f forms) missing(now forms) (all []string) {
+func (f fieldTypes) missing(now fieldTypes) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
-		meant := slices.ContainsFunc(different, func(r *regexp.Regexp) bool { return r.MatchString(name) })
+		meant := slices.ContainsFunc(allowedMissing, func(r *regexp.Regexp) bool { return r.MatchString(name) })
 		if now[name] != f[name] && !meant {
 			all = append(all, fmt.Sprintf("%s: was %s, is %s", name, f[name], cmp.Or(now[name], "missing")))
 		}
@@ -47,7 +47,7 @@ func (f forms) missing(now forms) (all []string) {
 }
 
 // addJSON adds fields by their path. All entries of a list share one path.
-func (f forms) addJSON(path string, v any) {
+func (f fieldTypes) addJSON(path string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
 		for name, value := range v {
@@ -67,7 +67,7 @@ func (f forms) addJSON(path string, v any) {
 var metricType = regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`)
 
 // addMetrics adds metrics with their labels.
-func (f forms) addMetrics(page []byte) {
+func (f fieldTypes) addMetrics(page []byte) {
 	for name := range ParseMetrics(page) {
 		f[name] = "a number"
 	}
@@ -76,8 +76,8 @@ func (f forms) addMetrics(page []byte) {
 	}
 }
 
-// compared is a node of a release and a node of the current version, in the same state.
-type compared struct {
+// versionPair is a node of a release and a node of the current version, in the same state.
+type versionPair struct {
 	*Cluster
 	t        *testing.T
 	consoles map[*Node]*sql.DB
@@ -85,7 +85,7 @@ type compared struct {
 
 // same fails if the current version's response lacks anything in the first release's. It waits for
 // the nodes to reach the same state.
-func (c compared) same(what string, answer func(n *Node) forms) {
+func (c versionPair) same(what string, answer func(n *Node) fieldTypes) {
 	c.t.Helper()
 	var missing []string
 	if !Eventually(c.t.Context(), 10*time.Second, func() bool {
@@ -97,10 +97,10 @@ func (c compared) same(what string, answer func(n *Node) forms) {
 }
 
 // http compares the responses for a path, in which CLIENT stands for a client id.
-func (c compared) http(method, path string) {
+func (c versionPair) http(method, path string) {
 	c.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	c.same(method+" "+path, func(n *Node) forms {
+	c.same(method+" "+path, func(n *Node) fieldTypes {
 		port := n.Ports.Health
 		if path == "/metrics" {
 			port = n.Ports.Metrics
@@ -122,7 +122,7 @@ func (c compared) http(method, path string) {
 		if n == c.Nodes[0] && resp.StatusCode >= http.StatusBadRequest {
 			c.t.Errorf("the first release does not answer %s %s: %s", method, url, body)
 		}
-		f := forms{"status": resp.Status, "content": resp.Header.Get("Content-Type")}
+		f := fieldTypes{"status": resp.Status, "content": resp.Header.Get("Content-Type")}
 		var v any
 		if json.Unmarshal(body, &v) == nil {
 			f.addJSON("", v)
@@ -138,7 +138,7 @@ func (c compared) http(method, path string) {
 var route = regexp.MustCompile(`\.Handle(?:Func)?\("(?:([A-Z]+) )?(/[^"]*)"`)
 
 // routes compares all HTTP routes in the first release's source.
-func (c compared) routes(source string) {
+func (c versionPair) routes(source string) {
 	c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(source, "cmd/node/*.go"))
 	if err != nil {
@@ -169,7 +169,7 @@ func (c compared) routes(source string) {
 
 // values compares a page for each valid value of its last parameter. The first release lists them
 // in its error for an invalid value.
-func (c compared) values(query string) {
+func (c versionPair) values(query string) {
 	c.t.Helper()
 	text, _, err := c.Probe.Get(c.t.Context(), c.Nodes[0], query+"x")
 	if err != nil {
@@ -188,7 +188,7 @@ func (c compared) values(query string) {
 }
 
 // command runs a console command on a node, and also returns the first column.
-func (c compared) command(n *Node, text string) (f forms, first []string) {
+func (c versionPair) command(n *Node, text string) (f fieldTypes, first []string) {
 	c.t.Helper()
 	rows, err := c.consoles[n].QueryContext(c.t.Context(), text)
 	if err != nil {
@@ -199,7 +199,7 @@ func (c compared) command(n *Node, text string) (f forms, first []string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	f = forms{}
+	f = fieldTypes{}
 	for i, col := range columns {
 		f[fmt.Sprintf("column %2d", i+1)] = col.Name() + " " + col.DatabaseTypeName()
 	}
@@ -220,7 +220,7 @@ func (c compared) command(n *Node, text string) (f forms, first []string) {
 }
 
 // client returns the id of a client of the first bucket.
-func (c compared) client(n *Node) string {
+func (c versionPair) client(n *Node) string {
 	c.t.Helper()
 	_, all := c.command(n, "SHOW CLIENTS "+BucketName(0))
 	if len(all) == 0 {
@@ -230,11 +230,11 @@ func (c compared) client(n *Node) string {
 }
 
 // commands compares the console commands that the first release lists.
-func (c compared) commands(which func(usage string) bool) {
+func (c versionPair) commands(which func(usage string) bool) {
 	c.t.Helper()
 	_, all := c.command(c.Nodes[0], "SHOW HELP")
 	for _, usage := range slices.DeleteFunc(all, func(usage string) bool { return !which(usage) }) {
-		answer := func(n *Node) forms {
+		answer := func(n *Node) fieldTypes {
 			text := strings.NewReplacer("[", "", "]", "", "bucket", BucketName(1), "seconds", "0").Replace(usage)
 			if usage == "KILL client" {
 				text = "KILL " + c.client(n)
@@ -255,7 +255,7 @@ func (c compared) commands(which func(usage string) bool) {
 	}
 }
 
-func sameAnswers(t *testing.T, p programs) {
+func sameResponses(t *testing.T, p programs) {
 	c := startCompared(t, p)
 	c.occupy()
 	c.http(http.MethodGet, "/debug/actors?id=CLIENT")
@@ -279,10 +279,10 @@ func sameAnswers(t *testing.T, p programs) {
 	c.commands(func(usage string) bool { return usage == last })
 }
 
-func startCompared(t *testing.T, p programs, changes ...func(*Options)) compared {
+func startCompared(t *testing.T, p programs, changes ...func(*Options)) versionPair {
 	t.Helper()
-	c := compared{t: t, consoles: map[*Node]*sql.DB{}}
-	c.Cluster = operated(t, p.old, 2, func(o *Options) {
+	c := versionPair{t: t, consoles: map[*Node]*sql.DB{}}
+	c.Cluster = newTestFleet(t, p.old, 2, func(o *Options) {
 		o.Limit, o.Set, o.QueueTimeout = 4, []string{"proxy.pooling=transaction"}, time.Minute
 		for _, change := range changes {
 			change(o)
@@ -297,7 +297,7 @@ func startCompared(t *testing.T, p programs, changes ...func(*Options)) compared
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.opts.Sluice = []string{p.old, p.now}[i]
+		c.opts.Sluice = []string{p.old, p.current}[i]
 		if err := n.Start(fmt.Sprintf("--limits.bootstrap=%v", i == 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -311,7 +311,7 @@ func startCompared(t *testing.T, p programs, changes ...func(*Options)) compared
 
 // occupy gives each node a pinned client, a busy one in a transaction, a waiting one and an idle
 // one. It alternates between the nodes, so that each gets half of the connections.
-func (c compared) occupy() {
+func (c versionPair) occupy() {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(c.t.Context())
 	var all sync.WaitGroup
@@ -335,7 +335,7 @@ func (c compared) occupy() {
 				c.t.Fatal(err)
 			}
 			all.Go(func() { _, _ = conn.ExecContext(ctx, client.text) })
-			becomes(c.t, n.Name+" has a client for "+client.text, 10*time.Second, func(ctx context.Context) bool {
+			awaitCondition(c.t, n.Name+" has a client for "+client.text, 10*time.Second, func(ctx context.Context) bool {
 				h, err := c.Probe.Health(ctx, n)
 				return err == nil && h.Buckets[client.bucket].InUse == client.inUse && h.Buckets[client.bucket].Waiting == client.waiting
 			})
@@ -363,8 +363,8 @@ func sameFlags(t *testing.T, p programs) {
 		}
 		return string(out)
 	}
-	of := func(program, allFlags string) forms {
-		f := forms{}
+	of := func(program, allFlags string) fieldTypes {
+		f := fieldTypes{}
 		for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+)  `).FindAllStringSubmatch(help(program, "help"), -1) {
 			f[m[1]] = "a command"
 			for _, flag := range regexp.MustCompile(`(?m)^ +--([^\s[]+)`).FindAllStringSubmatch(help(program, m[1], allFlags), -1) {
@@ -377,7 +377,7 @@ func sameFlags(t *testing.T, p programs) {
 	if len(old) < 50 {
 		t.Errorf("the release has %v", old)
 	}
-	if missing := old.missing(of(p.now, "--help-all")); len(missing) > 0 {
+	if missing := old.missing(of(p.current, "--help-all")); len(missing) > 0 {
 		t.Error(strings.Join(missing, "\n"))
 	}
 }

@@ -14,11 +14,11 @@ import (
 
 // startPeers starts a node of the release and one of the current version, and waits
 // until each answers the other's calls.
-func startPeers(t *testing.T, p programs, changes ...func(*Options)) compared {
+func startPeers(t *testing.T, p programs, changes ...func(*Options)) versionPair {
 	t.Helper()
 	c := startCompared(t, p, changes...)
 	for _, n := range c.Nodes {
-		becomes(t, n.Name+" reaches both nodes", shareWithin, func(context.Context) bool {
+		awaitCondition(t, n.Name+" reaches both nodes", rebalanceTimeout, func(context.Context) bool {
 			return slices.Equal(c.column(n, "FLEET SHOW VERSION", "node_error"), []string{"", ""})
 		})
 	}
@@ -29,7 +29,7 @@ func startPeers(t *testing.T, p programs, changes ...func(*Options)) compared {
 }
 
 // column runs a console command, and returns one column's sorted values. NULL is "".
-func (c compared) column(n *Node, command, name string) (all []string) {
+func (c versionPair) column(n *Node, command, name string) (all []string) {
 	c.t.Helper()
 	rows, err := c.consoles[n].QueryContext(c.t.Context(), command)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c compared) column(n *Node, command, name string) (all []string) {
 	return all
 }
 
-func (c compared) wantColumn(n *Node, command, name string, want ...string) {
+func (c versionPair) wantColumn(n *Node, command, name string, want ...string) {
 	c.t.Helper()
 	if got := c.column(n, command, name); !slices.Equal(got, want) {
 		c.t.Errorf("%s: %s: %s is %q, want %q", n.Name, command, name, got, want)
@@ -109,7 +109,7 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 		c.command(n, "PAUSE DATABASE "+Database(0))
 		db, result := open(t, other, Database(0)), make(chan error, 1)
 		go func() { result <- db.PingContext(t.Context()) }()
-		becomes(t, other.Name+" holds a client", shareWithin, func(context.Context) bool {
+		awaitCondition(t, other.Name+" holds a client", rebalanceTimeout, func(context.Context) bool {
 			return slices.Equal(c.column(other, "SHOW PAUSES", "waiting"), []string{"1"})
 		})
 		c.wantColumn(n, "FLEET SHOW PAUSES", "name", Database(0), Database(0))
@@ -119,7 +119,7 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 			if err != nil {
 				t.Errorf("the held client: %v", cause(err))
 			}
-		case <-time.After(shareWithin):
+		case <-time.After(rebalanceTimeout):
 			t.Fatal("the client is still held")
 		}
 		c.wantColumn(n, "FLEET SHOW PAUSES", "name")
@@ -156,7 +156,7 @@ func vacanciesBetweenVersions(t *testing.T, p programs) {
 		return strings.Count(string(text), "timed out waiting for peers")
 	}
 	reconnect := func(from *Node) {
-		becomes(t, "RECONNECT at "+from.Name+" reaches the other version", shareWithin, func(context.Context) bool {
+		awaitCondition(t, "RECONNECT at "+from.Name+" reaches the other version", rebalanceTimeout, func(context.Context) bool {
 			c.command(from, "RECONNECT "+BucketName(0))
 			return sessions() == 0
 		})
@@ -166,7 +166,7 @@ func vacanciesBetweenVersions(t *testing.T, p programs) {
 	reconnect(old)
 
 	leaveIdleConnection(old)
-	becomes(t, "the release acknowledges a request for a login", shareWithin, func(context.Context) bool {
+	awaitCondition(t, "the release acknowledges a request for a login", rebalanceTimeout, func(context.Context) bool {
 		before := timeouts()
 		run(admin, "ALTER LOGIN shop WITH DEFAULT_LANGUAGE = Deutsch; SELECT 1")
 		return timeouts() == before

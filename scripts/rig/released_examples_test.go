@@ -24,7 +24,7 @@ func formerExamples(t *testing.T, p programs) {
 		t.Fatalf("found %v, %v", files, err)
 	}
 	for _, file := range append(files, filepath.Join(p.source, "configs/proxy.yaml")) {
-		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { startsWith(t, p.now, filepath.Dir(file)) })
+		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { startsWith(t, p.current, filepath.Dir(file)) })
 	}
 }
 
@@ -50,7 +50,7 @@ func startsWith(t *testing.T, program, folder string) {
 	t.Cleanup(func() { _ = server.Close() })
 	host, port, _ := strings.Cut(server.Addr().String(), ":")
 
-	c := operated(t, program, 1, nil)
+	c := newTestFleet(t, program, 1, nil)
 	n := c.Nodes[0]
 	redis := ""
 	if text, err := os.ReadFile(filepath.Join(folder, "proxy.yaml")); err != nil {
@@ -75,7 +75,7 @@ func startsWith(t *testing.T, program, folder string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, "the node is ready", 30*time.Second, func(ctx context.Context) bool { return c.Probe.Ready(ctx, n) })
+	awaitCondition(t, "the node is ready", 30*time.Second, func(ctx context.Context) bool { return c.Probe.Ready(ctx, n) })
 	for _, b := range file.Buckets {
 		if err := open(t, n, b.Database).PingContext(t.Context()); err != nil {
 			t.Errorf("%s: %v", b.ID, err)

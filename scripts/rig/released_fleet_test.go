@@ -20,9 +20,9 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// mixed is a fleet of different versions under continuous load. Every release accepts its
+// mixedFleet is a fleet of different versions under continuous load. Every release accepts its
 // configuration.
-type mixed struct {
+type mixedFleet struct {
 	*Cluster
 	t *testing.T
 	// away marks the nodes that the simulated load balancer skips.
@@ -37,22 +37,22 @@ const (
 	mixedLimit = 12
 	// mixedClients is how many connections each node's application keeps busy.
 	mixedClients = mixedLimit * 2 / 3
-	// shareWithin is the timeout for rebalancing, which allows for a busy machine.
-	shareWithin = 30 * time.Second
+	// rebalanceTimeout is the timeout for rebalancing, which allows for a busy machine.
+	rebalanceTimeout = 30 * time.Second
 )
 
-func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *mixed {
+func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *mixedFleet {
 	t.Helper()
-	f := &mixed{t: t, away: make([]atomic.Bool, len(runs))}
-	f.Cluster = operated(t, p.old, len(runs), func(o *Options) {
-		o.Buckets, o.Limit, o.Witnesses, o.QueueTimeout, o.Hold = 1, mixedLimit, 3, shareWithin, hold
+	f := &mixedFleet{t: t, away: make([]atomic.Bool, len(runs))}
+	f.Cluster = newTestFleet(t, p.old, len(runs), func(o *Options) {
+		o.Buckets, o.Limit, o.Witnesses, o.QueueTimeout, o.Hold = 1, mixedLimit, 3, rebalanceTimeout, hold
 		// Use the default timeouts, because Redis is slow on a busy machine.
 		o.Set = []string{"redis.dial_timeout=5s", "redis.read_timeout=3s", "redis.write_timeout=3s"}
 	})
 	for i, program := range runs {
 		f.start(i, program, fmt.Sprintf("--limits.bootstrap=%v", i == 0))
 	}
-	f.serve()
+	f.awaitReady()
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	for i := range runs {
@@ -76,7 +76,7 @@ func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *m
 }
 
 // start runs a program as a node, on the files that the node had before.
-func (f *mixed) start(i int, program string, extra ...string) {
+func (f *mixedFleet) start(i int, program string, extra ...string) {
 	f.t.Helper()
 	f.opts.Sluice = program
 	if err := f.Nodes[i].Start(extra...); err != nil {
@@ -84,8 +84,8 @@ func (f *mixed) start(i int, program string, extra ...string) {
 	}
 }
 
-// serve waits until all nodes serve.
-func (f *mixed) serve() {
+// awaitReady waits until all nodes serve.
+func (f *mixedFleet) awaitReady() {
 	f.t.Helper()
 	for i, n := range f.Nodes {
 		if err := n.Ready(f.t.Context()); err != nil {
@@ -97,7 +97,7 @@ func (f *mixed) serve() {
 
 // application returns a pool for its home node, or for the next node while that is away.
 // Connections are short-lived, so that they return to the home node.
-func (f *mixed) application(home int) *sql.DB {
+func (f *mixedFleet) application(home int) *sql.DB {
 	c, err := mssql.NewConnector(fmt.Sprintf("sqlserver://%s:%s@%s?database=%s&encrypt=disable&dial timeout=30",
 		User, Password, f.Nodes[home].Addr(f.Nodes[home].Ports.TDS), Database(0)))
 	if err != nil {
@@ -127,7 +127,7 @@ type dialer func(context.Context) (net.Conn, error)
 func (d dialer) DialContext(ctx context.Context, _, _ string) (net.Conn, error) { return d(ctx) }
 
 // logWarnings logs the nodes' warnings.
-func (f *mixed) logWarnings() {
+func (f *mixedFleet) logWarnings() {
 	for _, n := range f.Nodes {
 		text, err := os.ReadFile(n.Current().log)
 		if err != nil {
@@ -142,7 +142,7 @@ func (f *mixed) logWarnings() {
 }
 
 // work sends queries continuously, and verifies the responses.
-func (f *mixed) work(ctx context.Context, db *sql.DB) {
+func (f *mixedFleet) work(ctx context.Context, db *sql.DB) {
 	for i := 0; ctx.Err() == nil; i++ {
 		var got int
 		err := db.QueryRowContext(context.WithoutCancel(ctx), "WAITFOR DELAY '00:00:00.010'; SELECT @p1", i).Scan(&got)
@@ -168,13 +168,13 @@ func cause(err error) error {
 	return err
 }
 
-// share waits until the running nodes use equal shares of the slots, and checks that the server has
+// awaitEqualShares waits until the running nodes use equal shares of the slots, and checks that the server has
 // never exceeded the limit.
-func (f *mixed) share(what string) {
+func (f *mixedFleet) awaitEqualShares(what string) {
 	f.t.Helper()
 	var open []int
 	start := time.Now()
-	if !Eventually(f.t.Context(), shareWithin, func() bool {
+	if !Eventually(f.t.Context(), rebalanceTimeout, func() bool {
 		open = open[:0]
 		sum := 0
 		for i, n := range f.Nodes {
@@ -201,26 +201,26 @@ func (f *mixed) share(what string) {
 // replacedNodes replaces a release with the current version and back, with the same
 // files. Only nodes of the release may disconnect clients.
 func replacedNodes(t *testing.T, p programs) {
-	f := startMixed(t, p, 3*shareWithin, p.old, p.old, p.old)
-	f.share("the release")
-	for _, next := range []struct{ name, former, program string }{{"this program", p.old, p.now}, {"the release again", p.now, p.old}} {
+	f := startMixed(t, p, 3*rebalanceTimeout, p.old, p.old, p.old)
+	f.awaitEqualShares("the release")
+	for _, next := range []struct{ name, former, program string }{{"this program", p.old, p.current}, {"the release again", p.current, p.old}} {
 		for i, n := range f.Nodes {
 			f.away[i].Store(true)
 			f.cut.Store(next.former == p.old)
 			if err := n.End(syscall.SIGTERM, false); err != nil {
 				t.Error(err)
 			}
-			f.share(n.Name + " has ended")
+			f.awaitEqualShares(n.Name + " has ended")
 			f.cut.Store(false)
 			f.start(i, next.program)
-			f.serve()
-			f.share(n.Name + " is " + next.name)
+			f.awaitReady()
+			f.awaitEqualShares(n.Name + " is " + next.name)
 		}
 	}
 }
 
 // killTwo kills the last two of five nodes together, one of each version.
-func (f *mixed) killTwo(withGuards bool) {
+func (f *mixedFleet) killTwo(withGuards bool) {
 	f.t.Helper()
 	f.cut.Store(true)
 	for i, n := range f.Nodes[3:] {
@@ -232,36 +232,36 @@ func (f *mixed) killTwo(withGuards bool) {
 }
 
 // startTwo restarts the nodes that killTwo has killed.
-func (f *mixed) startTwo(programs ...string) {
+func (f *mixedFleet) startTwo(programs ...string) {
 	f.t.Helper()
 	for i, program := range programs {
 		f.start(3+i, program)
 	}
-	f.serve()
+	f.awaitReady()
 	f.cut.Store(false)
 }
 
 // killedProcesses checks that slots are freed without waiting for hold_time: by the guard or, if
 // that was killed too, by the other version when it starts and reads limits.state_dir.
 func killedProcesses(t *testing.T, p programs) {
-	f := startMixed(t, p, 3*shareWithin, p.old, p.now, p.old, p.old, p.now)
-	f.share("a mixed fleet")
+	f := startMixed(t, p, 3*rebalanceTimeout, p.old, p.current, p.old, p.old, p.current)
+	f.awaitEqualShares("a mixed fleet")
 	f.killTwo(false)
-	f.share("two nodes were killed")
-	f.startTwo(p.old, p.now)
-	f.share("they are back")
+	f.awaitEqualShares("two nodes were killed")
+	f.startTwo(p.old, p.current)
+	f.awaitEqualShares("they are back")
 	f.killTwo(true)
-	f.startTwo(p.now, p.old)
-	f.share("two nodes were killed with their guards, and each was followed by the other program")
+	f.startTwo(p.current, p.old)
+	f.awaitEqualShares("two nodes were killed with their guards, and each was followed by the other program")
 }
 
 // vanishedMachines checks that lost machines are detected after hold_time. Most witnesses run the
 // release. Witnesses of 0.1.0 do not wait for server_keep_alive.
 func vanishedMachines(t *testing.T, p programs) {
-	f := startMixed(t, p, shareWithin/3, p.old, p.now, p.old, p.old, p.now)
-	f.share("a mixed fleet")
+	f := startMixed(t, p, rebalanceTimeout/3, p.old, p.current, p.old, p.old, p.current)
+	f.awaitEqualShares("a mixed fleet")
 	f.killTwo(true)
-	f.share("two machines have vanished")
-	f.startTwo(p.old, p.now)
-	f.share("they are back")
+	f.awaitEqualShares("two machines have vanished")
+	f.startTwo(p.old, p.current)
+	f.awaitEqualShares("they are back")
 }

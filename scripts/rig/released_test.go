@@ -15,8 +15,8 @@ import (
 
 // programs are the binaries of a release and of the current version.
 type programs struct {
-	old, now string
-	source   string // directory with all files of the release
+	old, current string
+	source       string // directory with all files of the release
 }
 
 const redisProgram = "redis-server"
@@ -58,7 +58,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 	releases := releasetest.All()
 	for _, r := range releases {
 		t.Run(r.Version, func(t *testing.T) {
-			p := programs{now: now}
+			p := programs{current: now}
 			p.old, p.source = r.Build(t)
 			for _, check := range []struct {
 				name    string
@@ -73,7 +73,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
 				{"requests to close connections reach both versions", vacanciesBetweenVersions, r.Calls},
 				// These two depend on the layout of the first release's source.
-				{"answers have the former names and types", sameAnswers, r == releases[0]},
+				{"answers have the former names and types", sameResponses, r == releases[0]},
 				{"former examples start a node", formerExamples, r == releases[0]},
 			} {
 				if check.applies {

@@ -37,7 +37,7 @@ func startServer(ctx context.Context, o Options, i int, listen string, source *S
 	srv, err := sandbox.Start(sandbox.Options{
 		Addr: listen, ServerName: name, ReplicaOf: replicaOf, Databases: []string{Database(i)},
 		Logins: map[string]sandbox.Login{User: {Password: Password}}, Encryption: sandbox.EncryptionOff, KeepEvents: keepEvents,
-		LoginDelay: o.LoginDelay, Link: link, Listen: patienceFor(o.serverKeepAlive()).listen(),
+		LoginDelay: o.LoginDelay, Link: link, Listen: tcpTimeoutsFor(o.serverKeepAlive()).listen(),
 	})
 	if err != nil {
 		return nil, err

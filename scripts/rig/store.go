@@ -44,14 +44,14 @@ const (
 	// failoverLag is the matching limits.failover_lag.
 	failoverLag = replicaLag + 2*time.Second
 	// A server that does not answer for this long is considered dead.
-	redisDeadAfter = 2 * time.Second
-	takeOverWithin = 20 * time.Second
+	redisDeadAfter  = 2 * time.Second
+	takeOverTimeout = 20 * time.Second
 )
 
 var errNoReplica = errors.New("no replica can take over")
 
-// replicated returns the additional settings for topologies with replicas.
-func replicated() []string {
+// replicationSettings returns the additional settings for topologies with replicas.
+func replicationSettings() []string {
 	return []string{
 		"--min-replicas-to-write", "1", "--min-replicas-max-lag", fmt.Sprint(replicaLag.Seconds()),
 		"--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1",
@@ -87,13 +87,13 @@ func (s *Store) start(ctx context.Context, fleet string) error {
 	if s.form == RedisSingle {
 		return nil
 	}
-	return s.settled(ctx, s.master)
+	return s.awaitReplicas(ctx, s.master)
 }
 
-// settled waits until a master has all its replicas, and their monitors have discovered them.
-func (s *Store) settled(ctx context.Context, master *Redis) error {
+// awaitReplicas waits until a master has all its replicas, and their monitors have discovered them.
+func (s *Store) awaitReplicas(ctx context.Context, master *Redis) error {
 	var last error
-	if !Eventually(ctx, takeOverWithin, func() bool {
+	if !Eventually(ctx, takeOverTimeout, func() bool {
 		var m *Redis
 		if m, last = s.Master(ctx); last != nil || m != master {
 			return false
@@ -105,7 +105,7 @@ func (s *Store) settled(ctx context.Context, master *Redis) error {
 		}
 		for _, r := range s.sentinels {
 			var seen map[string]string
-			if seen, last = r.watched(ctx); last != nil || seen["num-slaves"] != strconv.Itoa(replicas) || seen["num-other-sentinels"] != strconv.Itoa(len(s.sentinels)-1) {
+			if seen, last = r.sentinelView(ctx); last != nil || seen["num-slaves"] != strconv.Itoa(replicas) || seen["num-other-sentinels"] != strconv.Itoa(len(s.sentinels)-1) {
 				return false
 			}
 		}
@@ -123,7 +123,7 @@ func (s *Store) Master(ctx context.Context) (*Redis, error) {
 	case RedisSentinel:
 		var failed error
 		for _, r := range s.sentinels {
-			err := r.ask(ctx, func(c *redis.Client) error {
+			err := r.withClient(ctx, func(c *redis.Client) error {
 				parts, err := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", masterName), error(nil)
 				if err = c.Process(ctx, parts); err == nil && len(parts.Val()) == 2 {
 					addr = net.JoinHostPort(parts.Val()[0], parts.Val()[1])
@@ -139,7 +139,7 @@ func (s *Store) Master(ctx context.Context) (*Redis, error) {
 			return nil, failed
 		}
 	case RedisCluster:
-		err := s.voters[0].ask(ctx, func(c *redis.Client) error {
+		err := s.voters[0].withClient(ctx, func(c *redis.Client) error {
 			shards, err := c.ClusterShards(ctx).Result()
 			most := int64(0)
 			for _, shard := range shards {

@@ -35,14 +35,14 @@ func TestRedisFailsOver(t *testing.T) {
 			if err != nil || second == first {
 				t.Fatalf("%v, %v", second.Address(), err)
 			}
-			if err := c.Store.settled(ctx, second); err != nil {
+			if err := c.Store.awaitReplicas(ctx, second); err != nil {
 				t.Fatal(err)
 			}
 			comeBack, err := c.Store.Crash(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := c.Store.changed(ctx, second); err != nil {
+			if err := c.Store.awaitNewMaster(ctx, second); err != nil {
 				t.Fatal(err)
 			}
 			if err := comeBack(); err != nil {
@@ -52,7 +52,7 @@ func TestRedisFailsOver(t *testing.T) {
 			if err != nil || third == second {
 				t.Fatalf("%v, %v", third, err)
 			}
-			if err := c.Store.settled(ctx, third); err != nil {
+			if err := c.Store.awaitReplicas(ctx, third); err != nil {
 				t.Error(err)
 			}
 		})

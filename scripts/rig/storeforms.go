@@ -18,7 +18,7 @@ import (
 // formCluster assigns one hash slot to each voter, and all others to the first server.
 func (s *Store) formCluster(ctx context.Context, fleet string) error {
 	first := s.servers[0]
-	err := first.ask(ctx, func(c *redis.Client) error {
+	err := first.withClient(ctx, func(c *redis.Client) error {
 		slot, err := c.ClusterKeySlot(ctx, "{"+fleet+"}").Result()
 		if err != nil {
 			return err
@@ -49,19 +49,19 @@ func (s *Store) formCluster(ctx context.Context, fleet string) error {
 		}
 	}
 	var id string
-	if err := first.ask(ctx, func(c *redis.Client) (err error) { id, err = c.ClusterMyID(ctx).Result(); return err }); err != nil {
+	if err := first.withClient(ctx, func(c *redis.Client) (err error) { id, err = c.ClusterMyID(ctx).Result(); return err }); err != nil {
 		return err
 	}
 	for _, r := range s.servers[1:] {
 		var last error
-		if !Eventually(ctx, takeOverWithin, func() bool { last = r.do(ctx, "CLUSTER", "REPLICATE", id); return last == nil }) {
+		if !Eventually(ctx, takeOverTimeout, func() bool { last = r.do(ctx, "CLUSTER", "REPLICATE", id); return last == nil }) {
 			return last
 		}
 	}
 	for _, r := range append(others, first) {
-		if !Eventually(ctx, takeOverWithin, func() bool {
+		if !Eventually(ctx, takeOverTimeout, func() bool {
 			up := false
-			_ = r.ask(ctx, func(c *redis.Client) error {
+			_ = r.withClient(ctx, func(c *redis.Client) error {
 				up = strings.Contains(c.ClusterInfo(ctx).Val(), "cluster_state:ok")
 				return nil
 			})
@@ -88,9 +88,9 @@ sentinel parallel-syncs %[4]s %[8]d
 	return os.WriteFile(r.config, []byte(text), 0o600)
 }
 
-// watched returns a Sentinel's view of the master.
-func (r *Redis) watched(ctx context.Context) (seen map[string]string, err error) {
-	err = r.ask(ctx, func(c *redis.Client) error {
+// sentinelView returns a Sentinel's view of the master.
+func (r *Redis) sentinelView(ctx context.Context) (seen map[string]string, err error) {
+	err = r.withClient(ctx, func(c *redis.Client) error {
 		cmd := redis.NewMapStringStringCmd(ctx, "sentinel", "master", masterName)
 		err := c.Process(ctx, cmd)
 		seen = cmd.Val()
@@ -148,15 +148,15 @@ func (c *Cluster) newStore() (*Store, error) {
 	case RedisSingle:
 		err = add(&s.servers, 1)
 	case RedisAddress:
-		err = add(&s.servers, 1+replicas, replicated()...)
+		err = add(&s.servers, 1+replicas, replicationSettings()...)
 	case RedisSentinel:
-		err = errors.Join(add(&s.servers, 1+replicas, replicated()...), add(&s.sentinels, sentinels))
+		err = errors.Join(add(&s.servers, 1+replicas, replicationSettings()...), add(&s.sentinels, sentinels))
 	case RedisCluster:
 		inCluster := []string{
 			"--cluster-enabled", "yes", "--cluster-node-timeout", fmt.Sprint(redisDeadAfter.Milliseconds()),
 			"--cluster-replica-validity-factor", "0", "--cluster-require-full-coverage", "no", "--cluster-allow-replica-migration", "no",
 		}
-		err = errors.Join(add(&s.servers, 1+replicas, append(inCluster, replicated()...)...), add(&s.voters, voters, inCluster...))
+		err = errors.Join(add(&s.servers, 1+replicas, append(inCluster, replicationSettings()...)...), add(&s.voters, voters, inCluster...))
 	}
 	return s, err
 }

@@ -36,8 +36,8 @@ func (n *Node) MapTenant(home int) error {
 	return n.cluster.writeConfig(n)
 }
 
-// consoleWithin is longer than a command waits for nodes that do not answer.
-const consoleWithin = 20 * time.Second
+// consoleTimeout is longer than a command waits for nodes that do not answer.
+const consoleTimeout = 20 * time.Second
 
 // Console runs a console command on the node, with Options.AdminToken.
 func (n *Node) Console(ctx context.Context, command string) error {
@@ -46,7 +46,7 @@ func (n *Node) Console(ctx context.Context, command string) error {
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+n.cluster.opts.AdminToken)
-	resp, err := (&http.Client{Timeout: consoleWithin, Transport: n.cluster.Probe.http.Transport}).Do(req)
+	resp, err := (&http.Client{Timeout: consoleTimeout, Transport: n.cluster.Probe.http.Transport}).Do(req)
 	if err != nil {
 		return err
 	}

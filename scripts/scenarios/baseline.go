@@ -15,7 +15,7 @@ func baseline() scenario {
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 2, limit: 50},
 		run: func(ctx context.Context, t *trial) error {
 			const hold = 400 * time.Millisecond
-			c := pressing(400, hold)
+			c := saturatingLoad(400, hold)
 			c.Mix = load.Mix{load.Transaction: 60, load.Simple: 20, load.Prepared: 20}
 			c.RampUp = 2 * time.Second
 			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
@@ -41,7 +41,7 @@ func judgeBaseline(r Record) []Check {
 	l := r.load(clientsName)
 	// With fair queuing, a client waits while each other client of its bucket gets one turn.
 	turn := float64(r.Clients) / float64(len(r.Buckets)*r.Limit) * r.Hold
-	return append(r.always(), r.pressed(), noErrors(l), served(l),
+	return append(r.commonChecks(), r.reachedLimit(), noErrors(l), served(l),
 		atMost("p99 of a transaction, s", l.Result.Kind(load.Transaction).Response.P99/1000, 3*(turn+r.Hold), "%.2f"))
 }
 

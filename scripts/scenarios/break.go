@@ -14,7 +14,7 @@ func broken(s scenario) fleet {
 	case "steady":
 		f.set = append(f.set, "tls.mode=on")
 	case "instance":
-		f.hold = 45 * time.Second
+		f.slotTimeout = 45 * time.Second
 	case "redis":
 		f.witnesses = 0
 	case "uneven":

@@ -19,7 +19,7 @@ func burst() scenario {
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 50, loginDelay: 100 * time.Millisecond},
 		run: func(ctx context.Context, t *trial) error {
 			const hold, ramp = 150 * time.Millisecond, 5 * time.Second
-			c := pressing(500, hold)
+			c := saturatingLoad(500, hold)
 			c.RampUp, c.Interval, c.Eager = ramp, 5*time.Second, 4
 			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
@@ -39,20 +39,20 @@ func judgeBurst(r Record) []Check {
 	l, ramp := r.load(clientsName), r.phase(rampPhase)
 	all := Phase{From: 0, To: r.Seconds}
 	waiting := largest(r.fleetSums(all, NodeSample.waiting))
-	settled := l.settled(ramp.To, 1000*(r.Hold+0.25))
+	settled := l.timeToSettle(ramp.To, 1000*(r.Hold+0.25))
 	connect := l.Result.Kind(load.Connect)
-	return append(r.always(), noErrors(l), served(l),
+	return append(r.commonChecks(), noErrors(l), served(l),
 		Check{"connections made", fmt.Sprint(connect.Count), fmt.Sprintf("at least %d", r.Clients), connect.Count >= int64(r.Clients)},
 		atLeast("most requests that waited at a time", waiting, 10, "%.0f"),
 		atMost("time to settle after the burst, s", settled, 10, "%.1f"))
 }
 
-// calm is how long response times must stay normal to count as settled.
-const calm = 3
+// settleTime is how long response times must stay normal to count as settled.
+const settleTime = 3
 
-// settled returns how long it took, starting at the time after, until the median response
+// timeToSettle returns how long it took, starting at the time after, until the median response
 // time stayed below bound milliseconds for a while, or infinity if it never did.
-func (l Load) settled(after, bound float64) float64 {
+func (l Load) timeToSettle(after, bound float64) float64 {
 	since := math.Inf(1)
 	for _, x := range l.Result.Series {
 		at := x.At + l.Offset
@@ -64,7 +64,7 @@ func (l Load) settled(after, bound float64) float64 {
 		case math.IsInf(since, 1):
 			since = at
 		}
-		if at-since >= calm {
+		if at-since >= settleTime {
 			return since - after
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// always returns the checks of every scenario: the limit, correct responses and no crashed nodes.
-func (r Record) always() []Check {
+// commonChecks returns the checks of every scenario: the limit, correct responses and no crashed nodes.
+func (r Record) commonChecks() []Check {
 	var peaks []string
 	over, most := 0, 0
 	for _, b := range r.Buckets {
@@ -36,8 +36,8 @@ func (r Record) always() []Check {
 	}
 }
 
-// pressed checks that the load reached the limit. Otherwise, staying within it would prove nothing.
-func (r Record) pressed() Check {
+// reachedLimit checks that the load reached the limit. Otherwise, staying within it would prove nothing.
+func (r Record) reachedLimit() Check {
 	least := math.MaxInt
 	for _, b := range r.Buckets {
 		least = min(least, b.Sessions)

@@ -48,9 +48,9 @@ func TestProgramSharesAFleetByTenant(t *testing.T) {
 	}
 	rows := 0
 	start := func(node, clients int, tenant string) *load.Run {
-		conf := pressing(clients, hold)
+		conf := saturatingLoad(clients, hold)
 		conf.Target = load.Target{Addr: c.Nodes[node].Addr(c.Nodes[node].Ports.TDS), User: rig.User, Password: rig.Password, Params: map[string]string{"app name": tenant}}
-		conf.Buckets, conf.FirstRow, conf.Duration, conf.OperationTimeout = evenly(1), rows, time.Minute, time.Minute
+		conf.Buckets, conf.FirstRow, conf.Duration, conf.OperationTimeout = equalBuckets(1), rows, time.Minute, time.Minute
 		conf.RampUp = time.Second
 		rows += clients
 		r, err := load.Start(t.Context(), conf, nil)

@@ -28,7 +28,7 @@ const (
 
 func runInstance(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
-	c := pressing(90, hold)
+	c := saturatingLoad(90, hold)
 	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
@@ -39,7 +39,7 @@ func runInstance(ctx context.Context, t *trial) error {
 		t.mark(killMark)
 		err = t.cluster.Nodes[1].End(syscall.SIGKILL, t.broken)
 	}
-	err = firstOf(err, t.phase(ctx, afterPhase, capacityWithin, 4*time.Second))
+	err = firstOf(err, t.phase(ctx, afterPhase, capacityTimeout, 4*time.Second))
 	if err == nil {
 		t.mark("node-2 is started again")
 		err = firstOf(t.cluster.Nodes[1].Start(), t.phase(ctx, "again", 2*time.Second, t.length(6*time.Second, 30*time.Second)))
@@ -47,11 +47,11 @@ func runInstance(ctx context.Context, t *trial) error {
 	return firstOf(err, l.end())
 }
 
-// capacityWithin is how soon a dead node's slots must be available to the others. reconnectWithin
+// capacityTimeout is how soon a dead node's slots must be available to the others. reconnectTimeout
 // is how long after its death clients may still get errors.
 const (
-	capacityWithin  = 10 * time.Second
-	reconnectWithin = 5 * time.Second
+	capacityTimeout  = 10 * time.Second
+	reconnectTimeout = 5 * time.Second
 )
 
 func judgeInstance(r Record) []Check {
@@ -64,15 +64,15 @@ func judgeInstance(r Record) []Check {
 		if f.Class == load.Network {
 			lost += f.Count
 		}
-		if f.First+l.Offset < kill || f.Last+l.Offset > kill+reconnectWithin.Seconds() {
+		if f.First+l.Offset < kill || f.Last+l.Offset > kill+reconnectTimeout.Seconds() {
 			late += f.Count
 		}
 	}
-	return append(r.always(), r.pressed(), served(l),
+	return append(r.commonChecks(), r.reachedLimit(), served(l),
 		noErrors(l, load.Network),
 		Check{"errors before the kill, or later than 5 s after it", fmt.Sprint(late), "0", late == 0 && kill > 0},
 		Check{"connections that the kill cost clients", fmt.Sprint(lost), fmt.Sprintf("1 to %d", r.Clients), lost >= 1 && lost <= int64(r.Clients)},
-		atMost("until all of the limit was in use again, s", r.back(0, kill+0.05, enough, 1), capacityWithin.Seconds(), "%.2f"),
+		atMost("until all of the limit was in use again, s", r.recoveryTime(0, kill+0.05, enough, 1), capacityTimeout.Seconds(), "%.2f"),
 		atLeast("operations a second with two nodes, of those before", ratio(after, before), 0.75, "%.2f"))
 }
 

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// good returns the record of a successful run of a scenario.
-func good(name string) Record {
+// passingRecord returns the record of a successful run of a scenario.
+func passingRecord(name string) Record {
 	r := Record{Scenario: name, Limit: 20, Hold: 0.2, Clients: 60, Seconds: 40, Witness: "this test"}
 	buckets := map[string]int{"baseline": 2, "steady": 2, "uneven": 5}[name]
 	buckets = max(buckets, 1)
@@ -134,8 +134,8 @@ func each(r *Record, change func(*NodeSample)) {
 	}
 }
 
-// slowed multiplies the operations of a group from a moment on.
-func slowed(r *Record, group int, from, by float64) {
+// scaleOperations multiplies the operations of a group from a moment on.
+func scaleOperations(r *Record, group int, from, by float64) {
 	for i := range r.Loads[group].Result.Series {
 		if x := &r.Loads[group].Result.Series[i]; x.At >= from {
 			x.Operations = int64(float64(x.Operations) * by)
@@ -182,7 +182,7 @@ func breaks() map[string]map[string]func(*Record) {
 		"steady": {
 			"errors":                    func(r *Record) { fail(r, 0, lostConnection) },
 			"clients never served":      func(r *Record) { r.Loads[0].Result.PerClient.Unserved = 1 },
-			"operations a second":       func(r *Record) { slowed(r, 0, 10, 0.5) },
+			"operations a second":       func(r *Record) { scaleOperations(r, 0, 10, 0.5) },
 			"growth of heap":            func(r *Record) { each(r, func(s *NodeSample) { s.Heap += s.At * 3e5 }) },
 			"growth of resident memory": func(r *Record) { each(r, func(s *NodeSample) { s.RSS += s.At * 1e6 }) },
 			"growth of goroutines":      func(r *Record) { each(r, func(s *NodeSample) { s.Goroutines += s.At * 3 }) },
@@ -201,15 +201,15 @@ func breaks() map[string]map[string]func(*Record) {
 					}
 				}
 			},
-			"operations a second with two nodes": func(r *Record) { slowed(r, 0, 10, 0.5) },
+			"operations a second with two nodes": func(r *Record) { scaleOperations(r, 0, 10, 0.5) },
 		},
 		"redis": {
 			"sessions that were reached":             func(r *Record) { r.Buckets[0].Sessions = 10 },
 			"clients never served":                   func(r *Record) { r.Loads[0].Result.PerClient.Unserved = 1 },
 			"errors":                                 func(r *Record) { fail(r, 0, slotLost) },
 			"time without Redis":                     func(r *Record) { r.Phases[3].To = 15 },
-			"operations a second without Redis":      func(r *Record) { slowed(r, 0, 9, 0.5) },
-			"operations a second after it came back": func(r *Record) { slowed(r, 0, 31, 0.5) },
+			"operations a second without Redis":      func(r *Record) { scaleOperations(r, 0, 9, 0.5) },
+			"operations a second after it came back": func(r *Record) { scaleOperations(r, 0, 31, 0.5) },
 		},
 		"uneven": {
 			"errors":               func(r *Record) { fail(r, 0, queueFull) },
@@ -236,7 +236,7 @@ func breaks() map[string]map[string]func(*Record) {
 					}
 				})
 			},
-			"operations a second with four": func(r *Record) { slowed(r, 0, 12, 0.5) },
+			"operations a second with four": func(r *Record) { scaleOperations(r, 0, 12, 0.5) },
 		},
 		"long-transactions": {
 			"sessions that were reached":            func(r *Record) { r.Buckets[0].Sessions = 10 },
@@ -245,7 +245,7 @@ func breaks() map[string]map[string]func(*Record) {
 			"long transactions that were cut":       func(r *Record) { fail(r, 1, slotLost) },
 			"long transactions that were committed": func(r *Record) { r.Loads[1].Result.Kinds[1].Count = 11 },
 			"their median length":                   func(r *Record) { r.Loads[1].Result.Kinds[1].Service.P50 = 300 },
-			"operations of the others":              func(r *Record) { slowed(r, 0, 12, 0.5) },
+			"operations of the others":              func(r *Record) { scaleOperations(r, 0, 12, 0.5) },
 			"p99 of the others": func(r *Record) {
 				for i := range r.Loads[0].Result.Series {
 					r.Loads[0].Result.Series[i].P99 = 20_000
@@ -259,15 +259,15 @@ func breaks() map[string]map[string]func(*Record) {
 			"most clients that were pinned": func(r *Record) { r.Nodes[7].Pinned = 1 },
 			"operations a second with handles": func(r *Record) {
 				for i := range rounds {
-					slowed(r, 2*i+1, 0, 0.5)
+					scaleOperations(r, 2*i+1, 0, 0.5)
 				}
 			},
 		},
 	}
 }
 
-// inEvery returns the defects for the checks that all scenarios share.
-func inEvery() map[string]func(*Record) {
+// commonDefects returns the defects for the checks that all scenarios share.
+func commonDefects() map[string]func(*Record) {
 	return map[string]func(*Record){
 		"connections of a bucket, counted": func(r *Record) { r.Buckets[0].Over, r.Buckets[0].Peak = 1, r.Limit+1 },
 		"connections of a bucket":          func(r *Record) { r.Missed = 1 },
@@ -280,16 +280,16 @@ func TestEachConditionFailsWhenItIsBroken(t *testing.T) {
 	all := breaks()
 	for _, s := range scenarios() {
 		t.Run(s.name, func(t *testing.T) {
-			for _, c := range s.judge(good(s.name)) {
+			for _, c := range s.judge(passingRecord(s.name)) {
 				if !c.OK {
 					t.Errorf("all is well, but %+v", c)
 				}
 			}
 			own := all[s.name]
-			maps.Copy(own, inEvery())
+			maps.Copy(own, commonDefects())
 			covered := map[string]bool{}
 			for what, change := range own {
-				r := good(s.name)
+				r := passingRecord(s.name)
 				change(&r)
 				failed := slices.DeleteFunc(s.judge(r), func(c Check) bool { return c.OK })
 				if !slices.ContainsFunc(failed, func(c Check) bool { return strings.HasPrefix(c.What, what) }) {
@@ -299,7 +299,7 @@ func TestEachConditionFailsWhenItIsBroken(t *testing.T) {
 					covered[c.What] = true
 				}
 			}
-			for _, c := range s.judge(good(s.name)) {
+			for _, c := range s.judge(passingRecord(s.name)) {
 				if !covered[c.What] && !strings.HasPrefix(c.What, "nodes that serve") && !strings.HasPrefix(c.What, "smallest share") {
 					t.Errorf("no test breaks %q", c.What)
 				}

@@ -29,7 +29,7 @@ const (
 
 func runLong(ctx context.Context, t *trial) error {
 	const hold = 100 * time.Millisecond
-	c := pressing(40, hold)
+	c := saturatingLoad(40, hold)
 	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
@@ -41,7 +41,7 @@ func runLong(ctx context.Context, t *trial) error {
 	}
 	length := t.length(10*time.Second, 35*time.Second)
 	t.mark("%d long transactions begin", longCount)
-	long, err := t.start(ctx, longName, pressing(longCount, length))
+	long, err := t.start(ctx, longName, saturatingLoad(longCount, length))
 	if err != nil {
 		return firstOf(err, l.end())
 	}
@@ -66,7 +66,7 @@ func judgeLong(r Record) []Check {
 	per := l.Result.PerClient
 	p99 := l.slowTick(r.phase(longPhase)) / 1000
 	turn := float64(r.Clients) / float64(rest) * r.Hold
-	checks := append(r.always(), r.pressed(), noErrors(l), served(l))
+	checks := append(r.commonChecks(), r.reachedLimit(), noErrors(l), served(l))
 	cut := noErrors(long)
 	cut.What = "long transactions that were cut"
 	return append(checks, cut,

@@ -136,6 +136,6 @@ func (o *options) program(ctx context.Context, base string) (err error) {
 	if o.sluice, err = filepath.Abs(o.sluice); err != nil {
 		return err
 	}
-	o.knows, err = rig.AskCapabilities(o.sluice)
+	o.capabilities, err = rig.AskCapabilities(o.sluice)
 	return err
 }

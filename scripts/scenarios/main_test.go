@@ -56,7 +56,7 @@ func TestEveryScenarioHasABreak(t *testing.T) {
 	}
 	inRun := []string{"scale-out", "long-transactions", "prepared"}
 	for _, s := range scenarios() {
-		changed := !slices.Equal(broken(s).set, s.fleet.set) || broken(s).limit != s.fleet.limit || broken(s).witnesses != s.fleet.witnesses || broken(s).hold != s.fleet.hold
+		changed := !slices.Equal(broken(s).set, s.fleet.set) || broken(s).limit != s.fleet.limit || broken(s).witnesses != s.fleet.witnesses || broken(s).slotTimeout != s.fleet.slotTimeout
 		if s.broken == "" || changed == slices.Contains(inRun, s.name) {
 			t.Errorf("%s: %q, another fleet: %v", s.name, s.broken, changed)
 		}
@@ -88,7 +88,7 @@ func TestReport(t *testing.T) {
 	o := &options{out: t.TempDir(), short: true, stamp: publish.Stamp{Command: "run.sh all --short"}}
 	var rows []row
 	for _, s := range scenarios() {
-		r := row{scenario: s, record: good(s.name), took: time.Minute}
+		r := row{scenario: s, record: passingRecord(s.name), took: time.Minute}
 		if s.name == "redis" {
 			r.record.Loads[0].Result.Wrong = 7
 		}
@@ -171,7 +171,7 @@ func TestProgramsAreWitnessed(t *testing.T) {
 	s := baseline()
 	s.fleet.limit, s.fleet.nodes, s.fleet.witnesses, s.fleet.buckets = 10, 1, 0, 1
 	s.run = func(ctx context.Context, tr *trial) error {
-		c := pressing(40, 50*time.Millisecond)
+		c := saturatingLoad(40, 50*time.Millisecond)
 		tr.record.Clients, tr.record.Hold = c.Clients, 0.05
 		l, err := tr.start(ctx, clientsName, c)
 		if err != nil {

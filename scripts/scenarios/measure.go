@@ -136,9 +136,9 @@ func largest(list []float64) float64 {
 	return most
 }
 
-// back returns how long it took, starting at the time after, until a bucket had enough sessions
+// recoveryTime returns how long it took, starting at the time after, until a bucket had enough sessions
 // for the duration stay, or infinity if it never did.
-func (r Record) back(bucket int, after float64, enough int, stay float64) float64 {
+func (r Record) recoveryTime(bucket int, after float64, enough int, stay float64) float64 {
 	since := math.Inf(1)
 	for _, c := range r.Counts {
 		switch {

@@ -59,10 +59,10 @@ func TestBackMustStay(t *testing.T) {
 	for i, n := range []int{20, 20, 5, 20, 5, 20, 20, 20, 20} {
 		r.Counts = append(r.Counts, Count{float64(i), []int{n}})
 	}
-	if got := r.back(0, 1.5, 19, 2); got != 3.5 {
+	if got := r.recoveryTime(0, 1.5, 19, 2); got != 3.5 {
 		t.Error(got)
 	}
-	if got := r.back(0, 1.5, 21, 2); !math.IsInf(got, 1) {
+	if got := r.recoveryTime(0, 1.5, 21, 2); !math.IsInf(got, 1) {
 		t.Error(got)
 	}
 }
@@ -72,11 +72,11 @@ func TestSettled(t *testing.T) {
 	for at, p50 := range []float64{1, 900, 900, 100, 900, 100, 100, 100, 100} {
 		l.Result.Series = append(l.Result.Series, load.Point{At: float64(at), Operations: 1, P50: p50})
 	}
-	if got := l.settled(1, 400); got != 4 {
+	if got := l.timeToSettle(1, 400); got != 4 {
 		t.Error(got)
 	}
 	l.Result.Series[7].Operations = 0 // no operation completed
-	if got := l.settled(1, 400); !math.IsInf(got, 1) {
+	if got := l.timeToSettle(1, 400); !math.IsInf(got, 1) {
 		t.Error(got)
 	}
 }

@@ -19,19 +19,19 @@ var errOptions = errors.New("command line")
 
 // options are the settings of a run.
 type options struct {
-	chosen     []scenario
-	short      bool
-	breakIt    bool
-	pooling    string
-	dsn        string
-	direct     load.Target // parsed from dsn
-	backendTLS string
-	out        string // folder of the report; empty: none
-	keep       string // folder of configurations and logs
-	sluice     string // path of the node's program; empty: build it
-	seed       uint64
-	knows      rig.Capabilities
-	stamp      publish.Stamp
+	chosen       []scenario
+	short        bool
+	breakIt      bool
+	pooling      string
+	dsn          string
+	direct       load.Target // parsed from dsn
+	backendTLS   string
+	out          string // folder of the report; empty: none
+	keep         string // folder of configurations and logs
+	sluice       string // path of the node's program; empty: build it
+	seed         uint64
+	capabilities rig.Capabilities
+	stamp        publish.Stamp
 }
 
 // parse reads a command line: names of scenarios, then flags.

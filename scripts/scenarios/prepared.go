@@ -54,7 +54,7 @@ const handleUnknown = 8179
 func judgePrepared(r Record) []Check {
 	plain, prepared := 0.0, 0.0
 	unknown, errors, executed := int64(0), int64(0), int64(0)
-	checks := r.always()
+	checks := r.commonChecks()
 	for i := range rounds {
 		a, b := r.load(groupName(load.ExecuteSQL, i)), r.load(groupName(load.Prepared, i))
 		plain += a.rate(r.phase(a.Name))

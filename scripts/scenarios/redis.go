@@ -26,7 +26,7 @@ const (
 
 func runRedis(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
-	c := pressing(90, hold)
+	c := saturatingLoad(90, hold)
 	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
@@ -49,7 +49,7 @@ func runRedis(ctx context.Context, t *trial) error {
 func judgeRedis(r Record) []Check {
 	l, p := r.load(clientsName), r.phase(outagePhase)
 	before := l.rate(r.phase(beforePhase))
-	return append(r.always(), r.pressed(), served(l), noErrors(l),
+	return append(r.commonChecks(), r.reachedLimit(), served(l), noErrors(l),
 		Check{"time without Redis, s", fmt.Sprintf("%.1f", p.seconds()), "at least 20", p.seconds() >= 20},
 		atLeast("operations a second without Redis, of those before", ratio(l.rate(p), before), 0.75, "%.2f"),
 		atLeast("operations a second after it came back, of those before", ratio(l.rate(r.phase(afterPhase)), before), 0.75, "%.2f"))

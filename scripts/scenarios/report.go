@@ -33,7 +33,7 @@ func writeReport(o *options, rows []row) error {
 	fmt.Fprintf(&b, "# Scenarios\n\n%s%s The columns and conditions are explained in [scripts/scenarios](../../scripts/scenarios/README.md); all figures are in [%s](%s).\n\n",
 		o.stamp.Sentence(), form, dataFile, dataFile)
 	fmt.Fprintf(&b, "Clients, servers, nodes, Redis and HAProxy share these cores, so the throughput figures are comparable only within one run and do not show a node's capacity. The database is %s.\n\n", o.database())
-	heads := heads().cells()
+	heads := columnTitles().cells()
 	fmt.Fprintf(&b, "| %s |\n|%s\n", strings.Join(heads, " | "), strings.Repeat("---|", len(heads)))
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.figures().cells(), " | "))

@@ -30,7 +30,7 @@ const connectionTime = 2 * time.Second
 
 func runScaleOut(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
-	c := pressing(120, hold)
+	c := saturatingLoad(120, hold)
 	c.ConnectionTime = connectionTime
 	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
@@ -79,7 +79,7 @@ func (t *trial) leave(ctx context.Context, n *rig.Node) error {
 func judgeScaleOut(r Record) []Check {
 	l := r.load(clientsName)
 	connects := l.Result.Kind(load.Connect)
-	checks := append(r.always(), r.pressed(), served(l), noErrors(l),
+	checks := append(r.commonChecks(), r.reachedLimit(), served(l), noErrors(l),
 		Check{"connections made, and failed", fmt.Sprintf("%d, %d", connects.Count, connects.Errors), "many, 0", connects.Count > int64(2*r.Clients) && connects.Errors == 0})
 	for _, step := range []struct {
 		phase string

@@ -24,7 +24,7 @@ type fleet struct {
 	loginDelay            time.Duration // time that the embedded servers take for a login
 	set                   []string      // settings added to every node's configuration
 	witnesses             int
-	hold                  time.Duration // slot timeout (limits.hold_time); 0: the rig's default
+	slotTimeout           time.Duration // slot timeout (limits.hold_time); 0: the rig's default
 }
 
 // scenarios returns the nine scenarios in report order.
@@ -43,14 +43,14 @@ func names(list []scenario) []string {
 	return all
 }
 
-// pressing returns a load that saturates the pool: each client runs transactions of length hold
+// saturatingLoad returns a load that saturates the pool: each client runs transactions of length hold
 // back to back.
-func pressing(clients int, hold time.Duration) load.Config {
+func saturatingLoad(clients int, hold time.Duration) load.Config {
 	return load.Config{Clients: clients, Mix: load.Mix{load.Transaction: 100}, Hold: hold}
 }
 
-// evenly returns buckets of equal weight.
-func evenly(buckets int) []load.Bucket {
+// equalBuckets returns buckets of equal weight.
+func equalBuckets(buckets int) []load.Bucket {
 	var all []load.Bucket
 	for i := range buckets {
 		all = append(all, load.Bucket{Database: rig.Database(i), Weight: 1})

@@ -83,7 +83,7 @@ const (
 
 func judgeSteady(r Record) []Check {
 	l, p := r.load(clientsName), r.phase(steadyPhase)
-	checks := append(r.always(), noErrors(l), served(l),
+	checks := append(r.commonChecks(), noErrors(l), served(l),
 		atLeast("operations a second", l.rate(p), 0.9*float64(r.Clients)/l.Result.Config.Interval.Seconds(), "%.0f"))
 	seen := map[int]bool{}
 	for _, s := range r.Nodes {

@@ -12,8 +12,8 @@ type figures struct {
 	name, verdict, limit, clients, rate, p99, errors, wrong, conditions string
 }
 
-// heads are the titles of the columns.
-func heads() figures {
+// columnTitles are the titles of the columns.
+func columnTitles() figures {
 	return figures{"scenario", "verdict", "peak/limit", "clients", "ops/s", "p99 ms", "errors", "wrong", "conditions"}
 }
 
@@ -64,7 +64,7 @@ func (f figures) cells() []string {
 // printTable prints one line for each scenario.
 func printTable(w io.Writer, rows []row) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, strings.Join(heads().cells(), "\t"))
+	fmt.Fprintln(t, strings.Join(columnTitles().cells(), "\t"))
 	for _, r := range rows {
 		fmt.Fprintln(t, strings.Join(r.figures().cells(), "\t"))
 	}

@@ -66,12 +66,12 @@ func run(ctx context.Context, o *options, s scenario, dir string, log func(strin
 	if o.dsn != "" {
 		t.target.User, t.target.Password = o.direct.User, o.direct.Password
 	}
-	err = t.measured(ctx, s)
+	err = t.runMeasured(ctx, s)
 	return t.record, err
 }
 
-// measured runs the scenario's steps while it collects measurements.
-func (t *trial) measured(ctx context.Context, s scenario) error {
+// runMeasured runs the scenario's steps while it collects measurements.
+func (t *trial) runMeasured(ctx context.Context, s scenario) error {
 	t.record.Started = time.Now()
 	looking, stop := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
@@ -97,7 +97,7 @@ func (t *trial) measured(ctx context.Context, s scenario) error {
 func (t *trial) options(dir string) rig.Options {
 	f, o := t.fleet, t.opts
 	r := rig.Options{
-		Dir: dir, Sluice: o.sluice, Knows: o.knows, Network: rig.NewLoopback(), Name: "scenarios",
+		Dir: dir, Sluice: o.sluice, Knows: o.capabilities, Network: rig.NewLoopback(), Name: "scenarios",
 		Nodes: f.nodes, Spare: f.spare, Limit: f.limit, Buckets: f.buckets, LoginDelay: f.loginDelay,
 		Prepare: func(ctx context.Context, addr, database string) error {
 			return load.Setup(ctx, load.Target{Addr: addr, User: rig.User, Password: rig.Password}, database, tableRows)
@@ -106,8 +106,8 @@ func (t *trial) options(dir string) rig.Options {
 		Hold: holdTime, Loan: loanTime, Heartbeat: heartbeat, QueueTimeout: queueTimeout, LogLevel: "info",
 		Set: append([]string{"proxy.pooling=" + o.pooling}, f.set...),
 	}
-	if f.hold > 0 {
-		r.Hold = f.hold
+	if f.slotTimeout > 0 {
+		r.Hold = f.slotTimeout
 	}
 	if o.dsn != "" {
 		r.External = external(o.direct, f.buckets)
@@ -201,7 +201,7 @@ func (t *trial) start(ctx context.Context, name string, c load.Config) (*clients
 		c.ConnectionTime = time.Millisecond
 	}
 	if c.Buckets == nil {
-		c.Buckets = evenly(t.fleet.buckets)
+		c.Buckets = equalBuckets(t.fleet.buckets)
 	}
 	c.Duration = longestRun
 	r, err := load.Start(ctx, c, nil)

@@ -14,8 +14,8 @@ func uneven() scenario {
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 5, limit: 20},
 		run: func(ctx context.Context, t *trial) error {
 			const hold = 400 * time.Millisecond
-			c := pressing(150, hold)
-			c.Buckets = evenly(t.fleet.buckets)
+			c := saturatingLoad(150, hold)
+			c.Buckets = equalBuckets(t.fleet.buckets)
 			c.Buckets[0].Weight = 16 // the weights add up to 20
 			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
@@ -32,7 +32,7 @@ func uneven() scenario {
 func judgeUneven(r Record) []Check {
 	l, p := r.load(clientsName), r.phase(steadyPhase)
 	if len(l.Result.Buckets) < 2 {
-		return append(r.always(), Check{"buckets with clients", fmt.Sprint(len(l.Result.Buckets)), "5", false})
+		return append(r.commonChecks(), Check{"buckets with clients", fmt.Sprint(len(l.Result.Buckets)), "5", false})
 	}
 	var hot []float64
 	for _, c := range r.Counts {
@@ -41,7 +41,7 @@ func judgeUneven(r Record) []Check {
 		}
 	}
 	used := mean(r.fleetSums(p, func(s NodeSample) float64 { return s.used(0) }))
-	checks := append(r.always(), noErrors(l), served(l),
+	checks := append(r.commonChecks(), noErrors(l), served(l),
 		atLeast("sessions of the hot bucket, of its limit", mean(hot)/float64(r.Limit), 0.95, "%.3f"),
 		atLeast("connections of the hot bucket that are not idle, of its limit", used/float64(r.Limit), 0.95, "%.3f"))
 	// In a bucket that is not full, each client must be able to run transactions with almost no wait.

@@ -109,7 +109,7 @@ func newPollWitness(t *trial) (*pollWitness, error) {
 
 func (w *pollWitness) watch(ctx context.Context) {
 	for rig.Sleep(ctx, countEvery) {
-		sessions, err := w.ask(ctx)
+		sessions, err := w.countSessions(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
 				w.failed++
@@ -126,8 +126,8 @@ func (w *pollWitness) watch(ctx context.Context) {
 	}
 }
 
-// ask counts the sessions in each bucket's database.
-func (w *pollWitness) ask(ctx context.Context) (sessions []int, err error) {
+// countSessions counts the sessions in each bucket's database.
+func (w *pollWitness) countSessions(ctx context.Context) (sessions []int, err error) {
 	rows, err := w.handle.QueryContext(ctx, "SELECT DB_NAME(database_id) FROM sys.dm_exec_sessions WHERE program_name = @p1", appName)
 	if err != nil {
 		return nil, fmt.Errorf("sessions of the server: %w", err)

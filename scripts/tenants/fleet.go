@@ -33,13 +33,13 @@ const (
 // fleet is the nodes, their Redis and their directory file.
 type fleet struct {
 	*rig.Cluster
-	patience           time.Duration
+	waitTimeout        time.Duration
 	overlay, directory string // paths
 }
 
 // newFleet starts Redis and writes the configuration. The caller closes the fleet.
 func newFleet(ctx context.Context, o options, dir string, servers []rig.Address) (*fleet, error) {
-	f := &fleet{patience: o.patience, overlay: filepath.Join(dir, "overlay.yaml"), directory: filepath.Join(dir, "tenants.csv")}
+	f := &fleet{waitTimeout: o.waitTimeout, overlay: filepath.Join(dir, "overlay.yaml"), directory: filepath.Join(dir, "tenants.csv")}
 	if err := os.WriteFile(f.overlay, fmt.Appendf(nil, overlayConfig, f.directory, operator, rig.Password), 0o600); err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (f *fleet) console(ctx context.Context, node int, command string) (all []ma
 			err = fmt.Errorf("%s: %w", command, err)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, f.patience)
+	ctx, cancel := context.WithTimeout(ctx, f.waitTimeout)
 	defer cancel()
 	rows, err := db.QueryContext(ctx, command)
 	if err != nil {
@@ -140,7 +140,7 @@ type usage struct {
 func (f *fleet) usage(ctx context.Context) (all [nodes]usage, err error) {
 	for i, n := range f.Nodes {
 		var m rig.Metrics
-		if !rig.Eventually(ctx, f.patience, func() bool { m, err = f.Probe.Metrics(ctx, n); return err == nil || !n.Running() }) || err != nil {
+		if !rig.Eventually(ctx, f.waitTimeout, func() bool { m, err = f.Probe.Metrics(ctx, n); return err == nil || !n.Running() }) || err != nil {
 			return all, fmt.Errorf("metrics of %s: %w", n.Name, err)
 		}
 		all[i] = usage{

@@ -25,7 +25,7 @@ type options struct {
 	connections               int // max_connections of each bucket
 	moves, moveClients        int
 	interval, steady          time.Duration
-	patience                  time.Duration
+	waitTimeout               time.Duration
 	kill                      bool
 	seed                      uint64
 }
@@ -41,7 +41,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.IntVar(&o.moveClients, "move-clients", 60, "clients of each tenant that moves; other tenants have one or none")
 	f.DurationVar(&o.interval, "interval", time.Minute, "time between a client's writes")
 	f.DurationVar(&o.steady, "steady", 20*time.Second, "duration of the steady load before the moves")
-	f.DurationVar(&o.patience, "patience", 3*time.Minute, "timeout of each step")
+	f.DurationVar(&o.waitTimeout, "patience", 3*time.Minute, "timeout of each step")
 	f.BoolVar(&o.kill, "kill", false, "restart the node with SIGKILL instead of SIGTERM")
 	f.Uint64Var(&o.seed, "seed", 1, "seed for the choice of tenants and destinations")
 	f.StringVar(&o.document, "document", "", "Markdown file to write the results to")

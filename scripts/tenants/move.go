@@ -28,7 +28,7 @@ func (s *scenario) move(ctx context.Context, m *move) (err error) {
 		return err
 	}
 	database, began := tenantName(m.tenant), time.Now()
-	if m.pause, err = s.timed(ctx, 0, fmt.Sprintf("PAUSE DATABASE %s %d", database, pauseSeconds)); err != nil {
+	if m.pause, err = s.timeCommand(ctx, 0, fmt.Sprintf("PAUSE DATABASE %s %d", database, pauseSeconds)); err != nil {
 		return err
 	}
 	m.paused = len(s.servers.journal.snapshot())
@@ -41,11 +41,11 @@ func (s *scenario) move(ctx context.Context, m *move) (err error) {
 	if err := s.fleet.writeDirectory(s.mapping); err != nil {
 		return err
 	}
-	if m.reload, err = s.timed(ctx, 0, "FLEET RELOAD"); err != nil {
+	if m.reload, err = s.timeCommand(ctx, 0, "FLEET RELOAD"); err != nil {
 		return err
 	}
 	m.resumed = len(s.servers.journal.snapshot())
-	if m.resume, err = s.timed(ctx, 0, "RESUME DATABASE "+database); err != nil {
+	if m.resume, err = s.timeCommand(ctx, 0, "RESUME DATABASE "+database); err != nil {
 		return err
 	}
 	m.total = time.Since(began)
@@ -62,7 +62,7 @@ func (s *scenario) restartPaused(ctx context.Context) error {
 	s.restart = time.Since(began)
 	var rows []map[string]any
 	var err error
-	if !rig.Eventually(ctx, s.o.patience, func() bool {
+	if !rig.Eventually(ctx, s.o.waitTimeout, func() bool {
 		rows, err = s.fleet.console(ctx, restartedNode, "SHOW PAUSES")
 		return err == nil && len(rows) == 1 && fmt.Sprint(rows[0]["waiting"]) != "0"
 	}) {

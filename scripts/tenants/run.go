@@ -98,7 +98,7 @@ func (s *scenario) play(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	replies, err := s.workers.ask(ctx, command{Op: opStop})
+	replies, err := s.workers.broadcast(ctx, command{Op: opStop})
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s *scenario) startFleet(ctx context.Context) (err error) {
 	}
 	rig.Sleep(ctx, time.Second) // a node waits for a new file to settle, which is not load time
 	for node := range nodes {
-		took, err := s.timed(ctx, node, "RELOAD")
+		took, err := s.timeCommand(ctx, node, "RELOAD")
 		if err != nil {
 			return err
 		}
@@ -137,12 +137,12 @@ func (s *scenario) startFleet(ctx context.Context) (err error) {
 }
 
 func (s *scenario) connect(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.o.patience)
+	ctx, cancel := context.WithTimeout(ctx, s.o.waitTimeout)
 	defer cancel()
 	_, err := s.workers.each(ctx, func(node int) command {
 		n := s.fleet.Nodes[node]
 		clients := slices.DeleteFunc(slices.Clone(s.clients), func(c clientSpec) bool { return c.Node != node })
-		return command{Op: opConnect, Setup: workerSetup{n.Addr(n.Ports.TDS), s.o.interval, s.o.patience, clients}}
+		return command{Op: opConnect, Setup: workerSetup{n.Addr(n.Ports.TDS), s.o.interval, s.o.waitTimeout, clients}}
 	})
 	return err
 }
@@ -164,7 +164,7 @@ func (s *scenario) measure(ctx context.Context, name string, step func(context.C
 		return err
 	}
 	p.duration = time.Since(began)
-	replies, err := s.workers.ask(ctx, command{Op: opSample})
+	replies, err := s.workers.broadcast(ctx, command{Op: opSample})
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (s *scenario) measure(ctx context.Context, name string, step func(context.C
 	return nil
 }
 
-func (s *scenario) timed(ctx context.Context, node int, command string) (time.Duration, error) {
+func (s *scenario) timeCommand(ctx context.Context, node int, command string) (time.Duration, error) {
 	began := time.Now()
 	_, err := s.fleet.console(ctx, node, command)
 	return time.Since(began), err

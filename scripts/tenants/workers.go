@@ -71,12 +71,12 @@ func (all workers) each(ctx context.Context, commandFor func(node int) command) 
 	return replies, errors.Join(errs...)
 }
 
-func (all workers) ask(ctx context.Context, c command) ([]reply, error) {
+func (all workers) broadcast(ctx context.Context, c command) ([]reply, error) {
 	return all.each(ctx, func(int) command { return c })
 }
 
 func (all workers) do(ctx context.Context, c command) error {
-	_, err := all.ask(ctx, c)
+	_, err := all.broadcast(ctx, c)
 	return err
 }
 

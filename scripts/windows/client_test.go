@@ -38,7 +38,7 @@ func connect(t *testing.T, dsn *url.URL) *client {
 	c := &client{}
 	connector.Dialer = c
 	db := sql.OpenDB(connector)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	c.Conn, err = db.Conn(ctx)
 	check(t, err)
@@ -63,7 +63,7 @@ func (c *client) DialContext(ctx context.Context, network, addr string) (net.Con
 }
 
 func (c *client) try(ctx context.Context, batch string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*hangTimeout)
 	defer cancel()
 	_, err := c.ExecContext(ctx, batch)
 	return err
@@ -76,7 +76,7 @@ func (c *client) exec(t *testing.T, batch string) {
 
 func (c *client) number(t *testing.T, query string) (n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	check(t, c.QueryRowContext(ctx, query).Scan(&n))
 	return n
@@ -85,7 +85,7 @@ func (c *client) number(t *testing.T, query string) (n int) {
 // checkServes runs a query whose request and response are larger than a socket's buffer.
 func (c *client) checkServes(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	sent, got := strings.Repeat("größer ", 50000), ""
 	check(t, c.QueryRowContext(ctx, "SELECT @p1", sent).Scan(&got))
@@ -99,7 +99,7 @@ func checkServesFreeTDS(t *testing.T, port int) {
 		if _, err := exec.LookPath("tsql"); err != nil {
 			t.Skip("tsql is not installed (Debian: freetds-bin)")
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, "tsql", "-H", "127.0.0.1", "-p", strconv.Itoa(port), "-U", user, "-P", password, "-D", database, "-o", "q")
 		cmd.Stdin = strings.NewReader("SELECT DB_NAME() + '/' + SUSER_SNAME()\ngo\n")

@@ -18,7 +18,7 @@ func testDemo(t *testing.T, m *machine) {
 	demo, log := m.start(t, binary, "demo", "--port", "0", "--http-port", "0", "--metrics-port", "0")
 	ready := regexp.MustCompile(`READY host=(\S+) port=(\d+) user=(\S+) password=(\S+) database=app1\n`)
 	var line []string
-	check(t, demo.AwaitReady(t.Context(), patience, func() bool {
+	check(t, demo.AwaitReady(t.Context(), hangTimeout, func() bool {
 		text, err := os.ReadFile(log)
 		check(t, err)
 		line = ready.FindStringSubmatch(string(text))
@@ -32,12 +32,12 @@ func testDemo(t *testing.T, m *machine) {
 	if got := c.number(t, "SELECT SUM(n) FROM t"); got != 42 {
 		t.Errorf("the sum is %d", got)
 	}
-	check(t, demo.End(syscall.SIGINT, patience)) // Wine turns it into Ctrl-C
+	check(t, demo.End(syscall.SIGINT, hangTimeout)) // Wine turns it into Ctrl-C
 	check(t, demo.Wait())
 }
 
 func testVerify(t *testing.T, m *machine) {
-	out := m.sluice(t, "verify", "--timeout", patience.String(), connectionString(startServer(t, sandbox.Options{})))
+	out := m.sluice(t, "verify", "--timeout", hangTimeout.String(), connectionString(startServer(t, sandbox.Options{})))
 	checkContains(t, out, " 0 failed", "Session pooling:     safe\n", "Transaction pooling: safe\n")
 }
 

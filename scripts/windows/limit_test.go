@@ -74,7 +74,7 @@ func testConnectionLimit(t *testing.T, m *machine) {
 		l.interrupt(t, func([]*client, func()) {
 			addr := l.server.Addr().String()
 			check(t, l.server.Crash())
-			testwait.Within(t, patience, "the server has no connections", func() bool { return l.server.Stats().Connections == 0 })
+			testwait.Within(t, hangTimeout, "the server has no connections", func() bool { return l.server.Stats().Connections == 0 })
 			check(t, l.server.Restart(addr))
 		}, failed)
 	})
@@ -96,7 +96,7 @@ func (l *load) interrupt(t *testing.T, end func(blockers []*client, cancel func(
 	for _, c := range blockers {
 		go func() { results <- c.try(ctx, "INSERT running VALUES (1); WAITFOR DELAY '01:00:00'") }()
 	}
-	testwait.Within(t, patience, "the requests run", func() bool { return l.observer.number(t, "SELECT COUNT(*) FROM running") == limit })
+	testwait.Within(t, hangTimeout, "the requests run", func() bool { return l.observer.number(t, "SELECT COUNT(*) FROM running") == limit })
 	awaitOrders := l.queueOrders(t)
 	end(blockers, cancel)
 	for range blockers {

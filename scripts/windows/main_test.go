@@ -14,9 +14,9 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// patience is a generous timeout that only turns a hang into a failure. Sluice's own
+// hangTimeout is a generous timeout that only turns a hang into a failure. Sluice's own
 // timeouts are set to it too.
-const patience = 3 * time.Minute
+const hangTimeout = 3 * time.Minute
 
 const (
 	version = "1.2.3"

@@ -61,7 +61,7 @@ func testServiceLifecycle(t *testing.T, m *machine) {
 		}
 		stopped <- err
 	}()
-	testwait.Within(t, patience, "the node drains", func() bool { return len(stopped) > 0 || containsMessage(s.log(t), "draining") })
+	testwait.Within(t, hangTimeout, "the node drains", func() bool { return len(stopped) > 0 || containsMessage(s.log(t), "draining") })
 	if len(stopped) > 0 {
 		t.Fatalf("service stop returned during a transaction: %v", <-stopped)
 	}
@@ -72,7 +72,7 @@ func testServiceLifecycle(t *testing.T, m *machine) {
 			t.Errorf("the log lacks the message %q", message)
 		}
 	}
-	testwait.Within(t, patience, "the server has no connections", func() bool { return s.server.Stats().Connections == 0 })
+	testwait.Within(t, hangTimeout, "the server has no connections", func() bool { return s.server.Stats().Connections == 0 })
 
 	s.control(t, "start")
 	checkContains(t, s.sluice(t, "service", "restart", "--name", s.name), "Draining", "Started")

@@ -52,7 +52,7 @@ func (m *machine) configuredSite(t *testing.T, name string) *site {
 }
 
 func startServer(t *testing.T, o sandbox.Options) *sandbox.Server {
-	o.Databases, o.LoginTimeout = []string{database}, patience
+	o.Databases, o.LoginTimeout = []string{database}, hangTimeout
 	o.Logins = map[string]sandbox.Login{user: {Password: password}}
 	server, err := sandbox.Start(o)
 	check(t, err)
@@ -69,7 +69,7 @@ func connectionString(server *sandbox.Server) string {
 // adapt edits the files that sluice init wrote: the node listens on loopback, and
 // no timeout expires on a slow machine.
 func (s *site) adapt(t *testing.T) {
-	long := patience.String()
+	long := hangTimeout.String()
 	s.set(t, rig.Settings{
 		"proxy.listen_addr": "127.0.0.1", "proxy.admin_addr": "127.0.0.1",
 		"proxy.listen_port": s.ports.TDS, "proxy.health_check_port": s.ports.Health, "proxy.metrics_port": s.ports.Metrics,
@@ -117,13 +117,13 @@ func (s *site) file(name string) string { return filepath.Join(s.native(s.dir), 
 // serve runs the node in the foreground until the test ends.
 func (s *site) serve(t *testing.T) {
 	p, _ := s.start(t, binary, "serve", "--config", s.dir+`\proxy.yaml`, "--buckets", s.dir+`\buckets.yaml`)
-	check(t, p.AwaitReady(t.Context(), patience, s.ready))
+	check(t, p.AwaitReady(t.Context(), hangTimeout, s.ready))
 }
 
 // admin runs a command that calls the node.
 func (s *site) admin(t *testing.T, args ...string) string {
 	t.Helper()
-	return s.sluice(t, append(args, "--dir", s.dir, "--timeout", patience.String())...)
+	return s.sluice(t, append(args, "--dir", s.dir, "--timeout", hangTimeout.String())...)
 }
 
 func (s *site) ready() bool {
@@ -134,7 +134,7 @@ func (s *site) ready() bool {
 // awaitMetric waits until a metric of the bucket has a value.
 func (s *site) awaitMetric(t *testing.T, name string, want int) {
 	t.Helper()
-	testwait.Within(t, patience, fmt.Sprint(name, " is ", want), func() bool {
+	testwait.Within(t, hangTimeout, fmt.Sprint(name, " is ", want), func() bool {
 		page, _ := get(s.ports.Metrics, "/metrics")
 		got, found := rig.ParseMetrics(page)[name+`{bucket_id="b"}`]
 		return found && got == float64(want)
@@ -142,7 +142,7 @@ func (s *site) awaitMetric(t *testing.T, name string, want int) {
 }
 
 func get(port int, path string) (page []byte, ok bool) {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: hangTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := client.Get("http://" + loopback(port) + path)
 	if err != nil {
 		return nil, false

@@ -67,21 +67,21 @@ func bootWine(t *testing.T) *wine {
 			t.Logf("Wine's log ends with:\n%s", shell.Tail())
 		}
 		for _, option := range []string{"--kill", "--wait"} {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), hangTimeout)
 			argv := w.command("wineserver", option)
 			if text, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 				t.Errorf("wineserver %s: %v\n%s", option, err, text)
 			}
 			cancel()
 		}
-		check(t, errors.Join(in.Close(), out.Close(), shell.End(syscall.SIGKILL, patience)))
+		check(t, errors.Join(in.Close(), out.Close(), shell.End(syscall.SIGKILL, hangTimeout)))
 	})
 	return w
 }
 
 // awaitBoot waits until the prefix can run Go programs.
 func (w *wine) awaitBoot(t *testing.T) {
-	check(t, w.shell.AwaitReady(t.Context(), 2*patience, func() bool {
+	check(t, w.shell.AwaitReady(t.Context(), 2*hangTimeout, func() bool {
 		_, err := os.Stat(w.native(`C:\booted`))
 		return err == nil
 	}))
@@ -122,7 +122,7 @@ func (w *wine) run(t *testing.T, program string, args ...string) (output string,
 
 // try is like run, but returns an error, for use outside the test's goroutine.
 func (w *wine) try(ctx context.Context, program string, args ...string) (output string, status int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*hangTimeout)
 	defer cancel()
 	// A pipe would stay open if Wine started a background process with it.
 	out, err := os.CreateTemp(w.dir, "output")
@@ -148,7 +148,7 @@ func (w *wine) start(t *testing.T, program string, args ...string) (p *rig.Proce
 	p, err := rig.StartProcess(program, log, append(w.command("wine", program), args...))
 	check(t, err)
 	t.Cleanup(func() {
-		check(t, p.End(syscall.SIGKILL, patience))
+		check(t, p.End(syscall.SIGKILL, hangTimeout))
 		logOnFailure(t, log)
 	})
 	return p, log

@@ -121,7 +121,7 @@ func (m *Mux) read() {
 	for {
 		h, err := ReadHeader(m.conn, &head)
 		if err == nil {
-			err = m.take(h)
+			err = m.receiveFrame(h)
 		}
 		if err != nil {
 			m.fail(err)
@@ -154,8 +154,8 @@ func ReadPacket(r io.Reader, h Header) ([]byte, error) {
 	return packet, nil
 }
 
-func (m *Mux) take(h Header) error {
-	if err := m.judge(h); err != nil { // validate first, so that an invalid frame allocates no buffer
+func (m *Mux) receiveFrame(h Header) error {
+	if err := m.validate(h); err != nil { // validate first, so that an invalid frame allocates no buffer
 		return err
 	}
 	var packet []byte
@@ -183,7 +183,7 @@ func (m *Mux) take(h Header) error {
 	return nil
 }
 
-func (m *Mux) judge(h Header) error {
+func (m *Mux) validate(h Header) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.Pass(m.side.Other(), h)

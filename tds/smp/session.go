@@ -17,12 +17,12 @@ type Session struct {
 	id  uint16
 
 	// Guarded by the mux's mu.
-	changed  sync.Cond
-	packets  [][]byte // received packets; the first may be partly consumed
-	finished bool     // the other side will send nothing more
-	closed   bool     // closed at this end
-	reading  deadline
-	writing  deadline
+	changed       sync.Cond
+	packets       [][]byte // received packets; the first may be partly consumed
+	finished      bool     // the other side will send nothing more
+	closed        bool     // closed at this end
+	readDeadline  deadline
+	writeDeadline deadline
 }
 
 // deadline is a time after which calls fail.
@@ -31,7 +31,7 @@ type deadline struct {
 	timer *time.Timer // wakes blocked calls
 }
 
-func (d *deadline) over() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
+func (d *deadline) expired() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
 // ID is the session's number.
 func (s *Session) ID() uint16 { return s.id }
@@ -42,7 +42,7 @@ func (s *Session) Read(b []byte) (int, error) {
 	m := s.mux
 	m.mu.Lock()
 	for len(s.packets) == 0 || len(b) == 0 {
-		err := s.over(&s.reading)
+		err := s.terminalError(&s.readDeadline)
 		if err == nil && s.finished {
 			err = io.EOF
 		}
@@ -52,8 +52,8 @@ func (s *Session) Read(b []byte) (int, error) {
 		}
 		s.changed.Wait()
 	}
-	if s.closed || s.reading.over() {
-		err := s.over(&s.reading)
+	if s.closed || s.readDeadline.expired() {
+		err := s.terminalError(&s.readDeadline)
 		m.mu.Unlock()
 		return 0, err
 	}
@@ -88,14 +88,14 @@ func (s *Session) acknowledge() {
 	}
 }
 
-// over returns why a call cannot go on. It is called with the mux's mu held.
-func (s *Session) over(d *deadline) error {
+// terminalError returns why a call cannot go on. It is called with the mux's mu held.
+func (s *Session) terminalError(d *deadline) error {
 	switch {
 	case s.closed:
 		return net.ErrClosed
 	case s.mux.err != nil:
 		return s.mux.err
-	case d.over():
+	case d.expired():
 		return os.ErrDeadlineExceeded
 	}
 	return nil
@@ -124,7 +124,7 @@ func (s *Session) send(packet []byte) error {
 	for {
 		m.mu.Lock()
 		for !m.state.Sendable(s.id, m.side) {
-			err := s.over(&s.writing)
+			err := s.terminalError(&s.writeDeadline)
 			if err == nil && s.finished {
 				err = io.ErrClosedPipe // nobody will open the window any more
 			}
@@ -147,7 +147,7 @@ func (s *Session) trySend(packet []byte) (sent bool, err error) {
 	m.sending.Lock()
 	defer m.sending.Unlock()
 	m.mu.Lock()
-	if err := s.over(&s.writing); err != nil {
+	if err := s.terminalError(&s.writeDeadline); err != nil {
 		m.mu.Unlock()
 		return false, err
 	}
@@ -176,7 +176,7 @@ func (s *Session) Close() error {
 	fin, due := m.state.Finish(s.id, m.side)
 	due = due && m.err == nil
 	s.closed, s.packets = true, nil
-	for _, d := range []*deadline{&s.reading, &s.writing} {
+	for _, d := range []*deadline{&s.readDeadline, &s.writeDeadline} {
 		if d.timer != nil {
 			d.timer.Stop()
 		}
@@ -203,11 +203,11 @@ func (s *Session) SetDeadline(t time.Time) error {
 }
 
 // SetReadDeadline makes reads fail after t, including reads that are already blocked.
-func (s *Session) SetReadDeadline(t time.Time) error { return s.set(&s.reading, t) }
+func (s *Session) SetReadDeadline(t time.Time) error { return s.set(&s.readDeadline, t) }
 
 // SetWriteDeadline limits how long writes wait for the window. Writing a frame
 // to the underlying connection is subject only to that connection's deadline.
-func (s *Session) SetWriteDeadline(t time.Time) error { return s.set(&s.writing, t) }
+func (s *Session) SetWriteDeadline(t time.Time) error { return s.set(&s.writeDeadline, t) }
 
 func (s *Session) set(d *deadline, t time.Time) error {
 	s.mux.mu.Lock()

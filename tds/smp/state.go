@@ -46,10 +46,10 @@ type session struct {
 
 // half is the state of one side of a session.
 type half struct {
-	seq    uint32 // sequence number of the last DATA frame
-	window uint32 // the largest seq that this side lets the other send
-	taken  uint32 // number of the peer's DATA frames consumed; only endpoints count them
-	fin    bool
+	seq      uint32 // sequence number of the last DATA frame
+	window   uint32 // the largest seq that this side lets the other send
+	consumed uint32 // number of the peer's DATA frames consumed; only endpoints count them
+	fin      bool
 }
 
 // Open is the number of sessions that are open.
@@ -65,16 +65,16 @@ func (s *State) Sessions() []uint16 {
 }
 
 // Has reports whether a session is open.
-func (s *State) Has(id uint16) bool { return s.of(id) != nil }
+func (s *State) Has(id uint16) bool { return s.sidesOf(id) != nil }
 
 // find returns a session's index, or the index at which to insert it.
 func (s *State) find(id uint16) (at int, ok bool) {
 	return slices.BinarySearchFunc(s.sessions, id, func(o session, id uint16) int { return cmp.Compare(o.id, id) })
 }
 
-// of returns both sides of a session, nil if it is not open. It is valid until the
+// sidesOf returns both sides of a session, nil if it is not open. It is valid until the
 // next session begins or ends.
-func (s *State) of(id uint16) *[2]half {
+func (s *State) sidesOf(id uint16) *[2]half {
 	if at, ok := s.find(id); ok {
 		return &s.sessions[at].sides
 	}
@@ -83,7 +83,7 @@ func (s *State) of(id uint16) *[2]half {
 
 // Finished reports whether a side has sent its FIN in a session, or the session is not open.
 func (s *State) Finished(id uint16, side Side) bool {
-	h := s.of(id)
+	h := s.sidesOf(id)
 	return h == nil || h[side].fin
 }
 
@@ -98,7 +98,7 @@ func after(a, b uint32) bool { return int32(a-b) > 0 }
 // frames are checked, a window never shrinks, and an ACK may arrive after the
 // session's end.
 func (s *State) Pass(from Side, h Header) error {
-	session := s.of(h.Session)
+	session := s.sidesOf(h.Session)
 	switch {
 	case h.Flag == Syn:
 		return s.syn(from, h)
@@ -163,7 +163,7 @@ func (s *State) Begin(id uint16) (Header, error) {
 
 // Sendable reports whether a side may send DATA now.
 func (s *State) Sendable(id uint16, side Side) bool {
-	h := s.of(id)
+	h := s.sidesOf(id)
 	return h != nil && !h[side].fin && !after(h[side].seq+1, h[side.Other()].window)
 }
 
@@ -175,12 +175,12 @@ func (s *State) Send(id uint16, side Side, n int) (Header, error) {
 // Take records that one of the peer's DATA frames was consumed. If due is true,
 // the caller must send ack.
 func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
-	h := s.of(id)
+	h := s.sidesOf(id)
 	if h == nil || h[side].fin {
 		return ack, false
 	}
-	h[side].taken++
-	if h[side].taken+Window-h[side].window <= ackAfter {
+	h[side].consumed++
+	if h[side].consumed+Window-h[side].window <= ackAfter {
 		return ack, false
 	}
 	ack, err := s.frame(id, side, Ack, 0)
@@ -189,8 +189,8 @@ func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 
 // Took is like Take, for a side that is about to send DATA, which announces the window without an ACK.
 func (s *State) Took(id uint16, side Side) {
-	if h := s.of(id); h != nil {
-		h[side].taken++
+	if h := s.sidesOf(id); h != nil {
+		h[side].consumed++
 	}
 }
 
@@ -206,9 +206,9 @@ func (s *State) Finish(id uint16, side Side) (Header, bool) {
 // frame builds a side's next frame, whose window reflects the frames that the side has consumed.
 func (s *State) frame(id uint16, side Side, f Flag, n int) (Header, error) {
 	h := Header{Flag: f, Session: id, Length: HeaderSize + n}
-	if session := s.of(id); session != nil {
+	if session := s.sidesOf(id); session != nil {
 		mine := &session[side]
-		h.Seq, h.Window = mine.seq, mine.taken+Window
+		h.Seq, h.Window = mine.seq, mine.consumed+Window
 		if f == Data {
 			h.Seq++
 		}

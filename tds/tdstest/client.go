@@ -162,9 +162,9 @@ func (c *Client) Read() (Response, error) {
 		return Response{}, err
 	}
 	r, err := ParseResponse(m, c.Version)
-	c.follow(r)
+	c.applyChanges(r)
 	if err == nil && c.Recovery != nil && c.Recovery.begun {
-		err = c.Recovery.hear(r)
+		err = c.Recovery.recordResponse(r)
 	}
 	return r, err
 }
@@ -177,8 +177,8 @@ func (c *Client) Query(text string) (Response, error) {
 	return c.Read()
 }
 
-// follow applies the changes that a response reports to the client's state.
-func (c *Client) follow(r Response) {
+// applyChanges applies the changes that a response reports to the client's state.
+func (c *Client) applyChanges(r Response) {
 	for _, t := range r.Tokens {
 		if t.Kind != tds.TokenEnvChange {
 			continue

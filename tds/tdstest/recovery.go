@@ -20,9 +20,9 @@ type Recovery struct {
 	Data tds.RecoveryData
 	Told int // number of SESSIONSTATE tokens received
 
-	begun bool
-	seq   map[byte]uint32 // sequence numbers of Data.Current's states
-	lost  map[byte]bool   // states that cannot be recovered
+	begun         bool
+	seq           map[byte]uint32 // sequence numbers of Data.Current's states
+	unrecoverable map[byte]bool   // states that cannot be recovered
 }
 
 // ErrNoRecovery means that a server did not acknowledge session recovery.
@@ -31,7 +31,7 @@ var ErrNoRecovery = errors.New("tdstest: no acknowledgement of session recovery"
 // Recoverable reports whether every state can be recovered. A driver checks this when it
 // finds the connection closed.
 func (m *Recovery) Recoverable() bool {
-	for _, lost := range m.lost {
+	for _, lost := range m.unrecoverable {
 		if lost {
 			return false
 		}
@@ -50,17 +50,17 @@ func (m *Recovery) feature() tds.Feature {
 
 // begin processes a login response.
 func (m *Recovery) begin(r Response) error {
-	states, err := promised(r)
+	states, err := acknowledgedStates(r)
 	if err != nil {
 		return err
 	}
 	if !m.begun { // otherwise the database, language and collation are already recorded
-		m.names(r, true)
+		m.recordEnvChanges(r, true)
 	}
-	m.lost = map[byte]bool{}
+	m.unrecoverable = map[byte]bool{}
 	if !m.begun || m.Java {
 		for _, s := range states {
-			m.Data.Initial.States = with(m.Data.Initial.States, s)
+			m.Data.Initial.States = withState(m.Data.Initial.States, s)
 		}
 	} else {
 		m.Data.Current.States, m.seq = states, nil
@@ -72,7 +72,7 @@ func (m *Recovery) begin(r Response) error {
 	return nil
 }
 
-func promised(r Response) ([]tds.SessionStateValue, error) {
+func acknowledgedStates(r Response) ([]tds.SessionStateValue, error) {
 	for _, t := range r.Tokens {
 		if t.Kind != tds.TokenFeatureExtAck {
 			continue
@@ -90,12 +90,12 @@ func promised(r Response) ([]tds.SessionStateValue, error) {
 	return nil, ErrNoRecovery
 }
 
-func with(states []tds.SessionStateValue, s tds.SessionStateValue) []tds.SessionStateValue {
+func withState(states []tds.SessionStateValue, s tds.SessionStateValue) []tds.SessionStateValue {
 	states = slices.DeleteFunc(slices.Clone(states), func(old tds.SessionStateValue) bool { return old.ID == s.ID })
 	return append(states, s)
 }
 
-func (m *Recovery) names(r Response, initial bool) {
+func (m *Recovery) recordEnvChanges(r Response, initial bool) {
 	to := &m.Data.Current
 	if initial {
 		to = &m.Data.Initial
@@ -111,14 +111,14 @@ func (m *Recovery) names(r Response, initial bool) {
 	}
 }
 
-// hear records the session changes in a response. It returns an error for
+// recordResponse records the session changes in a response. It returns an error for
 // anything that real drivers would mishandle.
-func (m *Recovery) hear(r Response) error {
+func (m *Recovery) recordResponse(r Response) error {
 	for i, t := range r.Tokens {
 		switch {
 		case t.Kind == tds.TokenEnvChange && len(t.Body) > 0 && tds.EnvType(t.Body[0]) == tds.EnvResetConnection:
 			m.Data.Current = tds.RecoveryRecord{}
-			m.seq, m.lost = map[byte]uint32{}, map[byte]bool{}
+			m.seq, m.unrecoverable = map[byte]uint32{}, map[byte]bool{}
 		case t.Kind == tds.TokenSessionState:
 			s, err := tds.DecodeSessionState(t.Body)
 			if err != nil {
@@ -127,16 +127,16 @@ func (m *Recovery) hear(r Response) error {
 			if i != len(r.Tokens)-2 {
 				return fmt.Errorf("tdstest: SESSIONSTATE is token %d of %d", i+1, len(r.Tokens))
 			}
-			if err := m.take(s); err != nil {
+			if err := m.recordState(s); err != nil {
 				return err
 			}
 		}
 	}
-	m.names(r, false)
+	m.recordEnvChanges(r, false)
 	return nil
 }
 
-func (m *Recovery) take(s tds.SessionState) error {
+func (m *Recovery) recordState(s tds.SessionState) error {
 	m.Told++
 	for _, v := range s.States {
 		if len(v.Value) >= 255 {
@@ -145,8 +145,8 @@ func (m *Recovery) take(s tds.SessionState) error {
 		if s.SeqNo <= m.seq[v.ID] {
 			return fmt.Errorf("tdstest: SESSIONSTATE %d after %d", s.SeqNo, m.seq[v.ID])
 		}
-		m.seq[v.ID], m.lost[v.ID] = s.SeqNo, !s.Recoverable
-		m.Data.Current.States = with(m.Data.Current.States, v)
+		m.seq[v.ID], m.unrecoverable[v.ID] = s.SeqNo, !s.Recoverable
+		m.Data.Current.States = withState(m.Data.Current.States, v)
 	}
 	return nil
 }

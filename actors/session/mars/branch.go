@@ -43,7 +43,7 @@ func (l *Lane) Admit(may bool) {
 	defer m.mu.Unlock()
 	if m.admits = may; may {
 		for _, s := range m.waiting {
-			m.try(s)
+			m.startBranchAttempt(s)
 		}
 	}
 }
@@ -55,8 +55,8 @@ func (l *Lane) Admits() bool {
 	return l.mars.admits
 }
 
-// try starts an attempt to run a complete queued request on a branch. mu must be held.
-func (m *Conn) try(s *stream) {
+// startBranchAttempt starts an attempt to run a complete queued request on a branch. mu must be held.
+func (m *Conn) startBranchAttempt(s *stream) {
 	if !m.admits || s.attempt != attemptNone || m.main.stream == nil || m.main.turn.over() || !m.hasCompleteRequest(s) {
 		return
 	}
@@ -74,7 +74,7 @@ func (m *Conn) tryAsWriter(s *stream) bool {
 		return false
 	}
 	s.triedAsWriter = true
-	m.try(s)
+	m.startBranchAttempt(s)
 	return s.attempt == attemptFirst
 }
 
@@ -87,8 +87,8 @@ func (l *Lane) BranchRan() (ran, wrote bool) {
 	m := l.mars
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ran, wrote = m.ran, m.wrote
-	m.ran, m.wrote = false, false
+	ran, wrote = m.branchRan, m.branchWrote
+	m.branchRan, m.branchWrote = false, false
 	return ran, wrote
 }
 

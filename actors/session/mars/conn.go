@@ -40,8 +40,8 @@ type Conn struct {
 	awake        bool   // parking was canceled, so the reader ignores one expired deadline
 	paused       bool   // the reader has stopped so that the client can be parked
 	contended    bool   // a stream has waited for another since the client was last parked
-	ran          bool   // a branch has completed a response since the last BranchRan
-	wrote        bool   // one of those branches was allowed to change rows
+	branchRan    bool   // a branch has completed a response since the last BranchRan
+	branchWrote  bool   // one of those branches was allowed to change rows
 	rowCount     uint16 // the row count that a branch recorded last
 	lost         Lost   // used only by the goroutine that serves the main lane
 	flushing     bool   // a goroutine is running sendAll

@@ -36,8 +36,8 @@ func (c *client) Refusal(tds.PacketType) []byte {
 	return tds.Done{Status: tds.DoneError}.Append(nil, tds.V74)
 }
 
-// framing returns a MARS connection that is past its login.
-func framing(conn net.Conn) (*Conn, *client) {
+// newFramedConn returns a MARS connection that is past its login.
+func newFramedConn(conn net.Conn) (*Conn, *client) {
 	c := &client{conn: conn}
 	m := New(conn, c, &Memory{Limit: 1 << 20}).mars
 	m.framed = true
@@ -48,7 +48,7 @@ func framing(conn net.Conn) (*Conn, *client) {
 // none is reading its connection.
 func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
-	m, _ := framing(conn)
+	m, _ := newFramedConn(conn)
 	m.mu.Lock()
 	m.reserve(1000)
 	m.receiving = true // simulates the state after a panic in the reader
@@ -75,7 +75,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 // A client that does not read cannot make the node queue unlimited control frames.
 func TestFramesWithoutDataAreBounded(t *testing.T) {
 	conn, other := tdstest.Pair(t)
-	m, _ := framing(conn)
+	m, _ := newFramedConn(conn)
 	m.flushing = true // simulates a blocked write to a client that does not read
 	var b []byte
 	for range 2 * maxControl {
@@ -101,7 +101,7 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 // Queued requests use bounded memory, however many a client sends.
 func TestRequestsThatWaitAreBounded(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
-	m, c := framing(conn)
+	m, c := newFramedConn(conn)
 	m.main.stream = new(stream) // this stream has the turn and keeps it
 	packet := make([]byte, tds.MaxPacketSize)
 	packet[0] = byte(tds.PacketSQLBatch)
@@ -131,7 +131,7 @@ func (panicking) Write([]byte) (int, error) { panic("write") }
 // A panic ends only its own session, and leaves locks as their holders expect them.
 func TestPanicsInFramesAreContained(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
-	m, _ := framing(panicking{conn})
+	m, _ := newFramedConn(panicking{conn})
 	if err := m.state.Pass(smp.Client, smp.Header{Flag: smp.Syn, Window: smp.Window}); err != nil {
 		t.Fatal(err)
 	}

@@ -149,10 +149,10 @@ func (m *Conn) handlePacket(s *stream, packet []byte) {
 	case s.lane != nil:
 		s.in = append(s.in, packet)
 	case tds.PacketType(packet[0]) == tds.PacketAttention:
-		m.consumed(s, packet)
+		m.advanceWindow(s, packet)
 		m.cancelQueued(s)
 	case s.refused:
-		m.consumed(s, packet)
+		m.advanceWindow(s, packet)
 		if eom {
 			m.sendRefusal(s)
 		}
@@ -164,7 +164,7 @@ func (m *Conn) handlePacket(s *stream, packet []byte) {
 		if m.queuedBytes() > maxQueuedBytes {
 			m.reject(s)
 		} else if eom {
-			m.try(s)
+			m.startBranchAttempt(s)
 		}
 	}
 }
@@ -195,16 +195,16 @@ func (m *Conn) limitBulkWait() {
 	time.AfterFunc(bulkRowsTimeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if l.stream == s && l.turn.owed.None() && !l.turn.reading {
+		if l.stream == s && l.turn.unanswered.None() && !l.turn.reading {
 			l.turn.awaitsBulkRows = false
 			m.passTurn(l)
 		}
 	})
 }
 
-// consumed advances the stream's receive window by one packet. The last packet of a
+// advanceWindow advances the stream's receive window by one packet. The last packet of a
 // message needs no ACK, because the response carries the new window.
-func (m *Conn) consumed(s *stream, packet []byte) {
+func (m *Conn) advanceWindow(s *stream, packet []byte) {
 	if tds.Status(packet[1])&tds.StatusEOM != 0 {
 		m.state.Took(s.id, smp.Server)
 		return
@@ -229,7 +229,7 @@ func (m *Conn) cancelQueued(s *stream) {
 func (m *Conn) drop(s *stream) (whole bool) {
 	m.dequeue(s)
 	for _, packet := range s.in {
-		m.consumed(s, packet)
+		m.advanceWindow(s, packet)
 		whole = tds.Status(packet[1])&tds.StatusEOM != 0
 	}
 	s.in = nil
@@ -307,7 +307,7 @@ func (m *Conn) handleFIN(s *stream) {
 		m.endStream(s)
 		return
 	}
-	if s.in = nil; l.turn.owed.None() && !l.turn.reading {
+	if s.in = nil; l.turn.unanswered.None() && !l.turn.reading {
 		l.turn.awaitsBulkRows = false
 		m.passTurn(l)
 		return

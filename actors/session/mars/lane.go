@@ -76,8 +76,8 @@ func (l *Lane) Read(b []byte) (int, error) {
 		case s != nil && len(s.in) > 0 && !l.served(s.in[0]):
 			l.part = s.in[0]
 			s.in = slices.Delete(s.in, 0, 1)
-			m.consumed(s, l.part)
-			l.turn.read(l.part)
+			m.advanceWindow(s, l.part)
+			l.turn.recordRequest(l.part)
 			if m.contended || !m.receiving && len(m.frames.Buffered()) > 0 {
 				m.listen()
 			}
@@ -200,9 +200,9 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 	s := l.stream
 	if s != nil {
 		l.answered = true
-		l.turn.wrote(packet, m.client.Version()) // record before sending, because the last packet lets the client send more
+		l.turn.recordResponse(packet, m.client.Version()) // record before sending, because the last packet lets the client send more
 		if tds.Status(packet[1])&tds.StatusEOM != 0 {
-			m.ran, m.wrote = m.ran || l.branch, m.wrote || l.writes
+			m.branchRan, m.branchWrote = m.branchRan || l.branch, m.branchWrote || l.writes
 		}
 	}
 	l.blocked = true

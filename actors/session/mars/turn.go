@@ -11,25 +11,25 @@ import (
 // turn tracks the requests and responses of one stream, to detect when its lane can
 // serve the next stream.
 type turn struct {
-	owed    packets.Unanswered
-	tail    [tds.MaxDone]byte // the last ntail bytes of the response so far
-	ntail   uint8
-	reading bool // a client message has been read only in part
+	unanswered packets.Unanswered
+	tail       [tds.MaxDone]byte // the last ntail bytes of the response so far
+	ntail      uint8
+	reading    bool // a client message has been read only in part
 	// awaitsBulkRows means that the request was an INSERT BULK. Its rows follow in the next
 	// message, and the server must receive nothing in between.
 	awaitsBulkRows bool
 }
 
-// read records a client packet that is about to be forwarded.
-func (t *turn) read(packet []byte) {
+// recordRequest records a client packet that is about to be forwarded.
+func (t *turn) recordRequest(packet []byte) {
 	typ, eom := tds.PacketType(packet[0]), tds.Status(packet[1])&tds.StatusEOM != 0
 	switch {
 	case typ == tds.PacketAttention:
-		if t.awaitsBulkRows = false; !t.owed.Attended() {
-			t.owed.Add(true)
+		if t.awaitsBulkRows = false; !t.unanswered.Attended() {
+			t.unanswered.Add(true)
 		}
 	case !t.reading:
-		t.owed.Add(false)
+		t.unanswered.Add(false)
 		payload := packet[tds.HeaderSize:]
 		setSingleRequest(typ, payload)
 		t.awaitsBulkRows = typ == tds.PacketSQLBatch && isInsertBulk(payload)
@@ -37,20 +37,20 @@ func (t *turn) read(packet []byte) {
 	t.reading = !eom
 }
 
-// wrote records a response packet.
-func (t *turn) wrote(packet []byte, v tds.Version) {
+// recordResponse records a response packet.
+func (t *turn) recordResponse(packet []byte, v tds.Version) {
 	t.ntail = uint8(packets.KeepLast(t.tail[:], int(t.ntail), packet[tds.HeaderSize:]))
 	if tds.Status(packet[1])&tds.StatusEOM == 0 {
 		return
 	}
 	d, ok := tds.FinalDone(t.tail[:t.ntail], v)
-	t.owed.Answered(ok && d.Status&tds.DoneAttention != 0 && t.owed.Attention())
+	t.unanswered.Answered(ok && d.Status&tds.DoneAttention != 0 && t.unanswered.Attention())
 	t.awaitsBulkRows = t.awaitsBulkRows && ok && d.Status&(tds.DoneError|tds.DoneServerError) == 0
 	t.ntail = 0
 }
 
 // over reports whether the stream no longer needs the server connection.
-func (t *turn) over() bool { return t.owed.None() && !t.reading && !t.awaitsBulkRows }
+func (t *turn) over() bool { return t.unanswered.None() && !t.reading && !t.awaitsBulkRows }
 
 // setSingleRequest sets OutstandingRequestCount to 1 in a request's transaction descriptor
 // header (MS-TDS 2.2.5.3.2), because the server sees one request at a time.

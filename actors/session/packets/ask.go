@@ -61,10 +61,10 @@ type ask struct {
 	by     Asker
 }
 
-// raw sends the message on the socket, and returns true if it could not send all of it. The runtime's
+// sendRaw sends the message on the socket, and returns true if it could not send all of it. The runtime's
 // poller is already armed, so it will report any data that arrives later. look must have room for one
 // byte.
-func (a *ask) raw(fd uintptr, look []byte) (over bool, err error) {
+func (a *ask) sendRaw(fd uintptr, look []byte) (over bool, err error) {
 	if a.silent {
 		if _, no := rawio.ReadFD(fd, look); no != syscall.EAGAIN {
 			return true, ErrNotSilent

@@ -205,7 +205,7 @@ var reads = sync.Pool{New: func() any {
 // readable.
 func (o *readOp) readRaw(fd uintptr) bool {
 	if len(o.ask.rest) > 0 {
-		over, err := o.ask.raw(fd, o.head[:1])
+		over, err := o.ask.sendRaw(fd, o.head[:1])
 		o.err = err
 		return over
 	}

@@ -50,7 +50,7 @@ const EnoughResets = 100
 
 const (
 	maxApplications = 1024
-	leastIdle       = time.Second
+	defaultMinIdle  = time.Second
 )
 
 // HabitOf returns an application's habit, or nil if the application cannot be tracked.
@@ -132,7 +132,7 @@ func (c *Clients) Empty() bool {
 func (c *Clients) Reclaim(now time.Time) (found bool) {
 	var longest Client
 	var since time.Time
-	least := cmp.Or(c.Least, leastIdle)
+	least := cmp.Or(c.Least, defaultMinIdle)
 	c.mu.Lock()
 	for client, i := range c.kept {
 		if d, known := i.habit.idleThreshold(least); known && now.Sub(i.since) > d && (longest == nil || i.since.Before(since)) {

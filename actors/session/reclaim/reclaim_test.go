@@ -50,10 +50,10 @@ func TestManyApplications(t *testing.T) {
 	}
 }
 
-// gives records each call of GiveWay.
-type gives struct{ since []time.Time }
+// recordingClient records each call of GiveWay.
+type recordingClient struct{ since []time.Time }
 
-func (g *gives) GiveWay(since time.Time) { g.since = append(g.since, since) }
+func (g *recordingClient) GiveWay(since time.Time) { g.since = append(g.since, since) }
 
 // The longest-idle client is reclaimed first. No client is reclaimed before its threshold, or after it
 // has become active again.
@@ -63,7 +63,7 @@ func TestReclaim(t *testing.T) {
 	for range EnoughResets {
 		h.Note(0, true)
 	}
-	var old, older, young, back gives
+	var old, older, young, back recordingClient
 	c.Add(&old, h, now.Add(-2*time.Second))
 	c.Add(&older, h, now.Add(-3*time.Second))
 	c.Add(&young, h, now)

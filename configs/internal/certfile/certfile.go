@@ -13,9 +13,9 @@ import (
 // IsPEM reports whether data has the beginning of a PEM block.
 func IsPEM(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN ")) }
 
-// binary returns data, decoded if it is Base64 without PEM's header lines, as Azure Key Vault
+// decodeIfBase64 returns data, decoded if it is Base64 without PEM's header lines, as Azure Key Vault
 // delivers certificates.
-func binary(data []byte) []byte {
+func decodeIfBase64(data []byte) []byte {
 	if der, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(data)); err == nil {
 		return der
 	}
@@ -26,7 +26,7 @@ func binary(data []byte) []byte {
 // [x509.CertPool.AppendCertsFromPEM], it skips those that it cannot parse.
 func Certificates(data []byte) (all []*x509.Certificate) {
 	if !IsPEM(data) {
-		return fromDER(binary(data))
+		return fromDER(decodeIfBase64(data))
 	}
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		// Active Directory Certificate Services labels PKCS #7 as CERTIFICATE too.

@@ -40,7 +40,7 @@ var (
 
 // IsPFX reports whether data begins like a PKCS #12 file: a sequence with the version 3.
 func IsPFX(data []byte) bool {
-	data = binary(data)
+	data = decodeIfBase64(data)
 	if len(data) < 2 || data[0] != 0x30 {
 		return false
 	}
@@ -57,7 +57,7 @@ func DecodePFX(data []byte, password string) (tls.Certificate, error) {
 	if len(data) > maxPFXSize {
 		return none, errSize
 	}
-	data = binary(data)
+	data = decodeIfBase64(data)
 	var file asn1.RawValue // without any padding that follows it
 	switch _, err := asn1.Unmarshal(data, &file); {
 	case bytes.HasPrefix(data, []byte{0x30, 0x80}):

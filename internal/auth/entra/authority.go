@@ -21,21 +21,21 @@ type authorities struct {
 }
 
 type authority struct {
-	turn chan struct{} // semaphore that guards the other fields
+	sem chan struct{} // semaphore that guards the other fields
 
 	server string
 	info   []byte
 	at     time.Time
 }
 
-// of returns the body of a server's FEDAUTHINFO. One client at a time asks the server, and a failure
+// infoFor returns the body of a server's FEDAUTHINFO. One client at a time asks the server, and a failure
 // affects only that client, whose login may be the cause.
-func (as *authorities) of(ctx context.Context, to credential.Destination, workflow byte) ([]byte, error) {
-	v, _ := as.byBucket.LoadOrStore(to.Bucket, &authority{turn: make(chan struct{}, 1)})
+func (as *authorities) infoFor(ctx context.Context, to credential.Destination, workflow byte) ([]byte, error) {
+	v, _ := as.byBucket.LoadOrStore(to.Bucket, &authority{sem: make(chan struct{}, 1)})
 	a := v.(*authority)
 	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
+	case a.sem <- struct{}{}:
+		defer func() { <-a.sem }()
 	case <-ctx.Done():
 		return nil, &credential.Error{Kind: credential.Unavailable, Text: "the server has not named its Entra ID tenant yet"}
 	}

@@ -54,7 +54,7 @@ func identify(raw []byte, sum [sha256.Size]byte) (id credential.Identity, expire
 		if list := c.list(name); list != nil {
 			value, _ = json.Marshal(list) // marshaling strings cannot fail
 		}
-		hash.Write(appendCounted(nil, value))
+		hash.Write(appendLengthPrefixed(nil, value))
 	}
 	id.Key = "entra " + hex.EncodeToString(hash.Sum(nil))
 	return id, expires

@@ -78,11 +78,11 @@ func (a *Authenticator) askForToken(ctx context.Context, c *credential.Client, w
 	if err != nil {
 		return nil, err
 	}
-	info, err := a.authorities.of(ctx, to, workflow[0])
+	info, err := a.authorities.infoFor(ctx, to, workflow[0])
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Send(appendCounted([]byte{byte(tds.TokenFedAuthInfo)}, info)); err != nil {
+	if err := c.Send(appendLengthPrefixed([]byte{byte(tds.TokenFedAuthInfo)}, info)); err != nil {
 		return nil, err
 	}
 	message, err := c.Receive(tds.PacketFedAuthToken, maxToken, signInTimeout)

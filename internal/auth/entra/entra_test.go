@@ -112,18 +112,18 @@ func authenticate(a *Authenticator, feature, input []byte) (*credential.Login, e
 }
 
 func inLogin(token string) []byte {
-	return appendCounted([]byte{librarySecurityToken << 1}, wide(token))
+	return appendLengthPrefixed([]byte{librarySecurityToken << 1}, wide(token))
 }
 
 func TestAuthorityIsCachedForEachServer(t *testing.T) {
 	var as authorities
 	failing := credential.Destination{Bucket: "b", Server: "one", Probe: func(context.Context, credential.Credential) error { return errMalformed }}
-	if _, err := as.of(t.Context(), failing, 1); err == nil {
+	if _, err := as.infoFor(t.Context(), failing, 1); err == nil {
 		t.Error("a failed probe has succeeded")
 	}
 	probes := 0
 	for _, server := range []string{"one", "one", "two", "two"} {
-		if info, err := as.of(t.Context(), challenging(server, &probes), 1); err != nil || string(info) != server {
+		if info, err := as.infoFor(t.Context(), challenging(server, &probes), 1); err != nil || string(info) != server {
 			t.Errorf("got %q, %v from %s", info, err, server)
 		}
 	}
@@ -171,7 +171,7 @@ func TestOversizedTokenIsRejected(t *testing.T) {
 }
 
 func inMessage(token string) []byte {
-	return tds.AppendMessage(nil, tds.PacketFedAuthToken, 0, 0, tds.DefaultPacketSize, appendCounted(nil, appendCounted(nil, wide(token))))
+	return tds.AppendMessage(nil, tds.PacketFedAuthToken, 0, 0, tds.DefaultPacketSize, appendLengthPrefixed(nil, appendLengthPrefixed(nil, wide(token))))
 }
 
 func FuzzAuthenticate(f *testing.F) {

@@ -22,8 +22,8 @@ const nonceSize = 32
 
 var errMalformed error = &credential.Error{Kind: credential.Rejected, Text: "the driver sent an empty, oversized or malformed access token"}
 
-// cutCounted splits b after its first value, which has a 32-bit length prefix.
-func cutCounted(b []byte) (value, rest []byte, ok bool) {
+// cutLengthPrefixed splits b after its first value, which has a 32-bit length prefix.
+func cutLengthPrefixed(b []byte) (value, rest []byte, ok bool) {
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, false
 	}
@@ -31,14 +31,14 @@ func cutCounted(b []byte) (value, rest []byte, ok bool) {
 	return b[4:end], b[end:], true
 }
 
-func appendCounted(dst, value []byte) []byte {
+func appendLengthPrefixed(dst, value []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(dst, uint32(len(value))), value...)
 }
 
 // decodeToken returns the token in data, which may end with a nonce. The node sends no nonce, and
 // ignores the client's.
 func decodeToken(data []byte) ([]byte, error) {
-	raw, rest, ok := cutCounted(data)
+	raw, rest, ok := cutLengthPrefixed(data)
 	if !ok || len(raw) == 0 || len(raw) > maxToken || len(rest) != 0 && len(rest) != nonceSize {
 		return nil, errMalformed
 	}
@@ -47,7 +47,7 @@ func decodeToken(data []byte) ([]byte, error) {
 
 // decodeTokenMessage returns the data of a Federated Authentication Token message (MS-TDS 2.2.6.3).
 func decodeTokenMessage(payload []byte) ([]byte, error) {
-	data, rest, ok := cutCounted(payload)
+	data, rest, ok := cutLengthPrefixed(payload)
 	if !ok || len(rest) != 0 {
 		return nil, errMalformed
 	}

@@ -209,7 +209,7 @@ func TestFailuresNameCauseAndRemedy(t *testing.T) {
 				if p := r.auth.Account.Problem(); !strings.Contains(p, "MSSQLSvc/"+c.host) || strings.Contains(p, "alice") {
 					t.Errorf("the problem is %q", p)
 				}
-				advance(problemLasts)
+				advance(problemRetention)
 				if r.auth.Account.Problem() != "" {
 					t.Error("the problem is reported for too long")
 				}
@@ -307,7 +307,7 @@ func TestServerMustProveItself(t *testing.T) {
 		wantCause(t, x.Accepted(nil), ServerUnproven)
 
 		r.Change("sql1", (*account).ChangePassword) // invalidates the cached ticket
-		advance(confirmWithin + time.Second)
+		advance(confirmTimeout + time.Second)
 		r.wantUser(c, "sql1", "alice")
 
 		_, err := c.Begin(t.Context(), credential.Server{Host: "sql1", Port: 1433, TLS: encrypted.TLS}, &tds.Login7{})

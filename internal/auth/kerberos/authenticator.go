@@ -49,7 +49,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		}
 	}
 	if err != nil {
-		return nil, forLogin(err)
+		return nil, toCredentialError(err)
 	}
 	// go-mssqldb hangs if the token is part of the login response. No driver replies to the token.
 	if reply != nil {
@@ -75,7 +75,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 // decline returns nil if the login is to be relayed.
 func (a *Authenticator) decline(ctx context.Context, l *tds.Login7, why error) error {
 	if err := a.diagnose(ctx, l, why); err != nil {
-		return forLogin(err)
+		return toCredentialError(err)
 	}
 	hint := why.Error()
 	if CauseOf(why) == NotKerberos {

@@ -15,17 +15,17 @@ const (
 	retryAfter = time.Second
 	// retryKeyAfter applies to a rejected key instead, because each attempt counts toward a lockout.
 	retryKeyAfter = 5 * time.Minute
-	// confirmWithin is how long a ticket stays in use although no server has confirmed it. A server
+	// confirmTimeout is how long a ticket stays in use although no server has confirmed it. A server
 	// cannot decrypt a ticket that predates a change of its account.
-	confirmWithin = 15 * time.Second
+	confirmTimeout = 15 * time.Second
 )
 
 // cachedTicket is one ticket and the request for it. Concurrent callers share a request, which
 // runs on the goroutine of one of them.
 type cachedTicket struct {
-	granting    bool                      // true for a ticket-granting ticket
-	unconfirmed atomic.Pointer[time.Time] // first use of the ticket since a server last confirmed it
-	turn        chan struct{}             // semaphore that guards the fields below
+	isTGT            bool                      // true for a ticket-granting ticket
+	unconfirmedSince atomic.Pointer[time.Time] // first use of the ticket since a server last confirmed it
+	sem              chan struct{}             // semaphore that guards the fields below
 
 	ticket    *ticket
 	obtained  time.Time
@@ -35,15 +35,15 @@ type cachedTicket struct {
 }
 
 func newCachedTicket(granting bool) *cachedTicket {
-	return &cachedTicket{granting: granting, turn: make(chan struct{}, 1)}
+	return &cachedTicket{isTGT: granting, sem: make(chan struct{}, 1)}
 }
 
 // get returns the ticket if it is younger than maxAge, and otherwise calls request, which presents
 // the ticket of user, if any. A refusal is shared only with callers that have the same ticket.
 func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.sem <- struct{}{}:
+		defer func() { <-c.sem }()
 	case <-ctx.Done():
 		return nil, fail(KDCUnreachable, "the KDC did not answer in time; check the domain controllers and kerberos.kdcs")
 	}
@@ -57,9 +57,9 @@ func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Durati
 	switch now := time.Now(); {
 	case err == nil:
 		c.ticket, c.obtained = t, now
-		c.unconfirmed.Store(nil)
+		c.unconfirmedSince.Store(nil)
 	case errors.Is(ctx.Err(), context.Canceled): // the next caller tries again
-	case c.granting && CauseOf(err) == OutdatedKeytab:
+	case c.isTGT && CauseOf(err) == OutdatedKeytab:
 		c.err, c.retryAt = err, now.Add(retryKeyAfter)
 	default:
 		c.err, c.retryAt, c.failedFor = err, now.Add(retryAfter), user
@@ -68,7 +68,7 @@ func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Durati
 }
 
 func (c *cachedTicket) usable(now time.Time, maxAge time.Duration) bool {
-	if since := c.unconfirmed.Load(); c.ticket == nil || since != nil && now.Sub(*since) > confirmWithin {
+	if since := c.unconfirmedSince.Load(); c.ticket == nil || since != nil && now.Sub(*since) > confirmTimeout {
 		return false
 	}
 	return now.Sub(c.obtained) < maxAge && now.Before(credential.RetireAt(c.obtained, c.ticket.expires))

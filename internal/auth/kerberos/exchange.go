@@ -115,7 +115,7 @@ func logInWith(ctx context.Context, to *kdcs, k *Keytab, key types.EncryptionKey
 	if _, err := k.decrypt(rep.EncPart, keyusage.AS_REP_ENCPART, rep.DecryptedEncPart.Unmarshal); err != nil {
 		return nil, outdatedKeytab(k)
 	}
-	return issued(&rep.KDCRepFields, &body, k.account)
+	return ticketFromReply(&rep.KDCRepFields, &body, k.account)
 }
 
 // requestTicket obtains a ticket for spn (RFC 4120 3.3). With a user, it is a constrained delegation
@@ -167,7 +167,7 @@ func parseTicketReply(raw []byte, sessionKey types.EncryptionKey, request *messa
 	if err := decrypt(rep.EncPart, sessionKey, keyusage.TGS_REP_ENCPART_SESSION_KEY, rep.DecryptedEncPart.Unmarshal); err != nil {
 		return nil, err
 	}
-	return issued(&rep.KDCRepFields, request, client)
+	return ticketFromReply(&rep.KDCRepFields, request, client)
 }
 
 func signRequest(tgt *ticket, body *messages.KDCReqBody, stamp time.Time) ([]byte, error) {
@@ -203,8 +203,8 @@ func (t *ticket) apReq(sum types.Checksum, stamp time.Time, usage uint32, option
 	return req.Marshal()
 }
 
-// issued returns the ticket of a decrypted reply, if it is the one that was requested.
-func issued(rep *messages.KDCRepFields, request *messages.KDCReqBody, client principal) (*ticket, error) {
+// ticketFromReply returns the ticket of a decrypted reply, if it is the one that was requested.
+func ticketFromReply(rep *messages.KDCRepFields, request *messages.KDCReqBody, client principal) (*ticket, error) {
 	part := &rep.DecryptedEncPart
 	t := &ticket{principal{rep.CName, rep.CRealm}, encryptedOnly(rep.Ticket), part.Key, part.EndTime}
 	switch {

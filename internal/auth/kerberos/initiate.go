@@ -50,7 +50,7 @@ func (i initiator) Format(f fmt.State, _ rune) {
 func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login7) (credential.Exchange, error) {
 	// Login-only TLS protects one packet, which is smaller than many tickets.
 	if !to.Encrypted {
-		return nil, forLogin(fail(Unencrypted, "a Kerberos login needs an encrypted server connection; set backend_tls.mode to required or verify-full"))
+		return nil, toCredentialError(fail(Unencrypted, "a Kerberos login needs an encrypted server connection; set backend_tls.mode to required or verify-full"))
 	}
 	ctx, cancel := withKDCTimeout(ctx)
 	defer cancel()
@@ -65,18 +65,18 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 		return t, err
 	})
 	if err != nil {
-		return nil, forLogin(err)
+		return nil, toCredentialError(err)
 	}
 	p.approved.Store(true)
 	stamp := i.account.stamp()
 	sum := gssChecksum(uniqueBinding(to.TLS), gssMutual|gssReplay|gssSequence)
 	req, err := t.apReq(sum, stamp, keyusage.AP_REQ_AUTHENTICATOR, bits(flags.APOptionMutualRequired))
 	if err != nil {
-		return nil, forLogin(fail(KDCFailure, "the ticket for %s is unusable: %v", spn, err))
+		return nil, toCredentialError(fail(KDCFailure, "the ticket for %s is unusable: %v", spn, err))
 	}
 	l.OptionFlags2 |= tds.LoginIntegratedSecurity
 	l.UserName, l.Password, l.SSPI = "", "", initialToken(req)
-	cached.unconfirmed.CompareAndSwap(nil, &stamp)
+	cached.unconfirmedSince.CompareAndSwap(nil, &stamp)
 	return &serverProof{spn: spn, sessionKey: t.sessionKey, stamp: stamp, cached: cached}, nil
 }
 
@@ -91,10 +91,10 @@ type serverProof struct {
 
 func (p *serverProof) Challenge(_ tds.Token, body []byte) ([]byte, error) {
 	if err := p.verify(body); err != nil {
-		return nil, forLogin(err)
+		return nil, toCredentialError(err)
 	}
 	p.proven = true
-	p.cached.unconfirmed.Store(nil)
+	p.cached.unconfirmedSince.Store(nil)
 	return nil, nil
 }
 
@@ -112,25 +112,25 @@ func (p *serverProof) verify(token []byte) error {
 	if !ok || id != idAPRep || decode(rep.Unmarshal, message) != nil ||
 		decrypt(rep.EncPart, p.sessionKey, keyusage.AP_REP_ENCPART, part.Unmarshal) != nil ||
 		part.CTime.Unix() != p.stamp.Unix() || part.Cusec != p.stamp.Nanosecond()/1000 {
-		return p.unproven()
+		return p.unprovenError()
 	}
 	return nil
 }
 
 func (p *serverProof) Accepted([]tds.Feature) error {
 	if !p.proven {
-		return forLogin(p.unproven())
+		return toCredentialError(p.unprovenError())
 	}
 	return nil
 }
 
-func (p *serverProof) unproven() error {
+func (p *serverProof) unprovenError() error {
 	return fail(ServerUnproven, "the server did not prove that it is %s; check the host, and that the SPN is registered on SQL Server's service account", p.spn)
 }
 
-// forLogin classifies an Error for the pooling code. Only faults of the user's own account or token
+// toCredentialError classifies an Error for the pooling code. Only faults of the user's own account or token
 // count as failed logins.
-func forLogin(err error) error {
+func toCredentialError(err error) error {
 	kind := credential.Unavailable
 	switch CauseOf(err) {
 	case Disabled, Sensitive, InvalidToken, Replay, WrongBinding:

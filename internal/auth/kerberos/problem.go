@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// problemLasts is how long a failure is reported if nothing asks for that ticket again.
-const problemLasts = 5 * time.Minute
+// problemRetention is how long a failure is reported if nothing asks for that ticket again.
+const problemRetention = 5 * time.Minute
 
 // lastProblem is the latest failure to obtain a ticket that was not the user's fault.
 type lastProblem struct{ atomic.Pointer[problem] }
@@ -43,7 +43,7 @@ func (l *lastProblem) renew() {
 func (a *Account) Problem() string {
 	s := a.settings.Load()
 	p := s.problem.Load()
-	if p == nil || time.Since(p.at) >= problemLasts {
+	if p == nil || time.Since(p.at) >= problemRetention {
 		return ""
 	}
 	return fmt.Sprintf("%s got no ticket for %s (%s); run sluice check --connect", s.Keytab, p.spn, strings.ReplaceAll(string(p.cause), "_", " "))

@@ -60,16 +60,16 @@ func (o *Overhead) add(other Overhead) {
 type overhead struct {
 	sum        Overhead // RoundTrip and PeakBusy are not set here
 	recent     [32]time.Duration
-	answered   int
+	completed  int
 	roundTrips float64 // seconds: the sum of one estimate for each answered request
 	busy       gauge
 	busySince  time.Time // when sum.BusySeconds was last updated
 }
 
 func (o *overhead) count(c Cost) {
-	o.recent[o.answered%len(o.recent)] = c.Took
-	o.answered++
-	o.roundTrips += slices.Min(o.recent[:min(o.answered, len(o.recent))]).Seconds()
+	o.recent[o.completed%len(o.recent)] = c.Took
+	o.completed++
+	o.roundTrips += slices.Min(o.recent[:min(o.completed, len(o.recent))]).Seconds()
 	o.sum.Checkouts += int64(oneIf(c.Checkout))
 	o.sum.Setups += int64(oneIf(c.Checkout && c.Setup))
 	o.sum.Queries += int64(c.Queries)
@@ -86,6 +86,6 @@ func (o *overhead) addBusy(n int) {
 func (o *overhead) snapshot() Overhead {
 	o.addBusy(0)
 	s := o.sum
-	s.PeakBusy, s.RoundTrip = o.busy.peak, time.Duration(o.roundTrips/float64(max(o.answered, 1))*float64(time.Second))
+	s.PeakBusy, s.RoundTrip = o.busy.peak, time.Duration(o.roundTrips/float64(max(o.completed, 1))*float64(time.Second))
 	return s
 }

@@ -11,7 +11,7 @@ var viewDefinition = regexp.MustCompile(`HAS_PERMS_BY_NAME\([^()]*'VIEW DEFINITI
 
 // asBabelfish makes the emulator respond as Babelfish 4.3 does: ALTER keeps an object's date, and
 // no login has VIEW DEFINITION on a database.
-func asBabelfish(ask asker) asker {
+func asBabelfish(ask queryFunc) queryFunc {
 	r := strings.NewReplacer("SERVERPROPERTY(N'Babelfish')", "1", "o.modify_date", "CAST('2000-01-01' AS datetime)")
 	return func(q request) ([]string, error) {
 		q.text = r.Replace(viewDefinition.ReplaceAllString(q.text, "0"))
@@ -51,7 +51,7 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 		return owner(request{q.kind, viewDefinition.ReplaceAllString(q.text, "0")})
 	}
 	for name, c := range map[string]struct {
-		ask  asker
+		ask  queryFunc
 		want bool
 	}{
 		"owner":                  {asBabelfish(owner), true},
@@ -61,7 +61,7 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 		if d, err := check(c.ask, "db", nil, true); err != nil || d.permitted != c.want {
 			t.Errorf("%s: %+v, %v", name, d, err)
 		}
-		if rows, err := c.ask(completeQuery("db")); err != nil || (fmt.Sprint(rows) == "[l1]") != c.want {
+		if rows, err := c.ask(fullVisibilityQuery("db")); err != nil || (fmt.Sprint(rows) == "[l1]") != c.want {
 			t.Errorf("%s: complete: %q, %v", name, rows, err)
 		}
 	}

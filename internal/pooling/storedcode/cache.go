@@ -37,7 +37,7 @@ type partition struct {
 	mu       sync.Mutex // also guards the library, where it is called "the lock"
 	cache    *Cache
 	lru      list.List           // holds *slot, most recently used first
-	harmless []*statement.Module // interned summaries, shared by all entries with an equal one
+	interned []*statement.Module // interned summaries, shared by all entries with an equal one
 	oldest   atomic.Uint64       // last use of the next value to evict; 0: there is none
 }
 
@@ -170,20 +170,20 @@ func (c *Cache) leastRecent(except []*partition) (found *partition) {
 	return found
 }
 
-// maxHarmless bounds the shared summaries, which differ in a few effect bits only.
-const maxHarmless = 64
+// maxInterned bounds the shared summaries, which differ in a few effect bits only.
+const maxInterned = 64
 
 // intern returns a summary equal to m, and the bytes that keeping it adds.
 func (p *partition) intern(m *statement.Module) (_ *statement.Module, size int) {
 	if !m.Harmless() {
 		return m, m.Size()
 	}
-	if i := slices.IndexFunc(p.harmless, m.Same); i >= 0 {
-		return p.harmless[i], 0
+	if i := slices.IndexFunc(p.interned, m.Same); i >= 0 {
+		return p.interned[i], 0
 	}
-	if len(p.harmless) == maxHarmless {
+	if len(p.interned) == maxInterned {
 		return m, m.Size()
 	}
-	p.harmless = append(p.harmless, m)
+	p.interned = append(p.interned, m)
 	return m, 0
 }

@@ -23,7 +23,7 @@ func TestEviction(t *testing.T) {
 			hot.expect("EXEC hot", "open_key")
 			r.between("bytes", cache.Bytes(), 1, cache.MaxBytes)
 		}
-		pass(0)
+		advanceTime(0)
 		r.equal("queries for the code in use", r.count("definitions", "db"), 1)
 		if c := held[0].view.current.Load(); c.entries != nil || c.databases != nil || held[0].Names() != nil {
 			r.t.Error("an evicted catalog still holds memory")
@@ -79,7 +79,7 @@ func TestKeys(t *testing.T) {
 	simulate(t, func(r *rig) {
 		k, name := r.app("db"), statement.ObjectName{Name: utf16Of("p")}
 		k.expect("EXEC p", "")
-		pass(0)
+		advanceTime(0)
 		r.equal("allocations for a cached procedure", testing.AllocsPerRun(10, func() {
 			k.Begin(r.lib, k.place, k.login)
 			k.Procedure(name)

@@ -72,7 +72,7 @@ func (k *Client) Summary(c Call) (m *statement.Module, hidden bool) {
 
 // Defined announces that a call has turned out to run DDL.
 func (k *Client) Defined(c Call) {
-	c.view.lib.ChangedByClient(c.view.other(c.Ref.Database).place.Database)
+	c.view.lib.ChangedByClient(c.view.forDatabase(c.Ref.Database).place.Database)
 }
 
 func objectName(ref statement.Reference) statement.ObjectName {

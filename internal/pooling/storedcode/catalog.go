@@ -23,16 +23,16 @@ type catalog struct {
 	key catalogKey
 
 	// These fields are written under the lock, and read by requests without it.
-	names     atomic.Pointer[names] // nil until the first check has succeeded
-	version   atomic.Uint64         // changes when entries are dropped or names change
-	changedAt atomic.Uint64         // the last change event that affects the catalog
-	covered   atomic.Uint64         // the last event before the latest successful check began
-	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
-	overdue   atomic.Bool           // like expired, but so recent that requests which cannot wait use the entries
-	searchDue atomic.Bool           // the code has changed since the last successful search began
-	expecting atomic.Bool           // one of its databases is unavailable, and may return at any moment
-	searching atomic.Bool           // requests wait for the search
-	used      atomic.Bool           // used since the last routine check; never set on an evicted catalog
+	names           atomic.Pointer[names] // nil until the first check has succeeded
+	version         atomic.Uint64         // changes when entries are dropped or names change
+	changedAt       atomic.Uint64         // the last change event that affects the catalog
+	checkedEvent    atomic.Uint64         // the last event before the latest successful check began
+	expired         atomic.Bool           // routine checks had stopped, and none has been attempted since
+	overdue         atomic.Bool           // like expired, but so recent that requests which cannot wait use the entries
+	searchDue       atomic.Bool           // the code has changed since the last successful search began
+	expectsDatabase atomic.Bool           // one of its databases is unavailable, and may return at any moment
+	searching       atomic.Bool           // requests wait for the search
+	used            atomic.Bool           // used since the last routine check; never set on an evicted catalog
 
 	// The rest is guarded by the lock.
 	slot       slot
@@ -59,8 +59,8 @@ type catalog struct {
 // names holds the results of a check and a search, in the forms that the analyzer takes.
 type names struct {
 	current *statement.Names
-	// doubtful replaces current after a change: any table may have triggers then.
-	doubtful       *statement.Names
+	// unverified replaces current after a change: any table may have triggers then.
+	unverified     *statement.Names
 	severalSchemas bool // several schemas contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
 	hiddenTriggers bool // the database has triggers, and no login may read its definitions
@@ -85,7 +85,7 @@ func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.ov
 // usableAt reports whether a request that began after an event may rely on the catalog. Later events
 // are concurrent with the request: if it had to see those too, frequent DDL would keep it waiting.
 func (c *catalog) usableAt(event uint64) bool {
-	return c.names.Load() != nil && !c.expired.Load() && c.covered.Load() >= min(c.changedAt.Load(), event)
+	return c.names.Load() != nil && !c.expired.Load() && c.checkedEvent.Load() >= min(c.changedAt.Load(), event)
 }
 
 // subscribe makes changes of a database invalidate the catalog.
@@ -96,9 +96,9 @@ func (c *catalog) subscribe(database string) {
 	}
 }
 
-// changed records a change event. The change may have released a lock or granted a
+// recordChange records a change event. The change may have released a lock or granted a
 // permission, so failed work is retried immediately.
-func (c *catalog) changed(event uint64) {
+func (c *catalog) recordChange(event uint64) {
 	c.changedAt.Store(event)
 	c.retryNow()
 }
@@ -114,11 +114,11 @@ func (c *catalog) retryNow() {
 // forget is like changed, but also discards everything that the catalog has cached.
 func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
-	c.changed(event)
+	c.recordChange(event)
 	c.clear(everything)
 	c.shared.leave(c.lib.cache())
 	if own := c.databases[""]; own != nil {
-		c.databases = map[string]*database{"": own.outdated()}
+		c.databases = map[string]*database{"": own.outdatedCopy()}
 	}
 	if c.turn.listed() {
 		c.lib.submit(&c.read, routine)
@@ -150,7 +150,7 @@ func provisionalOnly(*entry) bool { return false }
 // unconfirmed reports whether code that is recorded as missing may exist again: its database is
 // expected back, and no successful check has begun since event.
 func (c *catalog) unconfirmed(event uint64) bool {
-	return c.expecting.Load() && c.covered.Load() <= event
+	return c.expectsDatabase.Load() && c.checkedEvent.Load() <= event
 }
 
 // clear drops the outdated entries, the provisional ones, and the records of failures.
@@ -164,9 +164,9 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 	c.version.Store(c.lib.cache().versions.Add(1))
 }
 
-// account records the catalog's size, which makes it more recently used than its entries, and
+// updateSize records the catalog's size, which makes it more recently used than its entries, and
 // evicts what no longer fits.
-func (c *catalog) account() {
+func (c *catalog) updateSize() {
 	const mapsBytes = 600 // two maps of one group each
 	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.found.size()
 	for name, d := range c.databases {
@@ -265,20 +265,20 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		}
 		size := 0
 		if n.module == nil {
-			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), lastRetry)).UnixNano()
+			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), maxRetryDelay)).UnixNano()
 			e.failures = min(e.failures+1, maxDoublings)
 		} else {
 			e.module, size = c.lib.part.intern(n.module)
 		}
 		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
-			c.recheck = now.Add(permissionsLast)
+			c.recheck = now.Add(permissionCacheTTL)
 		}
 		if c.searchDue.Load() && !c.key.private() {
 			e.analysis = n.analysis
 		}
 		c.lib.part.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size+e.analysis.size())
 	}
-	c.account()
+	c.updateSize()
 }
 
 // searchedAt reports whether a search has found all login values that the code used as of event.

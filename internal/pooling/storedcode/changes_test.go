@@ -51,7 +51,7 @@ func TestChangesAreAnnouncedAgainWhenTheTransactionEnds(t *testing.T) {
 				k.run("DROP PROCEDURE p")
 				k.run("EXEC other..sp_rename 'a', 'b'")
 				c.end(k)
-				pass(2 * rollbackTime)
+				advanceTime(2 * rollbackTime)
 				k.TransactionEnded(false)
 				r.equal("announced", announced, c.want)
 			})
@@ -89,7 +89,7 @@ func TestStormOfDDL(t *testing.T) {
 		for k := r.app("db"); time.Now().Before(stop); <-time.After(7 * ms) {
 			r.between("wait in ms", int(k.expect("EXEC p", "open_key")/ms), 0, 100)
 		}
-		pass(ms)
+		advanceTime(ms)
 		r.between("checks", r.count("stamp"), 1, 200)
 	}, proc("p", opensKey))
 }
@@ -105,8 +105,8 @@ func TestChangeDuringARead(t *testing.T) {
 				r.set(faults{takes: always(10 * ms)})
 				k := r.app("db")
 				k.Begin(r.lib, k.place, k.login)
-				k.Request(k.judge("EXEC p"), false)
-				pass(15 * ms)
+				k.Request(k.analyzeBatch("EXEC p"), false)
+				advanceTime(15 * ms)
 				r.create("db", proc("p", opensKey))
 				announce(r.lib)
 				r.equal("stale", k.Stale(), true)
@@ -124,7 +124,7 @@ func TestStampsThatProveNothing(t *testing.T) {
 			k := r.app("db")
 			k.expect("EXEC p", "")
 			r.create("db", proc("p", opensKey))
-			pass(minInterval + ms)
+			advanceTime(minInterval + ms)
 			k.expect("EXEC p", "open_key")
 			r.equal("checks", r.count("stamp"), 2)
 		}, proc("p", "RETURN"))
@@ -183,10 +183,10 @@ func TestChangesThatBypassSluice(t *testing.T) {
 		k.expect("EXEC p", "", "EXEC caller", "", "DELETE t", "")
 		r.create("db", proc("p", "SELECT 1 INTO ##t"), trigger("t", opensKey))
 		k.expect("EXEC p", "")
-		pass(minInterval + ms)
+		advanceTime(minInterval + ms)
 		k.expect("EXEC p", "global_temp", "DELETE t", "open_key", "EXEC caller", "")
 		r.create("other", proc("q", opensKey))
-		pass(2 * minInterval)
+		advanceTime(2 * minInterval)
 		k.expect("EXEC caller", "open_key")
 	}, proc("p", "RETURN"), proc("caller", "EXEC other.dbo.q"))
 }
@@ -197,7 +197,7 @@ func TestLeavingTheRotation(t *testing.T) {
 		k := r.app("db")
 		k.expect("EXEC p", "")
 		k.Close()
-		pass(time.Hour)
+		advanceTime(time.Hour)
 		r.equal("checks and checked databases", []int{r.count("stamp"), r.lib.Status().Checked}, "[1 0]")
 		r.create("db", proc("p", opensKey))
 		r.app("db").expect("EXEC p", "open_key")
@@ -233,7 +233,7 @@ func TestVacatedDatabasesAreNotChecked(t *testing.T) {
 			work(minInterval-ms, k, other)
 			r.lib.Vacate(database)
 			if database == AnyDatabase {
-				pass(time.Minute)
+				advanceTime(time.Minute)
 			} else {
 				work(time.Minute, other)
 			}
@@ -260,7 +260,7 @@ func TestProblemLastsUntilAQuerySucceedsOrTheClientsHaveLeft(t *testing.T) {
 		r.lib.submit(&c.read, requested)
 		unlock()
 		r.equal("problems after a reading that needed no query", r.causes(), "db:lock")
-		pass(time.Hour)
+		advanceTime(time.Hour)
 		r.equal("problems with an idle client", r.causes(), "db:lock")
 		k.Close()
 		r.equal("problems without clients", r.causes(), "")

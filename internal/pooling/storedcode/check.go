@@ -23,7 +23,7 @@ const (
 // database is the result of checking one database. It is immutable.
 type database struct {
 	status         status
-	missed         time.Time // when the database was first found not to exist
+	missingSince   time.Time // when the database was first found not to exist
 	stamp          string
 	permitted      bool // the login has VIEW DEFINITION on the database
 	allTables      bool // the login sees every table
@@ -38,13 +38,13 @@ type database struct {
 // gone reports whether none of the database's code can run. d may be nil.
 func (d *database) gone() bool { return d != nil && (d.status == nonexistent || d.status == offline) }
 
-// renameTime is how long a database that does not exist is expected back, as during a swap of names.
+// renameGracePeriod is how long a database that does not exist is expected back, as during a swap of names.
 // Some code names an optional database that never exists, and must not cause extra checks forever.
-const renameTime = time.Minute
+const renameGracePeriod = time.Minute
 
-// expected reports whether a database that is gone may return at any moment.
-func (d *database) expected() bool {
-	return d.status == offline || d.status == nonexistent && time.Since(d.missed) < renameTime
+// mayReturn reports whether a database that is gone may return at any moment.
+func (d *database) mayReturn() bool {
+	return d.status == offline || d.status == nonexistent && time.Since(d.missingSince) < renameGracePeriod
 }
 
 // comparable reports whether an equal stamp proves that no code has changed. It does not if the
@@ -59,8 +59,8 @@ func (d *database) same(o *database) bool {
 	return o != nil && o.comparable() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
 }
 
-// outdated returns a copy of d that the next check treats as changed.
-func (d *database) outdated() *database {
+// outdatedCopy returns a copy of d that the next check treats as changed.
+func (d *database) outdatedCopy() *database {
 	o := *d
 	o.stamp += recentMark
 	return &o
@@ -71,13 +71,13 @@ var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", 
 
 // check returns the state of a database, or old itself if nothing has changed. old may be nil. If
 // likelyChanged is true, it reads the names at once, instead of comparing only the stamp first.
-func check(ask asker, name string, old *database, likelyChanged bool) (*database, error) {
+func check(ask queryFunc, name string, old *database, likelyChanged bool) (*database, error) {
 	withNames := old == nil || likelyChanged || old.status != readable || !old.comparable()
 	d, err := readStamp(ask, name, withNames)
 	if err == nil && !withNames && !d.same(old) {
 		d, err = readStamp(ask, name, true)
 	}
-	if refused(err) && hasNumber(err, offlineErrors...) {
+	if isQueryRefused(err) && hasNumber(err, offlineErrors...) {
 		d, err = &database{status: offline, singleUser: hasNumber(err, errorSingleUser), names: statement.NewNames(nil, nil).WithAnyTable()}, nil
 	} else if err != nil && !transient(err) {
 		d, err = diagnose(ask, name, old, err)
@@ -88,7 +88,7 @@ func check(ask asker, name string, old *database, likelyChanged bool) (*database
 	return d, err
 }
 
-func readStamp(ask asker, name string, withNames bool) (*database, error) {
+func readStamp(ask queryFunc, name string, withNames bool) (*database, error) {
 	list := noTables
 	if withNames {
 		list = exactTables
@@ -100,26 +100,26 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	stamp, ran := tagged(rows, rowStamp)
+	stamp, ran := findTaggedRow(rows, rowStamp)
 	if !ran {
 		return nil, errIncomplete
 	}
-	cascades, _ := tagged(rows, rowCascadeStamp)
+	cascades, _ := findTaggedRow(rows, rowCascadeStamp)
 	d := &database{stamp: stamp}
 	if cascades != "" {
 		d.stamp = cascades + "/" + stamp
 	}
-	_, d.staleDates = tagged(rows, rowStaleDates)
+	_, d.staleDates = findTaggedRow(rows, rowStaleDates)
 	if d.staleDates {
 		if d.stamp, err = addTextStamp(ask, name, d.stamp); err != nil {
 			return nil, err
 		}
 	}
-	_, d.permitted = tagged(rows, rowPermission)
-	_, d.allTables = tagged(rows, rowAllTables)
-	_, d.severalSchemas = tagged(rows, rowSchemas)
-	_, d.hasTriggers = tagged(rows, rowTriggers)
-	_, triggers := tagged(rows, rowTable)
+	_, d.permitted = findTaggedRow(rows, rowPermission)
+	_, d.allTables = findTaggedRow(rows, rowAllTables)
+	_, d.severalSchemas = findTaggedRow(rows, rowSchemas)
+	_, d.hasTriggers = findTaggedRow(rows, rowTriggers)
+	_, triggers := findTaggedRow(rows, rowTable)
 	var tables []string
 	d.namesHash = hashOf(d.allTables)
 	for _, r := range rows {
@@ -135,9 +135,9 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 }
 
 // addTextStamp extends a stamp so that it changes with the text of any definition in the database.
-func addTextStamp(ask asker, name, stamp string) (string, error) {
+func addTextStamp(ask queryFunc, name, stamp string) (string, error) {
 	rows, err := ask(textStampQuery(name))
-	switch texts, ran := tagged(rows, rowTextStamp); {
+	switch texts, ran := findTaggedRow(rows, rowTextStamp); {
 	case err != nil:
 		return "", err
 	case !ran:
@@ -154,17 +154,17 @@ var errIncomplete = fmt.Errorf("%w: it lacks a row", ErrNoResult)
 
 // diagnose returns the state of a database whose stamp query was refused with cause, if the
 // refusal is not temporary. Otherwise it returns an error.
-func diagnose(ask asker, name string, old *database, cause error) (*database, error) {
+func diagnose(ask queryFunc, name string, old *database, cause error) (*database, error) {
 	d := &database{names: statement.NewNames(nil, nil).Partial(), status: inaccessible}
 	if hasNumber(cause, errorOtherDatabase) {
 		return d, nil
 	}
 	rows, err := ask(diagnosisQuery(name))
-	switch access, ran := tagged(rows, rowAccess); {
+	switch access, ran := findTaggedRow(rows, rowAccess); {
 	case err != nil && transient(err):
 		return nil, err
 	case ran && access == "":
-		d.status, d.missed, d.names = nonexistent, time.Now(), d.names.WithAnyTable()
+		d.status, d.missingSince, d.names = nonexistent, time.Now(), d.names.WithAnyTable()
 	case ran && access == "0":
 	case ran, errors.Is(cause, errIncomplete) && err == nil && len(rows) == 0, old != nil && old.status != noCatalog:
 		return nil, cause

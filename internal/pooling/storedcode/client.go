@@ -170,7 +170,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 			d.Used |= m.LoginValues()
 			continue
 		}
-		in := k.view.other(ref.Database)
+		in := k.view.forDatabase(ref.Database)
 		d.Unread, d.Unsearched = true, d.Unsearched || !in.current.Load().searchedAt(k.event)
 		d.Used |= in.names(k.event).LoginValues()
 	}

@@ -50,8 +50,8 @@ func newCodeKey(digest string, d *database, found findings) codeKey {
 	return k
 }
 
-// confirmed returns the analyses, among roots and their callees, that are valid for the set.
-func (s *codeSet) confirmed(roots []*analysis) map[*analysis]bool {
+// validAnalyses returns the analyses, among roots and their callees, that are valid for the set.
+func (s *codeSet) validAnalyses(roots []*analysis) map[*analysis]bool {
 	valid, callers := map[*analysis]bool{}, map[*analysis][]*analysis{}
 	var differing []*analysis
 	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {
@@ -80,20 +80,20 @@ func (s *codeSet) confirmed(roots []*analysis) map[*analysis]bool {
 }
 
 // Code sets are not evicted by themselves. So that they leave room for catalogs, a new one is created only
-// while they take less than 1/newSetsPart of the cache, and they grow only up to 1/allSetsPart.
+// while they take less than 1/newSetsDivisor of the cache, and they grow only up to 1/allSetsDivisor.
 const (
-	newSetsPart = 4
-	allSetsPart = 2
+	newSetsDivisor = 4
+	allSetsDivisor = 2
 )
 
 // adopt adds the valid analyses among offered to a set, and returns those that the set now covers. mu
 // must be held, as for growSet and newSet.
 func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
-	valid := s.confirmed(offered)
+	valid := s.validAnalyses(offered)
 	for a := range valid {
 		switch key := a.key(); {
 		case s.analyses[key] != nil:
-		case c.setBytes >= c.limit()/allSetsPart:
+		case c.setBytes >= c.limit()/allSetsDivisor:
 			delete(valid, a)
 		default:
 			s.analyses[key] = a
@@ -116,7 +116,7 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 		c.sets = map[codeKey]*codeSet{}
 	}
 	c.sets[key] = s
-	c.growSet(s, 4*slotBytes+tables.Size()+len(m.objects)*int(unsafe.Sizeof(listed{})))
+	c.growSet(s, 4*slotBytes+tables.Size()+len(m.objects)*int(unsafe.Sizeof(manifestEntry{})))
 	for _, o := range slices.Compact(similar) {
 		if o != nil && o.key.names == key.names && o.manifest.matching == m.matching {
 			c.adopt(s, slices.Collect(maps.Values(o.analyses)))
@@ -127,9 +127,9 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 
 // manifestFor returns the manifest of a database, or nil if its code is not to be shared. It asks the
 // server only for the first database with that code.
-func (c *Cache) manifestFor(key codeKey, ask asker, database string) *manifest {
+func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manifest {
 	c.mu.Lock()
-	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsPart
+	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsDivisor
 	c.mu.Unlock()
 	if known != nil {
 		return known.manifest

@@ -32,7 +32,7 @@ func sharing(t *testing.T, f func(r *rig, k []*client), objects ...object) {
 // touch triggers a check and a search of the client's database.
 func (k *client) touch() {
 	k.prepare("SELECT a FROM plain")
-	pass(time.Millisecond)
+	advanceTime(time.Millisecond)
 }
 
 func TestEqualCodeIsReadOnce(t *testing.T) {
@@ -135,7 +135,7 @@ func TestDefaultCacheHolds100000EqualDatabases(t *testing.T) {
 		for _, name := range r.tenants("tenant_0000", sample, objects...) {
 			k := r.app(name)
 			k.expect("EXEC usp_OrderStep7", "")
-			pass(0)
+			advanceTime(0)
 			r.equal("some code is unknown", slices.ContainsFunc(refs, func(ref statement.Reference) bool { return k.Known(ref) == nil }), false)
 		}
 		each := (r.lib.cache().Bytes() - before) / sample
@@ -204,7 +204,7 @@ func TestColdNodeKeepsUpWithNewTenants(t *testing.T) {
 		var requests sync.WaitGroup
 		for i, name := range r.tenants("cold", len(waits), proc("p", "RETURN")) {
 			requests.Go(func() { waits[i] = r.app(name).expect([]string{"EXEC p", "SELECT a FROM t"}[i%2], "") })
-			pass(time.Second / 400)
+			advanceTime(time.Second / 400)
 		}
 		requests.Wait()
 		slices.Sort(waits)

@@ -42,8 +42,8 @@ func failedToConnect(err error) bool {
 	return ok
 }
 
-// refused reports whether the server responded to a query, but without a usable result.
-func refused(err error) bool {
+// isQueryRefused reports whether the server responded to a query, but without a usable result.
+func isQueryRefused(err error) bool {
 	_, byServer := errors.AsType[*tds.ServerError](err)
 	return !failedToConnect(err) && (byServer || errors.Is(err, ErrNoResult) || errors.Is(err, ErrTooLong))
 }
@@ -58,16 +58,16 @@ const (
 // transient reports whether an error may be temporary, so that a later read could succeed.
 func transient(err error) bool {
 	e, byServer := errors.AsType[*tds.ServerError](err)
-	return !refused(err) || byServer && roundtrip.Transient(e)
+	return !isQueryRefused(err) || byServer && roundtrip.Transient(e)
 }
 
 // offlineErrors mean that no login can open a database: it is recovering, in single-user mode,
 // suspect, restoring, offline, damaged, in transition, a mirror, or on an unavailable replica.
 var offlineErrors = []int32{922, errorSingleUser, 926, 927, 942, 945, 952, 954, 976, 983}
 
-// closed reports whether err means that a database does not exist, is offline, or is
+// isDatabaseUnavailable reports whether err means that a database does not exist, is offline, or is
 // inaccessible to the login. With three-part names, error 208 also indicates a missing database.
-func closed(err error) bool {
+func isDatabaseUnavailable(err error) bool {
 	return hasNumber(err, offlineErrors...) || hasNumber(err, 208, 911, 913, 916, errorOtherDatabase)
 }
 

@@ -18,21 +18,21 @@ import (
 type holders struct {
 	unread atomic.Int32 // number of holders with an unread-code pin
 
-	mu         sync.Mutex // may be taken under the library's lock
-	all        []*holder
-	loans      []*Loan
-	discounted time.Time
+	mu          sync.Mutex // may be taken under the library's lock
+	all         []*holder
+	loans       []*Loan
+	recountedAt time.Time
 }
 
 // holder is a client that keeps its connection until some code is read. holders.mu guards it.
 type holder struct {
-	view      *View
-	calls     []Call
-	databases []string // the databases that contain the called code
-	unread    bool     // false if all called code is hidden, which may be permanent
-	since     time.Time
-	awaits    <-chan struct{} // closed when the attempt to read the code ends
-	wake      func()          // nil until the client's request has run
+	view        *View
+	calls       []Call
+	databases   []string // the databases that contain the called code
+	unread      bool     // false if all called code is hidden, which may be permanent
+	since       time.Time
+	attemptDone <-chan struct{} // closed when the attempt to read the code ends
+	wake        func()          // nil until the client's request has run
 }
 
 // set adds or updates a holder. mu is held.
@@ -61,13 +61,13 @@ func (h *holders) remove(member *holder) {
 	}
 }
 
-// discountKnown stops counting the holders whose code has been read. A holder that is running a long
+// recountUnread stops counting the holders whose code has been read. A holder that is running a long
 // request has not noticed that yet.
-func (h *holders) discountKnown() {
+func (h *holders) recountUnread() {
 	calls := map[*holder][]Call{}
 	h.mu.Lock()
-	if time.Since(h.discounted) >= firstRetry {
-		h.discounted = time.Now()
+	if time.Since(h.recountedAt) >= firstRetry {
+		h.recountedAt = time.Now()
 		for _, member := range h.all {
 			calls[member] = member.calls
 		}
@@ -95,8 +95,8 @@ func (h *holders) attemptEnded() {
 
 func (h *holder) wakeIfDone() {
 	select {
-	case <-h.awaits:
-		h.awaits = nil
+	case <-h.attemptDone:
+		h.attemptDone = nil
 		h.wake()
 	default:
 	}
@@ -118,7 +118,7 @@ func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pres
 		return true
 	}
 	h := &k.view.lib.holders
-	h.discountKnown()
+	h.recountUnread()
 	defer k.view.lib.lock()()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,7 +148,7 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 			how, next.unread = blocking, true
 		}
 		if !k.UncommittedCode() || !k.mayHaveChanged(c.Ref.Database) { // otherwise other sessions cannot see the code yet
-			next.awaits = c.request(how).or(progress{done: next.awaits}).done
+			next.attemptDone = c.request(how).or(progress{done: next.attemptDone}).done
 		}
 		next.databases = append(next.databases, c.view.place.Database, c.Ref.Database)
 	}
@@ -160,7 +160,7 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	defer h.mu.Unlock()
 	h.set(k, next)
 	k.holder.wakeIfDone()
-	return next.awaits != nil
+	return next.attemptDone != nil
 }
 
 // Precede is like Follow, for a request that has a connection and waits for its code to
@@ -168,7 +168,7 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 // only timed out and no current search result can substitute for it.
 func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 	return k.Follow(k.unreadCalls(refs), wake) || slices.ContainsFunc(refs, func(ref statement.Reference) bool {
-		c := k.view.other(ref.Database).current.Load()
+		c := k.view.forDatabase(ref.Database).current.Load()
 		defer c.lib.lock()()
 		p := c.problem
 		return p != nil && !c.searchedAt(k.event) && errors.Is(p.Err, context.DeadlineExceeded) && !failedToConnect(p.Err)

@@ -50,9 +50,9 @@ func TestHoldsLastUntilTheCodeIsRead(t *testing.T) {
 			for range size {
 				k := r.app("db")
 				k.run("EXEC p")
-				all.Go(func() { r.equal("read", k.hold(time.Minute+2*lastRetry, nil), true) })
+				all.Go(func() { r.equal("read", k.hold(time.Minute+2*maxRetryDelay, nil), true) })
 			}
-			pass(time.Minute)
+			advanceTime(time.Minute)
 			r.equal("holds", r.lib.Status().Holds, size)
 			r.between("queries", r.count(""), 1, 2*25) // a check that hits a lock sends a second query
 			r.set(faults{})
@@ -116,7 +116,7 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 				for _, database := range r.tenants("t", 20) {
 					o := r.app(database)
 					o.Begin(r.lib, o.place, starved{Login: r.owner("other")})
-					o.Request(o.judge("EXEC p"), false)
+					o.Request(o.analyzeBatch("EXEC p"), false)
 				}
 			}
 			k := r.app("db")
@@ -125,7 +125,7 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 			k.login = starved{k.login, c.err}
 			k.run("EXEC p")
 			r.equal(name+": read", k.hold(queryTimeout/2, own), true)
-			r.equal(name+": pins", k.judge("EXEC p").Reasons(), "[open_key]")
+			r.equal(name+": pins", k.analyzeBatch("EXEC p").Reasons(), "[open_key]")
 		}, proc("p", opensKey))
 	}
 }
@@ -155,13 +155,13 @@ func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
 		for _, database := range []string{"db", "other", "db", "db", "other"} {
 			k := r.app(database)
 			k.Begin(r.lib, k.place, k.login)
-			k.Admit(k.judge("EXEC p").Unread(), func(_ bool, p Pressure) bool {
+			k.Admit(k.analyzeBatch("EXEC p").Unread(), func(_ bool, p Pressure) bool {
 				seen = append(seen, p)
 				return p.Database < 2
 			})
 		}
 		r.equal("pressure", seen, "[{8 0 0 0} {8 1 0 0} {8 2 1 0} {8 3 2 0} {8 3 1 0}]")
-		pass(time.Second)
+		advanceTime(time.Second)
 		k := r.app("db")
 		k.expect("EXEC p", "")
 		r.equal("clients that still run known code do not count", k.Admit(nil, func(_ bool, p Pressure) bool { return p.Database == 0 }), true)
@@ -182,7 +182,7 @@ func TestLastConnectionLeavesRoom(t *testing.T) {
 		r.equal("occupied", []bool{first.Occupy(false), last.Occupy(false)}, "[true false]")
 		r.equal("until another transaction ends", wait(last, first.Vacate), "false 10ms")
 		r.equal("if none ends, and the code is not read in advance", wait(first, func() {}), "true 1s")
-		pass(ms)
+		advanceTime(ms)
 		r.equal("if none ends", wait(first, func() {}), "false 1s")
 		first.Vacate()
 		r.equal("the next time", wait(first, func() {}), "false 0s")
@@ -193,6 +193,6 @@ func TestLastConnectionLeavesRoom(t *testing.T) {
 		r.equal("while a client has unread code", wait(last, func() {}), "true 1s")
 		other := r.app("other")
 		other.Begin(r.lib, other.place, starved{Login: other.login})
-		r.equal("if a lookup needs it", wait(last, func() { other.Request(other.judge("EXEC p"), true) }), "true 10ms")
+		r.equal("if a lookup needs it", wait(last, func() { other.Request(other.analyzeBatch("EXEC p"), true) }), "true 10ms")
 	})
 }

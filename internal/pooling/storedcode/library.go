@@ -101,7 +101,7 @@ func (l *Library) view(p Place) *View {
 		v = newView(l, p)
 		l.views[p] = v
 	}
-	v.account()
+	v.updateSize()
 	return v
 }
 
@@ -115,7 +115,7 @@ func (l *Library) catalog(k catalogKey) *catalog {
 		c = newCatalog(l, k)
 		l.catalogs[k] = c
 		c.subscribe(k.Database)
-		c.account()
+		c.updateSize()
 	}
 	return c
 }
@@ -125,7 +125,7 @@ func (l *Library) catalog(k catalogKey) *catalog {
 func (l *Library) Changed(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
-	l.each(database, func(c *catalog) { c.changed(event) })
+	l.each(database, func(c *catalog) { c.recordChange(event) })
 }
 
 // Reread discards everything that is known of a database, including which logins can read it, and
@@ -151,7 +151,7 @@ func (l *Library) Vacate(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
 	l.each(database, func(c *catalog) {
-		c.changed(event)
+		c.recordChange(event)
 		c.checkDue = false
 		c.used.Store(false)
 		l.rotation.remove(&c.turn)

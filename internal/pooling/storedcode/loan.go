@@ -22,14 +22,14 @@ type Loan struct {
 	Query   string // the query text, to be passed to Batch
 	Timeout time.Duration
 
-	view     *View // the view whose login must run the query; nil: the bucket's login
-	database string
-	due      time.Time
-	lastWay  bool // the worker cannot fall back to a holder's login
-	taken    context.CancelFunc
-	done     chan struct{}
-	rows     []string
-	err      error
+	view       *View // the view whose login must run the query; nil: the bucket's login
+	database   string
+	due        time.Time
+	noFallback bool // the worker cannot fall back to a holder's login
+	cancelWait context.CancelFunc
+	done       chan struct{}
+	rows       []string
+	err        error
 }
 
 // Return gives the worker the result, as Conn.Query would.
@@ -38,14 +38,14 @@ func (l *Loan) Return(rows []string, err error) {
 	close(l.done)
 }
 
-// concerns reports whether a holder waits for the query. No holder waits for a search,
+// awaitedBy reports whether a holder waits for the query. No holder waits for a search,
 // which may take minutes.
-func (l *Loan) concerns(h *holder) bool {
+func (l *Loan) awaitedBy(h *holder) bool {
 	return l.Kind != roundtrip.CatalogSearch && slices.Contains(h.databases, l.database)
 }
 
-func (l *Loan) fits(h *holder) bool {
-	return l.concerns(h) && l.view != nil && l.view.place.User == h.view.place.User && l.view.place.Home == h.view.place.Home
+func (l *Loan) runnableBy(h *holder) bool {
+	return l.awaitedBy(h) && l.view != nil && l.view.place.User == h.view.place.User && l.view.place.Home == h.view.place.Home
 }
 
 // post makes a loan available to holders, and reports whether any of them could take it.
@@ -57,7 +57,7 @@ func (h *holders) post(l *Loan) (fits bool) {
 		if member.wake != nil && l.due.IsZero() {
 			member.wake()
 		}
-		fits = fits || l.fits(member)
+		fits = fits || l.runnableBy(member)
 	}
 	return fits
 }
@@ -77,7 +77,7 @@ func (h *holders) take(matches func(*Loan) bool) *Loan {
 	}
 	l := h.loans[i]
 	h.loans = slices.Delete(h.loans, i, i+1)
-	l.taken()
+	l.cancelWait()
 	return l
 }
 
@@ -93,14 +93,14 @@ func (k *Client) TakeLoan() *Loan {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	due := func(l *Loan) bool { return lib.Exhausted() || !now.Before(l.due) }
-	if l := h.take(func(l *Loan) bool { return due(l) && l.fits(k.holder) }); l != nil {
+	if l := h.take(func(l *Loan) bool { return due(l) && l.runnableBy(k.holder) }); l != nil {
 		return l
 	}
-	own := func(l *Loan) bool { return l.concerns(k.holder) }
-	queued := k.holder.awaits != nil && len(h.loans) >= maxWorkers(size) && !slices.ContainsFunc(h.loans, own)
+	own := func(l *Loan) bool { return l.awaitedBy(k.holder) }
+	queued := k.holder.attemptDone != nil && len(h.loans) >= maxWorkers(size) && !slices.ContainsFunc(h.loans, own)
 	inTheWay := func(l *Loan) bool {
-		another := slices.ContainsFunc(h.all, l.fits) // another holder can run the query, and gets time to take it
-		return due(l) && !another && (own(l) && !l.lastWay || queued && !slices.ContainsFunc(h.all, l.concerns))
+		another := slices.ContainsFunc(h.all, l.runnableBy) // another holder can run the query, and gets time to take it
+		return due(l) && !another && (own(l) && !l.noFallback || queued && !slices.ContainsFunc(h.all, l.awaitedBy))
 	}
 	if l := h.take(inTheWay); l != nil {
 		l.Return(nil, connectError{errStarved})

@@ -18,16 +18,16 @@ import (
 // A manifest lists every definition that a lookup can find in a database, with a hash of its text. It
 // has no IDs, dates or constraint names, so it is equal for databases with equal code. It is immutable.
 type manifest struct {
-	digest  string   // as digestSelect computes it
-	objects []listed // ordered by name
+	digest  string          // as digestSelect computes it
+	objects []manifestEntry // ordered by name
 	// matching is a hash of the inputs to name matching other than ASCII case: the collation, and
 	// the other names that it may treat as equal.
 	matching uint64
 }
 
-// listed is one definition in a manifest. name and schema are the nameHash values by
+// manifestEntry is one definition in a manifest. name and schema are the nameHash values by
 // which a lookup finds it.
-type listed struct {
+type manifestEntry struct {
 	name, schema    uint64
 	content         uint64 // a contentHash
 	called, written bool   // found by a procedure lookup, and by a table lookup, respectively
@@ -63,9 +63,9 @@ func (m *manifest) content(l lookup) (sum uint64) {
 	objects := m.objects
 	if !l.anyTable() {
 		name := nameHash(l.name)
-		from, _ := slices.BinarySearchFunc(objects, name, func(o listed, name uint64) int { return cmp.Compare(o.name, name) })
+		from, _ := slices.BinarySearchFunc(objects, name, func(o manifestEntry, name uint64) int { return cmp.Compare(o.name, name) })
 		objects = objects[from:]
-		if end := slices.IndexFunc(objects, func(o listed) bool { return o.name != name }); end >= 0 {
+		if end := slices.IndexFunc(objects, func(o manifestEntry) bool { return o.name != name }); end >= 0 {
 			objects = objects[:end]
 		}
 	}
@@ -124,13 +124,13 @@ func worthListing(digest string) bool {
 
 // readManifest fetches a manifest. It recomputes the digest from the rows, because the
 // code may have changed since the server computed it.
-func readManifest(ask asker, database, salt string) (*manifest, error) {
+func readManifest(ask queryFunc, database, salt string) (*manifest, error) {
 	rows, err := ask(manifestQuery(database))
 	if err != nil {
 		return nil, err
 	}
-	collation, ran := tagged(rows, rowCollation)
-	m, sum := &manifest{matching: hashOf(collation), objects: make([]listed, 0, len(rows))}, new(big.Int)
+	collation, ran := findTaggedRow(rows, rowCollation)
+	m, sum := &manifest{matching: hashOf(collation), objects: make([]manifestEntry, 0, len(rows))}, new(big.Int)
 	for _, row := range rows {
 		hash := sha256.Sum256(utf16Of(salt + row))
 		sum.Add(sum, big.NewInt(int64(byteorder.BigEndian.Uint64(hash[:]))))
@@ -142,14 +142,14 @@ func readManifest(ask asker, database, salt string) (*manifest, error) {
 	if !ran || len(m.objects) != len(rows)-1 {
 		return nil, errIncomplete
 	}
-	slices.SortFunc(m.objects, func(a, b listed) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(m.objects, func(a, b manifestEntry) int { return cmp.Compare(a.name, b.name) })
 	m.digest = fmt.Sprintf("%d %d", len(rows), sum)
 	return m, nil
 }
 
 func (m *manifest) add(kind, schema, name, ownSchema, textHash string) {
 	written := slices.Contains([]string{"TR", "TA", "V", "SN", "FK", "D"}, kind)
-	m.objects = append(m.objects, listed{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), !written || kind == "SN", written})
+	m.objects = append(m.objects, manifestEntry{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), !written || kind == "SN", written})
 	if !printableASCII(schema + name) {
 		m.matching += hashOf([3]string{kind, schema, name})
 	}

@@ -75,7 +75,7 @@ func TestAbsentDatabaseIsExpectedForAWhile(t *testing.T) {
 		k.expect("EXEC p", "")
 		r.create("other", proc("q", opensKey))
 		k.expect("EXEC p", "open_key", "EXEC optional", "")
-		pass(renameTime)
+		advanceTime(renameGracePeriod)
 		k.expect("EXEC optional", "")
 		asked := r.count("")
 		k.expect("EXEC optional", "", "EXEC optional", "")
@@ -113,7 +113,7 @@ func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
 	for name, repair := range map[string]func(*rig){
 		"reload":               func(r *rig) { r.lib.SetLogin(r.owner("new")) },
 		"GRANT through a node": func(r *rig) { r.lib.Changed("db") },
-		"GRANT on the server":  func(*rig) { pass(permissionsLast) },
+		"GRANT on the server":  func(*rig) { advanceTime(permissionCacheTTL) },
 	} {
 		simulate(t, func(r *rig) {
 			r.lib.Budget = func() float64 { return 0 }
@@ -124,7 +124,7 @@ func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
 			repair(r)
 			for range 3 {
 				k.view.request([]statement.Reference{ref}, r.lib.events.Load(), routine)
-				pass(time.Second)
+				advanceTime(time.Second)
 			}
 			m := k.Known(ref)
 			r.equal(name, m != nil && m.Harmless(), true)
@@ -154,9 +154,9 @@ func TestIdleClientsCauseNoLogins(t *testing.T) {
 		k := r.app("db")
 		k.expect("EXEC p", "")
 		work(10*time.Second, k)
-		pass(minInterval + ms)
+		advanceTime(minInterval + ms)
 		before := r.attempts()
-		pass(time.Hour)
+		advanceTime(time.Hour)
 		r.equal("logins", r.attempts(), before)
 		r.create("db", proc("p", opensKey))
 		k.expect("EXEC p", "open_key")

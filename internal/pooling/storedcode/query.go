@@ -119,8 +119,8 @@ func seesDefinitions(database string) string {
 	return "CASE WHEN " + viewsDefinitions(database) + " THEN N'v' ELSE N'' END"
 }
 
-// tagged returns the first row that starts with tag, without the tag.
-func tagged(rows []string, tag byte) (rest string, ok bool) {
+// findTaggedRow returns the first row that starts with tag, without the tag.
+func findTaggedRow(rows []string, tag byte) (rest string, ok bool) {
 	for _, r := range rows {
 		if r != "" && r[0] == tag {
 			return r[1:], true
@@ -129,13 +129,13 @@ func tagged(rows []string, tag byte) (rest string, ok bool) {
 	return "", false
 }
 
-// completeQuery asks whether the login sees every object of a database. A DENY hides single objects
+// fullVisibilityQuery asks whether the login sees every object of a database. A DENY hides single objects
 // in spite of the permission on the database.
-func completeQuery(database string) request {
-	return request{roundtrip.CatalogVisibility, completeSelect(database)}
+func fullVisibilityQuery(database string) request {
+	return request{roundtrip.CatalogVisibility, fullVisibilitySelect(database)}
 }
 
-func completeSelect(database string) string {
+func fullVisibilitySelect(database string) string {
 	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
 		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + binary
 }
@@ -220,9 +220,9 @@ func containsAny(column string, words ...string) string {
 	return "(" + strings.Join(conditions, " OR ") + ")"
 }
 
-// usersQuery asks for the functions, views, synonyms and column defaults that contain any of the
+// backendUseQuery asks for the functions, views, synonyms and column defaults that contain any of the
 // words. A row is rowBackendUse, the name (of its table, for a default), NCHAR(1), and the text.
-func usersQuery(database string, words []string) request {
+func backendUseQuery(database string, words []string) request {
 	sys := bracket(database) + ".sys"
 	row := func(text string) string {
 		return "SELECT CONCAT(N'b', o.name" + binary + ", NCHAR(1), " + text + binary + ") FROM "
@@ -235,16 +235,16 @@ func usersQuery(database string, words []string) request {
 	return request{roundtrip.CatalogUsers, text}
 }
 
-// searchQuery is the first usersQuery of a search. It also asks which login values (those fixed at
-// login) the definitions mention. If complete is true, it includes completeQuery.
+// searchQuery is the first backendUseQuery of a search. It also asks which login values (those fixed at
+// login) the definitions mention. If complete is true, it includes fullVisibilityQuery.
 func searchQuery(database string, complete bool) request {
 	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
 	if complete {
-		last = unionAll + completeSelect(database)
+		last = unionAll + fullVisibilitySelect(database)
 	}
 	sys := bracket(database) + ".sys."
 	from, where := loginValuesSelect()
-	text := usersQuery(database, backendWords()).text + from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + last
+	text := backendUseQuery(database, backendWords()).text + from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + last
 	return request{roundtrip.CatalogSearch, text}
 }
 

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-func (e *emulator) asker(executeOnly bool) asker {
+func (e *emulator) asker(executeOnly bool) queryFunc {
 	run := e.login(executeOnly)
 	return func(q request) ([]string, error) { return run(Batch(q.text)) }
 }
@@ -23,7 +23,7 @@ func TestStampOnTheEmulator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e.exec("CREATE PROC a AS RETURN", "CREATE PROC b AS SELECT 1", "CREATE TABLE t (a int)", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN")
 		stamp := func() *database {
-			pass(time.Second)
+			advanceTime(time.Second)
 			d, err := readStamp(ask, "db", true)
 			if err != nil || !d.comparable() || !d.permitted {
 				t.Fatalf("%+v: %v", d, err)

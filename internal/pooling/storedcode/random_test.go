@@ -76,9 +76,9 @@ func (s *schedule) run() {
 	all.Wait()
 
 	s.set(faults{})
-	pass(searchTimeout + 2*lastRetry)
+	advanceTime(searchTimeout + 2*maxRetryDelay)
 	for _, k := range clients {
-		s.equal("unread code is read", k.hold(lastRetry, nil), true)
+		s.equal("unread code is read", k.hold(maxRetryDelay, nil), true)
 		for _, text := range []string{"EXEC p", "EXEC caller"} {
 			s.equal("unread in the end", s.request(k, text).Unread(), "[]")
 		}
@@ -87,7 +87,7 @@ func (s *schedule) run() {
 	for _, k := range clients {
 		k.Close()
 	}
-	pass(time.Minute)
+	advanceTime(time.Minute)
 	status := s.lib.Status()
 	s.equal("checked, queued and open", []int{status.Checked, status.Queued, s.open}, "[0 0 0]")
 	size, _ := s.lib.pool()

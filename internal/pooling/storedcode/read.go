@@ -37,10 +37,10 @@ type node struct {
 	exists      bool      // its query has found a definition
 	analysis    *analysis // nil if the summary depends on more than a manifest lists
 
-	fixed   *statement.Module // summary of its definitions that call nothing; nil: there are none
-	callers []definition      // definitions to analyze again once their callees are summarized
-	aliases []*node           // the nodes that this name resolves to
-	edges   []*node           // all nodes that this one depends on
+	leafSummary        *statement.Module // summary of its definitions that call nothing; nil: there are none
+	callingDefinitions []definition      // definitions to analyze again once their callees are summarized
+	aliases            []*node           // the nodes that this name resolves to
+	edges              []*node           // all nodes that this one depends on
 	visit
 }
 
@@ -142,7 +142,7 @@ func (g *reading) node(l lookup) *node {
 	if l.inCatalog() {
 		g.pending = append(g.pending, n)
 	} else {
-		n.fetched, n.fixed = true, statement.Unreadable(l.name+" is not in the catalog")
+		n.fetched, n.leafSummary = true, statement.Unreadable(l.name+" is not in the catalog")
 	}
 	return n
 }
@@ -173,7 +173,7 @@ func (g *reading) database(name string) (*database, error) {
 		return d, nil
 	}
 	d, err := g.source.database(name)
-	if err != nil && !refused(err) {
+	if err != nil && !isQueryRefused(err) {
 		return nil, err
 	}
 	g.databases[name] = d
@@ -193,12 +193,12 @@ func (g *reading) fetch(batch []*node) error {
 	if err != nil {
 		return err
 	}
-	batch = slices.DeleteFunc(batch, func(n *node) bool { return g.settle(n, d) })
+	batch = slices.DeleteFunc(batch, func(n *node) bool { return g.resolveWithoutQuery(n, d) })
 	if len(batch) == 0 {
 		return nil
 	}
 	rows, err := g.source.ask(definitionsQuery(g.databaseName(batch[0]), batch))
-	if err != nil && (!refused(err) || batch[0].scope != inMaster && closed(err)) {
+	if err != nil && (!isQueryRefused(err) || batch[0].scope != inMaster && isDatabaseUnavailable(err)) {
 		return err
 	}
 	found, ok := parseDefinitions(rows, len(batch))
@@ -206,7 +206,7 @@ func (g *reading) fetch(batch []*node) error {
 		g.retry(batch, err)
 		return nil
 	}
-	if end, _ := tagged(rows, rowEnd); end != string(rowPermission) && batch[0].scope != inMaster && g.source.needsPermission(batch[0].database) {
+	if end, _ := findTaggedRow(rows, rowEnd); end != string(rowPermission) && batch[0].scope != inMaster && g.source.needsPermission(batch[0].database) {
 		return ErrPermission
 	}
 	for i, n := range batch {
@@ -226,7 +226,7 @@ func (g *reading) fetch(batch []*node) error {
 			continue
 		}
 		if !n.exists && !n.triggers {
-			if err := g.absent(n); err != nil {
+			if err := g.handleAbsent(n); err != nil {
 				return err
 			}
 		}
@@ -257,15 +257,15 @@ func (g *reading) retry(batch []*node, err error) {
 	for _, n := range batch {
 		switch {
 		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // master is out of reach, so its procedures cannot be called either
-			n.fetched, n.fixed = true, missing
-		case n.scope == inMaster && closed(err):
-			n.fetched, n.fixed = true, g.unreadable(n, "", "is not visible"+remedies)
+			n.fetched, n.leafSummary = true, missing
+		case n.scope == inMaster && isDatabaseUnavailable(err):
+			n.fetched, n.leafSummary = true, g.unreadable(n, "", "is not visible"+remedies)
 		case len(batch) > 1 && !n.optional:
 			n.alone, g.pending = true, append(g.pending, n)
-		case err != nil && !transient(err) && !closed(err) && !errors.Is(err, ErrNoResult) && !n.optional:
+		case err != nil && !transient(err) && !isDatabaseUnavailable(err) && !errors.Is(err, ErrNoResult) && !n.optional:
 			n.fetched, n.provisional = true, true
-			if n.fixed = statement.Trusted(); !n.triggers {
-				n.fixed = g.unreadable(n, n.schema, "cannot be read: "+err.Error())
+			if n.leafSummary = statement.Trusted(); !n.triggers {
+				n.leafSummary = g.unreadable(n, n.schema, "cannot be read: "+err.Error())
 			}
 		default:
 			n.failed = true
@@ -273,37 +273,37 @@ func (g *reading) retry(batch []*node, err error) {
 	}
 }
 
-// settle handles a node that needs no query, given the state of its database.
-func (g *reading) settle(n *node, d *database) (settled bool) {
+// resolveWithoutQuery handles a node that needs no query, given the state of its database.
+func (g *reading) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	switch {
 	case d == nil:
 		n.failed = true
 	case d == tooManyDatabases:
-		n.fixed = statement.Unreadable(n.database + ": the code uses too many databases")
+		n.leafSummary = statement.Unreadable(n.database + ": the code uses too many databases")
 	case d.gone():
-		n.fixed = missing
+		n.leafSummary = missing
 	case n.triggers && d.status == readable && !d.names.Has(utf16Of(n.name)):
-		n.fixed = nothing
+		n.leafSummary = nothing
 	case d.status == readable:
 		return false
 	case n.triggers:
-		n.fixed = statement.Trusted()
+		n.leafSummary = statement.Trusted()
 	default:
-		n.fixed = g.unreadable(n, n.schema, "is not visible"+remedies)
+		n.leafSummary = g.unreadable(n, n.schema, "is not visible"+remedies)
 	}
 	n.fetched = true
 	return true
 }
 
-// absent handles a procedure that the query did not find. The server looks for some names among
+// handleAbsent handles a procedure that the query did not find. The server looks for some names among
 // its own procedures too, and then in master.
-func (g *reading) absent(n *node) error {
+func (g *reading) handleAbsent(n *node) error {
 	next := n.lookup
 	switch inSys := strings.EqualFold(n.schema, "sys"); {
 	case n.scope == inMaster:
 		n.provisional = true // master is not checked
 	case n.scope == inSystemCode && inSys:
-		n.fixed = missing // every login sees the system's procedures
+		n.leafSummary = missing // every login sees the system's procedures
 		return nil
 	case n.scope == inSystemCode:
 		next.scope = inMaster
@@ -324,17 +324,17 @@ func (g *reading) absent(n *node) error {
 	database := g.databaseName(n)
 	complete, known := g.complete[database]
 	if !known && (n.scope == inMaster || g.databases[n.database].permitted) {
-		rows, err := g.source.ask(completeQuery(database))
-		answer, ran := tagged(rows, rowLogin)
-		if n.failed = !ran; n.failed && err != nil && !refused(err) {
+		rows, err := g.source.ask(fullVisibilityQuery(database))
+		answer, ran := findTaggedRow(rows, rowLogin)
+		if n.failed = !ran; n.failed && err != nil && !isQueryRefused(err) {
 			return err
 		}
 		if complete = answer == "1"; ran {
 			g.complete[database] = complete
 		}
 	}
-	if n.fixed = missing; !complete {
-		n.fixed = g.unreadable(n, n.schema, "is not visible"+remedies)
+	if n.leafSummary = missing; !complete {
+		n.leafSummary = g.unreadable(n, n.schema, "is not visible"+remedies)
 	}
 	return nil
 }
@@ -383,9 +383,9 @@ func (g *reading) add(n *node, d definition) {
 			return nothing
 		})
 		if len(callees) > 0 {
-			n.callers = append(n.callers, d)
+			n.callingDefinitions = append(n.callingDefinitions, d)
 			return
 		}
 	}
-	n.fixed = either(n.fixed, m)
+	n.leafSummary = either(n.leafSummary, m)
 }

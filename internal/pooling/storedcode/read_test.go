@@ -97,7 +97,7 @@ func TestServersWithoutCatalog(t *testing.T) {
 		k := r.app("db")
 		k.expect("EXEC p", "unseen_code", "INSERT t VALUES (1)", "")
 		r.set(faults{})
-		pass(3 * minInterval)
+		advanceTime(3 * minInterval)
 		k.expect("EXEC p", "")
 	}, proc("p", "SELECT 1"))
 }
@@ -167,13 +167,13 @@ func TestDefaultSchemaChanges(t *testing.T) {
 		r.lib.Changed("db")
 		k.expect("EXEC p", "")
 		r.locked(func() { a.schema = "b" })
-		pass(2 * schemaInterval * minInterval)
+		advanceTime(2 * schemaIntervalFactor * minInterval)
 		r.equal("wait", k.expect("EXEC a.p", "", "EXEC p", "open_key") < time.Millisecond, true)
 		unlock := r.lib.lock()
 		k.view.evict()
 		unlock()
 		r.locked(func() { a.schema = "a" })
-		pass(2 * schemaInterval * minInterval)
+		advanceTime(2 * schemaIntervalFactor * minInterval)
 		k.expect("EXEC p", "")
 	}, proc("a.p", "RETURN"))
 }
@@ -192,11 +192,11 @@ func TestPopularNames(t *testing.T) {
 
 		k := r.app("sparse")
 		k.expect("EXEC a", "")
-		pass(0)
+		advanceTime(0)
 		r.equal("b is known", k.Known(statement.Reference{Name: "b"}) != nil, false)
 		r.equal("warnings and problems", fmt.Sprint(told, r.causes()), "[]")
 		k.expect("EXEC c", "unseen_code", "EXEC b", "")
-		pass(0)
+		advanceTime(0)
 		r.equal("warnings", told, "[sparse dbo.c:]")
 	}, proc("a", "RETURN"), proc("b", "RETURN"), proc("c", "RETURN"), trigger("t", "RETURN"))
 }
@@ -219,7 +219,7 @@ func TestLockedPopularName(t *testing.T) {
 
 		r.set(faults{})
 		r.create("locked", proc("d", "RETURN"))
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		k.expect("EXEC d", "")
 		r.equal("prefetched after a change", k.Known(statement.Reference{Name: "popular"}) != nil, true)
 	}, objects...)

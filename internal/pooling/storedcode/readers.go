@@ -14,12 +14,12 @@ import (
 const (
 	// Pauses after rejected credentials are long, because each attempt counts towards the lockout
 	// of the account.
-	firstLockout, lastLockout = 5 * time.Minute, time.Hour
-	// permissionsLast is how long a missing permission is cached.
-	permissionsLast = time.Minute
-	// directFor is how long the bucket's login logs in directly to a database once that has
+	firstLockout, maxLockout = 5 * time.Minute, time.Hour
+	// permissionCacheTTL is how long a missing permission is cached.
+	permissionCacheTTL = time.Minute
+	// directLoginDuration is how long the bucket's login logs in directly to a database once that has
 	// proven necessary.
-	directFor = 15 * time.Minute
+	directLoginDuration = 15 * time.Minute
 )
 
 // reader is one way to read a database.
@@ -64,7 +64,7 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 // has read is still valid. A login that sees less must not replace that code. The lock is held.
 func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 	b := c.lib.login.Load()
-	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.covered.Load() >= c.changedAt.Load()
+	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.checkedEvent.Load() >= c.changedAt.Load()
 }
 
 // withReader calls f with one reader after another, until one succeeds or a failure is transient.
@@ -72,16 +72,16 @@ func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 // An offline database refuses the bucket's login in the same way as a database in which
 // the login has no user. So that refusal counts only if it is repeated after a client's
 // login has shown that the database is available.
-func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, asker) error) error {
+func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, queryFunc) error) error {
 	bucket, clients := c.candidates(time.Now())
 	var limited []reader // clients' logins that got a response, but lack the permission
 	err := errNoLogin
 	try := func(readers []reader) (concluded bool) {
 		for _, r := range readers {
-			err = w.with(ctx, r, c.key.Database, func(ask asker) error { return f(r, ask) })
+			err = w.withConnection(ctx, r, c.key.Database, func(ask queryFunc) error { return f(r, ask) })
 			switch {
 			case err == nil:
-				c.readBy(r, len(bucket))
+				c.recordReader(r, len(bucket))
 				return true
 			case errors.Is(err, ErrPermission) && r.bucket == nil:
 				limited = append(limited, r)
@@ -89,7 +89,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 				w.fail(r, c.key.Database, err)
 			case errors.Is(err, errStarved) && len(limited) == 0: // a holder may read the code with its own login
 				bucket = nil
-			case rejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
+			case isLoginRejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
 			case transient(err):
 				return true
 			}
@@ -101,7 +101,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 	}
 	if errors.Is(err, ErrPermission) { // the login has opened the database, so this refusal counts at once
 		unlock := c.lib.lock()
-		c.readers.refusedUntil = time.Now().Add(permissionsLast)
+		c.readers.refusedUntil = time.Now().Add(permissionCacheTTL)
 		unlock()
 	}
 	rejection := w.problem
@@ -119,7 +119,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 		return fmt.Errorf("%w: %w", errNoLogin, ErrCredentials)
 	}
 	if !c.key.private() {
-		c.handOver(limited, len(bucket) > 0)
+		c.assignPrivateCatalogs(limited, len(bucket) > 0)
 		return nil
 	}
 	limited[0].partial = true
@@ -127,30 +127,32 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 	return err
 }
 
-func rejected(err error) bool { return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase) }
+func isLoginRejected(err error) bool {
+	return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase)
+}
 
-// readBy records the reader that succeeded. bucketWays is the number of candidates with
+// recordReader records the reader that succeeded. bucketWays is the number of candidates with
 // the bucket's login.
-func (c *catalog) readBy(r reader, bucketWays int) {
+func (c *catalog) recordReader(r reader, bucketWays int) {
 	defer c.lib.lock()()
 	choice, now := &c.readers, time.Now()
 	choice.byBucket = r.bucket != nil
 	switch {
 	case r.bucket == nil:
 		if choice.proven = r.view; bucketWays > 0 && !c.databases[""].gone() {
-			choice.refusedUntil = now.Add(permissionsLast)
+			choice.refusedUntil = now.Add(permissionCacheTTL)
 		}
 	case r.database != "" && bucketWays > 1:
-		choice.directUntil = now.Add(directFor)
+		choice.directUntil = now.Add(directLoginDuration)
 	}
 }
 
-// handOver gives private catalogs to logins that cannot read the shared one.
-func (c *catalog) handOver(limited []reader, bucketRefused bool) {
+// assignPrivateCatalogs gives private catalogs to logins that cannot read the shared one.
+func (c *catalog) assignPrivateCatalogs(limited []reader, bucketRefused bool) {
 	defer c.lib.lock()()
 	choice := &c.readers
 	if bucketRefused {
-		choice.refusedUntil = time.Now().Add(permissionsLast)
+		choice.refusedUntil = time.Now().Add(permissionCacheTTL)
 	}
 	for _, r := range limited {
 		v := r.view
@@ -170,7 +172,7 @@ func (c *catalog) handOver(limited []reader, bucketRefused bool) {
 // bucketLogin is the bucket's own login, with protection against the lockout of its account.
 type bucketLogin struct {
 	Login
-	unproven chan struct{} // allows one login at a time while accepted is false
+	attemptSem chan struct{} // allows one login at a time while accepted is false
 
 	mu          sync.Mutex
 	accepted    bool      // the server accepted the last attempt
@@ -180,7 +182,7 @@ type bucketLogin struct {
 }
 
 func newBucketLogin(l Login) *bucketLogin {
-	return &bucketLogin{Login: l, unproven: make(chan struct{}, 1)}
+	return &bucketLogin{Login: l, attemptSem: make(chan struct{}, 1)}
 }
 
 // allows reports whether a login to a database may be attempted.
@@ -196,8 +198,8 @@ func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error
 	b.mu.Unlock()
 	if !accepted {
 		select {
-		case b.unproven <- struct{}{}:
-			defer func() { <-b.unproven }()
+		case b.attemptSem <- struct{}{}:
+			defer func() { <-b.attemptSem }()
 		case <-ctx.Done():
 			return nil, WaitError{ctx.Err()}
 		}
@@ -212,11 +214,11 @@ func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error
 	switch {
 	case err == nil:
 		b.accepted, b.lockouts = true, 0
-	case !rejected(err):
+	case !isLoginRejected(err):
 	case database == "":
-		b.accepted, b.directUntil = false, now.Add(directFor)
+		b.accepted, b.directUntil = false, now.Add(directLoginDuration)
 	case errors.Is(err, ErrCredentials) && !now.Before(b.lockedUntil):
-		b.accepted, b.lockedUntil = false, now.Add(backoff(firstLockout, b.lockouts, lastLockout))
+		b.accepted, b.lockedUntil = false, now.Add(backoff(firstLockout, b.lockouts, maxLockout))
 		b.lockouts++
 	}
 	return conn, err

@@ -37,7 +37,7 @@ func TestLimitedLogins(t *testing.T) {
 		r.equal("the owner's writes may", owner.prepare("DELETE u").Effects&statement.Private != 0, false)
 
 		r.locked(func() { login.blind = nil })
-		pass(permissionsLast)
+		advanceTime(permissionCacheTTL)
 		k.expect("EXEC p", "", "DELETE t", "open_key")
 		r.equal("problems after a grant", r.causes(), "")
 	}, proc("p", "RETURN"), proc("q", "RETURN"), trigger("t", opensKey))
@@ -94,7 +94,7 @@ func TestBucketLoginLogsInToDatabases(t *testing.T) {
 				k := r.client(r.executeOnly("app"), "db")
 				k.expect("EXEC p", "")
 				r.client(r.executeOnly("app"), "other").expect("EXEC p", "open_key")
-				pass(time.Minute)
+				advanceTime(time.Minute)
 				k.expect("EXEC q", "")
 				r.equal("logins without a database", strings.Count(r.attempts()+" ", "sluice/ "), map[bool]int{false: 2, true: 1}[contained])
 				r.equal("problems", r.causes(), "")
@@ -114,10 +114,10 @@ func TestBucketLoginWithoutPermission(t *testing.T) {
 				k.expect("EXEC p", "unseen_code", "DELETE t", "")
 				r.client(r.executeOnly("limited"), "other").expect("EXEC p", "")
 				r.app("db").expect("EXEC p", "")
-				pass(10 * time.Minute)
+				advanceTime(10 * time.Minute)
 				r.between("logins to the database", strings.Count(r.attempts(), "sluice/db"), 1, 12)
 				r.locked(func() { login.blind, login.closed = nil, nil })
-				pass(10 * time.Minute)
+				advanceTime(10 * time.Minute)
 				k.expect("EXEC p", "")
 			}, proc("p", "RETURN"))
 		})
@@ -130,7 +130,7 @@ func TestObserverWithALimitedBucketLogin(t *testing.T) {
 		k := r.observer("db")
 		for range 600 {
 			k.expect("EXEC p", "unread")
-			pass(time.Second)
+			advanceTime(time.Second)
 		}
 		r.between("queries in ten minutes", r.count(""), 1, 20)
 		r.equal("problems", r.causes(), "db:permission")
@@ -154,7 +154,7 @@ func TestRejectedCredentialsBackOff(t *testing.T) {
 		work(14*time.Minute, k)
 		r.equal("attempts", strings.Count(r.attempts(), "sluice/"), 3)
 		r.set(faults{})
-		pass(10 * time.Minute)
+		advanceTime(10 * time.Minute)
 		k.expect("EXEC p", "")
 	}, proc("p", "RETURN"))
 }
@@ -185,7 +185,7 @@ func TestLastGoodAnalysisDuringAnOutage(t *testing.T) {
 			r.between(cause+": failures", failures, 1, 120)
 			r.equal(cause+": the delay shows", r.lib.Status().Delay >= 100*time.Second, true)
 			r.set(faults{})
-			pass(lastRetry + minInterval)
+			advanceTime(maxRetryDelay + minInterval)
 			k.expect("EXEC q", "")
 			r.equal("problems afterwards", r.causes(), "")
 		}, proc("p", "RETURN"), proc("q", "RETURN"), trigger("t", opensKey))
@@ -206,9 +206,9 @@ func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 		k := r.client(login, "db")
 		if leaves { // the client disconnects before the response
 			k.Begin(r.lib, k.place, k.login)
-			k.Request(k.judge("EXEC p"), false)
+			k.Request(k.analyzeBatch("EXEC p"), false)
 			k.Close()
-			pass(ms)
+			advanceTime(ms)
 		}
 		for round := range 2 {
 			for text, want := range map[string]string{"EXEC p": "", "DELETE t": "open_key"} {
@@ -217,7 +217,7 @@ func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 				}
 			}
 			r.set(faults{})
-			pass(lastRetry)
+			advanceTime(maxRetryDelay)
 		}
 	}
 	objects := []object{proc("p", "EXEC q EXEC no_such"), proc("q", "RETURN"), proc("x.p", opensKey), trigger("t", opensKey)}
@@ -258,7 +258,7 @@ func TestFailedLookupsPause(t *testing.T) {
 				k.expect("EXEC p", "unread", "DELETE t", "unread")
 				r.equal(kind+" queries", r.count(kind), asked)
 				r.set(faults{})
-				pass(firstRetry)
+				advanceTime(firstRetry)
 				k.expect("EXEC p", "open_key", "DELETE t", "open_key")
 			}, proc("p", opensKey), trigger("t", opensKey))
 		}
@@ -274,7 +274,7 @@ func TestLoginOfADisconnectedClientIsNoProblem(t *testing.T) {
 		work(minInterval-ms, k)
 		before := r.attempts()
 		k.Close()
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		r.equal("a check has tried the login", r.attempts() != before, true)
 		r.equal("problems", r.causes(), "")
 		r.set(faults{})

@@ -25,21 +25,21 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	}
 	var hidden string
 	var partial bool
-	asked := w.asked
-	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
+	asked := w.queryCount
+	err := c.withReader(ctx, w, func(r reader, ask queryFunc) (err error) {
 		w.problem, partial = nil, r.partial
 		s := source{c, r, ask, w}
 		hidden, err = s.update(wanted, checkDue)
-		if !checkDue && refused(err) && closed(err) { // the database has become unavailable since its last check
+		if !checkDue && isQueryRefused(err) && isDatabaseUnavailable(err) { // the database has become unavailable since its last check
 			hidden, err = s.update(wanted, true)
 		}
 		return err
 	})
-	if err == nil && w.asked == asked && w.problem == nil {
+	if err == nil && w.queryCount == asked && w.problem == nil {
 		return nil // no query ran (all lookups are cached or backing off), so keep the catalog's problem
 	}
-	if c.conclude(w.problem, err, partial) {
-		w.then = c.startSearch
+	if c.recordOutcome(w.problem, err, partial) {
+		w.followUp = c.startSearch
 	}
 	for want := range wanted {
 		if hidden != "" {
@@ -57,7 +57,7 @@ func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, 
 			return "", err
 		}
 	}
-	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.inAdvance()...)))
+	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.codeToPreload()...)))
 }
 
 // lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share
@@ -87,8 +87,8 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 	return needed, optional
 }
 
-// conclude records the outcome of a readJob, and reports whether a search is due.
-func (c *catalog) conclude(problem *Problem, err error, partial bool) (search bool) {
+// recordOutcome records the outcome of a readJob, and reports whether a search is due.
+func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (search bool) {
 	defer c.lib.lock()()
 	c.expired.Store(false) // after a failure, the last good analysis applies again
 	c.overdue.Store(false)
@@ -113,7 +113,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial bool) (search bo
 type source struct {
 	catalog *catalog
 	reader  reader
-	ask     asker
+	ask     queryFunc
 	worker  *worker
 }
 
@@ -159,11 +159,11 @@ func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()
 	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
-	if c.expecting.Load() {
+	if c.expectsDatabase.Load() {
 		event = c.lib.events.Add(1) // a new event orders the check after the requests that wait for it
 	}
-	spent := s.worker.spent
-	announced := c.covered.Load() < c.changedAt.Load()
+	spent := s.worker.queryTime
+	announced := c.checkedEvent.Load() < c.changedAt.Load()
 	unlock()
 
 	own, err := s.check("", before[""], announced)
@@ -213,19 +213,19 @@ func (s source) refresh(needed bool) error {
 	case announced, !c.recheck.IsZero() && begun.After(c.recheck):
 		c.clear(provisionalOnly)
 	}
-	c.expecting.Store(slices.ContainsFunc(slices.Collect(maps.Values(c.databases)), (*database).expected))
-	c.covered.Store(event)
+	c.expectsDatabase.Store(slices.ContainsFunc(slices.Collect(maps.Values(c.databases)), (*database).mayReturn))
+	c.checkedEvent.Store(event)
 	if own.gone() {
 		c.used.Store(false)
 	}
-	c.turn.checked(begun, s.worker.spent-spent)
+	c.turn.recordCheck(begun, s.worker.queryTime-spent)
 	if before[""] == nil {
 		c.discountFirstUse()
 	}
-	c.lib.keepChecking(c)
+	c.lib.scheduleChecks(c)
 	c.overdue.Store(false)
 	c.expired.Store(false)
-	c.account()
+	c.updateSize()
 	return nil
 }
 
@@ -260,9 +260,9 @@ func (s source) database(name string) (*database, error) {
 		return nil, err
 	}
 	if d.status == readable {
-		found, err := search(s.ask, name, usersQuery(name, backendWords()))
+		found, err := search(s.ask, name, backendUseQuery(name, backendWords()))
 		if hasNumber(err, errorLockTimeout) { // the search is repeated after the next check
-			d = d.outdated()
+			d = d.outdatedCopy()
 		} else if err != nil && transient(err) {
 			return nil, err
 		}
@@ -271,8 +271,8 @@ func (s source) database(name string) (*database, error) {
 	defer c.lib.lock()()
 	if !c.evicted {
 		c.databases[name] = d
-		c.expecting.Store(c.expecting.Load() || d.expected())
-		c.account()
+		c.expectsDatabase.Store(c.expectsDatabase.Load() || d.mayReturn())
+		c.updateSize()
 	}
 	return d, nil
 }

@@ -50,8 +50,8 @@ func shortOr(short, full int) int {
 	return full
 }
 
-// pass advances virtual time, and then waits until all goroutines are blocked.
-func pass(d time.Duration) {
+// advanceTime advances virtual time, and then waits until all goroutines are blocked.
+func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
@@ -63,7 +63,7 @@ func work(d time.Duration, clients ...*client) {
 		for _, k := range clients {
 			k.Begin(k.rig.lib, k.place, k.login)
 		}
-		pass(min(d, step))
+		advanceTime(min(d, step))
 	}
 }
 
@@ -112,7 +112,7 @@ func (r *rig) observer(database string) *client {
 	return &client{rig: r, place: Place{Database: database}}
 }
 
-func (k *client) judge(text string) *statement.Verdict {
+func (k *client) analyzeBatch(text string) *statement.Verdict {
 	v := statement.Judge{Code: &k.Client}.Batch(utf16Of(text), true, statement.Settings{})
 	return &v
 }
@@ -120,7 +120,7 @@ func (k *client) judge(text string) *statement.Verdict {
 // prepare returns the verdict on a batch after the request has waited for its lookups.
 func (k *client) prepare(text string) *statement.Verdict {
 	k.Begin(k.rig.lib, k.place, k.login)
-	v, event, deadline := k.judge(text), k.Event(), time.Now().Add(MaxWait)
+	v, event, deadline := k.analyzeBatch(text), k.Event(), time.Now().Add(MaxWait)
 	for range 2 {
 		lookup := k.Request(v, false)
 		if lookup == nil {
@@ -129,7 +129,7 @@ func (k *client) prepare(text string) *statement.Verdict {
 		lookup.Wait(deadline, nil)
 		k.Begin(k.rig.lib, k.place, k.login)
 		k.Rewind(event)
-		v = k.judge(text)
+		v = k.analyzeBatch(text)
 	}
 	return v
 }

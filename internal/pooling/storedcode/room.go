@@ -104,7 +104,7 @@ func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 		select {
 		case <-changed:
 		case <-timeout.C:
-			lib.holders.discountKnown()
+			lib.holders.recountUnread()
 			if lib.holders.unread.Load() > 0 || yields < maxYields && k.view.readInAdvance() {
 				return true
 			}
@@ -144,24 +144,24 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	if !v.lib.HasLogin() { // no other login could do better
 		return true
 	}
-	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionsLast && a.event >= v.current.Load().changedAt.Load() {
+	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionCacheTTL && a.event >= v.current.Load().changedAt.Load() {
 		return a.reads
 	}
-	q := completeQuery(v.place.Database)
+	q := fullVisibilityQuery(v.place.Database)
 	rows, err := ask(&Loan{Kind: q.kind, Query: q.text, Timeout: queryTimeout})
-	answer, _ := tagged(rows, rowLogin)
+	answer, _ := findTaggedRow(rows, rowLogin)
 	if err == nil {
 		v.access.Store(&access{answer == "1", time.Now(), k.event})
 	}
 	return answer == "1"
 }
 
-// maxInAdvance is the maximum number of procedures and tables with triggers that inAdvance returns.
+// maxInAdvance is the maximum number of procedures and tables with triggers that codeToPreload returns.
 const maxInAdvance = 200
 
-// inAdvance returns the code to read before clients call it. That is needed only if no connection can
+// codeToPreload returns the code to read before clients call it. That is needed only if no connection can
 // be kept free for lookups, as in a pool of one, and clients may be unable to lend their connection.
-func (s source) inAdvance() (wanted []want) {
+func (s source) codeToPreload() (wanted []want) {
 	c := s.catalog
 	size, _ := c.lib.pool()
 	unlock := c.lib.lock()

@@ -13,12 +13,12 @@ const (
 	DefaultBudget = 10
 	minInterval   = time.Second // minimum time between two checks of one database
 	targetDelay   = 30 * time.Second
-	// firstUse is how long the request that waits for a first check is given to finish.
-	firstUse = 500 * time.Millisecond
-	// checkShare times a check's duration is the minimum interval until the next, up to targetDelay.
-	checkShare = 20
-	// schemaInterval is the factor by which default schemas are checked less often than catalogs.
-	schemaInterval = 60
+	// firstUseGrace is how long the request that waits for a first check is given to finish.
+	firstUseGrace = 500 * time.Millisecond
+	// checkPauseFactor times a check's duration is the minimum interval until the next, up to targetDelay.
+	checkPauseFactor = 20
+	// schemaIntervalFactor is the factor by which default schemas are checked less often than catalogs.
+	schemaIntervalFactor = 60
 )
 
 // turn is the place of a catalog or a view in the rotation. The lock guards it.
@@ -32,10 +32,10 @@ type turn struct {
 
 func (t *turn) listed() bool { return t.list != nil }
 
-// checked records a successful check, routine or not.
-func (t *turn) checked(begun time.Time, took time.Duration) {
+// recordCheck records a successful check, routine or not.
+func (t *turn) recordCheck(begun time.Time, took time.Duration) {
 	t.last, t.confirmed = begun, begun
-	t.notBefore = begun.Add(min(checkShare*took, targetDelay))
+	t.notBefore = begun.Add(min(checkPauseFactor*took, targetDelay))
 	if t.listed() {
 		t.list.MoveToBack(t.element)
 	}
@@ -63,7 +63,7 @@ func (r *rotation) stop() {
 
 // checkRate returns the number of turns per second.
 func (l *Library) checkRate() float64 {
-	return l.rateFor(l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaInterval)
+	return l.rateFor(l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaIntervalFactor)
 }
 
 func (l *Library) rateFor(members int) float64 {
@@ -87,9 +87,9 @@ func (l *Library) checkDelay() time.Duration {
 	return round
 }
 
-// keepChecking schedules routine checks for a catalog that is in use. If its checks had stopped for
+// scheduleChecks schedules routine checks for a catalog that is in use. If its checks had stopped for
 // longer than a round of all catalogs would take, requests wait for a check first. The lock is held.
-func (l *Library) keepChecking(c *catalog) {
+func (l *Library) scheduleChecks(c *catalog) {
 	t := &c.turn
 	if t.listed() || c.names.Load() == nil {
 		return
@@ -111,12 +111,12 @@ func (l *Library) keepChecking(c *catalog) {
 
 // discountFirstUse keeps the requests that have caused a catalog's first check from causing a second.
 func (c *catalog) discountFirstUse() {
-	c.turn.notBefore = c.turn.notBefore.Add(firstUse)
-	time.AfterFunc(firstUse, func() { c.used.Store(false) })
+	c.turn.notBefore = c.turn.notBefore.Add(firstUseGrace)
+	time.AfterFunc(firstUseGrace, func() { c.used.Store(false) })
 }
 
-// keepAsking schedules routine checks of a view's default schema. The lock is held.
-func (l *Library) keepAsking(v *View) {
+// scheduleSchemaChecks schedules routine checks of a view's default schema. The lock is held.
+func (l *Library) scheduleSchemaChecks(v *View) {
 	l.rotation.remove(&v.turn)
 	v.turn.last, v.turn.list = time.Now(), &l.rotation.views
 	v.turn.element = v.turn.list.PushBack(v)
@@ -156,15 +156,15 @@ func (l *Library) takeTurn(now time.Time) bool {
 		waited = now.Sub(c.turn.last)
 	}
 	if first := l.rotation.views.Front(); first != nil {
-		if v := first.Value.(*View); now.Sub(v.turn.last) > schemaInterval*max(waited, minInterval) {
-			return l.viewsTurn(v, now)
+		if v := first.Value.(*View); now.Sub(v.turn.last) > schemaIntervalFactor*max(waited, minInterval) {
+			return l.runViewTurn(v, now)
 		}
 	}
-	return c == nil || l.catalogsTurn(c, now)
+	return c == nil || l.runCatalogTurn(c, now)
 }
 
-// catalogsTurn checks a catalog that was used since its last turn. Idle clients do not count.
-func (l *Library) catalogsTurn(c *catalog, now time.Time) bool {
+// runCatalogTurn checks a catalog that was used since its last turn. Idle clients do not count.
+func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	t := &c.turn
 	t.list.MoveToBack(t.element)
 	if now.Before(t.notBefore) || c.read.done != nil || c.search.running && !c.used.Load() || l.paused(c.key.Database) {
@@ -184,9 +184,9 @@ func (c *catalog) connected() bool {
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
-// viewsTurn refreshes a view's default schema. For an unused view, that is left to the
+// runViewTurn refreshes a view's default schema. For an unused view, that is left to the
 // next request that needs it.
-func (l *Library) viewsTurn(v *View, now time.Time) bool {
+func (l *Library) runViewTurn(v *View, now time.Time) bool {
 	if v.clients.Load() == 0 || !v.current.Load().turn.listed() {
 		l.rotation.remove(&v.turn)
 		v.schema.Store(nil)

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// After a failure, a task or a lookup pauses for firstRetry, doubling up to lastRetry.
+// After a failure, a task or a lookup pauses for firstRetry, doubling up to maxRetryDelay.
 const (
-	firstRetry   = 100 * time.Millisecond
-	lastRetry    = 4 * time.Second
-	maxDoublings = 16
+	firstRetry    = 100 * time.Millisecond
+	maxRetryDelay = 4 * time.Second
+	maxDoublings  = 16
 )
 
 func backoff(first time.Duration, failures int, most time.Duration) time.Duration {
@@ -40,15 +40,15 @@ type task struct {
 	slow bool // the job is expected to take long
 	hung bool // its last attempt has timed out
 
-	lane     *list.List // the task's queue; nil if it is not queued
-	element  *list.Element
-	running  bool
-	again    bool // the task was resubmitted while it ran
-	priority priority
-	done     chan struct{} // closed when the queued or running attempt ends; nil: there is none
-	since    time.Time     // when the attempt was submitted
-	failures int           // consecutive failures
-	retryAt  time.Time
+	lane        *list.List // the task's queue; nil if it is not queued
+	element     *list.Element
+	running     bool
+	resubmitted bool // the task was resubmitted while it ran
+	priority    priority
+	done        chan struct{} // closed when the queued or running attempt ends; nil: there is none
+	since       time.Time     // when the attempt was submitted
+	failures    int           // consecutive failures
+	retryAt     time.Time
 }
 
 func (t *task) progress() progress { return progress{t.done, t.since} }
@@ -58,7 +58,7 @@ func (t *task) retryNow() { t.retryAt = time.Time{} }
 // end wakes the goroutines that wait for the task's attempt.
 func (t *task) end() {
 	close(t.done)
-	t.done, t.running, t.again, t.priority = nil, false, false, routine
+	t.done, t.running, t.resubmitted, t.priority = nil, false, false, routine
 }
 
 // scheduler orders the tasks of a library by priority. A task that failed last time ranks as routine.
@@ -92,7 +92,7 @@ func (l *Library) submit(t *task, p priority) progress {
 		return progress{}
 	}
 	if t.priority = max(t.priority, p); t.running {
-		t.again = true
+		t.resubmitted = true
 		return t.progress()
 	}
 	if t.done == nil {
@@ -178,12 +178,12 @@ func (l *Library) finish(t *task, slow bool, err error) {
 	if s.busy--; slow {
 		s.slowWorkers--
 	}
-	again, p := t.again, t.priority
+	again, p := t.resubmitted, t.priority
 	t.hung = errors.Is(err, context.DeadlineExceeded) && !failedToConnect(err)
 	t.end()
 	l.holders.attemptEnded()
 	if err != nil {
-		if at := time.Now().Add(backoff(firstRetry, t.failures, lastRetry)); at.After(t.retryAt) {
+		if at := time.Now().Add(backoff(firstRetry, t.failures, maxRetryDelay)); at.After(t.retryAt) {
 			t.retryAt = at
 		}
 		t.failures++

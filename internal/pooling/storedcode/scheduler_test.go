@@ -33,7 +33,7 @@ func TestKnownCodeCostsNothing(t *testing.T) {
 		k := r.app("db")
 		k.expect("EXEC p DELETE t", "")
 		for range 300 {
-			pass(300 * ms)
+			advanceTime(300 * ms)
 			r.equal("wait", k.expect("EXEC p", "", "DELETE t", "", "DELETE u", "", "SELECT * FROM t", "")+r.app("db").expect("EXEC p", ""), "0s")
 		}
 		r.equal("awaited queries, lookups and searches", []int{awaited, r.count("definitions"), r.count("search")}, "[2 1 1]")
@@ -51,7 +51,7 @@ func TestDatabasesAreReadInParallel(t *testing.T) {
 				clients.Go(func() { r.app(name).expect("EXEC p", "open_key") })
 			}
 			clients.Wait()
-			pass(time.Until(searched))
+			advanceTime(time.Until(searched))
 			r.equal("queries", r.count(""), 90)
 			r.equal("connections at most and now", []int{r.peak, r.open}, []int{workers, 0})
 		})
@@ -66,9 +66,9 @@ func TestBacklogUsesIdleConnections(t *testing.T) {
 			for _, name := range r.tenants("t", 300, proc("p", "RETURN")) {
 				k := r.app(name)
 				k.Begin(r.lib, k.place, k.login)
-				k.Request(k.judge("EXEC p"), false)
+				k.Request(k.analyzeBatch("EXEC p"), false)
 			}
-			pass(100 * ms)
+			advanceTime(100 * ms)
 			r.locked(func() { r.equal("connections at most", r.peak, workers) })
 		})
 	}
@@ -82,11 +82,11 @@ func TestMaxWait(t *testing.T) {
 		k.Begin(r.lib, k.place, k.login)
 		stop := make(chan struct{})
 		close(stop)
-		r.equal("a cancelled wait", k.Request(k.judge("EXEC p"), false).Wait(time.Now().Add(MaxWait), stop), false)
-		pass(MaxWait / 4)
+		r.equal("a cancelled wait", k.Request(k.analyzeBatch("EXEC p"), false).Wait(time.Now().Add(MaxWait), stop), false)
+		advanceTime(MaxWait / 4)
 		r.equal("wait", k.expect("EXEC p", "unread"), MaxWait*3/4)
 		r.equal("later wait", r.app("db").expect("EXEC p", "unread"), "0s")
-		pass(3 * time.Second)
+		advanceTime(3 * time.Second)
 		k.expect("EXEC p", "open_key")
 		r.equal("queries", r.count("definitions"), 1)
 	}, proc("p", opensKey))
@@ -116,16 +116,16 @@ func TestTroubleDelaysOnlyItself(t *testing.T) {
 						r.lib.Changed(name)
 						k := r.app(name)
 						k.Begin(r.lib, k.place, k.login)
-						k.Request(k.judge("EXEC p"), false)
+						k.Request(k.analyzeBatch("EXEC p"), false)
 					}
 					if i >= 60 {
 						k := r.app(name)
 						k.Begin(r.lib, k.place, k.login)
-						k.Request(k.judge("EXEC p"), false)
-						pass(250 * ms)
-						r.equal("pins of "+name, k.judge("EXEC p").Reasons(), "[open_key]")
+						k.Request(k.analyzeBatch("EXEC p"), false)
+						advanceTime(250 * ms)
+						r.equal("pins of "+name, k.analyzeBatch("EXEC p").Reasons(), "[open_key]")
 					}
-					pass(time.Second)
+					advanceTime(time.Second)
 				}
 			})
 		})
@@ -144,10 +144,10 @@ func TestRetryDuringASlowSearch(t *testing.T) {
 		big.expect("EXEC p", "")
 		k.expect("EXEC p", "unread")
 		r.set(faults{takes: slow})
-		pass(lastRetry)
+		advanceTime(maxRetryDelay)
 		k.expect("EXEC p", "open_key")
 		r.equal("wait in the database that is searched", big.expect("EXEC p", ""), "0s")
-		pass(5 * time.Minute)
+		advanceTime(5 * time.Minute)
 		r.equal("searches", r.count("search", "big"), 1)
 		r.equal("problems", r.causes(), "")
 	}, proc("p", opensKey))
@@ -179,13 +179,13 @@ func TestCloseEndsAllWork(t *testing.T) {
 		for _, name := range r.tenants("t", 10) {
 			clients.Go(func() { r.app(name).expect("EXEC p", "unread") })
 		}
-		pass(ms)
+		advanceTime(ms)
 		begun := time.Now()
 		r.close()
 		clients.Wait()
 		r.app("db").expect("EXEC p", "unread")
 		r.equal("time to close", time.Since(begun), "0s")
-		pass(time.Minute)
+		advanceTime(time.Minute)
 		r.equal("queries and failures", []int{r.count(""), failures}, "[2 0]")
 	})
 }

@@ -19,8 +19,8 @@ const (
 	maxUseQueries = 16
 	// quickSearch is the longest search that requests wait for when it is repeated.
 	quickSearch = 250 * time.Millisecond
-	// searchShare times a slow search's duration is the pause before it is repeated.
-	searchShare = 10
+	// searchPauseFactor times a slow search's duration is the pause before it is repeated.
+	searchPauseFactor = 10
 )
 
 // backendWords returns the words that the server searches for in definitions. The
@@ -47,7 +47,7 @@ func (f findings) size() int { return 80 * len(f.uses) }
 
 // search finds the objects whose results depend on the backend, directly or through each other.
 // first is its first query. After an error it returns what it has found until then.
-func search(ask asker, database string, first request) (f findings, err error) {
+func search(ask queryFunc, database string, first request) (f findings, err error) {
 	var pending []string
 	names := statement.NewNames(nil, nil)
 	for n, query := 0, first; n < maxUseQueries; n++ {
@@ -55,28 +55,28 @@ func search(ask asker, database string, first request) (f findings, err error) {
 		if err != nil {
 			return f, err
 		}
-		found := f.take(rows, names)
+		found := f.recordRows(rows, names)
 		names = names.WithBackendUses(found)
 		if pending = append(pending, slices.Sorted(maps.Keys(found))...); len(pending) == 0 {
 			break
 		}
 		words := pending[:min(len(pending), maxBatch)]
-		query, pending = usersQuery(database, words), pending[len(words):]
+		query, pending = backendUseQuery(database, words), pending[len(words):]
 	}
 	return f, nil
 }
 
 // searchWithDigest is a search that also asks for the digest, unless the server refuses to compute it.
-func searchWithDigest(ask asker, database string, first request, salt string) (findings, error) {
+func searchWithDigest(ask queryFunc, database string, first request, salt string) (findings, error) {
 	f, err := search(ask, database, request{first.kind, first.text + unionAll + digestSelect(database, salt)})
-	if err != nil && !transient(err) && !closed(err) {
+	if err != nil && !transient(err) && !isDatabaseUnavailable(err) {
 		return search(ask, database, first)
 	}
 	return f, err
 }
 
-// take records the rows of a search query, and returns the uses that are new.
-func (f *findings) take(rows []string, names *statement.Names) map[string]statement.BackendUse {
+// recordRows records the rows of a search query, and returns the uses that are new.
+func (f *findings) recordRows(rows []string, names *statement.Names) map[string]statement.BackendUse {
 	found := map[string]statement.BackendUse{}
 	for _, row := range rows {
 		if row == "" {
@@ -132,16 +132,16 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	var listing *manifest
 	var took time.Duration
 	read := false
-	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
+	err := c.withReader(ctx, w, func(r reader, ask queryFunc) (err error) {
 		shared := r.bucket == nil && !r.partial
-		before := w.spent
+		before := w.queryTime
 		query, cache := searchQuery(c.key.Database, shared), c.lib.cache()
 		if r.partial || own.staleDates {
 			found, err = search(ask, c.key.Database, query)
 		} else {
 			found, err = searchWithDigest(ask, c.key.Database, query, cache.salt())
 		}
-		if took = w.spent - before; err == nil && !r.partial && found.denied {
+		if took = w.queryTime - before; err == nil && !r.partial && found.denied {
 			return ErrPermission
 		}
 		read = err == nil
@@ -153,7 +153,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 
 	defer c.lib.lock()()
 	if c.slowSearch = took > quickSearch; c.slowSearch {
-		c.search.retryAt = time.Now().Add(searchShare * took)
+		c.search.retryAt = time.Now().Add(searchPauseFactor * took)
 	}
 	c.search.slow = c.slowSearch || c.search.slow && !read // searches count as slow until one has finished quickly
 	current := c.databases[""] == own
@@ -181,6 +181,6 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if current {
 		c.share(listing)
 	}
-	c.account()
+	c.updateSize()
 	return nil
 }

@@ -218,7 +218,7 @@ func (c *connection) Query(ctx context.Context, sql string) (rows []string, err 
 	if ctx.Err() != nil {
 		rows, err = nil, ctx.Err()
 	}
-	c.broken = err != nil && !refused(err)
+	c.broken = err != nil && !isQueryRefused(err)
 	return rows, err
 }
 

@@ -78,7 +78,7 @@ func (g *reading) summarize(component []*node) bool {
 		m = g.evaluate(component[0])
 	}
 	for _, n := range component {
-		n.module, n.provisional, n.callers = m, provisional, nil
+		n.module, n.provisional, n.callingDefinitions = m, provisional, nil
 	}
 	completeAnalyses(component)
 	return true
@@ -121,11 +121,11 @@ func (g *reading) fixedPoint(cycle []*node) *statement.Module {
 
 // evaluate analyzes a node's definitions with the current summaries of their callees.
 func (g *reading) evaluate(n *node) *statement.Module {
-	m := n.fixed
+	m := n.leafSummary
 	for _, to := range n.aliases {
 		m = either(m, to.module)
 	}
-	for _, d := range n.callers {
+	for _, d := range n.callingDefinitions {
 		m = either(m, g.analyze(n, d, func(l lookup) *statement.Module {
 			if to := g.nodes[l]; to != nil {
 				return to.module

@@ -28,7 +28,7 @@ func (p Problem) Cause() string {
 		return "permission"
 	case errors.Is(err, ErrCredentials), errors.Is(err, ErrDatabase):
 		return "login"
-	case !refused(err):
+	case !isQueryRefused(err):
 		return "connection"
 	}
 	return "error"
@@ -53,15 +53,15 @@ func (l *Library) Status() Status {
 	}
 }
 
-// problemLasts is how long the problem of a catalog is reported after its clients have left.
-const problemLasts = time.Minute
+// problemRetention is how long the problem of a catalog is reported after its clients have left.
+const problemRetention = time.Minute
 
 // Problems returns the current problem of each catalog that has one, ordered by database. Nothing
 // would end the problem of a database that is no longer used, such as a dropped one, so it expires.
 func (l *Library) Problems() (all []Problem) {
 	unlock := l.lock()
 	for _, c := range l.catalogs {
-		if c.problem != nil && (c.connected() || c.turn.listed() || time.Since(c.problem.At) < problemLasts) {
+		if c.problem != nil && (c.connected() || c.turn.listed() || time.Since(c.problem.At) < problemRetention) {
 			all = append(all, *c.problem)
 		}
 	}

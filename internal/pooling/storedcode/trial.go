@@ -44,9 +44,9 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 	case roundtrip.CatalogSearch:
 		return t.search()
 	case roundtrip.CatalogUsers:
-		return t.expect(usersQuery(database, []string{absentName}), rowEnd)
+		return t.expect(backendUseQuery(database, []string{absentName}), rowEnd)
 	case roundtrip.CatalogVisibility:
-		return t.expect(completeQuery(database), rowLogin, "0", "1")
+		return t.expect(fullVisibilityQuery(database), rowLogin, "0", "1")
 	case roundtrip.CatalogSchema:
 		return t.expect(schemaQuery(database), rowSchema)
 	}
@@ -55,13 +55,13 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 
 type trial struct {
 	database string
-	ask      asker
+	ask      queryFunc
 }
 
 // expect runs q and requires a row with the tag. If values are given, the row must have one of them.
 func (t trial) expect(q request, tag byte, values ...string) error {
 	rows, err := t.ask(q)
-	switch value, found := tagged(rows, tag); {
+	switch value, found := findTaggedRow(rows, tag); {
 	case err != nil:
 		return err
 	case !found:
@@ -91,7 +91,7 @@ func (t trial) textStamp() error {
 	if err != nil {
 		return err
 	}
-	if _, stale := tagged(rows, rowStaleDates); !stale {
+	if _, stale := findTaggedRow(rows, rowStaleDates); !stale {
 		return roundtrip.NotSent("only Babelfish needs it")
 	}
 	_, err = addTextStamp(t.ask, t.database, "")
@@ -104,7 +104,7 @@ func (t trial) search() error {
 	if err != nil && transient(err) {
 		return err
 	}
-	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // another trial reports a refusal
+	if _, stale := findTaggedRow(rows, rowStaleDates); stale || err != nil { // another trial reports a refusal
 		return t.expect(q, rowLogin, "0", "1")
 	}
 	q.text += unionAll + digestSelect(t.database, absentName) // digestSelect includes the manifestQuery
@@ -145,7 +145,7 @@ func (t trial) definitions() error {
 
 func (t trial) master() error {
 	_, err := t.lookUp("master", lookup{scope: inMaster, name: absentName})
-	if closed(err) { // as on Azure SQL Database; a worker expects that
+	if isDatabaseUnavailable(err) { // as on Azure SQL Database; a worker expects that
 		return nil
 	}
 	return err
@@ -161,7 +161,7 @@ func (t trial) lookUp(database string, lookups ...lookup) ([][]definition, error
 		return nil, err
 	}
 	found, ok := parseDefinitions(rows, len(batch))
-	if _, ended := tagged(rows, rowEnd); !ok || !ended {
+	if _, ended := findTaggedRow(rows, rowEnd); !ok || !ended {
 		return nil, fmt.Errorf("%w: its rows are malformed", ErrNoResult)
 	}
 	return found, nil

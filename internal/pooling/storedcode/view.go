@@ -16,11 +16,11 @@ type View struct {
 	lib   *Library
 	place Place
 
-	current atomic.Pointer[catalog] // never nil
-	schema  atomic.Pointer[string]  // default schema; nil until queried; "" if the server reported none
-	clients atomic.Int32            // number of clients whose last request ran in this place
-	access  atomic.Pointer[access]  // see Client.ReadsAlone
-	told    atomic.Bool             // Library.Hidden was called
+	current        atomic.Pointer[catalog] // never nil
+	schema         atomic.Pointer[string]  // default schema; nil until queried; "" if the server reported none
+	clients        atomic.Int32            // number of clients whose last request ran in this place
+	access         atomic.Pointer[access]  // see Client.ReadsAlone
+	hiddenReported atomic.Bool             // Library.Hidden was called
 
 	// The rest is guarded by the lock.
 	slot      slot
@@ -37,7 +37,7 @@ func newView(l *Library, p Place) *View {
 	return v
 }
 
-func (v *View) account() {
+func (v *View) updateSize() {
 	p := &v.place
 	v.lib.part.put(&v.slot, v, int(unsafe.Sizeof(*v)+unsafe.Sizeof(*p))+len(p.User)+len(p.Home)+len(p.Database))
 	v.lib.part.trim()
@@ -54,7 +54,7 @@ func (v *View) evict() {
 func (v *View) forget() {
 	v.private = false
 	v.schema.Store(nil)
-	v.told.Store(false)
+	v.hiddenReported.Store(false)
 	v.askSchema.retryNow()
 	if c := v.current.Load(); c.key.private() {
 		c.used.Store(false) // the next request attaches the shared catalog
@@ -92,13 +92,13 @@ func (v *View) use(login Login) *catalog {
 	c.used.Store(!gone)
 	v.lib.part.touch(&v.slot)
 	v.lib.part.touch(&c.slot)
-	v.lib.keepChecking(c)
+	v.lib.scheduleChecks(c)
 	return c
 }
 
-// other returns the login's view of a database, and records its use; "" means v itself. For any
+// forDatabase returns the login's view of a database, and records its use; "" means v itself. For any
 // other database, it takes the lock.
-func (v *View) other(database string) *View {
+func (v *View) forDatabase(database string) *View {
 	if database == "" || database == v.place.Database {
 		return v
 	}
@@ -138,7 +138,7 @@ func (v *View) names(event uint64) *statement.Names {
 	case valid && !n.gone:
 		return n.current
 	default:
-		return n.doubtful
+		return n.unverified
 	}
 }
 
@@ -152,7 +152,7 @@ func (v *View) gone() bool {
 // that it pins for a reason that may end, such as a missing permission.
 func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (m *statement.Module, hidden bool) {
 	if len(name.Database) > 0 {
-		v = v.other(tds.DecodeUTF16(name.Database))
+		v = v.forDatabase(tds.DecodeUTF16(name.Database))
 	}
 	c := v.current.Load()
 	if !c.usableAt(event) {
@@ -222,7 +222,7 @@ const maxWanted = 1024
 func (v *View) request(refs []statement.Reference, event uint64, how priority) (p progress) {
 	byView := map[*View][]statement.Reference{v: nil}
 	for _, ref := range refs {
-		o := v.other(ref.Database)
+		o := v.forDatabase(ref.Database)
 		byView[o] = append(byView[o], ref)
 	}
 	defer v.lib.lock()()
@@ -292,26 +292,26 @@ func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	unlock()
 	var rows []string
 	if login != nil {
-		err := w.with(ctx, reader{login: login, view: v}, v.place.Database, func(ask asker) (err error) {
+		err := w.withConnection(ctx, reader{login: login, view: v}, v.place.Database, func(ask queryFunc) (err error) {
 			rows, err = ask(schemaQuery(v.place.Database))
 			return err
 		})
-		if err != nil && (transient(err) || closed(err) && v.opensDatabase() || v.schema.Load() != nil) {
+		if err != nil && (transient(err) || isDatabaseUnavailable(err) && v.opensDatabase() || v.schema.Load() != nil) {
 			return err
 		}
 	}
-	schema, _ := tagged(rows, rowSchema) // without a default schema, names are looked up in every schema
+	schema, _ := findTaggedRow(rows, rowSchema) // without a default schema, names are looked up in every schema
 	defer v.lib.lock()()
 	if old := v.schema.Swap(&schema); old != nil && *old != schema {
 		v.current.Load().version.Store(v.lib.cache().versions.Add(1))
 	}
-	v.lib.keepAsking(v)
+	v.lib.scheduleSchemaChecks(v)
 	return nil
 }
 
 // report calls Library.Hidden for the view's first unreadable procedure.
 func (v *View) report(hidden string) {
-	if v.lib.Hidden != nil && v.place.User != "" && !v.told.Swap(true) {
+	if v.lib.Hidden != nil && v.place.User != "" && !v.hiddenReported.Swap(true) {
 		v.lib.Hidden(v.place, hidden)
 	}
 }

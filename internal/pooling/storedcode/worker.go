@@ -40,22 +40,22 @@ const (
 	maxLease = time.Second
 )
 
-// asker runs a query of this package.
-type asker func(request) (rows []string, err error)
+// queryFunc runs a query of this package.
+type queryFunc func(request) (rows []string, err error)
 
 // worker runs tasks until none is left. It keeps its connection between tasks where it can.
 type worker struct {
-	lib      *Library
-	conn     Conn
-	leased   time.Time
-	awaited  bool          // a request has asked for the current task
-	timeout  time.Duration // query timeout of the current task
-	then     func()        // submits a task that follows the current one, under the lock; may be nil
-	problem  *Problem      // the current task's latest failure
-	starved  bool          // a holder ended the worker's last wait for a connection
-	borrowed bool          // a holder has run a query of the current task
-	spent    time.Duration // total query time of all tasks
-	asked    int           // total number of queries of all tasks
+	lib        *Library
+	conn       Conn
+	leased     time.Time
+	awaited    bool          // a request has asked for the current task
+	timeout    time.Duration // query timeout of the current task
+	followUp   func()        // submits a task that follows the current one, under the lock; may be nil
+	problem    *Problem      // the current task's latest failure
+	starved    bool          // a holder ended the worker's last wait for a connection
+	borrowed   bool          // a holder has run a query of the current task
+	queryTime  time.Duration // total query time of all tasks
+	queryCount int           // total number of queries of all tasks
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -78,21 +78,21 @@ func (w *worker) run(ctx context.Context) {
 		unlock = l.lock()
 		// After the last task, release the connection before waking the task's clients, so that
 		// they can use it.
-		if w.then == nil && !t.again && l.scheduler.runnable(workers) == 0 {
+		if w.followUp == nil && !t.resubmitted && l.scheduler.runnable(workers) == 0 {
 			unlock()
 			w.release()
 			unlock = l.lock()
 		}
 		l.finish(t, slow, err)
-		if w.then != nil {
-			w.then()
-			w.then = nil
+		if w.followUp != nil {
+			w.followUp()
+			w.followUp = nil
 		}
 	}
 }
 
-// with calls f with a connection of a reader. database is the one that f reads.
-func (w *worker) with(ctx context.Context, r reader, database string, f func(asker) error) error {
+// withConnection calls f with a connection of a reader. database is the one that f reads.
+func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
 	return f(func(query request) ([]string, error) {
 		rows, err := w.ask(ctx, r, database, query)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) && !errors.Is(err, errStarved) {
@@ -107,31 +107,31 @@ func (w *worker) ask(ctx context.Context, r reader, database string, query reque
 		w.release()
 	}
 	if w.conn == nil {
-		loan := &Loan{Kind: query.kind, Query: query.text, Timeout: w.timeout, view: r.view, database: database, lastWay: w.borrowed}
+		loan := &Loan{Kind: query.kind, Query: query.text, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
 		switch err := w.connectOrBorrow(ctx, r, loan); {
 		case w.starved:
-			w.asked++
+			w.queryCount++
 			w.borrowed = w.borrowed || !errors.Is(loan.err, errStarved)
 			return loan.rows, loan.err
 		case err != nil:
 			return nil, connectError{err}
 		}
 	}
-	w.asked++
+	w.queryCount++
 	if w.lib.Queried != nil {
 		w.lib.Queried(w.awaited)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	begun := time.Now()
-	defer func() { w.spent += time.Since(begun) }()
+	defer func() { w.queryTime += time.Since(begun) }()
 	return w.conn.Query(ctx, query.text)
 }
 
 // connectOrBorrow waits for a connection. If a holder takes the loan first, it sets w.starved and
 // waits for the loan's result.
 func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
-	ctx, loan.taken = context.WithTimeout(ctx, queryTimeout)
+	ctx, loan.cancelWait = context.WithTimeout(ctx, queryTimeout)
 	loan.done = make(chan struct{})
 	if !w.starved && !w.lib.Exhausted() {
 		loan.due = time.Now().Add(loanAfter)
@@ -160,7 +160,7 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err
 // fail reports a failure of the current task.
 func (w *worker) fail(r reader, database string, err error) {
 	p := Problem{Database: database, User: r.login.User(), Err: err, At: time.Now(), ByBucket: r.bucket != nil}
-	logsInNext := p.ByBucket && r.database == "" && (rejected(err) || closed(err))
+	logsInNext := p.ByBucket && r.database == "" && (isLoginRejected(err) || isDatabaseUnavailable(err))
 	if p.Expected = logsInNext || hasNumber(err, errorOtherDatabase); !p.Expected {
 		w.problem = &p
 	}

@@ -25,9 +25,9 @@ func cancelCases() []testCase {
 }
 
 const (
-	cancelAfter  = 300 * time.Millisecond
-	cancelWithin = 5 * time.Second
-	longQuery    = "WAITFOR DELAY '00:00:20'"
+	cancelAfter   = 300 * time.Millisecond
+	cancelTimeout = 5 * time.Second
+	longQuery     = "WAITFOR DELAY '00:00:20'"
 )
 
 // cancelWait runs a long query, cancels it and fails if that takes too long.
@@ -40,7 +40,7 @@ func cancelWait(ctx context.Context, c *sql.Conn) error {
 	defer timer.Stop()
 	begun := time.Now()
 	_, err := c.ExecContext(short, longQuery)
-	if took := time.Since(begun); took > cancelWithin {
+	if took := time.Since(begun); took > cancelTimeout {
 		return fmt.Errorf("cancel took %s", took)
 	}
 	if err == nil {
@@ -118,7 +118,7 @@ func cancelDeadline(ctx context.Context, e endpoint) (string, error) {
 	defer stop()
 	begun := time.Now()
 	_, err = db.ExecContext(short, longQuery)
-	if took := time.Since(begun); took > cancelWithin {
+	if took := time.Since(begun); took > cancelTimeout {
 		return "", fmt.Errorf("the deadline took %s", took)
 	}
 	if err == nil {
@@ -174,8 +174,8 @@ func disconnectMidQuery(ctx context.Context, e endpoint) (string, error) {
 		return "", errors.New("the query went on after the cut")
 	}
 	begun := time.Now()
-	text, err := loginAndAsk(ctx, e.dsn(nil))
-	if took := time.Since(begun); took > cancelWithin {
+	text, err := loginAndQuery(ctx, e.dsn(nil))
+	if took := time.Since(begun); took > cancelTimeout {
 		return text, fmt.Errorf("the next login took %s", took)
 	}
 	return "cut, then " + text, err

@@ -36,7 +36,7 @@ func (c *fleetClient) run(db *sql.DB, pause func() time.Duration, over string, s
 			return
 		}
 		c.requests++
-		if err := c.ask(db); err != nil {
+		if err := c.sendRequest(db); err != nil {
 			c.errs = append(c.errs, err.Error())
 		} else if served != nil {
 			served()
@@ -46,7 +46,7 @@ func (c *fleetClient) run(db *sql.DB, pause func() time.Duration, over string, s
 	}
 }
 
-func (c *fleetClient) ask(db *sql.DB) error {
+func (c *fleetClient) sendRequest(db *sql.DB) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	var got int

@@ -21,7 +21,7 @@ func loginCases() []testCase {
 				if mode == "strict" && e.serverCert == "" {
 					return "", skipError{"strict needs TDS_SERVER_CERT"}
 				}
-				return loginAndAsk(ctx, e.dsn(func(_ *url.URL, q url.Values) { e.setMode(q, mode) }))
+				return loginAndQuery(ctx, e.dsn(func(_ *url.URL, q url.Values) { e.setMode(q, mode) }))
 			},
 		})
 	}
@@ -49,13 +49,13 @@ func loginCases() []testCase {
 		testCase{name: "login/packet-size-512", run: loginPacketSize("512")},
 		testCase{name: "login/packet-size-32767", run: loginPacketSize("32767")},
 		testCase{name: "login/read-only-intent", run: func(ctx context.Context, e endpoint) (string, error) {
-			return loginAndAsk(ctx, e.dsn(func(_ *url.URL, q url.Values) { q.Set("applicationintent", "ReadOnly") }))
+			return loginAndQuery(ctx, e.dsn(func(_ *url.URL, q url.Values) { q.Set("applicationintent", "ReadOnly") }))
 		}},
 	)
 }
 
-// loginAndAsk logs in and queries which database it has reached.
-func loginAndAsk(ctx context.Context, dsn string) (string, error) {
+// loginAndQuery logs in and queries which database it has reached.
+func loginAndQuery(ctx context.Context, dsn string) (string, error) {
 	return withConn(ctx, dsn, func(c *sql.Conn) (string, error) {
 		return report(ctx, c, "SELECT DB_NAME() AS db, 1 AS one")
 	})
@@ -63,7 +63,7 @@ func loginAndAsk(ctx context.Context, dsn string) (string, error) {
 
 // refusedLogin expects a login to fail with a server error, which is the result.
 func refusedLogin(ctx context.Context, dsn string) (string, error) {
-	text, err := loginAndAsk(ctx, dsn)
+	text, err := loginAndQuery(ctx, dsn)
 	if err == nil {
 		return text, errors.New("the login was accepted")
 	}
@@ -75,7 +75,7 @@ func refusedLogin(ctx context.Context, dsn string) (string, error) {
 
 // wrongAfterGood checks that a pooled connection is not reused for an unverified password.
 func wrongAfterGood(ctx context.Context, e endpoint) (string, error) {
-	if _, err := loginAndAsk(ctx, e.dsn(nil)); err != nil {
+	if _, err := loginAndQuery(ctx, e.dsn(nil)); err != nil {
 		return "", err
 	}
 	return refusedLogin(ctx, e.dsn(func(u *url.URL, _ url.Values) { u.User = url.UserPassword(e.user, e.password+"x") }))
@@ -85,7 +85,7 @@ func loginSecondUser(ctx context.Context, e endpoint) (string, error) {
 	if e.user2 == "" {
 		return "", skipError{"TDS_USER2 is not set"}
 	}
-	return loginAndAsk(ctx, e.dsn(func(u *url.URL, q url.Values) {
+	return loginAndQuery(ctx, e.dsn(func(u *url.URL, q url.Values) {
 		u.User = url.UserPassword(e.user2, e.password2)
 		q.Set("database", e.database2)
 	}))

@@ -17,7 +17,7 @@ func patternCases() []testCase {
 	table := prefix + "_pattern"
 	pattern := func(name string, needs []string, turn func(ctx context.Context, db *sql.DB, i int) error) testCase {
 		return testCase{name: "pattern/go-mssqldb/" + name, needs: needs, run: func(ctx context.Context, e endpoint) (string, error) {
-			return overPattern(ctx, e, table, turn)
+			return runPattern(ctx, e, table, turn)
 		}}
 	}
 	return []testCase{
@@ -102,8 +102,8 @@ func ask(ctx context.Context, d doer, text string, args ...any) error {
 	return d.QueryRowContext(ctx, text, args...).Scan(&n)
 }
 
-// overPattern runs the iterations of a pattern, each of which adds a row.
-func overPattern(ctx context.Context, e endpoint, table string, turn func(ctx context.Context, db *sql.DB, i int) error) (text string, err error) {
+// runPattern runs the iterations of a pattern, each of which adds a row.
+func runPattern(ctx context.Context, e endpoint, table string, turn func(ctx context.Context, db *sql.DB, i int) error) (text string, err error) {
 	turns, err := strconv.Atoi(envOr("TDS_PATTERN_TURNS", "20"))
 	if err != nil {
 		return "", fmt.Errorf("TDS_PATTERN_TURNS: %w", err)

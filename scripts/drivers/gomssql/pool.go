@@ -12,45 +12,45 @@ import (
 // stateLeak is a piece of session state: a statement that sets it, and a query that detects it in a
 // new session.
 type stateLeak struct {
-	name  string
-	needs []string
-	set   []string
-	ask   string
-	clean []string
+	name        string
+	needs       []string
+	set         []string
+	detectQuery string
+	clean       []string
 }
 
 // stateLeaks lists the state that both the pool/ and the reconnect/ cases test.
 func stateLeaks(e endpoint) []stateLeak {
 	table := prefix + "_locked"
 	return []stateLeak{
-		{name: "temp-table", set: []string{"CREATE TABLE #left (a int)"}, ask: "SELECT COUNT(*) AS n FROM #left"},
-		{name: "database", set: []string{"USE master"}, ask: "SELECT DB_NAME() AS db"},
-		{name: "context-info", needs: []string{"context_info"}, set: []string{"SET CONTEXT_INFO 0x0102"}, ask: "SELECT COALESCE(SUBSTRING(CONTEXT_INFO(), 1, 2), 0x0000) AS ci"},
-		{name: "session-context", needs: []string{"session_context"}, set: []string{"EXEC sp_set_session_context N'k', N'v'"}, ask: "SELECT CAST(SESSION_CONTEXT(N'k') AS nvarchar(10)) AS v"},
+		{name: "temp-table", set: []string{"CREATE TABLE #left (a int)"}, detectQuery: "SELECT COUNT(*) AS n FROM #left"},
+		{name: "database", set: []string{"USE master"}, detectQuery: "SELECT DB_NAME() AS db"},
+		{name: "context-info", needs: []string{"context_info"}, set: []string{"SET CONTEXT_INFO 0x0102"}, detectQuery: "SELECT COALESCE(SUBSTRING(CONTEXT_INFO(), 1, 2), 0x0000) AS ci"},
+		{name: "session-context", needs: []string{"session_context"}, set: []string{"EXEC sp_set_session_context N'k', N'v'"}, detectQuery: "SELECT CAST(SESSION_CONTEXT(N'k') AS nvarchar(10)) AS v"},
 		{
 			name: "open-transaction", set: []string{"DROP TABLE IF EXISTS " + table, "CREATE TABLE " + table + " (a int NOT NULL)", "BEGIN TRAN", "INSERT INTO " + table + " (a) VALUES (1)"},
-			ask:   "SELECT @@TRANCOUNT AS depth, COUNT(*) AS n FROM " + table,
-			clean: []string{"IF @@TRANCOUNT > 0 ROLLBACK", "DROP TABLE IF EXISTS " + table},
+			detectQuery: "SELECT @@TRANCOUNT AS depth, COUNT(*) AS n FROM " + table,
+			clean:       []string{"IF @@TRANCOUNT > 0 ROLLBACK", "DROP TABLE IF EXISTS " + table},
 		},
-		{name: "datefirst", set: []string{"SET DATEFIRST 2"}, ask: "SELECT @@DATEFIRST AS v"},
-		{name: "lock-timeout", set: []string{"SET LOCK_TIMEOUT 4321"}, ask: "SELECT @@LOCK_TIMEOUT AS v"},
-		{name: "rowcount", needs: []string{"rowcount"}, set: []string{"SET ROWCOUNT 1"}, ask: "SELECT 1 AS n UNION ALL SELECT 2 ORDER BY n"},
-		{name: "textsize", needs: []string{"textsize"}, set: []string{"SET TEXTSIZE 1000"}, ask: "SELECT CASE WHEN @@TEXTSIZE = 1000 THEN 'left' ELSE 'gone' END AS v"},
-		{name: "xact-abort", needs: []string{"xact_abort"}, set: []string{"SET XACT_ABORT ON"}, ask: "SELECT @@OPTIONS & 16384 AS v"},
-		{name: "nocount", needs: []string{"options"}, set: []string{"SET NOCOUNT ON"}, ask: "SELECT @@OPTIONS & 512 AS v"},
-		{name: "ansi-nulls", needs: []string{"ansi_nulls"}, set: []string{"SET ANSI_NULLS OFF"}, ask: "SELECT @@OPTIONS & 32 AS v"},
-		{name: "implicit-transactions", needs: []string{"implicit_transactions"}, set: []string{"SET IMPLICIT_TRANSACTIONS ON"}, ask: "SELECT @@OPTIONS & 2 AS v"},
+		{name: "datefirst", set: []string{"SET DATEFIRST 2"}, detectQuery: "SELECT @@DATEFIRST AS v"},
+		{name: "lock-timeout", set: []string{"SET LOCK_TIMEOUT 4321"}, detectQuery: "SELECT @@LOCK_TIMEOUT AS v"},
+		{name: "rowcount", needs: []string{"rowcount"}, set: []string{"SET ROWCOUNT 1"}, detectQuery: "SELECT 1 AS n UNION ALL SELECT 2 ORDER BY n"},
+		{name: "textsize", needs: []string{"textsize"}, set: []string{"SET TEXTSIZE 1000"}, detectQuery: "SELECT CASE WHEN @@TEXTSIZE = 1000 THEN 'left' ELSE 'gone' END AS v"},
+		{name: "xact-abort", needs: []string{"xact_abort"}, set: []string{"SET XACT_ABORT ON"}, detectQuery: "SELECT @@OPTIONS & 16384 AS v"},
+		{name: "nocount", needs: []string{"options"}, set: []string{"SET NOCOUNT ON"}, detectQuery: "SELECT @@OPTIONS & 512 AS v"},
+		{name: "ansi-nulls", needs: []string{"ansi_nulls"}, set: []string{"SET ANSI_NULLS OFF"}, detectQuery: "SELECT @@OPTIONS & 32 AS v"},
+		{name: "implicit-transactions", needs: []string{"implicit_transactions"}, set: []string{"SET IMPLICIT_TRANSACTIONS ON"}, detectQuery: "SELECT @@OPTIONS & 2 AS v"},
 		{
 			name: "isolation", needs: []string{"isolation_view"}, set: []string{"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"},
-			ask: "SELECT CAST(transaction_isolation_level AS int) AS v FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
+			detectQuery: "SELECT CAST(transaction_isolation_level AS int) AS v FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
 		},
-		{name: "language", needs: []string{"language"}, set: []string{"SET LANGUAGE German"}, ask: "SELECT @@LANGUAGE AS v"},
+		{name: "language", needs: []string{"language"}, set: []string{"SET LANGUAGE German"}, detectQuery: "SELECT @@LANGUAGE AS v"},
 		{
 			name: "app-lock", needs: []string{"applock"}, set: []string{"EXEC sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session'"},
 			// 0 means granted immediately, and 1 after waiting for the other session. Both are correct.
-			ask: "DECLARE @r int EXEC @r = sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 10000 SELECT CASE WHEN @r >= 0 THEN 1 ELSE 0 END AS r EXEC sp_releaseapplock @Resource = '" + prefix + "', @LockOwner = 'Session'",
+			detectQuery: "DECLARE @r int EXEC @r = sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 10000 SELECT CASE WHEN @r >= 0 THEN 1 ELSE 0 END AS r EXEC sp_releaseapplock @Resource = '" + prefix + "', @LockOwner = 'Session'",
 		},
-		{name: "error-state", set: []string{"SELECT 1/0"}, ask: "SELECT @@ERROR AS v"},
+		{name: "error-state", set: []string{"SELECT 1/0"}, detectQuery: "SELECT @@ERROR AS v"},
 	}
 }
 
@@ -99,7 +99,7 @@ func leakTest(ctx context.Context, e endpoint, s stateLeak, pooled bool) (string
 	var after string
 	err = onConn(ctx, db, func(c *sql.Conn) error {
 		var err error
-		if after, err = runBatches(ctx, c, []string{s.ask}); err != nil {
+		if after, err = runBatches(ctx, c, []string{s.detectQuery}); err != nil {
 			return err
 		}
 		_, err = runBatches(ctx, c, s.clean)

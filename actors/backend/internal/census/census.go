@@ -31,28 +31,28 @@ const (
 // until it can no longer be open at its server. The zero value is ready to use,
 // and is safe for concurrent use.
 type Census struct {
-	troubled atomic.Bool  // some server is not responsive
-	declared atomic.Bool  // Declare has taken effect at least once
-	apart    atomic.Int32 // number of servers whose apartFrom is not empty
+	anyUnresponsive atomic.Bool  // some server is not responsive
+	declared        atomic.Bool  // Declare has taken effect at least once
+	distinctCount   atomic.Int32 // number of servers whose distinctFrom is not empty
 
-	mu        sync.Mutex
-	limit     int
-	servers   map[string]*server // keyed by address
-	entries   map[*Entry]struct{}
-	troubleAt time.Time // when a server last stopped being responsive
+	mu                 sync.Mutex
+	limit              int
+	servers            map[string]*server // keyed by address
+	entries            map[*Entry]struct{}
+	lastUnresponsiveAt time.Time // when a server last stopped being responsive
 }
 
 // server is the state of one server address.
 type server struct {
-	name      string // the name that its logins report; "" if there was none, or more than one
-	ambiguous bool
-	state     atomic.Int32 // holds a State
-	heardAt   time.Time    // time of the latest response of any kind
-	provenAt  time.Time    // time of the latest response on a connection whose login was answered
-	visits    visits
-	probe     *probe    // nil if none is running
-	entries   int       // number of entries at this address
-	apartFrom []*server // servers that an operator has declared distinct from this one; see Declare
+	name         string // the name that its logins report; "" if there was none, or more than one
+	ambiguous    bool
+	state        atomic.Int32 // holds a State
+	respondedAt  time.Time    // time of the latest response of any kind
+	provenAt     time.Time    // time of the latest response on a connection whose login was answered
+	nameLookups  nameLookupSchedule
+	probe        *probe    // nil if none is running
+	entries      int       // number of entries at this address
+	distinctFrom []*server // servers that an operator has declared distinct from this one; see Declare
 }
 
 // Entry is one connection. A nil *Entry is not counted.
@@ -61,7 +61,7 @@ type Entry struct {
 	server *server
 
 	// The remaining fields are guarded by Census.mu.
-	holders      int
+	refs         int
 	name         string // the server name that its login reported
 	admittedAt   time.Time
 	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
@@ -84,7 +84,7 @@ func (e *Entry) countsAt(s *server, name string) bool {
 	switch own := e.serverName(); {
 	case e.server == s:
 		return true
-	case slices.Contains(e.server.apartFrom, s), slices.Contains(s.apartFrom, e.server):
+	case slices.Contains(e.server.distinctFrom, s), slices.Contains(s.distinctFrom, e.server):
 		return false
 	case own != "" && name != "":
 		return own == name
@@ -132,7 +132,7 @@ func (c *Census) Add(address string, now time.Time) *Entry {
 }
 
 func (c *Census) add(s *server, now time.Time) *Entry {
-	e := &Entry{census: c, server: s, holders: 1, admittedAt: now}
+	e := &Entry{census: c, server: s, refs: 1, admittedAt: now}
 	c.entries[e] = struct{}{}
 	s.entries++
 	return e
@@ -157,7 +157,7 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 // replacement until a login confirms the name.
 func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	silent := s.is(Silent)
-	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.troubleAt)) {
+	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.lastUnresponsiveAt)) {
 		return false
 	}
 	for e := range c.entries {
@@ -205,12 +205,12 @@ func (e *Entry) update(f func()) {
 }
 
 // Hold adds a reference to the entry, which keeps the connection counted until a matching Release.
-func (e *Entry) Hold() { e.update(func() { e.holders++ }) }
+func (e *Entry) Hold() { e.update(func() { e.refs++ }) }
 
 // Release drops a reference to the entry. The connection is no longer counted once none is left.
 func (e *Entry) Release() {
 	e.update(func() {
-		if e.holders--; e.holders == 0 {
+		if e.refs--; e.refs == 0 {
 			e.census.remove(e)
 		}
 	})
@@ -220,9 +220,9 @@ func (c *Census) remove(e *Entry) {
 	delete(c.entries, e)
 	s := e.server
 	s.entries--
-	if s.entries == 0 && s.apartFrom != nil {
-		s.apartFrom = nil
-		c.apart.Add(-1)
+	if s.entries == 0 && s.distinctFrom != nil {
+		s.distinctFrom = nil
+		c.distinctCount.Add(-1)
 	}
 }
 
@@ -230,7 +230,7 @@ func (c *Census) remove(e *Entry) {
 func (e *Entry) Greeted(now time.Time) {
 	e.update(func() {
 		e.greeted = true
-		e.server.heard(now)
+		e.server.recordResponse(now)
 	})
 }
 
@@ -241,7 +241,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 		s := e.server
 		e.loggedIn, e.name, e.lastData = true, strings.ToLower(name), lastData
 		s.provenAt = now
-		s.heard(now)
+		s.recordResponse(now)
 		switch {
 		case name == "" || s.ambiguous:
 		case s.name == "":
@@ -257,4 +257,4 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.unansweredAt = now }) }
 
 // Answered records that the server has closed the connection.
-func (e *Entry) Answered(now time.Time) { e.update(func() { e.server.heard(now) }) }
+func (e *Entry) Answered(now time.Time) { e.update(func() { e.server.recordResponse(now) }) }

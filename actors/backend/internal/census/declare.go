@@ -18,11 +18,11 @@ func (c *Census) Declare(address string) (connections int) {
 			continue
 		}
 		c.declared.Store(true)
-		if s.apartFrom == nil {
-			c.apart.Add(1)
+		if s.distinctFrom == nil {
+			c.distinctCount.Add(1)
 		}
-		if !slices.Contains(s.apartFrom, declared) {
-			s.apartFrom = append(s.apartFrom, declared)
+		if !slices.Contains(s.distinctFrom, declared) {
+			s.distinctFrom = append(s.distinctFrom, declared)
 		}
 		connections += s.entries
 	}

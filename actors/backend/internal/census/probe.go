@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// heardWithin is how recently a server must have responded to allow concurrent
+// recentResponseWindow is how recently a server must have responded to allow concurrent
 // handshakes.
-const heardWithin = 5 * time.Second
+const recentResponseWindow = 5 * time.Second
 
 // probe is the single handshake allowed at a time with a server that may be hung.
 type probe struct {
@@ -24,7 +24,7 @@ func (c *Census) AwaitTurn(ctx context.Context, address string) (end func(timedO
 		s := c.server(address)
 		running := s.probe
 		switch {
-		case time.Since(s.heardAt) < heardWithin || s.is(Silent): // no wait is needed: the server responds, or Admit refuses immediately
+		case time.Since(s.respondedAt) < recentResponseWindow || s.is(Silent): // no wait is needed: the server responds, or Admit refuses immediately
 			c.mu.Unlock()
 			return func(bool) {}, nil
 		case running == nil:

@@ -21,10 +21,10 @@ const (
 
 func (s *server) is(state State) bool { return State(s.state.Load()) == state }
 
-// heard records a response, which makes the server responsive.
-func (s *server) heard(at time.Time) {
-	if at.After(s.heardAt) {
-		s.heardAt = at
+// recordResponse records a response, which makes the server responsive.
+func (s *server) recordResponse(at time.Time) {
+	if at.After(s.respondedAt) {
+		s.respondedAt = at
 		s.state.Store(int32(Responsive))
 	}
 }
@@ -34,7 +34,7 @@ func (e *Entry) Silent() bool { return e != nil && e.server.is(Silent) }
 
 // Responsive reports whether the server at an address is responsive.
 func (c *Census) Responsive(address string) bool {
-	if !c.troubled.Load() {
+	if !c.anyUnresponsive.Load() {
 		return true
 	}
 	c.mu.Lock()
@@ -55,9 +55,9 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 		if e.lastData == nil || e.closed() {
 			continue
 		}
-		if ago := e.lastData(); ago >= 0 && now.Add(-ago).Sub(e.server.heardAt) > jitter {
-			e.server.heard(now.Add(-ago))
-			e.server.provenAt = e.server.heardAt
+		if ago := e.lastData(); ago >= 0 && now.Add(-ago).Sub(e.server.respondedAt) > jitter {
+			e.server.recordResponse(now.Add(-ago))
+			e.server.provenAt = e.server.respondedAt
 		}
 	}
 	troubled := false
@@ -66,11 +66,11 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 		is := max(was, c.observedState(s, stalled, timeout, now))
 		s.state.Store(int32(is))
 		if was == Responsive && is != Responsive {
-			c.troubleAt, stopped = now, append(stopped, address)
+			c.lastUnresponsiveAt, stopped = now, append(stopped, address)
 		}
 		troubled = troubled || is != Responsive
 	}
-	c.troubled.Store(troubled)
+	c.anyUnresponsive.Store(troubled)
 	return stopped
 }
 
@@ -78,11 +78,11 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 // server below its limit is tested by the next connection to it. A full one
 // can be assessed only by its existing connections.
 func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
-	quiet := now.Sub(s.heardAt) >= 2*timeout && c.load(s) >= c.limit
+	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.load(s) >= c.limit
 	for e := range c.entries {
 		switch {
 		case e.server != s:
-		case e.abandoned() && s.heardAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.unansweredAt) >= timeout:
+		case e.abandoned() && s.respondedAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.unansweredAt) >= timeout:
 			return Silent
 		case quiet && e.loggedIn && stalled:
 			state = Stalled
@@ -95,7 +95,7 @@ func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, n
 // count against a responsive server among addresses. closed is how many of
 // them were closed locally.
 func (c *Census) Excused(addresses []string) (all, closed int) {
-	if !c.troubled.Load() && c.apart.Load() == 0 {
+	if !c.anyUnresponsive.Load() && c.distinctCount.Load() == 0 {
 		return 0, 0
 	}
 	c.mu.Lock()
@@ -110,7 +110,7 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 			continue
 		}
 		for e := range c.entries {
-			replaced := slices.Contains(e.server.apartFrom, s) && !slices.Contains(listed, e.server)
+			replaced := slices.Contains(e.server.distinctFrom, s) && !slices.Contains(listed, e.server)
 			if e.server.is(Responsive) && !replaced || e.countsAt(s, s.name) {
 				continue
 			}
@@ -127,7 +127,7 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 
 // ForgetStates marks all servers as responsive. Buckets that do not call Review call it instead.
 func (c *Census) ForgetStates() {
-	if !c.troubled.Swap(false) {
+	if !c.anyUnresponsive.Swap(false) {
 		return
 	}
 	c.mu.Lock()

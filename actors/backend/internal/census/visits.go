@@ -5,12 +5,12 @@ import "time"
 // A server that is down is asked for its name again, with a back-off that doubles between these
 // limits.
 const (
-	firstVisit = time.Minute
-	lastVisit  = 16 * time.Minute
+	minNameLookupInterval = time.Minute
+	maxNameLookupInterval = 16 * time.Minute
 )
 
-// visits schedules the logins that ask a server for its name.
-type visits struct {
+// nameLookupSchedule schedules the logins that ask a server for its name.
+type nameLookupSchedule struct {
 	next     time.Time
 	interval time.Duration
 }
@@ -23,8 +23,8 @@ func (c *Census) DueVisits(addresses []string, now time.Time) (due []string) {
 	defer c.mu.Unlock()
 	for _, address := range addresses {
 		s := c.server(address)
-		if v := &s.visits; s.provenAt.IsZero() && s.is(Responsive) && !now.Before(v.next) {
-			v.interval = min(max(2*v.interval, firstVisit), lastVisit)
+		if v := &s.nameLookups; s.provenAt.IsZero() && s.is(Responsive) && !now.Before(v.next) {
+			v.interval = min(max(2*v.interval, minNameLookupInterval), maxNameLookupInterval)
 			v.next, due = now.Add(v.interval), append(due, address)
 		}
 	}

@@ -7,25 +7,25 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// maxAnswers limits the cached login responses. A login without one borrows a connection.
-const maxAnswers = maxProofs
+// maxResponses limits the cached login responses. A login without one borrows a connection.
+const maxResponses = maxProofs
 
 // StoreAnswer caches the server's response to a login with the given pool key.
 func (c *Cache) StoreAnswer(key backend.Key, a *backend.Answer) {
-	putBounded(c.answers, maxAnswers, key, a)
+	putBounded(c.responses, maxResponses, key, a)
 }
 
 // Answer returns the cached response for a pool key, or nil. It does not check
 // credentials: send it only to a client for which Proven is true.
-func (c *Cache) Answer(key backend.Key) *backend.Answer { return c.answers[key] }
+func (c *Cache) Answer(key backend.Key) *backend.Answer { return c.responses[key] }
 
 // ForgetAnswer drops the cached response for a pool key, so that the next login goes to the server.
-func (c *Cache) ForgetAnswer(key backend.Key) { delete(c.answers, key) }
+func (c *Cache) ForgetAnswer(key backend.Key) { delete(c.responses, key) }
 
 // ForgetDatabase drops the cached responses to logins that ask for a database or
 // end up in it. An empty name means all databases.
 func (c *Cache) ForgetDatabase(database string) {
-	maps.DeleteFunc(c.answers, func(k backend.Key, a *backend.Answer) bool {
+	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return database == "" || strings.EqualFold(a.Database, database) || strings.EqualFold(k.Database, database)
 	})
 }
@@ -34,14 +34,14 @@ func (c *Cache) ForgetDatabase(database string) {
 func (c *Cache) ForgetLogin(user string) {
 	c.Reverify(user)
 	user = FoldName(user)
-	maps.DeleteFunc(c.answers, func(k backend.Key, _ *backend.Answer) bool { return FoldName(k.User) == user })
+	maps.DeleteFunc(c.responses, func(k backend.Key, _ *backend.Answer) bool { return FoldName(k.User) == user })
 }
 
 // PruneAnswers drops the cached responses of pool keys that have no open connection. A
 // database without connections may have been dropped, and a login must report that.
 // Neutral connections count for all databases that they serve: the server checks each USE.
 func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
-	maps.DeleteFunc(c.answers, func(k backend.Key, a *backend.Answer) bool {
+	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))
 	})
 }

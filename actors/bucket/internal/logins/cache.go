@@ -18,10 +18,10 @@ import (
 //   - the encrypted LOGIN7 message, with which connections are opened for sessions
 //     that hold none (sealed.go).
 type Cache struct {
-	maxAge  time.Duration
-	proofs  map[ID]proof
-	answers map[backend.Key]*backend.Answer
-	sealed  sealedLogins
+	maxAge    time.Duration
+	proofs    map[ID]proof
+	responses map[backend.Key]*backend.Answer
+	sealed    sealedLogins
 }
 
 // proof is the digest of the password that the server last accepted for a pool key.
@@ -37,7 +37,7 @@ const maxProofs = 16 << 10
 
 // NewCache returns an empty cache, in which no login counts as verified until SetMaxAge is called.
 func NewCache() *Cache {
-	return &Cache{proofs: map[ID]proof{}, answers: map[backend.Key]*backend.Answer{}, sealed: newSealedLogins()}
+	return &Cache{proofs: map[ID]proof{}, responses: map[backend.Key]*backend.Answer{}, sealed: newSealedLogins()}
 }
 
 // SetMaxAge sets how long an accepted login counts as verified.
@@ -99,7 +99,7 @@ func (c *Cache) ForgetUser(user string) {
 // at another server. Stored logins stay: their sessions need them to connect to it.
 func (c *Cache) ForgetServer() {
 	clear(c.proofs)
-	clear(c.answers)
+	clear(c.responses)
 }
 
 // Expire drops proofs that have reached the maximum age, and stored logins that no

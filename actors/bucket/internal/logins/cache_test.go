@@ -128,7 +128,7 @@ func TestCredentialsAreBounded(t *testing.T) {
 
 func TestAnswersAreBounded(t *testing.T) {
 	c := NewCache()
-	for i := range maxAnswers + 3 {
+	for i := range maxResponses + 3 {
 		key := backend.Key{HostName: fmt.Sprint("pod", i), Transaction: true}
 		c.StoreAnswer(key, &backend.Answer{})
 		c.StoreAnswer(key, &backend.Answer{})
@@ -136,7 +136,7 @@ func TestAnswersAreBounded(t *testing.T) {
 			t.Fatal("not stored")
 		}
 	}
-	if len(c.answers) != maxAnswers {
-		t.Errorf("%d answers", len(c.answers))
+	if len(c.responses) != maxResponses {
+		t.Errorf("%d answers", len(c.responses))
 	}
 }

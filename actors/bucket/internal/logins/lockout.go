@@ -24,18 +24,18 @@ type Lockout struct {
 // lowest common lockout threshold of 3.
 type revocation struct {
 	databases []string
-	standing  standing
+	status    passwordStatus
 	tests     []string // databases chosen for test logins since the password became unverified
 	at        time.Time
 }
 
-// standing is the status of a password outside the databases that have refused it.
-type standing uint8
+// passwordStatus is the status of a password outside the databases that have refused it.
+type passwordStatus uint8
 
 const (
-	valid   standing = iota // the password was accepted after the last refusal
-	inDoubt                 // unverified: no test login has ended since the last refusal
-	changed                 // the test login was refused
+	valid      passwordStatus = iota // the password was accepted after the last refusal
+	unverified                       // unverified: no test login has ended since the last refusal
+	changed                          // the test login was refused
 )
 
 const (
@@ -68,7 +68,7 @@ func NewLockout() *Lockout {
 // ForNode returns the permission of a login that the node makes for a connected client.
 func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 	switch r := l.revoked[id.Digest]; {
-	case r != nil && (r.standing == changed || slices.Contains(r.databases, FoldName(id.Key.Database))):
+	case r != nil && (r.status == changed || slices.Contains(r.databases, FoldName(id.Key.Database))):
 		return Never
 	case len(l.suspected) > 0 && l.suspected[FoldName(id.Key.User)]:
 		return Later
@@ -83,7 +83,7 @@ func (l *Lockout) Fresh(d Digest, now time.Time) bool { return now.Sub(l.accepte
 
 // ForClient returns the permission of a client's own login.
 func (l *Lockout) ForClient(id ID) Permission {
-	if r := l.revoked[id.Digest]; r != nil && r.standing != valid {
+	if r := l.revoked[id.Digest]; r != nil && r.status != valid {
 		return Alone
 	}
 	return Parallel
@@ -102,7 +102,7 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 		return
 	}
 	database := FoldName(id.Key.Database)
-	r.standing, r.tests, r.databases = valid, nil, slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
+	r.status, r.tests, r.databases = valid, nil, slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
 	if len(r.databases) == 0 {
 		delete(l.revoked, id.Digest)
 	}
@@ -122,12 +122,12 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 	}
 	r.at, database = now, FoldName(database)
 	known := slices.Contains(r.databases, database)
-	if known && (!everywhere || r.standing == changed) {
+	if known && (!everywhere || r.status == changed) {
 		return false
 	}
 	delete(l.acceptedAt, d)
-	if r.standing = max(r.standing, inDoubt); everywhere {
-		r.standing = changed
+	if r.status = max(r.status, unverified); everywhere {
+		r.status = changed
 	}
 	if !known {
 		r.databases = append(r.databases[max(len(r.databases)+1-maxRevokedDatabases, 0):], database)
@@ -138,7 +138,7 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 // InDoubt reports whether a password is unverified after a refusal, so that the node's next
 // login with it is a test. since is the time of the last refusal.
 func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
-	if r := l.revoked[d]; r != nil && r.standing == inDoubt {
+	if r := l.revoked[d]; r != nil && r.status == unverified {
 		return r.at, true
 	}
 	return time.Time{}, false

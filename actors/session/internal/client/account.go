@@ -16,7 +16,7 @@ import (
 type account struct{ p *Profile }
 
 // Born implements usage.Account.
-func (a account) Born() time.Time { return a.p.born }
+func (a account) Born() time.Time { return a.p.acceptedAt }
 
 // AddLeases implements usage.Account.
 func (a account) AddLeases(waited, held time.Duration) {
@@ -39,7 +39,7 @@ func (a account) AddStatement(at time.Time, shape *workload.Shape, sum workload.
 }
 
 func (a account) tenant() tenantstats.Tenant {
-	h := a.p.known()
+	h := a.p.loadHandshake()
 	return tenantstats.Tenant{Bucket: a.p.bucketID(), Database: h.database, Login: h.user, App: h.app}
 }
 

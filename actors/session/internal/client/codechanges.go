@@ -19,5 +19,5 @@ func (g *Pass) CurrentDatabase() string {
 	case w.hasHome:
 		return w.all[0].Name
 	}
-	return g.of.hello.database
+	return g.profile.hello.database
 }

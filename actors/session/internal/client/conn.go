@@ -47,26 +47,26 @@ type Conn struct {
 	timeouts atomic.Pointer[timeout.Limits] // nil: no timeouts
 	closed   atomic.Bool                    // set with mu held
 
-	mu       sync.Mutex // may be held while the lock of Usage is taken
-	traits   Traits     // the result of service.Traits
-	phase    phase.Phase
-	movable  bool  // the client can recover its session on another node
-	gone     bool  // the client cannot be read or written any more
-	enforced bool  // see timeout.Client.Enforced
-	admitted uint8 // messages passed to the service since the last request began, modulo 256
-	parking  parking
-	service  Service
-	since    time.Duration // when the phase began; all such times are ages of the connection
-	times    phase.Times
-	cause    error // why the node ends the session; nil if it is not ending it
-	watch    watch.State
-	drain    drain.State
+	mu         sync.Mutex // may be held while the lock of Usage is taken
+	traits     Traits     // the result of service.Traits
+	phase      phase.Phase
+	movable    bool  // the client can recover its session on another node
+	gone       bool  // the client cannot be read or written any more
+	enforced   bool  // see timeout.Client.Enforced
+	admitted   uint8 // messages passed to the service since the last request began, modulo 256
+	parking    parking
+	service    Service
+	phaseStart time.Duration // when the phase began; all such times are ages of the connection
+	times      phase.Times
+	cause      error // why the node ends the session; nil if it is not ending it
+	watch      watch.State
+	drain      drain.State
 }
 
 // New returns the connection of a client that has sent nothing yet. It is not read before Run.
 func New(host *Host, owner Owner, socket net.Conn) *Conn {
-	c := &Conn{Profile: Profile{host: host, owner: owner, born: time.Now(), socket: socket, size: tds.DefaultPacketSize}, service: NoService{}}
-	c.Wire.to, c.Pass.of, c.Pass.usage = &c.Profile, &c.Profile, &c.Usage
+	c := &Conn{Profile: Profile{host: host, owner: owner, acceptedAt: time.Now(), socket: socket, packetSize: tds.DefaultPacketSize}, service: NoService{}}
+	c.Wire.profile, c.Pass.profile, c.Pass.usage = &c.Profile, &c.Profile, &c.Usage
 	c.Wire.stream.Attach(socket)
 	c.Usage.Init(account{&c.Profile})
 	return c
@@ -77,7 +77,7 @@ func (c *Conn) Greeted(g Greeting) {
 	if g.Stream != nil {
 		c.Wire.stream.Attach(g.Stream)
 	}
-	c.greet(g)
+	c.recordHandshake(g)
 }
 
 // Serve hands the client to a service, whose Start must then answer the login.
@@ -115,7 +115,7 @@ type Acceptance struct {
 func (c *Conn) Accept(a Acceptance) bool {
 	c.mu.Lock()
 	if a.PacketSize != 0 {
-		c.size = int32(a.PacketSize)
+		c.packetSize = int32(a.PacketSize)
 	}
 	c.movable = a.Movable
 	c.setPhase(phase.Idle, c.Age()) // must come first: the client may send as soon as it has the response
@@ -156,7 +156,7 @@ func (c *Conn) marsNotice() []byte {
 func (c *Conn) Refuse(err error) {
 	c.SetCause(err)
 	tokens, _ := c.Wire.ReportError(err)
-	_ = c.Wire.sendInTime(c.Wire.Packets(tds.Done{Status: tds.DoneError}.Append(tokens, c.Version())))
+	_ = c.Wire.sendWithTimeout(c.Wire.Packets(tds.Done{Status: tds.DoneError}.Append(tokens, c.Version())))
 	c.Close(bucket.Unused, err)
 }
 
@@ -172,7 +172,7 @@ func (c *Conn) Branch(owner Owner, lane *mars.Lane) *Conn {
 		return nil
 	}
 	b := New(c.host, owner, lane)
-	b.hello, b.size, b.phase = c.hello, c.size, phase.Idle
+	b.hello, b.packetSize, b.phase = c.hello, c.packetSize, phase.Idle
 	b.hello.from, b.hello.lane = from, lane
 	b.greeted.Store(true)
 	b.timeouts.Store(c.timeouts.Load())
@@ -198,8 +198,8 @@ func (c *Conn) Merge(branch *Conn) {
 // setPhase enters the next phase, unless the connection is done. The caller must hold mu.
 func (c *Conn) setPhase(next phase.Phase, now time.Duration) {
 	if c.phase != phase.Done {
-		c.times.Add(c.phase, now-c.since, c.tran.open(), c.Pins.Any())
-		c.phase, c.since = next, now
+		c.times.Add(c.phase, now-c.phaseStart, c.tran.open(), c.Pins.Any())
+		c.phase, c.phaseStart = next, now
 	}
 }
 

@@ -54,7 +54,7 @@ func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
 		c.host.Log.Warn("CREATE DATABASE runs on another server than the database is routed to",
 			"database", database, "bucket", who.Bucket, "routed_to", home, "user", who.User, "app", who.App)
 		if notify {
-			w.inform(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
+			w.sendInfo(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
 				database, who.Bucket, home))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 	var age time.Duration
 	if !deadline.IsZero() {
-		age = max(deadline.Sub(c.born), 1)
+		age = max(deadline.Sub(c.acceptedAt), 1)
 	}
 	c.mu.Lock()
 	c.drain.Begin(cause, age)
@@ -22,14 +22,14 @@ func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 	c.ResumeDrain()
 }
 
-// unnoticedAfter is the idle time after which a disconnect is unlikely to race with a request.
-const unnoticedAfter = 2 * time.Second
+// minIdleForSilentDrain is the idle time after which a disconnect is unlikely to race with a request.
+const minIdleForSilentDrain = 2 * time.Second
 
 // DrainIfUnnoticed drains a client that has been idle for some time, has nothing to lose, and whose
 // driver recovers its session.
 func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
 	c.mu.Lock()
-	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.since >= unnoticedAfter
+	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.phaseStart >= minIdleForSilentDrain
 	c.mu.Unlock()
 	if unnoticed {
 		c.Drain(cause, time.Time{})
@@ -44,18 +44,18 @@ func (c *Conn) ResumeDrain() {
 	if !active {
 		return
 	}
-	hello := c.known()
+	hello := c.loadHandshake()
 	otherStreams, inTransit := hello.lane.Busy(), hasSent(c.socket)
 	byReset := hello.quirks.Drain == driver.DrainByReset
 	undelivered := byReset && isUndelivered(c.socket) // a TCP reset would discard undelivered data
 	c.mu.Lock()
-	due := c.phase == phase.Login && !c.known().hasLogin ||
+	due := c.phase == phase.Login && !c.loadHandshake().hasLogin ||
 		c.phase == phase.Idle && !c.tran.open() && !otherStreams && !c.postponeDrain(inTransit || undelivered)
 	reset := due && c.phase == phase.Idle && byReset && !undelivered
 	cause := c.drain.Cause()
 	// A driver that does not reconnect transparently reads the reason as the response to its next request.
 	if due && cause == refusal.CredentialExpired && !c.movable && !byReset && hello.lane == nil {
-		c.dismiss(c.Error(cause, nil, ""))
+		c.disconnectWithError(c.Error(cause, nil, ""))
 		due = false
 	}
 	c.mu.Unlock()
@@ -67,9 +67,9 @@ func (c *Conn) ResumeDrain() {
 	}
 }
 
-// dismiss sends an idle client an error and disconnects it. No request can begin meanwhile. The
+// disconnectWithError sends an idle client an error and disconnects it. No request can begin meanwhile. The
 // caller must hold mu.
-func (c *Conn) dismiss(why *refusal.Error) {
+func (c *Conn) disconnectWithError(why *refusal.Error) {
 	if c.cause != nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (c *Conn) dismiss(why *refusal.Error) {
 // check it again. The caller must hold mu.
 func (c *Conn) postponeDrain(inTransit bool) bool {
 	postponed, timer := c.drain.Postpone(drain.Idle{
-		Session: c.sessionState(), Driver: c.Quirks().Drain, Since: c.since, BytesOut: c.Wire.bytesOut.Load(),
+		Session: c.sessionState(), Driver: c.Quirks().Drain, Since: c.phaseStart, BytesOut: c.Wire.bytesOut.Load(),
 		PacketSize: c.PacketSize(), HasBackend: c.Usage.Attached(), InTransit: inTransit,
 	}, c.Age())
 	if timer > 0 {

@@ -19,7 +19,7 @@ func TestDrainSparesRequestsThatHaveCome(t *testing.T) {
 	}
 	ours, theirs := tdstest.Pair(t)
 	c := idleConn(ours)
-	c.since = -time.Hour
+	c.phaseStart = -time.Hour
 	c.drain.Begin(0, 0)
 	c.drain.Postpone(drain.Idle{}, 0) // claims the only timer, so that no timer disconnects the client
 	rests := func() bool {
@@ -45,7 +45,7 @@ func TestOverdueDrainEndsAfterAResponse(t *testing.T) {
 		c.drain.Begin(0, time.Millisecond)
 		c.drain.Postpone(drain.Idle{}, 0) // sets the drain's time limit
 		c.SetTransaction(tran)
-		if next := c.EndRequest(Result{At: c.born.Add(time.Second)}); c.Closed() != closes || (next == NextExit) != closes {
+		if next := c.EndRequest(Result{At: c.acceptedAt.Add(time.Second)}); c.Closed() != closes || (next == NextExit) != closes {
 			t.Errorf("transaction state %d: closed %v, next %d", tran, c.Closed(), next)
 		}
 	}

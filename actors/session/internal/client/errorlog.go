@@ -45,17 +45,17 @@ func (w *Wire) CountRefusedLogin(e *backend.LoginError) {
 	case refusal.LoginFailed:
 		message += " Check the credentials."
 	}
-	account{w.to}.addError("login_refused", number, message)
+	account{w.profile}.addError("login_refused", number, message)
 }
 
 // CountFailedHandshake counts a connection that ended before its login could be routed.
 func (w *Wire) CountFailedHandshake(reason string, err error) {
 	switch reason {
 	case "hung_up", "network": // TCP health checks end like this
-		w.to.host.Metrics.Dropped(reason).Inc()
+		w.profile.host.Metrics.Dropped(reason).Inc()
 	case "protocol": // err may quote the client's bytes
-		account{w.to}.addError(reason, 0, "The client sent an invalid TDS handshake.")
+		account{w.profile}.addError(reason, 0, "The client sent an invalid TDS handshake.")
 	default:
-		account{w.to}.addError(reason, 0, "The handshake failed: "+err.Error())
+		account{w.profile}.addError(reason, 0, "The handshake failed: "+err.Error())
 	}
 }

@@ -53,15 +53,15 @@ func (v *Verdict) Open() bool { return v.Pause == "" && v.Moved == "" }
 // Pass is one client's state at the Gate: the databases that it uses, and the epoch in which it
 // last passed. It takes no lock. Only the goroutine that serves the client's request changes it.
 type Pass struct {
-	of      *Profile
-	usage   *usage.Meter
-	places  atomic.Pointer[places] // nil: the client is in the database that its login names
-	cleared atomic.Uint32          // the epoch in which the client last passed; 0: none
+	profile     *Profile
+	usage       *usage.Meter
+	places      atomic.Pointer[places] // nil: the client is in the database that its login names
+	passedEpoch atomic.Uint32          // the epoch in which the client last passed; 0: none
 }
 
 // open reports whether nothing has changed since the client last passed.
 func (g *Pass) open() bool {
-	return g.of.host.Gate == nil || g.cleared.Load() == g.of.host.Gate.Epoch()
+	return g.profile.host.Gate == nil || g.passedEpoch.Load() == g.profile.host.Gate.Epoch()
 }
 
 // Check returns the verdict on a request outside a transaction, or nil if it may run.
@@ -69,9 +69,9 @@ func (g *Pass) Check() *Verdict {
 	if g.open() {
 		return nil
 	}
-	v := g.of.host.Gate.Check(g.of, g.Subject(), g.usage.Attached())
+	v := g.profile.host.Gate.Check(g.profile, g.Subject(), g.usage.Attached())
 	if v.Open() {
-		g.cleared.Store(v.Epoch)
+		g.passedEpoch.Store(v.Epoch)
 		return nil
 	}
 	return &v
@@ -81,10 +81,10 @@ func (g *Pass) Check() *Verdict {
 // nil, and lets the client pass from now on, if both buckets have the same server.
 func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	if v.SameServer {
-		g.cleared.Store(v.Epoch)
+		g.passedEpoch.Store(v.Epoch)
 		return nil
 	}
-	return g.of.Error(refusal.Moved, nil, v.Moved+", and "+why)
+	return g.profile.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
 // CheckTransaction is the gate for a request inside the transaction with the given descriptor. The
@@ -94,7 +94,7 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {
-		return g.of.Error(refusal.SlotLost, nil, "")
+		return g.profile.Error(refusal.SlotLost, nil, "")
 	}
 	if v == nil || v.Moved == "" {
 		return nil
@@ -113,14 +113,14 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 // ErrWoken means that a wait at the gate has ended because the client has sent something or left.
 var ErrWoken = errors.New("session: the wait for a pause has ended")
 
-// leftPoll is how often a client at the gate is checked for a disconnect. No goroutine reads a
+// disconnectPollInterval is how often a client at the gate is checked for a disconnect. No goroutine reads a
 // client that has sent only a part of its request.
-const leftPoll = 250 * time.Millisecond
+const disconnectPollInterval = 250 * time.Millisecond
 
 // AwaitResume waits until no pause applies to the client, and returns the gate's verdict then. The
 // wait times out at since + v.Wait. The error is ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*Verdict, error) {
-	poll := time.NewTicker(leftPoll)
+	poll := time.NewTicker(disconnectPollInterval)
 	defer poll.Stop()
 	timeout := time.NewTimer(v.Wait - time.Since(since))
 	defer timeout.Stop()

@@ -21,7 +21,7 @@ type parking struct {
 // Park makes the connection give up its goroutine if the client has been idle for some time.
 func (c *Conn) Park(now time.Time, after time.Duration) {
 	c.mu.Lock()
-	lane, due := c.known().lane, c.parkDue(now, after)
+	lane, due := c.loadHandshake().lane, c.parkDue(now, after)
 	c.mu.Unlock()
 	if !due || lane.Busy() {
 		return
@@ -35,7 +35,7 @@ func (c *Conn) Park(now time.Time, after time.Duration) {
 }
 
 func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
-	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.born)-c.since >= after
+	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after
 }
 
 // cancelParking withdraws a request to park, and reports whether there was one. The caller must hold mu.

@@ -46,16 +46,16 @@ func (g *Pass) storePlaces(w places) {
 	} else {
 		g.places.Store(&w)
 	}
-	g.cleared.Store(0)
+	g.passedEpoch.Store(0)
 }
 
 func (g *Pass) place(name string) gate.Place {
-	return gate.Place{Name: name, Local: g.of.host.Gate != nil && g.of.host.Gate.Local(g.of, name)}
+	return gate.Place{Name: name, Local: g.profile.host.Gate != nil && g.profile.host.Gate.Local(g.profile, name)}
 }
 
 // SetHome records the database in which the server has put the client's login.
 func (g *Pass) SetHome(name string) {
-	if name != "" && !gate.SameName(name, g.of.hello.database) {
+	if name != "" && !gate.SameName(name, g.profile.hello.database) {
 		g.storePlaces(places{all: []gate.Place{g.place(name)}, hasHome: true})
 	}
 }
@@ -77,15 +77,15 @@ func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error
 	old := g.loadPlaces()
 	g.Locate(current, next, true) // must come first, so that a pause that the check misses still counts the client
 	for _, place := range g.loadPlaces().all {
-		if g.of.host.Gate == nil || old.index(place.Name) >= 0 {
+		if g.profile.host.Gate == nil || old.index(place.Name) >= 0 {
 			continue
 		}
 		var e *refusal.Error
-		switch v := g.of.host.Gate.CheckPlace(g.of, place); {
+		switch v := g.profile.host.Gate.CheckPlace(g.profile, place); {
 		case v.Pause != "":
-			e = g.of.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait")
+			e = g.profile.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait")
 		case v.Moved != "":
-			e = g.of.Error(refusal.Moved, nil, v.Moved)
+			e = g.profile.Error(refusal.Moved, nil, v.Moved)
 		default:
 			continue
 		}
@@ -103,7 +103,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 		w.all, w.finishing = append(room[:0], old.all...), old.finishing
 	}
 	isHome := func(name string) bool {
-		return name == "" || gate.SameName(name, g.of.hello.database) || old.hasHome && old.index(name) == 0
+		return name == "" || gate.SameName(name, g.profile.hello.database) || old.hasHome && old.index(name) == 0
 	}
 	for _, name := range append([]string{current}, next...) {
 		switch i := old.index(name); {
@@ -127,7 +127,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 
 // Subject describes the client for the gate. Any goroutine may call it.
 func (g *Pass) Subject() gate.Client {
-	address, _ := netip.ParseAddr(g.of.IP())
-	h := g.of.known()
+	address, _ := netip.ParseAddr(g.profile.IP())
+	h := g.profile.loadHandshake()
 	return gate.Client{User: h.user, UserAlias: h.userAlias(), App: h.app, Address: address, Database: h.database, Others: g.loadPlaces().all}
 }

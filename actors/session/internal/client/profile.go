@@ -20,17 +20,17 @@ import (
 // constant once a service has the connection. Before that, or on a goroutine that does not serve
 // the client, only Address, IP, Client and Login may be used to read it.
 type Profile struct {
-	host   *Host
-	owner  Owner
-	born   time.Time
-	socket net.Conn // the raw connection, below TLS and MARS
+	host       *Host
+	owner      Owner
+	acceptedAt time.Time
+	socket     net.Conn // the raw connection, below TLS and MARS
 
 	bucket atomic.Pointer[Bucket]
 	terms  atomic.Pointer[cachedTerms]
 
-	size    int32       // the packet size; final when the login is accepted
-	greeted atomic.Bool // set once hello is final; until then hello is zero
-	hello   handshake
+	packetSize int32       // the packet size; final when the login is accepted
+	greeted    atomic.Bool // set once hello is final; until then hello is zero
+	hello      handshake
 }
 
 // handshake holds the results of the client's handshake.
@@ -70,7 +70,7 @@ type Greeting struct {
 	AsksMARS bool
 }
 
-func (p *Profile) greet(g Greeting) {
+func (p *Profile) recordHandshake(g Greeting) {
 	if l := g.Login; l != nil {
 		version, _ := l.Version.Normalize() // the handshake has checked it
 		p.hello = handshake{
@@ -82,8 +82,8 @@ func (p *Profile) greet(g Greeting) {
 	p.greeted.Store(true)
 }
 
-// known returns the handshake data, or empty data if the handshake has not finished yet.
-func (p *Profile) known() *handshake {
+// loadHandshake returns the handshake data, or empty data if the handshake has not finished yet.
+func (p *Profile) loadHandshake() *handshake {
 	if p.greeted.Load() {
 		return &p.hello
 	}
@@ -105,7 +105,7 @@ func (p *Profile) Owner() Owner { return p.owner }
 func (p *Profile) Version() tds.Version { return p.hello.version }
 
 // PacketSize returns the largest packet that the client accepts, in bytes.
-func (p *Profile) PacketSize() int { return int(p.size) }
+func (p *Profile) PacketSize() int { return int(p.packetSize) }
 
 // Quirks returns how the client's driver differs from others.
 func (p *Profile) Quirks() driver.Quirks { return p.hello.quirks }
@@ -114,13 +114,13 @@ func (p *Profile) Quirks() driver.Quirks { return p.hello.quirks }
 func (p *Profile) Lane() *mars.Lane { return p.hello.lane }
 
 // Now is time.Now with one clock read instead of two. It is called several times per request.
-func (p *Profile) Now() time.Time { return p.born.Add(p.Age()) }
+func (p *Profile) Now() time.Time { return p.acceptedAt.Add(p.Age()) }
 
 // Born returns when the connection was accepted.
-func (p *Profile) Born() time.Time { return p.born }
+func (p *Profile) Born() time.Time { return p.acceptedAt }
 
 // Age returns the time since Born.
-func (p *Profile) Age() time.Duration { return time.Since(p.born) }
+func (p *Profile) Age() time.Duration { return time.Since(p.acceptedAt) }
 
 // Route records the bucket that serves the client.
 func (p *Profile) Route(b *Bucket) {
@@ -141,7 +141,7 @@ func (p *Profile) bucketID() string {
 
 // Address returns the client's own address, even if a load balancer connected for it.
 func (p *Profile) Address() net.Addr {
-	if from := p.known().from; from != nil {
+	if from := p.loadHandshake().from; from != nil {
 		return from
 	}
 	return p.socket.RemoteAddr()
@@ -161,7 +161,7 @@ func (p *Profile) IP() string {
 
 // Login describes the client without Bucket and Address; ok is false before its LOGIN7.
 func (p *Profile) Login() (who Client, ok bool) {
-	h := p.known()
+	h := p.loadHandshake()
 	if !h.hasLogin {
 		return who, false
 	}

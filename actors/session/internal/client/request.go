@@ -65,7 +65,7 @@ const (
 func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	// A validation query of a client that is being drained gets no response: its pool then
 	// takes another connection.
-	hello := c.known()
+	hello := c.loadHandshake()
 	validates := hello.quirks.Drain == driver.DrainLate && driver.IsValidationQuery(h, packet, hello.version) && !hello.lane.Busy()
 	step := drain.StepOf(h, packet, hello.version, hello.quirks.BeginsByText)
 	m := Message{Header: h, Packet: packet}
@@ -119,7 +119,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 			return stopReading
 		}
 		c.admitted++
-		m.At = c.born.Add(c.since)
+		m.At = c.acceptedAt.Add(c.phaseStart)
 		return deliver
 	}
 	switch {
@@ -132,7 +132,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 		return unexpected
 	}
 	now := c.Age()
-	m.Begins, m.At, m.Pause = true, c.born.Add(now), now-c.since
+	m.Begins, m.At, m.Pause = true, c.acceptedAt.Add(now), now-c.phaseStart
 	c.admitted = 0
 	c.drain.BeginExchange(c.Wire.bytesOut.Load())
 	c.setPhase(phase.Busy, now)
@@ -216,7 +216,7 @@ const (
 // EndRequest ends the exchange, and makes the client idle. It closes the connection after a
 // response that a timeout has cancelled, and if a drain cannot wait any longer.
 func (c *Conn) EndRequest(r Result) Next {
-	now, otherStreams := r.At.Sub(c.born), c.Lane().Busy()
+	now, otherStreams := r.At.Sub(c.acceptedAt), c.Lane().Busy()
 	c.mu.Lock()
 	if c.traits.Pipelining && c.admitted != r.Seen && !r.Last {
 		c.mu.Unlock()

@@ -22,7 +22,7 @@ func (in input) Next() (tds.Header, []byte, error) {
 	return in.w.stream.Await(in.w.beginStall)
 }
 
-func (w *Wire) beginStall() { w.stalledAt.Store(int64(max(w.to.Age(), 1))) }
+func (w *Wire) beginStall() { w.stalledAt.Store(int64(max(w.profile.Age(), 1))) }
 
 func (w *Wire) endStall() {
 	if w.stalledAt.Load() != 0 { // a load is much cheaper than a store, and the value is almost always 0
@@ -40,7 +40,7 @@ func (w *Wire) stalledFor(now time.Duration) time.Duration {
 
 // beginWrite records the connection's age in milliseconds, which wraps around and is never 0.
 func (w *Wire) beginWrite() (at uint32) {
-	at = max(uint32(w.to.Age().Milliseconds()), 1)
+	at = max(uint32(w.profile.Age().Milliseconds()), 1)
 	w.writingAt.Store(at)
 	return at
 }
@@ -56,5 +56,5 @@ func (w *Wire) unreadFor(now time.Duration) time.Duration {
 		return 0
 	}
 	blocked := time.Duration(max(int32(uint32(now.Milliseconds())-at), 0)) * time.Millisecond
-	return min(blocked, w.to.known().lane.OthersIdleFor())
+	return min(blocked, w.profile.loadHandshake().lane.OthersIdleFor())
 }

@@ -18,7 +18,7 @@ func TestRequestWithoutAStatement(t *testing.T) {
 		c.Running(Statement{Shape: s}, c.Now())
 		c.EndRequest(Result{At: c.Now(), Rows: 1})
 	}
-	c.Usage.Detach(c.born.Add(time.Hour))
+	c.Usage.Detach(c.acceptedAt.Add(time.Hour))
 	c.Usage.Park()
 	top, _, _ := c.host.Metrics.Statements.Top("", 10, func(func(workload.Live)) {})
 	if len(top) != 1 || top[0].Text != "known" || top[0].Calls != 1 || top[0].Kept >= time.Hour {
@@ -34,7 +34,7 @@ func BenchmarkStatementStats(b *testing.B) {
 	text := tds.AppendUTF16(nil, "SELECT o.id, o.total FROM orders o JOIN customers c ON c.id = o.customer WHERE o.placed > @p1 ORDER BY o.placed DESC")
 	b.ReportAllocs()
 	for b.Loop() {
-		c.Running(c.Describe(tds.PacketSQLBatch, text), c.born)
+		c.Running(c.Describe(tds.PacketSQLBatch, text), c.acceptedAt)
 		c.EndRequest(Result{At: c.Now()})
 	}
 }

@@ -9,18 +9,18 @@ import (
 
 // Status returns the connection's state, from which package report derives all views.
 func (c *Conn) Status(now time.Time) report.Status {
-	age, h := now.Sub(c.born), c.known()
+	age, h := now.Sub(c.acceptedAt), c.loadHandshake()
 	s := report.Status{
 		At: now, Age: age, Tenant: account{&c.Profile}.tenant(), Host: h.host, Unread: c.Wire.unreadFor(age),
 		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
 	}
 	c.mu.Lock()
-	s.Phase, s.PhaseFor, s.Times = c.phase, age-c.since, c.times
-	s.Transaction, s.EmptyTransaction = c.tran.lasts(age), c.tran.state() == EmptyTransaction
+	s.Phase, s.PhaseFor, s.Times = c.phase, age-c.phaseStart, c.times
+	s.Transaction, s.EmptyTransaction = c.tran.duration(age), c.tran.state() == EmptyTransaction
 	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
 	s.Console, s.LeasesPerRequest = c.traits.Console, c.traits.LeasesPerRequest
 	s.Closed, s.Parked, s.Draining = c.closed.Load(), c.parking.parked, c.drain.Active()
-	s.UserAlias = c.known().userAlias()
+	s.UserAlias = c.loadHandshake().userAlias()
 	s.Movable = c.movable && c.phase == phase.Idle && s.Transaction == 0 && !s.Draining && !c.drain.Stateful(c.sessionState())
 	c.mu.Unlock()
 	// A branch begins only while the client's own request runs, so count branches after reading the phase.

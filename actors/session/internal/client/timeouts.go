@@ -23,14 +23,14 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 		return
 	}
 	concurrent := c.Lane().Branches() > 0 // timeouts are set after the handshake
-	unread := c.Wire.unreadFor(now.Sub(c.born))
+	unread := c.Wire.unreadFor(now.Sub(c.acceptedAt))
 	c.mu.Lock()
 	// An idle branch waits for a connection, not for its client.
 	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBranch() {
 		c.mu.Unlock()
 		return
 	}
-	e, busy := c.elapsed(now.Sub(c.born), concurrent), c.phase == phase.Busy
+	e, busy := c.elapsed(now.Sub(c.acceptedAt), concurrent), c.phase == phase.Busy
 	e.Unread = unread
 	if e.Idle > 0 && e.Transaction == 0 {
 		c.Usage.DropDigest()
@@ -89,12 +89,12 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 // elapsed returns the durations that timeouts limit. concurrent means that other MARS requests of
 // the client are running. The caller must hold mu.
 func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
-	e := timeout.Elapsed{Age: now, Transaction: c.tran.lasts(now), Stalled: c.Wire.stalledFor(now)}
-	if sent := c.Usage.SentAt(); c.phase == phase.Busy && sent >= c.since {
+	e := timeout.Elapsed{Age: now, Transaction: c.tran.duration(now), Stalled: c.Wire.stalledFor(now)}
+	if sent := c.Usage.SentAt(); c.phase == phase.Busy && sent >= c.phaseStart {
 		e.Running = max(now-sent, 1)
 	}
 	if c.phase == phase.Idle && (e.Transaction > 0 || !concurrent) {
-		e.Idle = max(now-c.since, 1)
+		e.Idle = max(now-c.phaseStart, 1)
 	}
 	return e
 }
@@ -116,15 +116,15 @@ func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement st
 // caller must hold mu.
 func (c *Conn) rollBack(why *refusal.Error) {
 	c.traits = Traits{AnyMessage: true, LeasesPerRequest: c.traits.LeasesPerRequest}
-	r := &rolledBack{conn: c, was: c.service, traits: c.traits, why: why, released: make(chan struct{})}
+	r := &rolledBack{conn: c, previous: c.service, traits: c.traits, why: why, released: make(chan struct{})}
 	c.service, c.movable = r, false
 	c.tran.set(NoTransaction, 0)
 	c.Wire.endStall()
 	c.Go(func() {
-		how := r.was.Close(bucket.Used)
+		how := r.previous.Close(bucket.Used)
 		c.Usage.Detach(c.Now())
 		c.Pins.Set(nil, nil)
-		r.was.Finish(func() {
+		r.previous.Finish(func() {
 			c.owner.RolledBack(how, why)
 			close(r.released)
 		})
@@ -136,7 +136,7 @@ func (c *Conn) rollBack(why *refusal.Error) {
 type rolledBack struct {
 	NoService
 	conn     *Conn
-	was      Service
+	previous Service
 	traits   Traits
 	why      *refusal.Error
 	released chan struct{} // closed when the actor has been told the state of the backend
@@ -153,7 +153,7 @@ func (r *rolledBack) Receive(Message) bool {
 
 func (r *rolledBack) ClientLost(err error, _ bool) { r.conn.Close(bucket.Unused, ClientLost(err)) }
 
-func (r *rolledBack) Interrupt(final bool) { r.was.Interrupt(final) }
+func (r *rolledBack) Interrupt(final bool) { r.previous.Interrupt(final) }
 
 // Finish waits for the rollback. Otherwise the actor could release the backend as unused, with its
 // transaction open.

@@ -18,7 +18,7 @@ func (p *Profile) Tracing() bool { return p.host.Metrics.Traces.On() }
 
 // Trace adds a line about the client to the node's traces.
 func (p *Profile) Trace(l trace.Line) {
-	h := p.known()
+	h := p.loadHandshake()
 	l.At, l.Client = time.Now(), trace.Client{
 		ID: uint64(p.owner.ID()), Bucket: p.bucketID(), Database: h.database, User: h.user, UserAlias: h.userAlias(),
 		App: h.app, Host: h.host, Address: p.Address().String(),
@@ -63,7 +63,7 @@ func (l *logLimit) allow(now time.Time) (suppressed int64, ok bool) {
 // LogUnparsed logs the error with which w has stopped in a response. The error names the token.
 func (c *Conn) LogUnparsed(w *tds.Walker, err error) {
 	if suppressed, ok := c.host.unparsed.allow(time.Now()); ok {
-		h := c.known()
+		h := c.loadHandshake()
 		c.host.Log.Warn("cannot parse a server response; please report this", "bucket", c.bucketID(), "id", c.owner.ID(), "database", h.database,
 			"app", h.app, "statement", c.Usage.LastText(), "offset", w.Offset(), "err", err, "suppressed", suppressed)
 	}

@@ -58,8 +58,8 @@ func (t *transactionClock) state() Transaction {
 
 func (t *transactionClock) open() bool { return t.began.Load() > 0 }
 
-// lasts returns how long the transaction has been open: at least 1, or 0 if none is open.
-func (t *transactionClock) lasts(now time.Duration) time.Duration {
+// duration returns how long the transaction has been open: at least 1, or 0 if none is open.
+func (t *transactionClock) duration(now time.Duration) time.Duration {
 	began := time.Duration(t.began.Load())
 	if began <= 0 {
 		return 0

@@ -13,7 +13,7 @@ func (c *Conn) Watch(since time.Time) {
 	start, add := false, false
 	c.mu.Lock()
 	if !c.watch.Running() { // else the client's buffer belongs to the second goroutine
-		c.watch.Await(since.Sub(c.born))
+		c.watch.Await(since.Sub(c.acceptedAt))
 		if len(c.Wire.stream.Buffered()) > 0 {
 			start = c.beginWatch()
 		} else {

@@ -13,7 +13,7 @@ import (
 // Each probe query of a request calls Watch again. The delay counts from the first call.
 func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Conn{Profile: Profile{host: new(Host), born: time.Now()}, phase: phase.Busy, gone: true} // gone prevents a reader from starting
+		c := &Conn{Profile: Profile{host: new(Host), acceptedAt: time.Now()}, phase: phase.Busy, gone: true} // gone prevents a reader from starting
 		for range 2 {
 			c.Watch(time.Now())
 			<-time.After(watch.After * 3 / 4)
@@ -30,8 +30,8 @@ func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 func TestClientIsWatchedBesideAStuckOne(t *testing.T) {
 	host := new(Host)
 	begin := func() *Conn {
-		c := &Conn{Profile: Profile{host: host, born: time.Now()}, phase: phase.Busy, gone: true}
-		c.Watch(c.born)
+		c := &Conn{Profile: Profile{host: host, acceptedAt: time.Now()}, phase: phase.Busy, gone: true}
+		c.Watch(c.acceptedAt)
 		return c
 	}
 	stuck := begin()

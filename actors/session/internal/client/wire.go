@@ -15,8 +15,8 @@ import (
 // Wire reads a client's packets and writes responses to it, in the form that its driver needs. It
 // counts that traffic, and takes no lock.
 type Wire struct {
-	to     *Profile
-	stream packets.Conn // the packet stream, on top of TLS and MARS
+	profile *Profile
+	stream  packets.Conn // the packet stream, on top of TLS and MARS
 
 	requests  atomic.Uint64
 	bytesOut  atomic.Uint64
@@ -60,7 +60,7 @@ func (w *Wire) ScanMessage(see func(payload []byte)) (attention bool) {
 
 // SkipLastMessage is SkipMessage with a timeout, before the connection is closed.
 func (w *Wire) SkipLastMessage() {
-	_ = w.to.socket.SetReadDeadline(time.Now().Add(w.to.host.Grace))
+	_ = w.profile.socket.SetReadDeadline(time.Now().Add(w.profile.host.Grace))
 	w.SkipMessage()
 }
 
@@ -71,7 +71,7 @@ func (w *Wire) Forward(packets []byte, eom bool) error {
 		if w.errorSent { // drop the rest, which only acknowledges the node's attention
 			return nil
 		}
-		w.errorSent, packets = true, w.endWith(packets, why)
+		w.errorSent, packets = true, w.endWithError(packets, why)
 	}
 	w.bytesOut.Add(uint64(len(packets)))
 	defer w.endWrite(w.beginWrite())
@@ -80,23 +80,23 @@ func (w *Wire) Forward(packets []byte, eom bool) error {
 
 // Packets splits the tokens of a response into packets.
 func (w *Wire) Packets(tokens []byte) []byte {
-	return tds.AppendMessage(nil, tds.PacketReply, 0, 0, int(w.to.size), tokens)
+	return tds.AppendMessage(nil, tds.PacketReply, 0, 0, int(w.profile.packetSize), tokens)
 }
 
 // Reply sends one of the node's own responses. It fails if the client does not read it in time.
 func (w *Wire) Reply(tokens []byte) error {
 	packets := w.Packets(tokens)
 	w.bytesOut.Add(uint64(len(packets)))
-	return w.sendInTime(packets)
+	return w.sendWithTimeout(packets)
 }
 
-func (w *Wire) sendInTime(packets []byte) error {
-	limit := time.Now().Add(w.to.host.Grace)
-	_ = w.to.socket.SetWriteDeadline(limit)
-	w.to.hello.lane.AnswerBy(limit)
+func (w *Wire) sendWithTimeout(packets []byte) error {
+	limit := time.Now().Add(w.profile.host.Grace)
+	_ = w.profile.socket.SetWriteDeadline(limit)
+	w.profile.hello.lane.AnswerBy(limit)
 	defer func() {
-		_ = w.to.socket.SetWriteDeadline(time.Time{})
-		w.to.hello.lane.AnswerBy(time.Time{})
+		_ = w.profile.socket.SetWriteDeadline(time.Time{})
+		w.profile.hello.lane.AnswerBy(time.Time{})
 	}()
 	return w.stream.Send(packets)
 }
@@ -104,7 +104,7 @@ func (w *Wire) sendInTime(packets []byte) error {
 // ReplyFatal sends error tokens as the last response before the connection is closed. done is
 // the kind of DONE token that ends it.
 func (w *Wire) ReplyFatal(errors []byte, done tds.Token) error {
-	return w.sendInTime(w.fatalPackets(errors, done))
+	return w.sendWithTimeout(w.fatalPackets(errors, done))
 }
 
 // Fatal sends a Sluice error, after which the connection must be closed.
@@ -112,11 +112,11 @@ func (w *Wire) Fatal(e *refusal.Error) { _ = w.ReplyFatal(w.AppendRefusal(nil, e
 
 func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
 	done := tds.Done{Kind: kind, Status: tds.DoneError | tds.DoneServerError}
-	if w.to.hello.quirks.Fatal == driver.FatalWithMore {
+	if w.profile.hello.quirks.Fatal == driver.FatalWithMore {
 		done.Status |= tds.DoneMore
 	}
-	packets := w.Packets(done.Append(errors, w.to.hello.version))
-	if w.to.hello.quirks.Fatal == driver.FatalTruncated {
+	packets := w.Packets(done.Append(errors, w.profile.hello.version))
+	if w.profile.hello.quirks.Fatal == driver.FatalTruncated {
 		packets = packets[:len(packets)-1]
 	}
 	return packets
@@ -127,27 +127,27 @@ func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
 func (w *Wire) ReportError(err error) (tokens []byte, fatal bool) {
 	if refused, ok := errors.AsType[*backend.LoginError](err); ok {
 		w.CountRefusedLogin(refused)
-		return refused.Tokens(nil, w.to.hello.version), true
+		return refused.Tokens(nil, w.profile.hello.version), true
 	}
 	own, ok := errors.AsType[*refusal.Error](err)
 	if !ok {
 		own = &refusal.Error{Cause: refusal.Internal}
 	}
 	if own.Waited > 0 {
-		account{w.to}.AddLeases(own.Waited, 0)
+		account{w.profile}.AddLeases(own.Waited, 0)
 	}
-	account{w.to}.addRefusal(own)
+	account{w.profile}.addRefusal(own)
 	return w.AppendRefusal(nil, own), own.Closes()
 }
 
 // AppendRefusal appends the tokens of a Sluice error, with the names of node and bucket.
 func (w *Wire) AppendRefusal(dst []byte, e *refusal.Error) []byte {
-	return e.At(w.to.host.Node, w.to.bucketID()).Tokens(dst, w.to.hello.version, w.to.host.ErrorStyle)
+	return e.At(w.profile.host.Node, w.profile.bucketID()).Tokens(dst, w.profile.hello.version, w.profile.host.ErrorStyle)
 }
 
-// endWith puts an error before the DONE at the end of a response. If the last packet does not
+// endWithError puts an error before the DONE at the end of a response. If the last packet does not
 // hold that whole DONE, it returns nothing, and the client only sees its connection close.
-func (w *Wire) endWith(packets []byte, e *refusal.Error) []byte {
+func (w *Wire) endWithError(packets []byte, e *refusal.Error) []byte {
 	last := 0
 	for next := 0; next < len(packets); {
 		h, err := tds.ParseHeader(packets[next:])
@@ -160,21 +160,21 @@ func (w *Wire) endWith(packets []byte, e *refusal.Error) []byte {
 		return nil
 	}
 	payload := packets[last+tds.HeaderSize:]
-	done, ok := tds.FinalDone(payload, w.to.hello.version)
+	done, ok := tds.FinalDone(payload, w.profile.hello.version)
 	if !ok {
 		return nil
 	}
-	size := len(tds.Done{Kind: done.Kind}.Append(nil, w.to.hello.version))
+	size := len(tds.Done{Kind: done.Kind}.Append(nil, w.profile.hello.version))
 	tokens := w.AppendRefusal(append([]byte(nil), payload[:len(payload)-size]...), e)
 	return append(append([]byte(nil), packets[:last]...), w.fatalPackets(tokens, done.Kind)...)
 }
 
-// inform sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
+// sendInfo sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
 // packets that need not be full, and that do not end the response.
-func (w *Wire) inform(text string) {
-	info := tds.ServerError{State: 1, Text: text, Server: w.to.host.Node, Line: 1}
-	packets := w.Packets(info.Append(nil, w.to.hello.version))
-	last := (len(packets) - 1) / int(w.to.size) * int(w.to.size)
+func (w *Wire) sendInfo(text string) {
+	info := tds.ServerError{State: 1, Text: text, Server: w.profile.host.Node, Line: 1}
+	packets := w.Packets(info.Append(nil, w.profile.hello.version))
+	last := (len(packets) - 1) / int(w.profile.packetSize) * int(w.profile.packetSize)
 	packets[last+1] &^= byte(tds.StatusEOM)
 	_ = w.Forward(packets, false) // after an error, writing the rest of the response fails too
 }
@@ -185,14 +185,14 @@ func (w *Wire) TimedOut() bool { return w.cancelled.Load() != nil }
 
 // CountRequest counts a request of the client, and returns how many it has sent.
 func (w *Wire) CountRequest(typ tds.PacketType) uint64 {
-	if b := w.to.Bucket(); b != nil {
+	if b := w.profile.Bucket(); b != nil {
 		Inc(b.Metrics.Requests[typ])
 	}
 	return w.requests.Add(1)
 }
 
 // CountPacket counts a packet of the client.
-func (w *Wire) CountPacket(typ tds.PacketType) { Inc(w.to.Bucket().Metrics.ClientPackets[typ]) }
+func (w *Wire) CountPacket(typ tds.PacketType) { Inc(w.profile.Bucket().Metrics.ClientPackets[typ]) }
 
 // FailedDone returns the token that ends the response to a failed request of the given type.
 func FailedDone(typ tds.PacketType) tds.Done {

@@ -13,7 +13,7 @@ import (
 // once it is known, and the wait if there was one.
 func TestEveryRefusalSaysWhere(t *testing.T) {
 	p := &Profile{host: &Host{Node: "node-7"}, hello: handshake{version: tds.V74}}
-	w := &Wire{to: p}
+	w := &Wire{profile: p}
 	text := func(e *refusal.Error) string {
 		t.Helper()
 		all := ""

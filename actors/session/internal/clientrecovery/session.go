@@ -23,10 +23,10 @@ import (
 
 // Session is the recovery state that a client has been sent.
 type Session struct {
-	key  recovery.Key
-	sent *statement.Settings // nil means the login's settings
-	seq  uint32              // SeqNo of the last SESSIONSTATE token
-	tied bool                // the client was told that its session cannot be recovered now
+	key           recovery.Key
+	sent          *statement.Settings // nil means the login's settings
+	seq           uint32              // SeqNo of the last SESSIONSTATE token
+	unrecoverable bool                // the client was told that its session cannot be recovered now
 	// Drivers differ in the state to which a reset returns a recovered session, so the settings are
 	// sent again after a reset.
 	recovered, resend bool
@@ -56,7 +56,7 @@ func Begin(l Login, state *statement.State) (*Session, *backend.Answer, tds.Feat
 		if err != nil {
 			return nil, nil, tds.Feature{}, err
 		}
-		answer = resumedAnswer(answer, d, &state.Settings)
+		answer = resumedResponse(answer, d, &state.Settings)
 	}
 	states, err := s.seal(state.Settings, l.Defaults)
 	if err != nil {
@@ -105,9 +105,9 @@ func (s *Session) Withholds(settings *statement.Settings, home string) bool {
 	return s.pending == driver.PendingUnseen || !differ(settings.Database(), home)
 }
 
-// resumedAnswer returns a login response with the database, language and collation of the session
+// resumedResponse returns a login response with the database, language and collation of the session
 // that it resumes.
-func resumedAnswer(a *backend.Answer, d tds.RecoveryData, s *statement.Settings) *backend.Answer {
+func resumedResponse(a *backend.Answer, d tds.RecoveryData, s *statement.Settings) *backend.Answer {
 	resumed := *a
 	resumed.Infos = slices.Clone(a.Infos)
 	rename := func(number int32, name *string, to, text string) {
@@ -156,7 +156,7 @@ func (s *Session) record(settings *statement.Settings) {
 	}
 }
 
-func (s *Session) has(settings *statement.Settings) bool {
+func (s *Session) isUpToDate(settings *statement.Settings) bool {
 	if s.sent == nil {
 		return !s.resend && *settings == statement.Settings{}
 	}
@@ -173,7 +173,7 @@ func (s *Session) Rekey(keys recovery.Bound) {
 // Reset records that the client was told of a reset. s may be nil.
 func (s *Session) Reset() {
 	if s != nil {
-		s.sent, s.tied, s.resend = nil, false, s.recovered
+		s.sent, s.unrecoverable, s.resend = nil, false, s.recovered
 		s.pending = max(s.pending, driver.PendingInLoginDatabase)
 	}
 }
@@ -181,26 +181,26 @@ func (s *Session) Reset() {
 // Outdated reports whether the client needs an update. tied means that its session would be lost
 // with its connection now.
 func (s *Session) Outdated(tied bool, settings *statement.Settings) bool {
-	return tied != s.tied || !tied && !s.has(settings)
+	return tied != s.unrecoverable || !tied && !s.isUpToDate(settings)
 }
 
 // AppendUpdate appends the SESSIONSTATE token that updates the client.
 func (s *Session) AppendUpdate(dst []byte, tied bool, settings, defaults *statement.Settings) []byte {
 	var states []tds.SessionStateValue
-	if !tied && !s.has(settings) {
+	if !tied && !s.isUpToDate(settings) {
 		var err error
 		if states, err = s.seal(*settings, defaults); err != nil {
 			tied = true // the settings are too large
 		}
 	}
-	if tied && s.tied {
+	if tied && s.unrecoverable {
 		return dst
 	}
 	if !tied {
 		s.record(settings)
 		s.resend = false
 	}
-	s.tied = tied
+	s.unrecoverable = tied
 	s.seq++
 	states = append(states, recovery.Tie(s.seq))
 	return tds.SessionState{SeqNo: s.seq, Recoverable: !tied, States: states}.Append(dst)

@@ -51,8 +51,8 @@ const maxCalls = 256
 // ownCode names the pin for code that cannot be analyzed because the client itself has changed code.
 const ownCode = "a procedure that the transaction may have created"
 
-// ran records a request, and reports whether the list had room for its calls.
-func (c *calls) ran(v *statement.Verdict, failed bool) (complete bool) {
+// recordRequest records a request, and reports whether the list had room for its calls.
+func (c *calls) recordRequest(v *statement.Verdict, failed bool) (complete bool) {
 	complete, failed = true, failed || v.HidesErrors()
 	for _, made := range c.code.Ran(v) {
 		switch i := slices.IndexFunc(c.list(), func(o call) bool { return o.Repeats(made) }); {
@@ -81,8 +81,8 @@ func (c *calls) transactionEnded(rolledBack, open bool) {
 	c.code.TransactionEnded(open)
 }
 
-// unread reports whether any call still awaits the first result of looking up its code.
-func (c *calls) unread() bool {
+// anyUnread reports whether any call still awaits the first result of looking up its code.
+func (c *calls) anyUnread() bool {
 	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
 }
 
@@ -93,14 +93,14 @@ func (c *calls) all() (list []storedcode.Call) {
 	return list
 }
 
-// reading is the result of looking up a call's code.
-type reading struct {
+// lookupResult is the result of looking up a call's code.
+type lookupResult struct {
 	call
 	summary *statement.Module // nil if there is no new result
 	hidden  bool
 }
 
-func (c *calls) read(o call) reading {
+func (c *calls) read(o call) lookupResult {
 	m, hidden := c.code.Summary(o.Call)
 	switch {
 	case o.dropped && (m == nil || hidden || m.CallsMissing()):
@@ -112,15 +112,15 @@ func (c *calls) read(o call) reading {
 	case o.Hidden != nil && (m.Same(o.Hidden) || !o.failed && m.Same(statement.Missing())):
 		m = nil
 	}
-	return reading{o, m, hidden}
+	return lookupResult{o, m, hidden}
 }
 
 // resolve replaces the pins of calls whose code has been read. learn applies a summary.
-func (c *calls) resolve(session *statement.State, learn func(reading)) {
+func (c *calls) resolve(session *statement.State, learn func(lookupResult)) {
 	if len(c.list()) == 0 || c.code.UncommittedCode() {
 		return
 	}
-	readings := make([]reading, len(c.list()))
+	readings := make([]lookupResult, len(c.list()))
 	// A pin covers a name, which may have run in several databases. It stays until all are resolved.
 	waiting := map[statement.Reference]bool{}
 	for i, o := range c.list() {
@@ -128,7 +128,7 @@ func (c *calls) resolve(session *statement.State, learn func(reading)) {
 		waiting[o.Ref] = waiting[o.Ref] || o.Hidden == nil && readings[i].summary == nil
 	}
 	c.forget()
-	readings = slices.DeleteFunc(readings, func(r reading) bool {
+	readings = slices.DeleteFunc(readings, func(r lookupResult) bool {
 		stays := r.summary == nil || waiting[r.Ref]
 		if stays {
 			c.add(r.call)
@@ -159,10 +159,10 @@ func (s *State) Calls() []storedcode.Call { return s.calls.all() }
 // CodeRead applies the effects of called code that has been analyzed since it ran, and reports
 // whether any is still unread.
 func (s *State) CodeRead(now time.Time) (unread bool) {
-	s.calls.resolve(&s.session, func(r reading) {
+	s.calls.resolve(&s.session, func(r lookupResult) {
 		s.UsedLoginValues(r.summary.LoginValues())
 		s.session.LearnCall(r.Ref, r.summary, r.failed, now)
 		s.revision = revised
 	})
-	return s.calls.unread()
+	return s.calls.anyUnread()
 }

@@ -39,7 +39,7 @@ type Conclusion struct {
 	state       *State
 	diverged    statement.Options  // options in which the backend may differ from the client
 	testedLevel uint8              // the isolation level before a reset whose effect is read back; 0: none
-	lesson      serverstate.Lesson // cache entries to fill once the options are read back
+	cacheMisses serverstate.Lesson // cache entries to fill once the options are read back
 }
 
 // Apply applies a request's analysis and the server's reports. It returns whether the request may have written.
@@ -66,7 +66,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 		c.diverged |= 1 << statement.Isolation // see LeftByReset
 	}
 	s.server.SetSettings(s.session.Settings.Forget(c.diverged))
-	c.doubtEnvChanges()
+	c.markEnvUnverified()
 	if !o.IsOpen {
 		c.checkReports()
 	}
@@ -138,10 +138,10 @@ func (c *Conclusion) recordState(o statement.Outcome) {
 	case c.Analyzed:
 		s.session.Apply(c.Verdict, o)
 		s.UsedLoginValues(c.Verdict.LoginValues())
-		if !s.calls.ran(c.Verdict, o.Errors) {
+		if !s.calls.recordRequest(c.Verdict, o.Errors) {
 			c.pin(statement.UnseenCode, "too many unread modules")
 		}
-		c.nameCursors()
+		c.recordCursorHandles()
 	case c.Type == tds.PacketTransMgr:
 		s.session.ApplyManager(c.Manager, o)
 	case c.Type != tds.PacketBulkLoad:
@@ -173,9 +173,9 @@ func (c *Conclusion) pinPrepared(pin prepared.Pin) {
 	c.pin(reason, string(pin))
 }
 
-// nameCursors records the handles of the cursors that the request has opened or prepared. The client
+// recordCursorHandles records the handles of the cursors that the request has opened or prepared. The client
 // closes the cursors by these handles.
-func (c *Conclusion) nameCursors() {
+func (c *Conclusion) recordCursorHandles() {
 	s := c.state
 	cursor, opens := c.Plan.Cursor()
 	if opens && (cursor != 0 || !c.Unparsed) {
@@ -243,9 +243,9 @@ func (c *Conclusion) Decide() {
 	e.Pinned = s.updatePins(c.Verdict.Digest, c.Open(), c.Now)
 	switch {
 	case e.AwaitsNext:
-		s.idle.grantHold(s.values.HoldTime(policy.IdentityHold))
+		s.idle.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
 	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
 		e.AwaitsNext = true
-		s.idle.grantHold(0) // the values are saved as soon as the client has its response
+		s.idle.grantIdentityHold(0) // the values are saved as soon as the client has its response
 	}
 }

@@ -38,10 +38,10 @@ type Clock struct {
 
 // idle is a client's state between two requests.
 type idle struct {
-	// holdEnd is the age at which the identity hold ends. Until the identity hold starts, the field
+	// identityHoldEnd is the age at which the identity hold ends. Until the identity hold starts, the field
 	// stores its negated duration.
-	holdEnd time.Duration
-	since   time.Duration // the connection's age at the end of the last request
+	identityHoldEnd time.Duration
+	since           time.Duration // the connection's age at the end of the last request
 }
 
 // revision tracks the re-evaluation of pins after stored code has been analyzed.
@@ -53,17 +53,17 @@ const (
 	probed
 )
 
-// grantHold allows one identity hold. Only a server's response grants one, so requests that the
+// grantIdentityHold allows one identity hold. Only a server's response grants one, so requests that the
 // node answers itself cannot extend it.
-func (i *idle) grantHold(length time.Duration) { i.holdEnd = -length }
+func (i *idle) grantIdentityHold(length time.Duration) { i.identityHoldEnd = -length }
 
-// holdLeft starts or continues the identity hold, and returns the time that remains.
-func (i *idle) holdLeft(age time.Duration) time.Duration {
+// identityHoldLeft starts or continues the identity hold, and returns the time that remains.
+func (i *idle) identityHoldLeft(age time.Duration) time.Duration {
 	age = max(age, 1)
-	if i.holdEnd <= 0 {
-		i.holdEnd = age - i.holdEnd
+	if i.identityHoldEnd <= 0 {
+		i.identityHoldEnd = age - i.identityHoldEnd
 	}
-	return max(i.holdEnd-age, 0)
+	return max(i.identityHoldEnd-age, 0)
 }
 
 // Arrived records the arrival of a request. It returns false if the client's state was lost, because
@@ -83,7 +83,7 @@ func (s *State) Reason() Reason {
 		return NotKept
 	case m.Open():
 		return InTransaction
-	case s.calls.unread():
+	case s.calls.anyUnread():
 		return UnreadCode
 	case m.Pinned():
 		return Pinned
@@ -111,11 +111,11 @@ func (s *State) Rest(age time.Duration) Rest {
 	case r.Reason == NotKept:
 		return r
 	case r.Reason == AwaitsNextRead:
-		r.Wakes, r.After = s.machine.AwaitsNext(), s.idle.holdLeft(age)
+		r.Wakes, r.After = s.machine.AwaitsNext(), s.idle.identityHoldLeft(age)
 		return r
 	case r.Reason != InTransaction && (s.revision != settled || !s.Pinned()):
 		r.Wakes = true
-	case s.calls.unread():
+	case s.calls.anyUnread():
 		r.Wakes, r.After = true, unreadInterval
 	case len(s.calls.list()) > 0:
 		r.Wakes, r.After = true, hiddenInterval
@@ -159,13 +159,13 @@ func (s *State) Wake(cause Cause, at Clock) Step {
 	switch reason := s.Reason(); {
 	case reason == NotKept, reason == InTransaction:
 	case reason == AwaitsNextRead:
-		if s.machine.AwaitsNext() && (cause == Displaced || s.idle.holdLeft(at.Age) == 0) {
+		if s.machine.AwaitsNext() && (cause == Displaced || s.idle.identityHoldLeft(at.Age) == 0) {
 			return Step{Reason: HoldEnded, Event: txstate.EvHoldOver}
 		}
-	case s.revision == revised && s.unsettled() && !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery()):
+	case s.revision == revised && s.needsReadBack() && !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery()):
 		s.revision = probed
 		return Step{ReadBack: true}
-	case !s.reconsider(at.Now):
+	case !s.reevaluatePins(at.Now):
 		return Step{Reason: Unpinned, Event: txstate.EvUnpinned}
 	case cause == Pressure && s.Rest(at.Age).Reclaimable:
 		s.reclaimed = true
@@ -175,8 +175,8 @@ func (s *State) Wake(cause Cause, at Clock) Step {
 	return Step{}
 }
 
-// reconsider updates the pins after code has been read, and reports whether one remains.
-func (s *State) reconsider(now time.Time) bool {
+// reevaluatePins updates the pins after code has been read, and reports whether one remains.
+func (s *State) reevaluatePins(now time.Time) bool {
 	if s.revision == settled {
 		return s.Pinned()
 	}

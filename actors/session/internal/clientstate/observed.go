@@ -55,7 +55,7 @@ func (s *Observed) Apply(x *Exchange) (holds bool) {
 		s.assume(x.Verdict, x.Outcome)
 		s.session.NameCursor(x.Cursor)
 		s.session.NamePreparedCursor(0) // transaction pooling prepares it again on any connection
-		s.calls.ran(x.Verdict, x.Errors)
+		s.calls.recordRequest(x.Verdict, x.Errors)
 	case x.Manager != nil:
 		s.session.ApplyManager(x.Manager, x.Outcome)
 	}
@@ -65,9 +65,9 @@ func (s *Observed) Apply(x *Exchange) (holds bool) {
 	s.calls.code.Concluded(x.IsOpen)
 	s.open, s.leftValue = x.IsOpen, !x.Errors && (s.leftValue && x.Commits || x.Verdict != nil && x.Verdict.LeavesValue())
 	holds = !s.open && s.policy.IdentityHold > 0 && (s.leftValue || x.Verdict != nil) && s.values.Holds(s.leftValue)
-	s.idle.grantHold(0)
+	s.idle.grantIdentityHold(0)
 	if holds {
-		s.idle.grantHold(s.values.HoldTime(s.policy.IdentityHold))
+		s.idle.grantIdentityHold(s.values.HoldTime(s.policy.IdentityHold))
 	}
 	return holds
 }
@@ -84,7 +84,7 @@ func (s *Observed) assume(v *statement.Verdict, o statement.Outcome) {
 // CodeRead applies the effects of called code that has been analyzed since it ran, and returns the
 // calls that are still unread.
 func (s *Observed) CodeRead(now time.Time) (unread []storedcode.Call) {
-	s.calls.resolve(&s.session, func(r reading) {
+	s.calls.resolve(&s.session, func(r lookupResult) {
 		v := statement.Judge{}.Run(r.Ref, r.summary, s.session.Settings)
 		s.assume(&v, statement.Outcome{Now: now, WasOpen: s.open, IsOpen: s.open})
 	})
@@ -101,7 +101,7 @@ func (s *Observed) ForgetCalls() { s.calls.forget() }
 
 // Rest returns why transaction pooling would keep a backend, and the pins that would remain after probes.
 func (s *Observed) Rest(age time.Duration) (Rest, []statement.Pin) {
-	pins, left := s.session.AssumedPins(), s.idle.holdLeft(age)
+	pins, left := s.session.AssumedPins(), s.idle.identityHoldLeft(age)
 	r := Rest{Wakes: left > 0, After: left}
 	switch {
 	case s.open:

@@ -63,7 +63,7 @@ func (c *Conclusion) Questions() (q Question) {
 	if s.PinnedBy(statement.BulkLoad) {
 		return 0 // a server that waits for bulk rows accepts no query
 	}
-	if c.tranDoubtful() || c.Type == tds.PacketTransMgr && !s.login.Format.Version.AtLeast(tds.V72) {
+	if c.transactionUncertain() || c.Type == tds.PacketTransMgr && !s.login.Format.Version.AtLeast(tds.V72) {
 		if c.certainlyOpen() {
 			// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 			// transaction. So the node asks only once the transaction may have ended.
@@ -73,7 +73,7 @@ func (c *Conclusion) Questions() (q Question) {
 		}
 		q |= AskTranCount
 	}
-	if !e.Unannounced && (s.calls.unread() || c.unsettled() || c.MarkedByCancel()) {
+	if !e.Unannounced && (s.calls.anyUnread() || c.needsReadBack() || c.MarkedByCancel()) {
 		q |= AskState
 	}
 	return q
@@ -89,8 +89,8 @@ func (c *Conclusion) certainlyOpen() bool {
 	return c.Type == tds.PacketSQLBatch && c.Verdict.LeavesTransactionOpen() || c.Response.Transaction.Depth > 0 && c.Effects&ends == 0
 }
 
-// tranDoubtful reports whether a transaction may have begun or ended without an announcement.
-func (c *Conclusion) tranDoubtful() bool {
+// transactionUncertain reports whether a transaction may have begun or ended without an announcement.
+func (c *Conclusion) transactionUncertain() bool {
 	a, login, found, unannounced := &c.state.announces, c.state.login, c.Response, c.Event.Unannounced
 	switch {
 	case login.Policy.NeverAsks, login.Traits.Uncounted:
@@ -149,31 +149,31 @@ func (c *Conclusion) MarkedByCancel() bool {
 // Settle runs the probes that could remove the client's pins. No transaction is open.
 func (c *Conclusion) Settle(server *query.Prober) (err error) {
 	s := c.state
-	if c.unsettled() {
+	if c.needsReadBack() {
 		err = s.ReadBack(server)
-		c.lesson.Learn(s.session.Settings, s.login.Policy.readBacks.get())
+		c.cacheMisses.Learn(s.session.Settings, s.login.Policy.readBacks.get())
 	}
 	c.adoptSettings(s.session.Settings)
 	return err
 }
 
-func (c *Conclusion) unsettled() bool {
+func (c *Conclusion) needsReadBack() bool {
 	if found := c.Response; c.state.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
 		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
 	}
-	return c.state.unsettled()
+	return c.state.needsReadBack()
 }
 
-// unsettled reports whether probe queries could remove the client's pins.
-func (s *State) unsettled() bool {
+// needsReadBack reports whether probe queries could remove the client's pins.
+func (s *State) needsReadBack() bool {
 	// Unread-code pins end by themselves. But with IMPLICIT_TRANSACTIONS unknown, the client's next
 	// BEGIN could not be deferred, and that transaction would then keep the backend.
-	beforeBegin := s.calls.unread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
-	return (beforeBegin || s.session.Readable()) && (s.failed == 0 || s.failed != questionOf(&s.session))
+	beforeBegin := s.calls.anyUnread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
+	return (beforeBegin || s.session.Readable()) && (s.failedReadBack == 0 || s.failedReadBack != readBackChecksum(&s.session))
 }
 
-// questionOf returns a checksum of the queries that a read-back would send. It is never 0.
-func questionOf(s *statement.State) uint32 {
+// readBackChecksum returns a checksum of the queries that a read-back would send. It is never 0.
+func readBackChecksum(s *statement.State) uint32 {
 	return max(crc32.ChecksumIEEE([]byte(s.ContextQuestion()+s.NarrowQuestion())), 1)
 }
 
@@ -187,7 +187,7 @@ func (s *State) ReadBack(server *query.Prober) error {
 	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
 	// Under FMTONLY and similar options a probe returns nothing. Other failures would repeat.
 	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
-		s.failed = questionOf(&s.session)
+		s.failedReadBack = readBackChecksum(&s.session)
 	}
 	return err
 }

@@ -12,9 +12,9 @@ import (
 // The server is trusted over the analyzer. A change that it reports is checked against the client's
 // predicted settings before the backend is released, and read back if it cannot be confirmed.
 
-// doubtEnvChanges marks the database and language for read-back if the response and the prediction may
+// markEnvUnverified marks the database and language for read-back if the response and the prediction may
 // disagree. Whether a change inside dynamic SQL outlives its scope depends on the server.
-func (c *Conclusion) doubtEnvChanges() {
+func (c *Conclusion) markEnvUnverified() {
 	s, found := c.state, c.Response
 	predicted, login := &s.session.Settings, &s.login.Base
 	differs := func(reported, predicted, atLogin string) bool {
@@ -45,7 +45,7 @@ func (c *Conclusion) checkReports() {
 	login := s.login.Key
 	login.Database, login.Language = s.login.Base.Database(), s.login.Base.Language()
 	var checked statement.Settings
-	checked, c.lesson = s.server.Reports.Check(s.session.Settings, &s.inferred, maphash.Comparable(readBacks.seed, login), cache)
+	checked, c.cacheMisses = s.server.Reports.Check(s.session.Settings, &s.inferred, maphash.Comparable(readBacks.seed, login), cache)
 	c.adoptSettings(checked)
 }
 

@@ -29,17 +29,17 @@ type State struct {
 	machine *txstate.Machine       // this package never modifies it
 	server  *serversession.Session // nil without a backend
 
-	session   statement.State
-	values    lastvalues.Client
-	calls     calls
-	idle      idle
-	announces announcements
-	revision  revision
-	failed    uint32 // checksum of the read-back that has failed since the client was pinned; 0: none
-	inferred  serverstate.Inferred
-	ownValues statement.LoginValues // the login values in which backends must match the client
-	outOfStep bool                  // a response could not be parsed
-	reclaimed bool                  // the backend was released, possibly with session state
+	session        statement.State
+	values         lastvalues.Client
+	calls          calls
+	idle           idle
+	announces      announcements
+	revision       revision
+	failedReadBack uint32 // checksum of the read-back that has failed since the client was pinned; 0: none
+	inferred       serverstate.Inferred
+	ownValues      statement.LoginValues // the login values in which backends must match the client
+	outOfStep      bool                  // a response could not be parsed
+	reclaimed      bool                  // the backend was released, possibly with session state
 }
 
 // New returns the state of a client that has just logged in.
@@ -173,7 +173,7 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 	s.noteResidue(silenced &^ statement.SetOf(statement.UnseenCode))
 	s.session.Silence(silenced)
 	if !s.Pinned() {
-		s.failed = 0
+		s.failedReadBack = 0
 	}
 	if !s.PinnedBy(statement.UnseenCode) {
 		s.calls.forget()

@@ -167,7 +167,7 @@ func TestRandomSchedules(t *testing.T) {
 			switch rest := s.Rest(s.age); {
 			case mustKeep && (rest.Reason == NotKept || rest.Reason == AwaitsNextRead):
 				t.Fatalf("seed %d: the backend is not kept; state %v, unknown code %v", seed, hasState, unknown)
-			case rest.Lends && s.fsm.Open(), rest.Reclaimable && (s.fsm.Open() || s.calls.unread()):
+			case rest.Lends && s.fsm.Open(), rest.Reclaimable && (s.fsm.Open() || s.calls.anyUnread()):
 				t.Fatalf("seed %d: %+v", seed, rest)
 			case rest.Reason == UnreadCode && !s.Rest(s.age+time.Second).Lends:
 				t.Fatalf("seed %d: a lookup cannot get the holder's connection", seed)

@@ -52,9 +52,9 @@ type service struct {
 	client.NoService
 	conn       *client.Conn
 	operator   Operator
-	reading    []byte // payload of the request that is being read
+	requestBuf []byte // payload of the request that is being read
 	statements map[int32]string
-	handles    int32
+	lastHandle int32
 	trans      uint64 // descriptor of the last transaction; transactions have no effect
 }
 
@@ -66,7 +66,7 @@ func Serve(conn *client.Conn, op Operator, login *tds.Login7, product tds.Produc
 		size = tds.DefaultPacketSize
 	}
 	conn.Serve(&service{conn: conn, operator: op})
-	conn.Accept(client.Acceptance{Tokens: greeting(conn.Host().Node, product, login, size).Append(nil, login), PacketSize: size})
+	conn.Accept(client.Acceptance{Tokens: loginResponse(conn.Host().Node, product, login, size).Append(nil, login), PacketSize: size})
 }
 
 // Traits implements client.Service.
@@ -75,9 +75,9 @@ func (*service) Traits() client.Traits { return client.Traits{AnyMessage: true, 
 // ClientLost implements client.Service.
 func (p *service) ClientLost(err error, _ bool) { p.conn.Close(bucket.Unused, client.ClientLost(err)) }
 
-// greeting returns the login response. It imitates SQL Server's, because drivers check the product
+// loginResponse returns the login response. It imitates SQL Server's, because drivers check the product
 // and its version.
-func greeting(node string, p tds.ProductVersion, l *tds.Login7, packetSize int) *backend.Answer {
+func loginResponse(node string, p tds.ProductVersion, l *tds.Login7, packetSize int) *backend.Answer {
 	v, err := l.Version.Normalize()
 	if err != nil {
 		v = tds.V71

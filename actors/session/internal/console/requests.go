@@ -23,7 +23,7 @@ var errTooLong = errors.New("session: console request too long")
 // Receive implements client.Service.
 func (p *service) Receive(m client.Message) bool {
 	typ, status, in := m.Header.Type, m.Header.Status, p.conn.Wire.Input()
-	p.reading = p.reading[:0]
+	p.requestBuf = p.requestBuf[:0]
 	for {
 		next, packet, err := in.Next()
 		switch {
@@ -31,24 +31,24 @@ func (p *service) Receive(m client.Message) bool {
 			p.conn.Close(bucket.Unused, client.ClientLost(err))
 			return false
 		case next.Type == tds.PacketAttention: // an attention in the middle of a message cancels that message
-			typ, status, p.reading = next.Type, 0, p.reading[:0]
+			typ, status, p.requestBuf = next.Type, 0, p.requestBuf[:0]
 		case next.Type != typ:
 			p.conn.Close(bucket.Unused, tds.ErrMixedMessage)
 			return false
-		case len(p.reading)+len(packet) > maxRequest:
+		case len(p.requestBuf)+len(packet) > maxRequest:
 			p.conn.Close(bucket.Unused, errTooLong)
 			return false
 		}
-		p.reading = append(p.reading, packet[tds.HeaderSize:]...)
+		p.requestBuf = append(p.requestBuf, packet[tds.HeaderSize:]...)
 		status |= next.Status
 		in.Take(next.Length)
 		if next.EOM() {
 			break
 		}
 	}
-	body, after := p.answer(typ, status)
-	if cap(p.reading) > packets.BufferSize {
-		p.reading = nil
+	body, after := p.buildResponse(typ, status)
+	if cap(p.requestBuf) > packets.BufferSize {
+		p.requestBuf = nil
 	}
 	err := p.conn.Wire.Reply(body)
 	if after != nil {
@@ -61,8 +61,8 @@ func (p *service) Receive(m client.Message) bool {
 	return p.conn.EndRequest(client.Result{At: p.conn.Now()}) == client.NextRead
 }
 
-// answer returns the response tokens for the request in p.reading.
-func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, after func()) {
+// buildResponse returns the response tokens for the request in p.requestBuf.
+func (p *service) buildResponse(typ tds.PacketType, status tds.Status) (body []byte, after func()) {
 	v := p.conn.Version()
 	failed := func(err *refusal.Error) []byte {
 		return tds.Done{Status: tds.DoneError}.Append(p.conn.Wire.AppendRefusal(body, err), v)
@@ -82,7 +82,7 @@ func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, af
 	}
 	switch typ {
 	case tds.PacketSQLBatch:
-		b, err := tds.DecodeSQLBatch(p.reading, v)
+		b, err := tds.DecodeSQLBatch(p.requestBuf, v)
 		if err != nil {
 			return failed(p.badRequest(err.Error())), nil
 		}
@@ -90,11 +90,11 @@ func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, af
 	case tds.PacketRPC:
 		return p.runCalls(body)
 	case tds.PacketTransMgr:
-		m, err := tds.DecodeTransMgr(p.reading, v)
+		m, err := tds.DecodeTransMgr(p.requestBuf, v)
 		if err != nil {
 			return failed(p.badRequest(err.Error())), nil
 		}
-		return p.transaction(body, m), nil
+		return p.handleTransMgr(body, m), nil
 	}
 	return failed(p.badRequest(typ.String() + " requests are not supported by the console")), nil
 }
@@ -151,7 +151,7 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 // statements. Their parameters are ignored.
 func (p *service) runCalls(dst []byte) ([]byte, func()) {
 	v := p.conn.Version()
-	r, err := prepared.Inspect(p.reading, true, v)
+	r, err := prepared.Inspect(p.requestBuf, true, v)
 	if err != nil {
 		dst = p.conn.Wire.AppendRefusal(dst, p.badRequest("the RPC request could not be parsed"))
 		return tds.Done{Kind: tds.TokenDoneProc, Status: tds.DoneError}.Append(dst, v), nil
@@ -172,7 +172,7 @@ func (p *service) runCalls(dst []byte) ([]byte, func()) {
 		}
 		dst = append(dst, byte(tds.TokenReturnStatus), 0, 0, 0, 0)
 		if call.Proc == tds.ProcPrepare || call.Proc == tds.ProcPrepExec {
-			dst = tds.ReturnValue{Name: "@handle", Status: 1, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: handleValue(p.handles)}.Append(dst, v)
+			dst = tds.ReturnValue{Name: "@handle", Status: 1, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: handleValue(p.lastHandle)}.Append(dst, v)
 		}
 		if i < r.Len()-1 {
 			status |= tds.DoneMore
@@ -203,8 +203,8 @@ func (p *service) statement(call *prepared.Call) (text string, known bool) {
 		if p.statements == nil || len(p.statements) >= maxStatements {
 			p.statements = map[int32]string{}
 		}
-		p.handles++
-		p.statements[p.handles] = text
+		p.lastHandle++
+		p.statements[p.lastHandle] = text
 		if call.Proc == tds.ProcPrepare {
 			text = ""
 		}
@@ -222,9 +222,9 @@ func (p *service) statement(call *prepared.Call) (text string, known bool) {
 	return text, true // drivers send a one-word batch as a procedure name
 }
 
-// transaction answers a request to the transaction manager as a server
+// handleTransMgr answers a request to the transaction manager as a server
 // would. Nothing the console does is part of a transaction.
-func (p *service) transaction(dst []byte, m tds.TransMgr) []byte {
+func (p *service) handleTransMgr(dst []byte, m tds.TransMgr) []byte {
 	v := p.conn.Version()
 	done := tds.Done{CurCmd: tds.CurCmdNone}
 	begin := func() {

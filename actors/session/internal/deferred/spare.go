@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// issued is the last descriptor that the node has given a client. Descriptors increase, so they also
+// lastDescriptor is the last descriptor that the node has given a client. Descriptors increase, so they also
 // order events. Servers use low numbers, and other nodes start at another random value.
-var issued = func() *atomic.Uint64 {
+var lastDescriptor = func() *atomic.Uint64 {
 	n := new(atomic.Uint64)
 	n.Store(1<<63 | rand.Uint64()>>2)
 	return n
@@ -17,7 +17,7 @@ var issued = func() *atomic.Uint64 {
 type Mark uint64
 
 // Now returns the current Mark. Call it before a BEGIN is sent to a server.
-func Now() Mark { return Mark(issued.Load()) }
+func Now() Mark { return Mark(lastDescriptor.Load()) }
 
 // Spare is an empty, unnamed transaction that the node has begun at a server, and that belongs to
 // no client yet. The zero value means no transaction.

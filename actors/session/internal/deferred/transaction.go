@@ -38,7 +38,7 @@ func (t *Transaction) Announce(dst []byte, v tds.Version) []byte {
 	if !v.AtLeast(tds.V72) {
 		return dst
 	}
-	t.client = issued.Add(1)
+	t.client = lastDescriptor.Add(1)
 	return tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(t.client)}.Append(dst)
 }
 

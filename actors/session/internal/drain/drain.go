@@ -12,31 +12,31 @@ import (
 )
 
 const (
-	// maxPatience is how long a drain waits for a suitable moment. Clients with driver.DrainLate
+	// maxWait is how long a drain waits for a suitable moment. Clients with driver.DrainLate
 	// get all the time that the drain has.
-	maxPatience = 5 * time.Second
-	// lastChance is how long before the drain's deadline a client with session state is
+	maxWait = 5 * time.Second
+	// deadlineMargin is how long before the drain's deadline a client with session state is
 	// disconnected between two requests, rather than during one.
-	lastChance = time.Second
-	// recheck is the longest interval between two checks of a client that a drain waits for.
-	recheck = 250 * time.Millisecond
+	deadlineMargin = time.Second
+	// recheckInterval is the longest interval between two checks of a client that a drain waits for.
+	recheckInterval = 250 * time.Millisecond
 )
 
 // State is the drain state of one client. It is not safe for concurrent use.
 type State struct {
-	order       *order        // nil: the client is not being drained
-	bytesBefore uint64        // bytes sent to the client before its last request
-	holdUntil   time.Duration // when the client's identity hold ends
-	stateful    bool          // the service has reported state that a reconnect would lose
-	last        Step
+	active          *activeDrain  // nil: the client is not being drained
+	bytesBefore     uint64        // bytes sent to the client before its last request
+	identityHoldEnd time.Duration // when the client's identity hold ends
+	stateful        bool          // the service has reported state that a reconnect would lose
+	last            Step
 }
 
-// order is a drain in progress.
-type order struct {
-	cause    refusal.Cause
-	timerSet bool          // the client will be checked again
-	deadline time.Duration // when all clients must be disconnected; 0 means no deadline
-	by       time.Duration // when a client without state is disconnected, even if barely idle; 0 until set
+// activeDrain is a drain in progress.
+type activeDrain struct {
+	cause        refusal.Cause
+	timerSet     bool          // the client will be checked again
+	deadline     time.Duration // when all clients must be disconnected; 0 means no deadline
+	disconnectBy time.Duration // when a client without state is disconnected, even if barely idle; 0 until set
 }
 
 // Session is the session state that the connection knows of.
@@ -59,17 +59,17 @@ type Idle struct {
 // Begin starts or updates the drain. A cause of 0 means refusal.Draining, and a deadline of 0
 // keeps the current one.
 func (s *State) Begin(cause refusal.Cause, deadline time.Duration) {
-	if s.order == nil {
-		s.order = new(order)
+	if s.active == nil {
+		s.active = new(activeDrain)
 	}
-	s.order.cause, s.order.deadline = cmp.Or(cause, refusal.Draining), cmp.Or(deadline, s.order.deadline)
+	s.active.cause, s.active.deadline = cmp.Or(cause, refusal.Draining), cmp.Or(deadline, s.active.deadline)
 }
 
 // Active reports whether the client is being drained.
-func (s *State) Active() bool { return s.order != nil }
+func (s *State) Active() bool { return s.active != nil }
 
 // Cause returns the reason of an Active drain.
-func (s *State) Cause() refusal.Cause { return s.order.cause }
+func (s *State) Cause() refusal.Cause { return s.active.cause }
 
 // BeginExchange records how many bytes the client was sent before an exchange.
 func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
@@ -86,7 +86,7 @@ func (s *State) NoteRequest(step Step, beginsByText bool) {
 // EndExchange records until when the backend waits for the client's next request, and whether the
 // service knows of session state.
 func (s *State) EndExchange(holdUntil time.Duration, stateful bool) {
-	s.holdUntil, s.stateful = holdUntil, stateful
+	s.identityHoldEnd, s.stateful = holdUntil, stateful
 }
 
 // Stateful reports whether the application would lose state if it were disconnected.
@@ -97,10 +97,10 @@ func (s *State) Stateful(c Session) bool {
 // limit returns when the client is disconnected, however briefly it has been idle, or 0 if that is
 // not known yet.
 func (s *State) limit(c Session) time.Duration {
-	if s.order.deadline != 0 && s.Stateful(c) {
-		return max(s.order.deadline-lastChance, 1)
+	if s.active.deadline != 0 && s.Stateful(c) {
+		return max(s.active.deadline-deadlineMargin, 1)
 	}
-	return s.order.by
+	return s.active.disconnectBy
 }
 
 // Overdue reports whether an Active drain must disconnect the client right after its response.
@@ -114,17 +114,17 @@ func (s *State) Overdue(c Session, now time.Duration) bool {
 // next request, and while data is in transit. If timer is not 0, the caller must call TimerFired
 // after that time, and check the client again.
 func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.Duration) {
-	o, stateful := s.order, s.Stateful(c.Session)
-	if o.by == 0 && (!stateful || o.deadline == 0) {
-		o.by = now + o.patience(c.Driver, now)
+	o, stateful := s.active, s.Stateful(c.Session)
+	if o.disconnectBy == 0 && (!stateful || o.deadline == 0) {
+		o.disconnectBy = now + o.waitLimit(c.Driver, now)
 	}
 	limit := s.limit(c.Session)
-	left := c.Since + s.pause(c, limit-now) - now
+	left := c.Since + s.requiredIdleTime(c, limit-now) - now
 	switch {
 	case stateful:
 		left = limit - now
 	case c.HasBackend:
-		left = max(left, s.holdUntil-now)
+		left = max(left, s.identityHoldEnd-now)
 	}
 	if left <= 0 && c.InTransit {
 		left = driver.ShortPause
@@ -136,31 +136,31 @@ func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.
 		return true, 0
 	}
 	o.timerSet = true
-	return true, min(left, limit-now, recheck) + time.Millisecond
+	return true, min(left, limit-now, recheckInterval) + time.Millisecond
 }
 
 // TimerFired lets Postpone ask for another timer.
-func (s *State) TimerFired() { s.order.timerSet = false }
+func (s *State) TimerFired() { s.active.timerSet = false }
 
-// pause is how long the client must have been idle, given the time that the drain has left for it.
+// requiredIdleTime is how long the client must have been idle, given the time that the drain has left for it.
 // On some systems a TCP reset discards data that the application has not read yet, so the wait
 // after a long response is extended if time allows.
-func (s *State) pause(c Idle, left time.Duration) time.Duration {
+func (s *State) requiredIdleTime(c Idle, left time.Duration) time.Duration {
 	long := c.BytesOut-s.bytesBefore > uint64(c.PacketSize)
-	if c.Driver == driver.DrainByReset && long && left > maxPatience/2 {
+	if c.Driver == driver.DrainByReset && long && left > maxWait/2 {
 		return driver.LongPause
 	}
 	return c.Driver.Pause()
 }
 
-// patience is how long the drain waits for a good moment from now on.
-func (o *order) patience(d driver.DrainStyle, now time.Duration) time.Duration {
+// waitLimit is how long the drain waits for a good moment from now on.
+func (o *activeDrain) waitLimit(d driver.DrainStyle, now time.Duration) time.Duration {
 	if o.deadline == 0 {
-		return maxPatience
+		return maxWait
 	}
 	left := (o.deadline - now) * 9 / 10 // disconnecting between two requests is better than during one
 	if d == driver.DrainLate {
 		return left
 	}
-	return min(left, maxPatience)
+	return min(left, maxWait)
 }

@@ -3,7 +3,7 @@ package lastvalues
 // Backend records which of its current client's values a server session has. The zero value is a
 // session that has just logged in.
 type Backend struct {
-	turn          uint64 // number of the client's last request if nothing has run here since; else 0 or an older number
+	requestSeq    uint64 // number of the client's last request if nothing has run here since; else 0 or an older number
 	identity      heldIdentities
 	writes        uint32 // how many of the client's writes the identity values here account for
 	wrongRowCount bool   // @@ROWCOUNT and @@ERROR are not those of the client's last request
@@ -18,16 +18,18 @@ func (b *Backend) Cleaned() { *b = Backend{writes: b.writes} }
 
 // Queried records that the node sends a query of its own. selects means that it leaves a
 // @@ROWCOUNT other than 0.
-func (b *Backend) Queried(selects bool) { b.turn, b.wrongRowCount = 0, b.wrongRowCount || selects }
+func (b *Backend) Queried(selects bool) {
+	b.requestSeq, b.wrongRowCount = 0, b.wrongRowCount || selects
+}
 
 // SettingsApplied records that a batch of SET statements has left @@ROWCOUNT and @@ERROR at 0.
 func (b *Backend) SettingsApplied() { b.wrongRowCount = false }
 
 // TakeOver records that the client gets a backend that is unused, or that another client used last.
-func (c *Client) TakeOver(b *Backend) { b.turn, b.writes = 0, c.writes }
+func (c *Client) TakeOver(b *Backend) { b.requestSeq, b.writes = 0, c.writes }
 
 // BackendReset records that the server has reset the session of the client's backend.
-func (c *Client) BackendReset(b *Backend) { *b = Backend{turn: b.turn, writes: c.writes} }
+func (c *Client) BackendReset(b *Backend) { *b = Backend{requestSeq: b.requestSeq, writes: c.writes} }
 
 // Outdated reports whether the client has written elsewhere since it last wrote on the backend.
 // The backend must then be reset, because its identity values are not the client's latest.
@@ -35,12 +37,14 @@ func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 
 // Probe calls query, which runs an internal query and reports whether it has preserved @@ROWCOUNT.
 func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
-	turn := b.turn
+	turn := b.requestSeq
 	if query() && !c.last.hasError() { // any query clears @@ERROR
-		b.turn, b.wrongRowCount = turn, false
+		b.requestSeq, b.wrongRowCount = turn, false
 	}
 }
 
-// current reports whether nothing has run on a backend since the client's last request, so that
+// isCurrent reports whether nothing has run on a backend since the client's last request, so that
 // it has that request's @@ROWCOUNT and @@ERROR.
-func (c *Client) current(b *Backend) bool { return !b.resetDue && b.turn != 0 && b.turn == c.turn }
+func (c *Client) isCurrent(b *Backend) bool {
+	return !b.resetDue && b.requestSeq != 0 && b.requestSeq == c.requestSeq
+}

@@ -66,6 +66,6 @@ func (c *Client) wouldLose(b *Backend, r *Request) bool {
 	if reads&needsIdentities != 0 && c.identity != nil && (r.Fragile || !saves && c.identity.unsavedIn(&b.identity)) {
 		return true
 	}
-	return c.current(b) && (reads&statement.NeedsError != 0 && c.last.hasError() ||
-		reads&statement.NeedsRowCount != 0 && c.last.rows == 0 && (!saves || c.last.many))
+	return c.isCurrent(b) && (reads&statement.NeedsError != 0 && c.last.hasError() ||
+		reads&statement.NeedsRowCount != 0 && c.last.rows == 0 && (!saves || c.last.tooManyRows))
 }

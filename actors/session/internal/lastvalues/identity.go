@@ -34,8 +34,8 @@ var identityEffects = [2]struct {
 	query.SessionIdentity: {statement.NeedsIdentity, statement.Identity, LostIdentity},
 }
 
-// in reports whether a backend that holds the given version is certain to return the right value.
-func (v *identity) in(held uint64) bool {
+// isAvailableIn reports whether a backend that holds the given version is certain to return the right value.
+func (v *identity) isAvailableIn(held uint64) bool {
 	return held == v.version && !v.partial || held == 0 && !v.unsaved && v.value == ""
 }
 
@@ -43,7 +43,7 @@ func (v *identity) in(held uint64) bool {
 func (ids *identities) record(e statement.Effects, turn uint64, held *heldIdentities) {
 	for i := range ids {
 		if e&identityEffects[i].changes != 0 {
-			ids[i] = identity{version: turn, unsaved: true, partial: !ids[i].in(held[i])}
+			ids[i] = identity{version: turn, unsaved: true, partial: !ids[i].isAvailableIn(held[i])}
 			held[i] = turn
 		}
 	}
@@ -85,8 +85,8 @@ func (ids *identities) save(read query.Identities, held *heldIdentities) {
 // saved returns the values to restore, with NULL for those that are lost.
 func (ids *identities) saved() query.Identities { return query.Identities{ids[0].value, ids[1].value} }
 
-// restored notes the values that a backend has returned after they were set.
-func (ids *identities) restored(read query.Identities, held *heldIdentities) {
+// recordRestored notes the values that a backend has returned after they were set.
+func (ids *identities) recordRestored(read query.Identities, held *heldIdentities) {
 	for i, v := range ids {
 		switch {
 		case !v.unsaved && read[i] == v.value:
@@ -109,7 +109,7 @@ func (ids *identities) missing(needs statement.Effects, held *heldIdentities) (n
 		return "", false
 	}
 	for i, v := range ids {
-		if needs&identityEffects[i].needs != 0 && !v.in(held[i]) {
+		if needs&identityEffects[i].needs != 0 && !v.isAvailableIn(held[i]) {
 			name, restorable = identityEffects[i].name, restorable || !v.unsaved
 		}
 	}

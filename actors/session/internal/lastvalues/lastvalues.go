@@ -30,9 +30,9 @@ func (v Lost) Error() string { return string(v) + " cannot be restored" }
 // Client is the state of one client. Use New to create it.
 type Client struct {
 	identity       *identities       // nil until a request may have changed the identity values
-	turn           uint64            // number of the last request
+	requestSeq     uint64            // number of the last request
 	writes         uint32            // counts the requests that may have written
-	habits         statement.Effects // accumulated effects: the application's reads, the client's Inserts, and ownReads
+	pastEffects    statement.Effects // accumulated effects: the application's reads, the client's Inserts, and ownReads
 	last           lastStatement
 	overtakes      uint8 // requests that the identity hold has served ahead of waiting clients
 	holdEndedEarly bool  // the identity hold has ended early since the last request ran
@@ -62,20 +62,20 @@ func (c *Client) Missed(e statement.Effects) { c.noteReads(e) }
 
 func (c *Client) noteReads(e statement.Effects) {
 	if reads := e & statement.NeedsEarlier; reads != 0 {
-		c.habits |= reads | ownReads
+		c.pastEffects |= reads | ownReads
 	}
 }
 
 // Expect adds values that clients of the same application read. They are saved, or their backend is
 // kept if that is impossible. Unlike the client's own reads, they do not cause an identity hold
 // after every request.
-func (c *Client) Expect(reads statement.Effects) { c.habits |= reads & statement.NeedsEarlier }
+func (c *Client) Expect(reads statement.Effects) { c.pastEffects |= reads & statement.NeedsEarlier }
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.
 func (c *Client) RanElsewhere(wrote bool) {
-	if c.turn++; wrote {
+	if c.requestSeq++; wrote {
 		c.writes++
-		c.identity = lostIdentities(c.turn)
+		c.identity = lostIdentities(c.requestSeq)
 	}
 }
 
@@ -99,12 +99,12 @@ type Outcome struct {
 func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 	if o.setsLast() {
 		b.wrongRowCount = false
-	} else if b.turn != c.turn {
+	} else if b.requestSeq != c.requestSeq {
 		b.wrongRowCount = true
 	}
-	c.turn++
-	if b.turn = c.turn; b.wrongRowCount {
-		b.turn = 0
+	c.requestSeq++
+	if b.requestSeq = c.requestSeq; b.wrongRowCount {
+		b.requestSeq = 0
 	}
 	if wrote = !o.Analyzed || o.Effects&(statement.Writes|statement.Identity|statement.Unseen) != 0; wrote {
 		c.writes++
@@ -112,7 +112,7 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 	}
 	c.last, c.holdEndedEarly = c.last.after(o), false
 	c.noteReads(o.Effects)
-	c.habits |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
+	c.pastEffects |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
 	c.recordIdentity(b, o)
 	return wrote
 }
@@ -134,7 +134,7 @@ func (c *Client) recordIdentity(b *Backend, o *Outcome) {
 	if c.identity == nil {
 		c.identity = new(identities)
 	}
-	c.identity.record(e, c.turn, &b.identity)
+	c.identity.record(e, c.requestSeq, &b.identity)
 }
 
 // RowCount returns the client's @@ROWCOUNT, as far as it is known.
@@ -143,7 +143,7 @@ func (c *Client) RowCount() query.RowCount { return c.last.rows }
 // IsReader reports whether the client has ever read a value of an earlier request, or is expected to
 // read one that only its backend can keep.
 func (c *Client) IsReader() bool {
-	return c.habits&ownReads != 0 || c.readsUnsavable()
+	return c.pastEffects&ownReads != 0 || c.readsUnsavable()
 }
 
 // Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
@@ -151,7 +151,7 @@ func (c *Client) Blank() bool { return c.last == noRows }
 
 // SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after an internal query,
 // provided that SaveRowCount comes first.
-func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.many }
+func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.tooManyRows }
 
 // SurvivesReset reports whether the client would lose no value if the backend were reset.
 func (c *Client) SurvivesReset(b *Backend) bool {

@@ -52,7 +52,7 @@ func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
 	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.holdEndedEarly:
 		return needsIdentities
 	case r.Effects&statement.Identity != 0: // it may leave the identity values unchanged for a later read
-		return c.habits & needsIdentities
+		return c.pastEffects & needsIdentities
 	}
 	return 0
 }
@@ -73,7 +73,7 @@ func (c *Client) unrestorable(r *Request, reads statement.Effects) Lost {
 
 // QueryWouldInterfere reports whether an internal query would destroy a value that a request reads.
 func (c *Client) QueryWouldInterfere(b *Backend, r *Request) bool {
-	return !r.Blind && c.current(b) && c.unrestorable(r, r.Effects) != ""
+	return !r.Blind && c.isCurrent(b) && c.unrestorable(r, r.Effects) != ""
 }
 
 // Missing returns a value that a request reads and the backend lacks, or "". hasRowCount is the
@@ -92,7 +92,7 @@ func (c *Client) Missing(b *Backend, r *Request, hasRowCount bool) Lost {
 
 // lacksError reports whether needs includes an @@ERROR that may not be 0, and the backend lacks it.
 func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
-	return c.ReadsFailure(needs) && (c.last.refused || !c.current(b))
+	return c.ReadsFailure(needs) && (c.last.refused || !c.isCurrent(b))
 }
 
 // RestoreIdentity gives the backend the client's identity values, if the request may read them. It
@@ -131,7 +131,7 @@ func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, s
 		*held = heldIdentities{unknownVersion, unknownVersion}
 		return err
 	}
-	ids.restored(read, held)
+	ids.recordRestored(read, held)
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 	switch {
 	case c.lacksError(b, reads):
 		return false, LostError
-	case c.current(b):
+	case c.isCurrent(b):
 		return true, nil
 	case reads == 0:
 		has = c.last == noRows && (b.resetDue || !b.wrongRowCount)
@@ -173,26 +173,26 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 func (c *Client) ShouldSave(b *Backend) bool {
 	unsaved := c.identity.unsavedIn(&b.identity)
 	switch {
-	case c.habits&ownReads != 0 && c.readsUnsavable():
+	case c.pastEffects&ownReads != 0 && c.readsUnsavable():
 		return false
-	case c.last.failed || c.last.many: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
-		return unsaved && c.habits&readsIdentities != 0
+	case c.last.failed || c.last.tooManyRows: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
+		return unsaved && c.pastEffects&readsIdentities != 0
 	}
 	// Few clients read the identity values that triggers and procedures generate, so the others do not
 	// pay for a query, unless their identity hold has ended early.
-	return unsaved && (c.holdEndedEarly || c.habits&(statement.Inserts|readsIdentities) != 0) ||
-		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
+	return unsaved && (c.holdEndedEarly || c.pastEffects&(statement.Inserts|readsIdentities) != 0) ||
+		c.pastEffects&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.isCurrent(b)
 }
 
 // readsUnsavable reports whether the client has an @@ERROR or @@ROWCOUNT that cannot be restored,
 // and its application has read that value before.
 func (c *Client) readsUnsavable() bool {
-	return c.last.hasError() && c.habits&statement.NeedsError != 0 || c.last.many && c.habits&statement.NeedsRowCount != 0
+	return c.last.hasError() && c.pastEffects&statement.NeedsError != 0 || c.last.tooManyRows && c.pastEffects&statement.NeedsRowCount != 0
 }
 
 // Save reads the client's values from its backend.
 func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
-	current := c.current(b)
+	current := c.isCurrent(b)
 	read, rows, err := server.Values(transaction)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
 
 // SaveRowCount reads @@ROWCOUNT if only the backend has it. No transaction is open.
 func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
-	if c.last.rows == 0 && c.current(b) {
+	if c.last.rows == 0 && c.isCurrent(b) {
 		c.last.rows, err = server.RowCount()
 	}
 	return err

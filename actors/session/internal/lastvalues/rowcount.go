@@ -8,11 +8,11 @@ import (
 
 // lastStatement is the known state of the client's @@ROWCOUNT and @@ERROR.
 type lastStatement struct {
-	rows    query.RowCount
-	many    bool // @@ROWCOUNT may be too large to restore
-	failed  bool // the request had an error or was cancelled
-	raised  bool // see response.Summary.Raised
-	refused bool // the node has answered a later request with an error, which no backend has seen
+	rows        query.RowCount
+	tooManyRows bool // @@ROWCOUNT may be too large to restore
+	failed      bool // the request had an error or was cancelled
+	raised      bool // see response.Summary.Raised
+	refused     bool // the node has answered a later request with an error, which no backend has seen
 }
 
 // hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored.
@@ -32,7 +32,7 @@ func (l lastStatement) after(o *Outcome) lastStatement {
 	case o.Type == tds.PacketTransMgr, e&statement.Resets != 0 && o.OneCall:
 		return noRows
 	}
-	next := lastStatement{many: a.Rows > query.MaxRows, failed: l.failed && !sets, raised: a.Raised || l.raised && !sets, refused: l.refused && !sets}
+	next := lastStatement{tooManyRows: a.Rows > query.MaxRows, failed: l.failed && !sets, raised: a.Raised || l.raised && !sets, refused: l.refused && !sets}
 	switch {
 	case !o.Analyzed || e&statement.Unseen != 0:
 	case a.Counted && e&statement.Uncounted == 0:

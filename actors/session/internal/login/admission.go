@@ -74,7 +74,7 @@ func (a *Admission) Admit(who Applicant, t *client.Terms, now time.Time) (Ticket
 	var charge *Charge
 	if t.UserLogins > 0 {
 		charge = &Charge{user: user, source: user + " from " + address, perSecond: t.UserLogins}
-		if !a.take(charge, now) {
+		if !a.allowLogin(charge, now) {
 			return nil, nil, tooManyLogins(user, "users[].logins_per_second", t.UserLogins)
 		}
 	}
@@ -100,8 +100,8 @@ type Charge struct {
 	prepaid      bool
 }
 
-// take reports whether the user's rate allows a login now. The caller must hold mu.
-func (a *Admission) take(c *Charge, now time.Time) bool {
+// allowLogin reports whether the user's rate allows a login now. The caller must hold mu.
+func (a *Admission) allowLogin(c *Charge, now time.Time) bool {
 	user := a.limiter(c.user, c.perSecond, now)
 	if a.logins.Contains(c.source) {
 		return user.TokensAt(now) >= 1 && a.limiter(c.source, c.perSecond, now).AllowN(now, 1)

@@ -11,11 +11,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// usualLogin is the size of the buffer that any client gets for its LOGIN7: twice the largest
+// loginBufferSize is the size of the buffer that any client gets for its LOGIN7: twice the largest
 // seen with an access token.
-const usualLogin = 20 << 10
+const loginBufferSize = 20 << 10
 
-var loginBuffers = sync.Pool{New: func() any { return new([usualLogin]byte) }}
+var loginBuffers = sync.Pool{New: func() any { return new([loginBufferSize]byte) }}
 
 // largeLogins limits how many logins above that size are read at once, to 16 MiB in all. They carry
 // the Kerberos tickets of users who are in many groups.
@@ -35,7 +35,7 @@ func readLogin(conn io.Reader, deadline time.Time) (*tds.Login7, error) {
 		read = len(head)
 	}
 	var buf []byte // allocated only now, so that a silent client holds no buffer
-	if size := binary.LittleEndian.Uint32(head[tds.HeaderSize:]); size > usualLogin && size <= tds.MaxLogin7Payload {
+	if size := binary.LittleEndian.Uint32(head[tds.HeaderSize:]); size > loginBufferSize && size <= tds.MaxLogin7Payload {
 		select {
 		case largeLogins <- struct{}{}:
 			defer func() { <-largeLogins }()
@@ -44,7 +44,7 @@ func readLogin(conn io.Reader, deadline time.Time) (*tds.Login7, error) {
 		}
 		buf = make([]byte, size)
 	} else {
-		pooled := loginBuffers.Get().(*[usualLogin]byte)
+		pooled := loginBuffers.Get().(*[loginBufferSize]byte)
 		defer loginBuffers.Put(pooled)
 		buf = pooled[:]
 	}

@@ -15,9 +15,9 @@ import (
 // In a connection storm, thousands of concurrent TLS handshakes would all finish late. So each needs a
 // handshake slot. It takes the slot when its ClientHello arrives, so a silent client holds none.
 
-// slotTimeout is how long a client may take for the rest of its handshake while it holds a
+// handshakeSlotTimeout is how long a client may take for the rest of its handshake while it holds a
 // handshake slot.
-const slotTimeout = 5 * time.Second
+const handshakeSlotTimeout = 5 * time.Second
 
 // TLS is a node's TLS configuration, which a reload can replace. The zero value offers no
 // encryption.
@@ -86,7 +86,7 @@ func (h *tlsHandshake) acquireSlot() error {
 		}
 	}
 	h.hasSlot = true
-	return h.socket.SetDeadline(time.Now().Add(min(time.Until(h.deadline), slotTimeout)))
+	return h.socket.SetDeadline(time.Now().Add(min(time.Until(h.deadline), handshakeSlotTimeout)))
 }
 
 func (h *tlsHandshake) run(conn *tls.Conn) error {

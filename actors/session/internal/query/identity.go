@@ -56,7 +56,7 @@ func (p Prober) SetIdentities(ids Identities, s *statement.Settings, transaction
 	if ids[SessionIdentity] != ids[ScopeIdentity] {
 		text += "EXEC ('" + insertIdentity(ids[SessionIdentity]) + "')\n"
 	}
-	got, _, err := p.values(roundtrip.RestoreIdentity, transaction, committed(text+selectValues, s))
+	got, _, err := p.values(roundtrip.RestoreIdentity, transaction, withImplicitCommit(text+selectValues, s))
 	return got, err
 }
 

@@ -104,7 +104,7 @@ func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 		return err
 	}
 	ask := func(kind roundtrip.Kind, text string, recall func(string, time.Time) error) error {
-		answer, err := p.value(kind, committed(text, &state.Settings))
+		answer, err := p.value(kind, withImplicitCommit(text, &state.Settings))
 		if err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (p Prober) readContext(state *statement.State) error {
 	if text == "" {
 		return nil
 	}
-	r, err := p.run(roundtrip.ReadContext, committed(text, &state.Settings), maxResult)
+	r, err := p.run(roundtrip.ReadContext, withImplicitCommit(text, &state.Settings), maxResult)
 	if err != nil {
 		return err
 	}
@@ -149,9 +149,9 @@ func (p Prober) readContext(state *statement.State) error {
 	return nil
 }
 
-// committed makes a probe commit the transaction that it begins under IMPLICIT_TRANSACTIONS,
+// withImplicitCommit makes a probe commit the transaction that it begins under IMPLICIT_TRANSACTIONS,
 // and no other.
-func committed(probe string, s *statement.Settings) string {
+func withImplicitCommit(probe string, s *statement.Settings) string {
 	if !s.MayBe(statement.ImplicitTransactions, false) {
 		return probe
 	}

@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 )
 
-// stoppedReading is how long a write must block before the client is reported as not reading.
-const stoppedReading = 100 * time.Millisecond
+// blockedWriteThreshold is how long a write must block before the client is reported as not reading.
+const blockedWriteThreshold = 100 * time.Millisecond
 
 // Status is a client's connection at one moment.
 type Status struct {
@@ -78,7 +78,7 @@ func (s Status) Wait() Wait {
 		w.For, w.Time = WaitResume, s.Usage.WaitingFor
 	case s.Usage.Waiting:
 		w.For, w.Time = WaitBackend, s.Usage.WaitingFor
-	case s.Unread >= stoppedReading:
+	case s.Unread >= blockedWriteThreshold:
 		w.For, w.Time = WaitReader, s.Unread
 	case s.Phase == phase.Idle:
 		if w.For = WaitClient; s.EmptyTransaction {

@@ -22,7 +22,7 @@ func TestViewsAgree(t *testing.T) {
 		"branch":      {Status{Phase: phase.Idle, Branches: 1}, WaitClient, "idle", Activity{Active: true}, false},
 		"queued":      {Status{Phase: phase.Busy, Usage: usage.Reading{Waiting: true}}, WaitBackend, "waiting", Activity{Active: true}, false},
 		"paused":      {Status{Phase: phase.Busy, Usage: usage.Reading{Waiting: true, Paused: true}}, WaitResume, "waiting", Activity{Waiting: true}, false},
-		"not reading": {Status{Phase: phase.Busy, Usage: attached, Unread: stoppedReading}, WaitReader, "busy", Activity{Active: true, Holds: true}, true},
+		"not reading": {Status{Phase: phase.Busy, Usage: attached, Unread: blockedWriteThreshold}, WaitReader, "busy", Activity{Active: true, Holds: true}, true},
 		"running":     {Status{Phase: phase.Busy, Usage: attached}, WaitServer, "busy", Activity{Active: true, Holds: true}, true},
 		"closing":     {Status{Phase: phase.Done, Usage: attached}, WaitNothing, "closing", Activity{}, false},
 		"console":     {Status{Phase: phase.Busy, Console: true}, WaitConsole, "busy", Activity{}, false},

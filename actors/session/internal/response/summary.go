@@ -62,9 +62,9 @@ type Summary struct {
 	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
-	dones  int
-	nested bool // the error may be from a procedure or dynamic SQL
-	calls  bool // there was a DONEPROC
+	dones       int
+	nested      bool // the error may be from a procedure or dynamic SQL
+	sawDoneProc bool // there was a DONEPROC
 }
 
 // fatalClass is the lowest severity of errors that end the connection.
@@ -77,7 +77,7 @@ const firstRaisable = 13000
 func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 	switch t {
 	case tds.TokenEnvChange:
-		return s.envChange(body)
+		return s.recordEnvChange(body)
 	case tds.TokenError:
 		s.Failed = true
 		e, err := tds.DecodeServerError(body, v)
@@ -104,18 +104,18 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		if err != nil {
 			return err
 		}
-		s.done(t, d)
+		s.recordDone(t, d)
 	}
 	return nil
 }
 
-func (s *Summary) done(t tds.Token, d tds.Done) {
+func (s *Summary) recordDone(t tds.Token, d tds.Done) {
 	s.dones++
 	s.Failed = s.Failed || d.Status&(tds.DoneError|tds.DoneServerError) != 0
 	s.Cancelled = s.Cancelled || d.Status&tds.DoneAttention != 0
-	s.nested, s.calls = s.nested || d.Status&tds.DoneError == 0, s.calls || t == tds.TokenDoneProc
+	s.nested, s.sawDoneProc = s.nested || d.Status&tds.DoneError == 0, s.sawDoneProc || t == tds.TokenDoneProc
 	s.HidesCount = t != tds.TokenDone || d.CurCmd == tds.CurCmdExecute || d.CurCmd == tds.CurCmdSelect
-	s.Transaction.done(d)
+	s.Transaction.recordDone(d)
 	counted := d.Status&tds.DoneCount != 0
 	if counted {
 		s.Rows += d.Count
@@ -126,7 +126,7 @@ func (s *Summary) done(t tds.Token, d tds.Done) {
 	}
 }
 
-func (s *Summary) envChange(body []byte) error {
+func (s *Summary) recordEnvChange(body []byte) error {
 	if len(body) == 0 {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (s *Summary) envChange(body []byte) error {
 		case typ == tds.EnvLanguage:
 			s.Language = e.New
 		default:
-			s.Transaction.change(&e)
+			s.Transaction.recordEnvChange(&e)
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (s *Summary) Number() int32 {
 func (s *Summary) NotCompiled(request tds.PacketType) bool {
 	switch s.Number() {
 	case 102, 103, 105, 111, 113, 137, 156, 170, 319:
-		return s.dones == 1 && !s.nested && !s.Cancelled && s.calls == (request == tds.PacketRPC)
+		return s.dones == 1 && !s.nested && !s.Cancelled && s.sawDoneProc == (request == tds.PacketRPC)
 	}
 	return false
 }

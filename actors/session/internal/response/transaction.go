@@ -32,7 +32,7 @@ func changesTransaction(typ tds.EnvType) bool {
 	return false
 }
 
-func (t *Transaction) change(e *tds.EnvChange) {
+func (t *Transaction) recordEnvChange(e *tds.EnvChange) {
 	switch e.Type {
 	case tds.EnvBeginTransaction, tds.EnvEnlistDTC:
 		t.Changed, t.Began, t.Descriptor = true, true, e.Descriptor()
@@ -45,7 +45,7 @@ func (t *Transaction) change(e *tds.EnvChange) {
 	}
 }
 
-func (t *Transaction) done(d tds.Done) {
+func (t *Transaction) recordDone(d tds.Done) {
 	switch {
 	case d.Status&tds.DoneError != 0:
 	case d.CurCmd == tds.CurCmdBegin:

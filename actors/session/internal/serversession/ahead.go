@@ -36,14 +36,14 @@ func (a setupAhead) kind() roundtrip.Kind {
 
 // checkouts is the recent ownership history of a session, from which guess predicts the next owner.
 type checkouts struct {
-	arrival  uint64 // settings fingerprint of the last client that took the session over from another
-	repeated bool   // the last two such clients had the same settings, and no reset was sent ahead since
-	resumed  bool   // the current owner was also the previous one
+	lastFingerprint uint64 // settings fingerprint of the last client that took the session over from another
+	repeated        bool   // the last two such clients had the same settings, and no reset was sent ahead since
+	resumed         bool   // the current owner was also the previous one
 }
 
 // handOver records that a client with the given settings has taken the session over.
 func (c *checkouts) handOver(settings uint64) {
-	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
+	*c = checkouts{lastFingerprint: settings, repeated: settings == c.lastFingerprint}
 }
 
 // Print returns a fingerprint of the settings and of whether the client needs a BEGIN. The bucket uses
@@ -55,9 +55,9 @@ func Print(settings *statement.Settings, begins bool) uint64 {
 	return settings.Fingerprint()
 }
 
-// guess decides what to send ahead. It guesses that two clients in a row with the same settings are
+// predictSetup decides what to send ahead. It guesses that two clients in a row with the same settings are
 // followed by a third, and that a client which has resumed its own session will do so again.
-func (s *Session) guess(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
+func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
 	values := s.owner.Values
 	switch {
 	case s.conn.Session.Print == 0 || s.owner.Login.Traits.Leaves():
@@ -66,7 +66,7 @@ func (s *Session) guess(settings *statement.Settings, wantsBegin bool) (resets, 
 		return false, false // the owner's request has not run
 	case values.IsReader():
 		return false, false // the server's own values are better than restored ones
-	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
+	case s.checkouts.repeated && s.checkouts.lastFingerprint == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
 		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
 		return resets, resets && wantsBegin
 	}
@@ -95,7 +95,7 @@ func (l *Link) SendAhead(d Departure) error {
 	if shared.Print = Print(&s.settings, wantsBegin); !d.Idle {
 		return nil
 	}
-	resets, begins := s.guess(d.Settings, wantsBegin)
+	resets, begins := s.predictSetup(d.Settings, wantsBegin)
 	if !resets && !begins {
 		return nil
 	}

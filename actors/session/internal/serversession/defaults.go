@@ -55,14 +55,14 @@ func (s *Session) compareDefaults() (foreign statement.Options) {
 
 // Foreign reports whether the connection's defaults differ from its owner's. A request must then
 // not carry a reset, because the owner's defaults have to be restored in between.
-func (s *Session) Foreign() bool { return s.foreign != 0 }
+func (s *Session) Foreign() bool { return s.differingDefaults != 0 }
 
 // Home returns the database of the connection's login, or "" if that is the owner's default.
 func (s *Session) Home() string {
 	switch {
 	case s.neutral:
 		return backend.NeutralDatabase
-	case s.foreign.Has(statement.Database):
+	case s.differingDefaults.Has(statement.Database):
 		return s.conn.Answer.Database
 	}
 	return ""
@@ -70,7 +70,7 @@ func (s *Session) Home() string {
 
 // withDefaults returns settings with the database and language of the connection's login.
 func (s *Session) withDefaults(settings statement.Settings) statement.Settings {
-	if s.foreign.Has(statement.Language) {
+	if s.differingDefaults.Has(statement.Language) {
 		settings = settings.WithLanguage(s.conn.Answer.Language)
 	}
 	return settings.WithDatabase(s.Home())
@@ -79,14 +79,14 @@ func (s *Session) withDefaults(settings statement.Settings) statement.Settings {
 // WrongAfterReset returns the options that a reset may not return to the owner's defaults.
 func (s *Session) WrongAfterReset() statement.Options {
 	if s.keepsDatabase() {
-		return s.foreign | 1<<statement.Database
+		return s.differingDefaults | 1<<statement.Database
 	}
-	return s.foreign
+	return s.differingDefaults
 }
 
 // keepsDatabase reports whether a reset may not undo a USE, as on Babelfish.
 func (s *Session) keepsDatabase() bool {
-	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || (s.foreign | s.settings.Unknown()).Has(statement.Database))
+	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || (s.differingDefaults | s.settings.Unknown()).Has(statement.Database))
 }
 
 // afterReset returns the settings that a reset would leave.
@@ -100,6 +100,6 @@ func (s *Session) afterReset() statement.Settings {
 
 // lacksLanguage reports whether a reset has replaced the language of want with the connection's default.
 func (s *Session) lacksLanguage(want *statement.Settings) bool {
-	return s.foreign.Has(statement.Language) && !want.Unknown().Has(statement.Language) &&
+	return s.differingDefaults.Has(statement.Language) && !want.Unknown().Has(statement.Language) &&
 		(s.needsReset || s.settings.Unknown().Has(statement.Language) || s.settings.Language() != want.Language())
 }

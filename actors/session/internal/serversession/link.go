@@ -166,12 +166,12 @@ func (l *Link) readMessage(cancelled *bool) error {
 	for {
 		h, packet, err := l.Wire.Next()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			if err = l.overdue(cancelled); err == nil {
+			if err = l.handleDeadline(cancelled); err == nil {
 				continue
 			}
 		}
 		if err == nil {
-			err = l.in.packet(l.Walker, h, packet)
+			err = l.in.addPacket(l.Walker, h, packet)
 		}
 		if err != nil {
 			return err
@@ -183,7 +183,7 @@ func (l *Link) readMessage(cancelled *bool) error {
 	}
 }
 
-func (l *Link) overdue(cancelled *bool) error {
+func (l *Link) handleDeadline(cancelled *bool) error {
 	cancel, err := l.Supervisor.Overdue(*cancelled)
 	if err != nil || !cancel {
 		return err
@@ -204,7 +204,7 @@ type queryResponse struct {
 	session *Session
 }
 
-func (in *queryResponse) packet(w *tds.Walker, h tds.Header, packet []byte) error {
+func (in *queryResponse) addPacket(w *tds.Walker, h tds.Header, packet []byte) error {
 	if h.Type != tds.PacketReply {
 		return fmt.Errorf("%w: %v from the server", packets.ErrMalformed, h.Type)
 	}

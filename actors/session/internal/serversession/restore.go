@@ -33,7 +33,7 @@ func (s *Session) Plan(want *statement.Settings, isolation byte) string {
 		return ""
 	}
 	for {
-		from := s.next()
+		from := s.nextSettings()
 		sql, ok := statement.Replay(from.WithIsolation(isolation), *want, s.owner.Login.Base)
 		if ok || s.needsReset {
 			return sql + s.primaryCheck(&from)
@@ -42,8 +42,8 @@ func (s *Session) Plan(want *statement.Settings, isolation byte) string {
 	}
 }
 
-// next returns the settings that the session has when its next message runs.
-func (s *Session) next() statement.Settings {
+// nextSettings returns the settings that the session has when its next message runs.
+func (s *Session) nextSettings() statement.Settings {
 	if s.needsReset {
 		return s.afterReset()
 	}
@@ -85,7 +85,7 @@ func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 		sql = s.owner.Login.Traits.AfterReset(sql)
 	}
 	count(l.Meters.Replays)
-	from, sent := s.next(), deferred.Now()
+	from, sent := s.nextSettings(), deferred.Now()
 	result, err := l.Run(setupBatch(sql, s.spare, begins, l.version()))
 	s.noteSpare(&result, sent)
 	switch {
@@ -111,15 +111,15 @@ func (l *Link) ApplyAfterReset(want *statement.Settings) error {
 	return l.Apply(cmp.Or(l.Session.Plan(want, 0), EmptyBatch), want, false)
 }
 
-// closedDatabases are the errors of USE for a database that is missing, offline or denied to the
+// closedDatabaseErrors are the errors of USE for a database that is missing, offline or denied to the
 // login.
-var closedDatabases = []int32{911, 913, 916, 922, 924, 927, 942, 945, 952}
+var closedDatabaseErrors = []int32{911, 913, 916, 922, 924, 927, 942, 945, 952}
 
 // ClosedDatabase returns the server's message if Apply has failed because of the owner's database,
 // else nil.
 func ClosedDatabase(err error) *tds.ServerError {
 	serverErr, ok := errors.AsType[*tds.ServerError](err)
-	if ok && errors.Is(err, ErrSettingsRefused) && slices.Contains(closedDatabases, serverErr.Number) {
+	if ok && errors.Is(err, ErrSettingsRefused) && slices.Contains(closedDatabaseErrors, serverErr.Number) {
 		return serverErr
 	}
 	return nil
@@ -138,7 +138,7 @@ func (s *Session) InDatabase(want *statement.Settings) bool {
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)
-	setsLanguage := s.lacksLanguage(want) || reset != 0 && s.foreign.Has(statement.Language)
+	setsLanguage := s.lacksLanguage(want) || reset != 0 && s.differingDefaults.Has(statement.Language)
 	if setsLanguage {
 		to := statement.Settings{}.WithDatabase(want.Database()).WithLanguage(want.Language())
 		use, ok = statement.Replay(to.Forget(1<<statement.Database|1<<statement.Language), to, s.owner.Login.Base)
@@ -171,8 +171,8 @@ func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Sta
 // OweLevel records an isolation level that the node has confirmed to the owner, but has not set on the
 // server yet.
 func (s *Session) OweLevel(level byte) {
-	if s.owedLevel = level; s.settings.WithIsolation(level) == s.settings {
-		s.owedLevel = 0
+	if s.pendingLevel = level; s.settings.WithIsolation(level) == s.settings {
+		s.pendingLevel = 0
 	}
 }
 
@@ -183,10 +183,10 @@ func (s *Session) ForgetLevel() { s.settings = s.settings.Forget(1 << statement.
 // open transaction, or 0.
 func (l *Link) RestoreLevel(transaction uint64) error {
 	s := l.Session
-	if s.owedLevel == 0 {
+	if s.pendingLevel == 0 {
 		return nil
 	}
-	level := statement.Settings{}.WithIsolation(s.owedLevel)
+	level := statement.Settings{}.WithIsolation(s.pendingLevel)
 	sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{}) // every level has a SET
 	q := query.Batch(roundtrip.IsolationLevel, sql, l.version())
 	if transaction != 0 {
@@ -200,6 +200,6 @@ func (l *Link) RestoreLevel(transaction uint64) error {
 	if result.Error != nil {
 		return fmt.Errorf("%w: %w", ErrSettingsRefused, result.Error)
 	}
-	s.settings, s.owedLevel = s.settings.WithIsolation(s.owedLevel), 0
+	s.settings, s.pendingLevel = s.settings.WithIsolation(s.pendingLevel), 0
 	return nil
 }

@@ -51,17 +51,17 @@ type Session struct {
 	Wire     packets.Conn    // the packet buffers, used by the connection's holder
 	Raw      syscall.RawConn // the connection's socket; nil until it is first attached
 
-	conn          *backend.Conn
-	owner         Owner
-	settings      statement.Settings // as of the last response, before any reset that is due
-	foreign       statement.Options  // see compareDefaults
-	needsReset    bool               // the next message must carry the reset bit
-	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
-	neutral       bool               // the connection logged in to a database other than its owner's
-	owedLevel     uint8              // an isolation level that is still to be set on the server; 0: none
-	spare         deferred.Spare     // see spare.go
-	ahead         setupAhead         // valid while conn.Session.Unread is set
-	checkouts     checkouts
+	conn              *backend.Conn
+	owner             Owner
+	settings          statement.Settings // as of the last response, before any reset that is due
+	differingDefaults statement.Options  // see compareDefaults
+	needsReset        bool               // the next message must carry the reset bit
+	needsCleaning     bool               // the bucket must run backend.Conn.Clean when it gets the connection
+	neutral           bool               // the connection logged in to a database other than its owner's
+	pendingLevel      uint8              // an isolation level that is still to be set on the server; 0: none
+	spare             deferred.Spare     // see spare.go
+	ahead             setupAhead         // valid while conn.Session.Unread is set
+	checkouts         checkouts
 }
 
 // Of returns the session of a connection, and creates it on first use.
@@ -79,15 +79,15 @@ func Of(c *backend.Conn, statements *prepared.Store) *Session {
 func (s *Session) Claim(o Owner, want *statement.Settings) {
 	c := s.conn
 	resumed := c.Session.Owner == o.ID && s.owner.User == o.User
-	s.owedLevel = 0 // Plan restores the level with the other settings
+	s.pendingLevel = 0 // Plan restores the level with the other settings
 	if s.owner, s.checkouts.resumed = o, resumed; resumed {
 		return
 	}
 	if s.Foreign() && !s.neutral { // the differing options were relative to the last owner's defaults
-		s.settings = s.settings.Forget(s.foreign)
+		s.settings = s.settings.Forget(s.differingDefaults)
 	}
 	s.neutral = c.Key.Database != o.Database
-	s.foreign = s.compareDefaults()
+	s.differingDefaults = s.compareDefaults()
 	if c.Session.Owner != 0 {
 		s.RequireReset()
 	} else {
@@ -207,7 +207,7 @@ func (s *Session) Resetting() { s.Prepared.Forget() }
 // Cleaned implements backend.SessionState.
 func (s *Session) Cleaned() {
 	s.needsReset, s.needsCleaning, s.settings, s.spare = false, false, statement.Settings{}, deferred.Spare{}
-	s.owner, s.foreign = Owner{}, 0
+	s.owner, s.differingDefaults = Owner{}, 0
 	s.Values.Cleaned()
 	s.takeAhead(false)
 	s.Recovery.Reset()

@@ -20,11 +20,11 @@ import (
 // server is the Wire and the Supervisor of a Link. It records batches, and answers each with the
 // next of its replies, or else with success.
 type server struct {
-	heard   []string // "reset: " precedes a batch with the reset bit
-	replies [][]byte // the tokens of each response; nil: no response until an attention
-	buffer  []byte
-	forgets bool // it does not acknowledge resets
-	ended   []error
+	receivedBatches []string // "reset: " precedes a batch with the reset bit
+	replies         [][]byte // the tokens of each response; nil: no response until an attention
+	buffer          []byte
+	omitsResetAck   bool // it does not acknowledge resets
+	ended           []error
 }
 
 func (s *server) Send(b []byte) error {
@@ -40,11 +40,11 @@ func (s *server) Send(b []byte) error {
 			return err
 		}
 		if h.Status&tds.StatusReset != 0 {
-			if batch.Text = "reset: " + batch.Text; !s.forgets {
+			if batch.Text = "reset: " + batch.Text; !s.omitsResetAck {
 				tokens = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 			}
 		}
-		if s.heard = append(s.heard, batch.Text); len(s.replies) > 0 {
+		if s.receivedBatches = append(s.receivedBatches, batch.Text); len(s.replies) > 0 {
 			reply := s.replies[0]
 			if s.replies = s.replies[1:]; reply == nil {
 				return nil
@@ -106,10 +106,10 @@ func (r *rig) restore(want statement.Settings, begins bool) error {
 
 func (r *rig) expect(want ...string) {
 	r.t.Helper()
-	if !slices.Equal(r.heard, want) {
-		r.t.Errorf("the server heard %q, want %q", r.heard, want)
+	if !slices.Equal(r.receivedBatches, want) {
+		r.t.Errorf("the server heard %q, want %q", r.receivedBatches, want)
 	}
-	r.heard = nil
+	r.receivedBatches = nil
 }
 
 func (r *rig) must(err error) {
@@ -157,7 +157,7 @@ func TestResetStaysDueWithoutAnAcknowledgement(t *testing.T) {
 	r := newRig(t, "app1")
 	r.claim(1, 0, plain)
 	r.claim(2, 0, inApp2)
-	r.forgets = true
+	r.omitsResetAck = true
 	if err := r.restore(inApp2, false); !errors.Is(err, ErrNotReset) || !r.Session.NeedsReset() {
 		t.Errorf("%v, reset due: %v", err, r.Session.NeedsReset())
 	}
@@ -245,10 +245,10 @@ func TestSetupAhead(t *testing.T) {
 		r.claim(1, 0, strict)
 		r.claim(2, 0, strict)
 		r.must(r.restore(strict, false))
-		r.replies, r.heard = [][]byte{began}, nil
+		r.replies, r.receivedBatches = [][]byte{began}, nil
 		r.must(r.SendAhead(Departure{Settings: &strict, Begins: func(*statement.Settings) bool { return true }, Idle: true}))
-		if len(r.heard) != 1 || !WasResetAhead(r.Session.conn) {
-			t.Fatalf("sent ahead: %q", r.heard)
+		if len(r.receivedBatches) != 1 || !WasResetAhead(r.Session.conn) {
+			t.Fatalf("sent ahead: %q", r.receivedBatches)
 		}
 		r.claim(3, 0, want)
 		r.must(r.ReadAhead(&want))

@@ -59,9 +59,9 @@ type change struct {
 
 // Tracker collects the changes reported for one server session.
 type Tracker struct {
-	login   []tds.SessionStateValue
-	changes []change
-	doubts  statement.Options
+	login      []tds.SessionStateValue
+	changes    []change
+	unverified statement.Options
 }
 
 // NewTracker returns the Tracker of a session whose login was answered with these features.
@@ -84,19 +84,19 @@ func (t *Tracker) Report(s tds.SessionState) {
 }
 
 // Doubt records that options must be read back, whatever SESSIONSTATE reports.
-func (t *Tracker) Doubt(o statement.Options) { t.doubts |= o }
+func (t *Tracker) Doubt(o statement.Options) { t.unverified |= o }
 
 // Reset records a reset of the session, which may keep the isolation level.
 func (t *Tracker) Reset() {
 	t.changes = slices.DeleteFunc(t.changes, func(c change) bool { return c.id != idIsolation })
-	t.doubts = 0
+	t.unverified = 0
 }
 
 // Clear records that the session is back in its login state.
-func (t *Tracker) Clear() { t.changes, t.doubts = t.changes[:0], 0 }
+func (t *Tracker) Clear() { t.changes, t.unverified = t.changes[:0], 0 }
 
 // Pending reports whether Check has anything to do.
-func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.doubts != 0 }
+func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.unverified != 0 }
 
 // Check returns the client's settings, given the predicted ones, and forgets the reports. The
 // options that must be read back are unknown in the result; Lesson.Learn then saves later clients
@@ -131,7 +131,7 @@ func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login 
 		}
 		s = s.Forget(options)
 	}
-	s = s.Forget(t.doubts)
+	s = s.Forget(t.unverified)
 	t.Clear()
 	return s, lesson
 }

@@ -30,8 +30,8 @@ type changes struct {
 	running   bool // a request with DDL has not been answered
 }
 
-// passed scans whole packets of a request, before they are sent.
-func (w *changeWatch) passed(c *client.Conn, packets []byte) {
+// scanRequest scans whole packets of a request, before they are sent.
+func (w *changeWatch) scanRequest(c *client.Conn, packets []byte) {
 	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
 		return
 	}
@@ -91,8 +91,8 @@ func (w *changeWatch) begin(databases []string) {
 	}
 }
 
-// entered records a change of database that the server reports.
-func (w *changeWatch) entered(database string) {
+// recordDatabase records a change of database that the server reports.
+func (w *changeWatch) recordDatabase(database string) {
 	if p := w.pending.Load(); p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -102,10 +102,10 @@ func (w *changeWatch) entered(database string) {
 	}
 }
 
-// answered is called before the client gets the end of a response. last means that no other request
+// onResponseEnd is called before the client gets the end of a response. last means that no other request
 // is outstanding, changed that the server has announced the beginning or end of a transaction, and
 // ended that a COMMIT or ROLLBACK has run, perhaps a nested one.
-func (w *changeWatch) answered(c *client.Conn, last, changed, ended bool) {
+func (w *changeWatch) onResponseEnd(c *client.Conn, last, changed, ended bool) {
 	p := w.pending.Load()
 	if p == nil {
 		return

@@ -19,9 +19,9 @@ func TestDDLIsFoundAcrossWrites(t *testing.T) {
 		first := tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, text[:cut])
 		first[1] &^= byte(tds.StatusEOM)
 		var w changeWatch
-		w.passed(conn, first)
-		w.passed(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, text[cut:]))
-		w.answered(conn, true, false, false)
+		w.scanRequest(conn, first)
+		w.scanRequest(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, text[cut:]))
+		w.onResponseEnd(conn, true, false, false)
 		if reported != 1 || w.carried != nil {
 			t.Errorf("cut at byte %d: %d reports, state %v", cut, reported, w.carried)
 		}
@@ -45,8 +45,8 @@ func TestReplacedDatabasesAreAnnounced(t *testing.T) {
 		conn := client.New(new(client.Host), nil, nil)
 		conn.Route(&client.Bucket{CodeChanges: changes})
 		var w changeWatch
-		w.passed(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, tds.AppendUTF16(nil, text)))
-		w.answered(conn, true, false, false)
+		w.scanRequest(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, tds.AppendUTF16(nil, text)))
+		w.onResponseEnd(conn, true, false, false)
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: announced %q, want %q", text, got, want)
 		}

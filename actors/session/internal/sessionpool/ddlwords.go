@@ -4,9 +4,9 @@ package sessionpool
 // of bytes. It skips zero bytes, so it reads ASCII and UTF-16 at any offset, including dynamic SQL
 // and parameters. It needs two words, such as ALTER PROCEDURE, because single ones are common in data.
 type ddlWords struct {
-	word  uint64 // the last eight letters of the current word, in lower case
-	after ddlVerb
-	sign  byte // the previous byte, if it may begin a comment
+	word         uint64 // the last eight letters of the current word, in lower case
+	verb         ddlVerb
+	commentStart byte // the previous byte, if it may begin a comment
 	// databases means that a match concerns a whole database, which need not be the current one.
 	databases bool
 }
@@ -39,8 +39,8 @@ func packAll(words ...string) map[uint64]bool {
 	return set
 }
 
-// seconds lists, for each verb, the second words that complete a match.
-var seconds = [...]map[uint64]bool{
+// secondWords lists, for each verb, the second words that complete a match.
+var secondWords = [...]map[uint64]bool{
 	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization", "database"),
 	switching:  packAll("trigger"),
 	restoring:  packAll("database", "log"),
@@ -67,10 +67,10 @@ func (d *ddlWords) scan(b []byte) (found bool) {
 			word = word<<8 | uint64(c|0x20)
 		case c == '_':
 			word = word<<8 | '_'
-		case word == 0 && d.after == noVerb:
+		case word == 0 && d.verb == noVerb:
 		default:
-			if word != 0 && d.endWord(word) || d.after != noVerb && d.separator(c) {
-				found, d.after = true, noVerb
+			if word != 0 && d.endWord(word) || d.verb != noVerb && d.separator(c) {
+				found, d.verb = true, noVerb
 			}
 			word = 0
 		}
@@ -83,8 +83,8 @@ func (d *ddlWords) scan(b []byte) (found bool) {
 func (d *ddlWords) end() bool { return d.word != 0 && d.endWord(d.word) }
 
 func (d *ddlWords) endWord(word uint64) bool {
-	after := d.after
-	switch d.sign = 0; {
+	after := d.verb
+	switch d.commentStart = 0; {
 	case word == wordRename, word == wordRoleMember:
 		return true
 	case word == wordRenameDB, word == wordAttach, word == wordAttachFile:
@@ -93,12 +93,12 @@ func (d *ddlWords) endWord(word uint64) bool {
 	case after == table:
 		return word != wordIf && word != wordExists
 	case after == definition && word == wordTable:
-		d.after = table
-	case after != noVerb && seconds[after][word]:
+		d.verb = table
+	case after != noVerb && secondWords[after][word]:
 		d.databases = d.databases || after == restoring || word == wordDatabase
 		return true
 	default:
-		d.after = verbOf(word)
+		d.verb = verbOf(word)
 	}
 	return false
 }
@@ -122,17 +122,17 @@ func verbOf(word uint64) ddlVerb {
 
 // separator handles a non-letter byte after a verb. A comment counts as a match.
 func (d *ddlWords) separator(c byte) bool {
-	sign := d.sign
-	switch d.sign = 0; {
+	sign := d.commentStart
+	switch d.commentStart = 0; {
 	case sign == '/' && c == '*', sign == '-' && c == '-':
 		return true
 	case c == '/', c == '-':
-		d.sign = c
-	case c <= ' ', d.after == table && (c == '[' || c == '"'):
-	case d.after == table && c != '#':
+		d.commentStart = c
+	case c <= ' ', d.verb == table && (c == '[' || c == '"'):
+	case d.verb == table && c != '#':
 		return true
 	default:
-		d.after = noVerb
+		d.verb = noVerb
 	}
 	return false
 }

@@ -20,9 +20,9 @@ const resetBits = tds.StatusReset | tds.StatusResetSkipTran
 // checkGate returns the verdict on a request that may not run now, or the error that ends the session.
 func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	h, v := &m.Header, p.format.Version
-	if p.owedReset != 0 && h.Type != tds.PacketBulkLoad {
-		h.Status |= p.owedReset
-		m.Packet[1], p.owedReset = byte(h.Status), 0
+	if p.pendingReset != 0 && h.Type != tds.PacketBulkLoad {
+		h.Status |= p.pendingReset
+		m.Packet[1], p.pendingReset = byte(h.Status), 0
 	}
 	if !m.Begins { // the connection passes on a pipelined request only while the gate is open
 		return nil, nil
@@ -138,7 +138,7 @@ func (p *Pool) releaseHeld() {
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
 	r := &heldRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
 	p.mu.Lock()
-	p.received(m)
+	p.recordMessage(m)
 	p.mu.Unlock()
 	p.held.Store(r)
 	defer func() {
@@ -166,7 +166,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 		return p.dropHeld(m, r, why)
 	}
 	m.Packet = r.packets[:m.Header.Length]
-	return p.request(m)
+	return p.forwardRequest(m)
 }
 
 // dropHeld ends the exchange of a request that is not sent: with an error, or without one because
@@ -195,7 +195,7 @@ func (p *Pool) dropHeld(m client.Message, r *heldRequest, why *refusal.Error) (a
 		c.Close(bucket.Used, why)
 		return false
 	}
-	p.owedReset = m.Header.Status & resetBits
+	p.pendingReset = m.Header.Status & resetBits
 	err := c.Wire.Reply(client.FailedDone(typ).Append(tokens, c.Version()))
 	if err == nil && attention {
 		err = c.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.Version()))

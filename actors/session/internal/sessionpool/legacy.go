@@ -33,7 +33,7 @@ const (
 	curCmdMerge       = 0x117
 )
 
-func (t *legacyTransaction) done(d tds.Done) {
+func (t *legacyTransaction) recordDone(d tds.Done) {
 	failed := d.Status&(tds.DoneError|tds.DoneAttention) != 0
 	if t.guarded && !failed && (d.CurCmd == tds.CurCmdBegin || d.Status&tds.DoneMore == 0) && d.CurCmd != tds.CurCmdCommit {
 		t.depth, t.guarded = 0, false
@@ -70,7 +70,7 @@ func (t *legacyTransaction) done(d tds.Done) {
 // currentCount finds the last number in the text of error 266, in any language.
 var currentCount = regexp.MustCompile(`(\d+)\D*$`)
 
-func (t *legacyTransaction) failed(e *tds.ServerError) {
+func (t *legacyTransaction) recordError(e *tds.ServerError) {
 	switch e.Number {
 	case 266: // a procedure has changed @@TRANCOUNT
 		if m := currentCount.FindStringSubmatch(e.Text); m != nil {
@@ -84,8 +84,8 @@ func (t *legacyTransaction) failed(e *tds.ServerError) {
 	}
 }
 
-// legacyRequest inspects the first packet of a TDS 7.1 request.
-func (p *Pool) legacyRequest(h tds.Header, payload []byte) {
+// inspectLegacyRequest inspects the first packet of a TDS 7.1 request.
+func (p *Pool) inspectLegacyRequest(h tds.Header, payload []byte) {
 	var v statement.Verdict
 	judge, guarded, executes := statement.Judge{Version: tds.V71}, false, false
 	switch h.Type {
@@ -110,21 +110,21 @@ func (p *Pool) legacyRequest(h tds.Header, payload []byte) {
 	})
 }
 
-// legacyToken inspects a token of a TDS 7.1 response.
-func (p *Pool) legacyToken(token tds.Token, body []byte) error {
+// inspectLegacyToken inspects a token of a TDS 7.1 response.
+func (p *Pool) inspectLegacyToken(token tds.Token, body []byte) error {
 	switch token {
 	case tds.TokenDone, tds.TokenDoneProc, tds.TokenDoneInProc:
 		d, err := tds.DecodeDone(token, body, p.format.Version)
 		if err != nil {
 			return err
 		}
-		p.updateLegacy(func(t *legacyTransaction) { t.done(d) })
+		p.updateLegacy(func(t *legacyTransaction) { t.recordDone(d) })
 	case tds.TokenError:
 		e, err := tds.DecodeServerError(body, p.format.Version)
 		if err != nil {
 			return err
 		}
-		p.updateLegacy(func(t *legacyTransaction) { t.failed(e) })
+		p.updateLegacy(func(t *legacyTransaction) { t.recordError(e) })
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (o *Observing) library() *storedcode.Library {
 // observer tracks one session as transaction pooling would, without changing or delaying anything
 // that the client or the server sends.
 type observer struct {
-	by       *Observing
+	config   *Observing
 	conn     *client.Conn
 	app      string
 	unpooled string // see Login; such a client's requests are not analyzed
@@ -73,21 +73,21 @@ type observer struct {
 }
 
 func newObserver(conn *client.Conn, l *Login) *observer {
-	w := &observer{by: l.Observing, conn: conn, app: l.Login7.AppName, unpooled: l.Unpooled}
-	policy := &clientstate.Policy{Silenced: w.by.Silenced, IdentityHold: cmp.Or(w.by.IdentityHold, w.by.Linger)}
+	w := &observer{config: l.Observing, conn: conn, app: l.Login7.AppName, unpooled: l.Unpooled}
+	policy := &clientstate.Policy{Silenced: w.config.Silenced, IdentityHold: cmp.Or(w.config.IdentityHold, w.config.Linger)}
 	w.state = clientstate.Observe(policy, &w.code, w.noteFindings)
 	w.timer = time.AfterFunc(math.MaxInt64, w.wake)
 	return w
 }
 
-// connected records an accepted login.
-func (w *observer) connected(l *Login) {
+// recordLogin records an accepted login.
+func (w *observer) recordLogin(l *Login) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed || w.by.Recorder == nil {
+	if w.closed || w.config.Recorder == nil {
 		return
 	}
-	w.record = w.by.Recorder.Connect(readiness.Login{User: l.Login7.UserName, Database: l.Login7.Database, App: w.app})
+	w.record = w.config.Recorder.Connect(readiness.Login{User: l.Login7.UserName, Database: l.Login7.Database, App: w.app})
 	if w.unpooled != "" {
 		w.record.Set(readiness.Pinned, []readiness.Cause{{Reason: w.unpooled, Pins: true}})
 	} else {
@@ -104,8 +104,8 @@ func (w *observer) close() {
 	w.record.Close()
 }
 
-// answered handles the end of the response to the client's last request.
-func (w *observer) answered(s *response.Summary, rolledBack bool) {
+// onResponseEnd handles the end of the response to the client's last request.
+func (w *observer) onResponseEnd(s *response.Summary, rolledBack bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.conclude(statement.Outcome{
@@ -177,7 +177,7 @@ func (w *observer) publish() {
 	var causes []readiness.Cause
 	for _, p := range pins {
 		if !(w.counted | reasons).Has(p.Reason) {
-			w.by.Pins(w.app, p.Reason).Inc()
+			w.config.Pins(w.app, p.Reason).Inc()
 		}
 		reasons |= statement.SetOf(p.Reason)
 		if p.Reason != statement.BulkLoad {
@@ -191,7 +191,7 @@ func (w *observer) publish() {
 		w.record.Set(readiness.Pinned, causes)
 	case rest.Reason != clientstate.NotKept:
 		w.record.Set(readiness.Busy, nil)
-	case w.code.unsure:
+	case w.code.hasUnreadCall:
 		w.record.Set(readiness.Unsure, nil)
 	default:
 		w.record.Set(readiness.Idle, nil)

@@ -19,11 +19,11 @@ import (
 type observedCode struct {
 	storedcode.Client
 
-	home    string
-	reads   bool // the code of the current database can be read
-	called  bool // the client has called a procedure
-	counted bool // Observing.Calls has counted this client
-	unsure  bool // a procedure called since the last reset could not be read
+	home          string
+	canRead       bool // the code of the current database can be read
+	called        bool // the client has called a procedure
+	counted       bool // Observing.Calls has counted this client
+	hasUnreadCall bool // a procedure called since the last reset could not be read
 }
 
 // Procedure implements statement.Code.
@@ -34,7 +34,7 @@ func (k *observedCode) Procedure(n statement.ObjectName) *statement.Module {
 
 // judge returns the analyzer for the client's next request.
 func (w *observer) judge(v tds.Version) statement.Judge {
-	j := w.by.Judge
+	j := w.config.Judge
 	if j.Version = v; w.selectDatabase() {
 		j.Code = &w.code
 	}
@@ -43,18 +43,18 @@ func (w *observer) judge(v tds.Version) statement.Judge {
 
 // selectDatabase reports whether the code of the current database can be read.
 func (w *observer) selectDatabase() bool {
-	k, library := &w.code, w.by.library()
+	k, library := &w.code, w.config.library()
 	settings := w.state.Settings()
 	database := cmp.Or(settings.Database(), k.home)
-	if k.reads = library != nil && library.HasLogin() && database != ""; k.reads {
+	if k.canRead = library != nil && library.HasLogin() && database != ""; k.canRead {
 		k.Begin(library, storedcode.Place{Database: database}, nil)
 	}
-	return k.reads
+	return k.canRead
 }
 
 // prefetch requests the list of triggers, views and functions of the current database.
 func (w *observer) prefetch() {
-	if w.selectDatabase() && w.by.MayRead() {
+	if w.selectDatabase() && w.config.MayRead() {
 		w.code.Request(new(statement.Verdict), true)
 	}
 }
@@ -63,15 +63,15 @@ func (w *observer) prefetch() {
 func (w *observer) noteCode(v *statement.Verdict) {
 	k := &w.code
 	for _, ref := range v.Unread() {
-		if k.called = k.called || !ref.Triggers; !k.reads {
-			w.stayedUnread(ref)
+		if k.called = k.called || !ref.Triggers; !k.canRead {
+			w.noteUnreadable(ref)
 		}
 	}
 	if k.called && !k.counted {
 		k.counted = true
-		w.by.Calls(w.app).Inc()
+		w.config.Calls(w.app).Inc()
 	}
-	if k.reads && w.by.MayRead() {
+	if k.canRead && w.config.MayRead() {
 		k.Request(v, false)
 	}
 }
@@ -80,22 +80,22 @@ func (w *observer) noteCode(v *statement.Verdict) {
 // connection available. Code that is still unknown after one attempt stays unread.
 func (w *observer) readCode() {
 	unread := w.state.CodeRead(time.Now())
-	if len(unread) > 0 && w.by.MayRead() && (w.code.Follow(unread, func() { w.timer.Reset(0) }) || w.code.UncommittedCode()) {
+	if len(unread) > 0 && w.config.MayRead() && (w.code.Follow(unread, func() { w.timer.Reset(0) }) || w.code.UncommittedCode()) {
 		return
 	}
 	w.code.Unfollow()
 	for _, call := range w.state.CodeRead(time.Now()) {
-		w.stayedUnread(call.Ref)
+		w.noteUnreadable(call.Ref)
 		w.state.ForgetCalls()
 	}
 }
 
-// stayedUnread records stored code that could not be read. Triggers that cannot be read never pin.
-func (w *observer) stayedUnread(ref statement.Reference) {
+// noteUnreadable records stored code that could not be read. Triggers that cannot be read never pin.
+func (w *observer) noteUnreadable(ref statement.Reference) {
 	if ref.Triggers {
 		return
 	}
-	w.code.unsure = true
+	w.code.hasUnreadCall = true
 	name := strings.TrimLeft(ref.Database+"."+ref.Schema+"."+ref.Name, ".")
 	w.record.Note(readiness.Cause{Reason: readiness.ReasonUnread, Object: name})
 }

@@ -25,12 +25,12 @@ type observedRequest struct {
 	began    time.Time
 	cost     readiness.Cost
 
-	digest    string // digest of the request's first statement
-	namesSPID bool
-	proc      tds.ProcID                // procedure of the request's first call
-	runs      []*statement.PreparedText // the prepared statement that each call runs
-	prepares  *statement.PreparedText
-	returned  []int32 // the first output parameters, which are the handles
+	digest        string // digest of the request's first statement
+	namesSPID     bool
+	proc          tds.ProcID                // procedure of the request's first call
+	runs          []*statement.PreparedText // the prepared statement that each call runs
+	prepares      *statement.PreparedText
+	outputHandles []int32 // the first output parameters, which are the handles
 }
 
 // Runs implements statement.Statements.
@@ -41,8 +41,8 @@ func (r *observedRequest) Runs(i int) *statement.PreparedText {
 	return nil
 }
 
-// request analyzes the first packet of a request. The analysis of a longer request continues later.
-func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
+// beginRequest analyzes the first packet of a request. The analysis of a longer request continues later.
+func (w *observer) beginRequest(h tds.Header, packet []byte, v tds.Version) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.unpooled != "" {
@@ -53,7 +53,7 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	w.state.CodeRead(time.Now())
 	if h.Status&resetBits != 0 {
 		w.state.Reset()
-		w.code.unsure, w.prepared, w.counted = false, observedStatements{}, 0
+		w.code.hasUnreadCall, w.prepared, w.counted = false, observedStatements{}, 0
 	}
 	r := &w.current
 	payload := packet[tds.HeaderSize:]
@@ -71,10 +71,10 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	if h.Type != tds.PacketSQLBatch && h.Type != tds.PacketRPC {
 		return
 	}
-	w.by.Requests(w.app).Inc()
+	w.config.Requests(w.app).Inc()
 	headers, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
-		w.by.Pins(w.app, statement.NotUnderstood).Inc()
+		w.config.Pins(w.app, statement.NotUnderstood).Inc()
 		return
 	}
 	body, judge, kind := payload[headers.Size:], w.judge(v), statement.BatchText
@@ -88,9 +88,9 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	case !h.EOM():
 		r.scan, r.skip = judge.NewScan(kind, w.state.Settings()), headers.Size
 	case kind == statement.RPCBody:
-		w.analyzed(judge.RPC(body, true, w.state.Settings()))
+		w.setVerdict(judge.RPC(body, true, w.state.Settings()))
 	default:
-		w.analyzed(judge.Batch(body, true, w.state.Settings()))
+		w.setVerdict(judge.Batch(body, true, w.state.Settings()))
 	}
 }
 
@@ -123,28 +123,28 @@ func (r *observedRequest) describe(text []byte) {
 	r.digest, r.namesSPID = statement.Digest(text), statement.NamesSPID(text)
 }
 
-// passed analyzes whole packets of the request that is being read.
-func (w *observer) passed(packets []byte) {
+// analyzePackets analyzes whole packets of the request that is being read.
+func (w *observer) analyzePackets(packets []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for r := &w.current; r.scan != nil && len(packets) >= tds.HeaderSize; {
 		n := int(binary.BigEndian.Uint16(packets[2:]))
 		r.scan.Add(packets[tds.HeaderSize+r.skip : n])
 		if r.skip = 0; tds.Status(packets[1])&tds.StatusEOM != 0 {
-			w.analyzed(r.scan.End())
+			w.setVerdict(r.scan.End())
 			r.scan = nil
 		}
 		packets = packets[n:]
 	}
 }
 
-func (w *observer) analyzed(v statement.Verdict) {
+func (w *observer) setVerdict(v statement.Verdict) {
 	r := &w.current
 	if r.digest != "" {
 		v.Digest = r.digest
 	}
 	r.verdict, r.analyzed = v, true
-	if r.namesSPID && !w.by.Silenced.Has(statement.SPID) && !pinsFor(&v, statement.SPID) {
+	if r.namesSPID && !w.config.Silenced.Has(statement.SPID) && !pinsFor(&v, statement.SPID) {
 		w.record.Note(readiness.Cause{Reason: readiness.ReasonSPIDReturned, Statement: v.Digest})
 	}
 }
@@ -218,12 +218,12 @@ func (w *observer) readCalls(payload, body []byte, whole bool, v tds.Version) {
 	}
 }
 
-// returned records an output parameter of the response.
-func (w *observer) returned(n int32) {
+// recordOutputParam records an output parameter of the response.
+func (w *observer) recordOutputParam(n int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r := &w.current; w.running && len(r.returned) < 2 {
-		r.returned = append(r.returned, n)
+	if r := &w.current; w.running && len(r.outputHandles) < 2 {
+		r.outputHandles = append(r.outputHandles, n)
 	}
 }
 
@@ -232,7 +232,7 @@ func (w *observer) returned(n int32) {
 func (w *observer) concludeHandles() (cursor int32) {
 	r := &w.current
 	var handles [2]int32
-	copy(handles[:], r.returned)
+	copy(handles[:], r.outputHandles)
 	if r.prepares != nil && handles[0] != 0 {
 		w.prepared.add(handles[0], r.prepares)
 	}

@@ -50,32 +50,32 @@ type Pool struct {
 	observer *observer // nil: transaction pooling is not observed
 
 	// Owned by the goroutine that reads the client.
-	words     wordWatch
-	owedReset tds.Status // reset bits of a dropped request, which the next request must carry
-	passing   uint16     // bytes of the client's buffer that are being sent to the server
+	words        wordWatch
+	pendingReset tds.Status // reset bits of a dropped request, which the next request must carry
+	passing      uint16     // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch
 
 	held atomic.Pointer[heldRequest] // the request that waits at the pause gate, or is being sent after that wait
 
-	mu         sync.Mutex
-	backend    *backend.Conn      // from the lease, or dialed within its slot
-	unanswered packets.Unanswered // the messages that the server has not answered yet
-	handles    *handleShapes      // nil until the client prepares a statement
-	seen       uint8              // number of further client messages since the exchange began
-	busy       bool               // the login or an exchange is in progress, and its reader notices a dead server
-	sent       bool               // the server has the whole request that began the exchange
-	onlyBegins bool               // the last request does nothing but begin a transaction
-	unsure     bool               // an attention was sent with several requests outstanding, so it is unknown which it cancelled
-	dead       bool               // the bucket has reported that the server closed the connection
-	discard    bool               // the client is gone: the rest of the response is read and dropped
-	used       bool               // something was sent to the backend
-	succeeded  bool               // at least one request has succeeded
-	failed     bool               // at least one request has failed
-	opening    bool               // a relayed login holds a socket that Close cannot reach; implies login != nil
-	closed     bool
-	legacy     legacyTransaction // used only before TDS 7.2
-	prior      priorState
+	mu            sync.Mutex
+	backend       *backend.Conn      // from the lease, or dialed within its slot
+	unanswered    packets.Unanswered // the messages that the server has not answered yet
+	handles       *handleShapes      // nil until the client prepares a statement
+	laterMessages uint8              // number of further client messages since the exchange began
+	busy          bool               // the login or an exchange is in progress, and its reader notices a dead server
+	sent          bool               // the server has the whole request that began the exchange
+	onlyBegins    bool               // the last request does nothing but begin a transaction
+	outOfSync     bool               // an attention was sent with several requests outstanding, so it is unknown which it cancelled
+	dead          bool               // the bucket has reported that the server closed the connection
+	discard       bool               // the client is gone: the rest of the response is read and dropped
+	used          bool               // something was sent to the backend
+	succeeded     bool               // at least one request has succeeded
+	failed        bool               // at least one request has failed
+	opening       bool               // a relayed login holds a socket that Close cannot reach; implies login != nil
+	closed        bool
+	legacy        legacyTransaction // used only before TDS 7.2
+	prior         priorState
 }
 
 // New returns the service of a client that was granted a lease. A lease without a connection
@@ -141,7 +141,7 @@ func (p *Pool) attach(c *backend.Conn) bool {
 func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance) {
 	p.format = response.FormatOf(p.conn.Version(), login.Login7, features)
 	if p.observer != nil {
-		p.observer.connected(login)
+		p.observer.recordLogin(login)
 	}
 	p.mu.Lock()
 	p.busy, p.login = false, nil

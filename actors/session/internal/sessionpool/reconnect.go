@@ -17,16 +17,16 @@ var errReconnects = errors.New("the server redirected an NTLM login, and the cli
 // second server. The client is routed back to the address that it dialed, or else gets an error.
 func (r *loginRelay) reconnect(to *tds.Routing) error {
 	r.lease.Target.Redirects().Set(r.from.Login7, to)
-	r.remembered = false
+	r.usesCachedRedirect = false
 	back, known := dialedAddress(r.from.Login7.ServerName)
 	if !known {
 		return r.relayFailed(fmt.Errorf("the server redirected an NTLM login to %s; reconnect, add the port to the server name, or use Kerberos", to.Server))
 	}
-	tokens, err := withRouting(r.last.Payload, r.conn.Version(), back)
+	tokens, err := withRouting(r.redirectResponse.Payload, r.conn.Version(), back)
 	if err != nil {
 		return r.relayFailed(err)
 	}
-	if err := r.conn.Wire.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, r.last.SPID, tds.DefaultPacketSize, tokens), true); err != nil {
+	if err := r.conn.Wire.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, r.redirectResponse.SPID, tds.DefaultPacketSize, tokens), true); err != nil {
 		return client.ClientLost(err)
 	}
 	return errReconnects

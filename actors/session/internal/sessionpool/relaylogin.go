@@ -29,15 +29,15 @@ const secondFactorTimeout = 2 * time.Minute
 // accepts or refuses the login.
 type loginRelay struct {
 	*Pool
-	from       *Login
-	login7     tds.Login7
-	search     *backend.Search
-	target     *backend.Target // the server that is being tried
-	wire       *backend.Wire
-	challenged bool         // the client has received an SSPI message, which binds its security context to that server
-	remembered bool         // the login uses the cached redirect target of an earlier login
-	last       tds.Message  // the response with the redirect
-	unread     *tds.Message // response to a login with from.Credential, not processed yet
+	from               *Login
+	login7             tds.Login7
+	search             *backend.Search
+	target             *backend.Target // the server that is being tried
+	wire               *backend.Wire
+	challenged         bool         // the client has received an SSPI message, which binds its security context to that server
+	usesCachedRedirect bool         // the login uses the cached redirect target of an earlier login
+	redirectResponse   tds.Message  // the response with the redirect
+	pendingResponse    *tds.Message // response to a login with from.Credential, not processed yet
 }
 
 func (p *Pool) relayLogin(from *Login) {
@@ -50,7 +50,7 @@ func (p *Pool) relayLogin(from *Login) {
 	}
 	r := loginRelay{Pool: p, from: from, search: p.lease.Target.Search(from.Login7)}
 	if err := r.run(ctx); err != nil {
-		if r.remembered { // the routing may have changed
+		if r.usesCachedRedirect { // the routing may have changed
 			p.lease.Target.Redirects().Set(from.Login7, nil)
 		}
 		p.endRelay(err)
@@ -66,7 +66,7 @@ func (r *loginRelay) run(ctx context.Context) error {
 	r.target = r.search.Next()
 	address, by := r.begin(), r.lease.AnswerBy()
 	if to := r.target.Redirects().Lookup(&r.login7); to != nil && r.login7.Integrated() {
-		address, r.remembered = backend.Redirect(&r.login7, to), true
+		address, r.usesCachedRedirect = backend.Redirect(&r.login7, to), true
 	}
 	for redirects := 0; ; {
 		conn, err := r.open(ctx, address, by)
@@ -113,7 +113,7 @@ func (r *loginRelay) begin() string {
 // advance records a failure, and reports whether the login can continue at another server.
 func (r *loginRelay) advance(err error) bool {
 	switch {
-	case r.remembered:
+	case r.usesCachedRedirect:
 		return false
 	case r.challenged:
 		r.search.Skip(r.target, err)
@@ -179,14 +179,14 @@ func (r *loginRelay) sendLogin(ctx context.Context, w *backend.Wire) error {
 		return w.SendLogin(&r.login7)
 	}
 	m, err := w.LogIn(ctx, r.login7, r.from.Credential)
-	r.unread = &m
+	r.pendingResponse = &m
 	return err
 }
 
 // read returns the server's next message.
 func (r *loginRelay) read(conn *backend.Conn, timeout time.Duration) (tds.Message, error) {
-	if m := r.unread; m != nil {
-		r.unread = nil
+	if m := r.pendingResponse; m != nil {
+		r.pendingResponse = nil
 		return *m, nil
 	}
 	_ = conn.Net.SetReadDeadline(time.Now().Add(timeout))
@@ -221,7 +221,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 		case err != nil:
 			return nil, r.conn.Error(refusal.BackendUnavailable, err, "invalid login response")
 		case o.routing != nil:
-			r.last = m
+			r.redirectResponse = m
 			return o.routing, nil
 		case o.accepted:
 			r.search.Relayed(r.target, m.Payload, r.conn.Version())
@@ -229,7 +229,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 				return nil, r.relayFailed(err)
 			}
 			r.conn.Pass.SetHome(o.database)
-			r.accepted(conn, m, o.features)
+			r.completeLogin(conn, m, o.features)
 			return nil, nil
 		case o.refused != nil && r.advance(o.refused):
 			return nil, errNextServer
@@ -255,7 +255,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 	return nil, r.conn.Error(refusal.Protocol, nil, "too many authentication round trips")
 }
 
-func (r *loginRelay) accepted(conn *backend.Conn, m tds.Message, features []tds.Feature) {
+func (r *loginRelay) completeLogin(conn *backend.Conn, m tds.Message, features []tds.Feature) {
 	p := r.Pool // the Watch callback must not capture r, which holds the credentials
 	if hello := r.from.Login7; hello.NewPassword != "" {
 		// If this message is lost, the old password keeps working until reverify_after.

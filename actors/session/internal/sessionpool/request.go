@@ -18,7 +18,7 @@ func (p *Pool) Receive(m client.Message) bool {
 		p.awaitHeld(h.Type == tds.PacketAttention)
 	}
 	if h.Type == tds.PacketAttention {
-		return p.attention(m)
+		return p.forwardAttention(m)
 	}
 	if !h.Type.IsRequest() { // an SSPI or token message of a relayed login
 		return p.forwardLeg(h.Type)
@@ -26,17 +26,17 @@ func (p *Pool) Receive(m client.Message) bool {
 	if v, err := p.checkGate(&m); v != nil || err != nil {
 		return p.stopAtGate(m, v, err)
 	}
-	return p.request(m)
+	return p.forwardRequest(m)
 }
 
-// request forwards a request that has passed the gate.
-func (p *Pool) request(m client.Message) bool {
+// forwardRequest forwards a request that has passed the gate.
+func (p *Pool) forwardRequest(m client.Message) bool {
 	h := m.Header
 	// Some drivers send their next request right after an attention. The protocol allows pipelining in
 	// general: the server queues the requests.
 	prior := priorStateOf(h, m.Packet[tds.HeaderSize:], p.format.Version, p.conn.Transaction())
 	p.mu.Lock()
-	p.received(m)
+	p.recordMessage(m)
 	p.prior = prior
 	fits := p.unanswered.Add(false)
 	p.mu.Unlock()
@@ -48,20 +48,20 @@ func (p *Pool) request(m client.Message) bool {
 	return p.forward(h, m.Begins, !m.Begins) && (!m.Begins || p.relay())
 }
 
-// received records a request or an attention. mu must be held.
-func (p *Pool) received(m client.Message) {
+// recordMessage records a request or an attention. mu must be held.
+func (p *Pool) recordMessage(m client.Message) {
 	p.busy, p.used = true, true
-	if p.seen++; m.Begins {
-		p.seen, p.sent, p.unanswered, p.prior = 0, false, packets.Unanswered{}, priorState{}
+	if p.laterMessages++; m.Begins {
+		p.laterMessages, p.sent, p.unanswered, p.prior = 0, false, packets.Unanswered{}, priorState{}
 	}
 }
 
-// attention forwards an attention. The server acknowledges it even if the response that it was
+// forwardAttention forwards an attention. The server acknowledges it even if the response that it was
 // meant for is over (MS-TDS 3.3.5.9).
-func (p *Pool) attention(m client.Message) bool {
+func (p *Pool) forwardAttention(m client.Message) bool {
 	client.Inc(p.conn.Bucket().Metrics.Cancels)
 	p.mu.Lock()
-	p.received(m)
+	p.recordMessage(m)
 	repeated := p.unanswered.Attended()
 	p.noteAttention(repeated)
 	p.mu.Unlock()
@@ -84,7 +84,7 @@ func (p *Pool) attention(m client.Message) bool {
 // earlier one is outstanding. mu must be held.
 func (p *Pool) noteAttention(repeated bool) {
 	if p.unanswered.Requests() > 1 || !repeated && !p.unanswered.Add(true) {
-		p.unsure = true
+		p.outOfSync = true
 	}
 }
 
@@ -94,10 +94,10 @@ func (p *Pool) inspect(m client.Message) {
 	c, v, payload := p.conn, p.format.Version, packet[tds.HeaderSize:]
 	c.Wire.CountRequest(h.Type)
 	if p.observer != nil {
-		p.observer.request(h, packet, v)
+		p.observer.beginRequest(h, packet, v)
 	}
 	if h.Type == tds.PacketBulkLoad {
-		p.running(c.Describe(h.Type, nil), m.At, false)
+		p.recordStatement(c.Describe(h.Type, nil), m.At, false)
 		return
 	}
 	c.BeforeDatabaseChange("", h.Type, payload, h.EOM(), pipelined)
@@ -112,9 +112,9 @@ func (p *Pool) inspect(m client.Message) {
 		during, onlyBegins = transactionOf(h, payload, headers, v, c.Quirks().BeginsByText)
 		c.SetTransaction(during)
 	} else {
-		p.legacyRequest(h, payload)
+		p.inspectLegacyRequest(h, payload)
 	}
-	p.running(c.Describe(h.Type, payload[headers.Size:]), m.At, onlyBegins)
+	p.recordStatement(c.Describe(h.Type, payload[headers.Size:]), m.At, onlyBegins)
 }
 
 // transactionOf returns the state of the client's transaction while a request runs, and whether
@@ -149,7 +149,7 @@ type handleShapes struct {
 // maxHandleShapes limits the handles per client. Statistics do not name evicted statements.
 const maxHandleShapes = 200
 
-func (h *handleShapes) prepared(handle int32) {
+func (h *handleShapes) storePending(handle int32) {
 	if h == nil || h.pending == nil {
 		return
 	}
@@ -159,7 +159,7 @@ func (h *handleShapes) prepared(handle int32) {
 	h.by[handle], h.pending = h.pending, nil
 }
 
-func (p *Pool) running(s client.Statement, began time.Time, onlyBegins bool) {
+func (p *Pool) recordStatement(s client.Statement, began time.Time, onlyBegins bool) {
 	p.mu.Lock()
 	p.onlyBegins = onlyBegins
 	if s.Prepares && p.handles == nil {
@@ -198,11 +198,11 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 		}
 		b, eom := p.bufferedPackets(h)
 		if p.observer != nil {
-			p.observer.passed(b)
+			p.observer.analyzePackets(b)
 		}
 		if typ == tds.PacketSQLBatch || typ == tds.PacketRPC {
-			p.words.passed(b)
-			p.changes.passed(p.conn, b)
+			p.words.scanPackets(b)
+			p.changes.scanRequest(p.conn, b)
 		}
 		var err error
 		if eom && awaits {

@@ -53,18 +53,18 @@ func (f *follower) Token(t tds.Token, body []byte, _ int) error {
 				f.handle = n
 			}
 			if o := f.pool.observer; o != nil {
-				o.returned(n)
+				o.recordOutputParam(n)
 			}
 		}
 	}
 	if !format.Version.AtLeast(tds.V72) {
-		if err := f.pool.legacyToken(t, body); err != nil {
+		if err := f.pool.inspectLegacyToken(t, body); err != nil {
 			return err
 		}
 	}
 	err := f.summary.Add(t, body, format.Version)
 	if t == tds.TokenEnvChange && f.summary.Database != "" {
-		f.pool.changes.entered(f.summary.Database)
+		f.pool.changes.recordDatabase(f.summary.Database)
 	}
 	return err
 }
@@ -108,19 +108,19 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	}
 	done, ok := m.FinalDone(p.format.Version)
 	p.mu.Lock()
-	p.unsure = p.unsure || f.summary.RoleError != 0 && p.backend.Stranded() // only a new login reaches the primary
+	p.outOfSync = p.outOfSync || f.summary.RoleError != 0 && p.backend.Stranded() // only a new login reaches the primary
 	cancelling := p.unanswered.Attention()
 	if ok && !cancelling {
 		failed := done.Status&(tds.DoneError|tds.DoneServerError) != 0
 		p.failed, p.succeeded = p.failed || failed, p.succeeded || !failed
 	}
 	if f.handle != 0 {
-		p.handles.prepared(f.handle)
+		p.handles.storePending(f.handle)
 	}
 	p.unanswered.Answered(ok && cancelling && done.Status&tds.DoneAttention != 0)
 	// Drivers with autocommit off always have a transaction open.
-	empty := f.began && p.onlyBegins && p.seen == 0
-	prior, unchanged := p.prior, !f.changed && p.seen == 0 && f.walker.Err() == nil
+	empty := f.began && p.onlyBegins && p.laterMessages == 0
+	prior, unchanged := p.prior, !f.changed && p.laterMessages == 0 && f.walker.Err() == nil
 	last := p.unanswered.None()
 	p.mu.Unlock()
 	if empty {
@@ -128,9 +128,9 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	} else if unchanged && prior.known {
 		p.conn.SetTransaction(prior.state)
 	}
-	p.changes.answered(p.conn, last, f.changed, f.summary.Transaction.Ended)
+	p.changes.onResponseEnd(p.conn, last, f.changed, f.summary.Transaction.Ended)
 	if p.observer != nil && last {
-		p.observer.answered(&f.summary, f.rolledBack)
+		p.observer.onResponseEnd(&f.summary, f.rolledBack)
 	}
 	f.handle, f.began, f.changed = 0, false, false
 	p.format.Begin(&f.walker, f)
@@ -155,9 +155,9 @@ func (f *follower) Sent() (done, again bool) {
 		p.mu.Unlock()
 		return false, false
 	}
-	p.unsure = p.unsure || p.dead || len(p.server.Buffered()) > 0 // unsolicited bytes
+	p.outOfSync = p.outOfSync || p.dead || len(p.server.Buffered()) > 0 // unsolicited bytes
 	p.busy, p.sent = false, false
-	seen, unsure, dead, discard := p.seen, p.unsure, p.dead, p.discard
+	seen, unsure, dead, discard := p.laterMessages, p.outOfSync, p.dead, p.discard
 	p.mu.Unlock()
 	if discard || p.conn.Wire.TimedOut() {
 		_ = p.backend.Net.SetReadDeadline(time.Time{})

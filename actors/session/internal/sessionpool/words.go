@@ -45,16 +45,16 @@ func (w *wordWatch) begin(status tds.Status) {
 	}
 }
 
-// passed scans whole packets of a request.
-func (w *wordWatch) passed(packets []byte) {
+// scanPackets scans whole packets of a request.
+func (w *wordWatch) scanPackets(packets []byte) {
 	for len(packets) >= tds.HeaderSize {
 		n := int(binary.BigEndian.Uint16(packets[2:]))
-		w.payload(packets[tds.HeaderSize:n])
+		w.scanPayload(packets[tds.HeaderSize:n])
 		packets = packets[n:]
 	}
 }
 
-func (w *wordWatch) payload(b []byte) {
+func (w *wordWatch) scanPayload(b []byte) {
 	if w.n > 0 {
 		var seam [2 * len(w.last)]byte
 		n := copy(seam[:], w.last[:w.n])

@@ -36,7 +36,7 @@ func TestWordWatch(t *testing.T) {
 				}
 				var w wordWatch
 				w.begin(0)
-				w.passed(packets)
+				w.scanPackets(packets)
 				if got := w.has(foundContext); got != tc.want {
 					t.Fatalf("%q, wide %v, in packets of %d bytes: %v", tc.text, wide, size, got)
 				}
@@ -50,7 +50,7 @@ func TestWordWatchOfTwoRequests(t *testing.T) {
 	var w wordWatch
 	for _, part := range []string{"SELECT 'session", "_context'"} {
 		w.begin(0)
-		w.passed(append(tds.Header{Length: tds.HeaderSize + len(part)}.Append(nil), part...))
+		w.scanPackets(append(tds.Header{Length: tds.HeaderSize + len(part)}.Append(nil), part...))
 	}
 	if w.has(foundContext) {
 		t.Error("found")
@@ -67,8 +67,8 @@ func TestWordWatchSeesStateUntilAReset(t *testing.T) {
 		b := tds.AppendUTF16(nil, text)
 		for cut := range b {
 			var w wordWatch
-			w.payload(b[:cut])
-			w.payload(b[cut:])
+			w.scanPayload(b[:cut])
+			w.scanPayload(b[cut:])
 			w.begin(0)
 			if got := w.has(foundState); got != want {
 				t.Fatalf("%q, cut at %d: %v", text, cut, got)

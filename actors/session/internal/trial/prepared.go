@@ -26,7 +26,7 @@ func (t *trial) prepare() {
 	if r.Error != nil || cursor == 0 {
 		return // a client cannot prepare cursors either
 	}
-	t.during("a prepared cursor", func() {
+	t.runStep("a prepared cursor", func() {
 		reset()
 		r, _ = t.call(&handles, tds.ProcCursorExecute, integer(cursor), output(), integer(forwardOnly), integer(readOnly), output())
 		t.must(r.Err())

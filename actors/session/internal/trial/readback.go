@@ -41,7 +41,7 @@ func (t *trial) eachUncertainPin(read func()) {
 		{statement.XMLDocument, "DECLARE @d int EXEC sp_xml_preparedocument @d OUTPUT, N'<a/>'", false},
 		{statement.SingleUser, "ALTER DATABASE CURRENT SET SINGLE_USER", false},
 	} {
-		t.during("the query for the pin "+c.reason.String(), func() {
+		t.runStep("the query for the pin "+c.reason.String(), func() {
 			t.analyze(c.sql, true)
 			t.require(t.state.Question() != "", "the analyzer has no question")
 			read()

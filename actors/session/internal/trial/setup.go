@@ -58,7 +58,7 @@ func (t *trial) enterDatabase() {
 }
 
 func (t *trial) isolationLevel() {
-	t.sentOnlyIf(!t.login.Traits.OneLevel, "the server has only one isolation level")
+	t.skipUnless(!t.login.Traits.OneLevel, "the server has only one isolation level")
 	t.session.OweLevel(otherLevel)
 	t.must(t.link.RestoreLevel(0))
 	t.expect("after the batch", readLevel, "1")
@@ -83,7 +83,7 @@ func (t *trial) eachWrapping(step func(*statement.Settings)) {
 	if t.login.Traits.Leaves() || t.login.Traits.Uncounted || !t.attempt("SET IMPLICIT_TRANSACTIONS ON") {
 		return
 	}
-	t.during("with IMPLICIT_TRANSACTIONS ON", func() {
+	t.runStep("with IMPLICIT_TRANSACTIONS ON", func() {
 		step(&t.state.Settings)
 		t.expect("afterwards", readTranCount, "0")
 	})

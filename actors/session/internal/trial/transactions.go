@@ -28,7 +28,7 @@ func (t *trial) eachEnd(begin func() *deferred.Transaction) {
 		tran := begin()
 		_, t.transaction = tran.Descriptors()
 		t.expectOpen("after the BEGIN", 1)
-		t.during(end.name, func() {
+		t.runStep(end.name, func() {
 			r := t.send(tds.PacketTransMgr, tds.TransMgr{Headers: tds.AllHeaders{Transaction: t.transaction}, Type: end.typ}.Append(nil, t.conn.Version))
 			t.must(r.Err())
 			t.require(t.transaction == 0, "no ENVCHANGE announced the end of the transaction")
@@ -45,7 +45,7 @@ func (t *trial) expectOpen(when string, transactions int) {
 }
 
 func (t *trial) needSpares() {
-	t.sentOnlyIf(t.login.BeginsSpares(), "it is not known to announce transactions")
+	t.skipUnless(t.login.BeginsSpares(), "it is not known to announce transactions")
 }
 
 func (t *trial) adopt(tran *deferred.Transaction) *deferred.Transaction {
@@ -86,7 +86,7 @@ func (t *trial) beginAhead() {
 func (t *trial) rollBackSpare() {
 	t.needSpares()
 	t.beginInSetup()
-	t.during("in a setup batch with a reset", t.beginInSetup)
+	t.runStep("in a setup batch with a reset", t.beginInSetup)
 	t.must(t.link.DropSpare())
 	t.expectOpen("after the rollback", 0)
 }
@@ -119,8 +119,8 @@ func (t *trial) beginByBatch() {
 }
 
 func (t *trial) tranCount(keepRowCount bool) {
-	t.sentOnlyIf(!t.login.Traits.Uncounted, "the server has no @@TRANCOUNT")
-	t.sentOnlyIf(!keepRowCount || !t.login.Traits.Leaves(), "its reset or its scopes keep session state")
+	t.skipUnless(!t.login.Traits.Uncounted, "the server has no @@TRANCOUNT")
+	t.skipUnless(!keepRowCount || !t.login.Traits.Leaves(), "its reset or its scopes keep session state")
 	ask := func(want bool) {
 		open, _, err := t.link.Prober().InTransaction(keepRowCount)
 		t.must(err)

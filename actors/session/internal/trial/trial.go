@@ -125,8 +125,8 @@ func (t *trial) require(ok bool, format string, args ...any) {
 	}
 }
 
-// sentOnlyIf ends the trial unless a node would send the request to this server.
-func (t *trial) sentOnlyIf(sent bool, otherwise roundtrip.NotSent) {
+// skipUnless ends the trial unless a node would send the request to this server.
+func (t *trial) skipUnless(sent bool, otherwise roundtrip.NotSent) {
 	if !sent {
 		t.must(otherwise)
 	}
@@ -167,7 +167,7 @@ func (t *trial) attempt(sql string) bool {
 
 // run runs a client batch that is a precondition for the request under test.
 func (t *trial) run(sql string) {
-	t.sentOnlyIf(t.attempt(sql), roundtrip.NotSent("the server rejects "+sql))
+	t.skipUnless(t.attempt(sql), roundtrip.NotSent("the server rejects "+sql))
 }
 
 // expect runs a client query and requires its result to equal want.
@@ -186,8 +186,8 @@ func (t *trial) scalar(r query.Result) (string, error) {
 	return tds.ScalarText(r.Payload, t.conn.Version, false)
 }
 
-// during runs step, and labels the trial's first error with what if it occurs in that step.
-func (t *trial) during(what string, step func()) {
+// runStep runs step, and labels the trial's first error with what if it occurs in that step.
+func (t *trial) runStep(what string, step func()) {
 	if t.err != nil {
 		return
 	}

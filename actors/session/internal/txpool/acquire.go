@@ -26,10 +26,10 @@ type checkout struct {
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
 	if r.err = w.passGate(); r.err != nil {
-		return w.refused()
+		return w.failWait()
 	}
 	if r.err = w.awaitCode(); r.err != nil {
-		return w.refused()
+		return w.failWait()
 	}
 	now := r.msg.start
 	if r.msg.packets != 1 || r.run.lookedUp { // the start time may be stale, for example after a slow send
@@ -38,16 +38,16 @@ func (w checkout) acquire() txstate.Decision {
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
 	if g.Lease == nil {
 		if g.Lease = c.resume(now); g.Lease != nil && (g.Lease.Claim(now) == bucket.Revoking || r.willPin() && !g.Lease.TryPin()) {
-			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(g.Lease, bucket.Known)))
+			c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(g.Lease, bucket.Known)))
 			g.Lease = nil
 		}
 	}
 	if g.Lease == nil {
 		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
-			req := &bucket.Request{Print: c.setupPrint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
+			req := &bucket.Request{Print: c.setupFingerprint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
 			req.Pins = r.willPin()
-			g = w.ask(req, r.run.assumed)
+			g = w.requestBackend(req, r.run.assumed)
 			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}
 		now = c.conn.Now()
@@ -57,19 +57,19 @@ func (w checkout) acquire() txstate.Decision {
 	r.watchClient(now)
 	if g.Lease == nil {
 		r.err = g.Err
-		return w.refused()
+		return w.failWait()
 	}
 	return w.attach(g.Lease)
 }
 
-// ask sends the bucket a request for a backend, and waits for the reply. assumed holds login values
+// requestBackend sends the bucket a request for a backend, and waits for the reply. assumed holds login values
 // that only this request needs.
-func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
+func (w checkout) requestBackend(req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
 	c := w.c
 	req.Session, req.Key, req.Digest, req.Trusted = c.conn.Owner().ID(), c.login.Key, c.login.digest, true
 	c.login.Own.Request(req, c.state.OwnValues()|c.login.Own.Detected(assumed))
 	if assumed&statement.LoginDatabase == 0 {
-		w.nameDatabase(req)
+		w.preferNeutral(req)
 	}
 	g := w.send(req)
 	if other := avoidingDefault(req, g.Err); other != nil && w.mayShare() {
@@ -91,12 +91,12 @@ func (w checkout) send(req *bucket.Request) bucket.Grant {
 		a.free()
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
-	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.died})
-	if err == nil && !a.answered.Load() && !w.await(a) {
+	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.onBackendLost})
+	if err == nil && !a.replied.Load() && !w.await(a) {
 		_ = c.control.endWait() // a reply may still arrive, so the acquisition is not reused
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
-	refused, g := c.control.endWait(), a.answer
+	refused, g := c.control.endWait(), a.grant
 	a.free()
 	switch {
 	case err != nil:
@@ -119,13 +119,13 @@ func (w checkout) await(a *acquisition) bool {
 	}
 	for {
 		<-a.signal
-		if a.answered.Load() {
+		if a.replied.Load() {
 			return true
 		}
-		if r != nil && a.long.Load() {
+		if r != nil && a.needsWatch.Load() {
 			r.watchClient(r.msg.start)
 		}
-		if !a.woken.Swap(false) {
+		if !a.mustWithdraw.Swap(false) {
 			continue
 		}
 		if c.control.hasStopped() {
@@ -148,10 +148,10 @@ func (r *request) watchClient(since time.Time) {
 func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 	c, r := w.c, w.r
 	c.control.setBackend(l.Conn)
-	d := c.on(txstate.EvGranted)
+	d := c.stepKind(txstate.EvGranted)
 	if d.Release {
 		c.control.setBackend(nil)
-		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, d.How)))
+		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, d.How)))
 		d.Release = false
 		return d
 	}
@@ -171,11 +171,11 @@ type acquisition struct {
 	owner   client.Owner
 	refused *refusal.Error // why the wait was aborted; guarded by control
 
-	answered atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
-	answer   bucket.Grant
-	woken    atomic.Bool   // the request must be withdrawn from the queue
-	long     atomic.Bool   // the wait is so long that the client must be watched for an attention or disconnect
-	signal   chan struct{} // signals a change of one of the three flags above
+	replied      atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
+	grant        bucket.Grant
+	mustWithdraw atomic.Bool   // the request must be withdrawn from the queue
+	needsWatch   atomic.Bool   // the wait is so long that the client must be watched for an attention or disconnect
+	signal       chan struct{} // signals a change of one of the three flags above
 
 	waits atomic.Uint64 // number of completed waits
 
@@ -190,8 +190,8 @@ var acquisitions = sync.Pool{New: func() any {
 		return a.owner.Watch(g, wrap)
 	}
 	a.reply = func(g bucket.Grant) error {
-		a.answer = g
-		a.answered.Store(true)
+		a.grant = g
+		a.replied.Store(true)
 		a.notify()
 		return nil
 	}
@@ -208,7 +208,7 @@ func (a *acquisition) notify() {
 // wake makes the waiting goroutine withdraw the request. a may be nil.
 func (a *acquisition) wake() {
 	if a != nil {
-		a.woken.Store(true)
+		a.mustWithdraw.Store(true)
 		a.notify()
 	}
 }
@@ -219,9 +219,9 @@ func (a *acquisition) free() {
 	case <-a.signal:
 	default:
 	}
-	a.answered.Store(false)
-	a.woken.Store(false)
-	a.long.Store(false)
-	a.request, a.owner, a.refused, a.answer = nil, nil, nil, bucket.Grant{}
+	a.replied.Store(false)
+	a.mustWithdraw.Store(false)
+	a.needsWatch.Store(false)
+	a.request, a.owner, a.refused, a.grant = nil, nil, nil, bucket.Grant{}
 	acquisitions.Put(a)
 }

@@ -52,7 +52,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 			r.analysis.pin, r.analysis.handles = d.Pin, true
 		}
 		if r.msg.complete {
-			r.callsAnalyzed()
+			r.finishCallScan()
 		}
 		return nil
 	case tds.PacketTransMgr:
@@ -78,7 +78,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 func (r *request) analyzeWhole(j statement.Judge) {
 	if r.msg.typ == tds.PacketRPC {
 		r.readCalls(j, nil)
-		r.callsAnalyzed()
+		r.finishCallScan()
 		return
 	}
 	r.analysis.verdict, r.analysis.known = j.Batch(r.msg.body(), true, r.analysis.want), true
@@ -124,8 +124,8 @@ func (r *request) Runs(i int) *statement.PreparedText {
 	return r.client.handles.Statement(r.rpc.At(i))
 }
 
-// callsAnalyzed ends the scan of a request that has been read completely, and stores the verdict.
-func (r *request) callsAnalyzed() {
+// finishCallScan ends the scan of a request that has been read completely, and stores the verdict.
+func (r *request) finishCallScan() {
 	r.analysis.verdict, r.analysis.known = r.scan.End(), true
 	if !r.analysis.scans {
 		r.freeScan()
@@ -156,8 +156,8 @@ func (r *request) handlesKnown() bool {
 	return true
 }
 
-// known returns the verdict, which for a long request covers only the part scanned so far.
-func (r *request) known() *statement.Verdict {
+// verdictSoFar returns the verdict, which for a long request covers only the part scanned so far.
+func (r *request) verdictSoFar() *statement.Verdict {
 	if !r.analysis.scans {
 		return &r.analysis.verdict
 	}
@@ -166,12 +166,12 @@ func (r *request) known() *statement.Verdict {
 }
 
 // effects returns the effects of the request, as far as it has been analyzed.
-func (r *request) effects() statement.Effects { return r.known().Effects }
+func (r *request) effects() statement.Effects { return r.verdictSoFar().Effects }
 
 // decideNeeds sets r.needs. Later steps skip the mechanisms that are not in that set.
 func (r *request) decideNeeds() {
 	a := &r.analysis
-	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.known(), Type: r.msg.typ, Analyzed: a.known && !a.scans, Complete: r.msg.complete, Reset: r.msg.reset})
+	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.known && !a.scans, Complete: r.msg.complete, Reset: r.msg.reset})
 	if a.handles || a.inText {
 		r.needs |= clientstate.NeedsHandles
 	}

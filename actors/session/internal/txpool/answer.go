@@ -9,16 +9,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// answer sends the client the node's own response to a request.
-func (c *Client) answer(r *request, tokens []byte) {
+// respond sends the client the node's own response to a request.
+func (c *Client) respond(r *request, tokens []byte) {
 	c.skipRest(r)
-	c.replied(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
+	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
 }
 
 // acknowledge answers an attention that was not forwarded to a server. Any goroutine may call it while
 // the client is idle.
 func (c *Client) acknowledge() {
-	c.replied(c.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.conn.Version())))
+	c.checkWriteError(c.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.conn.Version())))
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended
@@ -30,15 +30,15 @@ func (c *Client) refuse(r *request, err error) bool {
 		}
 	}
 	c.state.Values().Refused()
-	if c.answerError(r, err) {
+	if c.respondWithError(r, err) {
 		c.conn.Close(bucket.Broken, err)
 		return false
 	}
 	return true
 }
 
-// answerError answers a request with an error. fatal means that drivers disconnect after it.
-func (c *Client) answerError(r *request, err error) (fatal bool) {
+// respondWithError answers a request with an error. fatal means that drivers disconnect after it.
+func (c *Client) respondWithError(r *request, err error) (fatal bool) {
 	c.skipRest(r)
 	tokens, fatal := c.conn.Wire.ReportError(err)
 	if done := client.FailedDone(r.msg.typ); fatal {
@@ -46,15 +46,15 @@ func (c *Client) answerError(r *request, err error) (fatal bool) {
 			// The driver must not resume the session on a new connection.
 			tokens = append(c.recovery.AppendUpdate(nil, true, c.state.Settings(), &c.login.Base), tokens...)
 		}
-		c.replied(c.conn.Wire.ReplyFatal(tokens, done.Kind))
+		c.checkWriteError(c.conn.Wire.ReplyFatal(tokens, done.Kind))
 	} else {
-		c.answer(r, done.Append(tokens, c.conn.Version()))
+		c.respond(r, done.Append(tokens, c.conn.Version()))
 	}
 	return fatal
 }
 
-// replied disconnects the client if writing a response has failed.
-func (c *Client) replied(err error) {
+// checkWriteError disconnects the client if writing a response has failed.
+func (c *Client) checkWriteError(err error) {
 	if err != nil {
 		c.conn.Disconnect() // the goroutine that reads the client ends the session
 	}
@@ -63,6 +63,6 @@ func (c *Client) replied(err error) {
 // skipRest reads the rest of a request that will not be served.
 func (c *Client) skipRest(r *request) {
 	if !r.msg.complete {
-		r.msg.owesAck, r.msg.complete = c.conn.Wire.SkipMessage(), true
+		r.msg.ackPending, r.msg.complete = c.conn.Wire.SkipMessage(), true
 	}
 }

@@ -48,7 +48,7 @@ func (c *Client) transactionState(r *request, isolation byte) deferred.State {
 	case !c.conn.Version().AtLeast(tds.V72):
 		s.Named = true // before TDS 7.2, requests have no transaction descriptor
 	case s.Deferred:
-		s.Named = r.msg.named
+		s.Named = r.msg.hasNodeDescriptor
 	case s.Open:
 		s.Named = named == c.machine.Transaction()
 	default:
@@ -80,7 +80,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 		answer = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 		c.recovery.Reset()
 	}
-	answer = c.resets.appendUndone(answer)
+	answer = c.resets.appendRollback(answer)
 	done := tds.Done{CurCmd: tds.CurCmdBegin}
 	if action == deferred.End {
 		how := tds.EnvCommitTransaction
@@ -88,7 +88,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 			how, done.CurCmd = tds.EnvRollbackTransaction, tds.CurCmdAbort
 		}
 		answer = c.tran.AppendEnd(answer, how, c.conn.Version())
-		c.on(txstate.EvEnded)
+		c.stepKind(txstate.EvEnded)
 		c.tran = deferred.Transaction{}
 	}
 	if action == deferred.Begin || m.BeginNext {
@@ -99,53 +99,53 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 
 // deferBegin makes t the client's transaction, and appends the token that announces it.
 func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
-	c.on(txstate.EvDeferred)
+	c.stepKind(txstate.EvDeferred)
 	c.state.SetIsolation(t.Isolation(), c.conn.Now())
 	c.tran = t
 	return c.tran.Announce(dst, c.conn.Version())
 }
 
-// nameTransaction replaces the node's transaction descriptor in a new request with the server's. If no
+// translateDescriptor replaces the node's transaction descriptor in a new request with the server's. If no
 // server has begun the transaction yet, beginDeferred does that later. A request with a reset first
 // ends a deferred transaction.
-func (c *Client) nameTransaction(r *request) {
+func (c *Client) translateDescriptor(r *request) {
 	if c.machine.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
-		c.on(txstate.EvEnded)
-		c.resets.undone, _ = c.tran.Descriptors()
+		c.stepKind(txstate.EvEnded)
+		c.resets.rolledBack, _ = c.tran.Descriptors()
 		c.tran = deferred.Transaction{}
 	}
-	if r.response.prefixed = c.resets.undone != 0; r.response.prefixed && r.msg.headers.Transaction == c.resets.undone {
+	if r.response.prefixed = c.resets.rolledBack != 0; r.response.prefixed && r.msg.headers.Transaction == c.resets.rolledBack {
 		r.msg.setTransaction(0)
 	}
 	ours, servers := c.tran.Descriptors()
 	if ours == 0 || r.msg.headers.Transaction != ours || !c.machine.Deferred() && c.machine.Transaction() != servers {
 		return
 	}
-	r.msg.named, r.msg.headers.Transaction = true, 0
+	r.msg.hasNodeDescriptor, r.msg.headers.Transaction = true, 0
 	if !c.machine.Deferred() {
 		r.msg.setTransaction(servers)
 	}
 }
 
-// takesSpare reports whether the client has a deferred transaction that a plain BEGIN can start in
+// canUsePlainBegin reports whether the client has a deferred transaction that a plain BEGIN can start in
 // a session with these settings. The server must announce the transaction, or its descriptor would
 // be unknown.
-func (c *Client) takesSpare(settings *statement.Settings) bool {
+func (c *Client) canUsePlainBegin(settings *statement.Settings) bool {
 	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
 	}
 	return c.state.Announces() && settings.Executes() && settings.WithIsolation(c.tran.Isolation()) == *settings
 }
 
-// setupPrint returns the fingerprint of the setup that a request with these settings needs.
-func (c *Client) setupPrint(settings *statement.Settings) uint64 {
-	return serversession.Print(settings, c.takesSpare(settings))
+// setupFingerprint returns the fingerprint of the setup that a request with these settings needs.
+func (c *Client) setupFingerprint(settings *statement.Settings) uint64 {
+	return serversession.Print(settings, c.canUsePlainBegin(settings))
 }
 
 // canAdopt reports whether the client can adopt the transaction that the backend began in advance.
 func (w preparation) canAdopt() bool {
 	want := &w.r.analysis.want
-	return w.c.tran.Fits(w.s.Spare()) && !w.r.msg.reset && w.s.Has(want) && w.c.takesSpare(want)
+	return w.c.tran.Fits(w.s.Spare()) && !w.r.msg.reset && w.s.Has(want) && w.c.canUsePlainBegin(want)
 }
 
 // beginsDeferred reports whether the request begins the client's deferred transaction at the
@@ -156,7 +156,7 @@ func (w preparation) beginsDeferred() bool {
 	switch {
 	case !w.c.machine.Deferred():
 		return false
-	case !r.msg.complete || r.msg.reset || !r.msg.named && w.c.conn.Version().AtLeast(tds.V72):
+	case !r.msg.complete || r.msg.reset || !r.msg.hasNodeDescriptor && w.c.conn.Version().AtLeast(tds.V72):
 		return true
 	case r.msg.typ == tds.PacketRPC:
 		return r.rpc.Len() != 1 || !statement.OnlyDescribesServer(r.rpc.First.Name)
@@ -187,7 +187,7 @@ func (w preparation) beginDeferred() (answer []byte, err error) {
 	s.SetSettings(c.tran.ApplyIsolation(s.Settings(), v))
 	_, descriptor := c.tran.Descriptors()
 	c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: descriptor, Unannounced: descriptor == 0})
-	if r.msg.named {
+	if r.msg.hasNodeDescriptor {
 		r.msg.setTransaction(descriptor)
 	}
 	return nil, err

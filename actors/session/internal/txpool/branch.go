@@ -61,27 +61,27 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 		return nil
 	}
 	login := *shared.login
-	login.kept = 0 // only the main session tells the bucket to drop the stored credentials
+	login.storedLoginID = 0 // only the main session tells the bucket to drop the stored credentials
 	b := newClient(conn, shared.settings, &login)
 	b.state.Adopt(statement.State{Settings: shared.session})
 	r := newRequest(b, conn.Now())
 	defer r.free()
-	if !r.msg.take(message, conn.Version()) || b.analyze(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
+	if !r.msg.bufferWhole(message, conn.Version()) || b.analyze(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
 		b.handles.Close()
 		b.code.Close()
 		return nil
 	}
 	conn.Serve(b)
-	return branch{b, b.setupPrint(&r.analysis.want), clientstate.Assumed(r.doubt())}
+	return branch{b, b.setupFingerprint(&r.analysis.want), clientstate.Assumed(r.analysisGaps())}
 }
 
 // StopWaiting refuses the client's request if it waits for other clients to release a backend.
 func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
 
 type branch struct {
-	client  *Client
-	print   uint64 // fingerprint of the setup that the request needs
-	assumed statement.LoginValues
+	client      *Client
+	fingerprint uint64 // fingerprint of the setup that the request needs
+	assumed     statement.LoginValues
 }
 
 // Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the gate:
@@ -91,9 +91,9 @@ func (b branch) Acquire() *bucket.Lease {
 	if c.conn.Pass.Check() != nil {
 		return nil
 	}
-	l := checkout{c: c}.ask(&bucket.Request{Print: b.print, AtOnce: true}, b.assumed).Lease
+	l := checkout{c: c}.requestBackend(&bucket.Request{Print: b.fingerprint, AtOnce: true}, b.assumed).Lease
 	if l != nil && c.conn.Pass.Check() != nil {
-		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
+		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
 		return nil
 	}
 	return l
@@ -106,14 +106,14 @@ func (b branch) Serve() { b.client.conn.Run() }
 func (b branch) Drop(l *bucket.Lease) {
 	c := b.client
 	if l != nil {
-		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
+		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
 	}
 	c.conn.Close(bucket.Unused, nil)
 }
 
-// take buffers a whole message. It returns false unless the message is a batch or an RPC without a
+// bufferWhole buffers a whole message. It returns false unless the message is a batch or an RPC without a
 // reset, and there is room for it.
-func (m *message) take(b []byte, v tds.Version) bool {
+func (m *message) bufferWhole(b []byte, v tds.Version) bool {
 	for len(b) >= tds.HeaderSize {
 		h, err := tds.ParseHeader(b)
 		if err != nil || h.Length > len(b) {
@@ -154,9 +154,9 @@ func (r *request) fitsBranch(writes bool) bool {
 	return true
 }
 
-// asksForLost reports whether the request reads an identity value or row count that only a branch's
+// readsLostValue reports whether the request reads an identity value or row count that only a branch's
 // backend had.
-func (r *request) asksForLost(l *mars.Lost) bool {
+func (r *request) readsLostValue(l *mars.Lost) bool {
 	e := r.effects()
 	return l != nil && (l.Identity && e&(statement.ReadsScopeIdentity|statement.ReadsRemembered) != 0 || l.Count && e&statement.ReadsLast != 0)
 }

@@ -23,9 +23,9 @@ func (c *Client) answerAttention() {
 		return
 	}
 	done := tds.Done{Status: tds.DoneAttention | tds.DoneError, CurCmd: tds.CurCmdNone}
-	c.showPins()
-	c.replied(c.conn.Wire.Reply(done.Append(ended, c.conn.Version())))
-	c.owner.submit(idler{c}.due)
+	c.publishPins()
+	c.checkWriteError(c.conn.Wire.Reply(done.Append(ended, c.conn.Version())))
+	c.owner.submit(idler{c}.onTimer)
 }
 
 // cancelLoad sends the server an attention and reads its acknowledgement. If the attention has ended
@@ -43,7 +43,7 @@ func (c *Client) cancelLoad() (ended []byte, err error) {
 		}
 		ended = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(id)}.Append(nil)
 		c.state.RolledBack(c.conn.Now())
-		c.on(txstate.EvEnded)
+		c.stepKind(txstate.EvEnded)
 	}
 	return ended, nil
 }

@@ -69,7 +69,7 @@ func (c *Client) sendAttention(to *backend.Conn) {
 func (c *Client) cancelLong(r *request) error {
 	c.takeAttention(tds.HeaderSize)
 	c.control.requestSent(true)
-	r.discarded()
+	r.markDiscarded()
 	return c.server.Send(tds.AppendAttention(nil))
 }
 
@@ -79,8 +79,8 @@ func withIgnore(msg []byte) []byte {
 	return msg
 }
 
-// notLast clears the EOM bit of a message's last packet.
-func notLast(msg []byte) { lastPacket(msg)[1] &^= byte(tds.StatusEOM) }
+// clearEOM clears the EOM bit of a message's last packet.
+func clearEOM(msg []byte) { lastPacket(msg)[1] &^= byte(tds.StatusEOM) }
 
 func lastPacket(msg []byte) []byte {
 	for n := 0; n < len(msg); n = int(binary.BigEndian.Uint16(msg[2:])) {

@@ -44,13 +44,13 @@ func aboutToSend(t *testing.T) (c *Client, r *request, clientEnd, serverEnd net.
 	conn.Route(&client.Bucket{Metrics: &client.BucketMetrics{QuerySeconds: noMetric{}, ServerPackets: noMetric{}}})
 	c = newClient(conn, &Settings{Statements: prepared.NewStore(prepared.Limits{})}, &backendLogin{Login: clientstate.Login{Login: serversession.Login{Format: response.Format{Version: tds.V74}}}})
 	r = newRequest(c, time.Now())
-	if !r.msg.take(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74)), tds.V74) {
+	if !r.msg.bufferWhole(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74)), tds.V74) {
 		t.Fatal("the request was not taken")
 	}
 	c.analyze(r)
-	c.on(txstate.EvRequest)
+	c.stepKind(txstate.EvRequest)
 	checkout{c, new(request)}.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: &backend.Answer{PacketSize: tds.DefaultPacketSize}}})
-	if d := c.on(txstate.EvReady); d.Act != txstate.ActSend {
+	if d := c.stepKind(txstate.EvReady); d.Act != txstate.ActSend {
 		t.Fatal(d)
 	}
 	r.run.fresh = true

@@ -24,10 +24,10 @@ import (
 // Client is the client.Service of transaction pooling. It is small, because most clients are idle.
 // State that lasts for only one request is in type request.
 type Client struct {
-	conn     *client.Conn
-	settings *Settings
-	login    *backendLogin
-	died     func(*bucket.Lease) // called by the bucket when a backend is lost
+	conn          *client.Conn
+	settings      *Settings
+	login         *backendLogin
+	onBackendLost func(*bucket.Lease) // called by the bucket when a backend is lost
 
 	owner   ownership
 	control control
@@ -51,7 +51,7 @@ type Client struct {
 
 // New returns the service of a client whose login the bucket has verified.
 func New(conn *client.Conn, settings *Settings, login *Login) *Client {
-	l := &backendLogin{governor: conn.Bucket().Governor, digest: login.Digest, kept: login.Kept}
+	l := &backendLogin{governor: conn.Bucket().Governor, digest: login.Digest, storedLoginID: login.Kept}
 	l.Key, l.Own = login.Key, loginvalues.Of(login.Login7, &login.Key, &login.Match)
 	c := newClient(conn, settings, l)
 	c.login.pending = login
@@ -60,7 +60,7 @@ func New(conn *client.Conn, settings *Settings, login *Login) *Client {
 }
 
 func newClient(conn *client.Conn, settings *Settings, login *backendLogin) *Client {
-	c := &Client{conn: conn, settings: settings, login: login, died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
+	c := &Client{conn: conn, settings: settings, login: login, onBackendLost: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
 	login.Policy = settings.policyFor(conn)
 	c.state = clientstate.New(&login.Login, &c.machine, &c.code)
 	return c
@@ -77,7 +77,7 @@ func (c *Client) Start(g bucket.Grant) {
 	defer c.owner.release()
 	login, answer := c.login.pending, g.Answer
 	c.login.pending = nil
-	c.login.learn(answer, login.Login7, c.conn.Version())
+	c.login.recordResponse(answer, login.Login7, c.conn.Version())
 	c.conn.Pass.SetHome(answer.Database)
 	if len(answer.Infos) > 0 {
 		c.handles.Server = answer.Infos[0].Server
@@ -102,8 +102,8 @@ func (c *Client) session() *serversession.Session {
 	return serversession.Of(c.lease.Conn, c.settings.Statements)
 }
 
-// showPins publishes the pins to operators and metrics.
-func (c *Client) showPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins) }
+// publishPins publishes the pins to operators and metrics.
+func (c *Client) publishPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins) }
 
 // step applies an event to the state machine.
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
@@ -120,8 +120,10 @@ func (c *Client) step(e txstate.Event) (d txstate.Decision) {
 	return d
 }
 
-// on applies an event that has only a kind to the state machine.
-func (c *Client) on(kind txstate.Kind) txstate.Decision { return c.step(txstate.Event{Kind: kind}) }
+// stepKind applies an event that has only a kind to the state machine.
+func (c *Client) stepKind(kind txstate.Kind) txstate.Decision {
+	return c.step(txstate.Event{Kind: kind})
+}
 
 // BackendLost implements client.Service.
 func (c *Client) BackendLost(l *bucket.Lease) {
@@ -129,7 +131,7 @@ func (c *Client) BackendLost(l *bucket.Lease) {
 		if c.lease != l {
 			return
 		}
-		if d := c.on(txstate.EvDied); d.Act == txstate.ActCut {
+		if d := c.stepKind(txstate.EvDied); d.Act == txstate.ActCut {
 			c.conn.BackendFailed(c.conn.Loss(l, nil), false)
 		} else if d.Release {
 			c.releaseIdle(d.How)
@@ -141,7 +143,7 @@ func (c *Client) BackendLost(l *bucket.Lease) {
 func (c *Client) Interrupt(final bool) {
 	c.control.unblock(final, c.conn.Host().Grace)
 	if final {
-		c.owner.submit(func() { c.login.leave(c.conn.Bucket()) })
+		c.owner.submit(func() { c.login.dropStoredLogin(c.conn.Bucket()) })
 	}
 }
 
@@ -151,7 +153,7 @@ func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
 		c.conn.Go(b.Abort)
 	}
 	c.owner.submit(func() {
-		c.on(txstate.EvClosed)
+		c.stepKind(txstate.EvClosed)
 		idler{c}.stop()
 		c.handles.Close()
 		c.code.Close()

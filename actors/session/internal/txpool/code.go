@@ -61,9 +61,9 @@ func (r *request) mayRunCode() bool {
 	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
 }
 
-// binds reports whether the request may tie the client to its backend, so that statements which v
+// mayTieToBackend reports whether the request may tie the client to its backend, so that statements which v
 // does not cover must run there too.
-func (r *request) binds(v *statement.Verdict) bool {
+func (r *request) mayTieToBackend(v *statement.Verdict) bool {
 	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
 }
 
@@ -73,23 +73,23 @@ func (r *request) lookUp() *storedcode.Lookup {
 	if !r.mayRunCode() {
 		return nil
 	}
-	v := r.known()
-	return r.client.code.Request(v, r.binds(v))
+	v := r.verdictSoFar()
+	return r.client.code.Request(v, r.mayTieToBackend(v))
 }
 
-// doubt describes the gaps in the analysis of the stored code that the request runs.
-func (r *request) doubt() storedcode.Doubt {
+// analysisGaps describes the gaps in the analysis of the stored code that the request runs.
+func (r *request) analysisGaps() storedcode.Doubt {
 	if !r.mayRunCode() {
 		return storedcode.Doubt{}
 	}
-	v := r.known()
-	return r.client.code.Doubt(v, r.binds(v))
+	v := r.verdictSoFar()
+	return r.client.code.Doubt(v, r.mayTieToBackend(v))
 }
 
-// doubtInRest describes the gaps in verdict v of a long request that has been sent except for its
+// analysisGapsInRest describes the gaps in verdict v of a long request that has been sent except for its
 // last packet. The request cannot change backends, so this waits for the definitions of stored code
 // that may use a login value which the backend lacks.
-func (r *request) doubtInRest(v *statement.Verdict) storedcode.Doubt {
+func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 	c := r.client
 	if !r.mayRunCode() {
 		return storedcode.Doubt{}
@@ -128,12 +128,12 @@ func (r *request) await(wait func(stop <-chan struct{})) error {
 		if refused := c.control.endWait(); refused != nil {
 			return refused
 		}
-		if !a.woken.Load() {
+		if !a.mustWithdraw.Load() {
 			return nil
 		}
 	}
 	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
-		c.on(txstate.EvLeft)
+		c.stepKind(txstate.EvLeft)
 	}
 	return bucket.ErrWithdrawn
 }
@@ -169,7 +169,7 @@ func (w checkout) awaitCode() error {
 			return err
 		}
 	}
-	r.run.assumed |= clientstate.Assumed(r.doubt())
+	r.run.assumed |= clientstate.Assumed(r.analysisGaps())
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (r *request) codeTimeout(since time.Time) *refusal.Error {
 }
 
 func (w checkout) admitted() bool {
-	unread := w.r.known().Unread()
+	unread := w.r.verdictSoFar().Unread()
 	if len(unread) == 0 && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
 		return true
 	}
@@ -220,19 +220,19 @@ const waitWithBackend = 250 * time.Millisecond
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
 func (w preparation) updateAnalysis() error {
 	c, r := w.c, w.r
-	if c.settings.library() != nil && (c.code.Stale() || len(r.known().Unread()) > 0) {
+	if c.settings.library() != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
 		c.state.CodeRead(c.conn.Now())
 		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
 		r.lookUp() // start now, so that the code is likely to be known when the response ends
 	}
-	r.run.doubt = r.doubt()
-	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.doubt) {
+	r.run.analysisGaps = r.analysisGaps()
+	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.analysisGaps) {
 		return nil
 	}
 	if r.awaitLookup(time.Now().Add(waitWithBackend)) != nil {
 		return query.ErrCancelled
 	}
-	r.run.doubt = r.doubt()
+	r.run.analysisGaps = r.analysisGaps()
 	return nil
 }
 
@@ -242,7 +242,7 @@ func (w preparation) updateAnalysis() error {
 func (w preparation) readBeforeRunning() error {
 	c, r := w.c, w.r
 	awaits := func() bool {
-		return !c.machine.Free() && c.state.AwaitsLookup(r.run.doubt) && r.analysis.want.Executes()
+		return !c.machine.Free() && c.state.AwaitsLookup(r.run.analysisGaps) && r.analysis.want.Executes()
 	}
 	if !awaits() {
 		return nil
@@ -255,11 +255,11 @@ func (w preparation) readBeforeRunning() error {
 		default:
 		}
 	}
-	for late := true; late && awaits(); r.run.doubt = r.doubt() {
+	for late := true; late && awaits(); r.run.analysisGaps = r.analysisGaps() {
 		if e := r.codeTimeout(begun); e != nil {
 			return gateError{e}
 		}
-		if late = c.code.Precede(r.known().Unread(), wake); late {
+		if late = c.code.Precede(r.verdictSoFar().Unread(), wake); late {
 			if err := w.lendOrWait(woken); err != nil {
 				return err
 			}
@@ -272,7 +272,7 @@ func (w preparation) readBeforeRunning() error {
 // lendOrWait runs a catalog query that needs the request's connection, or else waits for progress.
 func (w preparation) lendOrWait(progress <-chan struct{}) error {
 	c, r := w.c, w.r
-	if c.state.RunsCatalogQueries() && !w.queryWouldInterfere(r.known()) {
+	if c.state.RunsCatalogQueries() && !w.queryWouldInterfere(r.verdictSoFar()) {
 		if loan := c.code.TakeLoan(); loan != nil {
 			err := runLoan(loan, r.prober(), c.machine.Transaction(), storedcode.BatchInTransaction)
 			if errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
@@ -290,8 +290,8 @@ func (w preparation) lendOrWait(progress <-chan struct{}) error {
 // leaveRoom delays a request that would tie up the last connection of the pool, unless its client
 // could read stored code on that connection. It returns errPostponed if a lookup needs the connection.
 func (w preparation) leaveRoom() error {
-	c, r, v := w.c, w.r, w.r.known()
-	if !r.mayRunCode() || !r.binds(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {
+	c, r, v := w.c, w.r, w.r.verdictSoFar()
+	if !r.mayRunCode() || !r.mayTieToBackend(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {
 		return nil
 	}
 	var broken error

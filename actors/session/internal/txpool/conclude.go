@@ -24,8 +24,8 @@ type conclusion struct {
 func (r *request) newConclusion() conclusion {
 	c, a := r.client, &r.analysis
 	return conclusion{c: c, r: r, Conclusion: clientstate.Conclusion{
-		Outcome: r.left(), Verdict: &a.verdict, Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
-		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.dropped(),
+		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
+		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
 		OutsideDatabase: r.run.outsideDatabase, Commits: a.commits, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.keptLevel(),
 	}}
 }
@@ -56,7 +56,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	w.record()
 	questions := w.Questions()
 	if nests := w.Open() && r.nextFollows() && !w.Response.Cancelled; nests || questions != 0 {
-		if err := w.askBackend(questions, nests); !query.Answered(err) {
+		if err := w.runProbes(questions, nests); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 			w.Event.OutOfSync = true
 		}
@@ -66,7 +66,7 @@ func (w *conclusion) conclude() txstate.Decision {
 		r.next.tokens = c.deferBegin(nil, r.next.tran)
 	}
 	w.Decide()
-	c.showPins()
+	c.publishPins()
 	if c.state.Pinned() {
 		c.lease.Pin()
 	}
@@ -88,7 +88,7 @@ func (w *conclusion) assessBackend() {
 	if found.RoleError != 0 {
 		c.reportRoleError(c.session(), found.RoleError)
 	}
-	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.lost && !w.Dropped
+	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.unparsable && !w.Dropped
 	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // the pinned client would never reach the primary
 	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.surplus
 	// A query fails without an error token if its session was killed; the server disconnects soon after.
@@ -117,13 +117,13 @@ func (w *conclusion) record() {
 	case t.Opened():
 		c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
 	case t.Changed:
-		c.on(txstate.EvEnded)
+		c.stepKind(txstate.EvEnded)
 	}
 }
 
-// askBackend runs the follow-up queries, while the last packets of the response are withheld. nests
+// runProbes runs the follow-up queries, while the last packets of the response are withheld. nests
 // means that the client's next transaction begins inside one that is still open.
-func (w *conclusion) askBackend(questions clientstate.Question, nests bool) (err error) {
+func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err error) {
 	if questions&clientstate.AskTranCount != 0 {
 		err = w.AskTransaction(w.r.prober())
 	}

@@ -20,11 +20,11 @@ type control struct {
 	shared  *sharedState // state for concurrent MARS requests; nil if none may run
 
 	// These fields describe the message that is being sent or executed.
-	sent      bool // the server has the whole message, so an attention may follow
-	cancel    bool // an attention was sent or will be, and is not acknowledged yet
-	querying  bool // the message is the node's own query, not the client's request
-	deadline  bool // a read deadline is set on the backend
-	tolerated bool // the node's query was given time to finish before an attention
+	sent       bool // the server has the whole message, so an attention may follow
+	cancel     bool // an attention was sent or will be, and is not acknowledged yet
+	querying   bool // the message is the node's own query, not the client's request
+	deadline   bool // a read deadline is set on the backend
+	graceGiven bool // the node's query was given time to finish before an attention
 
 	stopped bool // the session's actor has stopped
 	broken  bool // the session has ended, and its backend must be closed
@@ -155,7 +155,7 @@ func (c *control) beginQuery(poll time.Time) bool {
 		}
 		poll = longAgo
 	}
-	c.querying, c.tolerated = true, false
+	c.querying, c.graceGiven = true, false
 	c.setDeadline(poll)
 	return true
 }
@@ -183,8 +183,8 @@ func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool)
 	switch {
 	case m.Wanted():
 		next = poll
-	case probing && !c.tolerated: // probes are quick, so they usually end before an attention would arrive
-		c.tolerated = true
+	case probing && !c.graceGiven: // probes are quick, so they usually end before an attention would arrive
+		c.graceGiven = true
 	case !cancelled:
 		cancel = true
 	case !m.Left() && (probing || m.Kept() && !m.Free()): // a transaction would be lost with the backend

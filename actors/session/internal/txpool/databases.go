@@ -63,8 +63,8 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	}
 }
 
-// nameDatabase makes a request ask for a neutral backend, if the client may use one.
-func (w checkout) nameDatabase(req *bucket.Request) {
+// preferNeutral makes a request ask for a neutral backend, if the client may use one.
+func (w checkout) preferNeutral(req *bucket.Request) {
 	if w.c.login.answer.Value().shareable && w.mayShare() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
 	}
@@ -159,8 +159,8 @@ func (w preparation) returnToDatabase() error {
 func (w preparation) finishReset() {
 	c, r := w.c, w.r
 	if c.machine.Open() && !r.msg.keepsTransaction() {
-		c.noteUndone(false)
-		c.on(txstate.EvEnded)
+		c.noteResetRollback(false)
+		c.stepKind(txstate.EvEnded)
 		c.tran = deferred.Transaction{}
 		r.msg.setTransaction(0)
 	}

@@ -40,8 +40,8 @@ type Destination struct {
 	Recovery   recovery.Bound // nil: the client's recovery state cannot be sealed for this bucket
 }
 
-// promises returns a checksum of the login response fields that a client relies on.
-func promises(a *backend.Answer) uint32 {
+// loginChecksum returns a checksum of the login response fields that a client relies on.
+func loginChecksum(a *backend.Answer) uint32 {
 	h := fnv.New32a()
 	_, _ = fmt.Fprintf(h, "%q %q %x %d %d %x", strings.ToLower(a.Database), a.Language, a.Collation, a.PacketSize, uint32(a.Ack.Version), a.Ack.ProgVersion[:2])
 	for _, f := range a.Features {
@@ -55,25 +55,25 @@ func promises(a *backend.Answer) uint32 {
 	return h.Sum32()
 }
 
-// leave tells a bucket to drop the stored login. If its mailbox is full, the bucket keeps the
+// dropStoredLogin tells a bucket to drop the stored login. If its mailbox is full, the bucket keeps the
 // login until newer ones take its place.
-func (l *backendLogin) leave(b *client.Bucket) {
-	if l.kept != 0 {
-		_ = b.Governor.Tell(bucket.Left{Key: l.Key, Digest: l.digest, Kept: l.kept})
+func (l *backendLogin) dropStoredLogin(b *client.Bucket) {
+	if l.storedLoginID != 0 {
+		_ = b.Governor.Tell(bucket.Left{Key: l.Key, Digest: l.digest, Kept: l.storedLoginID})
 	}
 }
 
-// obstacle is the reason why a client cannot move to another bucket.
-type obstacle string
+// moveError is the reason why a client cannot move to another bucket.
+type moveError string
 
-func (o obstacle) Error() string { return string(o) }
+func (o moveError) Error() string { return string(o) }
 
-// follow moves the client to the bucket that the mapping names. After an error the client is
+// followMapping moves the client to the bucket that the mapping names. After an error the client is
 // still at its old bucket.
-func (w checkout) follow(v *client.Verdict) error {
+func (w checkout) followMapping(v *client.Verdict) error {
 	c := w.c
 	err := w.move(v.To)
-	var why obstacle
+	var why moveError
 	if !errors.As(err, &why) {
 		return err
 	}
@@ -88,9 +88,9 @@ func (w checkout) move(id string) error {
 	router, ok := c.conn.Host().Gate.(Router)
 	switch {
 	case !ok || id == "":
-		return obstacle("the client's login does not name that database")
+		return moveError("the client's login does not name that database")
 	case c.conn.Pass.Database() != "":
-		return obstacle("the client has changed to another database")
+		return moveError("the client has changed to another database")
 	}
 	stored, err := w.exportLogin()
 	if err != nil {
@@ -98,7 +98,7 @@ func (w checkout) move(id string) error {
 	}
 	to, refused := router.Destination(c.conn, id, stored)
 	if refused != nil && refused.Cause == refusal.Moved {
-		return obstacle(refused.Detail)
+		return moveError(refused.Detail)
 	} else if refused != nil {
 		return refused
 	}
@@ -107,14 +107,14 @@ func (w checkout) move(id string) error {
 	login, server, err := w.logIn(&to, stored)
 	r.plan.End()
 	if err == nil && !c.handles.MoveTo(to.Settings.Statements, &r.rpc) {
-		login.leave(to.Bucket)
-		err = obstacle("the new bucket has reached its limit of prepared statements")
+		login.dropStoredLogin(to.Bucket)
+		err = moveError("the new bucket has reached its limit of prepared statements")
 	}
 	if err != nil {
 		c.conn.Route(from)
 		return err
 	}
-	c.login.leave(from)
+	c.login.dropStoredLogin(from)
 	c.login, c.settings, c.handles.Server = login, to.Settings, server
 	login.Policy, c.habit = to.Settings.policyFor(c.conn), nil
 	c.state.Moved(&login.Login)
@@ -136,7 +136,7 @@ func (w checkout) exportLogin() (*tds.Login7, error) {
 	} else if e := c.conn.Unreachable(err); e.Cause != refusal.BucketRemoved {
 		return nil, e
 	}
-	return nil, obstacle("the old bucket no longer has the client's login")
+	return nil, moveError("the old bucket no longer has the client's login")
 }
 
 // logIn asks the new bucket to verify the login. It also returns the server's name.
@@ -149,22 +149,22 @@ func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
 	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
-		return nil, "", obstacle("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
+		return nil, "", moveError("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	} else if errors.Is(g.Err, backend.ErrEnclaves) {
-		return nil, "", obstacle("the new server uses secure enclaves")
+		return nil, "", moveError("the new server uses secure enclaves")
 	} else if g.Err != nil {
 		return nil, "", g.Err
 	}
 	answer, server := g.Answer, ""
 	if g.Lease != nil {
 		answer = g.Lease.Conn.Answer
-		c.released(to.Bucket.Governor.TellHere(c.releaseOf(g.Lease, bucket.Unused)))
+		c.checkReleaseError(to.Bucket.Governor.TellHere(c.releaseOf(g.Lease, bucket.Unused)))
 	}
-	login.kept = g.Kept
-	login.learn(answer, &hello, c.conn.Version())
-	if login.answer.Value().told != c.login.answer.Value().told {
-		login.leave(to.Bucket)
-		return nil, "", obstacle("the new server differs in collation, default database, language, version or features")
+	login.storedLoginID = g.Kept
+	login.recordResponse(answer, &hello, c.conn.Version())
+	if login.answer.Value().checksum != c.login.answer.Value().checksum {
+		login.dropStoredLogin(to.Bucket)
+		return nil, "", moveError("the new server differs in collation, default database, language, version or features")
 	}
 	if len(answer.Infos) > 0 {
 		server = answer.Infos[0].Server

@@ -26,18 +26,18 @@ func (c *Client) Requeue() {
 	}
 }
 
-// refused ends a wait for a backend that has failed with r.err.
-func (w checkout) refused() txstate.Decision {
+// failWait ends a wait for a backend that has failed with r.err.
+func (w checkout) failWait() txstate.Decision {
 	c, r := w.c, w.r
 	if errors.Is(r.err, errRequeue) {
 		r.err = nil
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
-	return c.on(txstate.EvRefused)
+	return c.stepKind(txstate.EvRefused)
 }
 
-// enters returns the databases that the request switches to.
-func (r *request) enters() []string {
+// usedDatabases returns the databases that the request switches to.
+func (r *request) usedDatabases() []string {
 	if r.msg.typ != tds.PacketSQLBatch || r.msg.ignored {
 		return nil
 	}
@@ -51,16 +51,16 @@ func (w checkout) passGate() error {
 	if c.conn.Lane().IsBranch() {
 		return nil
 	}
-	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), c.machine.Open())
+	c.conn.Pass.Locate(r.analysis.want.Database(), r.usedDatabases(), c.machine.Open())
 	for v := c.conn.Pass.Check(); v != nil; v = c.conn.Pass.Check() {
 		if l := c.resume(c.conn.Now()); l != nil {
-			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Known)))
+			c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Known)))
 		}
 		var err error
 		if v.Pause != "" {
 			_, err = w.awaitResume(v)
 		} else {
-			err = w.follow(v)
+			err = w.followMapping(v)
 		}
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 		}
 	}
 	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
-		c.on(txstate.EvLeft)
+		c.stepKind(txstate.EvLeft)
 	}
 	return nil, bucket.ErrWithdrawn
 }
@@ -102,7 +102,7 @@ func (w preparation) recheckGate() error {
 		return nil
 	}
 	if c.machine.Open() {
-		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.enters()); e != nil {
+		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.usedDatabases()); e != nil {
 			return gateError{e}
 		}
 		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.reset && !r.msg.keepsTransaction()); e != nil {
@@ -110,7 +110,7 @@ func (w preparation) recheckGate() error {
 		}
 		return nil
 	}
-	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), false)
+	c.conn.Pass.Locate(r.analysis.want.Database(), r.usedDatabases(), false)
 	v := c.conn.Pass.Check()
 	switch {
 	case v == nil:

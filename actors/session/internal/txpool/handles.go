@@ -150,7 +150,7 @@ func (l *longRequest) sendRewritten(payload []byte, last bool) error {
 		end := last && len(payload) == 0
 		r.plan.Add(part)
 		r.readRest(part, end)
-		if err := l.send(r.ready(end), end); err != nil || len(payload) == 0 {
+		if err := l.send(r.sendableBytes(end), end); err != nil || len(payload) == 0 {
 			return err
 		}
 	}

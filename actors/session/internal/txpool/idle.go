@@ -16,8 +16,8 @@ import (
 // hold, stored-code lookups and pool pressure all trigger it through wake.
 type idler struct{ c *Client }
 
-// rest schedules the next call of wake, and lists the client as reclaimable if it qualifies.
-func (w idler) rest() clientstate.Rest {
+// scheduleWake schedules the next call of wake, and lists the client as reclaimable if it qualifies.
+func (w idler) scheduleWake() clientstate.Rest {
 	c := w.c
 	if c.lease == nil {
 		c.code.Unfollow()
@@ -25,7 +25,7 @@ func (w idler) rest() clientstate.Rest {
 	}
 	rest := c.state.Rest(c.conn.Age())
 	if rest.Wakes && rest.After == 0 {
-		c.owner.submit(w.due)
+		c.owner.submit(w.onTimer)
 		return rest
 	}
 	if rest.Wakes {
@@ -48,9 +48,9 @@ func (w idler) rest() clientstate.Rest {
 func (w idler) begin(at time.Time) (hold time.Duration) {
 	c := w.c
 	c.state.Finished(at.Sub(c.conn.Born()))
-	rest := w.rest()
+	rest := w.scheduleWake()
 	if rest.Lends && c.code.LoanDue() { // run the catalog query before the client's next request can start
-		c.owner.submit(w.due)
+		c.owner.submit(w.onTimer)
 	}
 	if rest.Reason != clientstate.AwaitsNextRead {
 		return 0
@@ -65,13 +65,13 @@ func (w idler) wakeIn(d time.Duration) {
 	}
 	w.c.timer = time.AfterFunc(d, func() {
 		growStack(false)
-		w.c.owner.submit(w.due)
+		w.c.owner.submit(w.onTimer)
 	})
 }
 
-func (w idler) due() {
+func (w idler) onTimer() {
 	if w.wake(clientstate.Due) && w.lend() {
-		w.rest()
+		w.scheduleWake()
 	}
 }
 
@@ -84,16 +84,16 @@ func (w idler) wake(cause clientstate.Cause) bool {
 		}
 		step := c.state.Wake(cause, clientstate.Clock{Now: c.conn.Now(), Age: c.conn.Age()})
 		if step.ReadBack {
-			if !w.survives(w.query(c.state.ReadBack)) {
+			if !w.checkQueryError(w.query(c.state.ReadBack)) {
 				return false
 			}
 			continue
 		}
-		c.showPins()
+		c.publishPins()
 		if step.Reason == "" {
 			break
 		}
-		if d := c.on(step.Event); d.Release {
+		if d := c.stepKind(step.Event); d.Release {
 			w.traceRelease(step.Reason)
 			w.release(d.How)
 		}
@@ -107,8 +107,8 @@ func (w idler) query(run func(*query.Prober) error) error {
 	return run(&link.prober)
 }
 
-// survives ends the session, and returns false, if err means that the backend with its state is lost.
-func (w idler) survives(err error) bool {
+// checkQueryError ends the session, and returns false, if err means that the backend with its state is lost.
+func (w idler) checkQueryError(err error) bool {
 	if !query.Answered(err) {
 		w.c.conn.BackendFailed(w.c.conn.Loss(w.c.lease, err), false)
 	}
@@ -138,7 +138,7 @@ func (w idler) lend() bool {
 		return true
 	}
 	loan := c.code.TakeLoan()
-	return loan == nil || w.survives(c.idleLink(loan.Timeout).lend(loan))
+	return loan == nil || w.checkQueryError(c.idleLink(loan.Timeout).lend(loan))
 }
 
 // stop stops the timer and removes the client from the reclaimable list. Lookups continue.
@@ -157,7 +157,7 @@ func (w idler) GiveWay(since time.Time) {
 	c := w.c
 	c.owner.submit(func() {
 		if w.c.listed && c.state.Rest(c.conn.Age()).Since == since.Sub(c.conn.Born()) && w.wake(clientstate.Pressure) {
-			w.rest()
+			w.scheduleWake()
 		}
 	})
 }
@@ -170,7 +170,7 @@ func (w idler) noteHabit(r *request, first bool) {
 		w.c.habit = idle.HabitOf(reclaim.Application{User: who.User, Name: who.App})
 	}
 	if w.c.habit != nil && (r.msg.reset || !first) {
-		w.c.habit.Note(r.msg.pause, r.msg.reset)
+		w.c.habit.Note(r.msg.idleBefore, r.msg.reset)
 	}
 }
 
@@ -180,10 +180,10 @@ func (w idler) refuseReclaimed(r *request) {
 	c := w.c
 	if who := c.conn.Client(); w.c.habit.Miss() {
 		c.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
-			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.pause, "remedy", "GRANT VIEW DEFINITION")
+			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.idleBefore, "remedy", "GRANT VIEW DEFINITION")
 	}
 	e := c.conn.Error(refusal.StateLost, nil, "")
-	c.answerError(r, e)
+	c.respondWithError(r, e)
 	c.conn.Close(bucket.Used, e)
 }
 
@@ -193,7 +193,7 @@ func (w idler) admit(r *request) {
 	if c.state.Reason() != clientstate.AwaitsNextRead {
 		return
 	}
-	reads := r.reads(r.known())
+	reads := r.valuesRequest(r.verdictSoFar())
 	// A request waits for stored code without a backend, unless it reads an earlier request's value.
 	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.admitted())
 	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {

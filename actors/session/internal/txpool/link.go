@@ -83,7 +83,7 @@ func (s *requestSupervisor) pollAt() time.Time {
 func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 	c := s.client
 	if !s.msg.complete && c.conn.Left() {
-		c.on(txstate.EvLeft)
+		c.stepKind(txstate.EvLeft)
 	}
 	cancel, ok := c.control.queryOverdue(cancelled, s.pollAt())
 	if !ok {

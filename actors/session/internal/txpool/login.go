@@ -30,25 +30,25 @@ type Login struct {
 // moves to another bucket.
 type backendLogin struct {
 	clientstate.Login
-	pending  *Login // nil after Start
-	governor bucket.Ref
-	digest   bucket.Digest
-	kept     uint64
-	answer   unique.Handle[loginAnswer] // interned, because many clients get the same login response
+	pending       *Login // nil after Start
+	governor      bucket.Ref
+	digest        bucket.Digest
+	storedLoginID uint64
+	answer        unique.Handle[loginResponse] // interned, because many clients get the same login response
 }
 
-// loginAnswer holds the parts of the server's login response that a client needs later.
-type loginAnswer struct {
+// loginResponse holds the parts of the server's login response that a client needs later.
+type loginResponse struct {
 	features  string // copy of backend.Answer.Negotiated
-	told      uint32 // checksum of the login response fields that the client relies on
+	checksum  uint32 // checksum of the login response fields that the client relies on
 	protocol  serversession.Protocol
 	shareable bool // neutral backends can serve this login
 }
 
-// learn records the session properties that the server's login response reports.
-func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
+// recordResponse records the session properties that the server's login response reports.
+func (l *backendLogin) recordResponse(a *backend.Answer, hello *tds.Login7, v tds.Version) {
 	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
-	l.answer = unique.Make(loginAnswer{features: a.Negotiated, told: promises(a), protocol: serversession.ProtocolOf(a), shareable: a.Shareable})
+	l.answer = unique.Make(loginResponse{features: a.Negotiated, checksum: loginChecksum(a), protocol: serversession.ProtocolOf(a), shareable: a.Shareable})
 	odbc := hello.OptionFlags2&tds.LoginODBC != 0 || hello.TypeFlags&tds.LoginOLEDB != 0
 	l.Base = statement.LoginDefaults(odbc).WithDatabase(a.Database).WithLanguage(a.Language)
 }

@@ -14,7 +14,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	beginning := r.msg.payload()
 	if changes {
 		r.plan.Add(beginning)
-		beginning = r.ready(false)
+		beginning = r.sendableBytes(false)
 	}
 	serverErr = out.send(beginning, false)
 	for serverErr == nil {
@@ -75,7 +75,7 @@ func (r *request) readRest(payload []byte, last bool) {
 // has all but the last packet, whose IGNORE bit makes it discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
-	r.run.doubt = r.doubtInRest(&v)
+	r.run.analysisGaps = r.analysisGapsInRest(&v)
 	lost := r.lostInRest(&v)
 	if lost == "" {
 		return
@@ -85,17 +85,17 @@ func (r *request) checkRest() {
 		r.run.refusal, _ = c.conn.Wire.ReportError(why)
 	}
 	c.state.Values().Refused()
-	r.discarded()
+	r.markDiscarded()
 }
 
-// discarded records that the server discards a partly forwarded request without running it.
-func (r *request) discarded() {
+// markDiscarded records that the server discards a partly forwarded request without running it.
+func (r *request) markDiscarded() {
 	r.msg.complete, r.msg.ignored, r.analysis.scans, r.analysis.handles, r.analysis.pin = true, true, false, false, ""
 	r.analysis.verdict, r.analysis.known = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
 }
 
-// ready returns the rewritten bytes of a long request that can be sent to the server now.
-func (r *request) ready(last bool) []byte {
+// sendableBytes returns the rewritten bytes of a long request that can be sent to the server now.
+func (r *request) sendableBytes(last bool) []byte {
 	b, err := r.plan.Ready(&r.calls, last)
 	if err != nil {
 		r.analysis.pin = prepared.PinNotUnderstood
@@ -127,7 +127,7 @@ func (l *longRequest) send(payload []byte, last bool) error {
 		l.packet = tds.AppendMessage(l.packet[:0], r.msg.typ, l.status, r.msg.spid, size, payload[:n])
 		switch l.status = 0; {
 		case !last:
-			notLast(l.packet)
+			clearEOM(l.packet)
 		case r.msg.ignored:
 			withIgnore(l.packet)
 		}

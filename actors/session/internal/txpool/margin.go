@@ -9,7 +9,7 @@ import (
 // willPin reports whether the request is known to leave its client pinned. Stored code that has not
 // been analyzed might not pin, and a bulk load or a transaction ends with the client's operation.
 func (r *request) willPin() bool {
-	v := r.known()
+	v := r.verdictSoFar()
 	if !v.Pins() {
 		return false
 	}
@@ -20,7 +20,7 @@ func (r *request) willPin() bool {
 // leaveMargin returns errPostponed if the request would pin one of the bucket's last unpinned
 // connections, and the client did not acquire it for a pin.
 func (w preparation) leaveMargin() error {
-	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.known()) {
+	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.verdictSoFar()) {
 		return nil
 	}
 	return w.moveToOtherBackend()

@@ -29,20 +29,20 @@ type message struct {
 
 // envelope is the metadata of a message.
 type envelope struct {
-	typ      tds.PacketType
-	status   tds.Status // status bits of the first packet
-	spid     uint16
-	headers  tds.AllHeaders
-	packets  int           // number of buffered packets
-	n        int           // bytes of payload in the buffer
-	complete bool          // the client has sent its last packet
-	ignored  bool          // the last packet has the IGNORE bit
-	givenUp  bool          // an attention arrived before the end of the message
-	owesAck  bool          // that attention must be acknowledged after the node's response
-	reset    bool          // the message asks for a reset
-	named    bool          // the message has a transaction descriptor that the node issued
-	start    time.Time     // when the message arrived
-	pause    time.Duration // how long the client was idle before the message
+	typ               tds.PacketType
+	status            tds.Status // status bits of the first packet
+	spid              uint16
+	headers           tds.AllHeaders
+	packets           int           // number of buffered packets
+	n                 int           // bytes of payload in the buffer
+	complete          bool          // the client has sent its last packet
+	ignored           bool          // the last packet has the IGNORE bit
+	abandoned         bool          // an attention arrived before the end of the message
+	ackPending        bool          // that attention must be acknowledged after the node's response
+	reset             bool          // the message asks for a reset
+	hasNodeDescriptor bool          // the message has a transaction descriptor that the node issued
+	start             time.Time     // when the message arrived
+	idleBefore        time.Duration // how long the client was idle before the message
 }
 
 // packet returns room for a header, followed by the payload.
@@ -89,7 +89,7 @@ func (m *message) read(conn *client.Conn) error {
 		case err != nil:
 			return err
 		case h.Type == tds.PacketAttention:
-			m.givenUp = true // the attention stays in the input buffer
+			m.abandoned = true // the attention stays in the input buffer
 			return nil
 		case h.Type != m.typ:
 			return tds.ErrMixedMessage

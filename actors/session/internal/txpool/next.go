@@ -38,7 +38,7 @@ func (r *request) splitOffNext(m *statement.TransactionText) {
 
 // nextFollows reports whether the next transaction must begin after this response.
 func (r *request) nextFollows() bool {
-	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.machine.Left()
+	return r.next.wanted && !r.response.summary.Failed && !r.response.unparsable && !r.client.machine.Left()
 }
 
 // nestNext begins the next transaction on the server, nested in a transaction that is still open.

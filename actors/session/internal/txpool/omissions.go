@@ -17,8 +17,8 @@ type omissions struct {
 // cut is a byte range to remove from a packet's payload.
 type cut struct{ from, to int }
 
-// sessionState omits a SESSIONSTATE token whose body has size bytes and starts at offset at.
-func (o *omissions) sessionState(size, at int) {
+// omitSessionState omits a SESSIONSTATE token whose body has size bytes and starts at offset at.
+func (o *omissions) omitSessionState(size, at int) {
 	const head = 1 + 4 // type and length
 	c := cut{max(at-head, 0), at + size}
 	if at < 0 { // the token began in an earlier packet; omit only the remainder
@@ -27,9 +27,9 @@ func (o *omissions) sessionState(size, at int) {
 	o.cuts, o.state = append(o.cuts, c), 0
 }
 
-// beginning omits an unfinished SESSIONSTATE token at the end of the n-byte payload that w has just
+// omitPartialState omits an unfinished SESSIONSTATE token at the end of the n-byte payload that w has just
 // parsed.
-func (o *omissions) beginning(w *tds.Walker, n int) {
+func (o *omissions) omitPartialState(w *tds.Walker, n int) {
 	t, fed, ok := w.Gathering()
 	if !ok || t != tds.TokenSessionState {
 		return
@@ -47,7 +47,7 @@ func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	}
 	start := at + tds.HeaderSize
 	for _, c := range o.cuts {
-		moved += leaveOut(b, from+moved, at+moved, start+c.from, start+c.to)
+		moved += removePayloadRange(b, from+moved, at+moved, start+c.from, start+c.to)
 	}
 	o.cuts = o.cuts[:0]
 	if h.Length-moved == tds.HeaderSize && !h.EOM() {
@@ -57,9 +57,9 @@ func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	return moved
 }
 
-// leaveOut removes b[cut:to] from the payload of the packet at b[at:], by shifting b[from:cut]
+// removePayloadRange removes b[cut:to] from the payload of the packet at b[at:], by shifting b[from:cut]
 // forward. It returns the number of bytes removed.
-func leaveOut(b []byte, from, at, cut, to int) int {
+func removePayloadRange(b []byte, from, at, cut, to int) int {
 	size := to - cut
 	length := int(binary.BigEndian.Uint16(b[at+2:])) - size
 	copy(b[from+size:to], b[from:cut])

@@ -33,14 +33,14 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
 		r.plan.NotRun()
-		return w.refuse(r.lostValueError(lost, r.known()))
+		return w.refuse(r.lostValueError(lost, r.verdictSoFar()))
 	}
 	switch {
 	case errors.Is(err, packets.ErrNotSilent):
 		r.err = c.conn.Loss(c.lease, err)
-		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale()})
+		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.backendIsStale()})
 	case errors.Is(err, errPostponed):
-		return c.on(txstate.EvPostponed)
+		return c.stepKind(txstate.EvPostponed)
 	case errors.Is(err, query.ErrCancelled):
 		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
 	case err != nil:
@@ -51,14 +51,14 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
 		// Stale failures do not count against the retry limit. A server error counts, because other
 		// backends would refuse the same settings. State kept from an earlier client does not count.
-		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.stale() && !query.IsServerError(err)})
+		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.backendIsStale() && !query.IsServerError(err)})
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
 	}
 	if r.run.resetsFirst = w.s.NeedsReset(); r.ourReset() {
 		client.Inc(c.conn.Bucket().Metrics.Resets)
 	}
-	return c.on(txstate.EvReady)
+	return c.stepKind(txstate.EvReady)
 }
 
 // errPostponed makes a request give its backend back and acquire another.
@@ -79,10 +79,10 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if err = w.updateAnalysis(); err == nil {
 		answer, err = w.restoreSession()
 	}
-	if err == nil && answer == nil && r.run.doubt.Unread {
+	if err == nil && answer == nil && r.run.analysisGaps.Unread {
 		err = w.readBeforeRunning()
 	}
-	if err == nil && answer == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.doubt != storedcode.Doubt{}) {
+	if err == nil && answer == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.analysisGaps != storedcode.Doubt{}) {
 		err = w.requireLoginValues()
 	}
 	if err == nil && answer == nil {
@@ -160,7 +160,7 @@ func (w preparation) restoreSettings() error {
 		byBegin = c.tran.Isolation()
 	}
 	sql := s.Plan(want, byBegin)
-	if s.Prepared.Due() && !w.queryWouldInterfere(r.known()) {
+	if s.Prepared.Due() && !w.queryWouldInterfere(r.verdictSoFar()) {
 		if err := w.freeHandles(); err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func (w preparation) restoreSettings() error {
 	switch {
 	case sql == "" && s.Spare().Descriptor == 0, w.canAdopt():
 		return nil
-	case begins && !r.msg.reset && c.takesSpare(want):
+	case begins && !r.msg.reset && c.canUsePlainBegin(want):
 		return w.link.Apply(s.Plan(want, 0), want, true)
 	}
 	err := w.link.Apply(sql, want, false)
@@ -212,9 +212,9 @@ func (w preparation) needsResetAlone() bool {
 // requireLoginValues returns errPostponed if the request must move to a backend with the client's
 // own login values, such as HOST_NAME(). It returns a lastvalues.Lost if that move is impossible.
 func (w preparation) requireLoginValues() error {
-	c, run, v := w.c, &w.r.run, w.r.known()
+	c, run, v := w.c, &w.r.run, w.r.verdictSoFar()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
-	assumed := clientstate.Assumed(run.doubt)
+	assumed := clientstate.Assumed(run.analysisGaps)
 	switch {
 	case needsDatabase && !c.machine.Free():
 		return lostLoginDatabase
@@ -223,7 +223,7 @@ func (w preparation) requireLoginValues() error {
 	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
 		run.assumed |= assumed
 	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
-	case c.state.Lacks(v.LoginValues()|run.doubt.Used) != 0 && w.r.analysis.want.Executes():
+	case c.state.Lacks(v.LoginValues()|run.analysisGaps.Used) != 0 && w.r.analysis.want.Executes():
 		return lostHostName
 	default:
 		return nil
@@ -245,9 +245,9 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 	return w.beginDeferred()
 }
 
-// stale reports whether the backend was opened before the request arrived. The number of such backends
+// backendIsStale reports whether the backend was opened before the request arrived. The number of such backends
 // is bounded, so their failures do not count against the retry limit.
-func (r *request) stale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
+func (r *request) backendIsStale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was being prepared.
 func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decision {
@@ -255,7 +255,7 @@ func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decisio
 	c.state.Values().Failed()
 	if rolledBack {
 		c.state.RolledBack(c.conn.Now())
-		c.on(txstate.EvEnded)
+		c.stepKind(txstate.EvEnded)
 	}
 	d := c.step(txstate.Event{Kind: txstate.EvAnswered, Pinned: c.state.Pinned()})
 	if d.Act == txstate.ActEnd {
@@ -264,6 +264,6 @@ func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decisio
 	if d.Release {
 		c.release(d.How, c.conn.Now())
 	}
-	c.answer(r, c.tran.Translate(answer))
-	return c.on(txstate.EvWritten)
+	c.respond(r, c.tran.Translate(answer))
+	return c.stepKind(txstate.EvWritten)
 }

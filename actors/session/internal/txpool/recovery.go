@@ -4,11 +4,11 @@ import "sluice.internal/sluice.git/tds"
 
 // This file puts the updates of package clientrecovery into responses.
 
-// isTied reports whether the client's session could not be recovered on a new connection.
-func (c *Client) isTied(r *request) bool {
+// isUnrecoverable reports whether the client's session could not be recovered on a new connection.
+func (c *Client) isUnrecoverable(r *request) bool {
 	m := &c.machine
 	return m.Open() || m.Deferred() || m.Pinned() || c.state.OutOfStep() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() ||
-		r.msg.reset && !r.response.found.Reset // settleReset applies this reset after the response
+		r.msg.reset && !r.response.summary.Reset // settleReset applies this reset after the response
 }
 
 // withholdsContext reports whether only the client's context values prevent session recovery.
@@ -21,10 +21,10 @@ func (c *Client) recoveryOutdated(r *request) bool {
 	if c.recovery == nil {
 		return false
 	}
-	if r.msg.reset && r.response.found.Reset {
+	if r.msg.reset && r.response.summary.Reset {
 		c.recovery.Reset()
 	}
-	return c.recovery.Outdated(c.isTied(r), c.state.Settings())
+	return c.recovery.Outdated(c.isUnrecoverable(r), c.state.Settings())
 }
 
 // withRecoveryState inserts the recovery update, if one is due, before the DONE that ends a response.
@@ -37,12 +37,12 @@ func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
 	}
 	at := len(tokens) - tds.MaxDone
 	done := [tds.MaxDone]byte(tokens[at:])
-	return append(c.recovery.AppendUpdate(tokens[:at], c.isTied(r), c.state.Settings(), &c.login.Base), done[:]...)
+	return append(c.recovery.AppendUpdate(tokens[:at], c.isUnrecoverable(r), c.state.Settings(), &c.login.Base), done[:]...)
 }
 
-// holdsEnd reports whether a packet that is not the last of its message may have a part of the
+// mayContainFinalDone reports whether a packet that is not the last of its message may have a part of the
 // final DONE, and so must wait for the next one.
-func (f *relayedResponse) holdsEnd(payload []byte) bool {
+func (f *relayedResponse) mayContainFinalDone(payload []byte) bool {
 	c := f.r.client
 	if c.recovery == nil {
 		return false

@@ -20,7 +20,7 @@ import (
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
-	f.start, f.lost, r.run.long = r.run.sent, c.state.OutOfStep(), !r.msg.complete
+	f.start, f.unparsable, r.run.long = r.run.sent, c.state.OutOfStep(), !r.msg.complete
 	f.translator = c.tran.Translator(c.machine.Transaction())
 	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
 	c.offerBranches(r)
@@ -55,21 +55,21 @@ func (r *request) transmit() (clientErr, serverErr error) {
 		status |= m.resetBits()
 	}
 	if m.ignored && m.complete {
-		return nil, r.ask(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))
+		return nil, r.sendBuffered(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))
 	}
 	if b := r.plan.Combined(); b != nil {
-		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
+		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
 	}
 	if m.complete && m.packets == 1 && tds.HeaderSize+m.n <= size {
 		tds.Header{Type: m.typ, Status: status | tds.StatusEOM, Length: tds.HeaderSize + m.n, SPID: m.spid, PacketID: 1}.Append(r.msg.packet()[:0])
-		return nil, r.ask(r.msg.packet())
+		return nil, r.sendBuffered(r.msg.packet())
 	}
 	if m.complete {
-		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.msg.payload()))
+		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.msg.payload()))
 	}
 	clientErr, serverErr = r.transmitLong(status)
 	if r.analysis.scans && m.complete {
-		r.callsAnalyzed()
+		r.finishCallScan()
 	}
 	if clientErr == nil && serverErr == nil {
 		r.run.sent = r.client.conn.Now()
@@ -78,8 +78,8 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	return clientErr, serverErr
 }
 
-// ask sends a request that is fully buffered.
-func (r *request) ask(b []byte) error {
+// sendBuffered sends a request that is fully buffered.
+func (r *request) sendBuffered(b []byte) error {
 	server := r.client.server
 	if !server.Asks() { // else Ask checks the backend without another system call
 		if err := r.checkAlive(); err != nil {
@@ -110,15 +110,15 @@ func (c *Client) notRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
 	r.plan.NotRun()
-	r.response.found, r.run.resetsFirst, r.response.lost, r.next.response = response.Summary{}, false, false, nil
-	d, c.machine = c.control.notRun(r.stale())
+	r.response.summary, r.run.resetsFirst, r.response.unparsable, r.next.response = response.Summary{}, false, false, nil
+	d, c.machine = c.control.notRun(r.backendIsStale())
 	return d
 }
 
 // relayedResponse is the relay.Follower of a request.
 type relayedResponse struct {
 	r          *request
-	found      response.Summary
+	summary    response.Summary
 	walker     tds.Walker
 	message    relay.Message
 	omitted    omissions
@@ -126,9 +126,9 @@ type relayedResponse struct {
 	held       heldPackets
 	start      time.Time        // when the request was sent
 	last       packets.Held     // the end of the response, from its arrival until sendLast
-	passed     time.Time        // when the end of the response was written to the client
+	writtenAt  time.Time        // when the end of the response was written to the client
 	prefixed   bool             // the response must start by reporting that a reset ended a transaction
-	lost       bool             // the tokens cannot be parsed any more
+	unparsable bool             // the tokens cannot be parsed any more
 	surplus    bool             // the server has sent data after the end of the response
 	after      txstate.Decision // the action to take when the relay has stopped
 }
@@ -136,7 +136,7 @@ type relayedResponse struct {
 // Follow implements relay.Follower. It parses the packet, and removes tokens hidden from the client.
 func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool) {
 	payload := b[at+tds.HeaderSize : at+h.Length]
-	hold = f.walk(payload) || !h.EOM() && f.holdsEnd(payload)
+	hold = f.walk(payload) || !h.EOM() && f.mayContainFinalDone(payload)
 	moved = f.omitted.strip(b, from, at, h)
 	if h.EOM() {
 		f.checkParsed(f.walker.EndOfMessage())
@@ -146,8 +146,8 @@ func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved in
 
 // checkParsed records the first parse error, which pins the client.
 func (f *relayedResponse) checkParsed(err error) {
-	if err != nil && !f.lost {
-		f.lost = true
+	if err != nil && !f.unparsable {
+		f.unparsable = true
 		f.r.client.conn.LogUnparsed(&f.walker, err)
 	}
 }
@@ -160,20 +160,20 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	}
 	var err error
 	f.translator.Packet(&f.walker, payload)
-	if f.r.analysis.handles && !f.lost {
+	if f.r.analysis.handles && !f.unparsable {
 		hold, err = f.r.plan.Walk(&f.walker, payload)
 	} else {
 		err = f.walker.Walk(payload)
 	}
 	f.checkParsed(err)
-	f.omitted.beginning(&f.walker, len(payload))
+	f.omitted.omitPartialState(&f.walker, len(payload))
 	return (hold || f.translator.Unfinished(&f.walker)) && err == nil
 }
 
 // Token implements tds.Handler.
 func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	r := f.r
-	if err := f.found.Add(t, body, r.client.login.Format.Version); err != nil {
+	if err := f.summary.Add(t, body, r.client.login.Format.Version); err != nil {
 		return err
 	}
 	hidden := false
@@ -182,7 +182,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 		if err := r.client.session().Report(t, body); err != nil {
 			return err
 		}
-		f.omitted.sessionState(len(body), at)
+		f.omitted.omitSessionState(len(body), at)
 		return nil
 	case tds.TokenEnvChange:
 		if serversession.IsResetAck(t, body) {
@@ -194,7 +194,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	if r.next.wanted && !hidden {
 		return r.next.collect(t, body)
 	}
-	if r.analysis.handles && !f.lost {
+	if r.analysis.handles && !f.unparsable {
 		return f.planToken(t, body, at)
 	}
 	return nil
@@ -206,7 +206,7 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	const head = 3 // token and length
 	r := f.r
 	if !r.msg.keepsTransaction() && !r.ourReset() { // no transaction is open when a backend changes clients
-		f.found.Transaction.End()
+		f.summary.Transaction.End()
 	}
 	if hidden = r.ourReset() || f.prefixed; hidden && at >= head {
 		f.omitted.cuts = append(f.omitted.cuts, cut{at - head, at + size})
@@ -230,7 +230,7 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	last, ok := m.FinalDone(c.conn.Version())
 	var cancelled bool
 	cancelled, chunk.Stop, c.machine = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
-	if f.found.Cancelled = f.found.Cancelled || cancelled; chunk.Stop {
+	if f.summary.Cancelled = f.summary.Cancelled || cancelled; chunk.Stop {
 		f.surplus = len(c.server.Buffered()) > chunk.To
 		f.last, f.after = c.server.Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
 	}
@@ -241,7 +241,7 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 // another backend can serve the request, and ErrNotReset if the request may have run in another
 // client's session.
 func (f *relayedResponse) checkReset(packets []byte) error {
-	r, c, found := f.r, f.r.client, &f.found
+	r, c, found := f.r, f.r.client, &f.summary
 	if found.Reset || !r.run.resetsFirst && !r.msg.reset {
 		return nil
 	}
@@ -287,7 +287,7 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
 	var prefix []byte
 	if f.prefixed && (eom || !r.next.wanted) {
-		prefix = c.resets.beginningOf(r)
+		prefix = c.resets.responsePrefix(r)
 	}
 	if r.run.refusal != nil {
 		prefix, r.run.refusal = append(prefix, r.run.refusal...), nil
@@ -307,7 +307,7 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	}
 	if prefix != nil {
 		prefix = conn.Wire.Packets(prefix)
-		notLast(prefix)
+		clearEOM(prefix)
 		packets = append(prefix, packets...)
 	}
 	return conn.Wire.Forward(packets, eom)

@@ -19,7 +19,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	case how == bucket.Known && !serversession.WasResetAhead(l.Conn) && !c.conn.Lane().IsBranch() && !c.machine.Left() && l.Rest(now):
 		c.resting = l
 	default:
-		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
+		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
 	}
 }
 
@@ -27,7 +27,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 // that the caller does not run the bucket's governor, and the lease cannot be resumed.
 func (c *Client) releaseIdle(how bucket.GiveBack) {
 	if l, how := c.detach(how, c.conn.Now()); l != nil {
-		c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
+		c.checkReleaseError(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
 	}
 }
 
@@ -61,7 +61,7 @@ func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	var link serversession.Link
 	c.openLink(&link, nil, nil)
 	idle := !c.lease.InDemand() && !c.conn.Lane().IsBranch()
-	if err := link.SendAhead(serversession.Departure{Settings: c.state.Settings(), Begins: c.takesSpare, Idle: idle}); err != nil {
+	if err := link.SendAhead(serversession.Departure{Settings: c.state.Settings(), Begins: c.canUsePlainBegin, Idle: idle}); err != nil {
 		c.reportQuery(roundtrip.Setup, new(query.Result), false, err)
 		return bucket.Broken
 	}
@@ -72,8 +72,8 @@ func (c *Client) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release 
 	return bucket.Release{Session: c.conn.Owner().ID(), Lease: l, How: how}
 }
 
-// released handles the result of sending a release.
-func (c *Client) released(err error) {
+// checkReleaseError handles the result of sending a release.
+func (c *Client) checkReleaseError(err error) {
 	if err != nil { // the bucket reclaims the leases of a stopped actor
 		c.conn.Owner().Stop(c.conn.Error(refusal.Internal, nil, "failed to release the server connection"))
 	}
@@ -92,7 +92,7 @@ func (c *Client) resume(now time.Time) *bucket.Lease {
 func (c *Client) Park() {
 	c.owner.submit(func() {
 		if l := c.resume(time.Now()); l != nil {
-			c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, bucket.Known)))
+			c.checkReleaseError(c.conn.Bucket().Governor.Tell(c.releaseOf(l, bucket.Known)))
 		}
 	})
 }

@@ -64,10 +64,10 @@ type backendRun struct {
 	sent            time.Time    // when the request was completely sent
 	prober          query.Prober // see request.prober
 
-	doubt     storedcode.Doubt      // gaps in the analysis when the request got its backend
-	assumed   statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
-	yields    int                   // how often the request has given up a backend for a lookup
-	yieldedAt time.Time             // when it first gave one up
+	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
+	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
+	yields       int                   // how often the request has given up a backend for a lookup
+	yieldedAt    time.Time             // when it first gave one up
 }
 
 var (
@@ -109,8 +109,8 @@ func (r *request) free() {
 	r.needs, r.analysis, r.run, r.queries = 0, analysis{}, backendRun{}, serversession.Link{}
 	r.client, r.err, r.next, r.trace = nil, nil, nextTransaction{}, requestTrace{}
 	f := &r.response
-	f.found, f.held, f.translator, f.omitted = response.Summary{}, nil, deferred.Translator{}, omissions{cuts: f.omitted.cuts[:0]}
-	f.passed, f.prefixed, f.lost, f.surplus = time.Time{}, false, false, false
+	f.summary, f.held, f.translator, f.omitted = response.Summary{}, nil, deferred.Translator{}, omissions{cuts: f.omitted.cuts[:0]}
+	f.writtenAt, f.prefixed, f.unparsable, f.surplus = time.Time{}, false, false, false
 	requests.Put(r)
 }
 

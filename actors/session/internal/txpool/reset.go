@@ -13,9 +13,9 @@ import (
 
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
-	count  uint32     // identifies the connection's current user
-	owed   tds.Status // a reset that has not been sent to the client's backend yet
-	undone uint64     // descriptor of a transaction ended by a reset, until the client is notified
+	count      uint32     // identifies the connection's current user
+	pending    tds.Status // a reset that has not been sent to the client's backend yet
+	rolledBack uint64     // descriptor of a transaction ended by a reset, until the client is notified
 }
 
 // resetWithoutServer applies the request's reset to the client's state, and releases any backend for
@@ -25,16 +25,16 @@ func (c *Client) resetWithoutServer(r *request) bool {
 	if c.machine.Held() && (c.state.OutlivesReset() || keeps && c.machine.Open()) {
 		return false
 	}
-	c.noteUndone(keeps)
+	c.noteResetRollback(keeps)
 	c.handles.Reset()
 	c.state.Reset(false, c.conn.Now())
 	c.code.Reset(!keeps)
-	c.showPins()
+	c.publishPins()
 	r.msg.reset = false
 	late := c.machine.Deferred() && keeps
-	d := c.on(txstate.EvReset)
+	d := c.stepKind(txstate.EvReset)
 	if late {
-		c.on(txstate.EvDeferred)
+		c.stepKind(txstate.EvDeferred)
 	}
 	if d.Release {
 		c.release(bucket.Used, c.conn.Now())
@@ -42,59 +42,59 @@ func (c *Client) resetWithoutServer(r *request) bool {
 	return true
 }
 
-// noteUndone records the client's descriptor of the transaction that a reset rolls back.
-func (c *Client) noteUndone(keepsTransaction bool) {
+// noteResetRollback records the client's descriptor of the transaction that a reset rolls back.
+func (c *Client) noteResetRollback(keepsTransaction bool) {
 	switch ours, servers := c.tran.Descriptors(); {
 	case c.machine.Deferred() && !keepsTransaction, c.machine.Transaction() != 0 && c.machine.Transaction() == servers:
-		c.resets.undone = ours
+		c.resets.rolledBack = ours
 	case c.machine.Transaction() != 0:
-		c.resets.undone = c.machine.Transaction()
+		c.resets.rolledBack = c.machine.Transaction()
 	}
 }
 
-// appendUndone appends the rollback token for a transaction that a reset has ended. Drivers keep
+// appendRollback appends the rollback token for a transaction that a reset has ended. Drivers keep
 // sending its descriptor until they receive that token.
-func (s *resets) appendUndone(dst []byte) []byte {
-	if s.undone != 0 {
-		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(s.undone)}.Append(dst)
-		s.undone = 0
+func (s *resets) appendRollback(dst []byte) []byte {
+	if s.rolledBack != 0 {
+		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(s.rolledBack)}.Append(dst)
+		s.rolledBack = 0
 	}
 	return dst
 }
 
-// beginningOf returns the tokens to send before the server's response: the reset acknowledgement,
+// responsePrefix returns the tokens to send before the server's response: the reset acknowledgement,
 // which is removed from the response itself, and the rollback of a transaction unknown to the server.
-func (s *resets) beginningOf(r *request) (b []byte) {
+func (s *resets) responsePrefix(r *request) (b []byte) {
 	r.response.prefixed = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
 		b = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	}
-	return s.appendUndone(b)
+	return s.appendRollback(b)
 }
 
-// dropped reports whether the server has discarded an abandoned request together with its reset.
-func (r *request) dropped() bool {
-	return r.msg.reset && r.msg.ignored && !r.response.found.Reset && !r.response.lost
+// resetWasDiscarded reports whether the server has discarded an abandoned request together with its reset.
+func (r *request) resetWasDiscarded() bool {
+	return r.msg.reset && r.msg.ignored && !r.response.summary.Reset && !r.response.unparsable
 }
 
 // settleReset runs when a request is over. If the request's reset has reached no server, it is applied
 // now or added to the next request.
 func (c *Client) settleReset(r *request) {
-	if !r.msg.reset || r.response.found.Reset || r.response.lost || c.resetWithoutServer(r) {
+	if !r.msg.reset || r.response.summary.Reset || r.response.unparsable || c.resetWithoutServer(r) {
 		return
 	}
-	c.resets.owed |= r.msg.resetBits()
+	c.resets.pending |= r.msg.resetBits()
 }
 
-// take records whether the request asks for a reset, after adding any reset that an earlier request
+// applyPending records whether the request asks for a reset, after adding any reset that an earlier request
 // could not deliver.
-func (s *resets) take(r *request) {
+func (s *resets) applyPending(r *request) {
 	if r.msg.typ == tds.PacketBulkLoad {
 		return
 	}
-	if s.owed != 0 {
-		r.msg.status |= s.owed
-		s.owed = 0
+	if s.pending != 0 {
+		r.msg.status |= s.pending
+		s.pending = 0
 	}
 	if r.msg.reset = r.msg.status&(tds.StatusReset|tds.StatusResetSkipTran) != 0; r.msg.reset {
 		s.count++

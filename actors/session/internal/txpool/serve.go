@@ -40,7 +40,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 func (c *Client) serve(r *request) bool {
 	// A server that waits for the rows of a bulk load must be told that the client has abandoned the
 	// load.
-	if r.msg.givenUp && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
+	if r.msg.abandoned && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
 		c.takeAttention(tds.HeaderSize)
 		c.acknowledge()
 		return true
@@ -58,9 +58,9 @@ func (c *Client) serve(r *request) bool {
 	switch {
 	case answer != nil:
 		r.traceAnswered()
-		c.answer(r, answer)
+		c.respond(r, answer)
 		return true
-	case r.asksForLost(c.conn.Lane().Lost()):
+	case r.readsLostValue(c.conn.Lane().Lost()):
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
 	r.decideNeeds()
@@ -95,21 +95,21 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			if !c.refuse(r, r.err) {
 				return false
 			}
-			d = c.on(txstate.EvWritten)
+			d = c.stepKind(txstate.EvWritten)
 		case txstate.ActStray:
 			return c.refuse(r, c.conn.Error(refusal.StrayTransaction, nil, ""))
 		case txstate.ActIgnored:
-			c.answer(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
+			c.respond(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
 			return true
 		case txstate.ActDropped:
-			c.answer(r, tds.Done{Status: tds.DoneError}.Append(c.resets.appendUndone(nil), c.conn.Version()))
+			c.respond(r, tds.Done{Status: tds.DoneError}.Append(c.resets.appendRollback(nil), c.conn.Version()))
 			fallthrough
 		case txstate.ActAck:
 			c.answerAttention()
-			d = c.on(txstate.EvWritten)
+			d = c.stepKind(txstate.EvWritten)
 		case txstate.ActProtocol:
 			e := c.conn.Error(refusal.Protocol, nil, "bulk load data without a preceding INSERT BULK")
-			c.answerError(r, e)
+			c.respondWithError(r, e)
 			c.conn.Close(bucket.Used, e)
 			return false
 		case txstate.ActCut:
@@ -140,21 +140,21 @@ func (c *Client) finish(r *request) txstate.Decision {
 	if d.Act == txstate.ActEnd {
 		return d
 	}
-	r.response.passed = c.conn.Now()
-	c.conn.Bucket().Metrics.QuerySeconds.Update(r.response.passed.Sub(r.response.start).Seconds())
-	return c.on(txstate.EvWritten)
+	r.response.writtenAt = c.conn.Now()
+	c.conn.Bucket().Metrics.QuerySeconds.Update(r.response.writtenAt.Sub(r.response.start).Seconds())
+	return c.stepKind(txstate.EvWritten)
 }
 
 // endRequest makes the client idle. It returns true if this goroutine must resume reading from the
 // client.
 func (c *Client) endRequest(r *request) bool {
-	if r.msg.owesAck {
+	if r.msg.ackPending {
 		c.acknowledge()
 	}
 	c.stopBranches()
 	r.plan.End()
 	c.settleReset(r)
-	at, found := r.response.passed, &r.response.found
+	at, found := r.response.writtenAt, &r.response.summary
 	if at.IsZero() { // the node generated the response itself
 		at = c.conn.Now()
 	}
@@ -180,8 +180,8 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 		c.state.Values().CountedElsewhere(rows)
 		lane.Lost().Add(wrote, wrote && rows == 0)
 	}
-	r.msg.typ, r.msg.status, r.msg.spid, r.msg.pause = h.Type, h.Status, h.SPID, m.Pause
-	c.resets.take(r)
+	r.msg.typ, r.msg.status, r.msg.spid, r.msg.idleBefore = h.Type, h.Status, h.SPID, m.Pause
+	c.resets.applyPending(r)
 	if r.msg.reset {
 		c.state.Values().Reset()
 		lane.Lost().Reset()
@@ -190,14 +190,14 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 	if err := r.msg.read(c.conn); err != nil {
 		return err
 	}
-	if r.msg.typ == tds.PacketBulkLoad || r.msg.ignored || r.msg.givenUp { // these messages may be empty
+	if r.msg.typ == tds.PacketBulkLoad || r.msg.ignored || r.msg.abandoned { // these messages may be empty
 		return nil
 	}
 	var err error
 	if r.msg.headers, err = tds.DecodeAllHeaders(r.msg.payload(), c.conn.Version()); err != nil {
 		return fmt.Errorf("%w: %w", packets.ErrMalformed, err)
 	}
-	c.nameTransaction(r)
+	c.translateDescriptor(r)
 	return nil
 }
 

@@ -26,7 +26,7 @@ type requestTrace struct {
 // pins, which may be literals.
 func (r *request) explain(result *client.Result) {
 	c := r.client
-	result.Statement, result.Batches, result.Error = r.trace.statement, strings.Join(r.trace.batches, ", "), r.response.found.Number()
+	result.Statement, result.Batches, result.Error = r.trace.statement, strings.Join(r.trace.batches, ", "), r.response.summary.Number()
 	if e, ok := errors.AsType[*refusal.Error](r.err); ok && e != nil {
 		result.Error = int32(e.Cause)
 	}
@@ -38,7 +38,7 @@ func (r *request) explain(result *client.Result) {
 	default:
 		result.Reason = "no connection was used"
 	}
-	if r.response.found.Cancelled {
+	if r.response.summary.Cancelled {
 		result.Reason = "cancelled; " + result.Reason
 	}
 	var pins []string

@@ -22,8 +22,8 @@ const (
 	lostLoginDatabase lastvalues.Lost = "ORIGINAL_DB_NAME()"
 )
 
-// reads describes a request with verdict v for package lastvalues.
-func (r *request) reads(v *statement.Verdict) lastvalues.Request {
+// valuesRequest describes a request with verdict v for package lastvalues.
+func (r *request) valuesRequest(v *statement.Verdict) lastvalues.Request {
 	c := r.client
 	silenced := c.settings.Silenced.Has(statement.UnseenCode)
 	return lastvalues.Request{
@@ -35,28 +35,28 @@ func (r *request) reads(v *statement.Verdict) lastvalues.Request {
 	}
 }
 
-// left describes the finished request for package lastvalues.
-func (r *request) left() lastvalues.Outcome {
+// valuesOutcome describes the finished request for package lastvalues.
+func (r *request) valuesOutcome() lastvalues.Outcome {
 	return lastvalues.Outcome{
-		Response: &r.response.found, Effects: r.effects(), Type: r.msg.typ,
-		Analyzed: r.analysis.known, Ignored: r.msg.ignored, Unparsed: r.response.lost, OneCall: r.rpc.Len() == 1,
+		Response: &r.response.summary, Effects: r.effects(), Type: r.msg.typ,
+		Analyzed: r.analysis.known, Ignored: r.msg.ignored, Unparsed: r.response.unparsable, OneCall: r.rpc.Len() == 1,
 		NoCount: r.analysis.want.MayBe(statement.NoCount, false) || r.analysis.verdict.Changes().Has(statement.NoCount),
 	}
 }
 
 // queryWouldInterfere reports whether a query of the node would destroy a value that the request reads.
 func (w preparation) queryWouldInterfere(v *statement.Verdict) bool {
-	reads := w.r.reads(v)
+	reads := w.r.valuesRequest(v)
 	return w.c.state.Values().QueryWouldInterfere(&w.s.Values, &reads)
 }
 
 func (w preparation) restoreIdentity() error {
-	reads := w.r.reads(w.r.known())
+	reads := w.r.valuesRequest(w.r.verdictSoFar())
 	return w.c.state.Values().RestoreIdentity(&w.s.Values, &reads, w.r.prober())
 }
 
 func (w preparation) restoreRowCount() (err error) {
-	reads := w.r.reads(w.r.known())
+	reads := w.r.valuesRequest(w.r.verdictSoFar())
 	w.r.run.hasRowCount, err = w.c.state.Values().RestoreRowCount(&w.s.Values, &reads, w.r.prober())
 	return err
 }
@@ -79,12 +79,12 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	switch {
 	case !r.analysis.want.Executes():
 		return ""
-	case c.state.Lacks(v.LoginValues()|r.run.doubt.Used) != 0:
+	case c.state.Lacks(v.LoginValues()|r.run.analysisGaps.Used) != 0:
 		return lostHostName
 	case s.Neutral() && v.UsesLoginDatabase():
 		return lostLoginDatabase
 	}
-	reads := r.reads(v)
+	reads := r.valuesRequest(v)
 	return c.state.Values().Missing(&s.Values, &reads, r.run.hasRowCount)
 }
 
@@ -96,7 +96,7 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 	var why *refusal.Error
 	switch v {
 	case lostHostName:
-		c.state.UsedLoginValues(verdict.LoginValues() | r.run.doubt.Used)
+		c.state.UsedLoginValues(verdict.LoginValues() | r.run.analysisGaps.Used)
 		why = c.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
 	case lostLoginDatabase:
 		c.sharesFrom = never
@@ -116,7 +116,7 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 		return why
 	}
 	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the @@ERROR check may be in the unread part of the request
-		r.msg.owesAck, r.msg.complete = r.client.conn.Wire.ScanMessage(r.scan.Add), true
+		r.msg.ackPending, r.msg.complete = r.client.conn.Wire.ScanMessage(r.scan.Add), true
 		r.analysis.verdict, r.analysis.scans = r.scan.End(), false
 		e |= r.analysis.verdict.Effects
 	}
@@ -137,7 +137,7 @@ func (w preparation) refuse(why *refusal.Error) txstate.Decision {
 		tokens, _ := c.conn.Wire.ReportError(why)
 		return w.answerEarly(client.FailedDone(r.msg.typ).Append(tokens, c.conn.Version()), false)
 	}
-	c.answerError(r, why)
+	c.respondWithError(r, why)
 	c.conn.Close(bucket.Broken, why)
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }

@@ -110,7 +110,7 @@ func (w *waitTimer) checkDue(now time.Time) (all []demand) {
 			if r.due.After(now) {
 				break
 			}
-			if now.Sub(r.since) >= watchWaiting && !r.a.long.Swap(true) {
+			if now.Sub(r.since) >= watchWaiting && !r.a.needsWatch.Swap(true) {
 				r.a.notify()
 			}
 			// A request that waits for a new connection's login needs no reclaimed backend.

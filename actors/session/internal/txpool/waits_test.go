@@ -11,31 +11,31 @@ import (
 	"sluice.internal/sluice.git/actors/session/reclaim"
 )
 
-// wanted records when connections were reclaimed from idle clients, relative to begin.
-type wanted struct {
+// reclaimLog records when connections were reclaimed from idle clients, relative to begin.
+type reclaimLog struct {
 	mu    sync.Mutex
 	begin time.Time
 	after []time.Duration
 }
 
-// givesWay is an idle client that records when its connection is reclaimed.
-type givesWay struct{ to *wanted }
+// reclaimableClient is an idle client that records when its connection is reclaimed.
+type reclaimableClient struct{ to *reclaimLog }
 
-func (g *givesWay) GiveWay(time.Time) {
+func (g *reclaimableClient) GiveWay(time.Time) {
 	g.to.mu.Lock()
 	defer g.to.mu.Unlock()
 	g.to.after = append(g.to.after, time.Since(g.to.begin))
 }
 
 // clients returns n idle clients that report to w when their connections are reclaimed.
-func (w *wanted) clients(n int) *reclaim.Clients {
+func (w *reclaimLog) clients(n int) *reclaim.Clients {
 	idle := new(reclaim.Clients)
 	habit := idle.HabitOf(reclaim.Application{Name: "resets"})
 	for range reclaim.EnoughResets {
 		habit.Note(time.Millisecond, true)
 	}
 	for range n {
-		idle.Add(&givesWay{w}, habit, time.Now().Add(-time.Hour))
+		idle.Add(&reclaimableClient{w}, habit, time.Now().Add(-time.Hour))
 	}
 	return idle
 }
@@ -45,7 +45,7 @@ func (w *wanted) clients(n int) *reclaim.Clients {
 func TestPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTimer
-		var got wanted
+		var got reclaimLog
 		idle := got.clients(20)
 		waiting := func() *acquisition {
 			a := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}
@@ -57,7 +57,7 @@ func TestPatience(t *testing.T) {
 		served.waits.Add(1)
 		<-time.After(time.Second) // let the remaining timer checks run
 		got.mu.Lock()
-		if len(got.after) > 0 || served.long.Load() {
+		if len(got.after) > 0 || served.needsWatch.Load() {
 			t.Errorf("%d connections were reclaimed for requests that were served", len(got.after))
 		}
 		got.begin = time.Now()
@@ -81,7 +81,7 @@ func TestPatience(t *testing.T) {
 		if !slices.Equal(got.after, want) {
 			t.Errorf("reclaimed after %v, want %v", got.after, want)
 		}
-		if !a.long.Load() || len(a.signal) != 1 {
+		if !a.needsWatch.Load() || len(a.signal) != 1 {
 			t.Error("the client is not watched")
 		}
 	})
@@ -91,7 +91,7 @@ func TestPatience(t *testing.T) {
 func TestPatienceOfMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTimer
-		got := wanted{begin: time.Now()}
+		got := reclaimLog{begin: time.Now()}
 		idle := got.clients(20)
 		var all []*acquisition
 		for range 10 {
@@ -113,7 +113,7 @@ func TestPatienceOfMany(t *testing.T) {
 }
 
 func TestFirstCheckIsEarlyOnlyWithIdleClients(t *testing.T) {
-	listed := new(wanted).clients(1)
+	listed := new(reclaimLog).clients(1)
 	for _, c := range []struct {
 		idle  *reclaim.Clients
 		early bool
@@ -129,8 +129,8 @@ func TestFirstCheckIsEarlyOnlyWithIdleClients(t *testing.T) {
 				t.Errorf("first check after %v, want early: %v", first, c.early)
 			}
 			<-a.signal
-			if after := time.Since(start); !a.long.Load() || after < watchWaiting || after > 2*watchWaiting {
-				t.Errorf("watched after %v: %v", after, a.long.Load())
+			if after := time.Since(start); !a.needsWatch.Load() || after < watchWaiting || after > 2*watchWaiting {
+				t.Errorf("watched after %v: %v", after, a.needsWatch.Load())
 			}
 			a.waits.Add(1)
 		})

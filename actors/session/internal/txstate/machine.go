@@ -7,20 +7,20 @@ import "sluice.internal/sluice.git/actors/bucket"
 
 // Machine is the state of one client. The zero value is an idle client without a backend.
 type Machine struct {
-	tran        uint64 // descriptor of the open transaction, 0 if there is none
-	stage       Stage
-	held        bool  // the session has a backend
-	kept        bool  // the session had the backend before the current request
-	unannounced bool  // a transaction is open that the server does not announce
-	deferred    bool  // the client has a transaction that no server has begun
-	begun       bool  // the deferred transaction was begun for the current request
-	pinned      bool  // the backend holds state of the client
-	awaitsNext  bool  // identity hold: the next request may read a value such as @@IDENTITY
-	suspect     bool  // the last response requires cleaning the backend before another client gets it
-	failing     bool  // the last response requires closing the backend
-	cancel      bool  // an attention waits for its acknowledgement
-	left        bool  // the client is gone
-	failed      uint8 // number of backends that could not be prepared for the current request
+	tran           uint64 // descriptor of the open transaction, 0 if there is none
+	stage          Stage
+	held           bool  // the session has a backend
+	kept           bool  // the session had the backend before the current request
+	unannounced    bool  // a transaction is open that the server does not announce
+	deferred       bool  // the client has a transaction that no server has begun
+	begun          bool  // the deferred transaction was begun for the current request
+	pinned         bool  // the backend holds state of the client
+	awaitsNext     bool  // identity hold: the next request may read a value such as @@IDENTITY
+	suspect        bool  // the last response requires cleaning the backend before another client gets it
+	failing        bool  // the last response requires closing the backend
+	cancel         bool  // an attention waits for its acknowledgement
+	left           bool  // the client is gone
+	failedBackends uint8 // number of backends that could not be prepared for the current request
 }
 
 // Stage returns the stage of the current request.

@@ -6,19 +6,19 @@ import "sluice.internal/sluice.git/actors/bucket"
 func (m *Machine) Step(e Event) Decision {
 	switch e.Kind {
 	case EvRequest:
-		return m.request(e)
+		return m.onRequest(e)
 	case EvGranted:
-		return m.granted()
+		return m.onGranted()
 	case EvRefused:
-		return m.refused()
+		return m.onRefused()
 	case EvReady:
-		return m.ready(e)
+		return m.onReady(e)
 	case EvUnready:
-		return m.unready(e)
+		return m.onUnready(e)
 	case EvNotRun:
-		return m.notRun(e)
+		return m.onNotRun(e)
 	case EvAnswered, EvDone:
-		return m.done(e)
+		return m.onDone(e)
 	case EvResponseRead:
 		if m.stage == Running {
 			m.stage = Concluding
@@ -33,21 +33,21 @@ func (m *Machine) Step(e Event) Decision {
 	case EvDeferred:
 		m.deferred = true
 	case EvReset:
-		return m.reset()
+		return m.onReset()
 	case EvWritten:
-		return m.written()
+		return m.onWritten()
 	case EvAttention:
-		return m.attention()
+		return m.onAttention()
 	case EvLeft:
-		return m.gone()
+		return m.onLeft()
 	case EvDied:
-		return m.died()
+		return m.onDied()
 	case EvClosed:
 		m.stage, m.left = Over, true
 	case EvPostponed:
-		return m.postponed()
+		return m.onPostponed()
 	case EvHoldOver, EvUnpinned:
-		return m.whileIdle(e.Kind)
+		return m.releaseIfUnneeded(e.Kind)
 	}
 	return Decision{}
 }
@@ -75,7 +75,7 @@ func (m *Machine) end(how bucket.GiveBack, then Action) Decision {
 	return m.release(how, then)
 }
 
-func (m *Machine) request(e Event) Decision {
+func (m *Machine) onRequest(e Event) Decision {
 	switch {
 	case m.stage != Idle:
 		return Decision{}
@@ -86,7 +86,7 @@ func (m *Machine) request(e Event) Decision {
 	case e.Bulk && !m.held:
 		return m.end(bucket.Used, ActProtocol)
 	}
-	m.failed, m.cancel, m.kept = 0, false, m.held
+	m.failedBackends, m.cancel, m.kept = 0, false, m.held
 	if m.held {
 		m.stage = Preparing
 		return Decision{Act: ActPrepare}
@@ -95,7 +95,7 @@ func (m *Machine) request(e Event) Decision {
 	return Decision{Act: ActAcquire}
 }
 
-func (m *Machine) granted() Decision {
+func (m *Machine) onGranted() Decision {
 	if m.stage != Waiting {
 		return Decision{Release: true, How: bucket.Unused}
 	}
@@ -110,7 +110,7 @@ func (m *Machine) granted() Decision {
 	return Decision{Act: ActPrepare}
 }
 
-func (m *Machine) refused() Decision {
+func (m *Machine) onRefused() Decision {
 	switch {
 	case m.stage != Waiting:
 		return Decision{}
@@ -133,7 +133,7 @@ func (m *Machine) drop(how bucket.GiveBack) Decision {
 	return m.release(how, ActDropped)
 }
 
-func (m *Machine) ready(e Event) Decision {
+func (m *Machine) onReady(e Event) Decision {
 	how := bucket.Known
 	if e.Interrupted || m.left && m.kept {
 		how = bucket.Used
@@ -153,7 +153,7 @@ func (m *Machine) ready(e Event) Decision {
 // maxFailed limits the backends whose preparation may fail for one request.
 const maxFailed = 2
 
-func (m *Machine) unready(e Event) Decision {
+func (m *Machine) onUnready(e Event) Decision {
 	switch {
 	case m.stage != Preparing:
 		return Decision{}
@@ -167,9 +167,9 @@ func (m *Machine) unready(e Event) Decision {
 	}
 	m.kept = false
 	if !e.Stale { // stale connections are few, so retrying them is bounded
-		m.failed++
+		m.failedBackends++
 	}
-	if m.failed < maxFailed {
+	if m.failedBackends < maxFailed {
 		m.stage = Waiting
 		return m.release(bucket.Broken, ActAcquire)
 	}
@@ -177,8 +177,8 @@ func (m *Machine) unready(e Event) Decision {
 	return m.release(bucket.Broken, ActRefuse)
 }
 
-// notRun retries a request on another backend, unless the failed one held the client's state.
-func (m *Machine) notRun(e Event) Decision {
+// onNotRun retries a request on another backend, unless the failed one held the client's state.
+func (m *Machine) onNotRun(e Event) Decision {
 	if m.stage != Running {
 		return Decision{}
 	}
@@ -186,11 +186,11 @@ func (m *Machine) notRun(e Event) Decision {
 	if m.kept && !m.left {
 		return m.end(bucket.Broken, ActCut)
 	}
-	return m.unready(e)
+	return m.onUnready(e)
 }
 
-// done applies the backend's Fate after a response.
-func (m *Machine) done(e Event) Decision {
+// onDone applies the backend's Fate after a response.
+func (m *Machine) onDone(e Event) Decision {
 	if e.Kind == EvDone && m.stage != Running && m.stage != Concluding || e.Kind == EvAnswered && m.stage != Preparing {
 		return Decision{}
 	}
@@ -208,8 +208,8 @@ func (m *Machine) done(e Event) Decision {
 	return m.release(fate.how, ActNone)
 }
 
-// written ends the request after its response has been sent, unless an attention is unacknowledged.
-func (m *Machine) written() Decision {
+// onWritten ends the request after its response has been sent, unless an attention is unacknowledged.
+func (m *Machine) onWritten() Decision {
 	switch {
 	case m.stage != Replying:
 		return Decision{}
@@ -223,7 +223,7 @@ func (m *Machine) written() Decision {
 	return Decision{}
 }
 
-func (m *Machine) attention() Decision {
+func (m *Machine) onAttention() Decision {
 	switch m.stage {
 	case Idle:
 		return Decision{Act: ActAck}
@@ -243,7 +243,7 @@ func (m *Machine) attention() Decision {
 	return Decision{}
 }
 
-func (m *Machine) gone() Decision {
+func (m *Machine) onLeft() Decision {
 	if m.left || m.stage == Over {
 		return Decision{}
 	}
@@ -263,8 +263,8 @@ func (m *Machine) gone() Decision {
 	return Decision{}
 }
 
-// died handles the loss of an idle client's backend. During a request, the response reader detects it.
-func (m *Machine) died() Decision {
+// onDied handles the loss of an idle client's backend. During a request, the response reader detects it.
+func (m *Machine) onDied() Decision {
 	switch {
 	case m.stage != Idle || !m.held:
 		return Decision{}
@@ -274,9 +274,9 @@ func (m *Machine) died() Decision {
 	return m.end(bucket.Broken, ActCut)
 }
 
-// reset handles a client's reset that reached no server. The backend is released, and with it
+// onReset handles a client's reset that reached no server. The backend is released, and with it
 // the client's transaction and state.
-func (m *Machine) reset() Decision {
+func (m *Machine) onReset() Decision {
 	if m.stage != Idle {
 		return Decision{}
 	}
@@ -288,18 +288,18 @@ func (m *Machine) reset() Decision {
 	return m.release(bucket.Used, ActNone)
 }
 
-// postponed releases a backend that holds no state of the client, and asks for another.
-func (m *Machine) postponed() Decision {
+// onPostponed releases a backend that holds no state of the client, and asks for another.
+func (m *Machine) onPostponed() Decision {
 	if m.stage != Preparing || m.left || m.cancel {
-		return m.ready(Event{Interrupted: true})
+		return m.onReady(Event{Interrupted: true})
 	}
 	m.stage, m.kept = Waiting, false
 	return m.release(bucket.Used, ActAcquire)
 }
 
-// whileIdle releases the backend of an idle client once neither a pin nor the identity hold keeps
+// releaseIfUnneeded releases the backend of an idle client once neither a pin nor the identity hold keeps
 // it.
-func (m *Machine) whileIdle(ended Kind) Decision {
+func (m *Machine) releaseIfUnneeded(ended Kind) Decision {
 	if m.stage != Idle || !m.held {
 		return Decision{}
 	}

@@ -19,7 +19,7 @@ type backend struct {
 	since  time.Duration // when the client got the backend
 	waited time.Duration
 
-	owed      leaseCost     // cost not yet added to the Account
+	pending   leaseCost     // cost not yet added to the Account
 	flushedAt time.Duration // when the pending cost was last flushed; 0 means never
 
 	spid     uint16
@@ -67,8 +67,8 @@ func (m *Meter) Detach(at time.Time) {
 	m.mu.Lock()
 	b := &m.backend
 	if b.attached && b.charged {
-		b.owed.waited += b.waited
-		b.owed.held += now - b.since
+		b.pending.waited += b.waited
+		b.pending.held += now - b.since
 		b.leases++
 		if b.leases >= flushCount || b.flushedAt == 0 || b.closed || now-b.flushedAt >= flushAfter {
 			owed, due = b.flush(now)
@@ -88,7 +88,7 @@ func (m *Meter) ChargeLease(l *bucket.Lease) { m.account.AddLeases(l.Waited, tim
 // flush returns and clears the cost that has not been added to the Account; ok is false if there is
 // none.
 func (b *backend) flush(now time.Duration) (owed leaseCost, ok bool) {
-	owed, ok = b.owed, b.leases > 0
-	b.owed, b.leases, b.flushedAt = leaseCost{}, 0, now
+	owed, ok = b.pending, b.leases > 0
+	b.pending, b.leases, b.flushedAt = leaseCost{}, 0, now
 	return owed, ok
 }

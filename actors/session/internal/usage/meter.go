@@ -92,7 +92,7 @@ func (m *Meter) Read(now time.Duration) (r Reading) {
 	if r.Waiting, r.Paused = w.since > 0, w.paused; r.Waiting {
 		r.WaitingFor = now - w.since
 	}
-	r.Waited, r.Held = b.owed.waited, b.owed.held
+	r.Waited, r.Held = b.pending.waited, b.pending.held
 	if r.Attached = b.attached; r.Attached {
 		r.Backend = Backend{SPID: b.spid, Warm: b.warm, Waited: b.waited, Held: now - b.since}
 		r.Waited, r.Held = r.Waited+b.waited, r.Held+r.Backend.Held

@@ -124,7 +124,7 @@ func TestHostIDIsTheClients(t *testing.T) {
 	for _, pid := range []uint32{4711, 4712, 4711} {
 		l := login("app1")
 		l.ClientPID = pid
-		if got := number(t, loginTo(t, n, l), "SELECT RTRIM(HOST_ID())"); got != fmt.Sprint(pid) {
+		if got := queryInt(t, loginTo(t, n, l), "SELECT RTRIM(HOST_ID())"); got != fmt.Sprint(pid) {
 			t.Errorf("process %d got %q", pid, got)
 		}
 	}

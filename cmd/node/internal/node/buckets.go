@@ -28,8 +28,8 @@ type runningBucket struct {
 	warmDatabase string
 }
 
-// locate sets the bucket's fields that pauses and moves use, such as its address and wait limits.
-func (rb *runningBucket) locate(b configs.EffectiveBucket) {
+// setPauseFields sets the bucket's fields that pauses and moves use, such as its address and wait limits.
+func (rb *runningBucket) setPauseFields(b configs.EffectiveBucket) {
 	rb.Server, rb.PauseWait, rb.LoginPauseWait = strings.ToLower(b.Addr()), b.QueueTimeout, b.QueueTimeout
 	rb.FormerID = b.SlotsID
 	if rb.warmDatabase = ""; b.MinIdle > 0 && len(b.Databases) > 0 {
@@ -50,14 +50,14 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	m := n.metrics.Bucket(b.ID)
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
-		Target: t, Warm: n.warm(b), Metrics: m.Governor, Log: n.log.Logger,
+		Target: t, Warm: n.minIdleLogin(b), Metrics: m.Governor, Log: n.log.Logger,
 		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, b.ID}) },
 	}
 	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m), Bucket: session.Bucket{
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
 	rb.CodeChanges = &rb.pool.changes
-	rb.locate(b)
+	rb.setPauseFields(b)
 	n.fleet.Govern(&gc, b)
 	rb.Governor = bucket.Spawn(n.sessions.System, gc, &n.workers, n.poller)
 	n.fleet.Attach(b, rb.Governor, func() bool {
@@ -83,9 +83,9 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	changed := *rb
 	changed.target, changed.Username, changed.Password = t, ch.New.Username, ch.New.Password.Reveal()
 	changed.Holder = n.keytabs.Bucket(ch.New)
-	changed.locate(ch.New)
+	changed.setPauseFields(ch.New)
 	n.buckets[ch.New.ID] = &changed
-	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.warm(ch.New), Recycle: ch.Reconnect()})
+	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.minIdleLogin(ch.New), Recycle: ch.Reconnect()})
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)
 	}
@@ -103,11 +103,11 @@ func (n *Node) removeBucket(id string) {
 	n.metrics.Forget(id)
 }
 
-// warm returns the login for a bucket's min_idle connections, or nil if the bucket has no
+// minIdleLogin returns the login for a bucket's min_idle connections, or nil if the bucket has no
 // credentials of its own.
-func (n *Node) warm(b configs.EffectiveBucket) *bucket.Warm {
+func (n *Node) minIdleLogin(b configs.EffectiveBucket) *bucket.Warm {
 	keytab := n.keytabs.Bucket(b)
-	l := warmLogin(b, keytab)
+	l := minIdleLogin(b, keytab)
 	if l == nil {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (n *Node) bucketList() []*runningBucket {
 	return slices.SortedFunc(maps.Values(n.buckets), func(a, b *runningBucket) int { return strings.Compare(a.ID, b.ID) })
 }
 
-func (n *Node) shownBuckets() []status.Bucket {
+func (n *Node) statusBuckets() []status.Bucket {
 	all := n.bucketList()
 	shown := make([]status.Bucket, len(all))
 	for i, b := range all {

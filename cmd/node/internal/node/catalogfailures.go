@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// sameRejection is how long further login rejections count as repeats of the logged one. The
+	// rejectionLogInterval is how long further login rejections count as repeats of the logged one. The
 	// delay before the login is retried is longer than this.
-	sameRejection = time.Minute
+	rejectionLogInterval = time.Minute
 	// maxUnreadable limits how many unreadable databases get a one-time warning. Others share the
 	// usual rate limit.
 	maxUnreadable = 10_000
@@ -52,7 +52,7 @@ func (c *catalogFailures) warn(p storedcode.Problem) bool {
 	defer c.mu.Unlock()
 	switch {
 	case errors.Is(p.Err, storedcode.ErrCredentials):
-		if c.rejectedAt.IsZero() || p.At.Sub(c.rejectedAt) > sameRejection {
+		if c.rejectedAt.IsZero() || p.At.Sub(c.rejectedAt) > rejectionLogInterval {
 			c.rejectedAt = p.At
 			c.log.Warn("the bucket's login was rejected; clients without VIEW DEFINITION stay pinned after procedure calls",
 				"user", p.User, "err", p.Err, "remedy", "correct the bucket's username and password, then reload")

@@ -159,14 +159,14 @@ func TestProceduresThatDoNotExist(t *testing.T) {
 	for _, name := range []string{"no_such", "never_asked_for"} {
 		c := n.Conn(t, "app1")
 		executeAll(t, c, "BEGIN TRAN", "CREATE PROCEDURE "+name+" AS EXEC sp_set_session_context N'tenant', 7", "EXEC "+name, "DROP PROCEDURE "+name, "COMMIT")
-		if got := tenantAfterATurn(t, n, c); got != 7 {
+		if got := tenantAfterOtherClient(t, n, c); got != 7 {
 			t.Errorf("%s: the client is tenant %d", name, got)
 		}
 	}
 }
 
-// tenantAfterATurn returns the tenant in a client's session context after another client has run a request.
-func tenantAfterATurn(t *testing.T, n *nodetest.Node, c *sql.Conn) int {
+// tenantAfterOtherClient returns the tenant in a client's session context after another client has run a request.
+func tenantAfterOtherClient(t *testing.T, n *nodetest.Node, c *sql.Conn) int {
 	t.Helper()
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	return nodetest.One[int](t, c, "SELECT ISNULL(CAST(SESSION_CONTEXT(N'tenant') AS int), 0)")
@@ -190,7 +190,7 @@ func TestHoldThatNoLookupCanEnd(t *testing.T) {
 	})
 	n.ReloadWith(t, readerConfig(s, 2, nodetest.Password))
 	nodetest.Eventually(t, "the hold has ended", func() bool { return pinsOf(t, n) == "" })
-	if got := tenantAfterATurn(t, n, c); got != 7 {
+	if got := tenantAfterOtherClient(t, n, c); got != 7 {
 		t.Errorf("the client is tenant %d", got)
 	}
 }
@@ -207,7 +207,7 @@ func TestPinEndsWhenItsCodeBecomesReadable(t *testing.T) {
 	}
 	n.ReloadWith(t, readerConfig(s, 3, nodetest.Password))
 	nodetest.Eventually(t, "only the open key pins", func() bool { return pinsOf(t, n) == "open_key" })
-	if got := tenantAfterATurn(t, n, tenant); got != 7 {
+	if got := tenantAfterOtherClient(t, n, tenant); got != 7 {
 		t.Errorf("the client is tenant %d", got)
 	}
 }
@@ -224,7 +224,7 @@ func TestLongTransactionsFillAColdPool(t *testing.T) {
 	}
 	nodetest.Eventually(t, "no client is pinned", func() bool { return pinsOf(t, n) == "" })
 	for _, c := range clients {
-		if got := tenantAfterATurn(t, n, c); got != 7 {
+		if got := tenantAfterOtherClient(t, n, c); got != 7 {
 			t.Errorf("the client is tenant %d", got)
 		}
 	}

@@ -92,7 +92,7 @@ func (s *clientTLS) reload(old, c *configs.Config, install func(*tls.Config)) (u
 	if c.TLS.CertFile != "" || old.TLS.CertFile != "" {
 		cert, err = loadCertificate(c)
 	} else {
-		err = suits(cert, c)
+		err = checkCipherSuites(cert, c)
 	}
 	if err != nil {
 		return nil, err
@@ -116,11 +116,11 @@ func loadCertificate(c *configs.Config) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS certificate: %w", err)
 	}
-	return &cert, suits(&cert, c)
+	return &cert, checkCipherSuites(&cert, c)
 }
 
-// suits fails if no allowed cipher suite is compatible with the certificate.
-func suits(cert *tls.Certificate, c *configs.Config) error {
+// checkCipherSuites fails if no allowed cipher suite is compatible with the certificate.
+func checkCipherSuites(cert *tls.Certificate, c *configs.Config) error {
 	ids := c.TLS.CipherSuites()
 	kind := "ECDSA"
 	if cert.Leaf.PublicKeyAlgorithm == x509.RSA {
@@ -176,25 +176,25 @@ func revocationWarning(till, now time.Time) string {
 	case till.IsZero() || till.Sub(now) >= soon:
 		return ""
 	case now.After(till):
-		return "a revocation list in tls.client_crl_file has expired; it was valid until " + day(till) + ": client certificates from its CA are rejected"
+		return "a revocation list in tls.client_crl_file has expired; it was valid until " + formatUTC(till) + ": client certificates from its CA are rejected"
 	}
-	return "a revocation list in tls.client_crl_file expires on " + day(till) + ": client certificates from its CA will then be rejected"
+	return "a revocation list in tls.client_crl_file expires on " + formatUTC(till) + ": client certificates from its CA will then be rejected"
 }
 
-func day(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
+func formatUTC(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
 
-// expiresSoon is how long before a certificate's expiry the warnings begin. The alert uses the same
+// expiryWarningPeriod is how long before a certificate's expiry the warnings begin. The alert uses the same
 // threshold.
-const expiresSoon = 14 * 24 * time.Hour
+const expiryWarningPeriod = 14 * 24 * time.Hour
 
 func certificateWarning(c *x509.Certificate, now time.Time) string {
 	switch {
 	case now.After(c.NotAfter):
-		return "the TLS certificate has expired; it was valid until " + day(c.NotAfter) + ": clients that validate it cannot connect"
+		return "the TLS certificate has expired; it was valid until " + formatUTC(c.NotAfter) + ": clients that validate it cannot connect"
 	case now.Before(c.NotBefore):
-		return "the TLS certificate is not valid before " + day(c.NotBefore) + ": clients that validate it cannot connect"
-	case c.NotAfter.Sub(now) < expiresSoon:
-		return "the TLS certificate expires on " + day(c.NotAfter)
+		return "the TLS certificate is not valid before " + formatUTC(c.NotBefore) + ": clients that validate it cannot connect"
+	case c.NotAfter.Sub(now) < expiryWarningPeriod:
+		return "the TLS certificate expires on " + formatUTC(c.NotAfter)
 	}
 	return ""
 }

@@ -16,7 +16,7 @@ func describeChanges(old, now *configs.Config, d configs.Diff) (lines []string) 
 	if len(d.Live) > 0 {
 		before, after := valuesByKey(old), valuesByKey(now)
 		for _, key := range d.Live {
-			lines = append(lines, transition(key, before[key], after[key]))
+			lines = append(lines, describeValueChange(key, before[key], after[key]))
 		}
 	}
 	var order []string
@@ -52,9 +52,9 @@ func valuesByKey(c *configs.Config) map[string]string {
 	return values
 }
 
-// transition describes a changed value. It omits the values if they are long or print identically,
+// describeValueChange describes a changed value. It omits the values if they are long or print identically,
 // as masked secrets and lists of entries do.
-func transition(key string, before, after any) string {
+func describeValueChange(key string, before, after any) string {
 	from, to := fmt.Sprint(before), fmt.Sprint(after)
 	if from == to || len(from)+len(to) > 120 {
 		return key + " changed"
@@ -86,7 +86,7 @@ func bucketChanges(ch configs.BucketChange) (changes []string) {
 		{"databases", o.Databases, n.Databases},
 	} {
 		if fmt.Sprint(v.before) != fmt.Sprint(v.after) {
-			changes = append(changes, transition(v.key, v.before, v.after))
+			changes = append(changes, describeValueChange(v.key, v.before, v.after))
 		}
 	}
 	for key, changed := range map[string]bool{

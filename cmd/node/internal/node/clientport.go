@@ -17,36 +17,36 @@ import (
 // a load balancer that uses TCP checks or least connections would send the node more and more
 // clients.
 type clientPort struct {
-	node   *Node
-	config net.ListenConfig
-	room   room
-	grace  time.Duration
-	keep   bool // proxy.keep_port_open: clients get an error instead
+	node      *Node
+	config    net.ListenConfig
+	admission clientAdmission
+	grace     time.Duration
+	keepOpen  bool // proxy.keep_port_open: clients get an error instead
 
-	mu        sync.Mutex
-	address   string
-	listener  net.Listener // nil while closed
-	accepting bool         // the accept loop has been started for listener
-	refusing  bool         // logins are refused: keep is set and the node cannot serve
-	stopped   bool
-	stop      chan struct{}
-	accepts   sync.WaitGroup
-	newest    atomic.Int64 // arrival of the last client, in Unix nanoseconds
+	mu          sync.Mutex
+	address     string
+	listener    net.Listener // nil while closed
+	accepting   bool         // the accept loop has been started for listener
+	refusing    bool         // logins are refused: keep is set and the node cannot serve
+	stopped     bool
+	stop        chan struct{}
+	accepts     sync.WaitGroup
+	lastArrival atomic.Int64 // arrival of the last client, in Unix nanoseconds
 }
 
 const (
 	// portGrace is the minimum time that a node keeps its port open while it cannot serve, so that a
 	// brief outage does not reject clients that could wait.
 	portGrace = 5 * time.Second
-	// portCheck is how often the node checks whether it can serve.
-	portCheck = 100 * time.Millisecond
+	// portCheckInterval is how often the node checks whether it can serve.
+	portCheckInterval = 100 * time.Millisecond
 	// acceptRetry is the pause after a failed accept.
 	acceptRetry = 50 * time.Millisecond
 )
 
-// graceOf extends portGrace to the time needed to join a fleet, in which all other nodes must
+// portGracePeriod extends portGrace to the time needed to join a fleet, in which all other nodes must
 // acknowledge this one in their heartbeats. It stays below the 15 s that drivers wait.
-func graceOf(cfg *configs.Config) time.Duration {
+func portGracePeriod(cfg *configs.Config) time.Duration {
 	if !cfg.Fleet() {
 		return portGrace
 	}
@@ -57,7 +57,7 @@ func graceOf(cfg *configs.Config) time.Duration {
 // serve them.
 func openClientPort(n *Node, cfg *configs.Config) (*clientPort, error) {
 	p := &clientPort{
-		node: n, room: room{clients: cfg.Proxy.MaxClientConnections, files: fileLimit()}, grace: graceOf(cfg), keep: cfg.Proxy.KeepPortOpen, stop: make(chan struct{}),
+		node: n, admission: clientAdmission{maxClients: cfg.Proxy.MaxClientConnections, maxFiles: fileLimit()}, grace: portGracePeriod(cfg), keepOpen: cfg.Proxy.KeepPortOpen, stop: make(chan struct{}),
 		address: net.JoinHostPort(cfg.Proxy.ListenAddr, strconv.Itoa(cfg.Proxy.ListenPort)),
 		config: net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{
 			Enable: cfg.Proxy.ClientKeepAlive > 0, Idle: cfg.Proxy.ClientKeepAlive, Interval: time.Second, Count: 10,
@@ -97,8 +97,8 @@ func (p *clientPort) close() {
 	p.accepts.Wait()
 }
 
-// leave adds the listening socket to those that the next version inherits.
-func (p *clientPort) leave(s *sockets.Sockets) error {
+// passOnSocket adds the listening socket to those that the next version inherits.
+func (p *clientPort) passOnSocket(s *sockets.Sockets) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.listener == nil {
@@ -110,16 +110,16 @@ func (p *clientPort) leave(s *sockets.Sockets) error {
 // watch closes the port when the node has been unable to serve for a while, and
 // opens it as soon as it can.
 func (p *clientPort) watch() {
-	tick := time.NewTicker(portCheck)
+	tick := time.NewTicker(portCheckInterval)
 	defer tick.Stop()
 	able := time.Now()
 	for now := able; ; {
-		why := p.node.unable()
+		why := p.node.cannotServeReason()
 		if why == "" {
 			able = now
 		}
 		if why == "" || now.Sub(able) >= p.grace {
-			p.set(why)
+			p.setAvailability(why)
 		}
 		select {
 		case <-p.stop:
@@ -129,12 +129,12 @@ func (p *clientPort) watch() {
 	}
 }
 
-// set opens the port if why, the reason that the node cannot serve, is "". Otherwise it closes the
+// setAvailability opens the port if why, the reason that the node cannot serve, is "". Otherwise it closes the
 // port, or refuses logins if proxy.keep_port_open is set.
-func (p *clientPort) set(why string) {
+func (p *clientPort) setAvailability(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.keep {
+	if p.keepOpen {
 		p.refuseClients(why)
 		why = ""
 	}
@@ -175,8 +175,8 @@ func (p *clientPort) refuseClients(why string) {
 	p.refusing = why != ""
 }
 
-// dropped has the metric labels for clients that are rejected at a limit.
-var dropped = map[refusal.Cause]string{refusal.TooManyClients: "max_client_connections", refusal.OutOfFiles: "out_of_files"}
+// rejectionLabels has the metric labels for clients that are rejected at a limit.
+var rejectionLabels = map[refusal.Cause]string{refusal.TooManyClients: "max_client_connections", refusal.OutOfFiles: "out_of_files"}
 
 func (p *clientPort) accept(l net.Listener) {
 	n := p.node
@@ -187,14 +187,14 @@ func (p *clientPort) accept(l net.Listener) {
 				return
 			}
 			// Usually the node is out of file descriptors, until some clients disconnect.
-			if log, more := p.room.failed(time.Now()); log {
+			if log, more := p.admission.recordAcceptError(time.Now()); log {
 				n.log.Error("accept failed", "err", err, "others_before", more)
 			}
 			time.Sleep(acceptRetry)
 			continue
 		}
-		if why, tell := p.room.refuses(n.sessions.Connections(), n.backends()); why != nil {
-			n.metrics.Sessions.Dropped(dropped[why.Cause]).Inc()
+		if why, tell := p.admission.checkCapacity(n.sessions.Connections(), n.backends()); why != nil {
+			n.metrics.Sessions.Dropped(rejectionLabels[why.Cause]).Inc()
 			if tell {
 				n.sessions.TurnAway(c, why)
 			} else {
@@ -203,7 +203,7 @@ func (p *clientPort) accept(l net.Listener) {
 			continue
 		}
 		n.metrics.Accepted.Inc()
-		p.newest.Store(time.Now().UnixNano())
+		p.lastArrival.Store(time.Now().UnixNano())
 		n.sessions.Accept(c)
 	}
 }

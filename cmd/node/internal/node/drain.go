@@ -7,11 +7,11 @@ import (
 const (
 	// drainPoll is how often a draining node checks for remaining clients.
 	drainPoll = 50 * time.Millisecond
-	// newcomers is the grace period for clients that have just connected, and are about to log in or
+	// newClientGrace is the grace period for clients that have just connected, and are about to log in or
 	// send their first request.
-	newcomers = time.Second
-	// drainingNow is the reason that a draining node gives for not being ready.
-	drainingNow = "draining"
+	newClientGrace = time.Second
+	// reasonDraining is the reason that a draining node gives for not being ready.
+	reasonDraining = "draining"
 )
 
 // Stop signals Stopping, which asks the node's owner to drain it.
@@ -32,7 +32,7 @@ func (n *Node) Stopping() <-chan struct{} { return n.stop }
 func (n *Node) Drain() (interrupted int) {
 	n.leaving.Store(true) // the health check fails from now on
 	if old := n.upgrade.predecessor; old != nil {
-		_ = step(old, stepStopping, nil) // the old process has usually exited long ago
+		_ = requestStep(old, stepStopping, nil) // the old process has usually exited long ago
 	}
 	if delay := n.config().ShutdownDelay; delay > 0 {
 		n.log.Info("readiness check now fails; client port closes after shutdown_delay", "in", delay)
@@ -51,7 +51,7 @@ func (n *Node) drain(busy, abort func() bool) (interrupted int) {
 	n.port.close()
 	deadline := time.Now().Add(timeout)
 	n.sessions.DrainBy(deadline)
-	for n.sessions.Connections() > 0 && time.Since(time.Unix(0, n.port.newest.Load())) < newcomers && !abort() {
+	for n.sessions.Connections() > 0 && time.Since(time.Unix(0, n.port.lastArrival.Load())) < newClientGrace && !abort() {
 		time.Sleep(drainPoll)
 	}
 	for busy() && time.Now().Before(deadline) && !abort() {

@@ -30,17 +30,17 @@ const (
 	bob   = "bob@sluice.test"
 )
 
-// entraWorld is a test node that pools the token logins of an Entra ID tenant.
-type entraWorld struct {
+// entraFixture is a test node that pools the token logins of an Entra ID tenant.
+type entraFixture struct {
 	*nodetest.Node
 	nodetest.Tenant
 	t      *testing.T
 	server *sandbox.Server
 }
 
-func startEntra(t *testing.T, mode configs.PoolingMode, changes ...func(*entraWorld, *configs.Config)) *entraWorld {
+func startEntra(t *testing.T, mode configs.PoolingMode, changes ...func(*entraFixture, *configs.Config)) *entraFixture {
 	t.Helper()
-	w := &entraWorld{t: t}
+	w := &entraFixture{t: t}
 	w.server = w.newServer(sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("b", w.server, 4))
 	nodetest.PoolEntraID(t, c, w.server)
@@ -53,7 +53,7 @@ func startEntra(t *testing.T, mode configs.PoolingMode, changes ...func(*entraWo
 	return w
 }
 
-func (w *entraWorld) newServer(o sandbox.Options) *sandbox.Server {
+func (w *entraFixture) newServer(o sandbox.Options) *sandbox.Server {
 	o.Entra, o.Databases = w.Entra(), []string{"app1", "payroll"}
 	o.Logins = map[string]sandbox.Login{alice: {Password: nodetest.Password}}
 	o.SSPI = &sandbox.SSPI{User: bob, Challenge: []byte("challenge")}
@@ -62,7 +62,7 @@ func (w *entraWorld) newServer(o sandbox.Options) *sandbox.Server {
 
 // open returns a go-mssqldb handle. If asked is set, the driver waits for FEDAUTHINFO before it
 // sends its token.
-func (w *entraWorld) open(token string, asked bool, options ...string) *sql.DB {
+func (w *entraFixture) open(token string, asked bool, options ...string) *sql.DB {
 	w.t.Helper()
 	dsn, err := msdsn.Parse(nodetest.DSN(w.TDS(), "app1", append([]string{"encrypt", "true", "TrustServerCertificate", "true"}, options...)...))
 	if err != nil {
@@ -89,7 +89,7 @@ func (w *entraWorld) open(token string, asked bool, options ...string) *sql.DB {
 var anyCertificate = &tls.Config{InsecureSkipVerify: true}
 
 // connect logs a scripted client in.
-func (w *entraWorld) connect(token string, changes ...func(*tdstest.Client, *tds.Login7)) (*tdstest.Client, error) {
+func (w *entraFixture) connect(token string, changes ...func(*tdstest.Client, *tds.Login7)) (*tdstest.Client, error) {
 	c, l := w.Dial(w.t), tds.Login7{Database: "app1", Features: []tds.Feature{nodetest.TokenFeature(token)}}
 	for _, change := range changes {
 		change(c, &l)
@@ -97,7 +97,7 @@ func (w *entraWorld) connect(token string, changes ...func(*tdstest.Client, *tds
 	return c, c.Connect(tdstest.ClientConfig{Encryption: tds.EncryptOn, TLS: anyCertificate, Login: l})
 }
 
-func (w *entraWorld) client(token string, changes ...func(*tdstest.Client, *tds.Login7)) *tdstest.Client {
+func (w *entraFixture) client(token string, changes ...func(*tdstest.Client, *tds.Login7)) *tdstest.Client {
 	w.t.Helper()
 	c, err := w.connect(token, changes...)
 	if err != nil {
@@ -106,7 +106,7 @@ func (w *entraWorld) client(token string, changes ...func(*tdstest.Client, *tds.
 	return c
 }
 
-func (w *entraWorld) wantRefused(token string, number int32, changes ...func(*tdstest.Client, *tds.Login7)) {
+func (w *entraFixture) wantRefused(token string, number int32, changes ...func(*tdstest.Client, *tds.Login7)) {
 	w.t.Helper()
 	c, err := w.connect(token, changes...)
 	if !slices.ContainsFunc(c.Login.Errors(), func(e *tds.ServerError) bool { return e.Number == number }) {
@@ -115,7 +115,7 @@ func (w *entraWorld) wantRefused(token string, number int32, changes ...func(*td
 }
 
 // leave disconnects a client, and waits until no connection is in use or being reset.
-func (w *entraWorld) leave(c interface{ Close() error }) {
+func (w *entraFixture) leave(c interface{ Close() error }) {
 	w.t.Helper()
 	nodetest.Closing(w.t, c)
 	nodetest.Eventually(w.t, "all connections are idle", func() bool {
@@ -125,7 +125,7 @@ func (w *entraWorld) leave(c interface{ Close() error }) {
 
 func wantUser(t *testing.T, c *tdstest.Client, name string) {
 	t.Helper()
-	if got := number(t, c, "SELECT CASE WHEN SUSER_SNAME() = '"+name+"' THEN 1 ELSE 0 END"); got != "1" {
+	if got := queryInt(t, c, "SELECT CASE WHEN SUSER_SNAME() = '"+name+"' THEN 1 ELSE 0 END"); got != "1" {
 		t.Errorf("the server does not see %s", name)
 	}
 }
@@ -241,7 +241,7 @@ func TestTokensNeedEncryptionAndAVerifiedServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := startEntra(t, configs.PoolingTransaction, func(_ *entraWorld, c *configs.Config) { c.BackendTLS.Mode = tt.backend })
+			w := startEntra(t, configs.PoolingTransaction, func(_ *entraFixture, c *configs.Config) { c.BackendTLS.Mode = tt.backend })
 			for _, asked := range []bool{false, true} {
 				db := w.open(w.Issue(nodetest.Grant{User: alice}), asked, "encrypt", tt.client)
 				wantNumbers(t, db.PingContext(t.Context()), int32(refusal.EncryptionRequired))
@@ -255,7 +255,7 @@ func TestTokensNeedEncryptionAndAVerifiedServer(t *testing.T) {
 
 func TestUsersApplyToIdentities(t *testing.T) {
 	t.Parallel()
-	w := startEntra(t, configs.PoolingTransaction, func(_ *entraWorld, c *configs.Config) {
+	w := startEntra(t, configs.PoolingTransaction, func(_ *entraFixture, c *configs.Config) {
 		c.Users = []configs.UserRule{{User: "sql_login", Databases: []string{"other"}}, {User: bob, Databases: []string{"app1"}}}
 	})
 	const forbidden = int32(refusal.BucketForbidden)
@@ -275,7 +275,7 @@ func TestUsersApplyToIdentities(t *testing.T) {
 
 // shortLived logs in with a token that expires within seconds. It tries longer lifetimes if the
 // machine is too slow for that.
-func (w *entraWorld) shortLived(g nodetest.Grant) (*tdstest.Client, string) {
+func (w *entraFixture) shortLived(g nodetest.Grant) (*tdstest.Client, string) {
 	w.t.Helper()
 	for lifetime := 2 * time.Second; ; lifetime *= 2 {
 		g.Expires = time.Now().Add(lifetime)
@@ -374,7 +374,7 @@ func TestRevokedTokenIsReplacedByTheNextLogin(t *testing.T) {
 
 func TestIdentityFollowsAMove(t *testing.T) {
 	t.Parallel()
-	w := startEntra(t, configs.PoolingTransaction, func(w *entraWorld, c *configs.Config) {
+	w := startEntra(t, configs.PoolingTransaction, func(w *entraFixture, c *configs.Config) {
 		to := w.newServer(sandbox.Options{ServerName: "NEW"})
 		c.Buckets, c.DefaultBucket = append(c.Buckets, nodetest.Bucket("new", to, 4)), "b"
 		nodetest.PoolEntraID(t, c, w.server, to)
@@ -384,7 +384,7 @@ func TestIdentityFollowsAMove(t *testing.T) {
 	moved.DefaultBucket = "new"
 	w.ReloadWith(t, &moved)
 	for name, c := range clients {
-		if got := number(t, c, "SELECT CASE WHEN @@SERVERNAME = 'NEW' THEN 1 ELSE 0 END"); got != "1" {
+		if got := queryInt(t, c, "SELECT CASE WHEN @@SERVERNAME = 'NEW' THEN 1 ELSE 0 END"); got != "1" {
 			t.Errorf("%s has not moved", name)
 		}
 		wantUser(t, c, name)
@@ -394,7 +394,7 @@ func TestIdentityFollowsAMove(t *testing.T) {
 func TestIdentityFollowsFailoverAndRedirects(t *testing.T) {
 	t.Parallel()
 	var standby *sandbox.Server
-	w := startEntra(t, configs.PoolingTransaction, func(w *entraWorld, c *configs.Config) {
+	w := startEntra(t, configs.PoolingTransaction, func(w *entraFixture, c *configs.Config) {
 		reader := w.newServer(sandbox.Options{ServerName: "READER"})
 		standby = w.newServer(sandbox.Options{ServerName: "STANDBY", ReadOnlyRouting: reader.Addr().String()})
 		c.Buckets[0].FailoverHosts = []string{standby.Addr().String()}
@@ -415,14 +415,14 @@ func TestIdentityFollowsFailoverAndRedirects(t *testing.T) {
 
 func TestSessionIsRecoveredOnlyByItsIdentity(t *testing.T) {
 	t.Parallel()
-	w := startEntra(t, configs.PoolingTransaction, func(_ *entraWorld, c *configs.Config) { recovering(c) })
+	w := startEntra(t, configs.PoolingTransaction, func(_ *entraFixture, c *configs.Config) { enableRecovery(c) })
 	state := new(tdstest.Recovery)
 	resume := func(c *tdstest.Client, _ *tds.Login7) { c.Recovery = state }
 	c := w.client(w.Issue(nodetest.Grant{User: alice}), resume)
 	run(t, c, "SET DATEFIRST 3")
 	w.wantRefused(w.Issue(nodetest.Grant{User: bob}), int32(refusal.NotRecovered), resume)
 	w.wantRefused(nodetest.Forge(nodetest.Grant{User: alice}), refusal.LoginFailed, resume)
-	if got := number(t, w.client(w.Issue(nodetest.Grant{User: alice}), resume), "SELECT @@DATEFIRST"); got != "3" {
+	if got := queryInt(t, w.client(w.Issue(nodetest.Grant{User: alice}), resume), "SELECT @@DATEFIRST"); got != "3" {
 		t.Errorf("DATEFIRST is %s after a reconnect with a new token", got)
 	}
 }
@@ -430,14 +430,14 @@ func TestSessionIsRecoveredOnlyByItsIdentity(t *testing.T) {
 // In session pooling, a session is recovered on a dedicated connection.
 func TestIdentityOpensADedicatedConnection(t *testing.T) {
 	t.Parallel()
-	w := startEntra(t, configs.PoolingSession, func(_ *entraWorld, c *configs.Config) { recovering(c) })
+	w := startEntra(t, configs.PoolingSession, func(_ *entraFixture, c *configs.Config) { enableRecovery(c) })
 	state := new(tdstest.Recovery)
 	resume := func(c *tdstest.Client, _ *tds.Login7) { c.Recovery = state }
 	run(t, w.client(w.Issue(nodetest.Grant{User: alice}), resume), "SET DATEFIRST 3")
 	w.wantRefused(nodetest.Forge(nodetest.Grant{User: alice}), refusal.LoginFailed, resume)
 	c := w.client(w.Issue(nodetest.Grant{User: alice}), resume)
 	wantUser(t, c, alice)
-	if got := number(t, c, "SELECT @@DATEFIRST"); got != "3" {
+	if got := queryInt(t, c, "SELECT @@DATEFIRST"); got != "3" {
 		t.Errorf("DATEFIRST is %s after a reconnect with a new token", got)
 	}
 }
@@ -459,9 +459,9 @@ func TestMARSBranchHasTheIdentity(t *testing.T) {
 		}
 		return tdstest.NewClient(stream)
 	}
-	first := unread(t, open)
+	first := openLargeResult(t, open)
 	wantUser(t, open(), alice)
-	whole(t, first)
+	wantWholeResult(t, first)
 }
 
 // greetEncrypted asks for MARS and TLS.
@@ -481,7 +481,7 @@ func greetEncrypted(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLog
 
 func TestClientAtASignInPromptHoldsNoConnection(t *testing.T) {
 	t.Parallel()
-	w := startEntra(t, configs.PoolingSession, func(_ *entraWorld, c *configs.Config) { c.Buckets[0].MaxConnections = 1 })
+	w := startEntra(t, configs.PoolingSession, func(_ *entraFixture, c *configs.Config) { c.Buckets[0].MaxConnections = 1 })
 	for range 3 {
 		c, _ := greetEncrypted(t, w.Node)
 		r, err := c.SendLogin(tds.Login7{Version: tds.V74, Database: "app1", Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{0x04, 0x03}}}})

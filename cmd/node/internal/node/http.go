@@ -18,10 +18,10 @@ func (n *Node) openHTTP() error {
 		Reload: n.Reload, Upgrade: n.Upgrade, Users: n.operatorLogins, Report: n.report, AskNodes: n.askNodes,
 		TryReload: func() error { return tryReload(n) },
 		Command: func(who, role, from, text string) session.ConsoleAnswer {
-			return console.Run(n.operators, n, n.status, n.log.Logger, who, role, from, text)
+			return console.Run(n.consoleCtx, n, n.status, n.log.Logger, who, role, from, text)
 		},
 	}
-	n.background.Go(func() { pages.RecordWaits(n.operators) })
+	n.background.Go(func() { pages.RecordWaits(n.consoleCtx) })
 	health, metrics, debug := pages.Handlers()
 	address := func(port int) string { return net.JoinHostPort(n.cfg.Proxy.AdminAddr, strconv.Itoa(port)) }
 	if err := n.listenHTTP("health", "proxy.health_check_port", address(n.cfg.Proxy.HealthCheckPort), health); err != nil {

@@ -16,9 +16,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// shared starts a node in transaction pooling with a connection limit, and with memory MiB for
+// startMARSNode starts a node in transaction pooling with a connection limit, and with memory MiB for
 // buffering unread results.
-func shared(t *testing.T, connections, memory int, changes ...func(*configs.Config)) (*nodetest.Node, *sandbox.Server) {
+func startMARSNode(t *testing.T, connections, memory int, changes ...func(*configs.Config)) (*nodetest.Node, *sandbox.Server) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, connections, "app1"))
@@ -31,16 +31,16 @@ func shared(t *testing.T, connections, memory int, changes ...func(*configs.Conf
 	return nodetest.Start(t, c), s
 }
 
-// unread starts a query with an 8 MB result on a new stream, and leaves the result open.
-func unread(t *testing.T, open func() *tdstest.Client) *tdstest.Client {
+// openLargeResult starts a query with an 8 MB result on a new stream, and leaves the result open.
+func openLargeResult(t *testing.T, open func() *tdstest.Client) *tdstest.Client {
 	t.Helper()
 	c := open()
-	rows(t, c, "big")
+	createLargeTable(t, c, "big")
 	begin(t, c, "SELECT n, s FROM big")
 	return c
 }
 
-func whole(t *testing.T, c *tdstest.Client) {
+func wantWholeResult(t *testing.T, c *tdstest.Client) {
 	t.Helper()
 	if got := finish(t, c); got < 4095*2000 {
 		t.Errorf("%d bytes of a result have come", got)
@@ -49,17 +49,17 @@ func whole(t *testing.T, c *tdstest.Client) {
 
 func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 3, 4)
+	n, s := startMARSNode(t, 3, 4)
 	open := multiplexed(t, n, "app1")
 	run(t, open(), "SET DATEFIRST 3")
-	a, b, c := unread(t, open), open(), open()
+	a, b, c := openLargeResult(t, open), open(), open()
 	for i := range 20 {
-		if got := number(t, b, fmt.Sprintf("SELECT %d * 10 + @@DATEFIRST", i)); got != fmt.Sprint(i*10+3) {
+		if got := queryInt(t, b, fmt.Sprintf("SELECT %d * 10 + @@DATEFIRST", i)); got != fmt.Sprint(i*10+3) {
 			t.Errorf("request %d got %s", i, got)
 		}
 	}
 	begin(t, b, "SELECT n, s FROM big")
-	if got := number(t, c, "SELECT COUNT(*) FROM big"); got != "4096" {
+	if got := queryInt(t, c, "SELECT COUNT(*) FROM big"); got != "4096" {
 		t.Errorf("%s rows", got)
 	}
 	if got := s.Stats().Sessions; got != 3 {
@@ -69,18 +69,18 @@ func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 		all := n.Sessions(t, "")
 		return len(all) == 1 && all[0].Beside == 1 && n.Clients() == 1
 	})
-	whole(t, b)
-	whole(t, a)
-	if got := number(t, a, "SELECT @@ROWCOUNT"); got != "4096" {
+	wantWholeResult(t, b)
+	wantWholeResult(t, a)
+	if got := queryInt(t, a, "SELECT @@ROWCOUNT"); got != "4096" {
 		t.Errorf("the client is told of %s rows of its last request", got)
 	}
 	begin(t, a, "SELECT n, s FROM big")
 	begin(t, b, "SELECT TOP (3000) n, s FROM big")
-	whole(t, a)
+	wantWholeResult(t, a)
 	if got := finish(t, b); got < 2999*2000 {
 		t.Errorf("%d bytes of a result have come", got)
 	}
-	if got := number(t, a, "SELECT @@ROWCOUNT"); got != "3000" {
+	if got := queryInt(t, a, "SELECT @@ROWCOUNT"); got != "3000" {
 		t.Errorf("the client is told of %s rows of the request that was over last", got)
 	}
 	nodetest.Eventually(t, "the client has nothing", func() bool { return n.Gauges().InUse() == 0 })
@@ -92,19 +92,19 @@ func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 // Requests that change or read session state run sequentially.
 func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 5, 256, withoutCatalog)
+	n, s := startMARSNode(t, 5, 256, withoutCatalog)
 	open := multiplexed(t, n, "app1")
-	a, b := unread(t, open), open()
+	a, b := openLargeResult(t, open), open()
 	run(t, b, "SET DATEFIRST 5")
-	if got := number(t, b, "SELECT @@DATEFIRST"); got != "5" {
+	if got := queryInt(t, b, "SELECT @@DATEFIRST"); got != "5" {
 		t.Error(got)
 	}
-	whole(t, a)
+	wantWholeResult(t, a)
 	for _, text := range []string{"CREATE TABLE #mine (n int)", "INSERT #mine VALUES (1)", "BEGIN TRAN", "SELECT n FROM #mine"} {
 		begin(t, a, "SELECT n, s FROM big")
 		run(t, b, text)
 		a.Transaction = b.Transaction
-		whole(t, a)
+		wantWholeResult(t, a)
 	}
 	run(t, b, "ROLLBACK")
 	if got := s.Stats().PeakSessions; got != 1 {
@@ -116,21 +116,21 @@ func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 // If the open result cannot be buffered, the write runs on a branch instead.
 func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 2, 4)
+	n, s := startMARSNode(t, 2, 4)
 	open := multiplexed(t, n, "app1")
 	a, b := open(), open()
-	rows(t, a, "big")
+	createLargeTable(t, a, "big")
 	run(t, b, "CREATE TABLE few (id int IDENTITY, n int) INSERT few (n) VALUES (1)")
 	begin(t, a, "SELECT n, s FROM big")
 	for i := range 5 {
 		run(t, b, fmt.Sprintf("INSERT few (n) VALUES (%d)", i))
 		run(t, b, "UPDATE few SET n = n + 1")
 	}
-	if got := number(t, b, "SELECT COUNT(*) FROM few"); got != "6" || s.Stats().Sessions != 2 {
+	if got := queryInt(t, b, "SELECT COUNT(*) FROM few"); got != "6" || s.Stats().Sessions != 2 {
 		t.Errorf("%s rows, %d sessions at the server", got, s.Stats().Sessions)
 	}
-	whole(t, a)
-	if got := number(t, b, "SELECT @@ROWCOUNT"); got != "4096" {
+	wantWholeResult(t, a)
+	if got := queryInt(t, b, "SELECT @@ROWCOUNT"); got != "4096" {
 		t.Errorf("the client is told of %s rows of its last request", got)
 	}
 	for _, lost := range []string{"SELECT @@IDENTITY", "SELECT SCOPE_IDENTITY()"} {
@@ -146,7 +146,7 @@ func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 		t.Errorf("the next user, who has none: %v, %v", err, r.Err())
 	}
 	run(t, b, "INSERT few (n) VALUES (7)")
-	if got := number(t, b, "SELECT CAST(@@IDENTITY AS int)"); got != "7" {
+	if got := queryInt(t, b, "SELECT CAST(@@IDENTITY AS int)"); got != "7" {
 		t.Errorf("the last identity value is %s", got)
 	}
 }
@@ -154,17 +154,17 @@ func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 // Queries on branches do not change the client's identity values.
 func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 3, 4, withoutCatalog)
+	n, s := startMARSNode(t, 3, 4, withoutCatalog)
 	open := multiplexed(t, n, "app1")
 	a, b := open(), open()
-	rows(t, a, "big")
+	createLargeTable(t, a, "big")
 	run(t, b, "CREATE TABLE few (id int IDENTITY, n int)")
 	for i := 1; i <= 3; i++ {
 		run(t, b, "INSERT few (n) VALUES (1)")
 		begin(t, a, "SELECT n, s FROM big")
 		run(t, b, "SELECT 5")
-		whole(t, a)
-		if got := number(t, b, "SELECT CAST(@@IDENTITY AS int)"); got != fmt.Sprint(i) {
+		wantWholeResult(t, a)
+		if got := queryInt(t, b, "SELECT CAST(@@IDENTITY AS int)"); got != fmt.Sprint(i) {
 			t.Errorf("the last identity value is %q, not %d", got, i)
 		}
 	}
@@ -175,9 +175,9 @@ func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 
 func TestCancelsOnBranches(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 2, 4)
+	n, s := startMARSNode(t, 2, 4)
 	open := multiplexed(t, n, "app1")
-	a := unread(t, open)
+	a := openLargeResult(t, open)
 	for _, cancel := range []func(c *tdstest.Client) error{(*tdstest.Client).Attention, (*tdstest.Client).Close} {
 		b, before := open(), s.Stats()
 		if err := b.Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
@@ -190,10 +190,10 @@ func TestCancelsOnBranches(t *testing.T) {
 		nodetest.Eventually(t, "the server has cancelled it", func() bool { return s.Stats().Attentions > before.Attentions })
 		nodetest.Eventually(t, "its connection is free", func() bool { return n.Gauges().InUse() == 1 })
 	}
-	if got := number(t, open(), "SELECT 5"); got != "5" {
+	if got := queryInt(t, open(), "SELECT 5"); got != "5" {
 		t.Error(got)
 	}
-	whole(t, a)
+	wantWholeResult(t, a)
 }
 
 // Clients that each have an open result and send further requests never deadlock.
@@ -202,8 +202,8 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 	for memory, rounds := range map[int]int{256: 3, 4: 1} { // the results fit into 256 MiB, but not into 4
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
 			t.Parallel()
-			n, s := shared(t, 2, memory)
-			rows(t, multiplexed(t, n, "app1")(), "big")
+			n, s := startMARSNode(t, 2, memory)
+			createLargeTable(t, multiplexed(t, n, "app1")(), "big")
 			var all sync.WaitGroup
 			refused := make(chan bool, 100)
 			for range 6 {
@@ -215,7 +215,7 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 							t.Error(err)
 							return
 						}
-						if _, last, err := packet(a); err != nil || last {
+						if _, last, err := readPacketSize(a); err != nil || last {
 							t.Errorf("the result does not begin: %v, or a response of one packet: %v", err, last)
 							return
 						}
@@ -228,7 +228,7 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 								return
 							}
 						}
-						whole(t, a)
+						wantWholeResult(t, a)
 					}
 				})
 			}
@@ -252,11 +252,11 @@ func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 	for memory, want := range map[int]refusal.Cause{256: 0, 4: refusal.UnreadResults} {
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
 			t.Parallel()
-			n, s := shared(t, 2, memory)
+			n, s := startMARSNode(t, 2, memory)
 			open := multiplexed(t, n, "app1")
-			a, b, c := unread(t, open), open(), open()
+			a, b, c := openLargeResult(t, open), open(), open()
 			begin(t, b, "SELECT n, s FROM big")
-			whole(t, a)
+			wantWholeResult(t, a)
 			nodetest.Eventually(t, "one connection is left", func() bool { return n.Gauges().InUse() == 1 })
 			before := s.Stats().Requests
 			if err := multiplexed(t, n, "app1")().Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
@@ -269,16 +269,16 @@ func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 			if err != nil || got.Number != int32(want) {
 				t.Errorf("%v, %v instead of %d", err, r.Err(), want)
 			}
-			whole(t, b)
+			wantWholeResult(t, b)
 		})
 	}
 }
 
 func TestKilledClientLeavesNoBranch(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 2, 4)
+	n, s := startMARSNode(t, 2, 4)
 	open := multiplexed(t, n, "app1")
-	unread(t, open)
+	openLargeResult(t, open)
 	before := s.Stats().Requests
 	if err := open().Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
 		t.Fatal(err)
@@ -291,10 +291,10 @@ func TestKilledClientLeavesNoBranch(t *testing.T) {
 // A request on a branch has a server session of its own, which no other client uses.
 func TestServerSessionOfABranchDies(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 2, 4)
+	n, s := startMARSNode(t, 2, 4)
 	open := multiplexed(t, n, "app1")
-	a, b := unread(t, open), open()
-	spid, err := strconv.Atoi(number(t, b, "SELECT @@SPID"))
+	a, b := openLargeResult(t, open), open()
+	spid, err := strconv.Atoi(queryInt(t, b, "SELECT @@SPID"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -307,10 +307,10 @@ func TestServerSessionOfABranchDies(t *testing.T) {
 	if r, err := b.Read(); err != nil || r.Err() == nil {
 		t.Errorf("a killed request was answered by %+v, %v", r, err)
 	}
-	if got := number(t, b, "SELECT 5"); got != "5" {
+	if got := queryInt(t, b, "SELECT 5"); got != "5" {
 		t.Error(got)
 	}
-	whole(t, a)
+	wantWholeResult(t, a)
 }
 
 // One client's concurrent requests cannot exhaust a bucket's connections.
@@ -319,7 +319,7 @@ func TestOneClientTakesFewConnections(t *testing.T) {
 	// The maximum is one connection for the client's own requests, one for each of eight branches,
 	// and one for each parallel login that was still being opened when another came free.
 	const requests, most = 40, 1 + 2*8
-	n, s := shared(t, 2*requests, 64)
+	n, s := startMARSNode(t, 2*requests, 64)
 	open := multiplexed(t, n, "app1")
 	var all sync.WaitGroup
 	for range requests {

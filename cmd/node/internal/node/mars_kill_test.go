@@ -11,11 +11,11 @@ import (
 // A concurrent MARS request has a SPID of its own, by which its client can also be found.
 func TestClientIsFoundByTheSPIDOfAMARSRequest(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 2, 4)
+	n, s := startMARSNode(t, 2, 4)
 	open := multiplexed(t, n, "app1")
-	unread(t, open)
+	openLargeResult(t, open)
 	second := open()
-	where := status.Filter{{Key: "spid", Value: number(t, second, "SELECT @@SPID")}}
+	where := status.Filter{{Key: "spid", Value: queryInt(t, second, "SELECT @@SPID")}}
 	before := s.Stats().Requests
 	if err := second.Batch("WAITFOR DELAY '00:10:00'", 0); err != nil {
 		t.Fatal(err)

@@ -22,17 +22,17 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, _ := shared(t, 4, max(tt.memory, 4))
+			n, _ := startMARSNode(t, 4, max(tt.memory, 4))
 			open := multiplexed(t, n, "app1")
 			writer, reader := open(), open()
 			run(t, writer, "CREATE TABLE few (n int) INSERT few VALUES (1)")
 			if tt.memory > 0 {
-				defer whole(t, unread(t, open))
+				defer wantWholeResult(t, openLargeResult(t, open))
 			}
 			if err := writer.Batch(tt.write, 0); err != nil {
 				t.Fatal(err)
 			}
-			if got := number(t, reader, "SELECT COUNT(*) FROM few WHERE n = 1"); got != "0" {
+			if got := queryInt(t, reader, "SELECT COUNT(*) FROM few WHERE n = 1"); got != "0" {
 				t.Errorf("the query found %s old rows", got)
 			}
 			if r, err := writer.Read(); err != nil || r.Err() != nil {
@@ -46,21 +46,21 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 // connection. They inherit nothing from the previous user's session.
 func TestQueriesRunConcurrentlyAfterAReset(t *testing.T) {
 	t.Parallel()
-	n, _ := shared(t, 3, 4)
+	n, _ := startMARSNode(t, 3, 4)
 	open := multiplexed(t, n, "app1")
 	a, b := open(), open()
-	rows(t, a, "big")
+	createLargeTable(t, a, "big")
 	for _, former := range []string{"SET DATEFIRST 3", "SET DATEFIRST 4 CREATE TABLE #left (n int)"} {
 		run(t, a, former)
 		if err := a.Batch("SELECT n, s FROM big", tds.StatusReset); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := packet(a); err != nil {
+		if _, _, err := readPacketSize(a); err != nil {
 			t.Fatal(err)
 		}
-		if got := number(t, b, "SELECT 0 + @@DATEFIRST"); got != "7" {
+		if got := queryInt(t, b, "SELECT 0 + @@DATEFIRST"); got != "7" {
 			t.Errorf("after %q, DATEFIRST is %s", former, got)
 		}
-		whole(t, a)
+		wantWholeResult(t, a)
 	}
 }

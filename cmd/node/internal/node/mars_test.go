@@ -22,8 +22,8 @@ func login(database string) tds.Login7 {
 	return tds.Login7{Version: tds.V74, UserName: nodetest.User, Password: nodetest.Password, Database: database}
 }
 
-// greet sends a node a PRELOGIN that requests MARS.
-func greet(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
+// preloginWithMARS sends a node a PRELOGIN that requests MARS.
+func preloginWithMARS(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	t.Helper()
 	c := n.Dial(t)
 	ask := tds.PreLogin{Encryption: tds.EncryptNotSupported, MARS: 1}
@@ -44,7 +44,7 @@ func multiplexed(t *testing.T, n *nodetest.Node, database string) (open func() *
 // resumed is like multiplexed, but for a client with session recovery.
 func resumed(t *testing.T, n *nodetest.Node, database string, session *tdstest.Recovery) (open func() *tdstest.Client) {
 	t.Helper()
-	c, answer := greet(t, n)
+	c, answer := preloginWithMARS(t, n)
 	if answer.MARS != 1 {
 		t.Fatalf("%+v", answer)
 	}
@@ -79,8 +79,8 @@ func run(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	return r
 }
 
-// number runs a query that returns a single int, and returns that value as text.
-func number(t *testing.T, c *tdstest.Client, text string) string {
+// queryInt runs a query that returns a single int, and returns that value as text.
+func queryInt(t *testing.T, c *tdstest.Client, text string) string {
 	t.Helper()
 	got, err := tds.Texts(run(t, c, text).Message.Payload, tds.V74, false)
 	if err != nil || len(got) != 1 {
@@ -107,8 +107,8 @@ func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.
 // withoutCatalog disables catalog queries, which would disturb tests that count the server's sessions.
 func withoutCatalog(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
 
-// rows makes a table of 4096 rows of 2000 characters.
-func rows(t *testing.T, c *tdstest.Client, table string) {
+// createLargeTable makes a table of 4096 rows of 2000 characters.
+func createLargeTable(t *testing.T, c *tdstest.Client, table string) {
 	t.Helper()
 	run(t, c, fmt.Sprintf("CREATE TABLE %s (n int, s char(2000)) INSERT %s VALUES (1, 'x')", table, table))
 	for range 12 {
@@ -122,13 +122,13 @@ func begin(t *testing.T, c *tdstest.Client, text string) {
 	if err := c.Batch(text, 0); err != nil {
 		t.Fatal(err)
 	}
-	if size, last, err := packet(c); err != nil || last {
+	if size, last, err := readPacketSize(c); err != nil || last {
 		t.Fatalf("a packet of %d bytes, the last one: %v, %v", size, last, err)
 	}
 }
 
-// packet reads one packet and returns the size of its payload.
-func packet(c *tdstest.Client) (size int, last bool, err error) {
+// readPacketSize reads one packet and returns the size of its payload.
+func readPacketSize(c *tdstest.Client) (size int, last bool, err error) {
 	var head [tds.HeaderSize]byte
 	if _, err := io.ReadFull(c.Conn(), head[:]); err != nil {
 		return 0, false, err
@@ -145,7 +145,7 @@ func packet(c *tdstest.Client) (size int, last bool, err error) {
 func finish(t *testing.T, c *tdstest.Client) (size int) {
 	t.Helper()
 	for {
-		n, last, err := packet(c)
+		n, last, err := readPacketSize(c)
 		if err != nil {
 			t.Error(err)
 			return size
@@ -161,19 +161,19 @@ func TestStreamsOfAClientAreOneSession(t *testing.T) {
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, s *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
-		rows(t, a, "big")
+		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")
 		run(t, b, "CREATE TABLE #mine (n int) SET DATEFIRST 3")
 		run(t, b, "BEGIN TRAN")
 		run(t, b, "INSERT #mine VALUES (7)")
 		c := open()
 		c.Transaction = b.Transaction
-		if got := number(t, c, "SELECT n * 10 + @@DATEFIRST FROM #mine"); got != "73" {
+		if got := queryInt(t, c, "SELECT n * 10 + @@DATEFIRST FROM #mine"); got != "73" {
 			t.Errorf("another stream sees %s", got)
 		}
 		run(t, c, "ROLLBACK")
 		b.Transaction = 0
-		if got := number(t, b, "SELECT COUNT(*) FROM #mine"); got != "0" {
+		if got := queryInt(t, b, "SELECT COUNT(*) FROM #mine"); got != "0" {
 			t.Errorf("%s rows after the rollback", got)
 		}
 		if got := finish(t, a); got < 4095*2000 {
@@ -249,7 +249,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 		if r, err := third.Read(); err != nil || r.Err() != nil {
 			t.Error(err, r.Err())
 		}
-		if got := number(t, running, "SELECT 5"); got != "5" {
+		if got := queryInt(t, running, "SELECT 5"); got != "5" {
 			t.Error(got)
 		}
 	})
@@ -261,7 +261,7 @@ func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 	bothPoolings(t, 4, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
-		rows(t, a, "big")
+		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")
 		r, err := b.Query("SET DATEFIRST 3")
 		if e := (*tds.ServerError)(nil); err != nil || !errors.As(r.Err(), &e) || e.Number != int32(refusal.UnreadResults) {
@@ -270,7 +270,7 @@ func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 		if got := finish(t, a); got < 4095*2000 {
 			t.Errorf("of the first response %d bytes have come", got)
 		}
-		if got := number(t, b, "SELECT 1"); got != "1" {
+		if got := queryInt(t, b, "SELECT 1"); got != "1" {
 			t.Error(got)
 		}
 	})
@@ -281,7 +281,7 @@ func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
-		rows(t, a, "big")
+		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")
 		run(t, b, "SELECT 1")
 		n.Status().Sessions.Drain()
@@ -295,7 +295,7 @@ func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
 func TestMARSCanBeDeclined(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 0, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
-		c, answer := greet(t, n)
+		c, answer := preloginWithMARS(t, n)
 		if answer.MARS != 0 {
 			t.Fatal("MARS is promised")
 		}
@@ -310,7 +310,7 @@ func TestMARSCanBeDeclined(t *testing.T) {
 func TestWhoBreaksTheRulesOfMARSIsHungUpOn(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
-		c, _ := greet(t, n)
+		c, _ := preloginWithMARS(t, n)
 		if r, err := c.SendLogin(login("app1")); err != nil || r.Err() != nil {
 			t.Fatal(err, r.Err())
 		}

@@ -87,10 +87,10 @@ const whichServer = "SELECT CASE WHEN @@SERVERNAME = 'OLD' THEN 1 ELSE 2 END"
 func wantServer(t *testing.T, c *tdstest.Client, name string) {
 	t.Helper()
 	sendBatch(t, c, whichServer, 0)
-	wantAnswerFrom(t, c, name)
+	wantResponseFrom(t, c, name)
 }
 
-func wantAnswerFrom(t *testing.T, c *tdstest.Client, name string) {
+func wantResponseFrom(t *testing.T, c *tdstest.Client, name string) {
 	t.Helper()
 	r, err := c.Read()
 	if err != nil || r.Err() != nil {
@@ -152,7 +152,7 @@ func TestClientsFollowTheirDatabase(t *testing.T) {
 	for _, c := range []*tdstest.Client{plain, deferred, stream} {
 		wantServer(t, c, "NEW")
 	}
-	if got := number(t, plain, "SELECT @@DATEFIRST + 0") + number(t, deferred, "SELECT @@TRANCOUNT"); got != "31" {
+	if got := queryInt(t, plain, "SELECT @@DATEFIRST + 0") + queryInt(t, deferred, "SELECT @@TRANCOUNT"); got != "31" {
 		t.Errorf("DATEFIRST and the transaction count are %s", got)
 	}
 	if got := nodetest.One[string](t, prepared, "sp_execute", handle, 7); got != "NEW7" {
@@ -279,7 +279,7 @@ func TestQueuedRequestDoesNotRunOnTheOldBucket(t *testing.T) {
 	queued(moved)
 	w.move()
 	run(t, holder, "COMMIT")
-	wantAnswerFrom(t, moved, "NEW")
+	wantResponseFrom(t, moved, "NEW")
 }
 
 func TestPauseHoldsRequestsOutsideTransactions(t *testing.T) {
@@ -312,7 +312,7 @@ func TestPauseHoldsRequestsOutsideTransactions(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []*tdstest.Client{pinned, stream, long} {
-			wantAnswerFrom(t, c, "OLD")
+			wantResponseFrom(t, c, "OLD")
 			wantServer(t, c, "OLD")
 		}
 	})
@@ -348,7 +348,7 @@ func TestPausedRequestCanBeCancelledAndKeepsItsReset(t *testing.T) {
 		nodetest.Eventually(t, "one client has left", func() bool { return w.Clients() == 2 })
 		w.pause()
 		for _, c := range []*tdstest.Client{plain, pinned} {
-			if got := number(t, c, "SELECT @@DATEFIRST + ISNULL(OBJECT_ID('never'), 0)"); got != "7" {
+			if got := queryInt(t, c, "SELECT @@DATEFIRST + ISNULL(OBJECT_ID('never'), 0)"); got != "7" {
 				t.Errorf("got %s", got)
 			}
 		}

@@ -25,6 +25,6 @@ func TestPausedDatabaseCannotBeEntered(t *testing.T) {
 		sendBatch(t, passing, "-- x\nUSE app1 "+whichServer+" USE app2", 0)
 		w.await(pauseApp1, 0, 1)
 		w.pause()
-		wantAnswerFrom(t, passing, "OLD")
+		wantResponseFrom(t, passing, "OLD")
 	})
 }

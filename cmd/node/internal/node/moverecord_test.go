@@ -55,7 +55,7 @@ func TestOutdatedMappingHoldsAMovedTenant(t *testing.T) {
 		sendBatch(t, other, "USE app1", 0)
 		wantRefusal(t, other, refusal.ClientPaused, `this client is on hold: database "app1" has moved to bucket new`)
 		w.move()
-		wantAnswerFrom(t, moved, "NEW")
+		wantResponseFrom(t, moved, "NEW")
 
 		w.End(w.Close)
 		outdated.Proxy.LoginWait = new(20 * time.Millisecond)
@@ -105,7 +105,7 @@ func TestNodeWhoseRightHasLapsedRunsNothing(t *testing.T) {
 		wantRefusal(t, open, refusal.SlotLost, "")
 		sessions.WatchMembership(nil)
 		sessions.DoubtPauses(nil)
-		wantAnswerFrom(t, idle, "OLD")
+		wantResponseFrom(t, idle, "OLD")
 	})
 }
 
@@ -189,7 +189,7 @@ func TestRouteDoesNotLeaveAClientBehind(t *testing.T) {
 	if rows := nodetest.Rows(t, w.Console(t, configs.RoleAdmin), "RELOAD FALLBACKS 1"); !strings.Contains(rows[0]["changed"], "names that change servers: 1") {
 		t.Fatal(rows)
 	}
-	wantAnswerFrom(t, billing, "NEW")
+	wantResponseFrom(t, billing, "NEW")
 	w.command("SHOW HEALTH", "status:ok")
 }
 

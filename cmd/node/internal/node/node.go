@@ -55,31 +55,31 @@ type Node struct {
 	changes   *codeevents.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
-	routing    *routing.Live // its lock also serializes reloads
-	read       func() (*configs.Config, error)
-	mu         sync.Mutex // guards the fields that a reload changes
-	cfg        *configs.Config
-	buckets    map[string]*runningBucket
-	gauges     atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
-	keytabs    *keytabs.Set                     // written only with both the routing lock and mu held
-	entraOffer entraoffer.Survey
-	firstStart time.Duration // how long the ledger of a new fleet may take to recover
-	announcing atomic.Int32  // revocations that are being sent to other nodes
+	routing            *routing.Live // its lock also serializes reloads
+	read               func() (*configs.Config, error)
+	mu                 sync.Mutex // guards the fields that a reload changes
+	cfg                *configs.Config
+	buckets            map[string]*runningBucket
+	gauges             atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
+	keytabs            *keytabs.Set                     // written only with both the routing lock and mu held
+	entraOffer         entraoffer.Survey
+	ledgerRecoveryTime time.Duration // how long the ledger of a new fleet may take to recover
+	announcing         atomic.Int32  // revocations that are being sent to other nodes
 
-	port       *clientPort
-	tls        clientTLS
-	background sync.WaitGroup // the node's background goroutines
-	http       httpServers
-	sockets    *sockets.Sockets
-	addrs      map[string]net.Addr // see Addr
-	started    atomic.Bool         // clients are accepted
-	leaving    atomic.Bool         // the node reports that it is not ready
-	draining   atomic.Bool         // the node accepts no new clients
-	operators  context.Context     // ends when the console closes
-	dismiss    context.CancelFunc
-	stop       chan struct{} // signaled when an operator requests a drain
-	blind      bool
-	upgrade    upgradeState
+	port          *clientPort
+	tls           clientTLS
+	background    sync.WaitGroup // the node's background goroutines
+	http          httpServers
+	sockets       *sockets.Sockets
+	addrs         map[string]net.Addr // see Addr
+	started       atomic.Bool         // clients are accepted
+	leaving       atomic.Bool         // the node reports that it is not ready
+	draining      atomic.Bool         // the node accepts no new clients
+	consoleCtx    context.Context     // ends when the console closes
+	cancelConsole context.CancelFunc
+	stop          chan struct{} // signaled when an operator requests a drain
+	blindAnalyzer bool
+	upgrade       upgradeState
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
 }
@@ -113,8 +113,8 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n := &Node{
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets,
-		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blind: o.BlindAnalyzer,
-		firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
+		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blindAnalyzer: o.BlindAnalyzer,
+		ledgerRecoveryTime: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
@@ -122,8 +122,8 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	if cfg.Admin.Statements > 0 {
 		n.metrics.Sessions.Statements = workload.NewTable(cfg.Admin.Statements)
 	}
-	n.operators, n.dismiss = context.WithCancel(context.Background())
-	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.operators)
+	n.consoleCtx, n.cancelConsole = context.WithCancel(context.Background())
+	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.consoleCtx)
 	if o.predecessor != nil {
 		n.upgrade.predecessor = o.predecessor.Link
 	}
@@ -148,9 +148,9 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 			log.Error("actor panicked", "kind", i.Kind, "id", i.ID, "err", p.Error(), "stack", string(p.Stack))
 		})),
 		Node: cfg.Proxy.InstanceID, Log: log.Logger, Metrics: m.Sessions,
-		Credentials: session.NewCredentials(), Encryption: offer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
+		Credentials: session.NewCredentials(), Encryption: encryptionOffer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
 		LoginTimeout: cfg.Proxy.LoginTimeout, MaxHandshakes: cfg.Clients.MaxHandshakes, CleanTimeout: cfg.Pool.CleanTimeout,
-		ErrorStyle: errorStyle(cfg), Match: matching(cfg), Product: product, Poller: p, LoopMark: loopMark(cfg),
+		ErrorStyle: errorStyle(cfg), Match: backendMatch(cfg), Product: preloginVersion, Poller: p, LoopMark: loopMark(cfg),
 		Balancers: cfg.Proxy.Balancers(), AddressAsHost: cfg.Proxy.AddressAsHost,
 	}
 }
@@ -179,7 +179,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	if !n.fleet.Alone() {
 		names = n.fleet.Register("directory")
 	}
-	n.routing, err = routing.Open(n.operators, n.cfg, routing.Options{
+	n.routing, err = routing.Open(n.consoleCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
 			if a := n.keytabs.Node(); a != nil { // the account's cache keeps an outdated keytab from causing a lockout
@@ -194,8 +194,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.agreement.Table, n.agreement.CallAll, n.agreement.Log = n.routing.Table, n.fleet.CallAll, n.log.Logger
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.Answer)
 	n.status = &status.Node{
-		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.shownBuckets, Config: n.config,
-		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
+		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
+		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -206,8 +206,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	console.ServeFleet(n, n.status, n.log.Logger)
 	n.fleet.Handle(reportTopic, n.serveReport)
 	n.fleet.Handle(pageTopic, n.servePage)
-	n.fleet.Handle(topicRevoked, n.answerRevoked)
-	n.fleet.Handle(topicRevokedV2, n.answerRevoked)
+	n.fleet.Handle(topicRevoked, n.handleRevoked)
+	n.fleet.Handle(topicRevokedV2, n.handleRevoked)
 	n.metrics.Watch(n.status)
 	for _, b := range n.cfg.EffectiveBuckets() {
 		if err := n.addBucket(n.cfg, b); err != nil {
@@ -241,7 +241,7 @@ func (n *Node) open() error {
 	if err := n.fleet.Start(n.cfg); err != nil {
 		return err
 	}
-	n.background.Go(func() { n.pauses.Run(n.operators) })
+	n.background.Go(func() { n.pauses.Run(n.consoleCtx) })
 	return nil
 }
 
@@ -254,32 +254,32 @@ func (n *Node) activate() {
 	if idle := n.sockets.Unused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
-	n.background.Go(func() { n.routing.Run(n.operators) })
+	n.background.Go(func() { n.routing.Run(n.consoleCtx) })
 	if !n.fleet.Alone() {
-		n.background.Go(func() { n.agreement.Run(n.operators) })
+		n.background.Go(func() { n.agreement.Run(n.consoleCtx) })
 	}
-	n.background.Go(func() { n.changes.Run(n.operators) })
-	n.background.Go(func() { n.status.Record(n.operators) })
-	n.background.Go(func() { n.measureUse(n.operators) })
-	n.background.Go(func() { n.status.Audit(n.operators, n.log.Logger) })
+	n.background.Go(func() { n.changes.Run(n.consoleCtx) })
+	n.background.Go(func() { n.status.Record(n.consoleCtx) })
+	n.background.Go(func() { n.measureUse(n.consoleCtx) })
+	n.background.Go(func() { n.status.Audit(n.consoleCtx, n.log.Logger) })
 	n.logStart()
 }
 
 // logStart logs "serving" as soon as the node is ready for clients.
 func (n *Node) logStart() {
-	log := n.log.With("tds", n.addrs["tds"].String(), "buckets", len(n.shownBuckets()), "node", n.sessions.Node, "version", n.status.Version, "ledger", n.fleet.String())
-	why := n.unready()
+	log := n.log.With("tds", n.addrs["tds"].String(), "buckets", len(n.statusBuckets()), "node", n.sessions.Node, "version", n.status.Version, "ledger", n.fleet.String())
+	why := n.notReadyReason()
 	if why == "" {
 		log.Info("serving")
 		return
 	}
 	log.Info("started; not ready for clients yet", "why", why)
 	n.background.Go(func() {
-		for n.unready() != "" {
+		for n.notReadyReason() != "" {
 			select {
-			case <-n.operators.Done():
+			case <-n.consoleCtx.Done():
 				return
-			case <-time.After(portCheck):
+			case <-time.After(portCheckInterval):
 			}
 		}
 		log.Info("serving")
@@ -310,35 +310,35 @@ func (n *Node) condition() status.Condition {
 	return status.OK
 }
 
-// unready returns why the node is not ready for clients, "" if it is.
-func (n *Node) unready() string {
-	why := n.unable()
+// notReadyReason returns why the node is not ready for clients, "" if it is.
+func (n *Node) notReadyReason() string {
+	why := n.cannotServeReason()
 	switch {
 	case why != "":
 	case n.leaving.Load():
-		why = drainingNow
+		why = reasonDraining
 	case !n.port.isOpen():
 		why = "the client port is about to open"
 	}
 	return why
 }
 
-// unable returns why the node cannot serve any client, "" if it can.
-func (n *Node) unable() string {
+// cannotServeReason returns why the node cannot serve any client, "" if it can.
+func (n *Node) cannotServeReason() string {
 	switch {
 	case n.draining.Load():
-		return drainingNow
+		return reasonDraining
 	case !n.started.Load():
 		return "starting"
 	case !n.fleet.Serving():
-		return whyOutside(n.fleet.View(), n.firstStart)
+		return whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime)
 	}
 	return n.pauses.Unready()
 }
 
-// whyOutside explains why a node is not part of its fleet. firstStart is how long the ledger of
+// whyNotInFleet explains why a node is not part of its fleet. firstStart is how long the ledger of
 // a new fleet may take to recover.
-func whyOutside(v limits.View, firstStart time.Duration) string {
+func whyNotInFleet(v limits.View, firstStart time.Duration) string {
 	ledger := v.Ledger
 	switch {
 	case ledger == "open" && v.Phase == "outside" && len(v.Conflicts) > 0:
@@ -356,7 +356,7 @@ func (n *Node) Close() {
 	n.port.close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	n.dismiss()
+	n.cancelConsole()
 	n.upgrade.following.Wait()
 	n.sessions.KillAll(refusal.Draining)
 	n.closedAtServers = n.closeBuckets(ctx)

@@ -98,7 +98,7 @@ func TestContextInfoAfterAChangeOfClients(t *testing.T) {
 				n := e.start(t, func(c *configs.Config) { c.Pool.ResetCheck = check })
 				for i := range 3 {
 					c := loginTo(t, n, login("app1")) // unlike go-mssqldb, it sends no reset of its own
-					if got := number(t, c, "SELECT CONCAT(ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0), '')"); got != strconv.Itoa(tc.want) {
+					if got := queryInt(t, c, "SELECT CONCAT(ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0), '')"); got != strconv.Itoa(tc.want) {
 						t.Errorf("reset check %v: client %d read %s, want %d", check, i, got, tc.want)
 					}
 					run(t, c, "SET CONTEXT_INFO 0x77")

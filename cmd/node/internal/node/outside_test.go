@@ -9,7 +9,7 @@ import (
 )
 
 func TestNewFleetSaysHowLongItWaits(t *testing.T) {
-	if why := whyOutside(limits.View{Ledger: "recovering"}, 40*time.Second); !strings.Contains(why, "up to 40s at a fleet's first start") {
+	if why := whyNotInFleet(limits.View{Ledger: "recovering"}, 40*time.Second); !strings.Contains(why, "up to 40s at a fleet's first start") {
 		t.Error(why)
 	}
 }

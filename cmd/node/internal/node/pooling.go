@@ -37,10 +37,10 @@ func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
 	return p
 }
 
-// use returns the session settings for a pooling mode. Both results are nil in session pooling.
-func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pins) (*session.TransactionSettings, *session.Observing) {
+// settingsFor returns the session settings for a pooling mode. Both results are nil in session pooling.
+func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins configs.Pins) (*session.TransactionSettings, *session.Observing) {
 	silenced, raised := reasons(pins.Silence), reasons(pins.Raise)
-	j := judge(c, silenced, raised)
+	j := newJudge(c, silenced, raised)
 	switch mode {
 	case configs.PoolingTransaction:
 		p.metrics.ShowPrepared(p.statements)
@@ -50,7 +50,7 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 			code = p.library()
 		}
 		return &session.TransactionSettings{
-			Judge: j, StoredCode: code, Statements: p.statements, IdentityHold: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
+			Judge: j, StoredCode: code, Statements: p.statements, IdentityHold: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: transactionReporting(c),
 			Silenced: silenced, Raised: raised, Idle: &p.idle,
 		}, nil
 	case configs.PoolingObserve:
@@ -100,9 +100,9 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 				continue
 			}
 			mode, pins := c.RoutePooling(i, b)
-			s, o := rb.pool.use(c, mode, pins)
+			s, o := rb.pool.settingsFor(c, mode, pins)
 			if s != nil {
-				s.Judge.Blind, s.QueueTimeout = n.blind, b.QueueTimeout
+				s.Judge.Blind, s.QueueTimeout = n.blindAnalyzer, b.QueueTimeout
 			}
 			ways[place{id, i}] = way{s, o}
 		}
@@ -116,7 +116,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 	}
 }
 
-func judge(c *configs.Config, silenced, raised statement.ReasonSet) statement.Judge {
+func newJudge(c *configs.Config, silenced, raised statement.ReasonSet) statement.Judge {
 	pin := c.Pool.Procedures == configs.ProceduresPin && !silenced.Has(statement.UnseenCode) || raised.Has(statement.UnseenCode)
 	if pin {
 		return statement.Judge{Unseen: statement.PinUnseen}
@@ -134,7 +134,7 @@ func reasons(names []string) (s statement.ReasonSet) {
 	return s
 }
 
-func announcing(c *configs.Config) session.Announcing {
+func transactionReporting(c *configs.Config) session.Announcing {
 	switch c.Pool.AskTransactions {
 	case configs.AskAlways:
 		return session.AskAlways

@@ -33,12 +33,12 @@ func execute(t *testing.T, db *sql.Conn, text string) error {
 
 func pinnedFor(t *testing.T, n *nodetest.Node, r statement.Reason) float64 {
 	t.Helper()
-	v, _ := n.Metric(t, pinnedBy(r))
+	v, _ := n.Metric(t, pinMetricName(r))
 	return v
 }
 
-// pinnedBy returns the name of the metric that counts clients pinned for reason r.
-func pinnedBy(r statement.Reason) string {
+// pinMetricName returns the name of the metric that counts clients pinned for reason r.
+func pinMetricName(r statement.Reason) string {
 	return `proxy_connections_pinned{bucket_id="bucket-001",pin_reason="` + r.String() + `"}`
 }
 

@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-func pooledCarrier(t *testing.T, n *nodetest.Node, driver string) *carrier {
+func pooledRecoveringClient(t *testing.T, n *nodetest.Node, driver string) *recoveringClient {
 	t.Helper()
-	d := &carrier{t: t, Recovery: &tdstest.Recovery{}, login: tds.Login7{
+	d := &recoveringClient{t: t, Recovery: &tdstest.Recovery{}, login: tds.Login7{
 		UserName: nodetest.User, Password: nodetest.Password, Database: "app1", CltIntName: driver,
 	}}
 	if err := d.connect(n); err != nil {
@@ -30,7 +30,7 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
 	for _, text := range []string{manySettings, "USE app2", "SET LANGUAGE Deutsch; SET LOCK_TIMEOUT 5"} {
-		d := pooledCarrier(t, a, sqlClient)
+		d := pooledRecoveringClient(t, a, sqlClient)
 		fresh := d.sees()
 		d.do(text)
 		d.Data.Current.Database, d.Data.Current.Language = "", ""
@@ -48,7 +48,7 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 })
-	d, blocker := pooledCarrier(t, b, sqlClient), pooledCarrier(t, b, sqlClient)
+	d, blocker := pooledRecoveringClient(t, b, sqlClient), pooledRecoveringClient(t, b, sqlClient)
 	fresh := d.sees()
 	d.do("USE app2")
 	blocker.do("BEGIN TRAN SELECT COUNT(*) FROM sys.objects")
@@ -92,7 +92,7 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 		{"Microsoft JDBC Driver 13.6", context, false},
 		{"ODBC", "USE app2; " + context, false},
 	} {
-		d := pooledCarrier(t, a, tc.driver)
+		d := pooledRecoveringClient(t, a, tc.driver)
 		d.do(tc.text)
 		if d.Recoverable() != tc.recoverable {
 			t.Errorf("%s, %s: recoverable is %v", tc.driver, tc.text, !tc.recoverable)
@@ -100,7 +100,7 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 	}
 
 	// An older node puts the session context into the recovery data for every driver.
-	d := pooledCarrier(t, a, "")
+	d := pooledRecoveringClient(t, a, "")
 	d.do(context)
 	d.login.CltIntName = sqlClient
 	if err := d.resume(b); err == nil {

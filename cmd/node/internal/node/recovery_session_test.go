@@ -20,11 +20,11 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
 			start := func() *nodetest.Node {
 				c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1", "app2"))
-				recovering(c)
+				enableRecovery(c)
 				return nodetest.Start(t, c)
 			}
 			a, b := start(), start()
-			first := newCarrier(t, a, like)
+			first := newRecoveringClient(t, a, like)
 			fresh := first.sees()
 			first.do(serversSettings)
 			first.do("CREATE TABLE #t (n int)")
@@ -34,7 +34,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			_ = first.c.Close()
 			nodetest.Eventually(t, "its connection rests", func() bool { return a.Clients() == 0 && a.Gauges().Idle.Load() == 1 })
 
-			d := newCarrier(t, a, like)
+			d := newRecoveringClient(t, a, like)
 			if got := s.Stats().TotalLogins; got != 1 {
 				t.Errorf("%d logins: the connection was not pooled", got)
 			}
@@ -72,7 +72,7 @@ func TestSessionsDoNotChangeTheirPooling(t *testing.T) {
 	t.Parallel()
 	shared, own := twoNodes(t, func(c *configs.Config) { c.Proxy.Pooling = configs.PoolingSession })
 	for _, way := range [][2]*nodetest.Node{{shared, own}, {own, shared}} {
-		d := newCarrier(t, way[0], "SqlClient")
+		d := newRecoveringClient(t, way[0], "SqlClient")
 		d.do(serversSettings)
 		if err := d.resume(way[1]); err == nil {
 			t.Errorf("a client has gone on with %s", d.sees())

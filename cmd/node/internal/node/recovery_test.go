@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// carrier is a client with session recovery.
-type carrier struct {
+// recoveringClient is a client with session recovery.
+type recoveringClient struct {
 	*tdstest.Recovery
 	t     *testing.T
 	c     *tdstest.Client
@@ -27,15 +27,15 @@ const (
 	anotherKey  = "ZmVkY2JhOTg3NjU0MzIxMA=="
 )
 
-// recovering enables session recovery.
-func recovering(c *configs.Config) {
+// enableRecovery enables session recovery.
+func enableRecovery(c *configs.Config) {
 	c.Recovery.Key = recoveryKey
 }
 
-// newCarrier imitates Microsoft's driver for .NET ("SqlClient") or Java ("JDBC").
-func newCarrier(t *testing.T, n *nodetest.Node, like string) *carrier {
+// newRecoveringClient imitates Microsoft's driver for .NET ("SqlClient") or Java ("JDBC").
+func newRecoveringClient(t *testing.T, n *nodetest.Node, like string) *recoveringClient {
 	t.Helper()
-	d := &carrier{t: t, Recovery: &tdstest.Recovery{Java: like == "JDBC"}, login: tds.Login7{
+	d := &recoveringClient{t: t, Recovery: &tdstest.Recovery{Java: like == "JDBC"}, login: tds.Login7{
 		UserName: nodetest.User, Password: nodetest.Password, Database: "app1", PacketSize: 512,
 	}}
 	if err := d.connect(n); err != nil {
@@ -45,7 +45,7 @@ func newCarrier(t *testing.T, n *nodetest.Node, like string) *carrier {
 }
 
 // connect logs in with the current recovery data, if any.
-func (d *carrier) connect(n *nodetest.Node) error {
+func (d *recoveringClient) connect(n *nodetest.Node) error {
 	c, err := tdstest.Dial(n.TDS().String())
 	if err != nil {
 		return err
@@ -60,12 +60,12 @@ func (d *carrier) connect(n *nodetest.Node) error {
 }
 
 // do runs a batch.
-func (d *carrier) do(text string) tdstest.Response {
+func (d *recoveringClient) do(text string) tdstest.Response {
 	d.t.Helper()
 	return d.send(text, 0)
 }
 
-func (d *carrier) send(text string, status tds.Status) tdstest.Response {
+func (d *recoveringClient) send(text string, status tds.Status) tdstest.Response {
 	d.t.Helper()
 	if err := d.c.Batch(text, status); err != nil {
 		d.t.Fatal(err)
@@ -73,7 +73,7 @@ func (d *carrier) send(text string, status tds.Status) tdstest.Response {
 	return d.read(text)
 }
 
-func (d *carrier) read(what string) tdstest.Response {
+func (d *recoveringClient) read(what string) tdstest.Response {
 	d.t.Helper()
 	r, err := d.c.Read()
 	if err != nil {
@@ -83,14 +83,14 @@ func (d *carrier) read(what string) tdstest.Response {
 }
 
 // resume recovers the session on a node.
-func (d *carrier) resume(n *nodetest.Node) error {
+func (d *recoveringClient) resume(n *nodetest.Node) error {
 	d.t.Helper()
 	_ = d.c.Close()
 	return d.connect(n)
 }
 
 // sees queries the session's database, settings and context.
-func (d *carrier) sees() string {
+func (d *recoveringClient) sees() string {
 	d.t.Helper()
 	texts, err := tds.Texts(d.do(`SELECT CONCAT(DB_NAME(), '|', @@LANGUAGE, '|', @@DATEFIRST, '|', @@OPTIONS & 512, '|', @@LOCK_TIMEOUT, '|',
 		CONVERT(varchar(10), CONTEXT_INFO(), 2), '|', CONVERT(nvarchar(1000), SESSION_CONTEXT(N'tenant')))`).Message.Payload, tds.V74, false)
@@ -109,7 +109,7 @@ func twoNodes(t *testing.T, change func(*configs.Config)) (a, b *nodetest.Node) 
 		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1", "app2"))
 		c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
 		c.Proxy.MARSMemory = 16
-		recovering(c)
+		enableRecovery(c)
 		if change != nil {
 			change(c)
 		}
@@ -126,7 +126,7 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 	for _, like := range []string{"SqlClient", "JDBC"} {
 		t.Run(like, func(t *testing.T) {
 			a, b := twoNodes(t, nil)
-			d := newCarrier(t, a, like)
+			d := newRecoveringClient(t, a, like)
 			fresh := d.sees()
 			d.do("SELECT 1")
 			if d.Told != 0 {
@@ -166,7 +166,7 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 	t.Parallel()
 	a, _ := twoNodes(t, nil)
-	d := newCarrier(t, a, "SqlClient")
+	d := newRecoveringClient(t, a, "SqlClient")
 	for _, step := range []struct {
 		text string
 		free bool
@@ -219,7 +219,7 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 func TestNewsBehindRowsOfAllLengths(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
-	d := newCarrier(t, a, "SqlClient")
+	d := newRecoveringClient(t, a, "SqlClient")
 	for n := range 520 {
 		before := d.Told
 		r := d.do(fmt.Sprintf("SELECT '%s' AS c; SET LOCK_TIMEOUT %d", strings.Repeat("x", n), n))
@@ -240,34 +240,34 @@ func TestForeignSessionsAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		node   func(*configs.Config)
-		client func(*carrier)
+		client func(*recoveringClient)
 	}{
 		"another key":      {node: func(c *configs.Config) { c.Recovery.Key = anotherKey }},
 		"another fleet":    {node: func(c *configs.Config) { c.Gossip.ClusterName = "west" }},
 		"another bucket":   {node: func(c *configs.Config) { c.Buckets[0].ID = "bucket-002" }},
-		"another database": {client: func(d *carrier) { d.login.Database = "app2" }},
-		"another user":     {client: func(d *carrier) { d.login.UserName = "second" }},
+		"another database": {client: func(d *recoveringClient) { d.login.Database = "app2" }},
+		"another user":     {client: func(d *recoveringClient) { d.login.UserName = "second" }},
 		"a new password": {
 			node: func(c *configs.Config) {
 				c.Auth.Mode = configs.AuthMapped
 				c.Auth.Users = []configs.User{{User: nodetest.User, Password: "of today", BackendUser: nodetest.User, BackendPassword: nodetest.Password}}
 			},
-			client: func(d *carrier) { d.login.Password = "of today" },
+			client: func(d *recoveringClient) { d.login.Password = "of today" },
 		},
-		"damaged": {client: func(d *carrier) {
+		"damaged": {client: func(d *recoveringClient) {
 			for _, s := range slices.Concat(d.Data.Initial.States, d.Data.Current.States) {
 				s.Value[len(s.Value)/4] ^= 1
 			}
 		}},
-		"none": {client: func(d *carrier) { d.Data = tds.RecoveryData{} }},
-		"a server's": {client: func(d *carrier) {
+		"none": {client: func(d *recoveringClient) { d.Data = tds.RecoveryData{} }},
+		"a server's": {client: func(d *recoveringClient) {
 			d.Data.Current.States = nil
 			d.Data.Initial.States = []tds.SessionStateValue{{ID: 0, Value: make([]byte, 9)}, {ID: 9, Value: make([]byte, 4)}}
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := twoNodes(t, tc.node)
-			d := newCarrier(t, a, "SqlClient")
+			d := newRecoveringClient(t, a, "SqlClient")
 			d.do(manySettings)
 			if tc.client != nil {
 				tc.client(d)
@@ -283,7 +283,7 @@ func TestForeignSessionsAreRefused(t *testing.T) {
 func TestKeysChangeWithoutALoss(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Recovery.Key, c.Recovery.OtherKey = anotherKey, recoveryKey })
-	d := newCarrier(t, a, "SqlClient")
+	d := newRecoveringClient(t, a, "SqlClient")
 	d.do(manySettings)
 	want := d.sees()
 	if err := d.resume(b); err != nil {
@@ -298,7 +298,7 @@ func TestKeysChangeWithoutALoss(t *testing.T) {
 func TestNoPromiseWithoutAKey(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 2, sandbox.Options{}, nil)
-	d := &carrier{t: t, Recovery: &tdstest.Recovery{}, login: tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: "app1"}}
+	d := &recoveringClient{t: t, Recovery: &tdstest.Recovery{}, login: tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: "app1"}}
 	if err := d.connect(n); !errors.Is(err, tdstest.ErrNoRecovery) {
 		t.Error(err)
 	}
@@ -308,7 +308,7 @@ func TestNoPromiseWithoutAKey(t *testing.T) {
 func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
-	d := &carrier{t: t, Recovery: &tdstest.Recovery{}}
+	d := &recoveringClient{t: t, Recovery: &tdstest.Recovery{}}
 	want := ""
 	for i, n := range []*nodetest.Node{a, b, a} {
 		open := resumed(t, n, "app1", d.Recovery)

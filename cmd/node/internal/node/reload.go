@@ -50,7 +50,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	replaced := accounts.Commit()
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
-	r.Warnings = append(r.Warnings, warnOfHeldSlots(previous, n.cfg, n.shownBuckets(), n.log.Logger)...)
+	r.Warnings = append(r.Warnings, warnOfHeldSlots(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}
@@ -94,7 +94,7 @@ func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 		return p, err
 	}
 	p.cfg.Follow(n.cfg)
-	if p.table, err = n.routing.Prepare(n.operators, p.cfg.Running(n.cfg)); err != nil {
+	if p.table, err = n.routing.Prepare(n.consoleCtx, p.cfg.Running(n.cfg)); err != nil {
 		return p, err
 	}
 	p.rerouted = routing.Compare(old, p.table)
@@ -162,8 +162,8 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 func (n *Node) publishRouting() {
 	router := n.routing.Table().Router
 	r := session.Routing{
-		Mapping:      mapping(n.cfg, n.sessions.Credentials, n.keytabs),
-		Console:      console.New(n.operators, n.cfg, n, n.status, n.log.Logger),
+		Mapping:      loginMapping(n.cfg, n.sessions.Credentials, n.keytabs),
+		Console:      console.New(n.consoleCtx, n.cfg, n, n.status, n.log.Logger),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
 		Pooling: n.poolLogins(n.cfg), Buckets: map[string]*session.Bucket{},
 	}
@@ -175,6 +175,6 @@ func (n *Node) publishRouting() {
 	r.Timeouts, r.ShortestTimeout = timeouts(router), n.cfg.ShortestTimeout()
 	r.Authenticators = n.authenticators()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
-	r.Terms = terms(router, len(r.Authenticators) > 0)
+	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)
 	n.routing.Publish(r)
 }

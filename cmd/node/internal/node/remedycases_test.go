@@ -18,13 +18,13 @@ import (
 
 // problems are the cases of TestRemedies.
 func problems() []problem {
-	return slices.Concat(objectPins(), statePins(), codePins(), unpooledLogins(), findings(), otherHolds())
+	return slices.Concat(objectPins(), statePins(), codePins(), unpooledLogins(), findings(), nonPinReasons())
 }
 
 type fixes = map[string]attempt
 
-// released returns a problem that the statement cause triggers and the statement release ends.
-func released(reason, cause, text, release string, schema ...string) problem {
+// releasableProblem returns a problem that the statement cause triggers and the statement release ends.
+func releasableProblem(reason, cause, text, release string, schema ...string) problem {
 	return problem{reason: reason, schema: schema, cause: batches(cause), fixes: fixes{text: batches(cause, release)}}
 }
 
@@ -38,22 +38,22 @@ func objectPins() []problem {
 	const cursor, lock = " FOR SELECT 1 AS a OPEN c FETCH NEXT FROM c CLOSE c", "EXEC sp_getapplock @Resource = 'r', @LockMode = 'Shared', @LockOwner = "
 	const static, readOnly = int32(8), int32(1)
 	return []problem{
-		released("temp_table", "CREATE TABLE #t (a int)", "Drop the temporary table after use.", "DROP TABLE #t", "CREATE PROCEDURE p AS CREATE TABLE #t (a int)").
+		releasableProblem("temp_table", "CREATE TABLE #t (a int)", "Drop the temporary table after use.", "DROP TABLE #t", "CREATE PROCEDURE p AS CREATE TABLE #t (a int)").
 			or("Create it inside the stored procedure that uses it.", batches("EXEC p")),
-		released("global_temp", "CREATE TABLE ##t (a int)", "Drop the global temporary table after use.", "DROP TABLE ##t").
+		releasableProblem("global_temp", "CREATE TABLE ##t (a int)", "Drop the global temporary table after use.", "DROP TABLE ##t").
 			or("Use a permanent table.", batches("CREATE TABLE t (a int)")),
-		released("cursor", "DECLARE c CURSOR"+cursor, "Deallocate it after use.", "DEALLOCATE c").
+		releasableProblem("cursor", "DECLARE c CURSOR"+cursor, "Deallocate it after use.", "DEALLOCATE c").
 			or("Declare the cursor LOCAL.", batches("DECLARE c CURSOR LOCAL"+cursor)),
 		{
 			reason: "cursor", cause: attempt{then: func(r *trial) { r.call(tds.ProcCursorOpen, 0, nil, "SELECT 1 AS a", static, readOnly, nil) }},
 			fixes: fixes{"Run the query without a driver cursor, as a forward-only, read-only result set.": {then: func(r *trial) { r.call(tds.ProcExecuteSQL, 0, "SELECT 1 AS a") }}},
 		},
-		released("app_lock", lock+"'Session'", "Call sp_releaseapplock after use.", "EXEC sp_releaseapplock @Resource = 'r', @LockOwner = 'Session'").
+		releasableProblem("app_lock", lock+"'Session'", "Call sp_releaseapplock after use.", "EXEC sp_releaseapplock @Resource = 'r', @LockOwner = 'Session'").
 			or("Use @LockOwner = 'Transaction'.", batches("BEGIN TRAN", lock+"'Transaction'", "COMMIT")),
 		// The emulator has no XML documents, so procedures of the same names stand in.
-		released("xml_document", "DECLARE @h int EXEC sp_xml_preparedocument @h OUTPUT, '<a/>'", "Call sp_xml_removedocument after use.", "EXEC sp_xml_removedocument 1",
+		releasableProblem("xml_document", "DECLARE @h int EXEC sp_xml_preparedocument @h OUTPUT, '<a/>'", "Call sp_xml_removedocument after use.", "EXEC sp_xml_removedocument 1",
 			"CREATE PROCEDURE sp_xml_preparedocument @h int OUTPUT, @text varchar(9) AS SET @h = 1", "CREATE PROCEDURE sp_xml_removedocument @h int AS RETURN 0"),
-		released("open_key", "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c", "Close the key after use.", "CLOSE SYMMETRIC KEY k"),
+		releasableProblem("open_key", "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c", "Close the key after use.", "CLOSE SYMMETRIC KEY k"),
 		{
 			reason: "prepared_statement", cause: batches("DECLARE @h int EXEC sp_prepare @h OUTPUT, N'', N'SELECT 1'"),
 			fixes: fixes{"Prepare statements through the driver, not with sp_prepare inside a batch.": {then: func(r *trial) {
@@ -65,19 +65,19 @@ func objectPins() []problem {
 
 func statePins() []problem {
 	all := []problem{
-		released("execute_as", "EXECUTE AS USER = 'ann'", "Run REVERT when the work is done.", "REVERT", "CREATE PROCEDURE p WITH EXECUTE AS 'ann' AS SELECT 1").
+		releasableProblem("execute_as", "EXECUTE AS USER = 'ann'", "Run REVERT when the work is done.", "REVERT", "CREATE PROCEDURE p WITH EXECUTE AS 'ann' AS SELECT 1").
 			or("Use a procedure WITH EXECUTE AS.", batches("EXEC p")),
 		// The emulator has no sp_unsetapprole, so a procedure of that name stands in.
-		released("app_role", "EXEC sp_setapprole 'role', 'secret', 'none', 1", "Call sp_unsetapprole when the work is done.", "EXEC sp_unsetapprole 0x01",
+		releasableProblem("app_role", "EXEC sp_setapprole 'role', 'secret', 'none', 1", "Call sp_unsetapprole when the work is done.", "EXEC sp_unsetapprole 0x01",
 			"CREATE PROCEDURE sp_unsetapprole @cookie varbinary(50) AS RETURN 0"),
 		{reason: "dtc", cause: batches("BEGIN DISTRIBUTED TRAN", "SELECT 1"), fixes: fixes{"Use a local transaction.": batches("BEGIN TRAN", "SELECT 1", "COMMIT")}},
-		released("trace_flag", "DBCC TRACEON (4199)", "Run DBCC TRACEOFF after use.", "DBCC TRACEOFF (4199)").
+		releasableProblem("trace_flag", "DBCC TRACEON (4199)", "Run DBCC TRACEOFF after use.", "DBCC TRACEOFF (4199)").
 			or("Use OPTION (QUERYTRACEON).", batches("SELECT 1 OPTION (QUERYTRACEON 4199)")),
-		released("identity_insert", "SET IDENTITY_INSERT t ON INSERT t (id) VALUES (7)", "Run SET IDENTITY_INSERT ... OFF after the insert.", "SET IDENTITY_INSERT t OFF",
+		releasableProblem("identity_insert", "SET IDENTITY_INSERT t ON INSERT t (id) VALUES (7)", "Run SET IDENTITY_INSERT ... OFF after the insert.", "SET IDENTITY_INSERT t OFF",
 			"CREATE TABLE t (id int IDENTITY, a int)"),
-		released("set_option", "SET STATISTICS XML ON", "Set the option back after use.", "SET STATISTICS XML OFF"),
+		releasableProblem("set_option", "SET STATISTICS XML ON", "Set the option back after use.", "SET STATISTICS XML OFF"),
 		{reason: "set_option", cause: batches("DECLARE @n int = 2 + 3 SET ROWCOUNT @n"), fixes: fixes{"Set it to a constant.": batches("SET ROWCOUNT 5")}},
-		released("single_user", "ALTER DATABASE scratch SET SINGLE_USER", "Run ALTER DATABASE ... SET MULTI_USER when the work is done.", "ALTER DATABASE scratch SET MULTI_USER",
+		releasableProblem("single_user", "ALTER DATABASE scratch SET SINGLE_USER", "Run ALTER DATABASE ... SET MULTI_USER when the work is done.", "ALTER DATABASE scratch SET MULTI_USER",
 			"CREATE DATABASE scratch"),
 		{reason: "rand_seed", cause: batches("SELECT RAND(42)"), fixes: fixes{
 			"Call RAND() without a seed.": batches("SELECT RAND()"), "Seed it with CHECKSUM(NEWID()).": batches("SELECT RAND(CHECKSUM(NEWID()))"),
@@ -220,9 +220,9 @@ func findings() []problem {
 	}
 }
 
-// otherHolds returns the problems for the reasons in SHOW POOLING that are not pins.
+// nonPinReasons returns the problems for the reasons in SHOW POOLING that are not pins.
 // TestReportStepsCanBeFollowed covers the steps of the report.
-func otherHolds() []problem {
+func nonPinReasons() []problem {
 	query, open := batches("SELECT 1"), batches("BEGIN TRAN SELECT 1")
 	enable := func(r *trial) {
 		next := *r.node.Config

@@ -100,12 +100,12 @@ func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observa
 	return o
 }
 
-// sampleEvery is the interval at which the use of buckets with transaction pooling is measured.
-const sampleEvery = 100 * time.Millisecond
+// sampleInterval is the interval at which the use of buckets with transaction pooling is measured.
+const sampleInterval = 100 * time.Millisecond
 
 // measureUse samples all buckets until ctx ends.
 func (n *Node) measureUse(ctx context.Context) {
-	tick := time.NewTicker(sampleEvery)
+	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	for {
 		select {

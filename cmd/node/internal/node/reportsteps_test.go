@@ -15,9 +15,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// paste adds the settings that a report recommends to the configuration of a node with one bucket,
+// applyReportSettings adds the settings that a report recommends to the configuration of a node with one bucket,
 // and reloads.
-func paste(t *testing.T, n *nodetest.Node, r report.Report) {
+func applyReportSettings(t *testing.T, n *nodetest.Node, r report.Report) {
 	t.Helper()
 	var keys struct {
 		Buckets []struct {
@@ -58,7 +58,7 @@ func TestReportStepsCanBeFollowed(t *testing.T) {
 		return all
 	}
 	observed := work()
-	paste(t, n, fetchReport(t, n, ""))
+	applyReportSettings(t, n, fetchReport(t, n, ""))
 
 	work()
 	if r := fetchReport(t, n, ""); r.Buckets[0].Status != report.Switching || r.Configuration != "" {
@@ -83,7 +83,7 @@ func TestReportStepsCanBeFollowed(t *testing.T) {
 	if b := r.Buckets[0]; b.Measured.Peak < transactions || b.RecommendedConnections <= b.Measured.Peak {
 		t.Fatal(r.Text())
 	}
-	paste(t, n, r)
+	applyReportSettings(t, n, r)
 	work()
 }
 

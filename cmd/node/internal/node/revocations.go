@@ -19,8 +19,8 @@ const (
 	// to be changed. Releases that lack the second topic conclude that from two refusals.
 	topicRevoked   = "revoked.v1"
 	topicRevokedV2 = "revoked.v2"
-	// announceWithin bounds the wait for other nodes. A node that misses the warning tries the password itself.
-	announceWithin = 2 * time.Second
+	// announceTimeout bounds the wait for other nodes. A node that misses the warning tries the password itself.
+	announceTimeout = 2 * time.Second
 	// maxAnnouncing limits the warnings in progress; more are dropped.
 	maxAnnouncing = 64
 )
@@ -49,7 +49,7 @@ func (n *Node) announceRevoked(r revocation) {
 	}
 	n.workers.Go(func() {
 		defer n.announcing.Add(-1)
-		ctx, cancel := context.WithTimeout(context.Background(), announceWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 		defer cancel()
 		var calls sync.WaitGroup
 		var failures string
@@ -70,7 +70,7 @@ func (n *Node) announceRevoked(r revocation) {
 	})
 }
 
-func (n *Node) answerRevoked(_ context.Context, _ string, payload []byte) ([]byte, error) {
+func (n *Node) handleRevoked(_ context.Context, _ string, payload []byte) ([]byte, error) {
 	var r revocation
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, fmt.Errorf("invalid revocation: %w", err)

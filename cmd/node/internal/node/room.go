@@ -7,43 +7,43 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// room decides whether the node can admit another client. It reserves file descriptors for
+// clientAdmission decides whether the node can admit another client. It reserves file descriptors for
 // backends, the HTTP ports, Redis and peers, and for sending errors to rejected clients.
-type room struct {
-	clients int // maximum clients; 0: unlimited
-	files   int // maximum file descriptors; 0: unlimited
+type clientAdmission struct {
+	maxClients int // maximum clients; 0: unlimited
+	maxFiles   int // maximum file descriptors; 0: unlimited
 
 	lastError time.Time // when an error was last logged
 	errors    int       // errors suppressed since lastError
 }
 
 const (
-	// filesElsewhere is the number of descriptors needed regardless of clients, with a margin.
-	filesElsewhere = 96
-	// toldAtOnce limits the rejected clients that are sent an error concurrently. Others are just
+	// reservedFiles is the number of descriptors needed regardless of clients, with a margin.
+	reservedFiles = 96
+	// maxConcurrentRejections limits the rejected clients that are sent an error concurrently. Others are just
 	// closed.
-	toldAtOnce = 32
-	// acceptErrorEvery is how often a failing accept is logged.
-	acceptErrorEvery = 10 * time.Second
+	maxConcurrentRejections = 32
+	// acceptErrorLogInterval is how often a failing accept is logged.
+	acceptErrorLogInterval = 10 * time.Second
 )
 
-// refuses returns why another client cannot be admitted with these numbers of clients and backends,
+// checkCapacity returns why another client cannot be admitted with these numbers of clients and backends,
 // or nil. tell means that the client can be sent the error.
-func (r *room) refuses(clients, backends int) (why *refusal.Error, tell bool) {
-	if r.clients > 0 && clients >= r.clients {
-		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.clients)}, clients < r.clients+toldAtOnce
+func (r *clientAdmission) checkCapacity(clients, backends int) (why *refusal.Error, tell bool) {
+	if r.maxClients > 0 && clients >= r.maxClients {
+		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.maxClients)}, clients < r.maxClients+maxConcurrentRejections
 	}
-	if r.files > 0 {
-		if left := r.files - filesElsewhere - clients - backends; left <= toldAtOnce {
-			return &refusal.Error{Cause: refusal.OutOfFiles, Detail: fmt.Sprintf("the limit is %d", r.files)}, left > 0
+	if r.maxFiles > 0 {
+		if left := r.maxFiles - reservedFiles - clients - backends; left <= maxConcurrentRejections {
+			return &refusal.Error{Cause: refusal.OutOfFiles, Detail: fmt.Sprintf("the limit is %d", r.maxFiles)}, left > 0
 		}
 	}
 	return nil, false
 }
 
-// failed reports whether to log a failed accept, and how many failures were suppressed.
-func (r *room) failed(now time.Time) (log bool, more int) {
-	if now.Sub(r.lastError) < acceptErrorEvery {
+// recordAcceptError reports whether to log a failed accept, and how many failures were suppressed.
+func (r *clientAdmission) recordAcceptError(now time.Time) (log bool, more int) {
+	if now.Sub(r.lastError) < acceptErrorLogInterval {
 		r.errors++
 		return false, 0
 	}

@@ -20,11 +20,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// planted returns a distinct, easily searchable secret for each purpose.
-func planted(what string) string { return "Planted-" + what + "-7Qz!" }
+// plantedSecret returns a distinct, easily searchable secret for each purpose.
+func plantedSecret(what string) string { return "Planted-" + what + "-7Qz!" }
 
-// shapesOf returns the encodings in which a secret could leak.
-func shapesOf(secret string) []string {
+// secretEncodings returns the encodings in which a secret could leak.
+func secretEncodings(secret string) []string {
 	wide := tds.AppendUTF16(nil, secret)
 	obfuscated := bytes.Clone(wide) // LOGIN7's password encoding (MS-TDS 2.2.6.4)
 	for i, b := range obfuscated {
@@ -43,31 +43,31 @@ func TestNoSecretIsShown(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{
 		Databases: []string{"app1"},
-		Logins:    map[string]sandbox.Login{"real": {Password: planted("backend")}, "own": {Password: planted("client")}, "warm": {Password: planted("warm")}},
+		Logins:    map[string]sandbox.Login{"real": {Password: plantedSecret("backend")}, "own": {Password: plantedSecret("client")}, "warm": {Password: plantedSecret("warm")}},
 	})
 	for _, mode := range []configs.AuthMode{configs.AuthPassthrough, configs.AuthMapped} {
 		for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 			b := nodetest.Bucket("bucket-001", s, 5, "app1")
 			one := 1
-			b.Username, b.Password, b.MinIdle = "warm", configs.Secret(planted("warm")), &one
+			b.Username, b.Password, b.MinIdle = "warm", configs.Secret(plantedSecret("warm")), &one
 			c := nodetest.Config(b)
 			c.Proxy.Pooling, c.Auth.Mode, c.Admin.Database = pooling, mode, "sluice"
-			c.Admin.Token, c.Admin.MetricsToken = configs.Secret(planted("token")), configs.Secret(planted("scraper"))
-			c.Admin.Users = []configs.AdminUser{{User: "ops", Password: configs.Secret(planted("ops")), Roles: []string{configs.RoleAdmin}}}
+			c.Admin.Token, c.Admin.MetricsToken = configs.Secret(plantedSecret("token")), configs.Secret(plantedSecret("scraper"))
+			c.Admin.Users = []configs.AdminUser{{User: "ops", Password: configs.Secret(plantedSecret("ops")), Roles: []string{configs.RoleAdmin}}}
 			c.Auth.Users = []configs.User{{
-				User: "mapped", Password: configs.Secret(planted("mapped")), BackendUser: "real", BackendPassword: configs.Secret(planted("backend")),
+				User: "mapped", Password: configs.Secret(plantedSecret("mapped")), BackendUser: "real", BackendPassword: configs.Secret(plantedSecret("backend")),
 			}}
 			n := nodetest.Start(t, c)
 			n.Next = c
 			for _, login := range [][3]string{
-				{"own", planted("client"), "app1"},
-				{"own", planted("wrong"), "app1"},
-				{"own", planted("client"), "nowhere"},
-				{"mapped", planted("mapped"), "app1"},
-				{"mapped", planted("wrong"), "app1"},
-				{"mapped", planted("client"), "app1"},
-				{"ops", planted("ops"), "sluice"},
-				{"ops", planted("wrong"), "sluice"},
+				{"own", plantedSecret("client"), "app1"},
+				{"own", plantedSecret("wrong"), "app1"},
+				{"own", plantedSecret("client"), "nowhere"},
+				{"mapped", plantedSecret("mapped"), "app1"},
+				{"mapped", plantedSecret("wrong"), "app1"},
+				{"mapped", plantedSecret("client"), "app1"},
+				{"ops", plantedSecret("ops"), "sluice"},
+				{"ops", plantedSecret("wrong"), "sluice"},
 			} {
 				db := n.Open(t, login[2], "user", login[0], "password", login[1])
 				row := ""
@@ -81,10 +81,10 @@ func TestNoSecretIsShown(t *testing.T) {
 				"/debug/pprof/goroutine?debug=1", "/debug/pprof/goroutine?debug=2", "/debug/pprof/goroutine", "/debug/pprof/heap", "/debug/pprof/heap?debug=1",
 				"/debug/pprof/allocs", "/debug/pprof/mutex", "/debug/pprof/trace?seconds=0.1",
 			} {
-				lookFor(t, page, fetch(t, n, "health", page, planted("token")))
-				fetch(t, n, "health", page, planted("wrong"))
+				lookFor(t, page, fetch(t, n, "health", page, plantedSecret("token")))
+				fetch(t, n, "health", page, plantedSecret("wrong"))
 			}
-			lookFor(t, "/metrics", fetch(t, n, "metrics", "/metrics", planted("scraper")))
+			lookFor(t, "/metrics", fetch(t, n, "metrics", "/metrics", plantedSecret("scraper")))
 			if err := n.Reload(); err != nil {
 				t.Fatal(err)
 			}
@@ -106,7 +106,7 @@ func TestNoSecretIsShown(t *testing.T) {
 func lookFor(t *testing.T, where, text string) {
 	t.Helper()
 	for _, what := range []string{"backend", "client", "warm", "token", "scraper", "ops", "mapped", "wrong"} {
-		for _, shape := range shapesOf(planted(what)) {
+		for _, shape := range secretEncodings(plantedSecret(what)) {
 			if at := strings.Index(text, shape); at >= 0 {
 				t.Errorf("%s shows the secret %s: %q", where, what, text[max(0, at-60):min(len(text), at+60)])
 			}
@@ -131,7 +131,7 @@ func fetch(t *testing.T, n *nodetest.Node, port, path, token string) string {
 		t.Fatal(err)
 	}
 	want := http.StatusOK
-	if token == planted("wrong") {
+	if token == plantedSecret("wrong") {
 		want = http.StatusForbidden
 	}
 	if resp.StatusCode != want && path != "/health" {

@@ -97,7 +97,7 @@ func TestResetReturnsToOwnDatabase(t *testing.T) {
 		if ended := len(r.EnvChanges(tds.EnvRollbackTransaction)) == 1; ended != (before == "BEGIN TRAN") {
 			t.Errorf("after %s: rollback reported: %v", before, ended)
 		}
-		if got := number(t, c, "SELECT @@TRANCOUNT + COUNT(OBJECT_ID('tempdb..#t'))"); got != "0" {
+		if got := queryInt(t, c, "SELECT @@TRANCOUNT + COUNT(OBJECT_ID('tempdb..#t'))"); got != "0" {
 			t.Errorf("after %s and a reset, state is left", before)
 		}
 		expectIn(t, other, "app2", 0)
@@ -123,7 +123,7 @@ func TestResetReturnsToOwnDatabase(t *testing.T) {
 	expectIn(t, c, "app1", tds.StatusResetSkipTran)
 	c.Transaction = open
 	run(t, c, "COMMIT")
-	if got := number(t, c, "SELECT COUNT(*) FROM kept"); got != "1" {
+	if got := queryInt(t, c, "SELECT COUNT(*) FROM kept"); got != "1" {
 		t.Errorf("%s rows were committed", got)
 	}
 }
@@ -139,7 +139,7 @@ func TestContainedUserDoesNotShare(t *testing.T) {
 	if got := s.Stats().TotalLogins - before; got != 1 {
 		t.Errorf("%d logins for the contained user", got)
 	}
-	if got := number(t, contained, "SELECT authenticating_database_id - DB_ID() FROM sys.dm_exec_sessions WHERE session_id = @@SPID"); got != "0" {
+	if got := queryInt(t, contained, "SELECT authenticating_database_id - DB_ID() FROM sys.dm_exec_sessions WHERE session_id = @@SPID"); got != "0" {
 		t.Error("the contained user runs as the server login")
 	}
 }
@@ -172,7 +172,7 @@ func TestOriginalDatabaseIsRightOrRefused(t *testing.T) {
 	n, _ := sharingNode(t, sandbox.Options{}, true)
 	run(t, loginTo(t, n, login("app1")), "CREATE PROCEDURE home AS SELECT ORIGINAL_DB_NAME()")
 	for _, text := range []string{"SELECT original_db_name()", "EXEC home", "EXEC ('SELECT ORIGINAL_DB_NAME()')"} {
-		if got := number(t, loginTo(t, n, login("app1")), text); got != "app1" {
+		if got := queryInt(t, loginTo(t, n, login("app1")), text); got != "app1" {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
@@ -183,7 +183,7 @@ func TestOriginalDatabaseIsRightOrRefused(t *testing.T) {
 		t.Errorf("in a transaction: %v, %v", err, r.Err())
 	}
 	run(t, c, "COMMIT")
-	if got := number(t, c, "SELECT ORIGINAL_DB_NAME()"); got != "app2" {
+	if got := queryInt(t, c, "SELECT ORIGINAL_DB_NAME()"); got != "app2" {
 		t.Errorf("after the transaction: %s", got)
 	}
 }

@@ -18,8 +18,8 @@ import (
 const pageTopic = "page/1"
 
 const (
-	pageAnswerWithin  = 5 * time.Second // timeout for another node's response
-	pageInspectWithin = time.Second     // timeout for a node's queries to its actors and the ledger
+	pageResponseTimeout = 5 * time.Second // timeout for another node's response
+	pageInspectTimeout  = time.Second     // timeout for a node's queries to its actors and the ledger
 )
 
 type pageRequest struct {
@@ -30,7 +30,7 @@ type pageRequest struct {
 // askNodes yields each node's summary or search result as it arrives.
 func (n *Node) askNodes(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer] {
 	return func(yield func(status.NodeAnswer) bool) {
-		ctx, cancel := context.WithTimeout(ctx, pageAnswerWithin)
+		ctx, cancel := context.WithTimeout(ctx, pageResponseTimeout)
 		defer cancel()
 		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // encoding plain values cannot fail
 		for r := range n.fleet.CallEach(ctx, pageTopic, payload) {
@@ -59,7 +59,7 @@ func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte,
 		return nil, errors.New("permission denied: the user or token does not have the role stats on this node")
 	}
 	// The overview is cached for all viewers, so a viewer who disconnects must not cancel it.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectTimeout)
 	defer cancel()
 	if r.Search == nil {
 		return json.Marshal(n.status.Summary(ctx))

@@ -38,7 +38,7 @@ func pinsOf(t *testing.T, n *nodetest.Node) string {
 	var out []string
 	metrics := n.Metrics(t)
 	for _, r := range reasons() {
-		if metrics[pinnedBy(r)] > 0 {
+		if metrics[pinMetricName(r)] > 0 {
 			out = append(out, r.String())
 		}
 	}
@@ -320,7 +320,7 @@ func TestPoolOfOneKeepsWhatUnreadCodeLeaves(t *testing.T) {
 			n, _ := codeNode(t, 1, "CREATE PROCEDURE enter"+enter, "CREATE TABLE far (a int)", "CREATE TRIGGER late ON far AFTER INSERT"+enter)
 			c := n.Conn(t, "app1")
 			executeAll(t, c, requests...)
-			if got := tenantAfterATurn(t, n, c); got != 7 {
+			if got := tenantAfterOtherClient(t, n, c); got != 7 {
 				t.Errorf("the client is tenant %d", got)
 			}
 		})
@@ -352,10 +352,10 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 		executeAll(t, c, ownValues, "BEGIN TRAN", text, "COMMIT")
 		return c
 	}
-	if got := tenantAfterATurn(t, n, inTransaction("EXEC quiet")); got != 0 {
+	if got := tenantAfterOtherClient(t, n, inTransaction("EXEC quiet")); got != 0 {
 		t.Errorf("after harmless code, the client is tenant %d", got)
 	}
-	if got := tenantAfterATurn(t, n, inTransaction("EXEC enter")); got != 7 {
+	if got := tenantAfterOtherClient(t, n, inTransaction("EXEC enter")); got != 7 {
 		t.Errorf("after code that leaves state, the client is tenant %d", got)
 	}
 	c := n.Conn(t, "app1")
@@ -364,7 +364,7 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 		t.Errorf("after the lookup, the session has %s", got)
 	}
 	executeAll(t, c, "BEGIN TRAN", "CREATE VIEW v AS SELECT 1 AS a", "EXEC enter", "COMMIT")
-	if got := tenantAfterATurn(t, n, c); got != 7 {
+	if got := tenantAfterOtherClient(t, n, c); got != 7 {
 		t.Errorf("after known code in a changed database, the client is tenant %d", got)
 	}
 }
@@ -376,7 +376,7 @@ func TestRolledBackDefinition(t *testing.T) {
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "BEGIN TRAN", "ALTER PROCEDURE p AS EXEC sp_set_session_context N'tenant', 7", "EXEC p", "ROLLBACK")
 	executeAll(t, n.Conn(t, "app1"), "EXEC p") // makes the node read the restored definition
-	if got := tenantAfterATurn(t, n, c); got != 7 || pinsOf(t, n) != "unseen_code" {
+	if got := tenantAfterOtherClient(t, n, c); got != 7 || pinsOf(t, n) != "unseen_code" {
 		t.Errorf("the client is tenant %d, and pinned by %q", got, pinsOf(t, n))
 	}
 }

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// admitWithin limits the wait for admission to the fleet. It is shorter than StartWithin, so that
+	// admissionTimeout limits the wait for admission to the fleet. It is shorter than StartWithin, so that
 	// the old process receives the reason for a failure.
-	admitWithin = StartWithin - 10*time.Second
+	admissionTimeout = StartWithin - 10*time.Second
 	// idGap separates the client ids of the two processes, so that KILL cannot hit the wrong client.
 	// It exceeds the number of clients that the old process can accept while the new one starts.
 	idGap actor.ID = 1_000_000
@@ -57,7 +57,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		n.Close()
 		return nil, err
 	}
-	n.upgrade.following.Go(func() { n.follow(old) })
+	n.upgrade.following.Go(func() { n.completeTakeover(old) })
 	return n, nil
 }
 
@@ -83,10 +83,10 @@ func newSuccessor(old *handover.Predecessor, o upgradeOffer, configure func() (*
 
 // awaitAdmission waits until the node could serve a client without waiting for its fleet.
 func (n *Node) awaitAdmission(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, admitWithin)
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
 	defer cancel()
 	if !n.fleet.AwaitAdmission(ctx) {
-		return errors.New(whyOutside(n.fleet.View(), n.firstStart))
+		return errors.New(whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime))
 	}
 	for why := n.pauses.Unready(); why != ""; why = n.pauses.Unready() {
 		select {
@@ -98,9 +98,9 @@ func (n *Node) awaitAdmission(ctx context.Context) error {
 	return nil
 }
 
-// follow takes over the old process's remaining resources, when it releases them or dies.
-func (n *Node) follow(old *handover.Predecessor) {
-	ctx := n.operators
+// completeTakeover takes over the old process's remaining resources, when it releases them or dies.
+func (n *Node) completeTakeover(old *handover.Predecessor) {
+	ctx := n.consoleCtx
 	await := func(step string, request any, do func()) {
 		done, err := old.Await(ctx, step, request)
 		if ctx.Err() != nil {

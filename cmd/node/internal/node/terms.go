@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// terms returns the function that gives a session its client's limits; nil if the configuration has
+// clientTermsFunc returns the function that gives a session its client's limits; nil if the configuration has
 // none. verifiesNames means that the users list also applies to Windows or Entra ID accounts.
-func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
+func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
 	c := r.Config()
 	bounded := c.Fairness.Tenant != configs.TenantOff || c.Clients.MaxPerAddress > 0 || c.Clients.LoginsPerAddress > 0
 	for _, u := range c.Users {

@@ -89,7 +89,7 @@ func queueSettings(b configs.EffectiveBucket) bucket.QueueSettings {
 	return bucket.QueueSettings{Timeout: b.QueueTimeout, LoginWait: b.LoginWait, MaxSize: b.MaxQueueSize}
 }
 
-func matching(c *configs.Config) backend.Match {
+func backendMatch(c *configs.Config) backend.Match {
 	names := c.Pool.MatchAppName
 	return backend.Match{
 		AppName: names == nil || *names, OtherApps: names == nil, HostName: c.Pool.MatchHostName,
@@ -98,9 +98,9 @@ func matching(c *configs.Config) backend.Match {
 	}
 }
 
-// warmLogin returns the login for min_idle connections, if the bucket has its own credentials. Its
+// minIdleLogin returns the login for min_idle connections, if the bucket has its own credentials. Its
 // options apply until a client logs in with the same credentials and supplies its own.
-func warmLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
+func minIdleLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
 	if !b.HasLogin() || b.MinIdle == 0 {
 		return nil
 	}
@@ -122,8 +122,8 @@ func bucketLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Logi
 	}
 }
 
-// offer returns the encryption that is offered to TDS 7.x clients.
-func offer(m configs.TLSMode) tds.Offer {
+// encryptionOffer returns the encryption that is offered to TDS 7.x clients.
+func encryptionOffer(m configs.TLSMode) tds.Offer {
 	switch m {
 	case configs.TLSOff:
 		return tds.OfferNone
@@ -142,8 +142,8 @@ func errorStyle(c *configs.Config) refusal.Style {
 	return refusal.StyleSluice
 }
 
-// mapping converts auth.users for the sessions. It stores digests in place of the clients' passwords.
-func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) session.Mapping {
+// loginMapping converts auth.users for the sessions. It stores digests in place of the clients' passwords.
+func loginMapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) session.Mapping {
 	m := session.Mapping{On: c.Auth.Mode == configs.AuthMapped, Accounts: map[string]session.Account{}}
 	for _, u := range c.Auth.Users {
 		name := strings.ToLower(u.User)
@@ -162,5 +162,5 @@ func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) sess
 	return m
 }
 
-// product is the version in PRELOGIN responses, which precede routing: SQL Server 2022.
-var product = tds.ProductVersion{Major: 16, Build: 1000}
+// preloginVersion is the version in PRELOGIN responses, which precede routing: SQL Server 2022.
+var preloginVersion = tds.ProductVersion{Major: 16, Build: 1000}

@@ -35,7 +35,7 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	}
 	hasLogin := b.Username != "" && b.Password != "" || keytab != nil
 	if !hasLogin || len(t.FailoverAddresses) > 0 {
-		if tried, err = reach(ctx, t, b); err != nil || !hasLogin {
+		if tried, err = probeServers(ctx, t, b); err != nil || !hasLogin {
 			return tried, err
 		}
 	}
@@ -47,7 +47,7 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	for i, database := range databases {
 		l := bucketLogin(b, keytab)
 		l.Database = database
-		login, key := backend.Request(l, matching(c))
+		login, key := backend.Request(l, backendMatch(c))
 		key.Holder = keytab
 		conn, err := backend.Dial(ctx, t, &login, key)
 		if err != nil {
@@ -70,8 +70,8 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	return tried, nil
 }
 
-// reach opens a connection to each server without logging in. It fails only if none answers.
-func reach(ctx context.Context, t *backend.Target, b configs.EffectiveBucket) (tried Trial, err error) {
+// probeServers opens a connection to each server without logging in. It fails only if none answers.
+func probeServers(ctx context.Context, t *backend.Target, b configs.EffectiveBucket) (tried Trial, err error) {
 	search := t.Search(bucketLogin(b, nil))
 	for at := search.Next(); at != nil; at = search.Next() {
 		ctx, cancel := context.WithTimeout(ctx, b.ConnectionTimeout)

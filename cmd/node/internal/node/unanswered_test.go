@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// slowToEnd relays connections to a server and delays their close, to imitate a hung server or a
+// delayedCloseRelay relays connections to a server and delays their close, to imitate a hung server or a
 // broken network.
-func slowToEnd(t *testing.T, server net.Addr, after time.Duration) *net.TCPAddr {
+func delayedCloseRelay(t *testing.T, server net.Addr, after time.Duration) *net.TCPAddr {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -60,7 +60,7 @@ func TestSlotOfAConnectionThatTheServerStillHas(t *testing.T) {
 		nodetest.User: {Password: nodetest.Password}, "second": {Password: "Other!456"},
 	}})
 	b := nodetest.Bucket("bucket-001", s, 1, "app1")
-	b.Port = slowToEnd(t, s.Addr(), late).Port
+	b.Port = delayedCloseRelay(t, s.Addr(), late).Port
 	n := nodetest.Start(t, nodetest.Config(b))
 	first := n.Open(t, "app1")
 	nodetest.One[int](t, first, "SELECT 1")

@@ -28,8 +28,8 @@ const (
 const (
 	// StartWithin bounds how long a new process may take to become ready.
 	StartWithin = time.Minute
-	// stepWithin bounds the other steps.
-	stepWithin = 5 * time.Second
+	// stepTimeout bounds the other steps.
+	stepTimeout = 5 * time.Second
 )
 
 type upgradeOffer struct {
@@ -127,7 +127,7 @@ func (n *Node) CopySockets() (*sockets.Sockets, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = n.port.leave(s)
+	err = n.port.passOnSocket(s)
 	for _, p := range n.http.ports {
 		err = errors.Join(err, s.Leave(p.listener))
 	}
@@ -145,7 +145,7 @@ func (n *Node) HandOver(ctx context.Context, next *handover.Successor) error {
 	err := next.Step(ctx, stepPrepare, upgradeOffer{n.fleet.Offer(cfg, next.Link), n.Layout(), n.sessions.System.LastID(), n.runtimeState()})
 	if err == nil {
 		n.status.Replaced.Store(true) // from here on the console refuses to change the runtime state
-		err = step(next.Link, stepActivate, n.runtimeState())
+		err = requestStep(next.Link, stepActivate, n.runtimeState())
 	}
 	if err != nil {
 		err = next.Abort(err)
@@ -156,15 +156,15 @@ func (n *Node) HandOver(ctx context.Context, next *handover.Successor) error {
 	n.port.close()
 	n.http.stopAccepting()
 	n.sockets.Close()
-	if err := step(next.Link, stepPeers, n.fleet.ReleasePeers()); err != nil {
+	if err := requestStep(next.Link, stepPeers, n.fleet.ReleasePeers()); err != nil {
 		n.log.Warn("the new version has not opened the ports for other nodes", "err", err)
 	}
 	n.log.Info("upgraded; the new version accepts clients", "pid", next.Process.Pid)
 	return nil
 }
 
-func step(l *handover.Link, name string, request any) error {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), stepWithin, fmt.Errorf("no response within %v", stepWithin))
+func requestStep(l *handover.Link, name string, request any) error {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), stepTimeout, fmt.Errorf("no response within %v", stepTimeout))
 	defer cancel()
 	return l.Step(ctx, name, request)
 }
@@ -192,7 +192,7 @@ func (n *Node) Retire(next *handover.Successor, reload func()) error {
 	n.drain(func() bool { return n.sessions.Connections() > 0 }, crashed.Load)
 	cancel()
 	watching.Wait()
-	_ = step(next.Link, stepLeft, n.closedAtServers) // without this step, the new process assumes a crash
+	_ = requestStep(next.Link, stepLeft, n.closedAtServers) // without this step, the new process assumes a crash
 	next.Close()
 	if crashed.Load() {
 		return handover.ErrCrashed

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// vacateWithin bounds the wait for this node's connections to be closed.
-const vacateWithin = 2 * time.Second
+// vacateTimeout bounds the wait for this node's connections to be closed.
+const vacateTimeout = 2 * time.Second
 
 // Vacate has all nodes close their idle connections in a database of a bucket's server, "" for all
 // databases. It returns when they have, or after a timeout.
@@ -62,7 +62,7 @@ func (n *Node) vacateHere(v fleet.Vacancy) {
 		all.Wait()
 		close(done)
 	}()
-	timer := time.NewTimer(vacateWithin)
+	timer := time.NewTimer(vacateTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:

@@ -32,7 +32,7 @@ func Compare(old, next *Table) Changes {
 	c := comparison{old: old, next: next, routes: map[configs.Login]bool{}}
 	for _, r := range next.Router.Config().Routes {
 		if ForWriters(r) {
-			c.routes[sample(r)] = true
+			c.routes[sampleLogin(r)] = true
 		}
 	}
 	// Count each name only for the routing step that decides it, to avoid counting it twice.
@@ -60,7 +60,7 @@ func Compare(old, next *Table) Changes {
 	}
 	for _, r := range cfg.Routes {
 		if ForWriters(r) {
-			c.countRoute(sample(r), typical)
+			c.countRoute(sampleLogin(r), typical)
 		}
 	}
 	return c.Changes
@@ -103,7 +103,7 @@ func (c *comparison) count(l configs.Login, from, to Destination) bool {
 	}
 	c.Moved++
 	lost := slices.Index(precedence, to.By) > slices.Index(precedence, from.By) ||
-		from.By == configs.ByRoute && !c.routes[sample(c.old.Router.Config().Routes[from.Route])]
+		from.By == configs.ByRoute && !c.routes[sampleLogin(c.old.Router.Config().Routes[from.Route])]
 	if lost && c.next.servers[from.Bucket] != to.Server {
 		c.FallBack++
 		c.examples = append(c.examples, fmt.Sprintf("%s from %s (%s) to %s (%s)", describe(l), cmp.Or(from.Bucket, "no bucket"), from.By, to.Bucket, to.By))
@@ -126,8 +126,8 @@ func (c Changes) Check(confirmed int) error {
 // ForWriters reports whether a route chooses the bucket of logins without read-only intent.
 func ForWriters(r configs.Route) bool { return r.Bucket != "" && (r.ReadOnly == nil || !*r.ReadOnly) }
 
-// sample returns a login that matches a route. A pattern matches its own text.
-func sample(r configs.Route) configs.Login {
+// sampleLogin returns a login that matches a route. A pattern matches its own text.
+func sampleLogin(r configs.Route) configs.Login {
 	lower := strings.ToLower
 	return configs.Login{Database: lower(r.Database), User: lower(r.User), ServerName: lower(r.ServerName), AppName: lower(r.AppName)}
 }

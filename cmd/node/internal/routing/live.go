@@ -27,9 +27,9 @@ type Options struct {
 
 // Live holds the table in force, and rereads the directory. It is safe for concurrent use.
 type Live struct {
-	o     Options
-	table atomic.Pointer[Table]
-	first *configs.Router // router for the configuration at startup
+	o             Options
+	table         atomic.Pointer[Table]
+	startupRouter *configs.Router // router for the configuration at startup
 
 	// updating is held from a read until its result is in force, so that a slow read never replaces
 	// the result of a later one.
@@ -51,7 +51,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	}
 	state.Commit(nil, o.Log)
 	t := NewTable(c, state)
-	l := &Live{o: o, first: t.Router, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
+	l := &Live{o: o, startupRouter: t.Router, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
 	l.table.Store(t)
 	return l, nil
 }
@@ -110,7 +110,7 @@ func (l *Live) Publish(r session.Routing) {
 		if now.By == configs.ByDirectory {
 			return true
 		}
-		was := l.first.Route(Login(login), nil).Bucket
+		was := l.startupRouter.Route(Login(login), nil).Bucket
 		return was != "" && was != now.Bucket
 	}
 	if t.Directory != nil {

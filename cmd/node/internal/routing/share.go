@@ -14,7 +14,7 @@ type Store interface {
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
-const shareEvery, storeTimeout = 2 * time.Second, 2 * time.Second
+const shareInterval, storeTimeout = 2 * time.Second, 2 * time.Second
 
 // shareNames keeps the fleet's copy of the directory current until ctx ends.
 func (l *Live) shareNames(ctx context.Context) {
@@ -33,7 +33,7 @@ func (l *Live) shareNames(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(shareEvery):
+		case <-time.After(shareInterval):
 		}
 	}
 }

@@ -21,9 +21,9 @@ const (
 )
 
 func cursorCases() []testCase {
-	cursor := func(name string, autocommit bool, scroll, concurrency int32, open opening) testCase {
+	cursor := func(name string, autocommit bool, scroll, concurrency int32, open cursorOpener) testCase {
 		return testCase{name, "cursors", func() (string, error) {
-			return with(autocommit, func(s *session) (string, error) { return cursors(s, scroll, concurrency, open) })
+			return withSession(autocommit, func(s *session) (string, error) { return cursors(s, scroll, concurrency, open) })
 		}}
 	}
 	return []testCase{
@@ -35,14 +35,14 @@ func cursorCases() []testCase {
 	}
 }
 
-// opening opens a cursor. It returns the handle and, if the cursor is prepared, a function that
+// cursorOpener opens a cursor. It returns the handle and, if the cursor is prepared, a function that
 // reopens it.
-type opening func(s *session, scroll, concurrency int32) (cursor int32, again func() (int32, error), err error)
+type cursorOpener func(s *session, scroll, concurrency int32) (cursor int32, again func() (int32, error), err error)
 
 const cursorText = "SELECT a FROM #c WHERE a > @P1 ORDER BY a"
 
 func openDirect(s *session, scroll, concurrency int32) (cursor int32, again func() (int32, error), err error) {
-	said, err := s.call(tds.ProcCursorOpen, 0, none(), text(cursorText), out(scroll|withParameters), out(concurrency), out(0), text("@P1 int"), in(1))
+	said, err := s.call(tds.ProcCursorOpen, 0, nullOutput(), text(cursorText), out(scroll|withParameters), out(concurrency), out(0), text("@P1 int"), in(1))
 	if err != nil || len(s.outputs) != 4 {
 		return 0, nil, errors.Join(errors.New("no cursor: "+said), err)
 	}
@@ -50,7 +50,7 @@ func openDirect(s *session, scroll, concurrency int32) (cursor int32, again func
 }
 
 func openPrepared(s *session, scroll, concurrency int32) (cursor int32, again func() (int32, error), err error) {
-	said, err := s.call(tds.ProcCursorPrepExec, 0, none(), out(0), text("@P1 int"), text(cursorText), out(scroll|withParameters), out(concurrency), out(0), in(1))
+	said, err := s.call(tds.ProcCursorPrepExec, 0, nullOutput(), out(0), text("@P1 int"), text(cursorText), out(scroll|withParameters), out(concurrency), out(0), in(1))
 	if err != nil || len(s.outputs) != 5 {
 		return 0, nil, errors.Join(errors.New("no cursor: "+said), err)
 	}
@@ -66,7 +66,7 @@ func openPrepared(s *session, scroll, concurrency int32) (cursor int32, again fu
 	}, nil
 }
 
-func cursors(s *session, scroll, concurrency int32, open opening) (string, error) {
+func cursors(s *session, scroll, concurrency int32, open cursorOpener) (string, error) {
 	var cursor int32
 	var again func() (int32, error)
 	fetch := func(how, n int32) func() (string, error) {

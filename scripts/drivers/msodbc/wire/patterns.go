@@ -27,15 +27,15 @@ func patternCases() []testCase {
 				continue
 			}
 			cases = append(cases, testCase{"pattern/" + client.name + "/" + p.name, "", func() (string, error) {
-				return with(client.autocommit, func(s *session) (string, error) { return over(s, p.turn) })
+				return withSession(client.autocommit, func(s *session) (string, error) { return runPattern(s, p.turn) })
 			}})
 		}
 	}
 	return cases
 }
 
-// all runs batches until one fails.
-func (s *session) all(batches ...string) (err error) {
+// runBatches runs batches until one fails.
+func (s *session) runBatches(batches ...string) (err error) {
 	for _, text := range batches {
 		if _, err = s.batch(text); err != nil {
 			return err
@@ -44,8 +44,8 @@ func (s *session) all(batches ...string) (err error) {
 	return nil
 }
 
-// done commits, unless autocommit is on.
-func (s *session) done() error {
+// commitIfManual commits, unless autocommit is on.
+func (s *session) commitIfManual() error {
 	if s.autocommit {
 		return nil
 	}
@@ -62,7 +62,7 @@ type statement struct {
 }
 
 func (st *statement) run(declared, sql string, values ...param) error {
-	old, options := none(), uint16(0)
+	old, options := nullOutput(), uint16(0)
 	if st.handle != 0 {
 		old = out(st.handle)
 	}
@@ -86,7 +86,7 @@ func (st *statement) close() error {
 }
 
 func plain(s *session, i int32) error {
-	return s.all("SELECT COUNT(*) AS n FROM "+table, fmt.Sprintf("INSERT INTO %s (id, s) VALUES (%d, N'row')", table, i),
+	return s.runBatches("SELECT COUNT(*) AS n FROM "+table, fmt.Sprintf("INSERT INTO %s (id, s) VALUES (%d, N'row')", table, i),
 		fmt.Sprintf("UPDATE %s SET s = N'new' WHERE id = %d", table, i), fmt.Sprintf("SELECT id FROM %s WHERE id = %d", table, i))
 }
 
@@ -124,27 +124,27 @@ func work(s *session, i int32) error {
 }
 
 func temporary(s *session, i int32) error {
-	return s.all("CREATE TABLE #pattern (id int NOT NULL)", fmt.Sprintf("INSERT INTO #pattern (id) VALUES (%d)", i),
+	return s.runBatches("CREATE TABLE #pattern (id int NOT NULL)", fmt.Sprintf("INSERT INTO #pattern (id) VALUES (%d)", i),
 		"INSERT INTO "+table+" (id, s) SELECT id, N'row' FROM #pattern", "DROP TABLE #pattern")
 }
 
-// over runs the iterations of a pattern, each of which adds a row.
-func over(s *session, turn func(s *session, i int32) error) (string, error) {
+// runPattern runs the iterations of a pattern, each of which adds a row.
+func runPattern(s *session, turn func(s *session, i int32) error) (string, error) {
 	turns := 20
 	if v, err := strconv.Atoi(os.Getenv("TDS_PATTERN_TURNS")); err == nil {
 		turns = v
 	}
-	if err := s.all("DROP TABLE IF EXISTS "+table, "CREATE TABLE "+table+" (id int NOT NULL, s nvarchar(50) NULL)"); err != nil {
+	if err := s.runBatches("DROP TABLE IF EXISTS "+table, "CREATE TABLE "+table+" (id int NOT NULL, s nvarchar(50) NULL)"); err != nil {
 		return "", err
 	}
-	if err := s.done(); err != nil {
+	if err := s.commitIfManual(); err != nil {
 		return "", err
 	}
 	for i := range int32(turns) {
 		if err := turn(s, i); err != nil {
 			return fmt.Sprintf("turn %d", i), err
 		}
-		if err := s.done(); err != nil {
+		if err := s.commitIfManual(); err != nil {
 			return fmt.Sprintf("turn %d", i), err
 		}
 	}
@@ -155,8 +155,8 @@ func over(s *session, turn func(s *session, i int32) error) (string, error) {
 	if err != nil {
 		return rows, err
 	}
-	if err := s.all("DROP TABLE " + table); err != nil {
+	if err := s.runBatches("DROP TABLE " + table); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%d turns", turns), s.done()
+	return fmt.Sprintf("%d turns", turns), s.commitIfManual()
 }

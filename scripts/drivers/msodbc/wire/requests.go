@@ -29,25 +29,25 @@ func requestCases() []testCase {
 	return []testCase{
 		{"tran/autocommit-off", "", transactions},
 		{"tran/many-idle", "", idle},
-		{"prepared/prepexec", "", func() (string, error) { return with(true, prepared) }},
-		{"prepared/in-transaction", "", func() (string, error) { return with(false, prepared) }},
-		{"proc/prepexecrpc", "procedures", func() (string, error) { return with(true, procedure) }},
+		{"prepared/prepexec", "", func() (string, error) { return withSession(true, prepared) }},
+		{"prepared/in-transaction", "", func() (string, error) { return withSession(false, prepared) }},
+		{"proc/prepexecrpc", "procedures", func() (string, error) { return withSession(true, procedure) }},
 		{"proc/missing", "", func() (string, error) {
-			return with(false, func(s *session) (string, error) {
+			return withSession(false, func(s *session) (string, error) {
 				return steps(
 					func() (string, error) {
-						return s.call(tds.ProcPrepExecRPC, 0, none(), text("drv_wire_none"), in(1))
+						return s.call(tds.ProcPrepExecRPC, 0, nullOutput(), text("drv_wire_none"), in(1))
 					},
 					func() (string, error) { return s.end(tds.TMRollback) },
 					func() (string, error) { return s.batch("SELECT 1 AS one") })
 			})
 		}},
-		{"cancel/unfinished-request", "", func() (string, error) { return with(true, unfinished) }},
+		{"cancel/unfinished-request", "", func() (string, error) { return withSession(true, abortUnfinished) }},
 	}
 }
 
 func transactions() (string, error) {
-	return with(false, func(s *session) (string, error) {
+	return withSession(false, func(s *session) (string, error) {
 		run := func(text string) func() (string, error) { return func() (string, error) { return s.batch(text) } }
 		end := func(how tds.TransMgrType) func() (string, error) { return func() (string, error) { return s.end(how) } }
 		return steps(run("DROP TABLE IF EXISTS drv_wire"), run("CREATE TABLE drv_wire (a int NOT NULL CONSTRAINT drv_wire_pk PRIMARY KEY)"), end(tds.TMCommit),
@@ -92,7 +92,9 @@ func idle() (string, error) {
 func prepared(s *session) (string, error) {
 	const sql = "SELECT @P1 * 2 AS twice, @@TRANCOUNT AS depth"
 	return steps(
-		func() (string, error) { return s.call(tds.ProcPrepExec, 0, none(), text("@P1 int"), text(sql), in(21)) },
+		func() (string, error) {
+			return s.call(tds.ProcPrepExec, 0, nullOutput(), text("@P1 int"), text(sql), in(21))
+		},
 		func() (string, error) { return s.call(tds.ProcExecute, 0, in(s.handle), in(4)) },
 		func() (string, error) { return s.call(tds.ProcExecute, 0, in(s.handle), in(5)) },
 		func() (string, error) { return s.call(tds.ProcUnprepare, 0, in(s.handle)) },
@@ -112,15 +114,15 @@ func procedure(s *session) (string, error) {
 			return s.batch("CREATE PROCEDURE drv_wire_proc @a int, @b int OUTPUT AS BEGIN SELECT @a AS a SET @b = @a * 3 RETURN 7 END")
 		},
 		func() (string, error) {
-			return s.call(tds.ProcPrepExecRPC, 0, none(), text("drv_wire_proc"), in(5), out(0))
+			return s.call(tds.ProcPrepExecRPC, 0, nullOutput(), text("drv_wire_proc"), in(5), out(0))
 		},
 		func() (string, error) { return s.call(tds.ProcExecute, 0, in(s.handle), in(6), out(0)) },
 		func() (string, error) { return s.call(tds.ProcUnprepare, 0, in(s.handle)) },
 		func() (string, error) { return s.batch("DROP PROCEDURE drv_wire_proc") })
 }
 
-// unfinished aborts a request whose data the application has yet to supply.
-func unfinished(s *session) (string, error) {
+// abortUnfinished aborts a request whose data the application has yet to supply.
+func abortUnfinished(s *session) (string, error) {
 	b := tds.SQLBatch{Text: "SELECT 1 AS one --" + strings.Repeat(" ", 4*tds.DefaultPacketSize)}.Append(nil, s.Version)
 	m := tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, b)
 	if _, err := s.Conn().Write(m[:tds.DefaultPacketSize]); err != nil {
@@ -130,5 +132,5 @@ func unfinished(s *session) (string, error) {
 	if _, err := s.Conn().Write(tds.Header{Type: tds.PacketSQLBatch, Status: tds.StatusEOM | tds.StatusIgnore, Length: tds.HeaderSize}.Append(nil)); err != nil {
 		return "", err
 	}
-	return steps(s.answer, func() (string, error) { return s.batch("SELECT 2 AS two") })
+	return steps(s.readResponse, func() (string, error) { return s.batch("SELECT 2 AS two") })
 }

@@ -58,15 +58,15 @@ func connect(autocommit bool) (*session, error) {
 	}
 	s := &session{Client: c, autocommit: autocommit}
 	if !autocommit {
-		if _, err := s.manage(tds.TransMgr{Type: tds.TMBegin}); err != nil {
+		if _, err := s.sendTransMgr(tds.TransMgr{Type: tds.TMBegin}); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
 	return s, nil
 }
 
-// with runs work on a session of its own.
-func with(autocommit bool, work func(s *session) (string, error)) (string, error) {
+// withSession runs work on a session of its own.
+func withSession(autocommit bool, work func(s *session) (string, error)) (string, error) {
 	s, err := connect(autocommit)
 	if err != nil {
 		return "", err
@@ -75,11 +75,11 @@ func with(autocommit bool, work func(s *session) (string, error)) (string, error
 	return text, errors.Join(err, s.Close())
 }
 
-func (s *session) manage(t tds.TransMgr) (string, error) {
+func (s *session) sendTransMgr(t tds.TransMgr) (string, error) {
 	if err := s.TransMgr(t); err != nil {
 		return "", err
 	}
-	return s.answer()
+	return s.readResponse()
 }
 
 // end commits or rolls back, and begins the next transaction in the same message. Like the driver,
@@ -89,7 +89,7 @@ func (s *session) end(how tds.TransMgrType) (string, error) {
 		return "", nil
 	}
 	s.worked = false
-	return s.manage(tds.TransMgr{Type: how, BeginNext: !s.autocommit})
+	return s.sendTransMgr(tds.TransMgr{Type: how, BeginNext: !s.autocommit})
 }
 
 func (s *session) batch(text string) (string, error) {
@@ -97,7 +97,7 @@ func (s *session) batch(text string) (string, error) {
 	if err := s.Batch(text, 0); err != nil {
 		return "", err
 	}
-	return s.answer()
+	return s.readResponse()
 }
 
 func (s *session) call(proc tds.ProcID, options uint16, params ...param) (string, error) {
@@ -109,7 +109,7 @@ func (s *session) call(proc tds.ProcID, options uint16, params ...param) (string
 	if err := s.RPC(tds.RPCHeader{ProcID: proc, Options: options}, b, 0); err != nil {
 		return "", err
 	}
-	return s.answer()
+	return s.readResponse()
 }
 
 // param is an RPC parameter: an int, an int output, or text.
@@ -122,7 +122,7 @@ type param struct {
 
 func in(n int32) param    { return param{n: n} }
 func out(n int32) param   { return param{n: n, out: true} }
-func none() param         { return param{null: true, out: true} }
+func nullOutput() param   { return param{null: true, out: true} }
 func text(s string) param { return param{text: &s} }
 
 func (p param) append(b []byte) []byte {
@@ -141,8 +141,8 @@ func (p param) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(append(b, 4), uint32(p.n))
 }
 
-// answer reads a response and renders what an application sees of it.
-func (s *session) answer() (string, error) {
+// readResponse reads a response and renders what an application sees of it.
+func (s *session) readResponse() (string, error) {
 	r, err := s.Read()
 	if err != nil {
 		return "", err
@@ -168,14 +168,14 @@ func (s *session) render(b []byte) (string, error) {
 			seen = append(seen, "["+strings.Join(names, ",")+"]")
 			continue
 		} else if kind == tds.TokenRow {
-			row, rest, err := numbers(b[1:], cols)
+			row, rest, err := renderIntRow(b[1:], cols)
 			if err != nil {
 				return "", err
 			}
 			seen, b = append(seen, row), rest
 			continue
 		} else if kind == tds.TokenReturnValue {
-			out, rest, err := s.output(b[1:])
+			out, rest, err := s.parseReturnValue(b[1:])
 			if err != nil {
 				return "", err
 			}
@@ -198,8 +198,8 @@ func (s *session) render(b []byte) (string, error) {
 	return strings.Join(seen, " "), nil
 }
 
-// output parses a RETURNVALUE token. All output parameters in this program are ints.
-func (s *session) output(b []byte) (text string, rest []byte, err error) {
+// parseReturnValue parses a RETURNVALUE token. All output parameters in this program are ints.
+func (s *session) parseReturnValue(b []byte) (text string, rest []byte, err error) {
 	const fixed = 2 + 1 + 1 + 4 + 2 + 2 + 1 // ordinal, length of the name, status, user type, flags, type, length
 	if len(b) < fixed || len(b) < fixed+2*int(b[2]) {
 		return "", nil, tds.ErrShort
@@ -239,8 +239,8 @@ func (s *session) token(kind tds.Token, body []byte) (string, error) {
 	return "", nil
 }
 
-// numbers renders a row of ints.
-func numbers(b []byte, cols []tds.Column) (row string, rest []byte, err error) {
+// renderIntRow renders a row of ints.
+func renderIntRow(b []byte, cols []tds.Column) (row string, rest []byte, err error) {
 	values := make([]string, len(cols))
 	for i, c := range cols {
 		size := 4

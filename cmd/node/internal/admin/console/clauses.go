@@ -12,7 +12,7 @@ import (
 // parseClauses moves the optional parts of a command out of its arguments:
 //
 //	[FLEET] verb args [WHERE key = value [AND key = value]...] [LIMIT rows]
-func parseClauses(st piece) (piece, *refusal.Error) {
+func parseClauses(st parsedStatement) (parsedStatement, *refusal.Error) {
 	if st.verb == "FLEET" {
 		if len(st.args) == 0 || st.args[0].quoted {
 			return st, badCommand("FLEET must be followed by a command, as in FLEET SHOW CLIENTS")
@@ -61,7 +61,7 @@ func parseFilter(ts []token) (f status.Filter, _ *refusal.Error) {
 }
 
 // String returns the command for the audit log and for errors.
-func (st piece) String() string {
+func (st parsedStatement) String() string {
 	var words []string
 	if st.fleet {
 		words = append(words, "FLEET")

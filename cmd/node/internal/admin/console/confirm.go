@@ -25,7 +25,7 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, badCommand("nothing was confirmed: %v", err)
 	}
-	return said("removals confirmed: " + strconv.Itoa(confirmed) + o.missingNames()), nil
+	return textResult("removals confirmed: " + strconv.Itoa(confirmed) + o.missingNames()), nil
 }
 
 // missingNames returns a clause about the removals that still need confirmation, or "".

@@ -29,5 +29,5 @@ func (o *operator) confirmServer(args []token) (status.Table, *refusal.Error) {
 	if !slices.ContainsFunc(configured, func(a string) bool { return strings.EqualFold(a, address) }) {
 		return status.Table{}, badCommand("bucket %s has the address %s, not %s; reload the configuration first", b.ID, strings.Join(configured, " or "), address)
 	}
-	return said(fmt.Sprintf("connections to other addresses that no longer count against %s: %d", address, b.Gauges.Census.Load().Declare(address))), nil
+	return textResult(fmt.Sprintf("connections to other addresses that no longer count against %s: %d", address, b.Gauges.Census.Load().Declare(address))), nil
 }

@@ -164,19 +164,19 @@ func (o *operator) run(text string) (a session.ConsoleAnswer) {
 			continue
 		}
 		var r session.ConsoleResult
-		if r, a.Err = o.statement(st, parseOnly, &a); a.Err == nil {
+		if r, a.Err = o.runStatement(st, parseOnly, &a); a.Err == nil {
 			a.Results = append(a.Results, r)
 		}
 	}
 	return a
 }
 
-func (o *operator) statement(st piece, parseOnly bool, a *session.ConsoleAnswer) (session.ConsoleResult, *refusal.Error) {
+func (o *operator) runStatement(st parsedStatement, parseOnly bool, a *session.ConsoleAnswer) (session.ConsoleResult, *refusal.Error) {
 	switch st.verb {
 	case "SELECT":
 		return o.probe(st.args), nil
 	case "EXEC", "EXECUTE", "SP_WHO", "SP_WHO2", "HELP", "?":
-		if show, ok := sameAs(st); ok {
+		if show, ok := equivalentShow(st); ok {
 			t, err := o.show(show)
 			return session.ConsoleResult(t), err
 		}
@@ -191,7 +191,7 @@ func (o *operator) statement(st piece, parseOnly bool, a *session.ConsoleAnswer)
 	if roleFor(st.verb) == "" || !st.isCommand() {
 		return session.ConsoleResult{}, badCommand("unknown command %s%s; SHOW HELP lists the commands", st.verb, didYouMean(st.verb, verbs()))
 	}
-	option := o.dryRun.forbids(st.verb)
+	option := o.dryRun.blockingOption(st.verb)
 	if parseOnly {
 		option = "PARSEONLY"
 	}
@@ -203,7 +203,7 @@ func (o *operator) statement(st piece, parseOnly bool, a *session.ConsoleAnswer)
 }
 
 // execute runs a command if the operator's role allows it, and logs commands that change state.
-func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, err *refusal.Error) {
+func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t status.Table, err *refusal.Error) {
 	if role := roleFor(st.verb); o.rank < ranks[role] {
 		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from, "client", o.id)
 		return t, &refusal.Error{Cause: refusal.NotAllowed, Detail: fmt.Sprintf("%s requires the role %s, which user %s does not have", st.verb, role, o.user)}
@@ -219,7 +219,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 	case st.verb == "TRACE":
 		t, err = o.trace(st)
 	default:
-		t, err = o.order(st, a)
+		t, err = o.dispatchCommand(st, a)
 	}
 	if o.outdated(st) { // the new version may also have missed a command that was running when the upgrade happened
 		t, err = status.Table{}, badCommand("the node has been upgraded, and this session belongs to the previous version; reconnect and repeat %s", st.verb)
@@ -237,7 +237,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 
 // outdated reports whether a command is meant for the node, but has reached a process that an
 // upgrade has replaced.
-func (o *operator) outdated(st piece) bool {
+func (o *operator) outdated(st parsedStatement) bool {
 	return o.status.Replaced.Load() && !o.remote && !st.lists() && st.verb != "KILL"
 }
 
@@ -246,12 +246,12 @@ func badCommand(format string, args ...any) *refusal.Error {
 }
 
 // show runs a SHOW command.
-func (o *operator) show(st piece) (status.Table, *refusal.Error) {
+func (o *operator) show(st parsedStatement) (status.Table, *refusal.Error) {
 	args := st.args
 	if len(args) == 0 || len(args) > 2 {
 		return status.Table{}, badCommand("SHOW requires an argument; see SHOW HELP")
 	}
-	ctx, cancel := context.WithTimeout(o.ctx, inspectWithin)
+	ctx, cancel := context.WithTimeout(o.ctx, inspectTimeout)
 	defer cancel()
 	q := status.Query{Rows: status.DefaultRows, Where: st.where, Limit: st.limit}
 	if len(args) == 2 && args[0].is("CLIENT") {
@@ -285,7 +285,7 @@ func (o *operator) bucket(t token) (status.Bucket, *refusal.Error) {
 	all := o.status.Buckets()
 	i := slices.IndexFunc(all, func(b status.Bucket) bool { return strings.EqualFold(b.ID, t.text) })
 	if i < 0 {
-		return status.Bucket{}, badCommand("unknown bucket %s%s", t.text, o.whereIs(t.text))
+		return status.Bucket{}, badCommand("unknown bucket %s%s", t.text, o.suggestBucket(t.text))
 	}
 	return all[i], nil
 }

@@ -17,22 +17,22 @@ import (
 // This file runs the commands that change state.
 
 const (
-	inspectWithin = time.Second      // timeout for a governor's reply
-	pauseWait     = 10 * time.Second // default wait of PAUSE
-	maxPauseWait  = 10 * time.Minute
-	pausePoll     = 10 * time.Millisecond
+	inspectTimeout = time.Second      // timeout for a governor's reply
+	pauseWait      = 10 * time.Second // default wait of PAUSE
+	maxPauseWait   = 10 * time.Minute
+	pausePoll      = 10 * time.Millisecond
 )
 
-// mostArgs is the maximum number of arguments of each command.
-var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
+// maxArgs is the maximum number of arguments of each command.
+var maxArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
 
-// order executes a command that changes state.
-func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+// dispatchCommand executes a command that changes state.
+func (o *operator) dispatchCommand(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
 	if st.verb == "CONFIRM" && len(st.args) > 0 && st.args[0].is("SERVER") && len(st.where) == 0 {
-		return o.local(o.confirmServer(st.args[1:]))
+		return o.addLocalOnlyNote(o.confirmServer(st.args[1:]))
 	}
-	if most := mostArgs[st.verb]; len(st.args) > most {
-		return status.Table{}, badCommand("%s: unexpected text after %q", st.verb, piece{verb: st.verb, args: st.args[:most]}.String())
+	if most := maxArgs[st.verb]; len(st.args) > most {
+		return status.Table{}, badCommand("%s: unexpected text after %q", st.verb, parsedStatement{verb: st.verb, args: st.args[:most]}.String())
 	}
 	if _, ok := st.where.Value("node"); ok {
 		return status.Table{}, badCommand("WHERE node requires the FLEET prefix")
@@ -42,35 +42,35 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 	}
 	switch st.verb {
 	case "PAUSE":
-		return o.local(o.pause(st.args))
+		return o.addLocalOnlyNote(o.pause(st.args))
 	case "RESUME":
-		return o.local(o.resume(st.args))
+		return o.addLocalOnlyNote(o.resume(st.args))
 	case "DISABLE", "ENABLE":
-		return o.local(o.disable(st))
+		return o.addLocalOnlyNote(o.disable(st))
 	case "RECONNECT":
 		return o.reconnect(st.args)
 	case "WAIT_CLOSE":
-		return o.local(o.waitClose(st.args))
+		return o.addLocalOnlyNote(o.waitClose(st.args))
 	case "FORGET":
 		return o.forgetMoves(st.args)
 	case "REREAD":
-		return o.local(o.reread(st.args))
+		return o.addLocalOnlyNote(o.reread(st.args))
 	case "KILL":
-		return o.local(o.kill(st))
+		return o.addLocalOnlyNote(o.kill(st))
 	case "CONFIRM":
-		return o.local(o.confirm(st.args))
+		return o.addLocalOnlyNote(o.confirm(st.args))
 	case "RELOAD":
-		return o.local(o.reload(st.args))
+		return o.addLocalOnlyNote(o.reload(st.args))
 	}
 	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")
 	}
 	a.After = o.node.Stop // after the response is sent
-	return said("the node is draining and will then stop; this console stays available until then"), nil
+	return textResult("the node is draining and will then stop; this console stays available until then"), nil
 }
 
-// local adds a note to a result if the command reached only one node or process of several.
-func (o *operator) local(t status.Table, err *refusal.Error) (status.Table, *refusal.Error) {
+// addLocalOnlyNote adds a note to a result if the command reached only one node or process of several.
+func (o *operator) addLocalOnlyNote(t status.Table, err *refusal.Error) (status.Table, *refusal.Error) {
 	if !o.remote && !o.status.Fleet.Alone() {
 		t.Message = "This command applied only to node " + o.status.Name() + ". Use the FLEET prefix to run it on all nodes."
 	}
@@ -80,8 +80,8 @@ func (o *operator) local(t status.Table, err *refusal.Error) (status.Table, *ref
 	return t, err
 }
 
-// said returns a table with a single text value.
-func said(text string) status.Table {
+// textResult returns a table with a single text value.
+func textResult(text string) status.Table {
 	t := status.NewTable("result")
 	t.Add(text)
 	return t
@@ -103,8 +103,8 @@ func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, e
 	return all, args, nil // the argument is a timeout in seconds, not a bucket
 }
 
-// patience parses a command's timeout argument.
-func patience(verb string, args []token) (time.Duration, *refusal.Error) {
+// parseTimeout parses a command's timeout argument.
+func parseTimeout(verb string, args []token) (time.Duration, *refusal.Error) {
 	if len(args) == 0 {
 		return pauseWait, nil
 	}
@@ -115,8 +115,8 @@ func patience(verb string, args []token) (time.Duration, *refusal.Error) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// tell sends a message to the buckets' governors.
-func tell(to []status.Bucket, m bucket.Msg) *refusal.Error {
+// sendToGovernors sends a message to the buckets' governors.
+func sendToGovernors(to []status.Bucket, m bucket.Msg) *refusal.Error {
 	for _, b := range to {
 		if err := b.Governor.Tell(m); err != nil {
 			return badCommand("bucket %s did not accept the command: %v", b.ID, err)
@@ -137,16 +137,16 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	wait, err := patience("PAUSE", rest)
+	wait, err := parseTimeout("PAUSE", rest)
 	if err != nil {
 		return status.Table{}, err
 	}
-	if err := tell(about, bucket.Pause{}); err != nil {
+	if err := sendToGovernors(about, bucket.Pause{}); err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectWithin, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
+	o.wait(inspectTimeout, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
 	o.wait(wait, every(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
-	return stand(about, func(b status.Bucket) string {
+	return bucketStateTable(about, func(b status.Bucket) string {
 		n := b.Gauges.Open.Load()
 		switch {
 		case b.Gauges.Paused.Load() == 0:
@@ -185,7 +185,7 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 		args = args[:len(args)-1]
 	}
 	if len(args) > 1 {
-		return status.Table{}, badCommand("RESUME: unexpected text after %q", piece{verb: "RESUME", args: args[:1]}.String())
+		return status.Table{}, badCommand("RESUME: unexpected text after %q", parsedStatement{verb: "RESUME", args: args[:1]}.String())
 	}
 	about, rest, err := o.buckets(args)
 	if err == nil && len(rest) > 0 {
@@ -195,13 +195,13 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 		err = o.checkAgreement(about)
 	}
 	if err == nil {
-		err = tell(about, bucket.Resume{})
+		err = sendToGovernors(about, bucket.Resume{})
 	}
 	if err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectWithin, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
-	return stand(about, func(status.Bucket) string { return "resumed" }), nil
+	o.wait(inspectTimeout, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
+	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
 }
 
 // checkAgreement returns an error if nodes differ in a setting that affects one of the paused buckets.
@@ -216,7 +216,7 @@ func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
 }
 
 // disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.
-func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
+func (o *operator) disable(st parsedStatement) (status.Table, *refusal.Error) {
 	if len(st.args) == 0 {
 		return status.Table{}, badCommand("%s requires a bucket", st.verb)
 	}
@@ -229,7 +229,7 @@ func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
 	if b.Disabled.Load() {
 		text = "new clients are rejected; existing clients stay connected"
 	}
-	return stand([]status.Bucket{b}, func(status.Bucket) string { return text }), nil
+	return bucketStateTable([]status.Bucket{b}, func(status.Bucket) string { return text }), nil
 }
 
 // reconnect closes the idle backends of a bucket or database on all nodes. Backends in use are
@@ -254,7 +254,7 @@ func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 			o.node.Vacate(b.ID, database)
 		}
 	}
-	return stand(about, func(status.Bucket) string { return text }), nil
+	return bucketStateTable(about, func(status.Bucket) string { return text }), nil
 }
 
 // waitClose waits for the backends that were in use during RECONNECT to close.
@@ -263,7 +263,7 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	wait, err := patience("WAIT_CLOSE", rest)
+	wait, err := parseTimeout("WAIT_CLOSE", rest)
 	if err != nil {
 		return status.Table{}, err
 	}
@@ -271,7 +271,7 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	o.wait(wait, func() bool {
 		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return left(b) > 0 })
 	})
-	return stand(about, func(b status.Bucket) string {
+	return bucketStateTable(about, func(b status.Bucket) string {
 		if n := left(b); n > 0 {
 			return strconv.Itoa(n) + " backends opened before RECONNECT are still in use: SHOW BACKENDS " + b.ID + " lists their clients"
 		}
@@ -279,8 +279,8 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	}), nil
 }
 
-// stand returns a table of the buckets' states, with the command's result for each.
-func stand(about []status.Bucket, result func(status.Bucket) string) status.Table {
+// bucketStateTable returns a table of the buckets' states, with the command's result for each.
+func bucketStateTable(about []status.Bucket, result func(status.Bucket) string) status.Table {
 	t := status.NewTable("bucket", "paused:b", "in_use:i", "open:i", "waiting:i", "result")
 	for _, b := range about {
 		g := b.Gauges

@@ -21,20 +21,20 @@ import (
 var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD", "TRACE"}
 
 const (
-	answerWithin = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
-	reloadWithin = time.Minute
-	maxReport    = 1800 // characters in a list of nodes; drivers cut longer messages
+	replyTimeout  = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
+	reloadTimeout = time.Minute
+	maxReport     = 1800 // characters in a list of nodes; drivers cut longer messages
 )
 
 // outcome is one node's result of a FLEET command.
 type outcome struct {
 	node string
 	reply
-	silent bool // the node did not respond; Detail has the reason
+	unresponsive bool // the node did not respond; Detail has the reason
 }
 
 // onAllNodes runs a command on every node and merges the results.
-func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+func (o *operator) onAllNodes(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
 	if err := checkFleet(st); err != nil {
 		return status.Table{}, err
 	}
@@ -49,7 +49,7 @@ func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table,
 	if err != nil {
 		return status.Table{}, badCommand("%v", err)
 	}
-	ctx, cancel := context.WithTimeout(o.ctx, o.timeFor(st))
+	ctx, cancel := context.WithTimeout(o.ctx, o.fleetTimeout(st))
 	defer cancel()
 	results := o.status.Fleet.CallAll(ctx, fleetTopic, payload)
 	if name, ok := st.where.Value("node"); ok {
@@ -71,7 +71,7 @@ func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table,
 }
 
 // checkFleet refuses commands that have no safe meaning on all nodes.
-func checkFleet(st piece) *refusal.Error {
+func checkFleet(st parsedStatement) *refusal.Error {
 	_, oneNode := st.where.Value("node")
 	_, byID := st.where.Value("client")
 	switch {
@@ -85,18 +85,18 @@ func checkFleet(st piece) *refusal.Error {
 	return nil
 }
 
-// timeFor returns how long nodes may take to respond to a command.
-func (o *operator) timeFor(st piece) time.Duration {
+// fleetTimeout returns how long nodes may take to respond to a command.
+func (o *operator) fleetTimeout(st parsedStatement) time.Duration {
 	switch st.verb {
 	case "RELOAD", "CONFIRM":
-		return reloadWithin
+		return reloadTimeout
 	case "RESUME": // each node first compares its routing with the others
-		return 2 * answerWithin
+		return 2 * replyTimeout
 	case "PAUSE", "WAIT_CLOSE":
-		wait, _ := patience(st.verb, st.args[max(len(st.args)-1, 0):])
-		return max(wait, pauseWait) + answerWithin
+		wait, _ := parseTimeout(st.verb, st.args[max(len(st.args)-1, 0):])
+		return max(wait, pauseWait) + replyTimeout
 	}
-	return answerWithin
+	return replyTimeout
 }
 
 func outcomes(results []fleet.Result) []outcome {
@@ -107,7 +107,7 @@ func outcomes(results []fleet.Result) []outcome {
 			r.Err = json.Unmarshal(r.Reply, &all[i].reply)
 		}
 		if r.Err != nil {
-			all[i].reply, all[i].silent = reply{Cause: refusal.BadCommand, Detail: r.Err.Error()}, true
+			all[i].reply, all[i].unresponsive = reply{Cause: refusal.BadCommand, Detail: r.Err.Error()}, true
 		}
 	}
 	return all
@@ -116,7 +116,7 @@ func outcomes(results []fleet.Result) []outcome {
 // merge combines all nodes' outcomes into one result. If some nodes failed, SHOW and TRACE name
 // them in the result. A command that changes state then fails and returns no rows, because many
 // drivers would miss an error that follows rows.
-func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
+func merge(st parsedStatement, all []outcome) (status.Table, *refusal.Error) {
 	var done, failed []string
 	for _, n := range all {
 		if n.Cause != 0 {
@@ -125,19 +125,19 @@ func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
 			done = append(done, n.node+": "+n.summary())
 		}
 	}
-	sameError := !slices.ContainsFunc(all, func(n outcome) bool { return n.silent || n.Cause == 0 || n.Detail != all[0].Detail })
+	sameError := !slices.ContainsFunc(all, func(n outcome) bool { return n.unresponsive || n.Cause == 0 || n.Detail != all[0].Detail })
 	switch {
 	case sameError:
 		return status.Table{}, &refusal.Error{Cause: all[0].Cause, Detail: all[0].Detail}
 	case len(done) == 0:
-		return status.Table{}, badCommand("no node confirmed FLEET %s. %s", st.verb, report(failed))
+		return status.Table{}, badCommand("no node confirmed FLEET %s. %s", st.verb, joinNodeMessages(failed))
 	case len(failed) > 0 && !st.lists():
-		return status.Table{}, badCommand("FLEET %s is incomplete, and nothing was undone. Not confirmed by %s. Done on %s", st.verb, report(failed), report(done))
+		return status.Table{}, badCommand("FLEET %s is incomplete, and nothing was undone. Not confirmed by %s. Done on %s", st.verb, joinNodeMessages(failed), joinNodeMessages(done))
 	}
 	t := mergeRows(all, st.lists())
 	t.Message = status.LeftOut(t.LeftOut)
 	if len(failed) > 0 {
-		t.Message = strings.TrimSpace("No rows from " + report(failed) + ". " + t.Message)
+		t.Message = strings.TrimSpace("No rows from " + joinNodeMessages(failed) + ". " + t.Message)
 	}
 	return t, nil
 }
@@ -151,8 +151,8 @@ func (n outcome) summary() string {
 	return fmt.Sprintf("%d buckets", len(n.Rows))
 }
 
-// report joins the nodes' messages. If that is too long, the last nodes are only named or counted.
-func report(lines []string) string {
+// joinNodeMessages joins the nodes' messages. If that is too long, the last nodes are only named or counted.
+func joinNodeMessages(lines []string) string {
 	var b strings.Builder
 	for i, line := range lines {
 		if b.Len() > maxReport/2 {

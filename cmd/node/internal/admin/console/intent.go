@@ -19,14 +19,14 @@ var (
 	// endsTransaction matches the conditional COMMIT or ROLLBACK that drivers send. Nothing after it
 	// depends on the condition.
 	endsTransaction = regexp.MustCompile(`^IF @@TRANCOUNT > 0 (COMMIT|ROLLBACK)( TRAN| TRANSACTION)?$`)
-	// complete matches the end of a statement that the next word cannot continue.
-	complete = regexp.MustCompile(`(^| )(SET (\w+ , )*\w+( \w+)? (ON|OFF)|SET \w+ \S+|LEVEL (READ \w+|REPEATABLE READ|SNAPSHOT|SERIALIZABLE)|(USE|PRINT) \S+|GO)$`)
-	// completeLine matches the end of a statement that the next line does not continue.
-	completeLine = regexp.MustCompile(`(^| )(TRAN|TRANSACTION|COMMIT|ROLLBACK|BEGIN|TRY|END|'|\)|@@\w+|\d+)$`)
+	// statementEnd matches the end of a statement that the next word cannot continue.
+	statementEnd = regexp.MustCompile(`(^| )(SET (\w+ , )*\w+( \w+)? (ON|OFF)|SET \w+ \S+|LEVEL (READ \w+|REPEATABLE READ|SNAPSHOT|SERIALIZABLE)|(USE|PRINT) \S+|GO)$`)
+	// statementEndAtLine matches the end of a statement that the next line does not continue.
+	statementEndAtLine = regexp.MustCompile(`(^| )(TRAN|TRANSACTION|COMMIT|ROLLBACK|BEGIN|TRY|END|'|\)|@@\w+|\d+)$`)
 )
 
-// shape joins tokens in upper case, and replaces each quoted token with a single quote.
-func shape(ts []token) string {
+// normalizeTokens joins tokens in upper case, and replaces each quoted token with a single quote.
+func normalizeTokens(ts []token) string {
 	words := make([]string, len(ts))
 	for i, t := range ts {
 		if words[i] = strings.ToUpper(t.text); t.quoted {
@@ -37,14 +37,14 @@ func shape(ts []token) string {
 }
 
 // conditional reports whether st has T-SQL control flow that could skip the rest of the batch.
-func (st piece) conditional() bool {
-	return !st.isCommand() && !endsTransaction.MatchString(shape(st.all)) && slices.ContainsFunc(st.all, func(t token) bool {
+func (st parsedStatement) conditional() bool {
+	return !st.isCommand() && !endsTransaction.MatchString(normalizeTokens(st.all)) && slices.ContainsFunc(st.all, func(t token) bool {
 		return wordIn(t, controlFlow) || !t.quoted && strings.Contains(t.text, "--") // names may have dashes, but here they begin a comment
 	})
 }
 
 // checkIntent refuses a batch in which a command may not be meant to run.
-func checkIntent(batch []piece) *refusal.Error {
+func checkIntent(batch []parsedStatement) *refusal.Error {
 	conditional := false
 	for i, st := range batch {
 		conditional = conditional || st.conditional()
@@ -60,7 +60,7 @@ func checkIntent(batch []piece) *refusal.Error {
 		if i == 0 || batch[i-1].isCommand() || batch[i-1].terminated {
 			continue
 		}
-		if before := shape(batch[i-1].all); !complete.MatchString(before) && (!st.all[0].first || !completeLine.MatchString(before)) {
+		if before := normalizeTokens(batch[i-1].all); !statementEnd.MatchString(before) && (!st.all[0].first || !statementEndAtLine.MatchString(before)) {
 			return badCommand("nothing was run: %s may be part of the statement before it; put a semicolon between them", st.verb)
 		}
 	}
@@ -74,7 +74,7 @@ var dryRunOptions = []string{"PARSEONLY", "NOEXEC", "FMTONLY", "SHOWPLAN_ALL", "
 type dryRun map[string]bool
 
 // apply records the SET statements in st. If they are conditional, it applies ON but ignores OFF.
-func (d dryRun) apply(st piece, conditional bool) {
+func (d dryRun) apply(st parsedStatement, conditional bool) {
 	var named []string
 	for i, t := range st.all {
 		switch {
@@ -97,9 +97,9 @@ func (d dryRun) apply(st piece, conditional bool) {
 	}
 }
 
-// forbids returns the option that keeps a command from running, "" if none does. Drivers use
+// blockingOption returns the option that keeps a command from running, "" if none does. Drivers use
 // FMTONLY to learn the columns of a result, so it does not stop SHOW.
-func (d dryRun) forbids(verb string) string {
+func (d dryRun) blockingOption(verb string) string {
 	for _, option := range slices.Sorted(maps.Keys(d)) {
 		if option != "FMTONLY" || verb != "SHOW" {
 			return option
@@ -110,7 +110,7 @@ func (d dryRun) forbids(verb string) string {
 
 // setsParseOnly reports whether a batch turns PARSEONLY on. SQL Server does that while it
 // parses, so it applies to the statements before it too.
-func setsParseOnly(batch []piece) bool {
+func setsParseOnly(batch []parsedStatement) bool {
 	d := dryRun{}
 	for _, st := range batch {
 		d.apply(st, true)

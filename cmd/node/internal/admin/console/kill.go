@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-func (o *operator) kill(st piece) (status.Table, *refusal.Error) {
+func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
 	switch {
 	case len(st.where) == 0:
 		return o.killIDs(st.args)
@@ -85,9 +85,9 @@ func (o *operator) killIDs(args []token) (status.Table, *refusal.Error) {
 	case len(ended) == 0:
 		return status.Table{}, badCommand("unknown client %s", strings.Join(unknown, ", "))
 	case len(ended) == 1 && len(unknown) == 0:
-		return said("client " + ended[0] + " killed"), nil
+		return textResult("client " + ended[0] + " killed"), nil
 	case len(unknown) == 0:
-		return said(fmt.Sprintf("%d clients killed", len(ended))), nil
+		return textResult(fmt.Sprintf("%d clients killed", len(ended))), nil
 	}
-	return said(fmt.Sprintf("%d clients killed; unknown client %s", len(ended), strings.Join(unknown, ", "))), nil
+	return textResult(fmt.Sprintf("%d clients killed; unknown client %s", len(ended), strings.Join(unknown, ", "))), nil
 }

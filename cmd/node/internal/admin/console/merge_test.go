@@ -18,18 +18,18 @@ func TestMergeNamesNodesWithoutAnAnswer(t *testing.T) {
 	a.LeftOut, b.LeftOut = 3, 4
 	all := append([]outcome{{node: "a", reply: newReply(a, nil)}, {node: "b", reply: newReply(b, nil)}}, outcomes([]fleet.Result{{Node: "c", Err: fleet.ErrNoAnswer}})...)
 
-	got, err := merge(piece{verb: "SHOW"}, all)
+	got, err := merge(parsedStatement{verb: "SHOW"}, all)
 	want := [][]any{{"a", int64(1<<60 + 1), "did a", nil, nil}, {"b", nil, "did b", true, nil}, {"c", nil, nil, nil, "timed out waiting for a response"}}
 	if err != nil || !reflect.DeepEqual(got.Rows, want) || !strings.HasPrefix(got.Message, "No rows from c: timed out waiting for a response. Rows left out: 7.") {
 		t.Errorf("SHOW: %v, %q, %v", got.Rows, got.Message, err)
 	}
-	if _, err = merge(piece{verb: "KILL"}, all); err == nil || !strings.HasSuffix(err.Detail, "Not confirmed by c: timed out waiting for a response. Done on a: did a; b: did b") {
+	if _, err = merge(parsedStatement{verb: "KILL"}, all); err == nil || !strings.HasSuffix(err.Detail, "Not confirmed by c: timed out waiting for a response. Done on a: did a; b: did b") {
 		t.Errorf("KILL: %v", err)
 	}
 	for i := range 1000 {
 		all = append(all, outcomes([]fleet.Result{{Node: fmt.Sprint("n", i), Err: fleet.ErrUnreachable}})...)
 	}
-	if _, err = merge(piece{verb: "KILL"}, all); err == nil || len(err.Detail) > 2047 || !strings.Contains(err.Detail, " more. Done on a") {
+	if _, err = merge(parsedStatement{verb: "KILL"}, all); err == nil || len(err.Detail) > 2047 || !strings.Contains(err.Detail, " more. Done on a") {
 		t.Errorf("with many nodes: %v", err)
 	}
 }

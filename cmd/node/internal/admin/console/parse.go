@@ -10,8 +10,8 @@ import (
 // This file parses console input, which consists of short commands and is not T-SQL. Statements
 // that drivers and tools send automatically are recognized and ignored.
 
-// piece is one statement of a batch.
-type piece struct {
+// parsedStatement is one statement of a batch.
+type parsedStatement struct {
 	// verb is the command in upper case, or SELECT for a query. It is "" for an ignored statement,
 	// such as the SET statements that drivers send at login.
 	verb string
@@ -26,10 +26,10 @@ type piece struct {
 	limit int
 }
 
-func (st piece) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }
+func (st parsedStatement) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }
 
 // lists reports whether a command only returns rows, and changes nothing for clients.
-func (st piece) lists() bool { return st.verb == "SHOW" || st.verb == "TRACE" }
+func (st parsedStatement) lists() bool { return st.verb == "SHOW" || st.verb == "TRACE" }
 
 func beginsCommand(t token) bool {
 	return t.is("FLEET") || !t.quoted && roleFor(strings.ToUpper(t.text)) != ""
@@ -46,8 +46,8 @@ type token struct {
 
 func (t token) is(word string) bool { return !t.quoted && strings.EqualFold(t.text, word) }
 
-// passedOver lists the first keywords of the statements that the console ignores.
-var passedOver = []string{"SET", "USE", "DECLARE", "IF", "BEGIN", "COMMIT", "ROLLBACK", "SAVE", "PRINT", "GO", "END", "ELSE"}
+// ignoredKeywords lists the first keywords of the statements that the console ignores.
+var ignoredKeywords = []string{"SET", "USE", "DECLARE", "IF", "BEGIN", "COMMIT", "ROLLBACK", "SAVE", "PRINT", "GO", "END", "ELSE"}
 
 func wordIn(t token, words []string) bool {
 	return !t.quoted && slices.Contains(words, strings.ToUpper(t.text))
@@ -55,27 +55,27 @@ func wordIn(t token, words []string) bool {
 
 // parseBatch splits a batch at semicolons, at lines that begin a new statement, and at commands
 // that follow an ignored statement.
-func parseBatch(text string) []piece {
+func parseBatch(text string) []parsedStatement {
 	var (
-		all []piece
+		all []parsedStatement
 		cur []token
 	)
 	flush := func(terminated bool) {
 		if len(cur) > 0 {
-			st := newPiece(cur)
+			st := newParsedStatement(cur)
 			st.all, st.terminated = cur, terminated
 			all, cur = append(all, st), nil
 		}
 	}
-	for _, t := range tokens(text) {
+	for _, t := range tokenize(text) {
 		command := beginsCommand(t)
-		begins := command || wordIn(t, passedOver) || t.is("SELECT") || t.is("EXEC")
+		begins := command || wordIn(t, ignoredKeywords) || t.is("SELECT") || t.is("EXEC")
 		switch {
 		case !t.quoted && t.text == ";":
 			flush(true)
 			continue
 		case len(cur) == 1 && cur[0].is("FLEET"), len(cur) > 0 && beginsCommand(cur[0]) && cur[len(cur)-1].is("="):
-		case begins && t.first, command && len(cur) > 0 && wordIn(cur[0], passedOver):
+		case begins && t.first, command && len(cur) > 0 && wordIn(cur[0], ignoredKeywords):
 			flush(false)
 		}
 		cur = append(cur, t)
@@ -84,24 +84,24 @@ func parseBatch(text string) []piece {
 	return all
 }
 
-// sets reports whether a statement is SET key = value or SET key TO value. Such statements are
+// isPoolerSet reports whether a statement is SET key = value or SET key TO value. Such statements are
 // meant for a pooler; the SET statements of T-SQL look different.
-func sets(ts []token) bool {
+func isPoolerSet(ts []token) bool {
 	return len(ts) > 2 && ts[0].is("SET") && !strings.HasPrefix(ts[1].text, "@") && (ts[2].is("=") || ts[2].is("TO"))
 }
 
-func newPiece(ts []token) piece {
-	if sets(ts) {
-		return piece{verb: "SET", args: ts[1:]}
+func newParsedStatement(ts []token) parsedStatement {
+	if isPoolerSet(ts) {
+		return parsedStatement{verb: "SET", args: ts[1:]}
 	}
-	if wordIn(ts[0], passedOver) || ts[0].unclosed && !ts[0].quoted {
-		return piece{}
+	if wordIn(ts[0], ignoredKeywords) || ts[0].unclosed && !ts[0].quoted {
+		return parsedStatement{}
 	}
-	return piece{verb: strings.ToUpper(ts[0].text), args: ts[1:]}
+	return parsedStatement{verb: strings.ToUpper(ts[0].text), args: ts[1:]}
 }
 
-// tokens splits text into tokens, skipping comments.
-func tokens(text string) []token {
+// tokenize splits text into tokens, skipping comments.
+func tokenize(text string) []token {
 	var out []token
 	first := true
 	add := func(s string, quoted bool) {

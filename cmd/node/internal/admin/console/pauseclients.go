@@ -21,7 +21,7 @@ var pauseKinds = map[string]session.PauseKind{
 
 // pausesClients reports whether a command pauses or resumes clients rather than buckets. If a
 // bucket is named "database", that word means the bucket unless a name follows.
-func (o *operator) pausesClients(st piece) bool {
+func (o *operator) pausesClients(st parsedStatement) bool {
 	switch {
 	case st.verb != "PAUSE" && st.verb != "RESUME":
 		return false
@@ -48,7 +48,7 @@ type pauseCommand struct {
 }
 
 // parsePause reads "kind name [options]" or "[options] WHERE kind = name".
-func parsePause(st piece) (c pauseCommand, ok bool) {
+func parsePause(st parsedStatement) (c pauseCommand, ok bool) {
 	var rest []token
 	switch {
 	case len(st.where) == 1:
@@ -68,10 +68,10 @@ func parsePause(st piece) (c pauseCommand, ok bool) {
 	return c, c.Kind != "" && len(rest) == 0
 }
 
-// signature returns "user on node", which is recorded as the author of pauses and moves.
-func (o *operator) signature() string { return o.user + " on " + o.status.Name() }
+// authorName returns "user on node", which is recorded as the author of pauses and moves.
+func (o *operator) authorName() string { return o.user + " on " + o.status.Name() }
 
-func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
+func (o *operator) pauseClients(st parsedStatement) (status.Table, *refusal.Error) {
 	c, ok := parsePause(st)
 	if !ok {
 		return status.Table{}, badCommand("expected PAUSE DATABASE name [seconds] [FORCE] or RESUME DATABASE name [TO bucket] [FORCE], or the same with one USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
@@ -79,11 +79,11 @@ func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
 	if st.verb == "RESUME" {
 		return o.resumeClients(c)
 	}
-	wait, bad := patience("PAUSE", c.seconds)
+	wait, bad := parseTimeout("PAUSE", c.seconds)
 	if bad != nil {
 		return status.Table{}, bad
 	}
-	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Order{Pause: c.Pause, By: o.signature(), Wait: wait, Force: c.force})
+	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Order{Pause: c.Pause, By: o.authorName(), Wait: wait, Force: c.force})
 	if err != nil {
 		return status.Table{}, badCommand("PAUSE %v: %v", c.Pause, err)
 	}
@@ -102,7 +102,7 @@ func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
 }
 
 func (o *operator) resumeClients(c pauseCommand) (status.Table, *refusal.Error) {
-	order := pause.Resume{Pause: c.Pause, By: o.signature(), Force: c.force}
+	order := pause.Resume{Pause: c.Pause, By: o.authorName(), Force: c.force}
 	for _, to := range c.to {
 		b, bad := o.bucket(to)
 		if bad != nil {
@@ -140,12 +140,12 @@ func (o *operator) forgetMoves(args []token) (status.Table, *refusal.Error) {
 	default:
 		return status.Table{}, badCommand("expected FORGET MOVE DATABASE name, FORGET MOVE USER name or FORGET ALL MOVES")
 	}
-	n, err := o.status.Pauses.Forget(o.ctx, tenant, o.signature())
+	n, err := o.status.Pauses.Forget(o.ctx, tenant, o.authorName())
 	if err != nil {
 		return status.Table{}, badCommand("FORGET: %v", err)
 	}
 	if n == 0 && tenant != nil {
 		return status.Table{}, badCommand("no move of %v is recorded; SHOW MOVES lists them", *tenant)
 	}
-	return said("records cleared on all nodes: " + strconv.Itoa(n)), nil
+	return textResult("records cleared on all nodes: " + strconv.Itoa(n)), nil
 }

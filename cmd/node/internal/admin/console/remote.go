@@ -91,7 +91,7 @@ func (r request) rankIn(a configs.Admin) int {
 }
 
 func (o *operator) serve(r request) (status.Table, *refusal.Error) {
-	st := piece{verb: r.Verb, limit: min(r.Limit, status.MaxRows)}
+	st := parsedStatement{verb: r.Verb, limit: min(r.Limit, status.MaxRows)}
 	for _, a := range r.Args {
 		st.args = append(st.args, token{text: a.Text, quoted: a.Quoted})
 	}

@@ -11,18 +11,18 @@ import (
 
 // This file handles misspelled commands and the commands of other products.
 
-// sameAs returns the SHOW command that is equivalent to a SQL Server command.
-func sameAs(st piece) (show piece, ok bool) {
+// equivalentShow returns the SHOW command that is equivalent to a SQL Server command.
+func equivalentShow(st parsedStatement) (show parsedStatement, ok bool) {
 	words := append([]token{{text: st.verb}}, st.args...)
 	for i, t := range words { // for example, EXEC master.dbo.sp_who2 'active'
 		switch strings.ToUpper(t.text[strings.LastIndexByte(t.text, '.')+1:]) {
 		case "SP_WHO", "SP_WHO2":
-			return piece{verb: "SHOW", args: []token{{text: "clients"}}, where: whoFilter(words[i+1:])}, true
+			return parsedStatement{verb: "SHOW", args: []token{{text: "clients"}}, where: whoFilter(words[i+1:])}, true
 		case "HELP", "?":
-			return piece{verb: "SHOW", args: []token{{text: "help"}}}, true
+			return parsedStatement{verb: "SHOW", args: []token{{text: "help"}}}, true
 		}
 	}
-	return piece{}, false
+	return parsedStatement{}, false
 }
 
 // whoFilter reads the argument of sp_who: a SPID or a login.
@@ -56,8 +56,8 @@ func didYouMean(word string, words []string) string {
 	return ""
 }
 
-// whereIs suggests the bucket for a database name, because PgBouncer's commands take databases.
-func (o *operator) whereIs(name string) string {
+// suggestBucket suggests the bucket for a database name, because PgBouncer's commands take databases.
+func (o *operator) suggestBucket(name string) string {
 	for _, b := range o.status.Config().Buckets {
 		for _, database := range append(b.Databases[:len(b.Databases):len(b.Databases)], b.Database) {
 			if strings.EqualFold(database, name) {

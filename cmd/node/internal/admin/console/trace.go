@@ -12,7 +12,7 @@ import (
 )
 
 // trace runs the TRACE command, which `sluice trace` polls.
-func (o *operator) trace(st piece) (status.Table, *refusal.Error) {
+func (o *operator) trace(st parsedStatement) (status.Table, *refusal.Error) {
 	stops := len(st.args) == 2 && st.args[1].is("STOP")
 	if len(st.args) != 1 && !stops {
 		return status.Table{}, badCommand("TRACE requires a name of your choice, as in TRACE mine WHERE app = 'shop'")

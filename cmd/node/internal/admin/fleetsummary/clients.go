@@ -44,7 +44,7 @@ func (s *summary) addUnshared(rows []status.Row) {
 		}
 	}
 	slices.SortStableFunc(s.Unshared, func(x, y Unshared) int {
-		return cmp.Or(firstIf(x.Connections == 0, y.Connections == 0), cmp.Compare(y.Connections, x.Connections))
+		return cmp.Or(trueFirst(x.Connections == 0, y.Connections == 0), cmp.Compare(y.Connections, x.Connections))
 	})
 }
 

@@ -24,7 +24,7 @@ func (s *summary) addKeyShortages(rows []status.Row) {
 			needed += n
 		}
 		if needed > b.Limit {
-			s.problem("", b.ID, fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
+			s.addProblem("", b.ID, fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
 				b.Limit, Count(int64(len(keys[b.ID])), "node"), needed))
 		}
 	}

@@ -31,21 +31,21 @@ func Summarize(a Answers, now time.Time) Snapshot {
 	}
 	s.addNodes(a)
 	s.addFailedNodes(a.Health)
-	s.addBuckets(s.answered(a.Buckets), a.Asked)
-	s.addPauses(s.answered(a.Pauses))
-	s.addWaiters(s.answered(a.Queue))
+	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked)
+	s.addPauses(s.extractNodeErrors(a.Pauses))
+	s.addWaiters(s.extractNodeErrors(a.Queue))
 	s.addHolders(a.Backends)
 	s.addUnshared(a.Pooling)
 	s.addErrors(a.Errors)
 	s.addKeyShortages(a.Buckets)
 	for _, p := range s.deferred {
-		s.problem(p[0], "", p[1])
+		s.addProblem(p[0], "", p[1])
 	}
 	for _, n := range s.nodes {
 		s.Nodes, s.Clients = append(s.Nodes, *n), s.Clients+n.Clients
 	}
 	slices.SortFunc(s.Nodes, func(x, y Node) int {
-		return cmp.Or(firstIf(!IsFine(x.Status), !IsFine(y.Status)), cmp.Compare(x.Name, y.Name))
+		return cmp.Or(trueFirst(!IsFine(x.Status), !IsFine(y.Status)), cmp.Compare(x.Name, y.Name))
 	})
 	if !s.OK() {
 		s.Status = "degraded"
@@ -53,8 +53,8 @@ func Summarize(a Answers, now time.Time) Snapshot {
 	return s.Snapshot
 }
 
-// firstIf is a comparison function that sorts true before false.
-func firstIf(x, y bool) int {
+// trueFirst is a comparison function that sorts true before false.
+func trueFirst(x, y bool) int {
 	switch {
 	case x == y:
 		return 0
@@ -64,8 +64,8 @@ func firstIf(x, y bool) int {
 	return 1
 }
 
-// problem records a problem once, with all nodes that have it. node may be "".
-func (s *summary) problem(node, bucket, text string) {
+// addProblem records a problem once, with all nodes that have it. node may be "".
+func (s *summary) addProblem(node, bucket, text string) {
 	at, known := s.problems[[2]string{bucket, text}]
 	if !known {
 		at, s.Problems = len(s.Problems), append(s.Problems, Problem{Bucket: bucket, Text: text})
@@ -85,8 +85,8 @@ func (s *summary) node(name string) *Node {
 
 const noAnswer = "no status: "
 
-// answered returns the rows without a node error, and records the errors as problems.
-func (s *summary) answered(rows []status.Row) (kept []status.Row) {
+// extractNodeErrors returns the rows without a node error, and records the errors as problems.
+func (s *summary) extractNodeErrors(rows []status.Row) (kept []status.Row) {
 	for _, r := range rows {
 		name, why := r["node"], r[status.NodeError]
 		s.incomplete = s.incomplete || why != ""
@@ -94,9 +94,9 @@ func (s *summary) answered(rows []status.Row) (kept []status.Row) {
 		case why == "":
 			kept = append(kept, r)
 		case name == fleet.UnknownNodes:
-			s.problem("", "", why)
+			s.addProblem("", "", why)
 		case !slices.ContainsFunc(s.Problems, func(p Problem) bool { return strings.HasPrefix(p.Text, noAnswer) && slices.Contains(p.Nodes, name) }):
-			s.problem(s.node(name).Name, "", noAnswer+why)
+			s.addProblem(s.node(name).Name, "", noAnswer+why)
 		}
 	}
 	return kept
@@ -104,14 +104,14 @@ func (s *summary) answered(rows []status.Row) (kept []status.Row) {
 
 func (s *summary) addNodes(a Answers) {
 	draining := map[string]bool{} // by node; true if all of its processes are draining
-	for _, r := range s.answered(a.Versions) {
+	for _, r := range s.extractNodeErrors(a.Versions) {
 		n, first := s.node(r["node"]), s.node(r["node"]).Status == Unknown
 		draining[n.Name] = (first || draining[n.Name]) && r["draining"] == "true"
 		if first || r.Int("uptime_s") < n.UptimeS {
 			n.Status, n.Version, n.UptimeS = up, strings.TrimPrefix(r["version"], "Sluice "), r.Int("uptime_s")
 		}
 	}
-	for _, r := range s.answered(a.Lists) {
+	for _, r := range s.extractNodeErrors(a.Lists) {
 		if r["list"] == "clients" {
 			s.node(r["node"]).Clients += r.Int("items")
 		}
@@ -140,7 +140,7 @@ func (s *summary) addFailedNodes(health []status.Row) {
 	for _, r := range health {
 		for _, name := range status.SplitList(r["failed_nodes"]) {
 			if s.nodes[name] == nil {
-				s.problem(s.node(name).Name, "", "the node has failed or cannot be reached, and did not shut down gracefully")
+				s.addProblem(s.node(name).Name, "", "the node has failed or cannot be reached, and did not shut down gracefully")
 			}
 		}
 	}
@@ -152,7 +152,7 @@ func (s *summary) setHealth(node, state string, problems []string) {
 		switch {
 		case strings.HasPrefix(text, status.FailingBuckets): // addBuckets has the details
 		case i < 2:
-			s.problem(node, "", text)
+			s.addProblem(node, "", text)
 		default: // a conflict in each of 120 buckets must not hide a server that is down
 			s.deferred = append(s.deferred, [2]string{node, text})
 		}
@@ -173,7 +173,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))
 		if r["status"] != ok {
 			b.addStatus(n.Name, r["status"])
-			s.problem(n.Name, id, strings.TrimSuffix(r["status"]+": "+r["error"], ": "))
+			s.addProblem(n.Name, id, strings.TrimSuffix(r["status"]+": "+r["error"], ": "))
 		}
 	}
 	for _, r := range rows {
@@ -185,13 +185,13 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		}
 	}
 	slices.SortFunc(s.Buckets, func(x, y Bucket) int {
-		return cmp.Or(firstIf(x.Status != ok, y.Status != ok), cmp.Compare(y.OldestWaitMS, x.OldestWaitMS), cmp.Compare(y.Waiting, x.Waiting),
+		return cmp.Or(trueFirst(x.Status != ok, y.Status != ok), cmp.Compare(y.OldestWaitMS, x.OldestWaitMS), cmp.Compare(y.Waiting, x.Waiting),
 			cmp.Compare(y.InUse*x.Limit, x.InUse*y.Limit), cmp.Compare(y.Open, x.Open), cmp.Compare(x.ID, y.ID))
 	})
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
 		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
-			s.problem("", b.ID, fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS)))
+			s.addProblem("", b.ID, fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS)))
 		}
 	}
 }
@@ -226,9 +226,9 @@ func (s *summary) addPauses(rows []status.Row) {
 		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, Count(p.Waiting, "client"))
 		if r["problem"] != "" {
 			p.Problem = cmp.Or(p.Problem, r["node"]+": "+r["problem"])
-			s.problem(r["node"], "", text+": "+r["problem"])
+			s.addProblem(r["node"], "", text+": "+r["problem"])
 		} else {
-			s.problem("", "", text)
+			s.addProblem("", "", text)
 		}
 	}
 }

@@ -44,18 +44,18 @@ func (b *Bucket) overhead(s settings) int {
 // concludeObserved predicts the effect of transaction pooling.
 func (b *Bucket) concludeObserved(now time.Time) {
 	switch {
-	case b.Clients == 0 && !b.observes():
+	case b.Clients == 0 && !b.isObserved():
 		b.Status, b.Summary = NotObserved, "not in observe mode (pooling: "+b.Pooling+")"
 		return
 	case b.Requests < minRequests:
-		b.tooFew(b.Requests)
+		b.setTooFewRequests(b.Requests)
 	case b.ResetCheckFailed:
 		b.Status, b.Summary = NoBenefit, "keep session pooling: the server failed the reset check (see sluice verify)"
 	case 10*b.NeededP99 > 9*b.PeakConnections:
 		b.Status, b.Summary = NoBenefit, "keep session pooling: transaction pooling would save less than 10%"
 	default:
 		limit := withHeadroom(b.NeededAtMost + b.OverheadConnections)
-		if b.observes() { // otherwise, other clients have replaced the observed ones
+		if b.isObserved() { // otherwise, other clients have replaced the observed ones
 			limit += b.Unobserved
 		}
 		b.Status, b.RecommendedConnections = Ready, b.withinLimits(limit)
@@ -64,16 +64,16 @@ func (b *Bucket) concludeObserved(now time.Time) {
 	if b.Clients == 0 {
 		return
 	}
-	b.note(!b.observes(), "The bucket is no longer in observe mode (pooling: %s). These figures are from the clients that logged in while it was.", b.Pooling)
-	b.note(b.observes() && now.Sub(b.Since) < shortPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
-	b.note(b.PeakConnections >= b.MaxConnections && b.observes(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
-	b.note(b.Unobserved > 1 && b.observes(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
-	b.note(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
-	b.note(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
-	b.note(b.HasLogin && b.has(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
-	b.note(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
+	b.addNoteIf(!b.isObserved(), "The bucket is no longer in observe mode (pooling: %s). These figures are from the clients that logged in while it was.", b.Pooling)
+	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < shortPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
+	b.addNoteIf(b.PeakConnections >= b.MaxConnections && b.isObserved(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
+	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
+	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
+	b.addNoteIf(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
+	b.addNoteIf(b.HasLogin && b.has(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
+	b.addNoteIf(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
 		"A connection serves only one login and database. With fewer than %d connections, Sluice may have to reconnect when clients of different logins or databases take turns.", b.Pools.Connections)
-	b.note(b.Status == Ready && b.Pools.Logins > b.RecommendedConnections,
+	b.addNoteIf(b.Status == Ready && b.Pools.Logins > b.RecommendedConnections,
 		"Clients use %d logins, so most requests would need a new server login. Consider auth.mode: mapped.", b.Pools.Logins)
 }
 
@@ -91,7 +91,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 		b.Status, b.Summary = TooLittleData, "too little data: not every node has measured this bucket"
 		return
 	case m.Requests < minRequests:
-		b.tooFew(m.Requests)
+		b.setTooFewRequests(m.Requests)
 		return
 	}
 	keys := m.Keys
@@ -107,10 +107,10 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	default:
 		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
 	}
-	b.note(now.Sub(m.Since) < shortPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
-	b.note(m.Peak > 2*m.P99, briefPeak, m.P99)
-	b.note(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, application or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
-	b.note(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
+	b.addNoteIf(now.Sub(m.Since) < shortPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
+	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, application or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
+	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
 }
 
 // withinLimits adds the reserve to a number of connections, and keeps the result valid. It never
@@ -128,11 +128,11 @@ func (b *Bucket) needsSharing() bool {
 	return b.Status == Ready && b.Pools.Databases > b.RecommendedConnections && b.Pools.Databases >= 2*b.Pools.Logins
 }
 
-func (b *Bucket) tooFew(requests int64) {
+func (b *Bucket) setTooFewRequests(requests int64) {
 	b.Status, b.Summary = TooLittleData, fmt.Sprintf("too little data: %d of at least %d requests", requests, minRequests)
 }
 
-func (b *Bucket) note(applies bool, format string, args ...any) {
+func (b *Bucket) addNoteIf(applies bool, format string, args ...any) {
 	if applies {
 		b.Notes = append(b.Notes, fmt.Sprintf(format, args...))
 	}

@@ -65,10 +65,10 @@ type Observation struct {
 
 // Measures reports whether the bucket has transaction pooling, and is not observed any more.
 func (o *Observation) Measures() bool {
-	return !o.observes() && (o.Pooling == string(configs.PoolingTransaction) || o.TransactionRoutes)
+	return !o.isObserved() && (o.Pooling == string(configs.PoolingTransaction) || o.TransactionRoutes)
 }
 
-func (o *Observation) observes() bool {
+func (o *Observation) isObserved() bool {
 	return o.Pooling == string(configs.PoolingObserve) || o.ObservedRoutes
 }
 

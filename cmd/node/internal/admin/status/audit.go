@@ -48,8 +48,8 @@ type difference struct {
 	session actor.ID // 0 if it does not concern a session
 }
 
-// accounts are snapshots of a node's components, taken at about the same time.
-type accounts struct {
+// auditSnapshots are snapshots of a node's components, taken at about the same time.
+type auditSnapshots struct {
 	buckets []bucket.Info
 	lost    []session.Lost
 	known   func(actor.ID) bool // reports whether the session exists
@@ -57,7 +57,7 @@ type accounts struct {
 
 // differences returns the size of each difference. Some are transient, because the snapshots are
 // taken sequentially.
-func (a accounts) differences() map[difference]int {
+func (a auditSnapshots) differences() map[difference]int {
 	found := map[difference]int{}
 	for _, b := range a.buckets {
 		if b.Unaccounted > 0 {
@@ -79,24 +79,24 @@ func (a accounts) differences() map[difference]int {
 
 // audit holds the state that is kept between audits.
 type audit struct {
-	last map[difference]int
-	told map[difference]bool
+	last     map[difference]int
+	reported map[difference]bool
 }
 
-// lasting returns the differences that two audits in a row have found and that have not been
+// newPersistent returns the differences that two audits in a row have found and that have not been
 // reported yet.
-func (a *audit) lasting(found map[difference]int) map[difference]int {
+func (a *audit) newPersistent(found map[difference]int) map[difference]int {
 	fresh, told := map[difference]int{}, map[difference]bool{}
 	for d, n := range found {
 		n = min(n, a.last[d])
 		if n == 0 {
 			continue
 		}
-		if told[d] = true; !a.told[d] {
+		if told[d] = true; !a.reported[d] {
 			fresh[d] = n
 		}
 	}
-	a.last, a.told = found, told
+	a.last, a.reported = found, told
 	return fresh
 }
 
@@ -119,7 +119,7 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 		case <-tick.C:
 		}
 		governors := map[string]bucket.Ref{}
-		now := accounts{known: func(id actor.ID) bool { _, ok := n.Sessions.Look(id); return ok }}
+		now := auditSnapshots{known: func(id actor.ID) bool { _, ok := n.Sessions.Look(id); return ok }}
 		for _, b := range n.Buckets() {
 			governors[b.ID] = b.Governor
 			if b.Gauges.Open.Load() > 0 {
@@ -129,11 +129,11 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 		n.scans.Lock()
 		now.lost = n.Sessions.Lost(lostAfter)
 		n.scans.Unlock()
-		for d, count := range a.lasting(now.differences()) {
+		for d, count := range a.newPersistent(now.differences()) {
 			n.Findings[d.what].Add(uint64(count))
 			log.Error("internal consistency check failed; please report this as a bug", "found", d.what.String(), "bucket", d.bucket, "count", count, "client", uint64(d.session))
 		}
-		for d := range a.told {
+		for d := range a.reported {
 			if d.what == ConnectionWithoutClient {
 				_ = governors[d.bucket].Tell(bucket.Ended(d.session)) // on failure, the next audit retries
 			}

@@ -12,8 +12,8 @@ import (
 func TestAuditFindsWhatLasts(t *testing.T) {
 	t.Parallel()
 	known := func(id actor.ID) bool { return id < 100 }
-	sound := accounts{known: known, buckets: []bucket.Info{{Bucket: "b1", Open: 1, Leases: []bucket.LeaseInfo{{Session: 7}}}}}
-	faulty := accounts{
+	sound := auditSnapshots{known: known, buckets: []bucket.Info{{Bucket: "b1", Open: 1, Leases: []bucket.LeaseInfo{{Session: 7}}}}}
+	faulty := auditSnapshots{
 		known: known, lost: []session.Lost{{ID: 9, Bucket: "b1"}},
 		buckets: []bucket.Info{
 			{Bucket: "b1", Unaccounted: 2, Leases: []bucket.LeaseInfo{{Session: 7}, {Session: 100}}},
@@ -27,14 +27,14 @@ func TestAuditFindsWhatLasts(t *testing.T) {
 	none := map[difference]int{}
 	var a audit
 	for i, step := range []struct {
-		now  accounts
+		now  auditSnapshots
 		want map[difference]int
 	}{
 		{sound, none}, {faulty, none}, {sound, none}, // transient
 		{faulty, none}, {faulty, all}, {faulty, none}, // reported once
 		{sound, none}, {faulty, none}, {faulty, all}, // reported again when it recurs
 	} {
-		if got := a.lasting(step.now.differences()); !maps.Equal(got, step.want) {
+		if got := a.newPersistent(step.now.differences()); !maps.Equal(got, step.want) {
 			t.Errorf("audit %d: %v, want %v", i, got, step.want)
 		}
 	}

@@ -22,9 +22,9 @@ type History struct {
 }
 
 const (
-	recordEvery = 5 * time.Second
-	recorded    = 10 * time.Minute / recordEvery
-	rateOver    = time.Minute / recordEvery
+	recordEvery       = 5 * time.Second
+	maxRecords        = 10 * time.Minute / recordEvery
+	rateWindowRecords = time.Minute / recordEvery
 )
 
 // record is one sample of the node's state. Its counters are cumulative since startup.
@@ -47,10 +47,10 @@ func (n *Node) Record(ctx context.Context) {
 	tick := time.NewTicker(recordEvery)
 	defer tick.Stop()
 	for {
-		r := n.record()
+		r := n.takeSample()
 		h := &n.history
 		h.mu.Lock()
-		if h.records = append(h.records, r); len(h.records) > int(recorded) {
+		if h.records = append(h.records, r); len(h.records) > int(maxRecords) {
 			h.records = append(h.records[:0], h.records[1:]...)
 		}
 		h.mu.Unlock()
@@ -62,7 +62,7 @@ func (n *Node) Record(ctx context.Context) {
 	}
 }
 
-func (n *Node) record() record {
+func (n *Node) takeSample() record {
 	r := record{at: time.Now(), clients: int64(n.Sessions.Connections()), byBucket: map[string]uint64{}}
 	for _, b := range n.Buckets() {
 		g, t := b.Gauges, b.Traffic
@@ -83,7 +83,7 @@ func (h *history) rate(bucket string, now uint64) float64 {
 	if len(h.records) == 0 {
 		return 0
 	}
-	then := h.records[max(len(h.records)-int(rateOver), 0)]
+	then := h.records[max(len(h.records)-int(rateWindowRecords), 0)]
 	before := then.byBucket[bucket]
 	if now < before { // the bucket was recreated with the same id
 		return 0
@@ -97,7 +97,7 @@ func perSecond(n uint64, took time.Duration) float64 {
 
 // History returns the time series of the last minutes, up to now.
 func (n *Node) History() History {
-	now := n.record()
+	now := n.takeSample()
 	h := &n.history
 	h.mu.Lock()
 	all := append(make([]record, 0, len(h.records)+1), h.records...)

@@ -46,17 +46,17 @@ type cachedOverview struct {
 }
 
 const (
-	overviewFor     = 500 * time.Millisecond
-	overviewShare   = 20  // cache lifetime, as a multiple of the time to build it
-	overviewRows    = 12  // per list of waiting, connection-holding and pinned clients
-	overviewBuckets = 100 // only the busiest buckets are listed
+	overviewTTL       = 500 * time.Millisecond
+	overviewTTLFactor = 20  // cache lifetime, as a multiple of the time to build it
+	overviewRows      = 12  // per list of waiting, connection-holding and pinned clients
+	overviewBuckets   = 100 // only the busiest buckets are listed
 )
 
 // Overview returns the node's current state, which may be briefly cached.
 func (n *Node) Overview(ctx context.Context) *Overview {
 	n.overview.mu.Lock()
 	defer n.overview.mu.Unlock()
-	if o := n.overview.last; o != nil && time.Since(o.madeSince) < max(overviewFor, overviewShare*n.overview.took) {
+	if o := n.overview.last; o != nil && time.Since(o.madeSince) < max(overviewTTL, overviewTTLFactor*n.overview.took) {
 		return o
 	}
 	start := time.Now()
@@ -74,16 +74,16 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	for _, b := range n.Buckets() {
 		o.Buckets = append(o.Buckets, b.Health())
 	}
-	o.LeftOut = o.List.longest(overviewBuckets, "waiting", "in_use")
+	o.LeftOut = o.List.keepHighest(overviewBuckets, "waiting", "in_use")
 	o.Waiters = showQueue(ctx, n, Query{})
-	o.Waiters.longest(overviewRows, "waited_ms")
+	o.Waiters.keepHighest(overviewRows, "waited_ms")
 	o.Backends = showBackends(ctx, n, Query{})
 	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })
-	o.Backends.longest(overviewRows, "held_ms")
+	o.Backends.keepHighest(overviewRows, "held_ms")
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
 	o.Held, o.Work, o.History = showPooling(ctx, n, Query{}), showStatements(ctx, n, Query{Rows: overviewRows}), n.History()
 	o.pauses, o.errors = showPauses(ctx, n, Query{}), showErrors(ctx, n, Query{Rows: 2 * overviewRows})
-	o.Held.longest(2*overviewRows, "backends")
+	o.Held.keepHighest(2*overviewRows, "backends")
 	if !n.Fleet.Alone() {
 		o.Fleet = n.Fleet.Report(ctx)
 		o.Nodes = nodesTable(o.Fleet, Query{})
@@ -101,9 +101,9 @@ func (t *Table) column(name string) int {
 	return -1
 }
 
-// longest keeps the n rows with the highest values in the first of columns; later columns break
+// keepHighest keeps the n rows with the highest values in the first of columns; later columns break
 // ties. A table of at most n rows keeps its order. It returns the number of dropped rows.
-func (t *Table) longest(n int, columns ...string) (left int) {
+func (t *Table) keepHighest(n int, columns ...string) (left int) {
 	if len(t.Rows) <= n && len(columns) > 1 {
 		return 0
 	}

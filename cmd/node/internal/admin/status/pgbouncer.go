@@ -65,7 +65,7 @@ func showUsers(_ context.Context, n *Node, q Query) Table {
 	}
 	known := map[string]*user{}
 	wanted, one := q.Where.Value("user")
-	n.census(func(s session.Standing) {
+	n.eachClient(func(s session.Standing) {
 		if q.Bucket != "" && s.Tenant.Bucket != q.Bucket || one && !(Term{"user", wanted}).matches(s.Tenant.Login) {
 			return
 		}
@@ -92,7 +92,7 @@ func showUsers(_ context.Context, n *Node, q Query) Table {
 		t.Add(u.name, u.all, u.in["waiting"], u.in["busy"], u.in["idle_in_transaction"], u.in["idle"], u.in["login"])
 	}
 	slices.SortFunc(t.Rows, func(a, b []any) int { return strings.Compare(Text(a[0]), Text(b[0])) })
-	t.LeftOut = t.longest(max(q.Rows, 1), "clients")
+	t.LeftOut = t.keepHighest(max(q.Rows, 1), "clients")
 	return t
 }
 

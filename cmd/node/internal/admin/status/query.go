@@ -87,6 +87,6 @@ func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) 
 	return found, all - len(found)
 }
 
-// searches reports whether q has a filter or a limit. Such a query needs more than a governor's
+// needsFullScan reports whether q has a filter or a limit. Such a query needs more than a governor's
 // snapshot, which has only the first rows of a bucket.
-func (q Query) searches() bool { return len(q.Where) > 0 || q.Limit > 0 }
+func (q Query) needsFullScan() bool { return len(q.Where) > 0 || q.Limit > 0 }

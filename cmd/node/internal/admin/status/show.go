@@ -93,7 +93,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 			t.LeftOut += i.Waiting - len(i.Waiters)
 		}
 	}
-	if len(longer) == 0 || !q.searches() {
+	if len(longer) == 0 || !q.needsFullScan() {
 		return t
 	}
 	var rest []session.Info
@@ -141,7 +141,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 			}
 		}
 	}
-	if len(longer) == 0 || !q.searches() {
+	if len(longer) == 0 || !q.needsFullScan() {
 		return t
 	}
 	var rest []session.Info

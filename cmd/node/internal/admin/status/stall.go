@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// stalledFor is how long a request or a client must make no progress to count as stalled.
-const stalledFor = 2 * time.Second
+// stallThreshold is how long a request or a client must make no progress to count as stalled.
+const stallThreshold = 2 * time.Second
 
 var waitsToReceive = regexp.MustCompile(`(?i)\bWAITFOR\s*\(\s*(RECEIVE|GET\s+CONVERSATION)\b`)
 
@@ -28,14 +28,14 @@ func (s *stall) add(d *session.Doing) {
 	switch {
 	case d.Idle && (d.InTx || len(d.Pins) > 0):
 		s.holders++
-		if d.ClientWait >= stalledFor {
+		if d.ClientWait >= stallThreshold {
 			s.dormant++
 		}
-	case !d.Idle && d.ClientWait >= stalledFor:
+	case !d.Idle && d.ClientWait >= stallThreshold:
 		s.readers++
 	case d.Running && d.Shape != nil && waitsToReceive.MatchString(d.Text):
 		s.listeners++
-	case d.Running && d.Served >= stalledFor, d.Shape == nil && !d.Idle && d.Held >= stalledFor:
+	case d.Running && d.Served >= stallThreshold, d.Shape == nil && !d.Idle && d.Held >= stallThreshold:
 		s.blocked++
 	case d.Pool || !d.Idle:
 		s.working++

@@ -36,15 +36,15 @@ func millis(d time.Duration) float64 {
 	return float64(d.Round(10*time.Microsecond)) / float64(time.Millisecond)
 }
 
-// work calls f with every client that has a connection or a request.
-func (n *Node) work(f func(session.Doing)) {
+// eachActiveClient calls f with every client that has a connection or a request.
+func (n *Node) eachActiveClient(f func(session.Doing)) {
 	n.scans.Lock()
 	defer n.scans.Unlock()
 	n.Sessions.Work(f)
 }
 
-// census calls f with every client that has logged in.
-func (n *Node) census(f func(session.Standing)) {
+// eachClient calls f with every client that has logged in.
+func (n *Node) eachClient(f func(session.Standing)) {
 	n.scans.Lock()
 	defer n.scans.Unlock()
 	n.Sessions.Census(f)
@@ -58,7 +58,7 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 		return t // admin.statements is 0
 	}
 	top, holds, _ := known.Top(q.Bucket, math.MaxInt, func(yield func(workload.Live)) {
-		n.work(func(d session.Doing) {
+		n.eachActiveClient(func(d session.Doing) {
 			if d.Shape != nil {
 				yield(d.Live)
 			}
@@ -71,7 +71,7 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 	for _, r := range top[:len(top)-t.LeftOut] {
 		var users, apps []string
 		for _, w := range r.Who {
-			users, apps = with(users, w.User), with(apps, w.App)
+			users, apps = appendUnique(users, w.User), appendUnique(apps, w.App)
 		}
 		t.Add(percent(r.Holds(), holds), r.Bucket, r.Calls, r.Running, r.Queued, ms(r.Served), millis(workload.Mean(r.Served, r.Calls+uint64(r.Running))), ms(r.Longest), ms(r.Kept), ms(r.Waited),
 			r.Rows, r.Errors, r.Pins, strings.Join(users, ", "), strings.Join(apps, ", "), fmt.Sprintf("%016x", r.ID), r.Text)
@@ -79,8 +79,8 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// with appends s unless it is empty or already in list.
-func with(list []string, s string) []string {
+// appendUnique appends s unless it is empty or already in list.
+func appendUnique(list []string, s string) []string {
 	if s == "" || slices.Contains(list, s) {
 		return list
 	}
@@ -97,7 +97,7 @@ func percent[T int64 | float64 | time.Duration](part, of T) float64 {
 // Tenants ranks the tenants by wait time, use or errors, including work in progress.
 func (n *Node) Tenants(by tenantstats.Measure, limit int) tenantstats.Ranking {
 	return n.Sessions.Metrics.Tenants.Top(by, limit, func(yield func(tenantstats.Live)) {
-		n.census(func(s session.Standing) {
+		n.eachClient(func(s session.Standing) {
 			if s.Waited > 0 || s.Held > 0 {
 				yield(tenantstats.Live{Tenant: s.Tenant, Waited: s.Waited, Held: s.Held})
 			}
@@ -122,7 +122,7 @@ func showTenants(_ context.Context, n *Node, q Query) Table {
 // pooling.
 func (n *Node) SessionClients() map[string]int {
 	count := map[string]int{}
-	n.work(func(d session.Doing) {
+	n.eachActiveClient(func(d session.Doing) {
 		if d.Has && !d.Pool && d.NotPooled == "" {
 			count[d.Bucket]++
 		}
@@ -206,7 +206,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 	const apps = 4 // maximum number of application names
 	all, stalls := map[key]*group{}, map[string]*stall{}
 	modes := poolingModes(n.Config())
-	n.work(func(d session.Doing) {
+	n.eachActiveClient(func(d session.Doing) {
 		if !d.Has || q.Bucket != "" && q.Bucket != d.Bucket {
 			return
 		}
@@ -223,7 +223,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 		g.backends++
 		g.longest = max(g.longest, d.Held)
 		if len(g.apps) < apps {
-			g.apps = with(g.apps, d.App)
+			g.apps = appendUnique(g.apps, d.App)
 		}
 	})
 	t := NewTable("bucket", "backends:i", "why", "longest_ms:i", "apps", "what_helps")

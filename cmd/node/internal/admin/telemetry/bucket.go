@@ -204,8 +204,8 @@ func (m *Metrics) Forget(id string) {
 	}
 }
 
-// census holds the counts of a bucket's sessions.
-type census struct {
+// sessionCounts holds the counts of a bucket's sessions.
+type sessionCounts struct {
 	states                       map[string]int
 	inTransaction                int
 	oldestTransaction, oldestPin time.Duration
@@ -214,10 +214,10 @@ type census struct {
 // writeSessions counts the sessions by state at scrape time, so that sessions need not maintain the
 // counts.
 func writeSessions(w io.Writer, n *status.Node) {
-	all := map[string]*census{}
+	all := map[string]*sessionCounts{}
 	buckets := n.Buckets()
 	for _, b := range buckets {
-		all[b.ID] = &census{states: map[string]int{}}
+		all[b.ID] = &sessionCounts{states: map[string]int{}}
 	}
 	n.Sessions.Census(func(s session.Standing) {
 		c := all[s.Tenant.Bucket]

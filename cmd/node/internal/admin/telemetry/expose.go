@@ -10,7 +10,7 @@ import (
 // expose groups unordered samples by family, as Prometheus requires, and adds HELP and TYPE from
 // the reference. It omits runtime and process metrics that the reference does not list.
 func expose(w io.Writer, samples []byte) {
-	known := byFamily()
+	known := familiesByName()
 	lines := map[string][][]byte{}
 	var unknown [][]byte
 	for line := range bytes.Lines(samples) {

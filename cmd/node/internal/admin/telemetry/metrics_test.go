@@ -57,8 +57,8 @@ func scrape(t *testing.T, n *nodetest.Node) map[string]sample {
 	return parseSamples(t, text)
 }
 
-// everything starts a node that exports as many metrics as possible.
-func everything(t *testing.T) *nodetest.Node {
+// startNodeWithAllMetrics starts a node that exports as many metrics as possible.
+func startNodeWithAllMetrics(t *testing.T) *nodetest.Node {
 	t.Helper()
 	r := nodetest.NewFleet(t, 5)
 	c := r.Config("node-1")
@@ -85,7 +85,7 @@ func TestMetricsAreThoseOfTheReference(t *testing.T) {
 	watched := nodetest.Start(t, observing)
 	nodetest.One[int](t, watched.Conn(t, "app1"), "CREATE TABLE #t (a int) SELECT 1")
 	known, shown := telemetry.ByFamily(), map[string]bool{}
-	for _, n := range []*nodetest.Node{everything(t), watched} {
+	for _, n := range []*nodetest.Node{startNodeWithAllMetrics(t), watched} {
 		for line, s := range scrape(t, n) {
 			name := telemetry.FamilyOf(known, s.name)
 			if name == "" {
@@ -122,7 +122,7 @@ func TestPromtoolAcceptsMetrics(t *testing.T) {
 	if err != nil {
 		t.Skip("promtool, of the package prometheus, is not installed")
 	}
-	_, text := everything(t).Get(t, "metrics", "/metrics")
+	_, text := startNodeWithAllMetrics(t).Get(t, "metrics", "/metrics")
 	check := exec.Command(promtool, "check", "metrics")
 	check.Stdin = strings.NewReader(text)
 	if out, err := check.CombinedOutput(); err != nil || len(bytes.TrimSpace(out)) > 0 {

@@ -12,14 +12,14 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-func movesOfBackends(t *testing.T, seen *account) {
+func checkBackendMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "bob": {Password: nodetest.Password}}})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Pool.CleanTimeout = 2 * time.Second // long enough for the cleanups that should succeed
 	patience := 5 * time.Second
 	c.Buckets[0].ConnectionTimeout = &patience
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
+	m := metricChecker{t, n, seen}
 	visit := func(options ...string) error {
 		db := n.Open(t, "app1", options...)
 		defer nodetest.Closing(t, db)
@@ -36,7 +36,7 @@ func movesOfBackends(t *testing.T, seen *account) {
 		if visit() == nil {
 			t.Error("a login succeeded")
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_backend_dials_total result=unreachable": "+1", "proxy_connections_total status=error": "+1", "proxy_backend_up": "=0",
 		"proxy_connection_errors_total error_type=backend_unavailable": "+1",
 	})
@@ -44,7 +44,7 @@ func movesOfBackends(t *testing.T, seen *account) {
 		if visit("password", "wrong") == nil {
 			t.Error("a login succeeded")
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_backend_dials_total result=refused": "+1", "proxy_connections_total status=error": "+1", "proxy_backend_up": "=1",
 		"proxy_connection_errors_total error_type=login_refused": "+1",
 	})
@@ -56,13 +56,13 @@ func movesOfBackends(t *testing.T, seen *account) {
 		go func() { _ = db.PingContext(ctx) }()
 		nodetest.Eventually(t, "the login is under way", func() bool { v, _ := n.Metric(t, `proxy_connections_opening{bucket_id="bucket-001"}`); return v == 1 })
 		cancel()
-	}, moves{"proxy_connections_opening": "=1", "proxy_connections_open": "=1", "proxy_connections_counted": "=1"})
-	m.expect("it takes too long", func() {}, moves{"proxy_connections_opening": "=0", "proxy_connections_open": "=0"})
-	m.expect("a backend is warm", func() { comes() }, moves{
+	}, metricChanges{"proxy_connections_opening": "=1", "proxy_connections_open": "=1", "proxy_connections_counted": "=1"})
+	m.expect("it takes too long", func() {}, metricChanges{"proxy_connections_opening": "=0", "proxy_connections_open": "=0"})
+	m.expect("a backend is warm", func() { comes() }, metricChanges{
 		"proxy_connections_idle": "=1", "proxy_connections_total status=released": "+1", "proxy_backend_cleans_total kind=clean result=ok": "+1",
 	})
-	m.expect("another login needs its slot", func() { comes("user", "bob") }, moves{"proxy_backend_closes_total reason=evicted": "+1", "proxy_connections_idle": "=1"})
-	m.expect("the server hangs up", func() { s.KillAll() }, moves{"proxy_backend_closes_total reason=died_while_idle": "+1", "proxy_connections_idle": "=0"})
+	m.expect("another login needs its slot", func() { comes("user", "bob") }, metricChanges{"proxy_backend_closes_total reason=evicted": "+1", "proxy_connections_idle": "=1"})
+	m.expect("the server hangs up", func() { s.KillAll() }, metricChanges{"proxy_backend_closes_total reason=died_while_idle": "+1", "proxy_connections_idle": "=0"})
 	m.expect("a backend is not cleaned in time", func() {
 		comes()
 		db := n.Open(t, "app1")
@@ -80,26 +80,26 @@ func movesOfBackends(t *testing.T, seen *account) {
 		cancel()
 		_ = db.Close()
 		<-done
-	}, moves{
+	}, metricChanges{
 		"proxy_backend_cleans_total": "+", "proxy_connections_idle": "=0", "proxy_connections_open": "=0",
 		"proxy_backend_closes_total": "+",
 	})
 }
 
-// movesOfIdleBackends checks the metrics of idle backends.
-func movesOfIdleBackends(t *testing.T, seen *account) {
+// checkIdleBackendMetrics checks the metrics of idle backends.
+func checkIdleBackendMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
 	c.Proxy.HealthCheckInterval = time.Second
 	c.Pool.CleanTimeout = 2 * time.Second
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
+	m := metricChecker{t, n, seen}
 	m.expect("idle backends are checked", func() {
 		db := n.Open(t, "app1")
 		nodetest.One[int](t, db, "SELECT 1")
 		nodetest.Closing(t, db)
-	}, moves{"proxy_backend_cleans_total kind=check result=ok": "+"})
-	m.expect("a check fails", func() { s.SetFault(sandbox.Fault{Kind: sandbox.StallResponse}) }, moves{
+	}, metricChanges{"proxy_backend_cleans_total kind=check result=ok": "+"})
+	m.expect("a check fails", func() { s.SetFault(sandbox.Fault{Kind: sandbox.StallResponse}) }, metricChanges{
 		"proxy_backend_cleans_total kind=check result=failed": "+1", "proxy_connection_errors_total error_type=clean_failed": "+1",
 		"proxy_backend_closes_total reason=clean_failed": "+1",
 	})
@@ -109,7 +109,7 @@ func movesOfIdleBackends(t *testing.T, seen *account) {
 		nodetest.One[int](t, db, "SELECT 1")
 		s.SetFault(sandbox.Fault{Kind: sandbox.StallResponse})
 		nodetest.Closing(t, db)
-	}, moves{
+	}, metricChanges{
 		"proxy_backend_cleans_total kind=clean result=failed": "+1", "proxy_connection_errors_total error_type=clean_failed": "+1",
 	})
 	s.ClearFaults()
@@ -118,26 +118,26 @@ func movesOfIdleBackends(t *testing.T, seen *account) {
 		nodetest.One[int](t, db, "SELECT 1")
 		s.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: 1500 * time.Millisecond})
 		nodetest.Closing(t, db)
-	}, moves{"proxy_connections_cleaning": "=1"})
+	}, metricChanges{"proxy_connections_cleaning": "=1"})
 	s.ClearFaults()
 	m.expect("settings change", func() {
 		c := nodetest.Config(nodetest.Bucket("bucket-001", s, 3, "app1"))
 		c.Proxy.MaxQueueSize, c.Pool.MinIdle = 77, 2
 		n.ReloadWith(t, c)
-	}, moves{
+	}, metricChanges{
 		"proxy_connections_max": "=3", "proxy_slots_usable": "=3", "proxy_queue_max": "=77", "proxy_connections_min_idle": "=2",
 		"proxy_fleet_limit": "=3", "proxy_slots_owned": "=3", "proxy_fleet_slots_owned": "=3",
 		"proxy_config_reloads_total result=applied": "+1", "proxy_config_last_reload_success_timestamp_seconds": ">1",
 	})
 }
 
-func movesOfTransactionPooling(t *testing.T, seen *account) {
+func checkTransactionPoolingMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
 	c.Pool.CodeChecksPerSecond = 0 // a check would reset the only connection, with its prepared statements
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
+	m := metricChecker{t, n, seen}
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
 	exec := func(db *sql.Conn, text string) {
 		t.Helper()
@@ -146,20 +146,20 @@ func movesOfTransactionPooling(t *testing.T, seen *account) {
 		}
 	}
 	exec(b, "SELECT 1")
-	m.expect("a session is pinned", func() { exec(a, "CREATE TABLE #t (a int)") }, moves{
+	m.expect("a session is pinned", func() { exec(a, "CREATE TABLE #t (a int)") }, metricChanges{
 		"proxy_connections_pinned pin_reason=temp_table": "=1", "proxy_pin_oldest_seconds": ">0", "proxy_connections_active": "=1",
 		"proxy_requests_total type=sql_batch": "+1", "proxy_fleet_connections_active": "=1", "proxy_fleet_connections_open": "=1",
 	})
 	done := make(chan error, 1)
 	m.expect("another one waits for its backend", func() {
 		go func() { _, err := b.ExecContext(context.Background(), "SELECT 1"); done <- err }()
-	}, moves{"proxy_sessions state=waiting": "=1", "proxy_queue_length": "=1"})
+	}, metricChanges{"proxy_sessions state=waiting": "=1", "proxy_queue_length": "=1"})
 	m.expect("it is free", func() {
 		exec(a, "DROP TABLE #t")
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_connections_pinned pin_reason=temp_table": "=0", "proxy_pinning_duration_seconds_count pin_reason=temp_table": "+1",
 		"proxy_pin_oldest_seconds": "=0", "proxy_connections_active": "=0",
 	})
@@ -167,18 +167,18 @@ func movesOfTransactionPooling(t *testing.T, seen *account) {
 		exec(a, "SET LOCK_TIMEOUT 4321")
 		exec(b, "SELECT 1")
 		exec(a, "SELECT 1")
-	}, moves{"proxy_settings_replays_total": "+", "proxy_node_round_trips_total purpose=setup waited=true": "+"})
+	}, metricChanges{"proxy_settings_replays_total": "+", "proxy_node_round_trips_total purpose=setup waited=true": "+"})
 	m.expect("what another has left is reset", func() {
 		exec(b, "SELECT 1")
 		exec(a, "EXEC sp_executesql N'SELECT 1'")
 		exec(b, "SELECT @@ROWCOUNT")
-	}, moves{"proxy_backend_resets_total": "+"})
-	movesOfPrepared(t, m, a, b)
-	m.expect("a request is cancelled", func() { cancelled(t, s, a) }, moves{"proxy_cancels_total by=client": "+1", "proxy_tds_packets_total type=attention": "+1"})
+	}, metricChanges{"proxy_backend_resets_total": "+"})
+	checkPreparedMetrics(t, m, a, b)
+	m.expect("a request is cancelled", func() { cancelRunningRequest(t, s, a) }, metricChanges{"proxy_cancels_total by=client": "+1", "proxy_tds_packets_total type=attention": "+1"})
 }
 
-// movesOfPrepared checks the metrics of prepared statements that two sessions use on one backend.
-func movesOfPrepared(t *testing.T, m movements, a, b *sql.Conn) {
+// checkPreparedMetrics checks the metrics of prepared statements that two sessions use on one backend.
+func checkPreparedMetrics(t *testing.T, m metricChecker, a, b *sql.Conn) {
 	prepare := func(db *sql.Conn, text string) (handle int32) {
 		t.Helper()
 		_, err := db.ExecContext(t.Context(), "sp_prepare", sql.Named("handle", sql.Out{Dest: &handle}), sql.Named("params", ""), sql.Named("stmt", text))
@@ -194,14 +194,14 @@ func movesOfPrepared(t *testing.T, m movements, a, b *sql.Conn) {
 		}
 	}
 	var first, second int32
-	m.expect("two prepare the same", func() { first, second = prepare(a, "SELECT 1"), prepare(b, "SELECT 1") }, moves{
+	m.expect("two prepare the same", func() { first, second = prepare(a, "SELECT 1"), prepare(b, "SELECT 1") }, metricChanges{
 		"proxy_prepared_statements": "=1", "proxy_prepared_bytes": ">0", "proxy_requests_total type=rpc": "+2",
 	})
-	m.expect("both use it", func() { run(a, first); run(b, second); run(b, second) }, moves{"proxy_prepared_cache_hits_total": "+"})
+	m.expect("both use it", func() { run(a, first); run(b, second); run(b, second) }, metricChanges{"proxy_prepared_cache_hits_total": "+"})
 	m.expect("more is prepared than a backend holds", func() {
 		for i := range 520 {
 			prepare(a, fmt.Sprintf("SELECT %d", i+2))
 		}
 		run(b, second)
-	}, moves{"proxy_prepared_cache_evictions_total": "+", "proxy_prepared_cache_misses_total": "+", "proxy_prepared_statements": "=521"})
+	}, metricChanges{"proxy_prepared_cache_evictions_total": "+", "proxy_prepared_cache_misses_total": "+", "proxy_prepared_statements": "=521"})
 }

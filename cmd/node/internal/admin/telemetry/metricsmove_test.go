@@ -17,25 +17,25 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// moves lists the expected metric changes. A key is a metric name followed by labels that select
+// metricChanges lists the expected metric changes. A key is a metric name followed by labels that select
 // the samples to sum: "proxy_x_total status=ok". A value is "+2" for an exact increase, "+" for any
 // increase, or "=2" or ">0" for the resulting value.
-type moves map[string]string
+type metricChanges map[string]string
 
-// movements checks the expected metric changes on one node.
-type movements struct {
+// metricChecker checks the expected metric changes on one node.
+type metricChecker struct {
 	t    *testing.T
 	n    *nodetest.Node
-	seen *account
+	seen *changedFamilies
 }
 
-// account records the metric families that have changed.
-type account struct {
+// changedFamilies records the metric families that have changed.
+type changedFamilies struct {
 	mu    sync.Mutex
 	moved map[string]bool
 }
 
-func (a *account) note(want moves) {
+func (a *changedFamilies) note(want metricChanges) {
 	known := telemetry.ByFamily()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -45,7 +45,7 @@ func (a *account) note(want moves) {
 	}
 }
 
-func (m movements) expect(what string, act func(), want moves) {
+func (m metricChecker) expect(what string, act func(), want metricChanges) {
 	m.t.Helper()
 	before := scrape(m.t, m.n)
 	act()
@@ -53,7 +53,7 @@ func (m movements) expect(what string, act func(), want moves) {
 }
 
 // shows waits for the expected changes relative to before.
-func (m movements) shows(what string, before map[string]sample, want moves) {
+func (m metricChecker) shows(what string, before map[string]sample, want metricChanges) {
 	m.t.Helper()
 	var wrong []string
 	for deadline := time.Now().Add(time.Minute); ; testwait.Pause(m.t.Context(), 10*time.Millisecond) {
@@ -61,7 +61,7 @@ func (m movements) shows(what string, before map[string]sample, want moves) {
 		wrong = wrong[:0]
 		for key, by := range want {
 			was, is, there := total(before, key), total(now, key), has(now, key)
-			if !there || !movedBy(was, is, by) {
+			if !there || !changedBy(was, is, by) {
 				wrong = append(wrong, fmt.Sprintf("%s went from %v to %v (there: %t), want %s", key, was, is, there, by))
 			}
 		}
@@ -76,7 +76,7 @@ func (m movements) shows(what string, before map[string]sample, want moves) {
 	m.seen.note(want)
 }
 
-func movedBy(was, is float64, by string) bool {
+func changedBy(was, is float64, by string) bool {
 	x, err := strconv.ParseFloat(strings.TrimLeft(by, "+=>"), 64)
 	switch {
 	case by == "+":
@@ -91,7 +91,7 @@ func movedBy(was, is float64, by string) bool {
 	return by[0] == '=' && is == x
 }
 
-func picks(s sample, key string) bool {
+func sampleMatches(s sample, key string) bool {
 	fields := strings.Fields(key)
 	if s.name != fields[0] {
 		return false
@@ -107,7 +107,7 @@ func picks(s sample, key string) bool {
 
 func total(all map[string]sample, key string) (sum float64) {
 	for _, s := range all {
-		if picks(s, key) {
+		if sampleMatches(s, key) {
 			sum += s.value
 		}
 	}
@@ -116,15 +116,15 @@ func total(all map[string]sample, key string) (sum float64) {
 
 func has(all map[string]sample, key string) bool {
 	for _, s := range all {
-		if picks(s, key) {
+		if sampleMatches(s, key) {
 			return true
 		}
 	}
 	return false
 }
 
-// unmoved lists the metrics that no test here changes, and why.
-var unmoved = map[string]string{
+// unchangedMetrics lists the metrics that no test here changes, and why.
+var unchangedMetrics = map[string]string{
 	"proxy_audit_findings_total":   "only a defect does; TestAuditFindsWhatLasts has some",
 	"proxy_bucket_paused":          "TestConsolePause does",
 	"proxy_pauses":                 "TestPauseCommandsOnASingleNode does",
@@ -161,12 +161,12 @@ var unmoved = map[string]string{
 
 // TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
 func TestEveryMetricMoves(t *testing.T) {
-	seen := &account{moved: map[string]bool{}}
+	seen := &changedFamilies{moved: map[string]bool{}}
 	t.Run("all", func(t *testing.T) { // the scenarios mostly wait, so they run in parallel
-		for name, f := range map[string]func(*testing.T, *account){
-			"sessions": movesOfSessions, "queue": movesOfTheQueue, "backends": movesOfBackends, "idle backends": movesOfIdleBackends,
-			"transaction pooling": movesOfTransactionPooling, "observing": movesOfObserving, "node": movesOfTheNode,
-			"fleet": movesOfTheFleet, "relaying": movesOfRelaying, "fence": movesOfAFence, "queue timeout": movesOfAQueueTimeout,
+		for name, f := range map[string]func(*testing.T, *changedFamilies){
+			"sessions": checkSessionMetrics, "queue": checkQueueMetrics, "backends": checkBackendMetrics, "idle backends": checkIdleBackendMetrics,
+			"transaction pooling": checkTransactionPoolingMetrics, "observing": checkObserveMetrics, "node": checkNodeMetrics,
+			"fleet": checkFleetMetrics, "relaying": checkRelayMetrics, "fence": checkFenceMetrics, "queue timeout": checkQueueTimeoutMetrics,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -179,11 +179,11 @@ func TestEveryMetricMoves(t *testing.T) {
 	}
 	known := telemetry.ByFamily()
 	for _, name := range slices.Sorted(maps.Keys(known)) {
-		if strings.HasPrefix(name, "proxy_") && !seen.moved[name] && unmoved[name] == "" {
+		if strings.HasPrefix(name, "proxy_") && !seen.moved[name] && unchangedMetrics[name] == "" {
 			t.Errorf("nothing here moves %s", name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(unmoved)) {
+	for _, name := range slices.Sorted(maps.Keys(unchangedMetrics)) {
 		if known[name].Name == "" || seen.moved[name] {
 			t.Errorf("%s is not to be listed as unmoved", name)
 		}

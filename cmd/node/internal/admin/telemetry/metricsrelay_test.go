@@ -63,15 +63,15 @@ func (g *gate) shut() {
 	g.wg.Wait()
 }
 
-// movesOfRelaying checks the metrics when only one node cannot reach Redis.
-func movesOfRelaying(t *testing.T, seen *account) {
+// checkRelayMetrics checks the metrics when only one node cannot reach Redis.
+func checkRelayMetrics(t *testing.T, seen *changedFamilies) {
 	r := nodetest.NewFleet(t, 4, "node-1", "node-2", "node-3")
 	r.Start(r.Config("node-1"))
-	first := movements{t, r.Nodes[0], seen}
+	first := metricChecker{t, r.Nodes[0], seen}
 	c := r.Config("node-2")
 	way := newGate(t, c.Redis.Addr)
 	c.Redis.Addr = way.l.Addr().String()
 	r.Start(c)
 	r.Granting()
-	first.expect("one is cut off", way.shut, moves{"proxy_ledger_relayed_total": "+"})
+	first.expect("one is cut off", way.shut, metricChanges{"proxy_ledger_relayed_total": "+"})
 }

@@ -17,17 +17,17 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-func movesOfSessions(t *testing.T, seen *account) {
+func checkSessionMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := tlsConfig(nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
 	c.Proxy.MaxClientConnections, c.TLS.Strict = 50, true
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
+	m := metricChecker{t, n, seen}
 	var db *sql.Conn
 	m.expect("a client comes", func() {
 		db = n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true")
 		nodetest.One[int](t, db, "SELECT 1")
-	}, moves{
+	}, metricChanges{
 		"proxy_connections_active": "=1", "proxy_connections_open": "=1", "proxy_connections_total status=acquired": "+1",
 		"proxy_backend_dials_total result=opened": "+1", "proxy_backend_login_seconds_count": "+1",
 		"proxy_queue_wait_seconds_count": "+1", "proxy_acquire_seconds_count": "+1",
@@ -40,15 +40,15 @@ func movesOfSessions(t *testing.T, seen *account) {
 	})
 	m.expect("a request has three packets", func() {
 		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000))) // 4096 bytes per packet; the text is UTF-16
-	}, moves{"proxy_tds_packets_total type=sql_batch": "+3", "proxy_requests_total type=sql_batch": "+1"})
-	m.expect("a procedure is called", func() { nodetest.One[int](t, db, "SELECT CAST(@p1 AS int)", 1) }, moves{
+	}, metricChanges{"proxy_tds_packets_total type=sql_batch": "+3", "proxy_requests_total type=sql_batch": "+1"})
+	m.expect("a procedure is called", func() { nodetest.One[int](t, db, "SELECT CAST(@p1 AS int)", 1) }, metricChanges{
 		"proxy_requests_total type=rpc": "+1", "proxy_requests_total": "+1",
 	})
 	var tx *sql.Tx
 	m.expect("a transaction begins", func() {
 		tx = nodetest.Begin(t, db)
 		nodetest.One[int](t, tx, "SELECT 1") // a client with an empty transaction counts as idle
-	}, moves{
+	}, metricChanges{
 		"proxy_requests_total type=transaction_manager": "+1", "proxy_transactions_open": "=1", "proxy_transaction_oldest_seconds": ">0",
 		"proxy_sessions state=idle_in_transaction": "=1", "proxy_sessions state=idle": "=0",
 	})
@@ -56,27 +56,27 @@ func movesOfSessions(t *testing.T, seen *account) {
 		if err := tx.Rollback(); err != nil {
 			t.Fatal(err)
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_requests_total type=transaction_manager": "+1", "proxy_transactions_open": "=0", "proxy_transaction_oldest_seconds": "=0",
 		"proxy_sessions state=idle": "=1",
 	})
-	m.expect("a client asks for MARS", func() { logIn(t, n, 1, tds.Login7{}) }, moves{"proxy_clients_mars_total": "+1"})
-	m.expect("rows are loaded in bulk", func() { loadBulk(t, db) }, moves{"proxy_requests_total type=bulk_load": "+1"})
-	m.expect("a request is cancelled", func() { cancelled(t, s, db) }, moves{"proxy_cancels_total by=client": "+1", "proxy_cancels_total by=proxy": "+0"})
-	movesOfLeaving(t, s, m)
-	m.expect("a client speaks no TDS", func() { hangUp(t, n, "GET / HTTP/1.1\r\n\r\n") }, moves{"proxy_clients_dropped_total reason=protocol": "+1"})
+	m.expect("a client asks for MARS", func() { logIn(t, n, 1, tds.Login7{}) }, metricChanges{"proxy_clients_mars_total": "+1"})
+	m.expect("rows are loaded in bulk", func() { loadBulk(t, db) }, metricChanges{"proxy_requests_total type=bulk_load": "+1"})
+	m.expect("a request is cancelled", func() { cancelRunningRequest(t, s, db) }, metricChanges{"proxy_cancels_total by=client": "+1", "proxy_cancels_total by=proxy": "+0"})
+	checkDisconnectMetrics(t, s, m)
+	m.expect("a client speaks no TDS", func() { hangUp(t, n, "GET / HTTP/1.1\r\n\r\n") }, metricChanges{"proxy_clients_dropped_total reason=protocol": "+1"})
 	m.expect("a client trusts the certificate of nobody", func() {
 		if err := n.Open(t, "app1", "encrypt", "true", "TrustServerCertificate", "false").PingContext(t.Context()); err == nil {
 			t.Error("it does")
 		}
-	}, moves{"proxy_tls_handshake_failures_total": "+1"})
-	m.expect("a client speaks bad TLS", func() { hangUp(t, n, "\x16\x03\x01\x00\x05hello") }, moves{
+	}, metricChanges{"proxy_tls_handshake_failures_total": "+1"})
+	m.expect("a client speaks bad TLS", func() { hangUp(t, n, "\x16\x03\x01\x00\x05hello") }, metricChanges{
 		"proxy_tls_handshake_failures_total": "+1", "proxy_clients_dropped_total reason=tls": "+1",
 	})
 }
 
-// movesOfLeaving checks the metrics when a client disconnects during a request.
-func movesOfLeaving(t *testing.T, s *sandbox.Server, m movements) {
+// checkDisconnectMetrics checks the metrics when a client disconnects during a request.
+func checkDisconnectMetrics(t *testing.T, s *sandbox.Server, m metricChecker) {
 	var socket net.Conn
 	c, err := mssql.NewConnector(nodetest.DSN(m.n.TDS(), "app1", "app name", "leaver"))
 	if err != nil {
@@ -99,20 +99,20 @@ func movesOfLeaving(t *testing.T, s *sandbox.Server, m movements) {
 			failed <- err
 		}()
 		nodetest.Eventually(t, "the query runs", func() bool { return s.Stats().Requests > before })
-	}, moves{"proxy_sessions state=busy": "=1"})
+	}, metricChanges{"proxy_sessions state=busy": "=1"})
 	m.expect("its client leaves", func() {
 		_ = socket.Close()
 		if err := <-failed; err == nil {
 			t.Error("its request succeeded")
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_cancels_total by=proxy": "+1", "proxy_connections_total status=released": "+1", "proxy_connections_idle": "+1",
 		"proxy_backend_cleans_total kind=clean result=ok": "+1", "proxy_sessions state=busy": "=0",
 	})
 }
 
-// cancelled cancels a request that is running on the server.
-func cancelled(t *testing.T, s *sandbox.Server, db *sql.Conn) {
+// cancelRunningRequest cancels a request that is running on the server.
+func cancelRunningRequest(t *testing.T, s *sandbox.Server, db *sql.Conn) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	before, done := s.Stats().Requests, make(chan error, 1)
@@ -169,15 +169,15 @@ func loadBulk(t *testing.T, db *sql.Conn) {
 	}
 }
 
-func movesOfTheQueue(t *testing.T, seen *account) {
+func checkQueueMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.MaxQueueSize, c.Proxy.QueueTimeout = 1, time.Hour
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
+	m := metricChecker{t, n, seen}
 	holder := n.Open(t, "app1")
 	// The response arrives shortly before the request is counted.
-	m.expect("one has the connection", func() { nodetest.One[int](t, holder, "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
+	m.expect("one has the connection", func() { nodetest.One[int](t, holder, "SELECT 1") }, metricChanges{"proxy_queue_wait_seconds_count": "+1"})
 	ping := func(ctx context.Context) chan error {
 		done := make(chan error, 1)
 		db := n.Open(t, "app1")
@@ -187,7 +187,7 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 	var waiter chan error
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()
-	m.expect("one waits", func() { waiter = ping(ctx) }, moves{
+	m.expect("one waits", func() { waiter = ping(ctx) }, metricChanges{
 		"proxy_queue_length": "=1", "proxy_queue_oldest_wait_seconds": ">0", "proxy_queue_max": "=1", "proxy_fleet_queue_length": "=1",
 		"proxy_sessions state=login": "=1",
 	})
@@ -195,13 +195,13 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 		if err := <-ping(t.Context()); err == nil {
 			t.Error("it was served")
 		}
-	}, moves{"proxy_connections_total status=rejected_queue_full": "+1", "proxy_connection_errors_total error_type=queue_full": "+1"})
+	}, metricChanges{"proxy_connections_total status=rejected_queue_full": "+1", "proxy_connection_errors_total error_type=queue_full": "+1"})
 	m.expect("the first leaves the queue", func() {
 		leave()
 		if err := <-waiter; err == nil {
 			t.Error("it was served")
 		}
-	}, moves{"proxy_connections_total status=cancelled": "+1"})
+	}, metricChanges{"proxy_connections_total status=cancelled": "+1"})
 	m.expect("one waits and is served", func() {
 		waiter := ping(t.Context())
 		nodetest.Eventually(t, "it waits", func() bool { v, _ := n.Metric(t, `proxy_queue_length{bucket_id="bucket-001"}`); return v == 1 })
@@ -209,14 +209,14 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 		if err := <-waiter; err != nil {
 			t.Error(err)
 		}
-	}, moves{"proxy_connections_total status=acquired_after_wait": "+1"})
+	}, metricChanges{"proxy_connections_total status=acquired_after_wait": "+1"})
 }
 
-func movesOfAQueueTimeout(t *testing.T, seen *account) {
+func checkQueueTimeoutMetrics(t *testing.T, seen *changedFamilies) {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 1, "app1"))
 	n := nodetest.Start(t, c)
-	m := movements{t, n, seen}
-	m.expect("one has the connection", func() { nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
+	m := metricChecker{t, n, seen}
+	m.expect("one has the connection", func() { nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") }, metricChanges{"proxy_queue_wait_seconds_count": "+1"})
 	impatient := *c
 	impatient.Proxy.QueueTimeout = 200 * time.Millisecond
 	n.ReloadWith(t, &impatient)
@@ -224,22 +224,22 @@ func movesOfAQueueTimeout(t *testing.T, seen *account) {
 		if err := n.Open(t, "app1").PingContext(t.Context()); err == nil {
 			t.Error("it was served")
 		}
-	}, moves{
+	}, metricChanges{
 		"proxy_connections_total status=timeout": "+1", "proxy_connection_errors_total error_type=queue_timeout": "+1",
 		"proxy_queue_length": "=0", "proxy_queue_oldest_wait_seconds": "=0", "proxy_queue_wait_seconds_count": "+1", "proxy_queue_wait_seconds_sum": "+",
 	})
 }
 
-func movesOfObserving(t *testing.T, seen *account) {
+func checkObserveMetrics(t *testing.T, seen *changedFamilies) {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	c.Proxy.Pooling = configs.PoolingObserve
 	n := nodetest.Start(t, c)
-	movements{t, n, seen}.expect("a session would be pinned", func() {
+	metricChecker{t, n, seen}.expect("a session would be pinned", func() {
 		nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int) SELECT 1")
-	}, moves{"proxy_observed_requests_total app=shop": "+1", "proxy_observed_pins_total app=shop pin_reason=temp_table": "+1"})
-	movements{t, n, seen}.expect("a client is not pooled at all", func() {
+	}, metricChanges{"proxy_observed_requests_total app=shop": "+1", "proxy_observed_pins_total app=shop pin_reason=temp_table": "+1"})
+	metricChecker{t, n, seen}.expect("a client is not pooled at all", func() {
 		logIn(t, n, 0, tds.Login7{AppName: "shop", AtchDBFile: "app1.mdf"})
-	}, moves{"proxy_observed_pins_total app=shop pin_reason=attached_database_file": "+1", "proxy_connections_pinned pin_reason=attached_database_file": "=1"})
+	}, metricChanges{"proxy_observed_pins_total app=shop pin_reason=attached_database_file": "+1", "proxy_connections_pinned pin_reason=attached_database_file": "=1"})
 }
 
 // logIn logs in a client that stays connected until the test ends.

@@ -82,8 +82,8 @@ type pinMetrics struct {
 }
 
 type pinMetric struct {
-	now   *metrics.Gauge
-	lasts *metrics.PrometheusHistogram
+	active   *metrics.Gauge
+	duration *metrics.PrometheusHistogram
 }
 
 func (p *pinMetrics) of(reason string) pinMetric {
@@ -92,19 +92,19 @@ func (p *pinMetrics) of(reason string) pinMetric {
 	m, ok := p.by[reason]
 	if !ok {
 		label := fmt.Sprintf(",pin_reason=%q", reason)
-		m.now = p.set.gaugeOf("proxy_connections_pinned", label, nil)
-		m.lasts = p.set.histogram("proxy_pinning_duration_seconds", label, pinBounds)
+		m.active = p.set.gaugeOf("proxy_connections_pinned", label, nil)
+		m.duration = p.set.histogram("proxy_pinning_duration_seconds", label, pinBounds)
 		p.by[reason] = m
 	}
 	return m
 }
 
 // Pinned implements session.PinMetrics.
-func (p *pinMetrics) Pinned(reason string) { p.of(reason).now.Inc() }
+func (p *pinMetrics) Pinned(reason string) { p.of(reason).active.Inc() }
 
 // Unpinned implements session.PinMetrics.
 func (p *pinMetrics) Unpinned(reason string, after time.Duration) {
 	m := p.of(reason)
-	m.now.Dec()
-	m.lasts.Update(after.Seconds())
+	m.active.Dec()
+	m.duration.Update(after.Seconds())
 }

@@ -180,8 +180,8 @@ var reference = []section{
 	processMetrics,
 }
 
-// byFamily returns all metric families, keyed by name.
-func byFamily() map[string]family {
+// familiesByName returns all metric families, keyed by name.
+func familiesByName() map[string]family {
 	all := map[string]family{}
 	for _, s := range reference {
 		for _, f := range s.families {

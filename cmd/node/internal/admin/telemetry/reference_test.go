@@ -82,7 +82,7 @@ func TestReferenceIsDocumented(t *testing.T) {
 	} else if string(doc) != want {
 		t.Error("docs/reference/metrics.md is not what the code says: run this test with -update")
 	}
-	known := byFamily()
+	known := familiesByName()
 	for _, name := range regexp.MustCompile(`\b(proxy|go|process)_[a-z_]+`).FindAllString(head+tail, -1) {
 		if familyOf(known, name) == "" {
 			t.Errorf("docs/reference/metrics.md names %s, which there is not", name)

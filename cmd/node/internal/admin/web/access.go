@@ -94,9 +94,9 @@ func callerOf(r *http.Request) caller {
 	return c
 }
 
-// guard admits the callers who have a route's role. It also keeps pages of other sites from
+// requireRole admits the callers who have a route's role. It also keeps pages of other sites from
 // changing anything through an operator's browser.
-func (p *Pages) guard(to route) http.Handler {
+func (p *Pages) requireRole(to route) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := p.Admin()
 		if to.role == roleNone || to.role == roleMetrics && a.MetricsToken == "" {

@@ -105,7 +105,7 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 				ignoredToken := token == "" && granted == admin && !credentialsOf(r).basic
 				if granted >= need && (need != scraper || !c.anonymous && !ignoredToken) {
 					to.handler = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }
-					if w := serve(p.guard(to), r); w.Code != http.StatusNoContent {
+					if w := serve(p.requireRole(to), r); w.Code != http.StatusNoContent {
 						t.Errorf("%s, token %q: %s is refused: %s", c.name, token.Reveal(), to.pattern, w.Body)
 					}
 				} else if w := serve(port, r); w.Code != http.StatusUnauthorized && w.Code != http.StatusForbidden {

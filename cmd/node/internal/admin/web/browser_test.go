@@ -11,8 +11,8 @@ import (
 
 var docs = flag.Bool("docs", false, "write the pictures in docs/images again")
 
-// late connects a new client that has to wait.
-func late(t *testing.T, n *nodetest.Node, app string) {
+// connectWaitingClient connects a new client that has to wait.
+func connectWaitingClient(t *testing.T, n *nodetest.Node, app string) {
 	db := n.Open(t, "app1", "app name", app, "connection timeout", "0")
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
@@ -33,35 +33,35 @@ func TestDebugPageInABrowser(t *testing.T) {
 		"report": {"bucket-001", "reports"},
 	} {
 		for _, text := range texts {
-			b.shows(id, text)
+			b.awaitText(id, text)
 		}
 	}
 	if strings.Contains(b.eval("document.body.innerText"), "latecomer") {
 		t.Error("who has not come yet is on the page")
 	}
-	late(t, n, "report by a latecomer")
-	b.shows("waiting", "report by a latecomer")
+	connectWaitingClient(t, n, "report by a latecomer")
+	b.awaitText("waiting", "report by a latecomer")
 	// No wait has ended yet, so the average wait is 0.
-	b.becomes(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
+	b.awaitValue(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
 	// The literal has more digits than a port, so it cannot match a client port on the page.
 	if text := b.eval("document.documentElement.outerHTML"); strings.Contains(text, "471147114") || strings.Contains(text, nodetest.Password) {
 		t.Error("a literal or a password is on the page")
 	}
 	for _, width := range []int{1240, 390} {
-		b.size(width, width < 500, "light")
+		b.setViewport(width, width < 500, "light")
 		if wide := b.eval("document.documentElement.scrollWidth > innerWidth"); wide != "false" {
 			t.Errorf("at a width of %d the page is wider than the screen: %s", width, b.eval("document.documentElement.scrollWidth"))
 		}
 	}
-	if said := b.complaints(); len(said) > 0 {
+	if said := b.pageProblems(); len(said) > 0 {
 		t.Errorf("the browser complains: %s", strings.Join(said, "\n"))
 	}
 }
 
-// pictures saves screenshots of the top of the page in a directory.
-func (b *chromium) pictures(dir string) {
-	b.size(390, true, "dark")
+// saveScreenshots saves screenshots of the top of the page in a directory.
+func (b *chromium) saveScreenshots(dir string) {
+	b.setViewport(390, true, "dark")
 	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)
-	b.size(1240, false, "light")
+	b.setViewport(1240, false, "light")
 	b.screenshot(dir+"/debug-actors.png", 1240, 1328)
 }

@@ -23,10 +23,10 @@ type chromium struct {
 	in      io.Writer
 	session string
 
-	mu      sync.Mutex
-	next    int
-	answers map[int]chan json.RawMessage
-	says    []string // problems that the page has logged
+	mu             sync.Mutex
+	next           int
+	answers        map[int]chan json.RawMessage
+	loggedProblems []string // problems that the page has logged
 }
 
 // startChromium starts a browser that ends with the test.
@@ -116,7 +116,7 @@ func (b *chromium) read(out io.Reader) {
 		}
 		switch m.Method {
 		case "Runtime.exceptionThrown", "Log.entryAdded", "Runtime.consoleAPICalled":
-			b.says = append(b.says, m.Method+" "+string(m.Params))
+			b.loggedProblems = append(b.loggedProblems, m.Method+" "+string(m.Params))
 		}
 		b.mu.Unlock()
 	}
@@ -177,22 +177,22 @@ func (b *chromium) eval(expression string) string {
 	return fmt.Sprint(r.Result.Value)
 }
 
-// shows waits until the element with the given id contains text.
-func (b *chromium) shows(id, text string) {
+// awaitText waits until the element with the given id contains text.
+func (b *chromium) awaitText(id, text string) {
 	b.t.Helper()
 	nodetest.Eventually(b.t, fmt.Sprintf("%s shows %q", id, text), func() bool {
 		return strings.Contains(b.eval(`document.getElementById("`+id+`")?.innerText ?? ""`), text)
 	})
 }
 
-func (b *chromium) complaints() []string {
+func (b *chromium) pageProblems() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.says
+	return b.loggedProblems
 }
 
-// size sets the viewport's width, mobile emulation and color scheme.
-func (b *chromium) size(width int, phone bool, scheme string) {
+// setViewport sets the viewport's width, mobile emulation and color scheme.
+func (b *chromium) setViewport(width int, phone bool, scheme string) {
 	b.call("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]any{"name": "prefers-color-scheme", "value": scheme}}}, nil)
 	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": phone}, nil)
 }

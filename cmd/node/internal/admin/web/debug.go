@@ -23,15 +23,15 @@ const (
 	maxActors     = 1000
 )
 
-// inspectWithin is the timeout for an actor's reply.
-const inspectWithin = time.Second
+// inspectTimeout is the timeout for an actor's reply.
+const inspectTimeout = time.Second
 
 // actors serves /debug/actors: an overview, a list of actors (?kind=), one actor (?id=) or a
 // console table (?show=). It never lists everything, because there may be 300,000 sessions.
 // Browsers get a page and other callers JSON, unless ?format= overrides that.
 func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	ctx, cancel := context.WithTimeout(r.Context(), inspectWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), inspectTimeout)
 	defer cancel()
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -48,7 +48,7 @@ func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusOK, struct {
 			*status.Overview
 			LongestWait []int64 `json:"longest_wait_ms"`
-		}{p.Node.Overview(ctx), p.waits.until(longestWait(p.Node))})
+		}{p.Node.Overview(ctx), p.waits.withCurrent(longestWait(p.Node))})
 	}
 }
 

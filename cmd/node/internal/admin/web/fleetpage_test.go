@@ -76,8 +76,8 @@ func (b *chromium) openAs(n *nodetest.Node, role string) {
 	b.open("http://" + n.Addr("health").String() + "/debug/actors")
 }
 
-// becomes waits until a JavaScript expression evaluates to want.
-func (b *chromium) becomes(expression, want string) {
+// awaitValue waits until a JavaScript expression evaluates to want.
+func (b *chromium) awaitValue(expression, want string) {
 	b.t.Helper()
 	nodetest.Eventually(b.t, expression+" is "+want, func() bool { return b.eval(expression) == want })
 }
@@ -85,7 +85,7 @@ func (b *chromium) becomes(expression, want string) {
 // enter presses Enter on the first element of a selector whose text contains label.
 func (b *chromium) enter(selector, label string) {
 	b.t.Helper()
-	b.becomes(fmt.Sprintf(`{ const e = [...document.querySelectorAll(%q)].find((e) => e.textContent.includes(%q)); e?.focus(); e === document.activeElement }`, selector, label), "true")
+	b.awaitValue(fmt.Sprintf(`{ const e = [...document.querySelectorAll(%q)].find((e) => e.textContent.includes(%q)); e?.focus(); e === document.activeElement }`, selector, label), "true")
 	b.call("Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r"}, nil)
 	b.call("Input.dispatchKeyEvent", map[string]any{"type": "keyUp", "key": "Enter", "windowsVirtualKeyCode": 13}, nil)
 }
@@ -103,7 +103,7 @@ func (b *chromium) search(text, want string) {
 		b.typeInto("query", text)
 		b.enter("#query", "")
 		const summary = `document.getElementById("search-note").innerText`
-		b.becomes(summary+`.includes("Searching")`, "false")
+		b.awaitValue(summary+`.includes("Searching")`, "false")
 		return strings.Contains(b.eval(summary), want)
 	})
 }
@@ -118,16 +118,16 @@ func TestFleetPageInABrowser(t *testing.T) {
 	op := first.Console(t, configs.RoleAdmin)
 	nodetest.Rows(t, op, "FLEET PAUSE bucket-077 0")
 	nodetest.Rows(t, op, "FLEET DISABLE bucket-110 WHERE node = 'node-2'")
-	late(t, second, "report of sales")
+	connectWaitingClient(t, second, "report of sales")
 
-	b.size(1240, false, "light")
+	b.setViewport(1240, false, "light")
 	b.openAs(first, configs.RoleOperator)
 	const firstBuckets = `[...document.querySelectorAll("#buckets .expand")].slice(0, 3).map((e) => e.textContent).join(" ")`
-	b.becomes(firstBuckets, "bucket-077 bucket-110 bucket-001")
-	b.becomes(`document.querySelectorAll("#buckets .expand").length`, "120")
-	b.shows("buckets", "disabled on node-2")
+	b.awaitValue(firstBuckets, "bucket-077 bucket-110 bucket-001")
+	b.awaitValue(`document.querySelectorAll("#buckets .expand").length`, "120")
+	b.awaitText("buckets", "disabled on node-2")
 	for _, total := range []string{"2 of 2\nnodes answering", "2 of 120\nbuckets with problems", "3\nclients", "1\nwaiting", "2\nconnections in use"} {
-		b.shows("tiles", total)
+		b.awaitText("tiles", total)
 	}
 	for _, step := range [][2]string{
 		{"limit", "bucket-049 bucket-099 bucket-048"},
@@ -137,15 +137,15 @@ func TestFleetPageInABrowser(t *testing.T) {
 		{"status", "bucket-077 bucket-110 bucket-001"},
 	} {
 		b.enter("#buckets th button", step[0])
-		b.becomes(firstBuckets, step[1])
+		b.awaitValue(firstBuckets, step[1])
 	}
 
 	// A refresh keeps the details and the focus.
 	b.enter("#buckets .expand", "bucket-077")
-	b.shows("buckets", "owned: ledger")
+	b.awaitText("buckets", "owned: ledger")
 	nodetest.Rows(t, op, "DISABLE bucket-002")
-	b.shows("buckets", "disabled on node-1")
-	b.becomes(`document.activeElement.textContent + " " + document.querySelectorAll("tr.details").length`, "bucket-077 1")
+	b.awaitText("buckets", "disabled on node-1")
+	b.awaitValue(`document.activeElement.textContent + " " + document.querySelectorAll("tr.details").length`, "bucket-077 1")
 
 	for _, step := range [][2]string{{"CHECKOUT", "1 client "}, {"app1", "3 clients"}, {"no such name", "0 clients"}, {"HECKOU", "1 client "}} {
 		b.search(step[0], step[1])
@@ -156,32 +156,32 @@ func TestFleetPageInABrowser(t *testing.T) {
 	b.search(spid, "1 client ")
 	b.eval(`document.getElementById("field").value = ""`)
 	b.search(hostileName, "1 client ")
-	b.shows("found", strings.ReplaceAll(hostileName, "\u202e", `\u202e`))
-	b.shows("found", "node-2")
+	b.awaitText("found", strings.ReplaceAll(hostileName, "\u202e", `\u202e`))
+	b.awaitText("found", "node-2")
 	b.enter("#found button", "Kill")
-	b.shows("kill", "<img src=x")
-	b.becomes(`document.activeElement.textContent + " " + document.images.length`, "Cancel 0")
+	b.awaitText("kill", "<img src=x")
+	b.awaitValue(`document.activeElement.textContent + " " + document.images.length`, "Cancel 0")
 	b.enter("#kill button", "Cancel")
 	nodetest.One[int](t, victim, "SELECT 1")
 	b.enter("#found button", "Kill")
 	b.enter("#kill button", "Kill client")
-	b.shows("notice", "on node-2 was killed")
+	b.awaitText("notice", "on node-2 was killed")
 	nodetest.Eventually(t, "the client is disconnected", func() bool { return victim.PingContext(t.Context()) != nil })
 	nodetest.One[int](t, bystander, "SELECT 1")
 	b.enter("#notice button", "Dismiss")
 	b.search("127.0.0.0/8", "3 clients") // the count includes the console session
-	b.shows("found", "report of sales")
-	b.shows("found", "checkout")
+	b.awaitText("found", "report of sales")
+	b.awaitText("found", "checkout")
 	b.typeInto("bucket-filter", "Disabled")
-	b.becomes(firstBuckets, "bucket-002 bucket-110")
+	b.awaitValue(firstBuckets, "bucket-002 bucket-110")
 
 	b.openAs(first, configs.RoleStats)
-	b.shows("problems", "No answer from node-2")
-	b.shows("tiles", "1 of 2\nnodes answering")
+	b.awaitText("problems", "No answer from node-2")
+	b.awaitText("tiles", "1 of 2\nnodes answering")
 	b.search("app1", "No answer from node-2")
-	b.shows("found", "checkout")
-	b.becomes(`document.querySelectorAll("main button.danger").length`, "0")
-	if said := b.complaints(); len(said) > 0 {
+	b.awaitText("found", "checkout")
+	b.awaitValue(`document.querySelectorAll("main button.danger").length`, "0")
+	if said := b.pageProblems(); len(said) > 0 {
 		t.Errorf("the browser complains: %s", strings.Join(said, "\n"))
 	}
 }

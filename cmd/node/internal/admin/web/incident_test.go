@@ -56,10 +56,10 @@ func (b *chromium) confirm(selector, label, result string) {
 	b.t.Helper()
 	b.enter(selector, label)
 	const shown = `document.getElementById("command-result").innerText`
-	b.becomes(`document.activeElement.textContent`, "Cancel")
+	b.awaitValue(`document.activeElement.textContent`, "Cancel")
 	nodetest.Eventually(b.t, fmt.Sprintf("%s reports %q", label, result), func() bool {
 		b.eval(`document.getElementById("command-confirm").click()`)
-		b.becomes(shown+`.includes("Running.")`, "false")
+		b.awaitValue(shown+`.includes("Running.")`, "false")
 		return strings.Contains(b.eval(shown), result)
 	})
 	b.enter("#command button", "Close")
@@ -73,16 +73,16 @@ func TestIncidentInABrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes, directories := fleetWithDirectory(t)
-	b.size(1240, false, "light")
+	b.setViewport(1240, false, "light")
 	b.open("http://anyone:" + pageToken + "@" + nodes[0].Addr("health").String() + "/") // as if typed into the prompt
-	b.becomes(`document.getElementById("status")?.innerText`, "ok")
-	b.shows("directory", "tenants.csv")
+	b.awaitValue(`document.getElementById("status")?.innerText`, "ok")
+	b.awaitText("directory", "tenants.csv")
 
 	for _, app := range []string{"checkout", "nightly import", "Microsoft SQL Server Management Studio"} {
 		nodetest.One[int](t, nodes[1].Conn(t, "app1", "app name", app), "SELECT 1")
 	}
-	late(t, nodes[1], "webshop")
-	late(t, nodes[2], "mailer")
+	connectWaitingClient(t, nodes[1], "webshop")
+	connectWaitingClient(t, nodes[2], "mailer")
 	unreachable := nodes[2].Open(t, "globex")
 	nodetest.Eventually(t, "a login finds the server down", func() bool {
 		_ = unreachable.PingContext(t.Context()) // expected to fail
@@ -93,70 +93,70 @@ func TestIncidentInABrowser(t *testing.T) {
 		"problems": {"archive on node-3: unreachable"}, "blockers": {"node-2", "Kill"},
 	} {
 		for _, text := range texts {
-			b.shows(id, text)
+			b.awaitText(id, text)
 		}
 	}
-	b.becomes(`[...document.querySelectorAll("#waiting, #holding, #buckets, #blockers")].map((e) => e.id).join()`, "blockers,buckets,holding,waiting")
+	b.awaitValue(`[...document.querySelectorAll("#waiting, #holding, #buckets, #blockers")].map((e) => e.id).join()`, "blockers,buckets,holding,waiting")
 	nodetest.Eventually(t, "the page lists a recent error", func() bool {
 		_ = unreachable.PingContext(t.Context()) // expected to fail
 		return strings.Contains(b.eval(`document.getElementById("errors").innerText`), "backend_unavailable")
 	})
 	b.search("management studio", "1 client ")
 	if *docs {
-		b.becomes(`document.querySelectorAll('[data-name="ledger difference"] .hot').length`, "0")
-		b.pictures(images)
+		b.awaitValue(`document.querySelectorAll('[data-name="ledger difference"] .hot').length`, "0")
+		b.saveScreenshots(images)
 	}
 	b.enter("#nodes button", "node-3")
-	b.becomes(`["webshop", "mailer"].map((app) => document.getElementById("waiting").innerText.includes(app)).join()`, "false,true")
+	b.awaitValue(`["webshop", "mailer"].map((app) => document.getElementById("waiting").innerText.includes(app)).join()`, "false,true")
 	b.eval(`{ const e = document.getElementById("node-filter"); e.value = ""; e.dispatchEvent(new Event("change")) }`)
 
-	b.size(390, true, "dark")
+	b.setViewport(390, true, "dark")
 	b.enter("#buckets .expand", "bucket-001")
-	b.becomes(`[...document.querySelectorAll('#buckets > table > tbody > tr > :is([data-name="in use"], [data-name=limit]), #buckets .actions button')].map((e) => e.getBoundingClientRect())
+	b.awaitValue(`[...document.querySelectorAll('#buckets > table > tbody > tr > :is([data-name="in use"], [data-name=limit]), #buckets .actions button')].map((e) => e.getBoundingClientRect())
 		.filter((r) => r.width > 0 && r.right <= document.getElementById("buckets").getBoundingClientRect().right).length`, "8")
-	b.becomes(`document.documentElement.scrollWidth`, "390")
+	b.awaitValue(`document.documentElement.scrollWidth`, "390")
 	b.enter("#buckets .expand", "bucket-001")
 
 	b.enter("#buckets .expand", "billing")
 	b.enter("#buckets .actions button", "Pause")
-	b.shows("command", "FLEET PAUSE 'billing'")
+	b.awaitText("command", "FLEET PAUSE 'billing'")
 	b.enter("#command button", "Cancel")
 	if nodes[1].Status().Buckets()[1].Health().Paused {
 		t.Error("the bucket is paused without a confirmation")
 	}
 	b.confirm("#buckets .actions button", "Pause", "node-3: paused: no backend is open")
-	b.shows("status", "1 bucket paused")
+	b.awaitText("status", "1 bucket paused")
 	b.confirm("#buckets .actions button", "Resume", "node-2: resumed")
-	b.becomes(`document.getElementById("status").innerText.includes("paused")`, "false")
+	b.awaitValue(`document.getElementById("status").innerText.includes("paused")`, "false")
 
 	b.typeInto("pause-name", "amce")
 	b.confirm("#pause button", "Pause", "acme") // the error suggests the name
 	b.eval(`document.getElementById("pause-kind").value = "application"`)
 	b.typeInto("pause-name", hostileName)
 	b.confirm("#pause button", "Pause", "node-2: paused: no request is running")
-	b.shows("pauses", "<img src=x")
+	b.awaitText("pauses", "<img src=x")
 	b.confirm("#pauses button", "Resume", "node-1: ") // a second attempt would find no pause
-	b.shows("pauses", "No database, user or application is paused")
+	b.awaitText("pauses", "No database, user or application is paused")
 
 	writeOld(t, directories[1], "\x00")
 	nodes[1].Next = nodes[1].Config
 	if nodes[1].Reload() == nil {
 		t.Error("the broken directory was accepted")
 	}
-	b.shows("directory", "the last good mapping applies")
-	b.shows("status", "directory problem")
+	b.awaitText("directory", "the last good mapping applies")
+	b.awaitText("status", "directory problem")
 
 	silence(nodes[2])
-	b.shows("status", "1 node not answering")
-	b.shows("lists-note", "node-3")
-	late(t, nodes[1], "latecomer")
-	b.shows("waiting", "latecomer")
+	b.awaitText("status", "1 node not answering")
+	b.awaitText("lists-note", "node-3")
+	connectWaitingClient(t, nodes[1], "latecomer")
+	b.awaitText("waiting", "latecomer")
 	makeOlder(nodes[2])
-	b.shows("tiles", "3 of 3\nnodes answering")
-	b.shows("lists-note", "node-3")
+	b.awaitText("tiles", "3 of 3\nnodes answering")
+	b.awaitText("lists-note", "node-3")
 	b.search("mailer", "1 client ")
-	b.shows("search-note", "older version: node-3")
-	if said := b.complaints(); len(said) == 0 || strings.Count(strings.Join(said, ""), "status of 422") != len(said) {
+	b.awaitText("search-note", "older version: node-3")
+	if said := b.pageProblems(); len(said) == 0 || strings.Count(strings.Join(said, ""), "status of 422") != len(said) {
 		t.Errorf("the browser must complain only of refused commands: %s", strings.Join(said, "\n"))
 	}
 }

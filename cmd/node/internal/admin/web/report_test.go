@@ -15,7 +15,7 @@ func TestReportInABrowser(t *testing.T) {
 	c.Proxy.Pooling = configs.PoolingObserve
 	n := nodetest.Start(t, c)
 	b.open("http://" + n.Addr("health").String() + "/debug/actors")
-	b.shows("report", "No clients observed yet")
+	b.awaitText("report", "No clients observed yet")
 
 	nodetest.One[int](t, n.Conn(t, "app1", "app name", hostileName), "CREATE TABLE [#<b>cart] (a int) SELECT 1")
 	for range 5 {
@@ -26,16 +26,16 @@ func TestReportInABrowser(t *testing.T) {
 	}
 	b.eval(`document.getElementById("report-refresh").click()`)
 	for _, text := range []string{"<img src=x", "#<b>cart", "temp_table", "Drop the temporary table", "1 of 6 (17%)", "pooling: transaction", "Restart the application instances"} {
-		b.shows("report", text)
+		b.awaitText("report", text)
 	}
 	if images := b.eval(`document.querySelectorAll("#report img").length`); images != "0" {
 		t.Error("an application name became markup")
 	}
-	b.size(390, true, "light")
+	b.setViewport(390, true, "light")
 	if b.eval("document.documentElement.scrollWidth > innerWidth") != "false" {
 		t.Error("the page is wider than a phone")
 	}
-	if said := b.complaints(); len(said) > 0 {
+	if said := b.pageProblems(); len(said) > 0 {
 		t.Errorf("the browser reports: %s", strings.Join(said, "\n"))
 	}
 }

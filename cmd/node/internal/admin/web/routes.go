@@ -34,7 +34,7 @@ func (p *Pages) Handlers() (health, metrics, debug http.Handler) {
 func (p *Pages) mux(routes []route, root route) http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range append(routes, root) {
-		mux.Handle(r.pattern, p.guard(r))
+		mux.Handle(r.pattern, p.requireRole(r))
 	}
 	return mux
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	interimAfter = 500 * time.Millisecond // how long a slow node may delay the others' figures
-	answerLasts  = 30 * time.Second       // how long a node's response is kept; longer than a round of queries
+	responseTTL  = 30 * time.Second       // how long a node's response is kept; longer than a round of queries
 )
 
 // fleetState is a line of /debug/status.
@@ -33,7 +33,7 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	c, start, done := callerOf(r), time.Now(), make(chan struct{})
 	stored, _ := p.answers.LoadOrStore([2]string{c.name, c.role}, &latestAnswers{by: map[[2]string]datedAnswer{}})
 	latest, _ := stored.(*latestAnswers)
-	latest.dropBefore(start.Add(-answerLasts))
+	latest.dropBefore(start.Add(-responseTTL))
 	go func() {
 		defer close(done)
 		for a := range p.askAllVersions(r) {
@@ -83,15 +83,15 @@ func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 			}
 		}
 		for _, a := range older {
-			if !yield(completed(a, show)) {
+			if !yield(fillMissingTables(a, show)) {
 				return
 			}
 		}
 	}
 }
 
-// completed adds the tables that an older node's response lacks.
-func completed(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
+// fillMissingTables adds the tables that an older node's response lacks.
+func fillMissingTables(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(a.Data, &fields) == nil && fields != nil {
 		fields["health"], _ = show("HEALTH", a.Node).MarshalJSON() // plain values cannot fail

@@ -39,8 +39,8 @@ func (h *waitHistory) add(ms int64) {
 	h.samples = append(h.samples[max(len(h.samples)+1-maxWaitSamples, 0):], ms)
 }
 
-// until returns the samples followed by the current value.
-func (h *waitHistory) until(now int64) []int64 {
+// withCurrent returns the samples followed by the current value.
+func (h *waitHistory) withCurrent(now int64) []int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append(slices.Clone(h.samples), now)

@@ -7,7 +7,7 @@ func TestWaitHistoryKeepsTheLatestSamples(t *testing.T) {
 	for ms := range int64(1000) {
 		h.add(ms)
 	}
-	if got := h.until(7); len(got) != maxWaitSamples+1 || got[0] != 1000-maxWaitSamples || got[maxWaitSamples-1] != 999 || got[maxWaitSamples] != 7 {
+	if got := h.withCurrent(7); len(got) != maxWaitSamples+1 || got[0] != 1000-maxWaitSamples || got[maxWaitSamples-1] != 999 || got[maxWaitSamples] != 7 {
 		t.Errorf("samples: %v", got)
 	}
 }

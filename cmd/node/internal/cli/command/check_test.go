@@ -215,7 +215,7 @@ func TestCheckAsksTheRunningNode(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c, changed := nodetest.Config(nodetest.Bucket("b1", s, 2, "app1")), nodetest.Config(nodetest.Bucket("b1", s, 3, "app1"))
 	var unreadable atomic.Bool
-	n, err := startedNode(c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log), Read: func() (*configs.Config, error) {
+	n, err := createAndStartNode(c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log), Read: func() (*configs.Config, error) {
 		if unreadable.Load() {
 			return nil, os.ErrPermission
 		}

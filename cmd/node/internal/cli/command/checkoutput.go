@@ -32,8 +32,8 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 		write("", f.passed)
 		w.WriteString(cfg.ShortDump())
 	} else {
-		write("error: ", abridge(f.errors, similarity))
-		write("warning: ", abridge(f.warnings, similarity))
+		write("error: ", abridge(f.errors, messageKind))
+		write("warning: ", abridge(f.warnings, messageKind))
 		write("", f.passed)
 		write("setting: ", abridge(changedSettings(cfg), func(line string) string { return line }))
 	}
@@ -43,11 +43,11 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 	return w.String()
 }
 
-// particulars matches the parts that differ between messages of one kind: the subject, and words
+// variableParts matches the parts that differ between messages of one kind: the subject, and words
 // that are quoted or contain a digit, as addresses do.
-var particulars = regexp.MustCompile(`^(bucket|database|user) \S+|"[^"]*"|\S*\d\S*`)
+var variableParts = regexp.MustCompile(`^(bucket|database|user) \S+|"[^"]*"|\S*\d\S*`)
 
-func similarity(message string) string { return particulars.ReplaceAllString(message, "") }
+func messageKind(message string) string { return variableParts.ReplaceAllString(message, "") }
 
 // abridge keeps the first messages of each kind, and counts the rest.
 func abridge(messages []string, kind func(string) string) (kept []string) {

@@ -19,24 +19,24 @@ const (
 	// as much as by default. On a mostly idle node the collector scans about 400 MB per
 	// second, so it uses 2% of a core at this rate and at all lower ones.
 	fullRate = 8 << 20
-	// leastGrowth is the minimum heap growth between collections, in bytes.
-	leastGrowth = 4 << 20
-	// leastPercent limits the cost of collection when an idle node suddenly gets busy.
-	leastPercent = 10
-	// goPercent is Go's default.
-	goPercent = 100
-	// calmEvery is the minimum number of seconds between releases of memory to the OS. Each release
+	// minHeapGrowth is the minimum heap growth between collections, in bytes.
+	minHeapGrowth = 4 << 20
+	// minGCPercent limits the cost of collection when an idle node suddenly gets busy.
+	minGCPercent = 10
+	// defaultGCPercent is Go's default.
+	defaultGCPercent = 100
+	// releaseIntervalSeconds is the minimum number of seconds between releases of memory to the OS. Each release
 	// scans the heap twice, which would be a constant cost for a node with many clients and bursty
 	// load.
-	calmEvery = 60
+	releaseIntervalSeconds = 60
 )
 
 // gcPercent returns by how much the heap may grow, in percent of the live heap.
 func gcPercent(live, perSecond uint64) int {
-	if live <= leastGrowth || perSecond >= fullRate {
-		return goPercent
+	if live <= minHeapGrowth || perSecond >= fullRate {
+		return defaultGCPercent
 	}
-	return int(max(perSecond*goPercent/fullRate, leastGrowth*100/live, leastPercent))
+	return int(max(perSecond*defaultGCPercent/fullRate, minHeapGrowth*100/live, minGCPercent))
 }
 
 // paceCollector adjusts the GC percentage to the load until stop is called. GOGC overrides it.
@@ -46,21 +46,21 @@ func paceCollector() (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var pacing sync.WaitGroup
-	pacing.Go(func() { keepPace(ctx) })
+	pacing.Go(func() { runGCPacer(ctx) })
 	return func() {
 		cancel()
 		pacing.Wait()
 	}
 }
 
-func keepPace(ctx context.Context) {
+func runGCPacer(ctx context.Context) {
 	const every = time.Second
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(heap)
-	allocated, pace := heap[1].Value.Uint64(), pace{now: goPercent, most: goPercent}
-	defer debug.SetGCPercent(goPercent)
+	allocated, pace := heap[1].Value.Uint64(), pace{now: defaultGCPercent, most: defaultGCPercent}
+	defer debug.SetGCPercent(defaultGCPercent)
 	for {
 		select {
 		case <-ctx.Done():
@@ -98,7 +98,7 @@ func (p *pace) step(want int) (changed, calm bool) {
 	p.most = max(p.most, want)
 	p.wait = max(p.wait-1, 0)
 	if calm = !changed && p.now <= p.most/2 && p.wait == 0; calm {
-		p.most, p.wait = p.now, calmEvery
+		p.most, p.wait = p.now, releaseIntervalSeconds
 	}
 	return changed, calm
 }

@@ -25,7 +25,7 @@ func TestHeapGrowsWithTheRateOfAllocation(t *testing.T) {
 }
 
 func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
-	p := pace{now: goPercent, most: goPercent}
+	p := pace{now: defaultGCPercent, most: defaultGCPercent}
 	var calm []int
 	for i, want := range []int{100, 10, 10, 10, 10, 10, 11, 11, 10, 10, 40, 40, 12, 12, 12, 12} {
 		if _, now := p.step(want); now {
@@ -35,7 +35,7 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 	if want := []int{5}; !slices.Equal(calm, want) {
 		t.Errorf("memory goes back in seconds %v, not %v", calm, want)
 	}
-	for range calmEvery {
+	for range releaseIntervalSeconds {
 		if _, now := p.step(12); now {
 			calm = append(calm, 0)
 		}
@@ -47,8 +47,8 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 
 // A node with a burst every few seconds does not scan its whole heap after each one.
 func TestMemoryGoesBackOnceAMinute(t *testing.T) {
-	p, calm := pace{now: goPercent, most: goPercent}, 0
-	for second := range 10 * calmEvery {
+	p, calm := pace{now: defaultGCPercent, most: defaultGCPercent}, 0
+	for second := range 10 * releaseIntervalSeconds {
 		want := 10
 		if second%5 == 0 {
 			want = 25

@@ -83,7 +83,7 @@ func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
 	cfg.Log.Level = o.logLevel
 	cfg.ShutdownTimeout = 2 * time.Second
 	cfg.Admin.Users = []configs.AdminUser{{User: demoUser, Password: demoPassword, Roles: []string{configs.RoleAdmin}}}
-	servers, err := demoServers(cfg, o.maxConnections, o.loginDelay)
+	servers, err := startDemoServers(cfg, o.maxConnections, o.loginDelay)
 	defer func() {
 		for _, s := range servers {
 			_ = s.Close()
@@ -97,19 +97,19 @@ func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
 		return err
 	}
 	if o.nodes > 1 {
-		return demoOfFleet(ctx, cfg, o.nodes, o.clients, o.step, out, errs)
+		return runFleetDemo(ctx, cfg, o.nodes, o.clients, o.step, out, errs)
 	}
-	return demoOfNode(ctx, cfg, o, servers[0], out, errs)
+	return runNodeDemo(ctx, cfg, o, servers[0], out, errs)
 }
 
-// demoOfNode runs one node, and sample clients that use server through it.
-func demoOfNode(ctx context.Context, cfg *configs.Config, o demoOptions, server *sandbox.Server, out, errs io.Writer) error {
+// runNodeDemo runs one node, and sample clients that use server through it.
+func runNodeDemo(ctx context.Context, cfg *configs.Config, o demoOptions, server *sandbox.Server, out, errs io.Writer) error {
 	if o.clients > 0 {
 		if err := createDemoSchema(server); err != nil {
 			return fmt.Errorf("create the sample table: %w", err)
 		}
 	}
-	n, err := startedNode(cfg, node.Options{Log: telemetry.NewLogger(errs, cfg.Log), Version: programVersion()})
+	n, err := createAndStartNode(cfg, node.Options{Log: telemetry.NewLogger(errs, cfg.Log), Version: programVersion()})
 	if err != nil {
 		return err
 	}
@@ -142,9 +142,9 @@ func demoOfNode(ctx context.Context, cfg *configs.Config, o demoOptions, server 
 	return nil
 }
 
-func demoOfFleet(ctx context.Context, cfg *configs.Config, nodes, clients int, step time.Duration, out, errs io.Writer) error {
+func runFleetDemo(ctx context.Context, cfg *configs.Config, nodes, clients int, step time.Duration, out, errs io.Writer) error {
 	redisledger.LogClient(telemetry.NewLogger(errs, cfg.Log).Logger)
-	d, err := demoNodes(cfg, nodes, out, errs)
+	d, err := startDemoNodes(cfg, nodes, out, errs)
 	if err != nil {
 		return err
 	}
@@ -152,14 +152,14 @@ func demoOfFleet(ctx context.Context, cfg *configs.Config, nodes, clients int, s
 	announce(out, cfg, d.nodes[0])
 	d.announce()
 	if clients > 0 {
-		d.story(ctx, clients, step)
+		d.runScenario(ctx, clients, step)
 	}
 	<-ctx.Done()
 	return nil
 }
 
-// demoServers starts the embedded servers and adds them as buckets.
-func demoServers(cfg *configs.Config, limit int, loginDelay time.Duration) ([]*sandbox.Server, error) {
+// startDemoServers starts the embedded servers and adds them as buckets.
+func startDemoServers(cfg *configs.Config, limit int, loginDelay time.Duration) ([]*sandbox.Server, error) {
 	var servers []*sandbox.Server
 	for i, database := range []string{"app1", "app2"} {
 		s, err := sandbox.Start(sandbox.Options{

@@ -35,13 +35,13 @@ type demoFleet struct {
 
 // The demo's slot protocol timings are shorter than in production, so that effects appear quickly.
 const (
-	demoHold      = 10 * time.Second
-	demoHeartbeat = time.Second
-	demoLoan      = 3 * time.Second
+	demoSlotTimeout = 10 * time.Second
+	demoHeartbeat   = time.Second
+	demoLoan        = 3 * time.Second
 )
 
-// demoNodes starts count nodes with the same buckets. The first uses the ports of base.
-func demoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet, error) {
+// startDemoNodes starts count nodes with the same buckets. The first uses the ports of base.
+func startDemoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet, error) {
 	d := &demoFleet{out: out}
 	var err error
 	if d.dir, err = os.MkdirTemp("", "sluice-demo-"); err != nil {
@@ -67,12 +67,12 @@ func demoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet
 		if i > 0 {
 			cfg.Gossip.Join = []string{d.nodes[0].Status().Fleet.Addr()}
 		}
-		cfg.Limits.HoldTime, cfg.Limits.LoanTime, cfg.Limits.StateDir = demoHold, demoLoan, d.dir
+		cfg.Limits.HoldTime, cfg.Limits.LoanTime, cfg.Limits.StateDir = demoSlotTimeout, demoLoan, d.dir
 		cfg.Limits.Bootstrap, cfg.Limits.Guard = i == 0, false
 		if count >= 3 {
 			cfg.Limits.Witnesses = names[:3]
 		}
-		n, err := startedNode(&cfg, node.Options{Log: telemetry.NewLogger(errs, cfg.Log), Version: programVersion()})
+		n, err := createAndStartNode(&cfg, node.Options{Log: telemetry.NewLogger(errs, cfg.Log), Version: programVersion()})
 		if err != nil {
 			d.close()
 			return nil, err
@@ -142,9 +142,9 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// story runs the demo's scenario until ctx ends: all clients use one node, Redis stops and restarts
+// runScenario runs the demo's scenario until ctx ends: all clients use one node, Redis stops and restarts
 // without its data, and the clients move to another node.
-func (d *demoFleet) story(ctx context.Context, clients int, step time.Duration) {
+func (d *demoFleet) runScenario(ctx context.Context, clients int, step time.Duration) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for range clients {

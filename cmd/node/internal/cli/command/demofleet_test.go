@@ -37,16 +37,16 @@ func demoConfig() *configs.Config {
 // Redis before it exits.
 func TestDemoEndsWithItsRedis(t *testing.T) {
 	cfg := demoConfig()
-	servers, err := demoServers(cfg, 4, 0)
+	servers, err := startDemoServers(cfg, 4, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	d, err := demoNodes(cfg, 1, cueWriter{"Redis stops", stop}, io.Discard)
+	d, err := startDemoNodes(cfg, 1, cueWriter{"Redis stops", stop}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.story(ctx, 0, time.Second)
+	d.runScenario(ctx, 0, time.Second)
 	if c, err := net.Dial("tcp", d.redis.Addr()); err != nil {
 		t.Error(err)
 	} else {

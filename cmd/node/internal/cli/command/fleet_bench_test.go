@@ -50,12 +50,12 @@ func metricsOf(b *testing.B, n *node.Node) string {
 // the Redis calls per acquired backend, including heartbeats and watches.
 func BenchmarkFleetAcquire(b *testing.B) {
 	cfg := demoConfig()
-	servers, err := demoServers(cfg, 60, 0)
+	servers, err := startDemoServers(cfg, 60, 0)
 	if err != nil {
 		b.Fatal(err)
 	}
 	cfg.DefaultBucket = cfg.Buckets[0].ID
-	d, err := demoNodes(cfg, 3, io.Discard, io.Discard)
+	d, err := startDemoNodes(cfg, 3, io.Discard, io.Discard)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -177,8 +177,8 @@ buckets: [{id: bucket-001, host: %s, port: %d, databases: [app1], max_connection
 	return p
 }
 
-// holds waits until the node's only ledger session owns all slots, and returns that session.
-func holds(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
+// awaitSlotOwner waits until the node's only ledger session owns all slots, and returns that session.
+func awaitSlotOwner(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
 	t.Helper()
 	nodetest.Eventually(t, "one session owns the slots", func() bool {
 		all := nodetest.SessionsOf(t, l, "node-1")
@@ -218,7 +218,7 @@ func TestProgramsReportADeath(t *testing.T) {
 	}
 
 	p.start()
-	first := holds(t, ledger)
+	first := awaitSlotOwner(t, ledger)
 	_, guards := p.processes()
 	if len(guards) != 1 {
 		t.Fatalf("%d guards", len(guards))
@@ -229,7 +229,7 @@ func TestProgramsReportADeath(t *testing.T) {
 	nodetest.Eventually(t, "the guard has ended", func() bool { n, g := p.processes(); return len(n)+len(g) == 0 })
 
 	p.start()
-	second := holds(t, ledger)
+	second := awaitSlotOwner(t, ledger)
 	_, guards = p.processes()
 	p.kill(guards[0])
 	nodetest.Eventually(t, "the guard is dead", func() bool { _, g := p.processes(); return len(g) == 0 })
@@ -240,7 +240,7 @@ func TestProgramsReportADeath(t *testing.T) {
 	}
 	p.start()
 	gone("node and guard killed, successor started", second)
-	third := holds(t, ledger)
+	third := awaitSlotOwner(t, ledger)
 
 	start := time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {

@@ -61,7 +61,7 @@ func initialize(args []string, dir string, limit int, adminToken bool, out io.Wr
 	}
 	var p plan
 	if len(args) == 0 {
-		c, err := promptForServer(bufio.NewReader(answers(os.Stdin)), out, &limit)
+		c, err := promptForServer(bufio.NewReader(promptInput(os.Stdin)), out, &limit)
 		if err != nil {
 			return err
 		}
@@ -145,9 +145,9 @@ func isFileName(arg string) bool {
 	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml"}, extension))
 }
 
-// answers returns a reader for the replies to prompts. It decodes the text encoding only for a
+// promptInput returns a reader for the replies to prompts. It decodes the text encoding only for a
 // regular file, because decoding reads ahead and would delay the prompts on a terminal or a pipe.
-func answers(f *os.File) io.Reader {
+func promptInput(f *os.File) io.Reader {
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 		return directory.Text(f)
 	}

@@ -145,7 +145,7 @@ func TestWhatIsMistypedIsNamed(t *testing.T) {
 
 func TestCommandsAreNamedAsTheProgramWasCalled(t *testing.T) {
 	for arg, want := range map[string]string{"sluice": "sluice", "node": "sluice", "./sluice": "./sluice", "/opt/x/sluice": "/opt/x/sluice"} {
-		if got := asCalled(arg); got != want {
+		if got := invocationName(arg); got != want {
 			t.Errorf("%s: %s", arg, got)
 		}
 	}

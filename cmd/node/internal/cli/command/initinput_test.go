@@ -51,7 +51,7 @@ func TestPromptsReadWindowsEncodings(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	for in, want := range map[io.Reader]string{answers(file): "db", strings.NewReader("\ufeffdb\r\n"): "db", strings.NewReader(inUTF16): ""} {
+	for in, want := range map[io.Reader]string{promptInput(file): "db", strings.NewReader("\ufeffdb\r\n"): "db", strings.NewReader(inUTF16): ""} {
 		var got string
 		err := prompt(bufio.NewReader(in), io.Discard, "Server", "", func(answer string) error { got = answer; return nil })
 		if got != want || (err != nil) != (want == "") {

@@ -12,7 +12,7 @@ import (
 func printNextSteps(out io.Writer, dir, proxy, buckets string) error {
 	files := " --config " + shellWord(proxy) + " --buckets " + shellWord(buckets)
 	var steps []string
-	switch program := shellWord(asCalled(os.Args[0])); {
+	switch program := shellWord(invocationName(os.Args[0])); {
 	case onWindows:
 		steps = windowsSteps(dir, files)
 	case dir == packageDir: // check and the service read this directory by default
@@ -42,8 +42,8 @@ func windowsSteps(dir, files string) (steps []string) {
 	return append(steps, program+" check --connect"+files, program+" serve"+files)
 }
 
-// asCalled returns the command that runs this binary: its path, if it was started by path.
-func asCalled(arg string) string {
+// invocationName returns the command that runs this binary: its path, if it was started by path.
+func invocationName(arg string) string {
 	if strings.ContainsRune(arg, filepath.Separator) {
 		return arg
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestProgramOperations(t *testing.T) {
 	t.Parallel()
-	p, port := patient(t, false)
+	p, port := newLongDrainProgram(t, false)
 	p.start()
 	has := func(command, want string) {
 		t.Helper()
@@ -47,7 +47,7 @@ func TestProgramOperations(t *testing.T) {
 	mustSucceed(t, "the held client is served", held)
 
 	// Find and kill a blocker
-	clients := hold(t, port, 2)
+	clients := openTransactions(t, port, 2)
 	blocker, bystander := clients[0], clients[1]
 	has("SHOW BACKENDS", fmt.Sprint(blocker.spid))
 	where := fmt.Sprintf("WHERE bucket = 'bucket-001' AND spid = %d", blocker.spid)

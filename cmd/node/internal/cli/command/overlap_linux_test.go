@@ -13,7 +13,7 @@ import (
 // A container ends with its first process, which also has to reap exited processes.
 func TestProgramIsUpgradedAsProcessOne(t *testing.T) {
 	t.Parallel()
-	p, port := patient(t, true)
+	p, port := newLongDrainProgram(t, true)
 	p.attr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWPID,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -30,7 +30,7 @@ func TestProgramIsUpgradedAsProcessOne(t *testing.T) {
 	}
 	var started []int
 	for range 3 {
-		old := hold(t, port, 1)
+		old := openTransactions(t, port, 1)
 		p.upgrade()
 		started, _ = p.processes()
 		mustSucceed(t, "a client is served", query(t, port))

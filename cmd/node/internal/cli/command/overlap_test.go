@@ -25,7 +25,7 @@ func TestProgramIsUpgraded(t *testing.T) {
 				p.start()
 				clients := startNewcomers(t, port)
 				for range 3 {
-					old := hold(t, port, 1)
+					old := openTransactions(t, port, 1)
 					install(t, p.binary)
 					if !runs(t, p.upgrade(), p.binary) {
 						t.Error("the serving process does not run the installed binary")
@@ -36,7 +36,7 @@ func TestProgramIsUpgraded(t *testing.T) {
 				}
 				clients.end()
 				p.awaitEndOfOverlap()
-				finish(t, hold(t, port, 3)...)
+				finish(t, openTransactions(t, port, 3)...)
 				p.checkPeak(3)
 				p.stop()
 				if c, err := net.Dial("tcp", port.String()); err == nil {
@@ -53,7 +53,7 @@ func TestProgramUpgradeWithAllSlotsInUse(t *testing.T) {
 	t.Parallel()
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		p.start()
-		old := hold(t, port, limit)
+		old := openTransactions(t, port, limit)
 		p.upgrade()
 		result := query(t, port)
 		p.awaitWaiting()
@@ -68,7 +68,7 @@ func TestProgramSecondUpgradeWaitsForTheFirst(t *testing.T) {
 	t.Parallel()
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		p.start()
-		old := hold(t, port, 1)
+		old := openTransactions(t, port, 1)
 		first := p.upgrade()
 		second := make(chan error, 1)
 		go func() { second <- p.tryUpgrade(t.Context()) }()
@@ -92,7 +92,7 @@ func TestProgramIsSignalledDuringTheOverlap(t *testing.T) {
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		p.start()
 		for _, change := range [][2]int{{5, 3}, {3, 4}} {
-			old := hold(t, port, 1)
+			old := openTransactions(t, port, 1)
 			before := p.status().PID
 			p.signal(syscall.SIGUSR2)
 			nodetest.Eventually(t, "another process serves", func() bool { pid := p.status().PID; return pid != before && pid != 0 })
@@ -105,9 +105,9 @@ func TestProgramIsSignalledDuringTheOverlap(t *testing.T) {
 			finish(t, old...)
 			p.awaitEndOfOverlap()
 		}
-		old := hold(t, port, 1)
+		old := openTransactions(t, port, 1)
 		p.upgrade()
-		young := hold(t, port, 1)
+		young := openTransactions(t, port, 1)
 		p.signal(syscall.SIGTERM)
 		nodetest.Eventually(t, "the new version drains", func() bool { return p.status().Status == "draining" })
 		finish(t, young...)
@@ -128,13 +128,13 @@ func TestProgramOldVersionIsKilled(t *testing.T) {
 		edit(t, p.config, "hold_time: 60s, ", "")
 		p.start()
 		old := p.upgrade()
-		hold(t, port, limit)
+		openTransactions(t, port, limit)
 		p.upgrade()
 		result := query(t, port)
 		p.awaitWaiting()
 		p.kill(old)
 		mustSucceed(t, "the waiting client is served", result)
-		finish(t, hold(t, port, limit)...)
+		finish(t, openTransactions(t, port, limit)...)
 		p.upgrade()
 		p.stop()
 	})
@@ -153,9 +153,9 @@ func TestProgramIsKilledDuringTheOverlap(t *testing.T) {
 					for range earlierUpgrades {
 						p.upgrade()
 					}
-					hold(t, port, 2)
+					openTransactions(t, port, 2)
 					pid := p.upgrade()
-					hold(t, port, limit-2)
+					openTransactions(t, port, limit-2)
 					if victim == "main" {
 						pid = p.cmd.Process.Pid
 					}
@@ -165,7 +165,7 @@ func TestProgramIsKilledDuringTheOverlap(t *testing.T) {
 					}
 					p.awaitNoProcess()
 					p.start()
-					finish(t, hold(t, port, limit)...)
+					finish(t, openTransactions(t, port, limit)...)
 				}
 				p.stop()
 			})
@@ -179,7 +179,7 @@ func TestProgramKeepsServingIfTheNewVersionFails(t *testing.T) {
 		p.start()
 		serving := p.upgrade()
 		p.awaitEndOfOverlap()
-		clients, old := startNewcomers(t, port), hold(t, port, 1)
+		clients, old := startNewcomers(t, port), openTransactions(t, port, 1)
 		fails := func(want string, flags ...string) {
 			t.Helper()
 			if err := p.tryUpgrade(t.Context(), flags...); err == nil || !strings.Contains(err.Error(), want) {
@@ -226,7 +226,7 @@ func TestProgramKeepsServingIfTheNewVersionFails(t *testing.T) {
 		p.installBinary(good)
 		nodetest.Eventually(t, "a later upgrade succeeds", func() bool { return p.tryUpgrade(t.Context()) == nil })
 		clients.end()
-		finish(t, hold(t, port, limit)...)
+		finish(t, openTransactions(t, port, limit)...)
 		p.stop()
 	})
 }
@@ -239,7 +239,7 @@ func TestProgramConsoleDuringTheOverlap(t *testing.T) {
 			edit(t, p.config, `state_dir: "`, `state_dir: ""} #`) // pauses are only in memory
 		}
 		p.start()
-		old := hold(t, port, 1)[0]
+		old := openTransactions(t, port, 1)[0]
 		for _, c := range []string{"PAUSE USER reports", "PAUSE bucket-001 0", "DISABLE bucket-001"} {
 			p.mustCommand(c)
 		}
@@ -273,11 +273,11 @@ func TestProgramUpgradeAppliesANewLimit(t *testing.T) {
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		edit(t, p.config, "max_connections: 5", "max_connections: 2")
 		p.start()
-		old := hold(t, port, 2)
+		old := openTransactions(t, port, 2)
 		edit(t, p.config, "max_connections: 2", "max_connections: 5")
 		p.upgrade()
 		finish(t, old...)
-		finish(t, hold(t, port, 5)...)
+		finish(t, openTransactions(t, port, 5)...)
 		p.stop()
 	})
 }
@@ -289,7 +289,7 @@ func TestProgramDrainsFirstIfLimitsCannotBeShared(t *testing.T) {
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		p.start()
 		p.upgrade()
-		old := hold(t, port, limit)
+		old := openTransactions(t, port, limit)
 		edit(t, p.config, "id: bucket-001", "id: renamed")
 		upgraded := make(chan error, 1)
 		go func() { upgraded <- p.tryUpgrade(t.Context()) }()
@@ -300,7 +300,7 @@ func TestProgramDrainsFirstIfLimitsCannotBeShared(t *testing.T) {
 		if pid := p.status().PID; pid != p.cmd.Process.Pid {
 			t.Errorf("process %d serves, not the main process", pid)
 		}
-		finish(t, hold(t, port, limit)...)
+		finish(t, openTransactions(t, port, limit)...)
 		p.stop()
 	})
 }
@@ -309,7 +309,7 @@ func TestProgramDrainsFirstIfLimitsCannotBeShared(t *testing.T) {
 // slots from other nodes during the overlap.
 func TestProgramIsUpgradedInAFleet(t *testing.T) {
 	t.Parallel()
-	p, port := patient(t, false)
+	p, port := newLongDrainProgram(t, false)
 	gossip := fmt.Sprintf("bind_port: %d, peer_port: %d", gossipPort(t), nodetest.Port(t))
 	edit(t, p.config, "limits: {", "limits: {witnesses: [node-1], ")
 	other, err := configs.Load(configs.Sources{Files: []string{p.config}})
@@ -329,11 +329,11 @@ func TestProgramIsUpgradedInAFleet(t *testing.T) {
 	nodetest.Eventually(t, "node-2 is ready", func() bool { return n.Status().Unready() == "" })
 	ledger := nodetest.Ledger(t, p.redis.Addr(), "test")
 	for range 2 {
-		finish(t, hold(t, n.TDS(), limit)...)
-		old := hold(t, port, 1)
+		finish(t, openTransactions(t, n.TDS(), limit)...)
+		old := openTransactions(t, port, 1)
 		p.upgrade()
-		finish(t, hold(t, port, limit-1)...)
-		finish(t, hold(t, n.TDS(), limit-1)...)
+		finish(t, openTransactions(t, port, limit-1)...)
+		finish(t, openTransactions(t, n.TDS(), limit-1)...)
 		console := n.Console(t, configs.RoleAdmin)
 		for _, step := range [][2]string{{"PAUSE DATABASE app1 0", "node-1: clients with a running request or an open transaction: 1"}, {"RESUME DATABASE app1", "resumed"}} {
 			nodetest.Eventually(t, step[0]+" on node-2 reaches the old version", func() bool {

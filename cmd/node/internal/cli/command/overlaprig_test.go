@@ -28,14 +28,14 @@ func withAndWithoutRedis(t *testing.T, test func(t *testing.T, p *program, port 
 	t.Helper()
 	for name, alone := range map[string]bool{"alone": true, "redis": false} {
 		t.Run(name, func(t *testing.T) {
-			p, port := patient(t, alone)
+			p, port := newLongDrainProgram(t, alone)
 			test(t, p, port)
 			p.checkPeak(limit)
 		})
 	}
 }
 
-func patient(t *testing.T, alone bool) (*program, net.Addr) {
+func newLongDrainProgram(t *testing.T, alone bool) (*program, net.Addr) {
 	t.Helper()
 	p, port := restartable(t, alone)
 	edit(t, p.config, "proxy: {", "proxy: {pooling: transaction, queue_timeout: 5m, ")
@@ -137,7 +137,7 @@ type holder struct {
 	spid int
 }
 
-func hold(t *testing.T, port net.Addr, n int) []holder {
+func openTransactions(t *testing.T, port net.Addr, n int) []holder {
 	t.Helper()
 	var all []holder
 	for range n {

@@ -88,7 +88,7 @@ func TestDriversDoNotPin(t *testing.T) {
 					continue
 				case row.requests == 0 || row.taken == 0:
 					t.Errorf("%s: %+v: nothing went through the node", pattern, row)
-				case typical && row.pins > 0 && !(pattern == "transactions" && only("transaction", row.reasons)) && !(slices.Contains(cursorDrivers, d.name) && only("cursor", row.reasons)):
+				case typical && row.pins > 0 && !(pattern == "transactions" && pinnedOnlyFor("transaction", row.reasons)) && !(slices.Contains(cursorDrivers, d.name) && pinnedOnlyFor("cursor", row.reasons)):
 					t.Errorf("%s pins: %v", pattern, row.reasons)
 				case pattern == "temp_table" && row.pins == 0:
 					t.Errorf("%s does not pin: nothing is counted", pattern)
@@ -104,9 +104,9 @@ func TestDriversDoNotPin(t *testing.T) {
 	}
 }
 
-// only reports whether a client was pinned only for the given reason. It is used for transactions in TDS 7.1,
+// pinnedOnlyFor reports whether a client was pinned only for the given reason. It is used for transactions in TDS 7.1,
 // where the server does not report them, and for cursors, through which some drivers read every result.
-func only(reason string, reasons []string) bool {
+func pinnedOnlyFor(reason string, reasons []string) bool {
 	return len(reasons) == 1 && strings.HasPrefix(reasons[0], reason+" ")
 }
 

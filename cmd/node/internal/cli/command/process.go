@@ -43,7 +43,7 @@ func (p *process) run(ctx context.Context) error {
 		return p.restart(ctx)
 	}
 	p.interrupted = p.node.Drain()
-	return p.stopped()
+	return p.reportStopped()
 }
 
 // handleSignals returns when the node must shut down, or else when it has been upgraded.
@@ -67,8 +67,8 @@ func (p *process) handleSignals(ctx context.Context) (stopping bool) {
 	}
 }
 
-// stopped reports a graceful shutdown.
-func (p *process) stopped() error {
+// reportStopped reports a graceful shutdown.
+func (p *process) reportStopped() error {
 	if p.isMain {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (p *process) restart(ctx context.Context) error {
 	case drain():
 		return p.main.Exec(listening)
 	}
-	return p.stopped()
+	return p.reportStopped()
 }
 
 // exec calls prepare, and replaces the main process by the installed binary. It returns nil if

@@ -76,7 +76,7 @@ func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte
 	clients := startNewcomers(t, port)
 	for _, binary := range binaries {
 		p.mustCommand("PAUSE USER reports")
-		previous, held := p.status().PID, hold(t, port, 1)
+		previous, held := p.status().PID, openTransactions(t, port, 1)
 		p.installBinary(binary)
 		if pid := p.upgrade(); pid == previous || !runs(t, pid, p.binary) {
 			t.Errorf("process %d serves, and is not a new one of the installed binary", pid)

@@ -106,11 +106,11 @@ func startConfigured(configure func() (*configs.Config, node.Options, error)) (*
 	if err != nil {
 		return nil, err
 	}
-	return startedNode(cfg, o)
+	return createAndStartNode(cfg, o)
 }
 
-// startedNode creates and starts a node.
-func startedNode(cfg *configs.Config, o node.Options) (*node.Node, error) {
+// createAndStartNode creates and starts a node.
+func createAndStartNode(cfg *configs.Config, o node.Options) (*node.Node, error) {
 	n, err := node.New(cfg, o)
 	if err != nil {
 		return nil, err

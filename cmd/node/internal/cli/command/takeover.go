@@ -66,7 +66,7 @@ func checkBinary(ctx context.Context, path string, args []string) (layout node.L
 	case ctx.Err() != nil:
 		return layout, context.Cause(ctx)
 	case err != nil:
-		return layout, cannotFollow(err, text)
+		return layout, takeoverError(err, text)
 	}
 	for line := range strings.Lines(text) {
 		if value, ok := strings.CutPrefix(line, layoutPrefix); ok {
@@ -87,9 +87,9 @@ var (
 	errNotSluice    = errors.New("it is not a Sluice binary")
 )
 
-// cannotFollow returns why a binary cannot take over, given the result and the output of its
+// takeoverError returns why a binary cannot take over, given the result and the output of its
 // `takeover` command.
-func cannotFollow(err error, text string) error {
+func takeoverError(err error, text string) error {
 	if strings.HasSuffix(text, `unknown command "takeover"`) {
 		return errFirstRelease
 	}

@@ -37,7 +37,7 @@ A node on Windows cannot do this. Stop it, replace sluice.exe, and start it.`),
 // requestUpgrade asks a node to upgrade, and waits until the new version reports on its health
 // endpoint that it is ready. ctx ends after timeout.
 func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout time.Duration, out io.Writer) error {
-	before := started(ctx, client)
+	before := fetchStartTime(ctx, client)
 	r, err := client.Debug(ctx, http.MethodPost, "/debug/upgrade", nil, "")
 	if why, ok := adminclient.HasStatus(err, http.StatusConflict); ok {
 		return fmt.Errorf("upgrade failed; the running version keeps serving: %s", why)
@@ -56,7 +56,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 		_, err = client.Health(one, "/health/ready")
 		done()
 		// The old version may still respond.
-		if at := started(ctx, client); err == nil && (at != before || at == "") {
+		if at := fetchStartTime(ctx, client); err == nil && (at != before || at == "") {
 			_, err = fmt.Fprintln(out, "the new version is ready")
 			return err
 		}
@@ -68,8 +68,8 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 	}
 }
 
-// started returns the start time of the responding process, or "" for the first release.
-func started(ctx context.Context, client *adminclient.Client) string {
+// fetchStartTime returns the start time of the responding process, or "" for the first release.
+func fetchStartTime(ctx context.Context, client *adminclient.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	r, _ := client.Health(ctx, "/health") // status 503 has a body too

@@ -81,7 +81,7 @@ func startNewcomers(t *testing.T, to net.Addr) *newcomers {
 		n.all.Go(func() {
 			for ctx.Err() == nil {
 				start := time.Now()
-				if err := once(connector); err != nil {
+				if err := queryOnce(connector); err != nil {
 					t.Errorf("a client that came at %s failed after %v: %v", start.Format(time.StampMilli), time.Since(start), err)
 					n.failed.Add(1)
 				}
@@ -94,7 +94,7 @@ func startNewcomers(t *testing.T, to net.Addr) *newcomers {
 	return n
 }
 
-func once(c *mssql.Connector) error {
+func queryOnce(c *mssql.Connector) error {
 	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	defer cancel()
 	conn, err := c.Connect(ctx)
@@ -256,10 +256,10 @@ func TestUpgradeOfTheFirstRelease(t *testing.T) {
 // The first release's binary cannot take over from a newer version.
 func TestUpgradeToTheFirstRelease(t *testing.T) {
 	failed := errors.New("exit status 1")
-	if err := cannotFollow(failed, "Usage: sluice COMMAND [flags]\n\nsluice: unknown command \"takeover\""); !errors.Is(err, errFirstRelease) {
+	if err := takeoverError(failed, "Usage: sluice COMMAND [flags]\n\nsluice: unknown command \"takeover\""); !errors.Is(err, errFirstRelease) {
 		t.Error(err)
 	}
-	if err := cannotFollow(failed, "sluice: invalid configuration"); !errors.Is(err, failed) || !strings.HasSuffix(err.Error(), "invalid configuration") {
+	if err := takeoverError(failed, "sluice: invalid configuration"); !errors.Is(err, failed) || !strings.HasSuffix(err.Error(), "invalid configuration") {
 		t.Error(err)
 	}
 }

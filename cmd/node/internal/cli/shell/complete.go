@@ -20,7 +20,7 @@ type vocabulary struct {
 func (v vocabulary) complete(text string) (completed string, candidates []string) {
 	start := strings.LastIndexAny(text, " ;=") + 1
 	statement := text[strings.LastIndexByte(text, ';')+1 : start]
-	for _, word := range v.after(strings.Fields(strings.ReplaceAll(statement, "=", " = "))) {
+	for _, word := range v.nextWords(strings.Fields(strings.ReplaceAll(statement, "=", " = "))) {
 		if len(word) >= len(text)-start && strings.EqualFold(word[:len(text)-start], text[start:]) {
 			candidates = append(candidates, word)
 		}
@@ -42,8 +42,8 @@ func (v vocabulary) complete(text string) (completed string, candidates []string
 	return text[:start] + string(common), candidates
 }
 
-// after returns the words that may follow words.
-func (v vocabulary) after(words []string) (next []string) {
+// nextWords returns the words that may follow words.
+func (v vocabulary) nextWords(words []string) (next []string) {
 	for _, own := range v.own {
 		if len(words) < len(own) && slices.EqualFunc(words, own[:len(words)], strings.EqualFold) {
 			next = append(next, own[len(words)])

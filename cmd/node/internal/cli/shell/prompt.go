@@ -47,7 +47,7 @@ func newEditor(in io.Reader, out io.Writer, historyFile string) *Prompt {
 	p.editor = term.NewTerminal(struct {
 		io.Reader
 		io.Writer
-	}{&keys{in: in}, out}, "")
+	}{&ctrlCReader{in: in}, out}, "")
 	p.editor.History = p.history
 	return p
 }
@@ -96,14 +96,14 @@ func (p *Prompt) readLine(ctx context.Context, prompt string, words vocabulary) 
 	return await(ctx, p.editor.ReadLine)
 }
 
-// keys is a reader that makes Ctrl-C discard the line, as in a shell. The editor would treat it as
+// ctrlCReader is a reader that makes Ctrl-C discard the line, as in a shell. The editor would treat it as
 // the end of input. On an empty line, Ctrl-D exits.
-type keys struct {
+type ctrlCReader struct {
 	in      io.Reader
 	pending []byte
 }
 
-func (k *keys) Read(p []byte) (int, error) {
+func (k *ctrlCReader) Read(p []byte) (int, error) {
 	if len(k.pending) == 0 {
 		n, err := k.in.Read(p)
 		if n == 0 {

@@ -68,7 +68,7 @@ func (p *probe) tryQuery(kind roundtrip.Kind) {
 	finding, err := p.send(kind, &timings)
 	took, sent := timings.Longest(kind)
 	if sent {
-		p.millis, p.warning = max(float64(took.Microseconds()), 1)/1000, slowness(kind, took)
+		p.millis, p.warning = max(float64(took.Microseconds()), 1)/1000, slowWarning(kind, took)
 	}
 	var notSent roundtrip.NotSent
 	switch {
@@ -92,7 +92,7 @@ func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding s
 	if kind.Sender() == roundtrip.ByCatalog {
 		return "", storedcode.Try(kind, p.conn.Answer.Database, p.catalogQuery, timings)
 	}
-	err = p.within(func(ctx context.Context) error {
+	err = p.runWithTimeout(func(ctx context.Context) error {
 		if kind.Sender() == roundtrip.BySession {
 			return session.Try(p.conn, kind, timings)
 		}
@@ -104,7 +104,7 @@ func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding s
 
 // catalogQuery runs a query and cancels it at the timeout, so that it does not go on using the server.
 func (c *client) catalogQuery(query string) ([]string, error) {
-	ctx, cancel := limited(c.ctx, c.timeout)
+	ctx, cancel := timeoutContext(c.ctx, c.timeout)
 	defer cancel()
 	rows, err := catalogconn.Query(ctx, c.conn, query)
 	if err != nil && ctx.Err() != nil {
@@ -113,8 +113,8 @@ func (c *client) catalogQuery(query string) ([]string, error) {
 	return rows, err
 }
 
-// slowness returns a warning if a round trip took long enough to matter, and otherwise "".
-func slowness(kind roundtrip.Kind, took time.Duration) string {
+// slowWarning returns a warning if a round trip took long enough to matter, and otherwise "".
+func slowWarning(kind roundtrip.Kind, took time.Duration) string {
 	limit, effect := 250*time.Millisecond, "Clients wait for this query."
 	if kind.Sender() == roundtrip.ByCatalog {
 		limit, effect = time.Second, "Sluice is slow to read stored code and to notice changes, and pins callers meanwhile."

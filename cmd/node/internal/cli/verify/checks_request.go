@@ -9,21 +9,21 @@ import (
 // requestChecks test the conclusions that transaction pooling draws from a request and its response.
 func requestChecks() []check {
 	return []check{
-		transaction("transaction-commit", "BEGIN TRAN and COMMIT are announced", "BEGIN TRAN", "COMMIT"),
-		transaction("transaction-implicit", "An implicit transaction and its ROLLBACK are announced",
+		transactionCheck("transaction-commit", "BEGIN TRAN and COMMIT are announced", "BEGIN TRAN", "COMMIT"),
+		transactionCheck("transaction-implicit", "An implicit transaction and its ROLLBACK are announced",
 			createTemp+" SET IMPLICIT_TRANSACTIONS ON INSERT #sluice_verify VALUES (1)", "ROLLBACK"),
-		transaction("transaction-aborted", "A rollback caused by an error is announced",
+		transactionCheck("transaction-aborted", "A rollback caused by an error is announced",
 			"CREATE TABLE #sluice_verify (n int PRIMARY KEY) SET XACT_ABORT ON BEGIN TRAN INSERT #sluice_verify VALUES (1)", "INSERT #sluice_verify VALUES (1)"),
-		scoped("scope-rpc-set", "SET ends with an sp_executesql RPC", readOptions, func(p *probe) response { return p.executeSQL(setOptions) }),
-		scoped("scope-prepared-set", "SET ends with a prepared statement", readOptions, func(p *probe) response { return p.prepare(setOptions, 1) }),
-		scoped("scope-dynamic-set", "SET ends with dynamic SQL in a batch", readOptions, func(p *probe) response { return p.batch("EXEC ('" + setOptions + "')") }),
-		scoped("scope-rpc-temp-table", "A temporary table ends with an sp_executesql RPC", tempExists, func(p *probe) response { return p.executeSQL(createTemp) }),
-		scoped("scope-rpc-isolation-level", "The isolation level ends with an sp_executesql RPC", readLevel, func(p *probe) response { return p.executeSQL(setLevel) }),
+		scopeCheck("scope-rpc-set", "SET ends with an sp_executesql RPC", readOptions, func(p *probe) response { return p.executeSQL(setOptions) }),
+		scopeCheck("scope-prepared-set", "SET ends with a prepared statement", readOptions, func(p *probe) response { return p.prepare(setOptions, 1) }),
+		scopeCheck("scope-dynamic-set", "SET ends with dynamic SQL in a batch", readOptions, func(p *probe) response { return p.batch("EXEC ('" + setOptions + "')") }),
+		scopeCheck("scope-rpc-temp-table", "A temporary table ends with an sp_executesql RPC", tempExists, func(p *probe) response { return p.executeSQL(createTemp) }),
+		scopeCheck("scope-rpc-isolation-level", "The isolation level ends with an sp_executesql RPC", readLevel, func(p *probe) response { return p.executeSQL(setLevel) }),
 		shareDatabases(),
-		use("use-batch", "a batch", (*client).batch),
-		use("use-rpc", "an sp_executesql RPC", (*client).executeSQL),
-		use("use-rpc-parameters", "an sp_executesql RPC with parameters", func(c *client, sql string) response { return c.executeWith(sql, 1) }),
-		use("use-prepared", "a prepared statement", func(c *client, sql string) response { return c.prepare(sql, 1) }),
+		useCheck("use-batch", "a batch", (*client).batch),
+		useCheck("use-rpc", "an sp_executesql RPC", (*client).executeSQL),
+		useCheck("use-rpc-parameters", "an sp_executesql RPC with parameters", func(c *client, sql string) response { return c.executeWith(sql, 1) }),
+		useCheck("use-prepared", "a prepared statement", func(c *client, sql string) response { return c.prepare(sql, 1) }),
 		{
 			id: "cancel-acknowledged", title: "A cancel is acknowledged and leaves the connection usable",
 			consequence: "A cancelled or timed-out request keeps running, or costs its connection.", remedy: noPooling,
@@ -85,9 +85,9 @@ func unrecoverable(reports []tds.SessionState) (ids []int) {
 	return ids
 }
 
-// transaction returns a check that ENVCHANGE tokens announce the transaction that begin
+// transactionCheck returns a check that ENVCHANGE tokens announce the transaction that begin
 // opens and end closes.
-func transaction(id, title, begin, end string) check {
+func transactionCheck(id, title, begin, end string) check {
 	return check{
 		id: id, title: title,
 		consequence: "Transaction pooling cannot see from responses when a connection is in a transaction.",
@@ -107,8 +107,8 @@ func transaction(id, title, begin, end string) check {
 	}
 }
 
-// scoped returns a check that request leaves nothing behind that query can see.
-func scoped(id, title, query string, request func(*probe) response) check {
+// scopeCheck returns a check that request leaves nothing behind that query can see.
+func scopeCheck(id, title, query string, request func(*probe) response) check {
 	return check{
 		id: id, title: title,
 		consequence: "In transaction pooling, a client can lose this state between requests.", remedy: featureInSessionPooling,
@@ -120,8 +120,8 @@ func scoped(id, title, query string, request func(*probe) response) check {
 	}
 }
 
-// use returns a check that a USE which outlasts its request is reported by an ENVCHANGE token.
-func use(id, where string, send func(*client, string) response) check {
+// useCheck returns a check that a USE which outlasts its request is reported by an ENVCHANGE token.
+func useCheck(id, where string, send func(*client, string) response) check {
 	return check{
 		id: id, title: "USE in " + where + " is announced if it lasts",
 		consequence: "In transaction pooling, a client's later requests can run in the wrong database.", remedy: sessionPooling,

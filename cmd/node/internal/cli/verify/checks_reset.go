@@ -35,7 +35,7 @@ func resetChecks() []check {
 	password := "'a1!" + rand.Text() + "'"
 	createKey := "CREATE SYMMETRIC KEY #sluice_verify WITH ALGORITHM = AES_256 ENCRYPTION BY PASSWORD = " + password
 	openKey := "OPEN SYMMETRIC KEY #sluice_verify DECRYPTION BY PASSWORD = " + password
-	tds71 := cleared("reset-tds71", "temporary tables and SET options with TDS 7.1", createTemp+" "+setOptions, tempExists+" "+readOptions)
+	tds71 := clearedByResetCheck("reset-tds71", "temporary tables and SET options with TDS 7.1", createTemp+" "+setOptions, tempExists+" "+readOptions)
 	tds71.tds71, tds71.remedy = true, directTDS71
 	return []check{
 		{
@@ -48,23 +48,23 @@ func resetChecks() []check {
 				p.expect("the request with the reset", r, "1")
 			},
 		},
-		cleared("reset-temp-tables", "temporary tables", createTemp, tempExists).withRemedy(notReused),
-		cleared("reset-transaction", "an open transaction", "BEGIN TRAN", readTranCount).withRemedy(cleanedUp),
-		cleared("reset-set-options", "SET options", setOptions, readOptions),
-		cleared("reset-language", "SET LANGUAGE", "IF @@LANGUAGE = N'Deutsch' SET LANGUAGE us_english ELSE SET LANGUAGE Deutsch", "SELECT @@LANGUAGE"),
+		clearedByResetCheck("reset-temp-tables", "temporary tables", createTemp, tempExists).withRemedy(notReused),
+		clearedByResetCheck("reset-transaction", "an open transaction", "BEGIN TRAN", readTranCount).withRemedy(cleanedUp),
+		clearedByResetCheck("reset-set-options", "SET options", setOptions, readOptions),
+		clearedByResetCheck("reset-language", "SET LANGUAGE", "IF @@LANGUAGE = N'Deutsch' SET LANGUAGE us_english ELSE SET LANGUAGE Deutsch", "SELECT @@LANGUAGE"),
 		{
 			id: "reset-database", title: "A reset returns to the login's database",
 			consequence: "A client's requests can run in the database that the previous client selected.", remedy: databaseRestored,
 			run: func(p *probe) { p.clearedByReset(p.useOther(), readDatabase) },
 		},
-		cleared("reset-context-info", "CONTEXT_INFO", setContext, readContext).withRemedy(cleanedUp),
-		cleared("reset-session-context", "the session context", setKey, readKey).withRemedy(notReused),
-		cleared("reset-read-only-context", "read-only session context keys", setKey+", 1", readKey).withRemedy(notReused),
-		cleared("reset-cursors", "global cursors", "DECLARE sluice_verify CURSOR GLOBAL FOR SELECT 1 OPEN sluice_verify", "SELECT CURSOR_STATUS('global', 'sluice_verify')").withRemedy(notReused),
-		cleared("reset-app-locks", "session-owned application locks",
+		clearedByResetCheck("reset-context-info", "CONTEXT_INFO", setContext, readContext).withRemedy(cleanedUp),
+		clearedByResetCheck("reset-session-context", "the session context", setKey, readKey).withRemedy(notReused),
+		clearedByResetCheck("reset-read-only-context", "read-only session context keys", setKey+", 1", readKey).withRemedy(notReused),
+		clearedByResetCheck("reset-cursors", "global cursors", "DECLARE sluice_verify CURSOR GLOBAL FOR SELECT 1 OPEN sluice_verify", "SELECT CURSOR_STATUS('global', 'sluice_verify')").withRemedy(notReused),
+		clearedByResetCheck("reset-app-locks", "session-owned application locks",
 			"EXEC sp_getapplock @Resource = "+lock+", @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 0",
 			"SELECT APPLOCK_MODE('public', "+lock+", 'Session')").withRemedy(notReused),
-		cleared("reset-identity", "@@IDENTITY and SCOPE_IDENTITY()", setIdentity, readIdentity),
+		clearedByResetCheck("reset-identity", "@@IDENTITY and SCOPE_IDENTITY()", setIdentity, readIdentity),
 		{
 			id: "reset-prepared", title: "A reset frees prepared statement handles",
 			consequence: "Prepared statements accumulate on the server for as long as a connection lives.", remedy: shorterLifetime,
@@ -97,8 +97,8 @@ func resetChecks() []check {
 			},
 		},
 		tds71,
-		cleaned("cleanup-isolation-level", "the isolation level", setLevel, readLevel, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"),
-		cleaned("cleanup-open-keys", "open symmetric keys", createKey+" "+openKey, readOpenKeys, "CLOSE ALL SYMMETRIC KEYS"),
+		cleanupCheck("cleanup-isolation-level", "the isolation level", setLevel, readLevel, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"),
+		cleanupCheck("cleanup-open-keys", "open symmetric keys", createKey+" "+openKey, readOpenKeys, "CLOSE ALL SYMMETRIC KEYS"),
 		{
 			id: "cleanup-rand-seed", title: "Sluice's cleanup replaces the seed of RAND",
 			consequence: "A client that seeds RAND can predict the next client's RAND() values.", remedy: noSharing,
@@ -125,8 +125,8 @@ const (
 	clearedByReset = "a reset alone also clears this"
 )
 
-// cleared returns a check that a reset undoes set, as seen by query.
-func cleared(id, state, set, query string) check {
+// clearedByResetCheck returns a check that a reset undoes set, as seen by query.
+func clearedByResetCheck(id, state, set, query string) check {
 	return check{
 		id: id, title: "A reset clears " + state,
 		consequence: "The next client of the same login can inherit " + state + ".", remedy: noSharing,
@@ -144,10 +144,10 @@ func (p *probe) clearedByReset(set, query string) {
 	p.expect("after the reset", p.reset(query), before)
 }
 
-// cleaned returns a check for state that Sluice does not trust a reset to clear. It sends
+// cleanupCheck returns a check for state that Sluice does not trust a reset to clear. It sends
 // the cleanup statement with the reset, as backend.Conn.Clean does.
-func cleaned(id, state, set, query, cleanup string) check {
-	c := cleared(id, state, set, query)
+func cleanupCheck(id, state, set, query, cleanup string) check {
+	c := clearedByResetCheck(id, state, set, query)
 	c.title = "Sluice's cleanup clears " + state
 	c.run = func(p *probe) {
 		before := p.change(set, query)

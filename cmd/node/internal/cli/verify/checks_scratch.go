@@ -21,13 +21,13 @@ func scratchChecks() []check {
 	user := newObject("USER", "WITHOUT LOGIN")
 	run := func(sql string) func(*probe) response { return func(p *probe) response { return p.batch(sql) } }
 
-	resetIdentityInsert := cleared("reset-identity-insert", "IDENTITY_INSERT", "", "")
+	resetIdentityInsert := clearedByResetCheck("reset-identity-insert", "IDENTITY_INSERT", "", "")
 	resetIdentityInsert.run = func(p *probe) {
 		p.setup(p.batch(identityOn))
 		p.setup(p.batch(insertIdentity))
 		p.require(len(p.reset(insertIdentity).errors) > 0, "an explicit identity value is still accepted after the reset")
 	}
-	scopeIdentityInsert := scoped("scope-rpc-identity-insert", "IDENTITY_INSERT ends with an sp_executesql RPC", "", nil)
+	scopeIdentityInsert := scopeCheck("scope-rpc-identity-insert", "IDENTITY_INSERT ends with an sp_executesql RPC", "", nil)
 	scopeIdentityInsert.run = func(p *probe) {
 		p.setup(p.executeSQL(identityOn + " " + insertIdentity))
 		p.require(len(p.batch(insertIdentity).errors) > 0, "an explicit identity value is still accepted after the request")
@@ -62,11 +62,11 @@ func scratchChecks() []check {
 			},
 		}.needs(table),
 		scopeIdentityInsert.needs(table),
-		scoped("scope-procedure-set", "SET ends with a procedure", readOptions+" "+readLevel, run("EXEC "+sets.name)).needs(sets),
-		scoped("scope-procedure-temp-table", "A temporary table ends with a procedure", tempExists, run("EXEC "+creates.name)).needs(creates),
-		scoped("scope-trigger-set", "SET ends with a trigger", readOptions, run(insert)).needs(table, newTrigger(table, setOptions)),
-		transaction("transaction-procedure", "A transaction that a procedure leaves open is announced", "EXEC "+begins.name, "ROLLBACK").needs(begins),
-		transaction("transaction-trigger", "A rollback by a trigger is announced", "BEGIN TRAN", insert).needs(table, newTrigger(table, "ROLLBACK")),
+		scopeCheck("scope-procedure-set", "SET ends with a procedure", readOptions+" "+readLevel, run("EXEC "+sets.name)).needs(sets),
+		scopeCheck("scope-procedure-temp-table", "A temporary table ends with a procedure", tempExists, run("EXEC "+creates.name)).needs(creates),
+		scopeCheck("scope-trigger-set", "SET ends with a trigger", readOptions, run(insert)).needs(table, newTrigger(table, setOptions)),
+		transactionCheck("transaction-procedure", "A transaction that a procedure leaves open is announced", "EXEC "+begins.name, "ROLLBACK").needs(begins),
+		transactionCheck("transaction-trigger", "A rollback by a trigger is announced", "BEGIN TRAN", insert).needs(table, newTrigger(table, "ROLLBACK")),
 	}
 }
 

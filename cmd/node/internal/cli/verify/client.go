@@ -166,8 +166,8 @@ func (c *client) call(procedure string) response {
 	return c.exchange(c.message(tds.PacketRPC, 0, tds.RPCHeader{Name: procedure}.Append(nil)), false)
 }
 
-// manage sends a transaction manager request, as a driver's API for transactions does.
-func (c *client) manage(m tds.TransMgr) response {
+// sendTransMgr sends a transaction manager request, as a driver's API for transactions does.
+func (c *client) sendTransMgr(m tds.TransMgr) response {
 	m.Headers.Transaction = c.transaction
 	return c.exchange(tds.AppendMessage(nil, tds.PacketTransMgr, 0, 0, c.conn.Answer.PacketSize, m.Append(nil, c.conn.Version)), false)
 }
@@ -237,7 +237,7 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 	if c.err != nil {
 		return r
 	}
-	c.err = c.within(func(context.Context) error {
+	c.err = c.runWithTimeout(func(context.Context) error {
 		_, err := c.conn.Net.Write(request)
 		for more := true; more && err == nil; more = untilAttention && !r.attention {
 			err = c.read(&r)
@@ -258,9 +258,9 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 	return r
 }
 
-// within calls use, and aborts the connection if the timeout expires or the run ends first.
-func (c *client) within(use func(context.Context) error) error {
-	ctx, cancel := limited(c.ctx, c.timeout)
+// runWithTimeout calls use, and aborts the connection if the timeout expires or the run ends first.
+func (c *client) runWithTimeout(use func(context.Context) error) error {
+	ctx, cancel := timeoutContext(c.ctx, c.timeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, c.conn.Abort)
 	err := use(ctx)

@@ -92,7 +92,7 @@ func (sc scenario) compare(ctx context.Context, s Server, o Options, mode config
 	}
 	if direct.err != nil {
 		r = r.incomplete("the direct run", direct.err)
-		r.again = false // playDirectly has already retried
+		r.needsRetry = false // playDirectly has already retried
 		return r, nil
 	}
 	// Every run gets new objects, so that it starts from the same data.
@@ -107,7 +107,7 @@ func (sc scenario) compare(ctx context.Context, s Server, o Options, mode config
 func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode configs.PoolingMode, direct transcript, r Result) (Result, error) {
 	limit := sc.clients
 	if mode == configs.PoolingTransaction {
-		limit = sc.shared
+		limit = sc.poolSize
 	}
 	n, front, err := startNode(s, o, mode, limit)
 	if err != nil {
@@ -122,7 +122,7 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 		where := fmt.Sprintf("step %d (client %d: %s)", i+1, st.client+1, st.label)
 		if i == len(pooled.responses) {
 			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // this step got a response on the direct connection
-				r.again, r.Consequence = true, "Clients that use this feature keep their connection."
+				r.needsRetry, r.Consequence = true, "Clients that use this feature keep their connection."
 				return r.with(Failed, fmt.Sprintf("%s probably waited for a pinned client's connection: %v", where, pooled.err)), nil
 			}
 			return r.incomplete(where, pooled.err), nil
@@ -161,7 +161,7 @@ func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenario
 			case err != nil:
 				return r, err
 			case got.Status == Inconclusive, got.remedy == wrongResults(mode):
-				r.again = got.again
+				r.needsRetry = got.needsRetry
 				return r.with(got.Status, got.ID+": "+got.Detail), nil
 			}
 		}

@@ -58,7 +58,7 @@ func (p Printer) Start() (progress func(r Result, n, total int), stop func()) {
 		defer mu.Unlock()
 		state = fmt.Sprintf("%d of %d checks done", n, total)
 		if p.Verbose {
-			p.results(fmt.Sprintf("[%3d/%d] ", n, total), r)
+			p.printResults(fmt.Sprintf("[%3d/%d] ", n, total), r)
 			ticker.Reset(interval)
 		} else if inPlace {
 			show()
@@ -73,7 +73,7 @@ func (p Printer) Summary(report Report) {
 		if p.Screen.Terminal {
 			fmt.Fprint(p.Out, "\r\x1b[K")
 		}
-		p.abridged(report)
+		p.printAbridged(report)
 	}
 	v := report.Verdict
 	if v == nil {
@@ -87,7 +87,7 @@ func (p Printer) Summary(report Report) {
 	p.mode("Session pooling:     ", v.Session)
 	p.mode("Transaction pooling: ", v.Transaction)
 	if len(v.Kerberos) > 0 {
-		p.line("Kerberos:            ", terminal.Red, "not ready; see "+listed(v.Kerberos))
+		p.line("Kerberos:            ", terminal.Red, "not ready; see "+formatIDs(v.Kerberos))
 	}
 	label := "Settings:            "
 	if len(v.Settings) == 0 && v.Session.Safety != Unsafe {
@@ -103,22 +103,22 @@ func (p Printer) Summary(report Report) {
 	}
 }
 
-func (p Printer) abridged(report Report) {
+func (p Printer) printAbridged(report Report) {
 	if report.Passed > 0 {
 		p.line(label(Passed), terminal.Green, plural(report.Passed)+"; --verbose lists them")
 	}
-	p.durations(report.Results)
+	p.printDurations(report.Results)
 	for _, group := range groups(report.Results, func(r Result) bool { return r.Status == Skipped }) {
-		p.line(label(Skipped), terminal.Dim, listed(ids(group))+": "+group[0].Detail)
+		p.line(label(Skipped), terminal.Dim, formatIDs(ids(group))+": "+group[0].Detail)
 	}
 	for _, status := range []Status{Passed, Inconclusive, Failed} {
 		for _, group := range groups(report.Results, func(r Result) bool { return r.Status == status && (status != Passed || r.Warning != "") }) {
-			p.results("", group...)
+			p.printResults("", group...)
 		}
 	}
 }
 
-func (p Printer) durations(results []Result) {
+func (p Printer) printDurations(results []Result) {
 	timed := slices.DeleteFunc(slices.Clone(results), func(r Result) bool { return r.Millis == 0 || r.Status != Passed })
 	if len(timed) == 0 {
 		return
@@ -151,8 +151,8 @@ func findings(r Result) [4][2]string {
 	return [...][2]string{{"Found", r.Detail}, {"Warning", r.Warning}, {"Consequence", r.Consequence}, {"Remedy", r.Remedy}}
 }
 
-// results prints results that have the same status and findings.
-func (p Printer) results(prefix string, group ...Result) {
+// printResults prints results that have the same status and findings.
+func (p Printer) printResults(prefix string, group ...Result) {
 	first := group[0]
 	heading := label(first.Status)
 	color := map[Status]terminal.Color{Passed: terminal.Green, Failed: terminal.Red, Skipped: terminal.Dim, Inconclusive: terminal.Yellow}[first.Status]
@@ -180,11 +180,11 @@ func (p Printer) mode(name string, v ModeVerdict) {
 	text, color := "safe", terminal.Green
 	switch v.Safety {
 	case Limited:
-		text, color = "safe with limits; see "+listed(v.Because), terminal.Yellow
+		text, color = "safe with limits; see "+formatIDs(v.Because), terminal.Yellow
 	case Unknown:
 		text, color = "not established; run the command again, perhaps with a longer --timeout", terminal.Yellow
 	case Unsafe:
-		text, color = "not safe; see "+listed(v.Because), terminal.Red
+		text, color = "not safe; see "+formatIDs(v.Because), terminal.Red
 	}
 	p.line(name, color, text)
 }
@@ -224,7 +224,7 @@ func ids(results []Result) (all []string) {
 	return all
 }
 
-func listed(ids []string) string {
+func formatIDs(ids []string) string {
 	if len(ids) <= maxListed {
 		return strings.Join(ids, ", ")
 	}

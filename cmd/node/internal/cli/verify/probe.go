@@ -100,7 +100,7 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 	conn, err := dialAs(ctx, s, version, o.Timeout, c.asNode)
 	switch {
 	case err != nil && c.tds71:
-		r.again = transient(err)
+		r.needsRetry = transient(err)
 		return r.with(Skipped, fmt.Sprintf("the TDS 7.1 login failed: %q", err)), nil
 	case err != nil:
 		return r, err

@@ -184,7 +184,7 @@ func TestSlowQueriesGetAWarning(t *testing.T) {
 		{roundtrip.CatalogSearch, 500 * time.Millisecond, false},
 		{roundtrip.CatalogSearch, 3 * time.Second, true},
 	} {
-		if got := slowness(c.kind, c.took); strings.Contains(got, c.took.String()) != c.slow {
+		if got := slowWarning(c.kind, c.took); strings.Contains(got, c.took.String()) != c.slow {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

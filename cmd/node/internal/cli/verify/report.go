@@ -26,8 +26,8 @@ type Result struct {
 	Millis      float64 `json:"duration_ms,omitempty"` // the longest round trip, in a query check
 	Retries     int     `json:"retries,omitempty"`
 
-	remedy remedy
-	again  bool // retry the check: this outcome counts only if it repeats
+	remedy     remedy
+	needsRetry bool // retry the check: this outcome counts only if it repeats
 }
 
 func (r Result) with(status Status, detail string) Result {
@@ -43,7 +43,7 @@ func (r Result) with(status Status, detail string) Result {
 // incomplete returns the result of a check that err has interrupted.
 func (r Result) incomplete(what string, err error) Result {
 	status := Failed
-	if r.again = transient(err); r.again && !errors.Is(err, errCancelIgnored) {
+	if r.needsRetry = transient(err); r.needsRetry && !errors.Is(err, errCancelIgnored) {
 		status = Inconclusive
 	}
 	return r.with(status, what+" did not complete: "+err.Error())

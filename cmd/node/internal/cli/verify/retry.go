@@ -28,8 +28,8 @@ var (
 	errCancelIgnored = errors.New("the cancel was not acknowledged")
 )
 
-// limited returns a context that ends after --timeout.
-func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+// timeoutContext returns a context that ends after --timeout.
+func timeoutContext(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w within %v (--timeout)", errTimeout, timeout))
 }
 
@@ -72,13 +72,13 @@ func (o Options) retry(ctx context.Context, attempt func() (again bool)) (retrie
 	return retries
 }
 
-// settle runs a check until its result is not caused by a transient failure, or the retries are used up.
-func (o Options) settle(ctx context.Context, execute func() (Result, error)) (r Result, err error) {
+// runWithRetries runs a check until its result is not caused by a transient failure, or the retries are used up.
+func (o Options) runWithRetries(ctx context.Context, execute func() (Result, error)) (r Result, err error) {
 	retries := o.retry(ctx, func() bool {
 		if r, err = execute(); transient(err) {
 			r, err = r.incomplete("the check", err), nil
 		}
-		return err == nil && r.again
+		return err == nil && r.needsRetry
 	})
 	r.Retries = retries
 	return r, err

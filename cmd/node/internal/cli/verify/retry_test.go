@@ -31,7 +31,7 @@ func TestTransientFailuresAreRetried(t *testing.T) {
 		server, s := embedded(t, sandbox.Options{})
 		expect := func(cause string, s Server, want Status, retries int) {
 			t.Helper()
-			r, err := options().settle(t.Context(), func() (Result, error) { return find(t, id).execute(t.Context(), s, options()) })
+			r, err := options().runWithRetries(t.Context(), func() (Result, error) { return find(t, id).execute(t.Context(), s, options()) })
 			if err != nil || r.Status != want || r.Retries != retries || r.Remedy != "" {
 				t.Errorf("%s after %s: want %s after %d retries, got %+v, %v", id, cause, want, retries, r, err)
 			}
@@ -50,7 +50,7 @@ func TestTimeoutIsInconclusive(t *testing.T) {
 	server, s := embedded(t, sandbox.Options{})
 	server.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: time.Hour})
 	for _, id := range []string{"cancel-acknowledged", "query-reset-check", "query-setup", "query-catalog-search"} {
-		if r, err := find(t, id).execute(t.Context(), s, Options{Timeout: 20 * time.Millisecond}); err != nil || r.Status != Inconclusive || !r.again {
+		if r, err := find(t, id).execute(t.Context(), s, Options{Timeout: 20 * time.Millisecond}); err != nil || r.Status != Inconclusive || !r.needsRetry {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}

@@ -11,11 +11,11 @@ import (
 type scenario struct {
 	id, title string
 	clients   int
-	// shared is max_connections in transaction pooling. It is less than clients, which forces clients
+	// poolSize is max_connections in transaction pooling. It is less than clients, which forces clients
 	// to reuse each other's connections.
-	shared  int
-	steps   []step
-	objects []object // objects that the scenario needs in the scratch database
+	poolSize int
+	steps    []step
+	objects  []object // objects that the scenario needs in the scratch database
 }
 
 // step is one action of one client.
@@ -40,7 +40,7 @@ func reset(client int, sql string) step {
 }
 
 func manage(client int, label string, m tds.TransMgr) step {
-	return step{client, "the driver's " + label, func(p *player) response { return p.manage(m) }}
+	return step{client, "the driver's " + label, func(p *player) response { return p.sendTransMgr(m) }}
 }
 
 func reconnect(client int) step { return step{client, "reconnect", nil} }
@@ -57,10 +57,10 @@ func execute(client int, arg int32) step {
 	return step{client, "sp_execute", func(p *player) response { return p.execute(p.handle, arg) }}
 }
 
-// private returns a scenario in which client 0 creates state. That client must keep the state,
+// isolationScenario returns a scenario in which client 0 creates state. That client must keep the state,
 // other clients must not see it, and the state must end with a reset and with the session.
-func private(id, title string, shared int, set, query string) scenario {
-	s := scenario{id: id, title: title, clients: shared + 1, shared: shared}
+func isolationScenario(id, title string, shared int, set, query string) scenario {
+	s := scenario{id: id, title: title, clients: shared + 1, poolSize: shared}
 	everyoneReads := func() {
 		for client := s.clients - 1; client >= 0; client-- {
 			s.steps = append(s.steps, batch(client, query))
@@ -95,16 +95,16 @@ func scratchScenarios() []scenario {
 	table, audit, procedure := newTable(), newObject("TABLE", "(id int IDENTITY(500, 1), n int)"), newProcedure(setContext)
 	insert := "INSERT " + table.name + " (n) VALUES (1)"
 	return []scenario{
-		private("procedure", "CONTEXT_INFO set by a procedure", 1, "EXEC "+procedure.name, readContext).needs(procedure),
-		private("trigger", "CONTEXT_INFO set by a trigger", 1, insert, readContext).needs(table, newTrigger(table, setContext)),
-		scenario{id: "trigger-identity", title: "Identity values after a trigger", clients: 2, shared: 1, steps: []step{
+		isolationScenario("procedure", "CONTEXT_INFO set by a procedure", 1, "EXEC "+procedure.name, readContext).needs(procedure),
+		isolationScenario("trigger", "CONTEXT_INFO set by a trigger", 1, insert, readContext).needs(table, newTrigger(table, setContext)),
+		scenario{id: "trigger-identity", title: "Identity values after a trigger", clients: 2, poolSize: 1, steps: []step{
 			batch(1, readTranCount), batch(0, insert), batch(1, readIdentity), batch(0, readIdentity),
 		}}.needs(table, audit, newTrigger(table, "INSERT "+audit.name+" (n) VALUES (2)")),
-		scenario{id: "identity-insert", title: "IDENTITY_INSERT", clients: 3, shared: 2, steps: []step{
+		scenario{id: "identity-insert", title: "IDENTITY_INSERT", clients: 3, poolSize: 2, steps: []step{
 			batch(0, "SET IDENTITY_INSERT "+table.name+" ON"), batch(1, insert), batch(2, insert),
 			batch(0, "INSERT "+table.name+" (id) VALUES (7)"), reconnect(0), batch(0, insert), batch(1, "SELECT SUM(id) FROM "+table.name),
 		}}.needs(table),
-		scenario{id: "bulk-load", title: "Bulk load", clients: 3, shared: 2, steps: bulkLoad(table.name)}.needs(table),
+		scenario{id: "bulk-load", title: "Bulk load", clients: 3, poolSize: 2, steps: bulkLoad(table.name)}.needs(table),
 	}
 }
 
@@ -113,40 +113,40 @@ func sessionScenarios() []scenario {
 	// By default, Babelfish refuses SERIALIZABLE, and SQL Server refuses to read under SNAPSHOT.
 	const level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED"
 	return []scenario{
-		private("set-options", "SET options", 1, setOptions, readOptions),
-		private("ansi-defaults", "SET ANSI_DEFAULTS", 1, "SET ANSI_DEFAULTS ON", "SELECT @@OPTIONS"),
-		private("context-info", "CONTEXT_INFO", 1, setContext, readContext),
-		private("session-context", "Session context", 1, setKey, readKey),
-		private("temp-table", "Temporary tables", 2, createTemp, tempExists),
-		{id: "database", title: "USE", clients: 2, shared: 1, steps: []step{
+		isolationScenario("set-options", "SET options", 1, setOptions, readOptions),
+		isolationScenario("ansi-defaults", "SET ANSI_DEFAULTS", 1, "SET ANSI_DEFAULTS ON", "SELECT @@OPTIONS"),
+		isolationScenario("context-info", "CONTEXT_INFO", 1, setContext, readContext),
+		isolationScenario("session-context", "Session context", 1, setKey, readKey),
+		isolationScenario("temp-table", "Temporary tables", 2, createTemp, tempExists),
+		{id: "database", title: "USE", clients: 2, poolSize: 1, steps: []step{
 			{0, "USE", func(p *player) response { return p.batch(p.useOther()) }},
 			batch(1, readDatabase), batch(0, readDatabase), reconnect(0), batch(0, readDatabase),
 		}},
-		{id: "isolation-level", title: "Isolation level", clients: 2, shared: 1, steps: []step{
+		{id: "isolation-level", title: "Isolation level", clients: 2, poolSize: 1, steps: []step{
 			batch(0, level), batch(1, readLevel), batch(0, readLevel), reconnect(0), batch(0, readLevel),
 			batch(1, "BEGIN TRAN"), batch(1, level), batch(1, readLevel), batch(1, "COMMIT"), batch(0, readLevel),
 		}},
-		{id: "transaction", title: "Transactions", clients: 3, shared: 2, steps: []step{
+		{id: "transaction", title: "Transactions", clients: 3, poolSize: 2, steps: []step{
 			batch(0, "BEGIN TRAN"), batch(1, readTranCount), batch(2, readTranCount), batch(0, readTranCount), batch(0, "COMMIT"),
 			batch(1, createTemp), batch(1, "BEGIN TRAN INSERT #sluice_verify VALUES (1) COMMIT"),
 			batch(1, "BEGIN TRAN INSERT #sluice_verify VALUES (2)"), batch(2, readTranCount), batch(1, sum), batch(1, "ROLLBACK"), batch(1, sum),
 			batch(2, "BEGIN TRAN"), reconnect(2), batch(0, readTranCount), batch(2, readTranCount),
 		}},
-		{id: "driver-transaction", title: "Transactions that a driver begins", clients: 3, shared: 2, steps: []step{
+		{id: "driver-transaction", title: "Transactions that a driver begins", clients: 3, poolSize: 2, steps: []step{
 			batch(0, setOptions), batch(1, readTranCount), batch(2, readTranCount),
 			manage(0, "begin", tds.TransMgr{Type: tds.TMBegin}), batch(1, readTranCount), batch(0, readTranCount+" "+readOptions),
 			manage(0, "commit and begin", tds.TransMgr{Type: tds.TMCommit, BeginNext: true}), batch(2, readTranCount), batch(0, readTranCount),
 			manage(0, "rollback", tds.TransMgr{Type: tds.TMRollback}), batch(1, readTranCount), batch(0, readTranCount),
 		}},
-		{id: "prepared", title: "Prepared statements", clients: 2, shared: 1, steps: []step{
+		{id: "prepared", title: "Prepared statements", clients: 2, poolSize: 1, steps: []step{
 			prepare(0, "SELECT @p + 100"), prepare(1, "SELECT @p + 200"), execute(0, 2), execute(1, 3), execute(0, 4), batch(1, readTranCount),
 		}},
-		{id: "next-batch", title: "Identity values and @@ROWCOUNT in a later batch", clients: 2, shared: 1, steps: []step{
+		{id: "next-batch", title: "Identity values and @@ROWCOUNT in a later batch", clients: 2, poolSize: 1, steps: []step{
 			batch(1, readTranCount), batch(0, setIdentity), batch(1, readIdentity), batch(0, readIdentity),
 			batch(0, "SELECT 1 UNION ALL SELECT 2"), batch(1, readTranCount), batch(0, "SELECT @@ROWCOUNT"),
 		}},
-		{id: "bulk-load-temp", title: "Bulk load into a temporary table", clients: 3, shared: 2, steps: append([]step{batch(0, createTemp)}, bulkLoad("#sluice_verify")...)},
-		{id: "cancel", title: "Cancellation", clients: 3, shared: 2, steps: []step{
+		{id: "bulk-load-temp", title: "Bulk load into a temporary table", clients: 3, poolSize: 2, steps: append([]step{batch(0, createTemp)}, bulkLoad("#sluice_verify")...)},
+		{id: "cancel", title: "Cancellation", clients: 3, poolSize: 2, steps: []step{
 			batch(0, setOptions),
 			{0, "cancel", func(p *player) response { p.cancel(); return response{} }},
 			batch(1, readOptions), batch(2, readOptions), batch(0, readOptions),

@@ -38,7 +38,7 @@ func TestVerdict(t *testing.T) {
 func TestResetCheckIsRecommendedOffOnlyWithoutLeaks(t *testing.T) {
 	t.Parallel()
 	_, s := embedded(t, sandbox.Options{})
-	scenarios := []scenario{private("leak", "Leak", 1, setOptions, readOptions)}
+	scenarios := []scenario{isolationScenario("leak", "Leak", 1, setOptions, readOptions)}
 	direct, err := scenarios[0].play(t.Context(), s, options())
 	if err != nil {
 		t.Fatal(err)

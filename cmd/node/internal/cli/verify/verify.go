@@ -72,7 +72,7 @@ func run(ctx context.Context, s Server, o Options, report *Report) error {
 	checks, scenarios := allChecks(), scenarios()
 	total, inconclusive := len(s.kerberosChecks())+len(checks)+len(modes())*len(scenarios), 0
 	record := func(execute func() (Result, error)) error {
-		r, err := o.settle(ctx, execute)
+		r, err := o.runWithRetries(ctx, execute)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", r.ID, err)
 		}

@@ -166,7 +166,7 @@ func TestUnacknowledgedCancelTimesOut(t *testing.T) {
 		p.cancel()
 	}
 	r, err := c.execute(t.Context(), s, options())
-	if err != nil || r.Status != Failed || !r.again || !strings.Contains(r.Detail, "no response within") {
+	if err != nil || r.Status != Failed || !r.needsRetry || !strings.Contains(r.Detail, "no response within") {
 		t.Errorf("error %v and\n%v", err, r)
 	}
 }
@@ -233,7 +233,7 @@ func TestEveryScenarioFailsOnDifference(t *testing.T) {
 // Scenarios must pass connections between clients, or they could never detect a leak.
 func TestScenariosFindALeak(t *testing.T) {
 	_, s := embedded(t, sandbox.Options{})
-	sc := private("leak", "Leak", 1, setContext, readContext)
+	sc := isolationScenario("leak", "Leak", 1, setContext, readContext)
 	direct, err := sc.play(t.Context(), s, options())
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ const Topic = "routing.digest.v1"
 
 const (
 	pollEvery    = 2 * time.Second
-	answerWithin = 5 * time.Second // shorter than the timeout of FLEET RESUME
+	replyTimeout = 5 * time.Second // shorter than the timeout of FLEET RESUME
 	// Grace is how long nodes may differ before that is reported. A directory gets two refresh
 	// intervals more, because nodes read it at different times.
 	Grace = 10 * time.Second
@@ -47,7 +47,7 @@ type Monitor struct {
 	lasting atomic.Pointer[[]Difference]
 }
 
-func (m *Monitor) own() Digest {
+func (m *Monitor) ownDigest() Digest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.Table()
@@ -63,7 +63,7 @@ func (m *Monitor) own() Digest {
 
 // Answer is the handler of Topic.
 func (m *Monitor) Answer(context.Context, string, []byte) ([]byte, error) {
-	return json.Marshal(m.own())
+	return json.Marshal(m.ownDigest())
 }
 
 // Differences queries all nodes now. It omits those that do not respond or run an older version.
@@ -75,7 +75,7 @@ func (m *Monitor) Differences(ctx context.Context) []Difference {
 // survey compares the nodes' digests, and returns them too. For an unresponsive node, it uses the
 // digest in last.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	var members []member
 	digests := map[limits.Process]Digest{}
@@ -86,7 +86,7 @@ func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([
 		}
 		members, digests[r.Process] = append(members, member{r.Node, d}), d
 	}
-	return compare(m.own(), members), digests
+	return compare(m.ownDigest(), members), digests
 }
 
 // Run polls until ctx ends.

@@ -28,8 +28,8 @@ const Any = storedcode.AnyDatabase
 
 const (
 	sendTimeout = 3 * time.Second
-	// spacing is the pause after a message, during which further changes are collected.
-	spacing = 2 * time.Millisecond
+	// sendInterval is the pause after a message, during which further changes are collected.
+	sendInterval = 2 * time.Millisecond
 	// firstBackoff is the pause after a failure, which doubles with each further one.
 	firstBackoff = 100 * time.Millisecond
 	// deliveryWait is how long AwaitDelivery waits for a process, once per message.
@@ -38,10 +38,10 @@ const (
 	maxBackoff = 2 * time.Second
 	// warnAfter is the number of consecutive failures after which a warning is logged.
 	warnAfter = 5
-	// catchUp is the maximum age of the changes that are sent to a newly seen process.
-	catchUp = 30 * time.Second
-	// rememberFor is how long the position of a process is kept after it was last seen.
-	rememberFor = time.Hour
+	// maxCatchUpAge is the maximum age of the changes that are sent to a newly seen process.
+	maxCatchUpAge = 30 * time.Second
+	// receiverTTL is how long the position of a process is kept after it was last seen.
+	receiverTTL = time.Hour
 	// maxName is an upper bound on the length of a database name, in bytes.
 	maxName = 512
 )
@@ -182,7 +182,7 @@ func (r *Relay) Run(ctx context.Context) {
 		if sibling != "" {
 			r.serve(ctx, &sending, sibling, true)
 		}
-		maps.DeleteFunc(r.receivers, func(_ limits.Process, to *receiver) bool { return time.Since(to.seen) > rememberFor })
+		maps.DeleteFunc(r.receivers, func(_ limits.Process, to *receiver) bool { return time.Since(to.seen) > receiverTTL })
 		r.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -200,7 +200,7 @@ func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Pro
 		j = &r.forSibling
 	}
 	if to == nil {
-		to = &receiver{position: j.positionAt(now.Add(-catchUp))}
+		to = &receiver{position: j.positionAt(now.Add(-maxCatchUpAge))}
 		r.receivers[p] = to
 	}
 	if to.seen = now; to.busy || to.position == j.last {
@@ -213,7 +213,7 @@ func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Pro
 		if ctx.Err() != nil {
 			return
 		}
-		pause, failures := r.conclude(to, next, err)
+		pause, failures := r.recordResult(to, next, err)
 		if failures == warnAfter {
 			r.log.Warn("failed to tell a node about changed stored code; retrying", "peer", p.Name(), "err", err)
 		}
@@ -238,8 +238,8 @@ func (r *Relay) send(ctx context.Context, to limits.Process, m message) error {
 	return r.network.Notify(ctx, to, Topic, payload)
 }
 
-// conclude records the result of a message, and returns the pause before the next one.
-func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Duration, failures int) {
+// recordResult records the result of a message, and returns the pause before the next one.
+func (r *Relay) recordResult(to *receiver, next uint64, err error) (pause time.Duration, failures int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.concluded)
@@ -247,7 +247,7 @@ func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Durat
 	switch {
 	case err == nil:
 		to.position, to.failures = next, 0
-		return spacing, 0
+		return sendInterval, 0
 	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
 		// Skip these changes. Without gossip.secret_key, older versions refuse all calls. A starting
 		// process also appears to be an older version, and has cached nothing yet.

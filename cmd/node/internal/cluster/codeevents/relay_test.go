@@ -146,7 +146,7 @@ func TestNodeThatMissedTooMuchChecksEverything(t *testing.T) {
 		w.pass(maxBackoff)
 		b.want("*/*")
 		a.Announce("b1", strings.Repeat("x", maxName+1))
-		w.pass(spacing)
+		w.pass(sendInterval)
 		b.want("b1/*")
 	})
 }
@@ -171,9 +171,9 @@ func TestNewPeerGetsRecentChanges(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.start("a", ""), w.start("b", "")
 		a.Announce("b1", "old")
-		w.pass(2 * catchUp)
+		w.pass(2 * maxCatchUpAge)
 		a.Announce("b1", "recent")
-		w.pass(catchUp / 2)
+		w.pass(maxCatchUpAge / 2)
 		w.do(func() { a.others = []limits.Process{"b"} })
 		w.pass(2 * time.Second)
 		b.want("b1/recent")
@@ -213,7 +213,7 @@ func TestAwaitDelivery(t *testing.T) {
 			}
 		}
 		await("first", 0)
-		await("second", spacing)
+		await("second", sendInterval)
 		w.do(func() { frozen.refusal = fleet.ErrNoAnswer })
 		await("third", deliveryWait)
 		w.pass(deliveryWait)

@@ -245,15 +245,15 @@ func decodeReply(reply []byte) ([]byte, error) {
 	return nil, errors.New(string(reply[1:]))
 }
 
-// answer serves the call of another node.
-func (c *Calls) answer(ctx context.Context, from string, request []byte) []byte {
+// serveCall serves the call of another node.
+func (c *Calls) serveCall(ctx context.Context, from string, request []byte) []byte {
 	if !c.trusted && !c.isNotice(request) {
 		return []byte{replyUntrusted}
 	}
-	return c.answerTrusted(ctx, from, request)
+	return c.serveTrustedCall(ctx, from, request)
 }
 
-func (c *Calls) answerTrusted(ctx context.Context, from string, request []byte) []byte {
+func (c *Calls) serveTrustedCall(ctx context.Context, from string, request []byte) []byte {
 	topic, payload, _ := bytes.Cut(request, []byte{0})
 	reply, err := c.handle(ctx, limits.Process(from), string(topic), payload)
 	switch {

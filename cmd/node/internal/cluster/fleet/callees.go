@@ -73,7 +73,7 @@ func (r roster) callees() []Result {
 	var results []Result
 	for p, err := range all {
 		result := Result{Node: p.Name(), Process: p, Self: p == r.self, Err: err}
-		if via := r.gossipsFor(p); via != "" && result.Node != r.self.Name() && (err == nil || errors.Is(err, unseen)) {
+		if via := r.portOwner(p); via != "" && result.Node != r.self.Name() && (err == nil || errors.Is(err, unseen)) {
 			result.via, result.Err = via, nil
 		}
 		results = append(results, result)
@@ -85,9 +85,9 @@ func (r roster) callees() []Result {
 	return results
 }
 
-// gossipsFor returns the process that owns the peer ports of p's node, or "" if that is p. During
+// portOwner returns the process that owns the peer ports of p's node, or "" if that is p. During
 // an upgrade only one of a node's two processes owns them.
-func (r roster) gossipsFor(p limits.Process) limits.Process {
+func (r roster) portOwner(p limits.Process) limits.Process {
 	for _, m := range r.members {
 		if m.Name == p.Name() && m.State == gossip.Alive && !r.replaced(m) {
 			if m.ID == string(p) || !slices.Contains(strings.Fields(m.Info.Settings), callFeature) {

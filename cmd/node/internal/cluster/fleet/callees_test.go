@@ -55,7 +55,7 @@ func TestCallsNeedAKeyOrLoopback(t *testing.T) {
 		{configs.Gossip{SecretKey: "key"}, replyUnknownTopic},
 	} {
 		f := &Calls{trusted: trustsPeers(c.gossip)}
-		if got := f.answer(t.Context(), "b#1", []byte("topic\x00")); got[0] != c.want {
+		if got := f.serveCall(t.Context(), "b#1", []byte("topic\x00")); got[0] != c.want {
 			t.Errorf("bind_addr %q: status %d, want %d", c.gossip.BindAddr, got[0], c.want)
 		}
 	}

@@ -59,8 +59,8 @@ type Fleet struct {
 	vacateHere func(Vacancy)
 	peers      peerTotals
 
-	mu    sync.Mutex
-	heard map[limits.Process]map[string]heard // by process and bucket
+	mu           sync.Mutex
+	peerStatuses map[limits.Process]map[string]gossipedStatus // by process and bucket
 }
 
 // Options holds the dependencies that a node passes to its Fleet.
@@ -114,7 +114,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f := &Fleet{
 		log: o.Log, self: limits.NewProcess(cfg.Proxy.InstanceID, random64()), params: paramsOf(cfg), alone: !cfg.Fleet(),
 		version: o.Version, Protocol: protocolVersion, changed: make(chan struct{}, 1),
-		vacating: newVacateRequests(), vacateHere: o.Vacate, heard: map[limits.Process]map[string]heard{},
+		vacating: newVacateRequests(), vacateHere: o.Vacate, peerStatuses: map[limits.Process]map[string]gossipedStatus{},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	if o.Predecessor != nil {
@@ -151,7 +151,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		// The keeper joins the ledger only after declare, so it never acts as a witness before this.
 		_ = f.keeper.Tell(keeper.Connected{To: false})
 		f.overlap.predecessor = p
-		f.meetSibling(p.Link, p.Process)
+		f.attachSibling(p.Link, p.Process)
 	}
 	f.declare(cfg, nil)
 	return f, nil
@@ -244,7 +244,7 @@ func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() b
 			return
 		}
 		if crashed() {
-			t := time.NewTimer(afterCrash)
+			t := time.NewTimer(crashCloseDelay)
 			defer t.Stop()
 			select {
 			case <-t.C:
@@ -256,8 +256,8 @@ func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() b
 	})
 }
 
-// afterCrash is how long the sockets of a crashed governor may stay open.
-const afterCrash = 2 * time.Second
+// crashCloseDelay is how long the sockets of a crashed governor may stay open.
+const crashCloseDelay = 2 * time.Second
 
 // Alone reports whether the node has no fleet, and so enforces the limits by itself.
 func (f *Fleet) Alone() bool { return f.alone }

@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/limits/redisledger"
 )
 
-// guardOrder is a node's instructions to its guard. It is sent on standard input because it
+// guardInstructions is a node's instructions to its guard. It is sent on standard input because it
 // contains a password, and is sent again when the password changes.
-type guardOrder struct {
+type guardInstructions struct {
 	State   string        `json:"state"` // path of the node's state file
 	Redis   configs.Redis `json:"redis"`
 	Secrets [2]string     `json:"secrets"` // passwords for Redis and its Sentinels; configs.Secret would be masked
@@ -25,8 +25,8 @@ type guardOrder struct {
 	Log     configs.Log   `json:"log"`
 }
 
-func orderFor(cfg *configs.Config, s *stateFile) guardOrder {
-	return guardOrder{
+func instructionsFor(cfg *configs.Config, s *stateFile) guardInstructions {
+	return guardInstructions{
 		State: s.path, Redis: cfg.Redis, Secrets: [2]string{cfg.Redis.Password.Reveal(), cfg.Redis.SentinelPassword.Reveal()},
 		Cluster: cfg.Gossip.ClusterName, Loan: cfg.Limits.LoanTime, GiveUp: max(10*cfg.Limits.HoldTime, 10*time.Minute), Log: cfg.Log,
 	}
@@ -37,12 +37,12 @@ func orderFor(cfg *configs.Config, s *stateFile) guardOrder {
 // exited and its sockets are closed; other nodes would have to wait for a timeout.
 func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Logger) error {
 	orders := json.NewDecoder(in)
-	var o guardOrder
+	var o guardInstructions
 	if err := orders.Decode(&o); err != nil {
 		return fmt.Errorf("guard: read instructions: %w", err)
 	}
 	log := logger(o.Log)
-	last := lastOrder(orders, o)
+	last := lastInstructions(orders, o)
 	if err := waitForParent(ctx); err != nil {
 		return err
 	}
@@ -78,13 +78,13 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 	return reportDeath(ctx, l, r, o.Loan, log)
 }
 
-// lastOrder reads updates of o until the node exits or sends invalid input. It then sends the last
+// lastInstructions reads updates of o until the node exits or sends invalid input. It then sends the last
 // one on the channel.
-func lastOrder(in *json.Decoder, o guardOrder) <-chan guardOrder {
-	last := make(chan guardOrder, 1)
+func lastInstructions(in *json.Decoder, o guardInstructions) <-chan guardInstructions {
+	last := make(chan guardInstructions, 1)
 	go func() {
 		for {
-			next := guardOrder{}
+			next := guardInstructions{}
 			if in.Decode(&next) != nil {
 				last <- o
 				return

@@ -23,7 +23,7 @@ type guardProcess struct {
 	ended chan struct{}
 
 	orders *os.File // the guard's standard input
-	order  guardOrder
+	order  guardInstructions
 }
 
 // pidfdFile is the descriptor by which a guard finds the process it watches.
@@ -55,7 +55,7 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 		orders.Close()
 		return nil, err
 	}
-	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), orders: orders, order: orderFor(cfg, s)}
+	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), orders: orders, order: instructionsFor(cfg, s)}
 	go func() {
 		_ = cmd.Wait()
 		close(g.ended)
@@ -83,7 +83,7 @@ func (g *guardProcess) logIn(username, password string) error {
 // release ends the guard if the ledger has recorded that all of this process's sessions have ended, or if
 // a successor will report that. Otherwise the guard stays, and reports it when the process exits.
 func (g *guardProcess) release(hasSuccessor bool) {
-	if !hasSuccessor && !g.state.settled() {
+	if !hasSuccessor && !g.state.allReported() {
 		return
 	}
 	_ = g.orders.Close()

@@ -44,7 +44,7 @@ func TestGuardTakesTheLastOrder(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "first", `{"state":"second"}`: "second", `{"state":"second"}{"state":"third"}`: "third", `{"state":"second"}{"state":"thi`: "second",
 	} {
-		if got := <-lastOrder(json.NewDecoder(strings.NewReader(text)), guardOrder{State: "first"}); got.State != want {
+		if got := <-lastInstructions(json.NewDecoder(strings.NewReader(text)), guardInstructions{State: "first"}); got.State != want {
 			t.Errorf("%s: %s, want %s", text, got.State, want)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// heard is the gossiped status of a bucket on another node.
-type heard struct {
+// gossipedStatus is the gossiped status of a bucket on another node.
+type gossipedStatus struct {
 	version uint64
 	status  keeper.Status
 	age     time.Duration
@@ -34,8 +34,8 @@ func (f *Fleet) others() []limits.Process {
 	return alive
 }
 
-// listenEvery is the minimum interval between reads of gossip updates.
-const listenEvery = 200 * time.Millisecond
+// gossipReadInterval is the minimum interval between reads of gossip updates.
+const gossipReadInterval = 200 * time.Millisecond
 
 // listen forwards the gossiped status of other nodes to the keeper.
 func (f *Fleet) listen(ctx context.Context) {
@@ -47,8 +47,8 @@ func (f *Fleet) listen(ctx context.Context) {
 			return
 		case <-f.changed:
 		}
-		f.hear(ctx)
-		pause.Reset(listenEvery)
+		f.readGossip(ctx)
+		pause.Reset(gossipReadInterval)
 		select {
 		case <-ctx.Done():
 			return
@@ -57,7 +57,7 @@ func (f *Fleet) listen(ctx context.Context) {
 	}
 }
 
-func (f *Fleet) hear(ctx context.Context) {
+func (f *Fleet) readGossip(ctx context.Context) {
 	alive := f.others()
 	_ = f.keeper.Tell(keeper.Peers{Processes: alive})
 	f.vacating.forget(alive)
@@ -67,7 +67,7 @@ func (f *Fleet) hear(ctx context.Context) {
 	now := time.Now()
 	f.gossip.Load().Each(func(from, key string, version uint64, value []byte, age time.Duration) {
 		p := limits.Process(from)
-		if p == f.self || f.heard[p][key].version == version && version > 0 {
+		if p == f.self || f.peerStatuses[p][key].version == version && version > 0 {
 			return
 		}
 		if key == vacateKey {
@@ -79,35 +79,35 @@ func (f *Fleet) hear(ctx context.Context) {
 			f.log.Debug("failed to decode usage report from peer", "from", from, "bucket", key, "err", err)
 			return
 		}
-		if f.heard[p] == nil {
-			f.heard[p] = map[string]heard{}
+		if f.peerStatuses[p] == nil {
+			f.peerStatuses[p] = map[string]gossipedStatus{}
 		}
-		f.heard[p][key] = heard{version, s, age, now}
+		f.peerStatuses[p][key] = gossipedStatus{version, s, age, now}
 		fresh[p] = true
 	})
-	for p := range f.heard {
+	for p := range f.peerStatuses {
 		if !slices.Contains(alive, p) {
-			delete(f.heard, p)
+			delete(f.peerStatuses, p)
 		}
 	}
 	for p := range fresh {
-		if f.heard[p] == nil {
+		if f.peerStatuses[p] == nil {
 			continue
 		}
 		all := map[string]keeper.Status{}
-		for b, h := range f.heard[p] {
+		for b, h := range f.peerStatuses[p] {
 			all[b] = h.status
 		}
 		_ = f.keeper.Tell(keeper.Hint{From: p, Status: all})
 	}
 }
 
-// heardOf returns the gossiped status of other nodes.
-func (f *Fleet) heardOf() map[limits.Process]map[string]heard {
+// gossipedStatuses returns the gossiped status of other nodes.
+func (f *Fleet) gossipedStatuses() map[limits.Process]map[string]gossipedStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := map[limits.Process]map[string]heard{}
-	for p, m := range f.heard {
+	out := map[limits.Process]map[string]gossipedStatus{}
+	for p, m := range f.peerStatuses {
 		out[p] = maps.Clone(m)
 	}
 	return out

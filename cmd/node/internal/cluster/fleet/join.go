@@ -31,7 +31,7 @@ func (f *Fleet) Start(cfg *configs.Config) error {
 	if err != nil {
 		return err
 	}
-	f.state.settlePredecessor(f.ctx, f)
+	f.state.reportPredecessorExit(f.ctx, f)
 	if cfg.Limits.Guard {
 		if f.guard, err = startGuard(cfg, f.state); err != nil {
 			f.log.Warn("failed to start watchdog process; after a crash, slots stay reserved for limits.hold_time", "err", err)
@@ -99,7 +99,7 @@ func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 				s.nudge(s.process, msg)
 			}
 		},
-		Answer: f.answer,
+		Answer: f.serveCall,
 		Log:    f.log,
 	})
 }

@@ -12,7 +12,7 @@ var ledgerStates = map[string]int{"unknown": 0, "open": 1, "recovering": 2, "unr
 
 // WriteMetrics writes the fleet's metrics in Prometheus format.
 func (f *Fleet) WriteMetrics(w io.Writer) {
-	others := f.heardOf()
+	others := f.gossipedStatuses()
 	v := f.currentView(others)
 	one := func(name string, value any) { fmt.Fprintf(w, "%s %v\n", name, value) }
 	for _, b := range v.Buckets {

@@ -66,8 +66,8 @@ func (n *slotNames) configured(name string) bool {
 	return known
 }
 
-// shown returns v with the ledger's bucket names replaced by this node's bucket ids.
-func (n *slotNames) shown(v limits.View) limits.View {
+// withLocalIDs returns v with the ledger's bucket names replaced by this node's bucket ids.
+func (n *slotNames) withLocalIDs(v limits.View) limits.View {
 	v.Buckets = slices.Clone(v.Buckets)
 	for i, b := range v.Buckets {
 		v.Buckets[i].Bucket = n.id(b.Bucket)

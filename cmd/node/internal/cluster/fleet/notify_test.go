@@ -17,10 +17,10 @@ func TestNoticesNeedNoKey(t *testing.T) {
 	f := &Calls{links: func() *gossip.Links { return nil }, sibling: func() *sibling { return nil }}
 	f.HandleNotices("notice", h)
 	f.Handle("call", h)
-	if reply := f.answer(t.Context(), "b#1", []byte("call\x00x")); reply[0] != replyUntrusted || got != "" {
+	if reply := f.serveCall(t.Context(), "b#1", []byte("call\x00x")); reply[0] != replyUntrusted || got != "" {
 		t.Errorf("a call: reply %q, handled %q", reply, got)
 	}
-	if reply := f.answer(t.Context(), "b#1", []byte("notice\x00y")); len(reply) != 1 || reply[0] != replyOK || got != "y" {
+	if reply := f.serveCall(t.Context(), "b#1", []byte("notice\x00y")); len(reply) != 1 || reply[0] != replyOK || got != "y" {
 		t.Errorf("a notice: reply %q, handled %q", reply, got)
 	}
 	if err := f.Notify(t.Context(), "b#1", "notice", nil); !errors.Is(err, ErrUnreachable) {

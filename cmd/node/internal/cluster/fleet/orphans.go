@@ -13,8 +13,8 @@ type orphans struct {
 	keepAlive time.Duration // time after which a server drops an unreachable peer
 	dropAfter time.Duration // time after which the kernel drops a socket whose FIN was acknowledged
 
-	cutOff bool // packets have been lost
-	hung   bool // the kernel has dropped sockets that a server had not closed on its side
+	packetsLost bool // packets have been lost
+	hung        bool // the kernel has dropped sockets that a server had not closed on its side
 }
 
 // dropMargin covers the delay in noticing the process's exit, and the interval between socket checks.
@@ -26,7 +26,7 @@ func (o *orphans) pending(all, unheard int, now time.Duration) bool {
 	elapsed, acknowledged := now-o.since, all > unheard
 	// A connection with unread data is closed with a reset, which is never retransmitted. If packets
 	// are being lost, the server may still have such connections.
-	o.cutOff = o.cutOff || unheard > 0
+	o.packetsLost = o.packetsLost || unheard > 0
 	o.hung = o.hung || acknowledged && elapsed >= o.dropAfter-dropMargin
-	return o.cutOff && elapsed < o.keepAlive || (acknowledged || o.hung) && elapsed < max(o.keepAlive, backend.MaxUnanswered)
+	return o.packetsLost && elapsed < o.keepAlive || (acknowledged || o.hung) && elapsed < max(o.keepAlive, backend.MaxUnanswered)
 }

@@ -23,12 +23,12 @@ type Health struct {
 }
 
 // View returns the state of the node and its slots.
-func (f *Fleet) View() limits.View { return f.names.shown(f.currentView(nil)) }
+func (f *Fleet) View() limits.View { return f.names.withLocalIDs(f.currentView(nil)) }
 
 // currentView returns the node's slots without the buckets that were removed, which the slot
 // protocol never forgets. A removed bucket stays in view while this node or a node in others has
 // connections or waiting requests in it.
-func (f *Fleet) currentView(others map[limits.Process]map[string]heard) limits.View {
+func (f *Fleet) currentView(others map[limits.Process]map[string]gossipedStatus) limits.View {
 	used := func(s keeper.Status) bool { return s.Open+s.Waiting > 0 }
 	v := f.slots.View()
 	v.Buckets = slices.DeleteFunc(slices.Clone(v.Buckets), func(b limits.BucketView) bool {
@@ -166,9 +166,9 @@ type ShareReport struct {
 
 // Report queries the ledger, and returns the full state of the fleet.
 func (f *Fleet) Report(ctx context.Context) *Report {
-	others := f.heardOf()
+	others := f.gossipedStatuses()
 	v := f.currentView(others)
-	r := &Report{View: f.names.shown(v), Problems: f.problems()}
+	r := &Report{View: f.names.withLocalIDs(v), Problems: f.problems()}
 	if g := f.gossip.Load(); g != nil {
 		for _, m := range g.Members() {
 			r.Nodes = append(r.Nodes, NodeReport{m.Name, m.ID, string(m.State), m.Addr, m.Info.Version, time.Since(m.Since)})
@@ -190,7 +190,7 @@ func (f *Fleet) Buckets() map[string]BucketReport {
 	if f.alone {
 		return nil
 	}
-	out, others := map[string]BucketReport{}, f.heardOf()
+	out, others := map[string]BucketReport{}, f.gossipedStatuses()
 	for _, b := range f.currentView(others).Buckets {
 		out[f.names.id(b.Bucket)] = f.bucketReport(b, others, nil)
 	}
@@ -219,7 +219,7 @@ func (f *Fleet) heldByLedger(ctx context.Context) (map[limits.Process]limits.Cou
 	return held, nil
 }
 
-func (f *Fleet) bucketReport(b limits.BucketView, others map[limits.Process]map[string]heard, held map[limits.Process]limits.Counts) BucketReport {
+func (f *Fleet) bucketReport(b limits.BucketView, others map[limits.Process]map[string]gossipedStatus, held map[limits.Process]limits.Counts) BucketReport {
 	out := BucketReport{Bucket: f.names.id(b.Bucket), Limit: b.Limit, Ledger: -1}
 	add := func(p limits.Process, s keeper.Status, age time.Duration) {
 		sh := ShareReport{Node: p.Name(), Process: p, Self: p == f.self, Status: s, Ledger: -1, Age: age}

@@ -66,8 +66,8 @@ func (f *Fleet) siblingProcess() limits.Process {
 	return ""
 }
 
-// meetSibling registers the other process of an upgrade. The overlap lasts until SiblingEnded.
-func (f *Fleet) meetSibling(l *handover.Link, p limits.Process) {
+// attachSibling registers the other process of an upgrade. The overlap lasts until SiblingEnded.
+func (f *Fleet) attachSibling(l *handover.Link, p limits.Process) {
 	handle(l, kindNudge, func(_ context.Context, n nudge) (any, error) {
 		if n.To == f.self {
 			return nil, f.keeper.Tell(keeper.Received{From: p, Bytes: n.Message})
@@ -83,7 +83,7 @@ func (f *Fleet) meetSibling(l *handover.Link, p limits.Process) {
 		return f.ledger.Do(ctx, op)
 	})
 	handle(l, kindCall, func(ctx context.Context, request []byte) (any, error) {
-		return f.answerTrusted(ctx, string(p), request), nil
+		return f.serveTrustedCall(ctx, string(p), request), nil
 	})
 	handle(l, kindVacate, func(_ context.Context, r vacateRequest) (any, error) {
 		f.vacateHere(r.Vacancy)
@@ -105,7 +105,7 @@ func handle[Request any](l *handover.Link, kind string, h func(context.Context, 
 
 func (f *Fleet) vacateSibling(v Vacancy) {
 	if s := f.overlap.sibling.Load(); s != nil {
-		ctx, cancel := context.WithTimeout(f.ctx, vacateWithin)
+		ctx, cancel := context.WithTimeout(f.ctx, vacateTimeout)
 		defer cancel()
 		_ = s.link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) // if the call fails, the sibling is exiting anyway
 	}

@@ -167,8 +167,8 @@ func (s *stateFile) clear() {
 	_ = s.write() // on failure, the guard reports the sessions again
 }
 
-// settled reports whether no sessions remain to be reported to the ledger.
-func (s *stateFile) settled() bool {
+// allReported reports whether no sessions remain to be reported to the ledger.
+func (s *stateFile) allReported() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.record.Sessions) == 0
@@ -176,9 +176,9 @@ func (s *stateFile) settled() bool {
 
 func (s *stateFile) close() { s.file.Close() } // also releases the lock
 
-// settlePredecessor reports the exit of the previous process with this name to the ledger, in the
+// reportPredecessorExit reports the exit of the previous process with this name to the ledger, in the
 // background.
-func (s *stateFile) settlePredecessor(ctx context.Context, f *Fleet) {
+func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 	old := s.predecessor
 	if len(old.Sessions) == 0 {
 		return
@@ -202,9 +202,9 @@ func (s *stateFile) settlePredecessor(ctx context.Context, f *Fleet) {
 	})
 }
 
-// settleTime is how long peers take at most to see the sockets of an exited process close, if the
+// socketCloseDelay is how long peers take at most to see the sockets of an exited process close, if the
 // network delivers packets.
-const settleTime = time.Second
+const socketCloseDelay = time.Second
 
 // reportDeath reports a dead process to the ledger, once no loan of its slots can be in use. It
 // retries until it succeeds or ctx ends.
@@ -213,9 +213,9 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 	if r.Boot != bootID() {
 		r.LentUntil = r.freeAfterReboot(now, loan)
 	}
-	wait := settleTime + max(r.LentUntil-now, 0)
+	wait := socketCloseDelay + max(r.LentUntil-now, 0)
 	closes := orphans{since: now, keepAlive: r.KeepAlive, dropAfter: orphanTimeout()}
-	for pause := wait; ; pause = retryDeath {
+	for pause := wait; ; pause = deathReportRetryDelay {
 		t := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -240,9 +240,9 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 	}
 }
 
-const retryDeath = 500 * time.Millisecond
+const deathReportRetryDelay = 500 * time.Millisecond
 
-var errNotTaken = errors.New("the ledger rejected the report")
+var errReportRejected = errors.New("the ledger rejected the report")
 
 func leaveAll(ctx context.Context, l keeper.Ledger, sessions []limits.Session) error {
 	for _, s := range sessions {
@@ -253,7 +253,7 @@ func leaveAll(ctx context.Context, l keeper.Ledger, sessions []limits.Session) e
 			return err
 		}
 		if reply.Status != limits.OK {
-			return fmt.Errorf("%w: %s", errNotTaken, reply.Status)
+			return fmt.Errorf("%w: %s", errReportRejected, reply.Status)
 		}
 	}
 	return nil

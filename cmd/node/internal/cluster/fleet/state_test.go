@@ -25,7 +25,7 @@ func stateConfig(t *testing.T) *configs.Config {
 	return c
 }
 
-func opened(t *testing.T, c *configs.Config) *stateFile {
+func mustOpenState(t *testing.T, c *configs.Config) *stateFile {
 	t.Helper()
 	s, err := openState(c)
 	if err != nil {
@@ -35,8 +35,8 @@ func opened(t *testing.T, c *configs.Config) *stateFile {
 	return s
 }
 
-// recorded returns the state record as a guard would read it.
-func recorded(t *testing.T, c *configs.Config) stateRecord {
+// readRecordedState returns the state record as a guard would read it.
+func readRecordedState(t *testing.T, c *configs.Config) stateRecord {
 	t.Helper()
 	f, err := os.Open(statePath(c))
 	if err != nil {
@@ -52,8 +52,8 @@ func recorded(t *testing.T, c *configs.Config) stateRecord {
 
 func TestStateOfANodeInOrder(t *testing.T) {
 	c := stateConfig(t)
-	s := opened(t, c)
-	if r := recorded(t, c); r.PID != os.Getpid() || r.Started == 0 || r.Boot == "" || len(r.Sessions) != 0 {
+	s := mustOpenState(t, c)
+	if r := readRecordedState(t, c); r.PID != os.Getpid() || r.Started == 0 || r.Boot == "" || len(r.Sessions) != 0 {
 		t.Errorf("at first: %+v", r)
 	}
 	if filepath.Dir(s.path) != c.Limits.StateDir {
@@ -65,33 +65,33 @@ func TestStateOfANodeInOrder(t *testing.T) {
 	if err := s.remember([]limits.Session{"s"}, 0); err != nil { // shorter than the record that it overwrites
 		t.Fatal(err)
 	}
-	if r := recorded(t, c); !slices.Equal(r.Sessions, []limits.Session{"s"}) || r.LentUntil != 0 || s.settled() {
+	if r := readRecordedState(t, c); !slices.Equal(r.Sessions, []limits.Session{"s"}) || r.LentUntil != 0 || s.allReported() {
 		t.Errorf("with a session: %+v", r)
 	}
 	s.clear()
-	if r := recorded(t, c); len(r.Sessions) != 0 || !s.settled() {
+	if r := readRecordedState(t, c); len(r.Sessions) != 0 || !s.allReported() {
 		t.Errorf("after leaving: %+v", r)
 	}
 }
 
 func TestNameIsTakenWhileTheProcessLives(t *testing.T) {
 	c := stateConfig(t)
-	s := opened(t, c)
+	s := mustOpenState(t, c)
 	if _, err := openState(c); !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "node/1") {
 		t.Errorf("a second one: %v", err)
 	}
 	s.close()
-	opened(t, c)
+	mustOpenState(t, c)
 }
 
 func TestSuccessorFindsThePredecessor(t *testing.T) {
 	c := stateConfig(t)
-	first := opened(t, c)
+	first := mustOpenState(t, c)
 	if err := first.remember([]limits.Session{"x", "y"}, 42*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	first.close()
-	second := opened(t, c)
+	second := mustOpenState(t, c)
 	if p := second.predecessor; !slices.Equal(p.Sessions, []limits.Session{"x", "y"}) || p.LentUntil != 42*time.Hour || p.PID != os.Getpid() {
 		t.Errorf("predecessor: %+v", p)
 	}
@@ -99,11 +99,11 @@ func TestSuccessorFindsThePredecessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	// If this process is killed now, the next one must report the sessions of both.
-	if r := recorded(t, c); !slices.Equal(r.Sessions, []limits.Session{"z", "x", "y"}) || r.LentUntil != 42*time.Hour {
+	if r := readRecordedState(t, c); !slices.Equal(r.Sessions, []limits.Session{"z", "x", "y"}) || r.LentUntil != 42*time.Hour {
 		t.Errorf("recorded: %+v", r)
 	}
 	second.clear()
-	if second.settled() {
+	if second.allReported() {
 		t.Error("settled, though the ledger does not know of the predecessor's end")
 	}
 }
@@ -114,7 +114,7 @@ func TestPredecessorOfAnEarlierBoot(t *testing.T) {
 	if err := os.WriteFile(statePath(c), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := opened(t, c)
+	s := mustOpenState(t, c)
 	p := s.predecessor
 	if !slices.Equal(p.Sessions, []limits.Session{"x"}) {
 		t.Errorf("predecessor: %+v", p)
@@ -136,7 +136,7 @@ func TestPredecessorOfAnEarlierBootKeepsItsSlotsForTheKeepAlive(t *testing.T) {
 	if err := os.WriteFile(statePath(c), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := opened(t, c).predecessor.LentUntil; got != keepAlive {
+	if got := mustOpenState(t, c).predecessor.LentUntil; got != keepAlive {
 		t.Errorf("the slots are free %v after the boot, want %v", got, keepAlive)
 	}
 }
@@ -147,11 +147,11 @@ func TestDamagedStateFileIsNoObstacle(t *testing.T) {
 		if err := os.WriteFile(statePath(c), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s := opened(t, c)
+		s := mustOpenState(t, c)
 		if len(s.predecessor.Sessions) != 0 {
 			t.Errorf("%.20q: predecessor %+v", text, s.predecessor)
 		}
-		if r := recorded(t, c); r.PID != os.Getpid() {
+		if r := readRecordedState(t, c); r.PID != os.Getpid() {
 			t.Errorf("%.20q: recorded %+v", text, r)
 		}
 	}
@@ -179,15 +179,15 @@ func TestStateFileThatCannotBe(t *testing.T) {
 	}
 }
 
-// deaths is a fake ledger that records which sessions were ended.
-type deaths struct {
+// recordingLedger is a fake ledger that records which sessions were ended.
+type recordingLedger struct {
 	mu     sync.Mutex
 	fail   int // how many calls get no reply
 	refuse int // how many further calls get a reply other than OK
 	ended  []limits.Session
 }
 
-func (d *deaths) Do(_ context.Context, op limits.Op) (limits.Reply, error) {
+func (d *recordingLedger) Do(_ context.Context, op limits.Op) (limits.Reply, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -212,20 +212,20 @@ func TestDeathIsReportedInTime(t *testing.T) {
 	const loan = 20 * time.Second
 	for name, tc := range map[string]struct {
 		record stateRecord
-		ledger *deaths
+		ledger *recordingLedger
 		least  time.Duration
 		most   time.Duration
 	}{
-		"at once":             {record: dead, least: settleTime, most: settleTime},
+		"at once":             {record: dead, least: socketCloseDelay, most: socketCloseDelay},
 		"after its loans":     {record: with(func(r *stateRecord) { r.LentUntil = monotonic() + 30*time.Second }), least: 30 * time.Second, most: 31 * time.Second},
-		"of an earlier boot":  {record: with(func(r *stateRecord) { r.Boot, r.LentUntil = "other", monotonic()+time.Hour }), least: loan + settleTime, most: loan + settleTime},
-		"ledger away":         {record: dead, ledger: &deaths{fail: 4}, least: settleTime + 4*retryDeath, most: settleTime + 4*retryDeath},
-		"ledger has no epoch": {record: dead, ledger: &deaths{refuse: 2}, least: settleTime + 2*retryDeath, most: settleTime + 2*retryDeath},
-		"number used again":   {record: with(func(r *stateRecord) { r.PID = os.Getpid() }), least: settleTime, most: settleTime},
+		"of an earlier boot":  {record: with(func(r *stateRecord) { r.Boot, r.LentUntil = "other", monotonic()+time.Hour }), least: loan + socketCloseDelay, most: loan + socketCloseDelay},
+		"ledger away":         {record: dead, ledger: &recordingLedger{fail: 4}, least: socketCloseDelay + 4*deathReportRetryDelay, most: socketCloseDelay + 4*deathReportRetryDelay},
+		"ledger has no epoch": {record: dead, ledger: &recordingLedger{refuse: 2}, least: socketCloseDelay + 2*deathReportRetryDelay, most: socketCloseDelay + 2*deathReportRetryDelay},
+		"number used again":   {record: with(func(r *stateRecord) { r.PID = os.Getpid() }), least: socketCloseDelay, most: socketCloseDelay},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				ledger, start := cmp.Or(tc.ledger, &deaths{}), time.Now()
+				ledger, start := cmp.Or(tc.ledger, &recordingLedger{}), time.Now()
 				if err := reportDeath(t.Context(), ledger, tc.record, loan, slog.New(slog.DiscardHandler)); err != nil {
 					t.Fatal(err)
 				}
@@ -242,7 +242,7 @@ func TestDeathIsReportedInTime(t *testing.T) {
 
 func TestLiveProcessIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l deaths
+		var l recordingLedger
 		alive := stateRecord{PID: os.Getpid(), Started: startedAt(os.Getpid()), Boot: bootID(), Sessions: []limits.Session{"x"}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
@@ -258,21 +258,21 @@ func TestLiveProcessIsNotReported(t *testing.T) {
 // After an upgrade by exec, the predecessor has the PID of the running process.
 func TestPredecessorInTheSameProcess(t *testing.T) {
 	c := stateConfig(t)
-	first := opened(t, c)
+	first := mustOpenState(t, c)
 	if err := first.remember([]limits.Session{"x"}, 0); err != nil {
 		t.Fatal(err)
 	}
 	first.close()
-	second := opened(t, c)
+	second := mustOpenState(t, c)
 	synctest.Test(t, func(t *testing.T) {
-		var l deaths
+		var l recordingLedger
 		f := &Fleet{ledger: &l, log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		second.settlePredecessor(ctx, f)
+		second.reportPredecessorExit(ctx, f)
 		f.background.Wait()
-		if !slices.Equal(l.ended, []limits.Session{"x"}) || !second.settled() {
-			t.Errorf("ended: %v, settled: %v", l.ended, second.settled())
+		if !slices.Equal(l.ended, []limits.Session{"x"}) || !second.allReported() {
+			t.Errorf("ended: %v, settled: %v", l.ended, second.allReported())
 		}
 	})
 }

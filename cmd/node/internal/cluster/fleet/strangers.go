@@ -20,9 +20,9 @@ type strangers struct {
 	since map[limits.Process]time.Time
 }
 
-// look returns the names of processes that have been in the ledger for longer than a dead one would
+// detect returns the names of processes that have been in the ledger for longer than a dead one would
 // be, and that are not gossip members.
-func (s *strangers) look(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
+func (s *strangers) detect(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	still := map[limits.Process]time.Time{}
@@ -56,7 +56,7 @@ func (f *Fleet) strangersProblem() string {
 	for _, m := range g.Members() {
 		known[limits.Process(m.ID)] = true
 	}
-	names := f.Strangers.look(f.slots.View().Sessions, known, time.Now())
+	names := f.Strangers.detect(f.slots.View().Sessions, known, time.Now())
 	if len(names) == 0 {
 		return ""
 	}

@@ -15,7 +15,7 @@ func TestStrangersInTheLedger(t *testing.T) {
 	ledger := []limits.Session{"node-1#1/1", "other-1#7/1", "other-1#7/2", "crashed#5/1"}
 	look := func(after time.Duration, want ...string) {
 		t.Helper()
-		if got := s.look(ledger, known, start.Add(after)); !slices.Equal(got, want) {
+		if got := s.detect(ledger, known, start.Add(after)); !slices.Equal(got, want) {
 			t.Errorf("after %s: %q, want %q", after, got, want)
 		}
 	}

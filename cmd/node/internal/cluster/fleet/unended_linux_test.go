@@ -89,7 +89,7 @@ func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	report := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
-		return reportDeath(ctx, &deaths{}, record, time.Second, slog.New(slog.DiscardHandler))
+		return reportDeath(ctx, &recordingLedger{}, record, time.Second, slog.New(slog.DiscardHandler))
 	}
 	if err := report(3 * time.Second); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("reported while the server has the connection: %v", err)
@@ -135,7 +135,7 @@ func TestDeathBehindACutIsReportedLater(t *testing.T) {
 		tdstest.Deafen(t, theirs[1], false)
 		theirs[1].Close()
 	}}
-	if err := reportDeath(ctx, &deaths{}, record, time.Second, slog.New(slog.DiscardHandler)); err != nil {
+	if err := reportDeath(ctx, &recordingLedger{}, record, time.Second, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(start); took < record.KeepAlive {

@@ -79,7 +79,7 @@ func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link) Offer {
 	if !f.alone {
 		o.StateFile, o.GossipPort, o.PeerPort = f.state.path, cfg.Gossip.BindPort, cfg.Gossip.PeerPort
 	}
-	f.meetSibling(l, o.Successor)
+	f.attachSibling(l, o.Successor)
 	return o
 }
 
@@ -123,9 +123,9 @@ func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 	}
 }
 
-// goodbyeWithin is the timeout for the old process's gossip leave message. A node that misses it
+// gossipLeaveTimeout is the timeout for the old process's gossip leave message. A node that misses it
 // notices the new process at the same address.
-const goodbyeWithin = 300 * time.Millisecond
+const gossipLeaveTimeout = 300 * time.Millisecond
 
 // ReleasePeers permanently gives up the node's role as a witness and its ports for other nodes. It
 // returns the gossip addresses of those nodes. The process keeps its session with the ledger.
@@ -148,7 +148,7 @@ func (f *Fleet) ReleasePeers() (seeds []string) {
 			seeds = append(seeds, m.Addr)
 		}
 	}
-	ctx, cancel := context.WithTimeout(f.ctx, goodbyeWithin)
+	ctx, cancel := context.WithTimeout(f.ctx, gossipLeaveTimeout)
 	defer cancel()
 	_ = g.Leave(ctx)
 	_ = f.gossip.Swap(nil).Close()

@@ -17,9 +17,9 @@ import (
 // the value.
 const vacateKey = "/let-go"
 
-// vacateNews is a node's gossip value: its own vacate requests, and those of other nodes that it
+// vacateGossip is a node's gossip value: its own vacate requests, and those of other nodes that it
 // has completed. A node that has published nothing yet is not waited for.
-type vacateNews struct {
+type vacateGossip struct {
 	Asked []vacateRequest           `json:"asked,omitempty"` // newest last
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
 }
@@ -43,26 +43,26 @@ type vacateRequest struct {
 // Limits of the gossip about vacating: how long a request is repeated, the number of requests, and
 // the number of nodes whose requests are acknowledged.
 const (
-	vacateRepeated    = 10 * time.Second
+	vacateRequestTTL  = 10 * time.Second
 	maxVacateRequests = 4
-	maxVacateAnswers  = 8
+	maxVacateAcks     = 8
 )
 
-// vacateWithin bounds the wait for other nodes.
-const vacateWithin = 2 * time.Second
+// vacateTimeout bounds the wait for other nodes.
+const vacateTimeout = 2 * time.Second
 
 // vacateRequests tracks the requests between this node and the others.
 type vacateRequests struct {
 	mu       sync.Mutex
-	here     vacateNews
+	here     vacateGossip
 	last     uint64
 	answered []limits.Process // keys of here.Done, oldest first
-	others   map[limits.Process]vacateNews
+	others   map[limits.Process]vacateGossip
 	changed  chan struct{} // closed, and replaced, when the map others changes
 }
 
 func newVacateRequests() *vacateRequests {
-	return &vacateRequests{others: map[limits.Process]vacateNews{}, here: vacateNews{Done: map[limits.Process]uint64{}}, changed: make(chan struct{})}
+	return &vacateRequests{others: map[limits.Process]vacateGossip{}, here: vacateGossip{Done: map[limits.Process]uint64{}}, changed: make(chan struct{})}
 }
 
 // add adds a request of this node and returns its number.
@@ -70,7 +70,7 @@ func (l *vacateRequests) add(v Vacancy, now time.Time) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last++
-	l.here.Asked = slices.DeleteFunc(l.here.Asked, func(a vacateRequest) bool { return now.Sub(a.at) > vacateRepeated })
+	l.here.Asked = slices.DeleteFunc(l.here.Asked, func(a vacateRequest) bool { return now.Sub(a.at) > vacateRequestTTL })
 	l.here.Asked = append(l.here.Asked, vacateRequest{l.last, v, now})
 	l.here.Asked = l.here.Asked[max(0, len(l.here.Asked)-maxVacateRequests):]
 	return l.last
@@ -78,7 +78,7 @@ func (l *vacateRequests) add(v Vacancy, now time.Time) uint64 {
 
 // receive processes another node's update, and returns its new requests.
 func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequest {
-	var n vacateNews
+	var n vacateGossip
 	if json.Unmarshal(value, &n) != nil {
 		return nil // a later version's format
 	}
@@ -95,13 +95,13 @@ func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequ
 	return slices.DeleteFunc(slices.Clone(n.Asked), func(a vacateRequest) bool { return a.N <= had })
 }
 
-// done records that another node's request was completed.
-func (l *vacateRequests) done(from limits.Process, n uint64) {
+// markDone records that another node's request was completed.
+func (l *vacateRequests) markDone(from limits.Process, n uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.here.Done[from] = max(l.here.Done[from], n)
 	l.answered = append(slices.DeleteFunc(l.answered, func(p limits.Process) bool { return p == from }), from)
-	if len(l.answered) > maxVacateAnswers {
+	if len(l.answered) > maxVacateAcks {
 		delete(l.here.Done, l.answered[0])
 		l.answered = l.answered[1:]
 	}
@@ -124,7 +124,7 @@ func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n 
 func (l *vacateRequests) forget(alive []limits.Process) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.others, func(p limits.Process, _ vacateNews) bool { return !slices.Contains(alive, p) })
+	maps.DeleteFunc(l.others, func(p limits.Process, _ vacateGossip) bool { return !slices.Contains(alive, p) })
 }
 
 // encode returns this node's gossip value, dropping the oldest entries if it is too long.
@@ -172,7 +172,7 @@ func (f *Fleet) vacateFor(ctx context.Context, from limits.Process, value []byte
 			}
 			f.vacateHere(a.Vacancy)
 			f.vacateSibling(a.Vacancy)
-			f.vacating.done(from, a.N)
+			f.vacating.markDone(from, a.N)
 		}
 		f.publishVacateRequests()
 	})
@@ -195,7 +195,7 @@ func (f *Fleet) Vacate(v Vacancy) {
 	}
 	n := f.vacating.add(v, time.Now())
 	f.publishVacateRequests()
-	timer := time.NewTimer(vacateWithin)
+	timer := time.NewTimer(vacateTimeout)
 	defer timer.Stop()
 	for {
 		more, changed := f.vacating.pending(f.self, alive, n)

@@ -14,7 +14,7 @@ func FuzzVacateNews(f *testing.F) {
 		l, from := newVacateRequests(), limits.Process("node-2#1")
 		for _, news := range [][]byte{first, second} {
 			for _, r := range l.receive(from, news) {
-				l.done(from, r.N)
+				l.markDone(from, r.N)
 			}
 			if again := l.receive(from, news); len(again) > 0 && len(l.others[from].Asked) == 1 {
 				t.Errorf("%q is carried out twice: %+v", news, again)

@@ -31,7 +31,7 @@ func TestVacateRequests(t *testing.T) {
 			if a.Database != "app1" || a.Address != "db:1433" || does.here.Done["me"] != 0 {
 				t.Errorf("asked for %+v", a)
 			}
-			does.done("me", a.N)
+			does.markDone("me", a.N)
 		}
 	}
 	asks.receive("new", does.encode())
@@ -46,7 +46,7 @@ func TestVacateRequests(t *testing.T) {
 	long := strings.Repeat("\u6f22", 128)
 	for i := range 20 {
 		asks.add(Vacancy{Address: "a-rather-long-name.database.windows.net:1433", Database: long}, time.Now())
-		asks.done(limits.Process(fmt.Sprintf("a-long-name-of-a-node-in-kubernetes-%d#0123456789abcdef", i)), 1<<40)
+		asks.markDone(limits.Process(fmt.Sprintf("a-long-name-of-a-node-in-kubernetes-%d#0123456789abcdef", i)), 1<<40)
 	}
 	if n := len(asks.encode()) + len(vacateKey); n > gossip.MaxEntry {
 		t.Errorf("%d bytes", n)

@@ -42,12 +42,12 @@ type frame struct {
 	written chan struct{} // if not nil, it is closed when the frame has been written
 }
 
-// queued is the capacity of the queues of outgoing frames and of incoming steps.
-const queued = 256
+// queueCapacity is the capacity of the queues of outgoing frames and of incoming steps.
+const queueCapacity = 256
 
 // NewLink returns a link that owns conn.
 func NewLink(conn io.ReadWriteCloser) *Link {
-	l := &Link{conn: conn, out: make(chan frame, queued), steps: make(chan frame, queued), pending: map[uint64]chan frame{}}
+	l := &Link{conn: conn, out: make(chan frame, queueCapacity), steps: make(chan frame, queueCapacity), pending: map[uint64]chan frame{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.workers.Go(l.read)
 	l.workers.Go(l.write)

@@ -143,7 +143,7 @@ func Inherited() (*Predecessor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", linkVariable, err)
 	}
-	p, err := meet(conn)
+	p, err := connectToPredecessor(conn)
 	if err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("receive the sockets of the running version: %w", err)
@@ -151,7 +151,7 @@ func Inherited() (*Predecessor, error) {
 	return p, nil
 }
 
-func meet(conn *net.UnixConn) (*Predecessor, error) {
+func connectToPredecessor(conn *net.UnixConn) (*Predecessor, error) {
 	if err := (record{Event: eventHello, Version: Version, PID: os.Getpid()}).write(conn); err != nil {
 		return nil, err
 	}

@@ -332,7 +332,7 @@ func (m *model) wait() {
 	}
 	pollAll()
 	pollAll()
-	testwait.Pause(m.t.Context(), repairWithin)
+	testwait.Pause(m.t.Context(), repairTimeout)
 	pollAll()
 }
 

@@ -80,7 +80,7 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 	request, _ := json.Marshal(pauseRequest{p.snapshot().pauses, o.Pause, o.Wait})
 	var nodes []Node
 	var problems []string
-	for _, r := range p.call(ctx, o.Wait+answerWithin, topicPause, request) {
+	for _, r := range p.call(ctx, o.Wait+replyTimeout, topicPause, request) {
 		var reply pauseReply
 		if err := decodeReply(r, &reply); err != nil {
 			problems = append(problems, r.Node+": "+err.Error())
@@ -107,7 +107,7 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	default:
 		return "", nil
 	}
-	s := survey{silent: fleet.Failures(p.exchange(ctx, answerWithin, o.Pause).results)}
+	s := survey{silent: fleet.Failures(p.exchange(ctx, replyTimeout, o.Pause).results)}
 	if s.silent == "" {
 		s = p.survey(ctx, o.Pause, true)
 	}
@@ -126,7 +126,7 @@ var errOnlyFallback = errors.New("no mapping names this database and no client u
 // checkName returns an error if a tenant is not known to exist, because its name may be a typo.
 func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
 	r := p.snapshot()
-	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.holds(o.Pause) {
+	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.inForce(o.Pause) {
 		return nil
 	}
 	found, nearest := find(o.Name)
@@ -153,9 +153,9 @@ func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
 	if !repeated {
 		e = entry{Pause: o.Pause, By: o.By, At: now, From: from}
 	}
-	switch e.Serial = r.serial(o.Pause, now.UnixMilli()); {
+	switch e.Serial = r.nextSerial(o.Pause, now.UnixMilli()); {
 	case err != nil, repeated:
-	case r.pauses.paused() >= Max:
+	case r.pauses.activeCount() >= Max:
 		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", Max)
 	case o.Kind == session.PauseDatabase && !recorded && r.moves.recorded >= MaxMoves:
 		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
@@ -169,7 +169,7 @@ func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
 	return nil
 }
 
-func (p *Pauses) answerPause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+func (p *Pauses) handlePause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	var r pauseRequest
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, err

@@ -48,21 +48,21 @@ type Pauses struct {
 	copy      localCopy
 	misrouted misrouted
 	record    atomic.Pointer[record]
-	adopting  sync.Mutex // serializes writers of record
+	recordMu  sync.Mutex // serializes writers of record
 
-	current atomic.Bool // the record is known to be up to date
-	mu      sync.Mutex
-	doubts  uint64    // how often the record was marked as possibly outdated
-	failure error     // the error of the last attempt to catch up
-	waiting time.Time // since when only unresponsive nodes have kept this one from catching up
+	current      atomic.Bool // the record is known to be up to date
+	mu           sync.Mutex
+	doubts       uint64    // how often the record was marked as possibly outdated
+	failure      error     // the error of the last attempt to catch up
+	waitingSince time.Time // since when only unresponsive nodes have kept this one from catching up
 }
 
 const (
 	// pollEvery is how often the store is read. A node that is not up to date checks every eagerPoll
 	// whether it has joined the fleet, and retries unresponsive nodes after retryAfter.
 	pollEvery, retryAfter, eagerPoll = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
-	// repairWithin is how long this node waits for unreachable nodes to repair the store.
-	repairWithin = 5 * pollEvery
+	// repairTimeout is how long this node waits for unreachable nodes to repair the store.
+	repairTimeout = 5 * pollEvery
 )
 
 var errSilentPeers = errors.New("waiting for other nodes, because Redis may have lost data")
@@ -82,10 +82,10 @@ func (p *Pauses) Attach(o Options) error {
 		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
 	}
 	p.adopt(ctx, saved)
-	o.Fleet.Handle(topicState, p.answerState)
-	o.Fleet.Handle(topicExchange, p.answerExchange)
-	o.Fleet.Handle(topicPause, p.answerPause)
-	o.Fleet.Handle(topicRoutes, p.answerRoutes)
+	o.Fleet.Handle(topicState, p.handleState)
+	o.Fleet.Handle(topicExchange, p.handleExchange)
+	o.Fleet.Handle(topicPause, p.handlePause)
+	o.Fleet.Handle(topicRoutes, p.handleRoutes)
 	if !o.Fleet.Alone() {
 		p.Doubt()
 		o.Sessions.WatchMembership(p.lapsed)
@@ -100,13 +100,13 @@ func (p *Pauses) Attach(o Options) error {
 func (p *Pauses) Doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.doubt()
+	p.markUnverified()
 }
 
-// doubt marks the record as possibly outdated. mu must be held.
-func (p *Pauses) doubt() {
+// markUnverified marks the record as possibly outdated. mu must be held.
+func (p *Pauses) markUnverified() {
 	p.doubts++
-	p.waiting = time.Time{}
+	p.waitingSince = time.Time{}
 	p.current.Store(false)
 	if p.o.Sessions != nil {
 		p.o.Sessions.DoubtPauses(p.o.Fleet.Serving)
@@ -122,7 +122,7 @@ func (p *Pauses) lapsed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.current.Load() {
-		p.doubt()
+		p.markUnverified()
 	}
 	return true
 }
@@ -146,7 +146,7 @@ func (p *Pauses) Unready() string {
 func (p *Pauses) Run(ctx context.Context) {
 	var due time.Time
 	for tried := uint64(0); ; {
-		if doubts, member := p.standing(); member && doubts != tried || !time.Now().Before(due) {
+		if doubts, member := p.membership(); member && doubts != tried || !time.Now().Before(due) {
 			if member {
 				tried = doubts
 			}
@@ -167,9 +167,9 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// standing returns how often the record was marked as possibly outdated, and whether this node is a
+// membership returns how often the record was marked as possibly outdated, and whether this node is a
 // member that PAUSE would call. A member either reads the stored pause or receives the call.
-func (p *Pauses) standing() (doubts uint64, member bool) {
+func (p *Pauses) membership() (doubts uint64, member bool) {
 	p.mu.Lock()
 	doubts = p.doubts
 	p.mu.Unlock()
@@ -179,7 +179,7 @@ func (p *Pauses) standing() (doubts uint64, member bool) {
 // poll reads the store, and queries other nodes if that is not enough. It returns an error if the
 // node is a member but could not catch up.
 func (p *Pauses) poll(ctx context.Context) error {
-	doubts, member := p.standing()
+	doubts, member := p.membership()
 	var storeErr error
 	if p.o.Fleet.Alone() {
 		p.adopt(ctx, record{}) // an empty update retries a failed save
@@ -188,13 +188,13 @@ func (p *Pauses) poll(ctx context.Context) error {
 	}
 	var peers peerCounts
 	catchingUp := member && !p.current.Load()
-	if catchingUp || storeErr != nil && (p.snapshot().pauses.paused() > 0 || len(p.held()) > 0) {
+	if catchingUp || storeErr != nil && (p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0) {
 		peers = p.exchange(ctx, storeTimeout, session.Pause{}).peers()
 	}
 	if member {
 		p.settleInherited(ctx)
 	}
-	p.misrouted.logChanges(p.o.Log, p.held())
+	p.misrouted.logChanges(p.o.Log, p.quarantinedTenants())
 	for _, e := range p.snapshot().pauses {
 		if !e.Resumed && e.Kind == session.PauseDatabase {
 			p.o.KeepVacant(e.Name)
@@ -203,28 +203,28 @@ func (p *Pauses) poll(ctx context.Context) error {
 	if !catchingUp {
 		return nil
 	}
-	return p.caughtUp(doubts, storeErr, peers)
+	return p.finishCatchUp(doubts, storeErr, peers)
 }
 
-// caughtUp marks the node as up to date if a poll has completed the record, and the counter doubts has
+// finishCatchUp marks the node as up to date if a poll has completed the record, and the counter doubts has
 // not changed since the poll began. Reading the store is not enough, because it may have lost data.
-func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
+func (p *Pauses) finishCatchUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if doubts != p.doubts {
 		return nil
 	}
 	switch {
-	case peers.current > 0, peers.unable > 0 && peers.behind+peers.silent == 0:
+	case peers.current > 0, peers.unsupported > 0 && peers.behind+peers.silent == 0:
 	case storeErr != nil:
-		if err, p.waiting = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errSilentPeers) {
+		if err, p.waitingSince = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errSilentPeers) {
 			p.o.Log.Warn("failed to read the fleet's pauses; not serving clients", "err", err)
 		}
 	case peers.silent == 0:
-	case p.waiting.IsZero():
-		p.waiting = time.Now()
+	case p.waitingSince.IsZero():
+		p.waitingSince = time.Now()
 		fallthrough
-	case time.Since(p.waiting) < repairWithin:
+	case time.Since(p.waitingSince) < repairTimeout:
 		err = errSilentPeers
 	default:
 		p.o.Log.Warn("other nodes did not answer; relying on the pauses and moves in Redis", "nodes", peers.silent)
@@ -268,14 +268,14 @@ func (p *Pauses) snapshot() record {
 
 // adopt merges an update into the copy, and then applies, saves and returns the result.
 func (p *Pauses) adopt(ctx context.Context, news record) record {
-	p.adopting.Lock()
+	p.recordMu.Lock()
 	before := p.snapshot()
 	now := before.merge(news)
 	if !now.equal(before) {
 		p.enforce(before, now)
 		p.record.Store(&now)
 	}
-	p.adopting.Unlock()
+	p.recordMu.Unlock()
 	if err := p.copy.save(ctx, p.snapshot); err != nil {
 		p.o.Log.Error("failed to save the record of moves in limits.state_dir", "err", err)
 	}
@@ -289,12 +289,12 @@ func (p *Pauses) enforce(before, now record) {
 		if e.Resumed {
 			continue
 		}
-		if pauses = append(pauses, e.Pause); !before.pauses.holds(e.Pause) {
+		if pauses = append(pauses, e.Pause); !before.pauses.inForce(e.Pause) {
 			p.o.Log.Info("pause started", "kind", e.Kind, "name", e.Name, "by", e.By)
 		}
 	}
 	for _, e := range before.pauses {
-		if !e.Resumed && !now.pauses.holds(e.Pause) {
+		if !e.Resumed && !now.pauses.inForce(e.Pause) {
 			end, _ := now.pauses.find(e.Pause)
 			p.o.Log.Info("pause ended", "kind", e.Kind, "name", e.Name, "by", end.By)
 		}

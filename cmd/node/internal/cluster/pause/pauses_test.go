@@ -57,7 +57,7 @@ func TestNodeIsNotReadyUntilItKnowsThePauses(t *testing.T) {
 
 	before := b.doubts
 	b.Doubt()
-	if b.caughtUp(before, nil, peerCounts{current: 1}) != nil || b.Unready() == "" {
+	if b.finishCatchUp(before, nil, peerCounts{current: 1}) != nil || b.Unready() == "" {
 		t.Error("a read from before the node was fenced counts")
 	}
 }
@@ -70,7 +70,7 @@ func TestNodeDoesNotTrustAnEmptyStoreWhilePeersAreSilent(t *testing.T) {
 		w.pauses, w.moves, a.err = nil, nil, fleet.ErrUnreachable
 		b := w.start("b")
 		wantWrites(t, "", b.polled(), b.polled())
-		testwait.Pause(t.Context(), repairWithin)
+		testwait.Pause(t.Context(), repairTimeout)
 		a.polled()
 		if b.polled().Unready() != "" || b.writesTo("app2") != "old" {
 			t.Errorf("a node that cannot call its peers never serves: %s", b.Unready())
@@ -118,8 +118,8 @@ func TestStateIsBounded(t *testing.T) {
 	}
 	w.pauses = s.encode()
 	a := w.start("a").polled()
-	if got := a.snapshot().pauses; len(got) != Max+maxResumed || got.paused() != Max || compareEntries(got[len(got)-1], s[len(s)-1]) != 0 {
-		t.Errorf("%d entries, %d paused", len(got), got.paused())
+	if got := a.snapshot().pauses; len(got) != Max+maxResumed || got.activeCount() != Max || compareEntries(got[len(got)-1], s[len(s)-1]) != 0 {
+		t.Errorf("%d entries, %d paused", len(got), got.activeCount())
 	}
 	wantError(t, a.pause(app1), "the limit")
 	wantError(t, a.pause(s[0].Pause), "")

@@ -19,8 +19,8 @@ const (
 	topicRoutes   = "pause.routes.v1"
 )
 
-// answerWithin is how long a node may take to respond, in addition to any wait for transactions.
-const answerWithin = 5 * time.Second
+// replyTimeout is how long a node may take to respond, in addition to any wait for transactions.
+const replyTimeout = 5 * time.Second
 
 func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, payload []byte) []fleet.Result {
 	ctx, cancel := context.WithTimeout(ctx, within)
@@ -55,7 +55,7 @@ type stateReply struct {
 	Current bool  `json:"current"`
 }
 
-func (p *Pauses) answerExchange(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	var request exchangeRequest
 	if err := json.Unmarshal(payload, &request); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (p *Pauses) answerExchange(ctx context.Context, _ string, payload []byte) (
 	return json.Marshal(reply)
 }
 
-func (p *Pauses) answerState(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+func (p *Pauses) handleState(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	news, err := decode(payload)
 	if err != nil {
 		return nil, err
@@ -85,18 +85,18 @@ func (p *Pauses) answerState(ctx context.Context, _ string, payload []byte) ([]b
 	return json.Marshal(stateReply{p.adopt(ctx, record{pauses: news}).pauses, current})
 }
 
-// answers holds the call results of an exchange, and the decoded reply for each at the same index.
-type answers struct {
+// exchangeResults holds the call results of an exchange, and the decoded reply for each at the same index.
+type exchangeResults struct {
 	results []fleet.Result
 	replies []exchangeReply
 }
 
 // exchange sends this node's pauses and the given moves to all nodes, and merges their replies.
-func (p *Pauses) exchange(ctx context.Context, within time.Duration, about session.Pause, news ...move) answers {
+func (p *Pauses) exchange(ctx context.Context, within time.Duration, about session.Pause, news ...move) exchangeResults {
 	own := p.snapshot()
 	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, about})
 	results := p.call(ctx, within, topicExchange, request)
-	a := answers{results, make([]exchangeReply, len(results))}
+	a := exchangeResults{results, make([]exchangeReply, len(results))}
 	var older []fleet.Result
 	if slices.ContainsFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }) {
 		older = p.call(ctx, within, topicState, own.pauses.encode())
@@ -121,18 +121,18 @@ func (p *Pauses) exchange(ctx context.Context, within time.Duration, about sessi
 
 // peerCounts counts the other nodes by their result in an exchange.
 type peerCounts struct {
-	current int // responded, and are up to date
-	behind  int // responded, but may be outdated
-	unable  int // too old or untrusted, so they cannot have confirmed a pause
-	silent  int
+	current     int // responded, and are up to date
+	behind      int // responded, but may be outdated
+	unsupported int // too old or untrusted, so they cannot have confirmed a pause
+	silent      int
 }
 
-func (a answers) peers() (n peerCounts) {
+func (a exchangeResults) peers() (n peerCounts) {
 	for i, r := range a.results {
 		switch {
 		case r.Self:
 		case errors.Is(r.Err, fleet.ErrOlderVersion), errors.Is(r.Err, fleet.ErrUntrusted):
-			n.unable++
+			n.unsupported++
 		case errors.Is(r.Err, fleet.ErrNodesUnknown):
 		case r.Err != nil:
 			n.silent++

@@ -12,8 +12,8 @@ import (
 
 // The session gate quarantines a tenant that the node's mapping misroutes. This file only reports such tenants.
 
-// heldTenant is a quarantined tenant: the node's mapping disagrees with its recorded move.
-type heldTenant struct {
+// quarantinedTenant is a quarantined tenant: the node's mapping disagrees with its recorded move.
+type quarantinedTenant struct {
 	move
 	routed string // the mapping's bucket
 	why    string
@@ -24,11 +24,11 @@ type misrouted struct {
 	mu      sync.Mutex
 	routing *session.Routing
 	digest  uint64
-	tenants []heldTenant // oldest move first
+	tenants []quarantinedTenant // oldest move first
 	logged  map[session.Pause]bool
 }
 
-func (c *misrouted) find(routing *session.Routing, all moves) []heldTenant {
+func (c *misrouted) find(routing *session.Routing, all moves) []quarantinedTenant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.routing != routing || c.digest != all.digest {
@@ -38,10 +38,10 @@ func (c *misrouted) find(routing *session.Routing, all moves) []heldTenant {
 				continue
 			}
 			if why := routing.Misroutes(m.Pause, m.Home); why != "" {
-				c.tenants = append(c.tenants, heldTenant{m, routing.HomeOf(m.Pause).Bucket, why})
+				c.tenants = append(c.tenants, quarantinedTenant{m, routing.HomeOf(m.Pause).Bucket, why})
 			}
 		}
-		slices.SortFunc(c.tenants, func(a, b heldTenant) int { return compareMoves(a.move, b.move) })
+		slices.SortFunc(c.tenants, func(a, b quarantinedTenant) int { return compareMoves(a.move, b.move) })
 	}
 	return c.tenants
 }
@@ -49,7 +49,7 @@ func (c *misrouted) find(routing *session.Routing, all moves) []heldTenant {
 // maxLogged bounds the log lines about tenants that are quarantined at the same time.
 const maxLogged = 10
 
-func (c *misrouted) logChanges(log *slog.Logger, held []heldTenant) {
+func (c *misrouted) logChanges(log *slog.Logger, held []quarantinedTenant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, lines := make(map[session.Pause]bool, len(held)), 0
@@ -66,9 +66,9 @@ func (c *misrouted) logChanges(log *slog.Logger, held []heldTenant) {
 	c.logged = now
 }
 
-// held returns the quarantined tenants. It omits paused ones, whose mapping is expected to differ
+// quarantinedTenants returns the quarantined tenants. It omits paused ones, whose mapping is expected to differ
 // during a move.
-func (p *Pauses) held() []heldTenant {
+func (p *Pauses) quarantinedTenants() []quarantinedTenant {
 	r, paused := p.snapshot(), map[session.Pause]bool{}
 	for _, e := range r.pauses {
 		paused[e.Key()] = !e.Resumed
@@ -78,10 +78,10 @@ func (p *Pauses) held() []heldTenant {
 	for tenant, who := range p.o.Sessions.Stranded() {
 		m := r.moves.byTenant[tenant]
 		if why := routing.Strands(who, m.Pause, m.Home); m.Bucket != "" && why != "" && routing.Misroutes(m.Pause, m.Home) == "" {
-			all = append(all, heldTenant{m, p.o.Sessions.BucketOf(who), why})
+			all = append(all, quarantinedTenant{m, p.o.Sessions.BucketOf(who), why})
 		}
 	}
-	return slices.DeleteFunc(all, func(t heldTenant) bool { return paused[t.Key()] })
+	return slices.DeleteFunc(all, func(t quarantinedTenant) bool { return paused[t.Key()] })
 }
 
 // Status describes a pause that is in force on this node, or a tenant that it quarantines.
@@ -96,7 +96,7 @@ type Status struct {
 
 // List returns the pauses that are in force, oldest first, and then up to Max quarantined tenants.
 func (p *Pauses) List() (all []Status) {
-	held := p.held()
+	held := p.quarantinedTenants()
 	for _, e := range p.snapshot().pauses {
 		if !e.Resumed {
 			all = append(all, Status{Kind: e.Kind, Name: e.Name, By: e.By, Since: e.At})
@@ -117,7 +117,7 @@ type MovesHealth struct {
 
 // Health counts the recorded moves.
 func (p *Pauses) Health() MovesHealth {
-	h := MovesHealth{Recorded: p.snapshot().moves.recorded, Held: len(p.held())}
+	h := MovesHealth{Recorded: p.snapshot().moves.recorded, Held: len(p.quarantinedTenants())}
 	if failure := p.copy.failure.Load(); failure != nil {
 		h.SaveError = *failure
 	}
@@ -138,7 +138,7 @@ type Move struct {
 // Moves returns the recorded moves: first those of quarantined tenants, and then the latest.
 func (p *Pauses) Moves() []Move {
 	routing, problems := p.o.Sessions.Routing.Load(), map[session.Pause]string{}
-	for _, t := range p.held() {
+	for _, t := range p.quarantinedTenants() {
 		problems[t.Pause] = t.why
 	}
 	var held, others []Move
@@ -164,7 +164,7 @@ func (p *Pauses) settleInherited(ctx context.Context) {
 	var open []move
 	var logins []session.Client
 	for _, m := range r.moves.byTenant {
-		if m.unsettled() && len(open) < Max && !r.pauses.holds(m.Pause) {
+		if m.unsettled() && len(open) < Max && !r.pauses.inForce(m.Pause) {
 			open, logins = append(open, m), append(logins, session.LoginOf(m.Pause))
 		}
 	}

@@ -42,9 +42,9 @@ func (r record) merge(other record) record {
 	return r
 }
 
-// serial returns a serial number for a new command on a pause, higher than all known ones. It leaves a
+// nextSerial returns a serial number for a new command on a pause, higher than all known ones. It leaves a
 // gap, so that the command also sorts after a RESUME of a known pause that this node has missed.
-func (r record) serial(p session.Pause, nowMilli int64) int64 {
+func (r record) nextSerial(p session.Pause, nowMilli int64) int64 {
 	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
 	if n := len(r.pauses); n > 0 {
 		serial = max(serial, r.pauses[n-1].Serial+2)

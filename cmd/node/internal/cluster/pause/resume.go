@@ -43,7 +43,7 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	// new serial, because no move record replaces their entry when the oldest ones are dropped.
 	end := entry{Pause: last.Pause, Serial: last.Serial + 1, By: o.By, At: time.Now().UTC(), Resumed: true}
 	if !isTenant(o.Pause) {
-		end.Serial = r.serial(o.Pause, end.At.UnixMilli())
+		end.Serial = r.nextSerial(o.Pause, end.At.UnixMilli())
 	}
 	home, err := p.destination(ctx, o, last)
 	if err != nil {
@@ -52,12 +52,12 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	var news []move
 	if isTenant(o.Pause) {
 		was, recorded := r.moves.home(o.Pause)
-		if why := p.o.Sessions.Routing.Load().Misroutes(o.Pause, was); recorded && why != "" && o.To == "" && !changedTo(home, last) {
+		if why := p.o.Sessions.Routing.Load().Misroutes(o.Pause, was); recorded && why != "" && o.To == "" && !mappingChanged(home, last) {
 			return nil, fmt.Errorf("nothing was changed, because the mapping may be outdated: %s. Correct the mapping and reload, or add TO and the bucket that has the data now", why)
 		}
-		if recorded || o.moves(last, home) {
+		if recorded || o.mayHaveMoved(last, home) {
 			end.Home = home
-			end.Left = left(p.o.Sessions.Routing.Load(), was, last.From, home)
+			end.Left = formerLocations(p.o.Sessions.Routing.Load(), was, last.From, home)
 			if err := p.checkClients(ctx, o, end.Home); err != nil {
 				return nil, err
 			}
@@ -71,12 +71,12 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 		}
 	}
 	p.adopt(ctx, order)
-	return p.exchange(ctx, answerWithin, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
+	return p.exchange(ctx, replyTimeout, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
 }
 
-// left computes Home.Left, the buckets and servers that a tenant has left. was is the tenant's
+// formerLocations computes Home.Left, the buckets and servers that a tenant has left. was is the tenant's
 // previous record, from is the bucket it is leaving, and home is its destination.
-func left(routing *session.Routing, was session.Home, from string, home session.Home) string {
+func formerLocations(routing *session.Routing, was session.Home, from string, home session.Home) string {
 	if home.Bucket == "" {
 		return ""
 	}
@@ -107,18 +107,18 @@ func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) 
 	return nil
 }
 
-// moves reports whether the tenant may have moved during the pause. A move is recorded unless the
+// mayHaveMoved reports whether the tenant may have moved during the pause. A move is recorded unless the
 // tenant certainly stayed; without a record, its mapping remains free to change.
-func (o Resume) moves(pause entry, home session.Home) bool {
+func (o Resume) mayHaveMoved(pause entry, home session.Home) bool {
 	if o.Kind == session.PauseUser { // most users are not routed by their name
 		return o.To != "" || pause.From != "" && pause.From != home.Bucket
 	}
 	return o.To != "" || o.Force || pause.From != home.Bucket
 }
 
-// changedTo reports whether the mapping has certainly changed to another bucket during a pause.
+// mappingChanged reports whether the mapping has certainly changed to another bucket during a pause.
 // Only such a change proves a move: a mapping that differed from the record before may be outdated.
-func changedTo(home session.Home, pause entry) bool {
+func mappingChanged(home session.Home, pause entry) bool {
 	return pause.From != "" && home.Bucket != "" && home.Bucket != pause.From
 }
 
@@ -147,7 +147,7 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 	switch err := s.disagreement(); {
 	case err != nil && !o.Force:
 		return home, fmt.Errorf("%w. Reload these nodes, or add FORCE", err)
-	case err != nil && !changedTo(home, pause):
+	case err != nil && !mappingChanged(home, pause):
 		return home, fmt.Errorf("%w. Name the bucket that has the data now: add TO bucket before FORCE", err)
 	case o.To != "" && !strings.EqualFold(o.To, home.Bucket):
 		return home, fmt.Errorf("all nodes route it to %s. Change the mapping, and run FLEET RELOAD", describeBucket(home.Bucket))
@@ -157,7 +157,7 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 
 // alreadyResumed handles a RESUME for which no pause is in force. It never changes a record: a
 // script that repeats the command must not approve an outdated mapping.
-func alreadyResumed(o Resume, r record, a answers, known bool) ([]Node, error) {
+func alreadyResumed(o Resume, r record, a exchangeResults, known bool) ([]Node, error) {
 	home, recorded := r.moves.home(o.Pause)
 	if o.To != "" && !strings.EqualFold(o.To, home.Bucket) {
 		return nil, fmt.Errorf("it is not paused, and no move to bucket %s is recorded; run PAUSE first", o.To)
@@ -174,7 +174,7 @@ func alreadyResumed(o Resume, r record, a answers, known bool) ([]Node, error) {
 	return nodes, nil
 }
 
-func (a answers) nodes(bucket string, recorded bool) (nodes []Node) {
+func (a exchangeResults) nodes(bucket string, recorded bool) (nodes []Node) {
 	for i, r := range a.results {
 		nodes = append(nodes, Node{Name: r.Node, Bucket: bucket, Recorded: recorded, Held: a.replies[i].Held, Err: r.Err})
 	}

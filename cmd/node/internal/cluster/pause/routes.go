@@ -30,7 +30,7 @@ type routesReply struct {
 	node string
 }
 
-func (p *Pauses) answerRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
+func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
 	var r routesRequest
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (p *Pauses) answerRoutes(_ context.Context, _ string, payload []byte) ([]by
 // buckets. silent describes the nodes that did not reply.
 func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
 	request, _ := json.Marshal(routesRequest{pause, logins})
-	results := p.call(ctx, answerWithin, topicRoutes, request)
+	results := p.call(ctx, replyTimeout, topicRoutes, request)
 	for i, r := range results {
 		reply := routesReply{node: r.Node}
 		switch results[i].Err = decodeReply(r, &reply); {

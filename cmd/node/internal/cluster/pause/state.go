@@ -62,14 +62,14 @@ func (s state) find(p session.Pause) (entry, bool) {
 	return entry{}, false
 }
 
-// holds reports whether a pause is in force.
-func (s state) holds(p session.Pause) bool {
+// inForce reports whether a pause is in force.
+func (s state) inForce(p session.Pause) bool {
 	e, ok := s.find(p)
 	return ok && !e.Resumed
 }
 
-// paused is the number of pauses that have not ended.
-func (s state) paused() (n int) {
+// activeCount is the number of pauses that have not ended.
+func (s state) activeCount() (n int) {
 	for _, e := range s {
 		if !e.Resumed {
 			n++
@@ -86,7 +86,7 @@ func (s state) merge(other state) state {
 		}
 	}
 	all := state(slices.SortedFunc(maps.Values(last), compareEntries))
-	extra := len(all) - all.paused() - maxResumed
+	extra := len(all) - all.activeCount() - maxResumed
 	return slices.DeleteFunc(all, func(e entry) bool {
 		if !e.Resumed {
 			return false

@@ -11,8 +11,8 @@ import (
 
 const (
 	stampLayout = "20060102T150405.000Z"
-	// retryRotation is the pause after a failed rotation, which may have copied the whole file.
-	retryRotation = 10 * time.Second
+	// rotationRetryDelay is the pause after a failed rotation, which may have copied the whole file.
+	rotationRetryDelay = 10 * time.Second
 )
 
 // file is a log file with its rotated copies (parts). After any failure, the next write opens it again.
@@ -37,7 +37,7 @@ func (l *file) write(p []byte) (int, error) {
 	if err := l.open(); err != nil {
 		return 0, err
 	}
-	if l.size >= l.maxSize && (l.rotateErr == nil || time.Since(l.rotatedAt) >= retryRotation) {
+	if l.size >= l.maxSize && (l.rotateErr == nil || time.Since(l.rotatedAt) >= rotationRetryDelay) {
 		l.close()
 		l.rotatedAt = time.Now()
 		l.rotateErr = l.rotate()

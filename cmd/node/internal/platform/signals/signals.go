@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// underWay is longer than a thread takes to deliver a signal that it has received.
-const underWay = 20 * time.Millisecond
+// deliveryDelay is longer than a thread takes to deliver a signal that it has received.
+const deliveryDelay = 20 * time.Millisecond
 
 // Await starts recording terminating signals. The returned function reports whether one has
 // arrived. It also restores their default action where the kernel allows it, because a signal that
@@ -22,7 +22,7 @@ func Await(signals ...syscall.Signal) (came func() (bool, error)) {
 	return func() (bool, error) {
 		defer signal.Stop(c)
 		err := restore(signals...)
-		<-time.After(underWay)
+		<-time.After(deliveryDelay)
 		return len(c) > 0, err
 	}
 }

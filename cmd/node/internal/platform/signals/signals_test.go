@@ -18,9 +18,9 @@ func TestMain(m *testing.M) {
 	case "":
 		os.Exit(m.Run())
 	case "ignores":
-		panic(followWhileTheyCome())
+		panic(execDuringSignals())
 	case "restores":
-		fmt.Print("told: ", toldAfterRestore())
+		fmt.Print("told: ", noticedAfterRestore())
 	default:
 		told, err := awaitOne(does == "before")
 		if err != nil {
@@ -36,8 +36,8 @@ func child(does string) *exec.Cmd {
 	return c
 }
 
-// followWhileTheyCome executes another binary while signals arrive continuously.
-func followWhileTheyCome() error {
+// execDuringSignals executes another binary while signals arrive continuously.
+func execDuringSignals() error {
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR2} {
 		came := make(chan os.Signal, 1)
 		signal.Notify(came, s)
@@ -76,9 +76,9 @@ func awaitOne(before bool) (told bool, err error) {
 	return told, errors.Join(err, failed)
 }
 
-// toldAfterRestore receives SIGTERM after the default action is restored, but before Await checks
+// noticedAfterRestore receives SIGTERM after the default action is restored, but before Await checks
 // for signals.
-func toldAfterRestore() bool {
+func noticedAfterRestore() bool {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGTERM)
 	if errors.Join(restore(syscall.SIGTERM), syscall.Kill(os.Getpid(), syscall.SIGTERM)) != nil {

@@ -18,7 +18,7 @@ func (s *Sockets) Exec(path string, args []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var kept []string
-	for _, one := range append(s.given, s.left...) {
+	for _, one := range append(s.inherited, s.passedOn...) {
 		word, err := one.keep()
 		if err != nil {
 			return fmt.Errorf("hand over the socket at %s: %w", one.addr, err)

@@ -12,13 +12,13 @@ func (s *Sockets) Copy() (*Sockets, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := &Sockets{}
-	for _, one := range s.given {
+	for _, one := range s.inherited {
 		var err error
 		if one.file, err = duplicate(one.file); err != nil {
 			c.Close()
 			return nil, err
 		}
-		c.given = append(c.given, one)
+		c.inherited = append(c.inherited, one)
 	}
 	return c, nil
 }
@@ -28,7 +28,7 @@ func (s *Sockets) Copy() (*Sockets, error) {
 func (s *Sockets) Descriptors() (fds []int, systemd []bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, one := range slices.Concat(s.given, s.left) {
+	for _, one := range slices.Concat(s.inherited, s.passedOn) {
 		fds, systemd = append(fds, int(one.file.Fd())), append(systemd, one.systemd)
 	}
 	return fds, systemd
@@ -48,7 +48,7 @@ func FromDescriptors(fds []int, systemd []bool) (*Sockets, error) {
 			continue
 		}
 		one.systemd = i < len(systemd) && systemd[i]
-		s.given = append(s.given, one)
+		s.inherited = append(s.inherited, one)
 	}
 	if err := errors.Join(errs...); err != nil {
 		s.Close()

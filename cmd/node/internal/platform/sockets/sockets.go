@@ -29,9 +29,9 @@ const (
 // Sockets are the listening sockets that this process inherited, and those that it passes on.
 // The zero value has none.
 type Sockets struct {
-	mu    sync.Mutex
-	given []socket
-	left  []socket
+	mu        sync.Mutex
+	inherited []socket
+	passedOn  []socket
 }
 
 type socket struct {
@@ -54,7 +54,7 @@ func Inherited() (*Sockets, error) {
 			return
 		}
 		one.systemd = systemd
-		s.given = append(s.given, one)
+		s.inherited = append(s.inherited, one)
 	}
 	if os.Getenv(systemdPID) == strconv.Itoa(os.Getpid()) {
 		n, err := strconv.Atoi(os.Getenv(systemdCount))
@@ -117,14 +117,14 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.given, func(one socket) bool { return strconv.Itoa(one.addr.Port) == port })
+	i := slices.IndexFunc(s.inherited, func(one socket) bool { return strconv.Itoa(one.addr.Port) == port })
 	if i < 0 {
 		return lc.Listen(context.Background(), "tcp", address)
 	}
-	one := s.given[i]
+	one := s.inherited[i]
 	if !one.systemd {
 		// From now on, only the listener keeps the socket open.
-		s.given = slices.Delete(s.given, i, i+1)
+		s.inherited = slices.Delete(s.inherited, i, i+1)
 		defer one.file.Close()
 		if !covers(one.addr.IP, host) {
 			_ = one.file.Close()
@@ -156,7 +156,7 @@ func covers(have net.IP, host string) bool {
 func (s *Sockets) Unused(ports ...net.Addr) (addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.given = slices.DeleteFunc(s.given, func(one socket) bool {
+	s.inherited = slices.DeleteFunc(s.inherited, func(one socket) bool {
 		if slices.ContainsFunc(ports, func(a net.Addr) bool { return a.(*net.TCPAddr).Port == one.addr.Port }) {
 			return false
 		}
@@ -176,14 +176,14 @@ func (s *Sockets) Leave(l net.Listener) error {
 	if !ok || !hasDescriptor {
 		return fmt.Errorf("%s cannot be handed over", l.Addr())
 	}
-	if slices.ContainsFunc(s.given, func(one socket) bool { return one.addr.Port == addr.Port }) {
+	if slices.ContainsFunc(s.inherited, func(one socket) bool { return one.addr.Port == addr.Port }) {
 		return nil // its file is already kept
 	}
 	f, err := duplicate(conn)
 	if err != nil {
 		return err
 	}
-	s.left = append(s.left, socket{file: f, addr: addr})
+	s.passedOn = append(s.passedOn, socket{file: f, addr: addr})
 	return nil
 }
 
@@ -191,10 +191,10 @@ func (s *Sockets) Leave(l net.Listener) error {
 func (s *Sockets) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, one := range append(s.given, s.left...) {
+	for _, one := range append(s.inherited, s.passedOn...) {
 		_ = one.file.Close()
 	}
-	s.given, s.left = nil, nil
+	s.inherited, s.passedOn = nil, nil
 }
 
 // listener is an inherited socket that applies a net.ListenConfig's settings to accepted

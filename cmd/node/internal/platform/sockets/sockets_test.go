@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handed opens a socket as if it were inherited from the previous version.
-func handed(t *testing.T) (address, word string) {
+// inheritedSocket opens a socket as if it were inherited from the previous version.
+func inheritedSocket(t *testing.T) (address, word string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -30,8 +30,8 @@ func handed(t *testing.T) (address, word string) {
 	return l.Addr().String(), strconv.Itoa(fd)
 }
 
-// answered connects to address, and checks that l accepts the connection.
-func answered(t *testing.T, l net.Listener, address string) {
+// wantAccepted connects to address, and checks that l accepts the connection.
+func wantAccepted(t *testing.T, l net.Listener, address string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -49,7 +49,7 @@ func answered(t *testing.T, l net.Listener, address string) {
 }
 
 func TestClientsWaitForTheNextProgram(t *testing.T) {
-	address, word := handed(t)
+	address, word := inheritedSocket(t)
 	early, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal("nobody accepts yet, and the client is refused:", err)
@@ -64,7 +64,7 @@ func TestClientsWaitForTheNextProgram(t *testing.T) {
 	if left := os.Getenv(keptVariable); left != "" {
 		t.Errorf("other programs would be told of the socket: %q", left)
 	}
-	flags, err := unix.FcntlInt(s.given[0].file.Fd(), unix.F_GETFD, 0)
+	flags, err := unix.FcntlInt(s.inherited[0].file.Fd(), unix.F_GETFD, 0)
 	if err != nil || flags&unix.FD_CLOEXEC == 0 {
 		t.Errorf("other programs would get the socket: flags %x, %v", flags, err)
 	}
@@ -77,7 +77,7 @@ func TestClientsWaitForTheNextProgram(t *testing.T) {
 		t.Fatalf("the client that waited is not accepted: %v", err)
 	}
 	_ = c.Close()
-	answered(t, l, address)
+	wantAccepted(t, l, address)
 	// The node owns the socket: once closed, the port refuses connections and can be reopened.
 	_ = l.Close()
 	if c, err := net.Dial("tcp", address); err == nil {
@@ -92,7 +92,7 @@ func TestClientsWaitForTheNextProgram(t *testing.T) {
 
 // systemd keeps its sockets, so their ports can be served again without being opened.
 func TestSocketOfSystemd(t *testing.T) {
-	address, word := handed(t)
+	address, word := inheritedSocket(t)
 	t.Setenv(keptVariable, word+"s")
 	s, err := Inherited()
 	if err != nil {
@@ -104,16 +104,16 @@ func TestSocketOfSystemd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answered(t, l, address)
-		if err := s.Leave(l); err != nil || len(s.left) > 0 {
-			t.Errorf("handed on twice: %v, %v", s.left, err)
+		wantAccepted(t, l, address)
+		if err := s.Leave(l); err != nil || len(s.passedOn) > 0 {
+			t.Errorf("handed on twice: %v, %v", s.passedOn, err)
 		}
 		_ = l.Close()
 	}
 }
 
 func TestSocketsThatAreNoPortOfTheNode(t *testing.T) {
-	address, word := handed(t)
+	address, word := inheritedSocket(t)
 	t.Setenv(keptVariable, word)
 	s, err := Inherited()
 	if err != nil {

@@ -68,7 +68,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 	if err != nil {
 		return nil, err
 	}
-	if err := p.rivals.judge(b.m, key); err != nil {
+	if err := p.rivals.checkAmbiguity(b.m, key); err != nil {
 		return nil, err
 	}
 	if text.partial && p.lastLine == text.count-1 {
@@ -76,8 +76,8 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 			return nil, err
 		}
 	}
-	if text.ansi > 0 {
-		b.m.Warnings = append(b.m.Warnings, fmt.Sprintf("line %d is not UTF-8 and was read as Windows-1252: save the file as UTF-8 if it uses another code page", text.ansi))
+	if text.firstANSILine > 0 {
+		b.m.Warnings = append(b.m.Warnings, fmt.Sprintf("line %d is not UTF-8 and was read as Windows-1252: save the file as UTF-8 if it uses another code page", text.firstANSILine))
 	}
 	return b.finish()
 }
@@ -139,7 +139,7 @@ func (p *csvParser) addRow(line int, cells []string) error {
 	}
 	for i := range p.rivals {
 		if r := &p.rivals[i]; r.column < len(cells) {
-			r.see(name, cells[r.column])
+			r.recordValue(name, cells[r.column])
 		}
 	}
 	err := p.add(line, compose(name), bucket)

@@ -11,9 +11,9 @@ type Logins struct {
 	Unlisted *Unlisted
 }
 
-// unknown returns the login's name if the directory has no bucket for it, or "" if a newer
+// unknownName returns the login's name if the directory has no bucket for it, or "" if a newer
 // directory is not expected to route it. refused means that no other rule routes it either.
-func (d Logins) unknown(l configs.Login) (name string, refused bool) {
+func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {
 	case c.RefreshInterval == 0, // the operator chooses when the source takes effect
@@ -27,7 +27,7 @@ func (d Logins) unknown(l configs.Login) (name string, refused bool) {
 
 // Reread returns a function that waits for a newer directory, or nil if the login need not wait.
 func (d Logins) Reread(l configs.Login) (wait func()) {
-	name, refused := d.unknown(l)
+	name, refused := d.unknownName(l)
 	if name == "" {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (d Logins) Reread(l configs.Login) (wait func()) {
 
 // Accepted notes that a login has succeeded.
 func (d Logins) Accepted(l configs.Login) {
-	if name, _ := d.unknown(l); name != "" {
+	if name, _ := d.unknownName(l); name != "" {
 		d.Unlisted.Add(name)
 	}
 }

@@ -113,7 +113,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		for i := range others {
 			var value sql.NullString
 			if value.Scan(*targets[others[i].column].(*any)) == nil {
-				others[i].see(trim(name.String), trim(value.String))
+				others[i].recordValue(trim(name.String), trim(value.String))
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 	if err := rows.Err(); err != nil {
 		return nil, err
 	}
-	if err := others.judge(b.m, d.Key); err != nil {
+	if err := others.checkAmbiguity(b.m, d.Key); err != nil {
 		return nil, err
 	}
 	return b.finish()

@@ -23,12 +23,12 @@ const (
 type Rereader struct {
 	requested chan struct{} // has a value while next is set and Run has not noticed
 
-	mu        sync.Mutex
-	next      chan struct{} // closed after the next read; nil: none is requested
-	waiting   int
-	began     time.Time     // start of the read in progress; zero if there is none
-	took      time.Duration // duration of the last read
-	notBefore time.Time     // end of the pause after the last read
+	mu           sync.Mutex
+	next         chan struct{} // closed after the next read; nil: none is requested
+	waiting      int
+	readStart    time.Time     // start of the read in progress; zero if there is none
+	lastDuration time.Duration // duration of the last read
+	notBefore    time.Time     // end of the pause after the last read
 }
 
 // NewRereader returns a Rereader. The caller must call Run.
@@ -48,9 +48,9 @@ func (r *Rereader) Request(hurry bool) (wait func()) {
 		r.next = make(chan struct{})
 		r.requested <- struct{}{}
 	}
-	delay, took := max(time.Until(r.notBefore), 0), r.took
-	if !r.began.IsZero() {
-		running := time.Since(r.began)
+	delay, took := max(time.Until(r.notBefore), 0), r.lastDuration
+	if !r.readStart.IsZero() {
+		running := time.Since(r.readStart)
 		took = max(took, running)
 		delay = took - running + pauseAfter(took)
 	}
@@ -91,7 +91,7 @@ func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() er
 func (r *Rereader) serve(outdated func() bool, read func() error) {
 	r.mu.Lock()
 	done := r.next
-	r.next, r.began = nil, time.Now()
+	r.next, r.readStart = nil, time.Now()
 	r.mu.Unlock()
 	defer close(done)
 	var took, pause time.Duration
@@ -105,5 +105,5 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.began, r.took, r.notBefore = time.Time{}, took, time.Now().Add(pause)
+	r.readStart, r.lastDuration, r.notBefore = time.Time{}, took, time.Now().Add(pause)
 }

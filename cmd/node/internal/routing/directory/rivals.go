@@ -39,8 +39,8 @@ func rivalsOf(header []string, at columns, key configs.DirectoryKey) (found riva
 	return found
 }
 
-// see records the rival column's value in the row of a name.
-func (r *rival) see(name, value string) {
+// recordValue records the rival column's value in the row of a name.
+func (r *rival) recordValue(name, value string) {
 	if r.names == nil || value == "" || value == null {
 		return
 	}
@@ -55,8 +55,8 @@ func (r *rival) see(name, value string) {
 	}
 }
 
-// judge returns an error if the source is ambiguous, and otherwise adds a warning about each rival.
-func (all rivals) judge(m *Mapping, key configs.DirectoryKey) error {
+// checkAmbiguity returns an error if the source is ambiguous, and otherwise adds a warning about each rival.
+func (all rivals) checkAmbiguity(m *Mapping, key configs.DirectoryKey) error {
 	for _, r := range all {
 		if r.names != nil && r.difference != "" {
 			return fmt.Errorf("the columns %.70q and %.70q are ambiguous: the %s could be %s; rename the right column to %[3]s", r.chosen, r.title, key, r.difference)

@@ -21,18 +21,18 @@ var ErrStale = errors.New("the configuration was reloaded, but the directory kee
 // State is a node's directory after one attempt to read it. It does not change once it has been
 // committed. A nil State means that no directory is configured.
 type State struct {
-	Mapping   *Mapping  // the last good mapping
-	Read      time.Time // when Mapping was last read from the source
-	Err       error     // why the latest read failed; nil if it succeeded
-	SaveErr   error     // why Mapping has no saved copy
-	Source    string    // name of the source, for messages
-	changes   Changes   // made by the latest read
-	key       configs.DirectoryKey
-	id, saved string      // fingerprint of the source, and path of the copy
-	file      os.FileInfo // the source file's state before the latest read; nil without a file
-	noCopy    error       // why the saved copy was of no use at startup; nil also if there is none
-	unsaved   bool
-	first     bool // no earlier mapping was known at the latest read
+	Mapping      *Mapping  // the last good mapping
+	Read         time.Time // when Mapping was last read from the source
+	Err          error     // why the latest read failed; nil if it succeeded
+	SaveErr      error     // why Mapping has no saved copy
+	Source       string    // name of the source, for messages
+	changes      Changes   // made by the latest read
+	key          configs.DirectoryKey
+	id, saved    string      // fingerprint of the source, and path of the copy
+	file         os.FileInfo // the source file's state before the latest read; nil without a file
+	savedCopyErr error       // why the saved copy was of no use at startup; nil also if there is none
+	unsaved      bool
+	first        bool // no earlier mapping was known at the latest read
 }
 
 // Next reads the source that c configures, and returns the state that follows s. If the read fails,
@@ -48,9 +48,9 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 		next = *s
 		next.changes, next.unsaved = Changes{}, s.SaveErr != nil
 	} else if next.saved = savedPath(c, next.id); s == nil {
-		next.Mapping, next.Read, next.noCopy = loadSaved(next.saved, next.id, false)
-		if errors.Is(next.noCopy, fs.ErrNotExist) {
-			next.noCopy = nil
+		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.saved, next.id, false)
+		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
+			next.savedCopyErr = nil
 		}
 	}
 	next.file, _ = os.Stat(d.File) // Read reports the error
@@ -67,8 +67,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	switch next.Err = err; {
 	case next.Mapping != nil:
 		return &next, nil
-	case next.noCopy != nil:
-		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.saved, next.noCopy)
+	case next.savedCopyErr != nil:
+		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.saved, next.savedCopyErr)
 	}
 	return nil, err
 }
@@ -106,8 +106,8 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	}
 	if previous == nil {
 		previous = &State{}
-		if s.noCopy != nil {
-			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.saved, "err", s.noCopy)
+		if s.savedCopyErr != nil {
+			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.saved, "err", s.savedCopyErr)
 		}
 	}
 	if s.unsaved {

@@ -19,13 +19,13 @@ var errWorkbook = errors.New("this is an Excel workbook or an archive: save it a
 // textReader converts a text file to UTF-8 lines that end in "\n". It decodes line by line,
 // because PowerShell's Add-Content appends Windows-1252 to a file of any encoding.
 type textReader struct {
-	lines   *bufio.Scanner
-	line    []byte
-	unread  []byte // the part of line that Read has not returned yet
-	err     error
-	count   int
-	ansi    int  // the first line that was read as Windows-1252
-	partial bool // the last line has no line break
+	lines         *bufio.Scanner
+	line          []byte
+	unread        []byte // the part of line that Read has not returned yet
+	err           error
+	count         int
+	firstANSILine int  // the first line that was read as Windows-1252
+	partial       bool // the last line has no line break
 }
 
 // Text returns the lines of a file in UTF-8, UTF-16 or Windows-1252 as UTF-8, each ending in "\n".
@@ -96,8 +96,8 @@ func (t *textReader) nextLine() (err error) {
 		return fmt.Errorf("line %d: contains zero bytes: the file is incomplete, or mixes UTF-16 with another encoding", t.count)
 	}
 	if !utf8.Valid(line) {
-		if t.ansi == 0 {
-			t.ansi = t.count
+		if t.firstANSILine == 0 {
+			t.firstANSILine = t.count
 		}
 		if line, err = charmap.Windows1252.NewDecoder().Bytes(line); err != nil {
 			return fmt.Errorf("line %d: %w", t.count, err)

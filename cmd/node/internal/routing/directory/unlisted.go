@@ -11,7 +11,7 @@ const (
 	generationSize = 1 << 18
 	// commonNames is how many new names within the period below make unlisted names count as common.
 	commonNames  = 5
-	commonWithin = time.Minute
+	commonWindow = time.Minute
 )
 
 var nameSeed = maphash.MakeSeed()
@@ -44,7 +44,7 @@ func (u *Unlisted) Has(name string) (found, common bool) {
 	key := maphash.String(nameSeed, keyOf(name))
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.has(key), time.Since(u.added[0]) < commonWithin
+	return u.has(key), time.Since(u.added[0]) < commonWindow
 }
 
 func (u *Unlisted) has(key uint64) bool {

@@ -85,7 +85,7 @@ func catalogServer(c msdsn.Config) *backend.Target {
 // loggedIn is a connection that answers the driver's PRELOGIN and LOGIN7 itself. It is also its own dialer.
 type loggedIn struct {
 	net.Conn
-	answers []byte // canned responses; the driver reads them all before its first request
+	responses []byte // canned responses; the driver reads them all before its first request
 }
 
 func newLoggedIn(c *backend.Conn, l *tds.Login7) *loggedIn {
@@ -98,16 +98,16 @@ func newLoggedIn(c *backend.Conn, l *tds.Login7) *loggedIn {
 func (c *loggedIn) DialContext(context.Context, string, string) (net.Conn, error) { return c, nil }
 
 func (c *loggedIn) Read(b []byte) (int, error) {
-	if len(c.answers) == 0 {
+	if len(c.responses) == 0 {
 		return c.Conn.Read(b)
 	}
-	n := copy(b, c.answers)
-	c.answers = c.answers[n:]
+	n := copy(b, c.responses)
+	c.responses = c.responses[n:]
 	return n, nil
 }
 
 func (c *loggedIn) Write(b []byte) (int, error) {
-	if len(c.answers) > 0 {
+	if len(c.responses) > 0 {
 		return len(b), nil
 	}
 	return c.Conn.Write(b)

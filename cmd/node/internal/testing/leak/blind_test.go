@@ -36,7 +36,7 @@ func TestLeakOracleWithBlindAnalyzer(t *testing.T) {
 			}
 			s := ownedServer(t, clients, reports)
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, *flagBackends, "app1"))
-			c.Proxy.Pooling, c.Proxy.QueueTimeout, c.BackendTLS.Mode, c.Log.Level = configs.PoolingTransaction, patience, configs.BackendTLSOff, "warn"
+			c.Proxy.Pooling, c.Proxy.QueueTimeout, c.BackendTLS.Mode, c.Log.Level = configs.PoolingTransaction, responseTimeout, configs.BackendTLSOff, "warn"
 			n := nodetest.Start(t, c, nodetest.BlindAnalyzer)
 			states := slices.DeleteFunc(ownedStates(clients), func(s ownedState) bool { return s.reported && !reports })
 
@@ -78,11 +78,11 @@ func TestOwnedStateIsDetected(t *testing.T) {
 		}
 	}
 	for _, state := range ownedStates(2) {
-		check(state.name, func(c *owningClient) error { return c.set(state, asBatch) }, func(c *owningClient) error { return c.look(state, asBatch) })
+		check(state.name, func(c *owningClient) error { return c.set(state, asBatch) }, func(c *owningClient) error { return c.checkState(state, asBatch) })
 	}
 	context := ownedStates(2)[0]
 	for i, via := range carriers {
-		check(fmt.Sprint("carrier ", i), func(c *owningClient) error { return c.set(context, via) }, func(c *owningClient) error { return c.look(context, asBatch) })
+		check(fmt.Sprint("carrier ", i), func(c *owningClient) error { return c.set(context, via) }, func(c *owningClient) error { return c.checkState(context, asBatch) })
 	}
 	check("prepared RPC", (*owningClient).prepare, func(c *owningClient) error { return c.execute(1) })
 	check("API cursor", (*owningClient).openCursor, (*owningClient).fetch)
@@ -134,13 +134,13 @@ type owningClient struct {
 }
 
 func (c *owningClient) step(states []ownedState) error {
-	_ = c.heard.SetDeadline(time.Now().Add(patience))
-	state, via := any1(c.r, states...), any1(c.r, carriers...)
+	_ = c.recorded.SetDeadline(time.Now().Add(responseTimeout))
+	state, via := pickRandom(c.r, states...), pickRandom(c.r, carriers...)
 	switch n := c.r.IntN(40); {
 	case n < 13:
 		return c.set(state, via)
 	case n < 30:
-		return c.look(state, via)
+		return c.checkState(state, via)
 	case n < 31:
 		return c.prepare()
 	case n < 32:
@@ -177,7 +177,7 @@ func (c *owningClient) response(sendErr error) (tdstest.Response, error) {
 	if sendErr != nil {
 		return tdstest.Response{}, sendErr
 	}
-	c.heard.b = c.heard.b[:0]
+	c.recorded.b = c.recorded.b[:0]
 	r, err := c.client.Read()
 	for _, e := range r.Errors() {
 		if e.Number >= 50000 && e.Number < 60000 {
@@ -192,7 +192,7 @@ func (c *owningClient) set(s ownedState, via carrier) error {
 	return err
 }
 
-func (c *owningClient) look(s ownedState, via carrier) error {
+func (c *owningClient) checkState(s ownedState, via carrier) error {
 	return c.expectOnly(s.name, s.valueOf(c.owner), via(c.client, s.show))
 }
 

@@ -15,21 +15,21 @@ import (
 // blanked is a response without the parts that must differ between two servers: transaction
 // descriptors, handles, generated names and session recovery data.
 type blanked struct {
-	b      []byte
-	spans  [][2]int // the blanked byte ranges
-	handle bool
-	old    bool // TDS 7.1, which does not number output parameters; the first one is the handle
-	later  bool // an output parameter of this call has already been seen
-	news   [2]int
+	b                []byte
+	spans            [][2]int // the blanked byte ranges
+	handle           bool
+	tds71            bool // TDS 7.1, which does not number output parameters; the first one is the handle
+	sawOutputParam   bool // an output parameter of this call has already been seen
+	sessionStateSpan [2]int
 }
 
 // blank masks the server-specific parts of a response, which may be truncated.
 func blank(payload []byte, v tds.Version, handle bool) blanked {
-	x := blanked{b: bytes.Clone(payload), handle: handle, old: !v.AtLeast(tds.V72)}
+	x := blanked{b: bytes.Clone(payload), handle: handle, tds71: !v.AtLeast(tds.V72)}
 	w := tds.Walker{Handler: &x}
 	w.Reset(v)
 	_ = w.Walk(x.b) // a truncated response is blanked up to its end
-	x.b = slices.Delete(x.b, x.news[0], x.news[1])
+	x.b = slices.Delete(x.b, x.sessionStateSpan[0], x.sessionStateSpan[1])
 	return x
 }
 
@@ -38,23 +38,23 @@ func (x *blanked) Token(t tds.Token, body []byte, at int) error {
 	switch {
 	case at < 0:
 	case t == tds.TokenSessionState: // precedes the last token, so nothing after it is blanked
-		x.news = [2]int{at - 5, at + len(body)}
+		x.sessionStateSpan = [2]int{at - 5, at + len(body)}
 	case t == tds.TokenEnvChange && len(body) > 2 && transactional(tds.EnvType(body[0])):
 		for i := 1; i < len(body); i += 1 + int(body[i]) {
 			x.clear(at+i+1, int(body[i]))
 		}
 	case t == tds.TokenReturnValue && x.handle && len(body) > 4:
-		if body[0] == 0 && body[1] == 0 || x.old && !x.later {
+		if body[0] == 0 && body[1] == 0 || x.tds71 && !x.sawOutputParam {
 			x.clear(at+len(body)-4, 4)
 		}
-		x.later = true
+		x.sawOutputParam = true
 	case t == tds.TokenDoneProc:
-		x.later = false
+		x.sawOutputParam = false
 	case t == tds.TokenError:
 		if m := generatedSuffix.FindIndex(body); m != nil {
 			x.clear(at+m[0], m[1]-m[0])
 		}
-		if external() && !x.old && len(body) > 4 {
+		if external() && !x.tds71 && len(body) > 4 {
 			x.clear(at+len(body)-4, 4) // the line number: Babelfish reports an earlier statement's
 		}
 	}
@@ -89,8 +89,8 @@ func (x *blanked) clear(at, n int) {
 	x.spans = append(x.spans, [2]int{at, end})
 }
 
-// begins reports whether x begins with part.
-func (x *blanked) begins(part blanked) bool {
+// hasPrefix reports whether x begins with part.
+func (x *blanked) hasPrefix(part blanked) bool {
 	if len(part.b) > len(x.b) {
 		return false
 	}
@@ -111,13 +111,13 @@ func (x *blanked) wasBlanked(i int) bool {
 	return false
 }
 
-// brokenOff reports whether a response ends with an error from the node, or with the error that the
+// endsWithAbort reports whether a response ends with an error from the node, or with the error that the
 // server sends when it terminates a session.
-func brokenOff(r *tdstest.Response, a *ask) bool {
+func endsWithAbort(r *tdstest.Response, a *ask) bool {
 	requested := false // the client's own fatal error has arrived, so one 596 is expected
 	for _, e := range r.Errors() {
 		requested = requested || a.fatal && e.Number == 50000
-		if a.unsure && e.Number == int32(refusal.ValueLost) {
+		if a.mayBeRefused && e.Number == int32(refusal.ValueLost) {
 			continue
 		}
 		if strings.HasPrefix(e.Text, "Sluice:") || e.Class >= 20 && !requested {

@@ -26,12 +26,12 @@ func (p *player) pause() {
 // response.
 func (p *player) cancel() error {
 	const endless = "WAITFOR DELAY '00:00:30'"
-	text := any1(p.r, endless, endless, "WAITFOR DELAY '00:00:00.003' SELECT 1", "SELECT 1", manyRows(500, p.r.IntN(100)), manyRows(3000, p.r.IntN(100)),
+	text := pickRandom(p.r, endless, endless, "WAITFOR DELAY '00:00:00.003' SELECT 1", "SELECT 1", manyRows(500, p.r.IntN(100)), manyRows(3000, p.r.IntN(100)),
 		fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (5) SELECT 1", p.table()))
 	p.note("cancel " + text)
 	long := p.padded(text)
 	s := &p.sides[0]
-	s.heard.b = s.heard.b[:0]
+	s.recorded.b = s.recorded.b[:0]
 	if err := s.client.Batch(long, 0); err != nil {
 		return p.lost(text, err)
 	}
@@ -39,7 +39,7 @@ func (p *player) cancel() error {
 	if err := s.client.Attention(); err != nil {
 		return p.lost(text, err)
 	}
-	whole, err := acknowledged(s.client, text == endless)
+	whole, err := readAttentionAck(s.client, text == endless)
 	if err != nil {
 		return p.lost("cancel "+text, err)
 	}
@@ -47,7 +47,7 @@ func (p *player) cancel() error {
 		p.run.exceptions.add(exceptCancelled)
 	}
 	if text == endless {
-		p.counted()
+		p.countResponse()
 		return p.renewAfterCancel()
 	}
 	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
@@ -55,7 +55,7 @@ func (p *player) cancel() error {
 	if err != nil {
 		return err
 	}
-	p.counted()
+	p.countResponse()
 	if whole == nil {
 		return p.renewAfterCancel()
 	}
@@ -69,9 +69,9 @@ func (p *player) cancel() error {
 // have ended a transaction.
 func (p *player) renewAfterCancel() error { return p.renew() }
 
-// acknowledged reads up to the acknowledgement of an attention. It returns the response if it was
+// readAttentionAck reads up to the acknowledgement of an attention. It returns the response if it was
 // complete.
-func acknowledged(c *tdstest.Client, must bool) (*tdstest.Response, error) {
+func readAttentionAck(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	var whole *tdstest.Response
 	for range 2 {
 		r, err := c.Read()
@@ -84,7 +84,7 @@ func acknowledged(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 			return nil, fmt.Errorf("no DONE in %x", r.Message.Payload)
 		case d.Status&tds.DoneAttention != 0:
 			return whole, nil
-		case brokenOff(&r, &ask{}):
+		case endsWithAbort(&r, &ask{}):
 			return nil, r.Err()
 		case cutShort(&r):
 		case must && len(r.Errors()) == 0: // not every server has WAITFOR
@@ -115,7 +115,7 @@ func cutShort(r *tdstest.Response) bool {
 
 // vanish disconnects at a random point of a login, request or response, and starts over.
 func (p *player) vanish() error {
-	c, raw := p.sides[0].client, p.sides[0].heard
+	c, raw := p.sides[0].client, p.sides[0].recorded
 	texts := []string{
 		"WAITFOR DELAY '00:00:00.050' SELECT 1", "SELECT 1", "BEGIN TRAN CREATE TABLE #mine (a int) WAITFOR DELAY '00:00:30'", "SET LOCK_TIMEOUT 77",
 		"USE app2", "SET CONTEXT_INFO 0x77", "BEGIN TRAN INSERT app1.dbo." + p.table() + " (v) VALUES (1)", "SELECT * INTO #other FROM app1.dbo." + p.table(),
@@ -123,7 +123,7 @@ func (p *player) vanish() error {
 		manyRows(3000, 7), manyRows(300, 7), "SELECT 1/0", "EXEC sp_set_session_context N'k0', N'left'", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE BEGIN TRAN",
 		"INSERT BULK app1.dbo." + p.table() + " (v int)",
 	}
-	text := any1(p.r, texts...)
+	text := pickRandom(p.r, texts...)
 	p.note("vanish: " + text)
 	var err error
 	switch p.r.IntN(5) {
@@ -168,7 +168,7 @@ func (p *player) vanishAtLogin() {
 	pre := tds.PreLogin{Version: tds.ProductVersion{Major: 1}, Encryption: tds.EncryptNotSupported, Instance: []byte{0}}
 	pre.Set(tds.OptVersion, tds.OptEncryption, tds.OptInstance, tds.OptThreadID, tds.OptMARS)
 	c := tdstest.NewClient(raw)
-	_ = raw.SetDeadline(time.Now().Add(patience))
+	_ = raw.SetDeadline(time.Now().Add(responseTimeout))
 	if p.r.IntN(3) == 0 {
 		return
 	}
@@ -176,7 +176,7 @@ func (p *player) vanishAtLogin() {
 		return
 	}
 	b := tds.AppendMessage(nil, tds.PacketLogin7, 0, 0, tds.DefaultPacketSize, p.login.Append(nil))
-	if _, err := raw.Write(b[:any1(p.r, len(b), 1+p.r.IntN(len(b)-1))]); err != nil {
+	if _, err := raw.Write(b[:pickRandom(p.r, len(b), 1+p.r.IntN(len(b)-1))]); err != nil {
 		return
 	}
 	p.pause()

@@ -102,7 +102,7 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 		d.servers[i] = nodetest.Server(t, sandbox.Options{Databases: []string{"shop1", "shop2", "archive", "staging"}, SchemaLocks: true})
 	}
 	d.install()
-	delay := any1(d.r, 0, 0, 5*time.Millisecond, 20*time.Millisecond)
+	delay := pickRandom(d.r, 0, 0, 5*time.Millisecond, 20*time.Millisecond)
 	d.servers[0].SetCatalogFault(sandbox.CatalogFault{Delay: delay})
 	for i := range d.workers {
 		d.clients = append(d.clients, &dayClient{day: d, id: i, shop: shops[i%len(shops)], r: rand.New(rand.NewPCG(seed, uint64(i+1)))})
@@ -118,7 +118,7 @@ func (d *day) run(events []dayEvent) {
 	d.coldStart()
 	for range *flagDayEvents {
 		d.work()
-		e := any1(d.r, events...)
+		e := pickRandom(d.r, events...)
 		d.event = e.name
 		d.totals.events.add(e.name)
 		d.note("EVENT %s", e.name)
@@ -180,7 +180,7 @@ func (d *day) disconnect(databases ...string) {
 func (d *day) awaitNoPins() {
 	d.note("clients are idle")
 	deadline, released := time.Now().Add(*flagDayTimeout), false
-	testwait.Within(d.t, *flagDayTimeout+patience, "pins end", func() bool {
+	testwait.Within(d.t, *flagDayTimeout+responseTimeout, "pins end", func() bool {
 		released = d.node.InUse() == 0 && d.pins() == ""
 		return released || time.Now().After(deadline)
 	})

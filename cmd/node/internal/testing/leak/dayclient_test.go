@@ -92,16 +92,16 @@ func (c *dayClient) runTask() (err error) {
 
 func (c *dayClient) task() []ask {
 	n := 1 + c.r.Int32N(1e6)
-	write := batchOf("INSERT %s VALUES (%d, %d)", any1(c.r, "orders", "orders", "visits"), c.id, n)
+	write := batchOf("INSERT %s VALUES (%d, %d)", pickRandom(c.r, "orders", "orders", "visits"), c.id, n)
 	written := batchOf("SELECT CONCAT(N'audited host ', host) FROM audit WHERE client = %d AND n = %d UNION ALL "+
 		"SELECT CONCAT(COUNT(*), N' orders') FROM orders WHERE client = %[1]d UNION ALL SELECT CONCAT(COUNT(*), N' visits') FROM visits WHERE client = %[1]d", c.id, n)
 	written.what = "read the audit row and the row counts"
-	begin, end := batchOf("BEGIN TRAN"), batchOf("%s", any1(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
+	begin, end := batchOf("BEGIN TRAN"), batchOf("%s", pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
 	reset := ask{what: "reset", send: func(c *tdstest.Client, _ int) error { return c.Batch("SELECT 1", tds.StatusReset) }}
 	if len(c.conn.history) == 1 && c.r.IntN(4) > 0 { // the first task: transactions fill a cold node's pool
 		return []ask{begin, batchOf("EXEC sign_in %d", n), end}
 	}
-	return any1(c.r,
+	return pickRandom(c.r,
 		[]ask{c.call(n)},
 		[]ask{c.call(n), c.call(n + 1)},
 		[]ask{reset, c.call(n)},
@@ -113,7 +113,7 @@ func (c *dayClient) task() []ask {
 
 // call calls a procedure that can run now, in a batch or as an RPC.
 func (c *dayClient) call(n int32) ask {
-	name := any1(c.r, "set_tenant", "set_info", "sign_in", "price", "checkout", "checkout", "report", "report")
+	name := pickRandom(c.r, "set_tenant", "set_info", "sign_in", "price", "checkout", "checkout", "report", "report")
 	switch {
 	case name == "report" && c.day.reportLocked:
 		name = "price"

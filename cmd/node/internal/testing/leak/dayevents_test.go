@@ -39,7 +39,7 @@ var dayEvents = []dayEvent{
 	{"defaults", (*day).changeDefaults},
 }
 
-func (d *day) route() route { return any1(d.r, viaNode, bypass) }
+func (d *day) route() route { return pickRandom(d.r, viaNode, bypass) }
 
 func (d *day) nextVersion() int {
 	d.versions++
@@ -82,7 +82,7 @@ func (d *day) workDisturbed() {
 	case 1:
 		d.work(d.reload)
 	case 2:
-		if shop := any1(d.r, shops...); shop != d.closedShop {
+		if shop := pickRandom(d.r, shops...); shop != d.closedShop {
 			d.work(func() { d.admin(viaNode, "USE "+shop, versioned("unused", d.nextVersion())) })
 		}
 	}
@@ -134,7 +134,7 @@ func (d *day) restoreArchive() {
 
 // replaceShop replaces a database by one with different code, while the other database's clients work.
 func (d *day) replaceShop(format string) {
-	via, shop := d.route(), any1(d.r, shops...)
+	via, shop := d.route(), pickRandom(d.r, shops...)
 	d.stage(shop, "report")
 	d.closedShop = shop
 	d.disconnect(shop)
@@ -147,7 +147,7 @@ func (d *day) replaceShop(format string) {
 
 // migrate keeps a procedure and a column default locked while clients use other objects.
 func (d *day) migrate() {
-	via, shop, version := d.route(), any1(d.r, shops...), d.nextVersion()
+	via, shop, version := d.route(), pickRandom(d.r, shops...), d.nextVersion()
 	if d.pool == 1 || d.pool == 2 && d.executeOnly {
 		via = bypass // the migration's transaction would take the clients' only connection
 	}
@@ -217,7 +217,7 @@ func (d *day) workPinned(connections int) {
 
 // denyDefinitions takes VIEW DEFINITION from a login for a while.
 func (d *day) denyDefinitions() {
-	via, shop, login := d.route(), any1(d.r, shops...), "app"
+	via, shop, login := d.route(), pickRandom(d.r, shops...), "app"
 	if d.executeOnly || d.bucketLogin && d.r.IntN(2) == 0 {
 		login = "reader"
 	}
@@ -237,8 +237,8 @@ func (d *day) denyDefinitions() {
 // changeDefaults changes the login's defaults for new sessions. Connected clients keep their
 // database and language.
 func (d *day) changeDefaults() {
-	d.defaultShop = any1(d.r, shops...)
-	options := fmt.Sprintf(" WITH DEFAULT_DATABASE = %s, DEFAULT_LANGUAGE = %s", d.defaultShop, any1(d.r, "us_english", "Deutsch", "British"))
+	d.defaultShop = pickRandom(d.r, shops...)
+	options := fmt.Sprintf(" WITH DEFAULT_DATABASE = %s, DEFAULT_LANGUAGE = %s", d.defaultShop, pickRandom(d.r, "us_english", "Deutsch", "British"))
 	d.admin(viaNode, "ALTER LOGIN app"+options)
-	d.admin(d.route(), "ALTER LOGIN reader WITH DEFAULT_LANGUAGE = "+any1(d.r, "us_english", "Deutsch"))
+	d.admin(d.route(), "ALTER LOGIN reader WITH DEFAULT_LANGUAGE = "+pickRandom(d.r, "us_english", "Deutsch"))
 }

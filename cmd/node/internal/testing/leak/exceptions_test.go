@@ -50,5 +50,5 @@ func (c *counters) list(always ...string) string {
 		all[name] = 0
 	}
 	maps.Copy(all, c.counts)
-	return cmp.Or(counted(all), "none")
+	return cmp.Or(formatCounts(all), "none")
 }

@@ -34,7 +34,7 @@ func (x *trial) twoServers(t *testing.T) configs.Bucket {
 	t.Helper()
 	user, password, _ := strings.Cut(*flagLogin, ":")
 	x.users = []account{{user, password}}
-	x.alone = []string{*flagTwin}
+	x.directAddrs = []string{*flagTwin}
 	x.tag = "_" + strconv.FormatInt(time.Now().Unix(), 36) // tables of earlier runs are still there
 	for _, addr := range []string{*flagServer, *flagTwin} {
 		for _, db := range []string{"app1", "app2"} {
@@ -74,7 +74,7 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 		t.Cleanup(func() { x.dropDatabases(t, "name LIKE 'own%"+tag+"'") })
 		addrs[side] = renamingRelay(t, x.server.Host, names)
 	}
-	x.alone = []string{addrs[1]}
+	x.directAddrs = []string{addrs[1]}
 	if x.oneWriter = x.sidesBlockEachOther(t, addrs); x.oneWriter {
 		t.Log("this server allows only one writer at a time: transactions end with their step, and left-open and vanish are skipped")
 		x.ops = slices.DeleteFunc(x.ops, func(o op) bool { return o.name == "left-open" || o.name == "vanish" })
@@ -166,7 +166,7 @@ func TestLeakOracleOnOneServer(t *testing.T) {
 	x.server = &url.URL{Host: addr, User: url.UserPassword(nodetest.User, nodetest.Password)}
 	t.Run("oracle", x.run)
 	names, err := x.administer(addr, "SELECT name FROM sys.databases WHERE name LIKE 'z%' OR name LIKE 'own%'")
-	if err != nil || len(names) > 0 || x.seen.Load() == 0 {
-		t.Errorf("%d answers compared, databases left: %v, error %v", x.seen.Load(), names, err)
+	if err != nil || len(names) > 0 || x.responsesCompared.Load() == 0 {
+		t.Errorf("%d answers compared, databases left: %v, error %v", x.responsesCompared.Load(), names, err)
 	}
 }

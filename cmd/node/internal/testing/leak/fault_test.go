@@ -11,7 +11,7 @@ import (
 // inject makes the server misbehave at random until the returned function is
 // called.
 func (x *trial) inject() (stop func()) {
-	if x.faults == 0 || x.behind == nil {
+	if x.faults == 0 || x.pooledServer == nil {
 		return func() {}
 	}
 	done := make(chan struct{})
@@ -26,27 +26,27 @@ func (x *trial) inject() (stop func()) {
 				return
 			case <-tick.C:
 			}
-			if x.seen.Load() < next {
+			if x.responsesCompared.Load() < next {
 				continue
 			}
 			// Count responses, not time, so that a slow machine also makes progress.
-			next = x.seen.Load() + r.Int64N(2*x.faults) + 1
+			next = x.responsesCompared.Load() + r.Int64N(2*x.faults) + 1
 			name := x.fault(r, done)
 			x.mu.Lock()
-			x.hits[name]++
+			x.faultCounts[name]++
 			x.mu.Unlock()
 		}
 	})
 	return func() {
 		close(done)
 		wg.Wait()
-		x.behind.ClearFaults()
-		x.behind.KillAll() // closes the connections that have a permanent fault
+		x.pooledServer.ClearFaults()
+		x.pooledServer.KillAll() // closes the connections that have a permanent fault
 	}
 }
 
-// struckKinds are the faults that last until their connection closes.
-var struckKinds = []sandbox.FaultKind{
+// permanentFaults are the faults that last until their connection closes.
+var permanentFaults = []sandbox.FaultKind{
 	sandbox.RefuseConnect, sandbox.StallLogin, sandbox.StallResponse, sandbox.CutMidRow, sandbox.LateAnswer, sandbox.Garbage,
 	sandbox.GarbageTokens, sandbox.DieMidRow, sandbox.RejectReset, sandbox.CloseOnReset, sandbox.DropAttention,
 }
@@ -55,14 +55,14 @@ var struckKinds = []sandbox.FaultKind{
 func (x *trial) fault(r *rand.Rand, done <-chan struct{}) string {
 	switch r.IntN(8) {
 	case 0:
-		x.behind.KillAll()
+		x.pooledServer.KillAll()
 		return "kill-all"
 	case 1, 2, 3:
 		x.killOne(r)
 		return "kill"
 	}
-	kind := struckKinds[r.IntN(len(struckKinds))]
-	x.behind.SetFault(sandbox.Fault{
+	kind := permanentFaults[r.IntN(len(permanentFaults))]
+	x.pooledServer.SetFault(sandbox.Fault{
 		Kind: kind, Connections: 1 + r.IntN(2), Bytes: r.IntN(9000), Delay: time.Duration(r.IntN(5000)) * time.Microsecond,
 		Detectable: true,
 	})
@@ -73,11 +73,11 @@ func (x *trial) fault(r *rand.Rand, done <-chan struct{}) string {
 		case <-done:
 		case <-time.After(200 * time.Millisecond):
 		}
-		x.behind.ClearFaults()
-		x.behind.KillAll()
+		x.pooledServer.ClearFaults()
+		x.pooledServer.KillAll()
 	}
 	return kind.String()
 }
 
 // killOne kills a random session ID in the range of the pool. IDs start at 51.
-func (x *trial) killOne(r *rand.Rand) { x.behind.KillSession(51 + r.IntN(x.backends)) }
+func (x *trial) killOne(r *rand.Rand) { x.pooledServer.KillSession(51 + r.IntN(x.backends)) }

@@ -33,14 +33,14 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 		if x.tenant != nil {
 			o.Entra = x.tenant.Entra()
 		}
-		x.behind = nodetest.Server(t, o)
+		x.pooledServer = nodetest.Server(t, o)
 		for range 1 + x.clients/32 {
-			x.alone = append(x.alone, nodetest.Server(t, o).Addr().String())
+			x.directAddrs = append(x.directAddrs, nodetest.Server(t, o).Addr().String())
 		}
-		b = nodetest.Bucket("bucket-001", x.behind, x.backends, "app1", "app2")
+		b = nodetest.Bucket("bucket-001", x.pooledServer, x.backends, "app1", "app2")
 	}
-	for _, addr := range append([]string{x.shared(b)}, x.alone...) {
-		equip(t, addr, tds.Login7{UserName: x.users[0].name, Password: x.users[0].password})
+	for _, addr := range append([]string{x.pooledServerAddr(b)}, x.directAddrs...) {
+		installStoredCode(t, addr, tds.Login7{UserName: x.users[0].name, Password: x.users[0].password})
 	}
 	x.bucket = b
 	f := nodetest.NewFleet(t, x.backends)
@@ -58,22 +58,22 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	c := f.Config(name)
 	c.Buckets = []configs.Bucket{x.bucket}
-	connect := patience
+	connect := responseTimeout
 	if x.faults > 0 {
 		connect = 2 * time.Second // injected faults can stall logins
 	}
 	c.Buckets[0].ConnectionTimeout = &connect
 	c.Proxy.Pooling = configs.PoolingTransaction
 	c.Pool.IdentityHold, c.Pool.CleanTimeout = 30*time.Second, 2*time.Second
-	c.Proxy.QueueTimeout, c.Pool.ShareDatabases = patience, x.acrossDatabases
+	c.Proxy.QueueTimeout, c.Pool.ShareDatabases = responseTimeout, x.acrossDatabases
 	names := true // otherwise APP_NAME() may be another client's in a small pool
 	c.Pool.MatchAppName = &names
 	c.BackendTLS.Mode = configs.BackendTLSOff
 	if x.tenant != nil {
-		nodetest.PoolEntraID(x.t, c, x.behind)
+		nodetest.PoolEntraID(x.t, c, x.pooledServer)
 	}
-	if x.every > 0 {
-		c.ShutdownTimeout = patience
+	if x.restartInterval > 0 {
+		c.ShutdownTimeout = responseTimeout
 	}
 	if x.statements > 0 {
 		c.Log.Level = "error"
@@ -84,7 +84,7 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 // recoveryKey is the fleet's key, which lets a client recover its session on any node.
 const recoveryKey = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
-// shared returns the address of the server behind the nodes.
-func (x *trial) shared(b configs.Bucket) string {
+// pooledServerAddr returns the address of the server behind the nodes.
+func (x *trial) pooledServerAddr(b configs.Bucket) string {
 	return net.JoinHostPort(b.Host, strconv.Itoa(b.Port))
 }

@@ -16,8 +16,8 @@ func (p *player) newRecovery() *tdstest.Recovery {
 	return &tdstest.Recovery{Java: p.who%4 == 2}
 }
 
-// lose drops the idle client's connection to the node, and recovers the session on any node.
-func (p *player) lose() error {
+// dropAndRecover drops the idle client's connection to the node, and recovers the session on any node.
+func (p *player) dropAndRecover() error {
 	s, to, reset := &p.sides[0], p.r.IntN(len(p.run.places)), p.r.IntN(2) == 0
 	if s.recovery == nil {
 		return nil
@@ -27,43 +27,43 @@ func (p *player) lose() error {
 			return err
 		}
 	}
-	if t, ok := s.heard.Conn.(*net.TCPConn); ok && reset {
+	if t, ok := s.recorded.Conn.(*net.TCPConn); ok && reset {
 		_ = t.SetLinger(0)
 	}
-	return p.goOn(to)
+	return p.recoverSession(to)
 }
 
-// goOn recovers the session, as a driver does when it finds its connection closed. The direct
+// recoverSession recovers the session, as a driver does when it finds its connection closed. The direct
 // connection is unaffected.
-func (p *player) goOn(to int) error {
+func (p *player) recoverSession(to int) error {
 	s := &p.sides[0]
 	if s.recovery == nil || !s.recovery.Recoverable() { // the application gets an error and starts over
-		p.run.tied.Add(1)
+		p.run.unrecoverable.Add(1)
 		p.run.exceptions.add(exceptNoRecovery)
 		return p.reconnect()
 	}
 	p.note(fmt.Sprintf("go on at node %d", to))
 	_ = s.client.Close()
-	if err := p.through(to); err != nil {
+	if err := p.connectToNode(to); err != nil {
 		return p.lost("recovery", err)
 	}
 	p.run.recovered.Add(1)
-	if err := p.look(); err != nil || len(p.handles) == 0 {
+	if err := p.queryState(); err != nil || len(p.handles) == 0 {
 		return err
 	}
-	old := any1(p.r, p.handles...)[0]
+	old := pickRandom(p.r, p.handles...)[0]
 	p.handles = nil // drivers discard their prepared handles after a recovery
 	for range 1 + p.r.IntN(3) {
 		if err := p.prepare(); err != nil {
 			return err
 		}
 	}
-	return p.unknown(old)
+	return p.executeLostHandle(old)
 }
 
-// unknown executes a prepared statement of a connection that was lost: its handle must now be
+// executeLostHandle executes a prepared statement of a connection that was lost: its handle must now be
 // invalid.
-func (p *player) unknown(handle int32) error {
+func (p *player) executeLostHandle(handle int32) error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil // the error could end the open transaction
 	}
@@ -72,10 +72,10 @@ func (p *player) unknown(handle int32) error {
 	}}
 	p.note(a.what)
 	r, err := p.sides[0].send(&a, 0)
-	if err != nil || brokenOff(&r, &a) {
+	if err != nil || endsWithAbort(&r, &a) {
 		return p.lost(a.what, err)
 	}
-	p.counted()
+	p.countResponse()
 	if e := r.Errors(); len(e) != 1 || e[0].Number != 8179 || r.Rows > 0 {
 		return fmt.Errorf("%s: %d rows, %v", a.what, r.Rows, e)
 	}

@@ -18,24 +18,24 @@ type op struct {
 
 // allOps are the steps that clients choose at random. A step listed twice runs twice as often.
 var allOps = slices.Concat(textOps, stateOps, []op{
-	{"look", (*player).look},
-	{"look", (*player).look},
+	{"look", (*player).queryState},
+	{"look", (*player).queryState},
 	{"set", (*player).set},
 	{"set", (*player).set},
 	{"set", (*player).set},
 	{"insert-identity", (*player).insertIdentity},
-	{"count-last", (*player).countLast},
+	{"count-last", (*player).queryRowCount},
 	{"long-request", (*player).longRequest},
 	{"long-response", (*player).longResponse},
-	{"tran-manager", (*player).manager},
+	{"tran-manager", (*player).sendTransactionRequest},
 	{"idle-attention", (*player).idleAttention},
-	{"ignored", (*player).ignored},
+	{"ignored", (*player).withdrawRequest},
 	{"reset", (*player).reset},
 	{"reset-keep-tran", (*player).resetKeepTran},
 	{"reconnect", (*player).reconnect},
-	{"lose", (*player).lose},
-	{"lose", (*player).lose},
-	{"lose", (*player).lose},
+	{"lose", (*player).dropAndRecover},
+	{"lose", (*player).dropAndRecover},
+	{"lose", (*player).dropAndRecover},
 	{"fatal", (*player).fatal},
 	{"cancel", (*player).cancel},
 	{"vanish", (*player).vanish},
@@ -48,14 +48,14 @@ var allOps = slices.Concat(textOps, stateOps, []op{
 	{"execute-text", (*player).executeText},
 	{"execute-many", (*player).executeMany},
 	{"unprepare", (*player).unprepare},
-	{"stale", (*player).stale},
+	{"stale", (*player).executeUnknownHandle},
 	{"executesql", (*player).executeSQL},
 	{"procedure", (*player).procedure},
 	{"cursor-open", (*player).cursorOpen},
 	{"cursor-fetch", (*player).cursorFetch},
 	{"cursor-close", (*player).cursorClose},
 	{"bulk", (*player).bulk},
-	{"bulk-given-up", (*player).bulkGivenUp},
+	{"bulk-given-up", (*player).abandonBulk},
 })
 
 // textOps are the steps that each send one kind of SQL batch.
@@ -66,20 +66,20 @@ var textOps = []op{
 		return "SELECT CAST('01/02/2024' AS datetime), DATENAME(month, '20240301'), DATEPART(weekday, '20240301')"
 	}),
 	text("context-info", func(p *player) string { return fmt.Sprintf("SET CONTEXT_INFO 0x%02x", 1+p.r.IntN(250)) }),
-	text("use", func(p *player) string { return "USE " + any1(p.r, "app1", "app2", "app1", "master", "nowhere") }),
+	text("use", func(p *player) string { return "USE " + pickRandom(p.r, "app1", "app2", "app1", "master", "nowhere") }),
 	text("temp-create", func(p *player) string { return "CREATE TABLE " + p.temp() + " (a int)" }),
 	text("temp-insert", func(p *player) string { return fmt.Sprintf("INSERT %s VALUES (%d)", p.temp(), p.r.IntN(100)) }),
 	text("temp-select", func(p *player) string { return "SELECT COUNT(*), SUM(a) FROM " + p.temp() }),
 	text("temp-drop", func(p *player) string { return "DROP TABLE " + p.temp() }),
 	text("temp-into", func(p *player) string { return fmt.Sprintf("SELECT %d AS a INTO %s", p.r.IntN(100), p.temp()) }),
 	text("begin", func(p *player) string {
-		return any1(p.r, "BEGIN TRAN", "BEGIN TRAN", "BEGIN TRANSACTION named", "BEGIN TRAN SELECT @@TRANCOUNT")
+		return pickRandom(p.r, "BEGIN TRAN", "BEGIN TRAN", "BEGIN TRANSACTION named", "BEGIN TRAN SELECT @@TRANCOUNT")
 	}),
 	text("commit", func(p *player) string {
-		return any1(p.r, "IF @@TRANCOUNT > 0 COMMIT TRAN", "IF @@TRANCOUNT > 0 ROLLBACK TRAN", "COMMIT", "ROLLBACK")
+		return pickRandom(p.r, "IF @@TRANCOUNT > 0 COMMIT TRAN", "IF @@TRANCOUNT > 0 ROLLBACK TRAN", "COMMIT", "ROLLBACK")
 	}),
 	text("savepoint", func(p *player) string {
-		return any1(p.r, "IF @@TRANCOUNT > 0 SAVE TRAN s", "IF @@TRANCOUNT > 0 ROLLBACK TRAN s")
+		return pickRandom(p.r, "IF @@TRANCOUNT > 0 SAVE TRAN s", "IF @@TRANCOUNT > 0 ROLLBACK TRAN s")
 	}),
 	text("insert", func(p *player) string {
 		return fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (%d)", p.table(), p.r.IntN(100))
@@ -96,14 +96,14 @@ var textOps = []op{
 		return fmt.Sprintf("DELETE app1.dbo.%s WHERE id %% 7 = %d", p.table(), p.r.IntN(7))
 	}),
 	text("whole-transaction", func(p *player) string {
-		return fmt.Sprintf("BEGIN TRAN INSERT app1.dbo.%s (v) VALUES (1) %s TRAN SELECT @@TRANCOUNT", p.table(), any1(p.r, "COMMIT", "ROLLBACK"))
+		return fmt.Sprintf("BEGIN TRAN INSERT app1.dbo.%s (v) VALUES (1) %s TRAN SELECT @@TRANCOUNT", p.table(), pickRandom(p.r, "COMMIT", "ROLLBACK"))
 	}),
 	text("error", func(p *player) string {
-		return any1(p.r, "SELECT 1/0", "SELECT * FROM nowhere_at_all", "SELECT CAST('x' AS int)", "SELEC 1", "SELECT 1 SELECT * FROM nowhere_at_all",
+		return pickRandom(p.r, "SELECT 1/0", "SELECT * FROM nowhere_at_all", "SELECT CAST('x' AS int)", "SELEC 1", "SELECT 1 SELECT * FROM nowhere_at_all",
 			"INSERT app1.dbo."+p.table()+" (id) VALUES (NULL)", "EXEC no_such_procedure 1", "THROW 51000, 'thrown', 1")
 	}),
 	text("raise", func(p *player) string {
-		return fmt.Sprintf("RAISERROR('severity', %d, %d) SELECT @@ERROR", any1(p.r, 0, 5, 10, 11, 13, 16, 18), 1+p.r.IntN(100))
+		return fmt.Sprintf("RAISERROR('severity', %d, %d) SELECT @@ERROR", pickRandom(p.r, 0, 5, 10, 11, 13, 16, 18), 1+p.r.IntN(100))
 	}),
 	text("print", func(p *player) string { return fmt.Sprintf("PRINT 'number %d' SELECT 1 PRINT 'after'", p.r.IntN(100)) }),
 	text("try", func(*player) string {
@@ -137,11 +137,11 @@ var textOps = []op{
 		return fmt.Sprintf("IF @@TRANCOUNT > 0 EXEC sp_getapplock @Resource = 'r%d', @LockMode = 'Shared', @LockTimeout = 60000", p.r.IntN(3))
 	}),
 	text("global-temp", func(p *player) string {
-		name := "##" + p.named("g", p.life)
-		return any1(p.r, "CREATE TABLE "+name+" (a int)", "INSERT "+name+" VALUES (1)", "SELECT COUNT(*) FROM "+name, "DROP TABLE "+name, "DROP TABLE "+name)
+		name := "##" + p.named("g", p.tableGeneration)
+		return pickRandom(p.r, "CREATE TABLE "+name+" (a int)", "INSERT "+name+" VALUES (1)", "SELECT COUNT(*) FROM "+name, "DROP TABLE "+name, "DROP TABLE "+name)
 	}),
 	text("identity-insert", func(p *player) string {
-		return fmt.Sprintf("SET IDENTITY_INSERT app1.dbo.%s %s", p.table(), any1(p.r, "ON", "OFF", "OFF"))
+		return fmt.Sprintf("SET IDENTITY_INSERT app1.dbo.%s %s", p.table(), pickRandom(p.r, "ON", "OFF", "OFF"))
 	}),
 }
 
@@ -149,8 +149,8 @@ func text(name string, of func(p *player) string) op {
 	return op{name, func(p *player) error { return p.batch("%s", of(p)) }}
 }
 
-// any1 returns a random element.
-func any1[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
+// pickRandom returns a random element.
+func pickRandom[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 // opsWithout leaves out the steps with these names.
 func opsWithout(names []string) (ops []op) {
@@ -162,10 +162,10 @@ func opsWithout(names []string) (ops []op) {
 	return ops
 }
 
-func (p *player) temp() string { return any1(p.r, "#mine", "#other") }
+func (p *player) temp() string { return pickRandom(p.r, "#mine", "#other") }
 
-// look queries all the state that a session can leave on a backend.
-func (p *player) look() error {
+// queryState queries all the state that a session can leave on a backend.
+func (p *player) queryState() error {
 	return p.batch("%s", "SELECT DB_NAME(), @@TRANCOUNT, XACT_STATE(), @@LOCK_TIMEOUT, @@TEXTSIZE, @@DATEFIRST, @@OPTIONS, @@LANGUAGE, CONTEXT_INFO(), "+
 		"SUSER_SNAME(), APP_NAME(), CAST('01/02/2024' AS datetime), CAST(SESSION_CONTEXT(N'k0') AS nvarchar(20)), CAST(SESSION_CONTEXT(N'k1') AS nvarchar(20)), "+
 		"CAST(SESSION_CONTEXT(N'k2') AS nvarchar(20)), APPLOCK_MODE('public', 'r0', 'Session'), APPLOCK_MODE('public', 'r1', 'Session'), APPLOCK_MODE('public', 'r2', 'Session') "+
@@ -174,14 +174,14 @@ func (p *player) look() error {
 
 // set sets an option of the session.
 func (p *player) set() error {
-	onOff := any1(p.r, "ON", "OFF")
-	return p.batch("SET %s", any1(p.r,
+	onOff := pickRandom(p.r, "ON", "OFF")
+	return p.batch("SET %s", pickRandom(p.r,
 		fmt.Sprint("LOCK_TIMEOUT ", 600000+p.r.IntN(3)), fmt.Sprint("DATEFIRST ", 1+p.r.IntN(7)), fmt.Sprint("TEXTSIZE ", 1000+p.r.IntN(3)),
-		"DATEFORMAT "+any1(p.r, "dmy", "mdy", "ymd"), "LANGUAGE "+any1(p.r, "us_english", "British", "Deutsch"),
-		"TRANSACTION ISOLATION LEVEL "+any1(p.r, "READ COMMITTED", "SERIALIZABLE", "READ UNCOMMITTED", "REPEATABLE READ"),
+		"DATEFORMAT "+pickRandom(p.r, "dmy", "mdy", "ymd"), "LANGUAGE "+pickRandom(p.r, "us_english", "British", "Deutsch"),
+		"TRANSACTION ISOLATION LEVEL "+pickRandom(p.r, "READ COMMITTED", "SERIALIZABLE", "READ UNCOMMITTED", "REPEATABLE READ"),
 		"NOCOUNT "+onOff, "XACT_ABORT "+onOff, "ANSI_NULLS "+onOff, "QUOTED_IDENTIFIER "+onOff, "ARITHABORT "+onOff, "ANSI_WARNINGS "+onOff,
 		"CONCAT_NULL_YIELDS_NULL "+onOff, "IMPLICIT_TRANSACTIONS "+onOff, "CURSOR_CLOSE_ON_COMMIT "+onOff, "ANSI_PADDING "+onOff,
-		fmt.Sprint("ROWCOUNT ", p.r.IntN(3)), "DEADLOCK_PRIORITY "+any1(p.r, "LOW", "NORMAL", "HIGH"), "NO_SUCH_OPTION ON", "LOCK_TIMEOUT -1 SELECT 1/0",
+		fmt.Sprint("ROWCOUNT ", p.r.IntN(3)), "DEADLOCK_PRIORITY "+pickRandom(p.r, "LOW", "NORMAL", "HIGH"), "NO_SUCH_OPTION ON", "LOCK_TIMEOUT -1 SELECT 1/0",
 	))
 }
 
@@ -190,7 +190,7 @@ func (p *player) tidy() error {
 	if err := p.batch("SET IMPLICIT_TRANSACTIONS OFF SET ROWCOUNT 0 IF @@TRANCOUNT > 0 ROLLBACK TRAN"); err != nil {
 		return err
 	}
-	if p.r.IntN(4) == 0 && p.run.plays("reset") {
+	if p.r.IntN(4) == 0 && p.run.stepEnabled("reset") {
 		return p.reset()
 	}
 	for _, t := range []string{"#mine", "#other"} {
@@ -210,19 +210,19 @@ func (p *player) insertIdentity() error {
 	return p.batch("SELECT SCOPE_IDENTITY(), @@IDENTITY, IDENT_CURRENT('app1.dbo.%s')", p.table())
 }
 
-// countLast queries the row count of the previous request.
-func (p *player) countLast() error {
-	text := fmt.Sprintf("SET NOCOUNT OFF "+any1(p.r, "SELECT id FROM app1.dbo.%s", "UPDATE app1.dbo.%s SET v = v + 1 WHERE id < 4", "DELETE app1.dbo.%s WHERE id = 5"), p.table())
+// queryRowCount queries the row count of the previous request.
+func (p *player) queryRowCount() error {
+	text := fmt.Sprintf("SET NOCOUNT OFF "+pickRandom(p.r, "SELECT id FROM app1.dbo.%s", "UPDATE app1.dbo.%s SET v = v + 1 WHERE id < 4", "DELETE app1.dbo.%s WHERE id = 5"), p.table())
 	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil || both[0].Err() != nil {
 		return err
 	}
-	return p.batch("%s", any1(p.r, "SELECT @@ROWCOUNT", "IF @@ROWCOUNT = 0 INSERT app1.dbo."+p.table()+" (v) VALUES (7) ELSE SELECT 'some'"))
+	return p.batch("%s", pickRandom(p.r, "SELECT @@ROWCOUNT", "IF @@ROWCOUNT = 0 INSERT app1.dbo."+p.table()+" (v) VALUES (7) ELSE SELECT 'some'"))
 }
 
 // longRequest sends a request of several packets.
 func (p *player) longRequest() error {
-	return p.batch("SELECT %d, LEN('%s') %s", p.r.IntN(100), strings.Repeat("0123456789", 1+p.r.IntN(any1(p.r, 900, 9000))), any1(p.r, "", "SET LOCK_TIMEOUT 600007", "-- the end"))
+	return p.batch("SELECT %d, LEN('%s') %s", p.r.IntN(100), strings.Repeat("0123456789", 1+p.r.IntN(pickRandom(p.r, 900, 9000))), pickRandom(p.r, "", "SET LOCK_TIMEOUT 600007", "-- the end"))
 }
 
 // longResponse asks for a response of several packets.
@@ -234,15 +234,15 @@ func manyRows(n, value int) string {
 	return fmt.Sprintf("WITH n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT i, REPLICATE('%d', 40) AS r FROM n OPTION (MAXRECURSION 0)", n, value)
 }
 
-// manager begins or ends a transaction by a request to the transaction manager.
-func (p *player) manager() error {
-	m := tds.TransMgr{Type: any1(p.r, tds.TMBegin, tds.TMCommit, tds.TMRollback, tds.TMSave)}
+// sendTransactionRequest begins or ends a transaction by a request to the transaction manager.
+func (p *player) sendTransactionRequest() error {
+	m := tds.TransMgr{Type: pickRandom(p.r, tds.TMBegin, tds.TMCommit, tds.TMRollback, tds.TMSave)}
 	if (m.Type == tds.TMBegin) != (p.sides[0].client.Transaction == 0) {
 		return nil
 	}
 	switch m.Type {
 	case tds.TMBegin:
-		m.Isolation = any1[byte](p.r, 0, 2, 4)
+		m.Isolation = pickRandom[byte](p.r, 0, 2, 4)
 	case tds.TMSave:
 		m.Name = "saved"
 	}
@@ -255,9 +255,9 @@ func (p *player) idleAttention() error {
 	return err
 }
 
-// ignored withdraws a request with the IGNORE bit in its last packet.
-func (p *player) ignored() error {
-	_, err := p.ask(ask{what: "ignored", own: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
+// withdrawRequest withdraws a request with the IGNORE bit in its last packet.
+func (p *player) withdrawRequest() error {
+	_, err := p.ask(ask{what: "ignored", nodeResponds: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
 	return err
 }
 
@@ -272,7 +272,7 @@ func (p *player) reset() error {
 	if err != nil {
 		return err
 	}
-	return p.look()
+	return p.queryState()
 }
 
 func (p *player) resetKeepTran() error {
@@ -294,7 +294,7 @@ func (p *player) reconnect() error {
 	if err := p.connect(); err != nil {
 		return err
 	}
-	return p.look()
+	return p.queryState()
 }
 
 // fatal makes the server close the connection.

@@ -39,7 +39,7 @@ type trial struct {
 	statements               int64
 	seed                     uint64
 	faults                   int64    // average number of responses between faults; 0: no faults
-	every                    int64    // number of responses between node replacements; 0: none
+	restartInterval          int64    // number of responses between node replacements; 0: none
 	server                   *url.URL // one running server for both sides; nil if there are two
 	oneWriter                bool     // that server allows only one writing transaction at a time
 
@@ -47,38 +47,38 @@ type trial struct {
 	acrossDatabases bool             // with pool.share_databases, and clients in both databases
 	tenant          *nodetest.Tenant // issues tokens for most clients; nil: all have SQL logins
 
-	t      *testing.T
-	tag    string // suffix of table names
-	users  []account
-	ops    []op
-	places []*place        // one per node
-	bucket configs.Bucket  // the same on all nodes
-	alone  []string        // addresses of the servers for direct connections
-	behind *sandbox.Server // the server behind the nodes; nil if it is external
-	struck atomic.Int64    // player restarts caused by a fault
-	lives  atomic.Int64    // player starts, including restarts
-	seen   atomic.Int64    // responses compared
-	failed atomic.Bool     // a difference was found: stop
-	mu     sync.Mutex      // guards the counts below
-	counts map[string]int  // steps done, by name
-	hits   map[string]int  // faults, by name
-	locked holders
+	t                 *testing.T
+	tag               string // suffix of table names
+	users             []account
+	ops               []op
+	places            []*place        // one per node
+	bucket            configs.Bucket  // the same on all nodes
+	directAddrs       []string        // addresses of the servers for direct connections
+	pooledServer      *sandbox.Server // the server behind the nodes; nil if it is external
+	faultRestarts     atomic.Int64    // player restarts caused by a fault
+	playerStarts      atomic.Int64    // player starts, including restarts
+	responsesCompared atomic.Int64    // responses compared
+	failed            atomic.Bool     // a difference was found: stop
+	mu                sync.Mutex      // guards the counts below
+	counts            map[string]int  // steps done, by name
+	faultCounts       map[string]int  // faults, by name
+	locked            holders
 
 	exceptions counters
 	findings   findings
 	continues  bool // a difference does not end the run
 
-	recovered, tied atomic.Int64 // sessions that were recovered, and that were unrecoverable
-	replaced        int          // number of nodes replaced
+	recovered, unrecoverable atomic.Int64 // sessions that were recovered, and that were unrecoverable
+	replaced                 int          // number of nodes replaced
 }
 
-// calm reports whether clients lose connections only on purpose.
-func (x *trial) calm() bool { return x.faults == 0 && x.every == 0 }
+// faultFree reports whether clients lose connections only on purpose.
+func (x *trial) faultFree() bool { return x.faults == 0 && x.restartInterval == 0 }
 
 type account struct{ name, password string }
 
-// plays reports whether a step is enabled.
-func (x *trial) plays(name string) bool {
+// stepEnabled reports whether a step is enabled.
+func (x *trial) stepEnabled(name string) bool {
 	return slices.ContainsFunc(x.ops, func(o op) bool { return o.name == name })
 }
 
@@ -87,7 +87,7 @@ func (x *trial) plays(name string) bool {
 func TestLeakOracle(t *testing.T) {
 	x := trial{
 		clients: *flagClients, backends: *flagBackends, steps: *flagSteps, statements: *flagStatements,
-		seed: *flagSeed, faults: *flagFaults, every: *flagRestarts,
+		seed: *flagSeed, faults: *flagFaults, restartInterval: *flagRestarts,
 	}
 	x.run(t)
 }
@@ -95,7 +95,7 @@ func TestLeakOracle(t *testing.T) {
 // Clients with session recovery do not notice that nodes are replaced.
 func TestLeakOracleWithRestarts(t *testing.T) {
 	variant(t)
-	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, every: 300}
+	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, restartInterval: 300}
 	x.run(t)
 	if x.replaced == 0 || x.recovered.Load() == 0 {
 		t.Error("nobody has gone on elsewhere")
@@ -108,7 +108,7 @@ func TestLeakOracleWithFaults(t *testing.T) {
 	needsEmbedded(t, "it injects faults into the server")
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, faults: 20}
 	x.run(t)
-	if x.struck.Load() == 0 {
+	if x.faultRestarts.Load() == 0 {
 		t.Error("no client met a fault")
 	}
 }
@@ -156,13 +156,13 @@ func (x *trial) run(t *testing.T) {
 		wg.Wait()
 		close(done)
 	}()
-	x.restarts(t, f, done)
+	x.restartNodes(t, f, done)
 	stop()
 	x.report(t, time.Since(begun))
 }
 
 func (x *trial) prepare() {
-	x.counts, x.hits, x.locked.by = make(map[string]int), make(map[string]int), make(map[string]int)
+	x.counts, x.faultCounts, x.locked.by = make(map[string]int), make(map[string]int), make(map[string]int)
 	x.continues, x.findings.outcomes = external(), make(map[string]error)
 	x.ops = opsWithout(strings.Split(*flagSkip, ","))
 }
@@ -171,8 +171,8 @@ func (x *trial) prepare() {
 func (x *trial) report(t *testing.T, took time.Duration) {
 	t.Helper()
 	t.Logf("%d answers compared in %.1fs (%.0f/s), seed %d, %d clients on %d backends, %d lives",
-		x.seen.Load(), took.Seconds(), float64(x.seen.Load())/took.Seconds(), x.seed, x.clients, x.backends, x.lives.Load())
-	t.Logf("steps: %s", counted(x.counts))
+		x.responsesCompared.Load(), took.Seconds(), float64(x.responsesCompared.Load())/took.Seconds(), x.seed, x.clients, x.backends, x.playerStarts.Load())
+	t.Logf("steps: %s", formatCounts(x.counts))
 	t.Logf("exceptions: %s", x.exceptions.list(oracleExceptions...))
 	for _, step := range x.findings.neverSucceeded() {
 		t.Log("never succeeded:", step)
@@ -180,22 +180,22 @@ func (x *trial) report(t *testing.T, took time.Duration) {
 	for _, difference := range x.findings.differences {
 		t.Error(difference)
 	}
-	if !x.calm() {
-		t.Logf("faults: %s; %d lives ended by one, or by the end of a node", counted(x.hits), x.struck.Load())
+	if !x.faultFree() {
+		t.Logf("faults: %s; %d lives ended by one, or by the end of a node", formatCounts(x.faultCounts), x.faultRestarts.Load())
 	}
-	t.Logf("%d sessions have outlived their connection, %d could not; %d nodes were replaced", x.recovered.Load(), x.tied.Load(), x.replaced)
-	if x.behind == nil {
+	t.Logf("%d sessions have outlived their connection, %d could not; %d nodes were replaced", x.recovered.Load(), x.unrecoverable.Load(), x.replaced)
+	if x.pooledServer == nil {
 		return
 	}
-	st := x.behind.Stats()
+	st := x.pooledServer.Stats()
 	t.Logf("the server saw at most %d sessions, %d logins, %d resets, %d attentions", st.PeakSessions, st.TotalLogins, st.Resets, st.Attentions)
 	if st.PeakSessions > x.backends {
 		t.Errorf("%d sessions at the server", st.PeakSessions)
 	}
 }
 
-// counted lists counts by name.
-func counted(counts map[string]int) string {
+// formatCounts lists counts by name.
+func formatCounts(counts map[string]int) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(&b, "%s %d, ", name, counts[name])

@@ -43,8 +43,8 @@ func oneOf(format string, choices ...any) func(int) string {
 	return func(owner int) string { return fmt.Sprintf(format, choices[owner%len(choices)]) }
 }
 
-// shown returns a query for an expression that is NULL in a new session.
-func shown(expression string) string { return "SELECT CONCAT(N'', " + expression + ")" }
+// selectAsText returns a query for an expression that is NULL in a new session.
+func selectAsText(expression string) string { return "SELECT CONCAT(N'', " + expression + ")" }
 
 // ownedStates returns all kinds of session state. Those that a reset is not known to clear are left
 // out: open keys, RAND's seed and impersonation.
@@ -54,30 +54,30 @@ func ownedStates(owners int) []ownedState {
 		locks = append(locks, withOwner("IF APPLOCK_MODE('public', 'lock{n}', 'Session') <> 'NoLock' SELECT N'{n}'")(owner))
 	}
 	return []ownedState{
-		{name: "session context", set: withOwner("EXEC sp_set_session_context N'owner', {n}"), show: shown("CAST(SESSION_CONTEXT(N'owner') AS int)")},
-		{name: "read-only session context", set: withOwner("EXEC sp_set_session_context N'fixed', {n}, 1"), show: shown("CAST(SESSION_CONTEXT(N'fixed') AS int)")},
-		{name: "CONTEXT_INFO", set: numbered("SET CONTEXT_INFO 0x%08x", 0), show: shown("NULLIF(CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int), 0)")},
+		{name: "session context", set: withOwner("EXEC sp_set_session_context N'owner', {n}"), show: selectAsText("CAST(SESSION_CONTEXT(N'owner') AS int)")},
+		{name: "read-only session context", set: withOwner("EXEC sp_set_session_context N'fixed', {n}, 1"), show: selectAsText("CAST(SESSION_CONTEXT(N'fixed') AS int)")},
+		{name: "CONTEXT_INFO", set: numbered("SET CONTEXT_INFO 0x%08x", 0), show: selectAsText("NULLIF(CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int), 0)")},
 		{name: "temporary table", set: withOwner("SELECT N'{n}' AS owner INTO #owned"), show: "SELECT owner FROM #owned"},
-		{name: "LOCK_TIMEOUT", set: numbered("SET LOCK_TIMEOUT %d", 600000), show: shown("NULLIF(@@LOCK_TIMEOUT, -1) - 600000")},
-		{name: "TEXTSIZE", set: numbered("SET TEXTSIZE %d", 10000), show: shown("CASE WHEN @@TEXTSIZE BETWEEN 10000 AND 19999 THEN @@TEXTSIZE - 10000 END")},
+		{name: "LOCK_TIMEOUT", set: numbered("SET LOCK_TIMEOUT %d", 600000), show: selectAsText("NULLIF(@@LOCK_TIMEOUT, -1) - 600000")},
+		{name: "TEXTSIZE", set: numbered("SET TEXTSIZE %d", 10000), show: selectAsText("CASE WHEN @@TEXTSIZE BETWEEN 10000 AND 19999 THEN @@TEXTSIZE - 10000 END")},
 		{
 			name: "SET options", set: oneOf("SET %s ON", "NOCOUNT", "XACT_ABORT", "NUMERIC_ROUNDABORT", "CURSOR_CLOSE_ON_COMMIT"),
-			show: shown("NULLIF(@@OPTIONS & (512 | 16384 | 8192 | 4), 0)"), value: oneOf("%d", 512, 16384, 8192, 4),
+			show: selectAsText("NULLIF(@@OPTIONS & (512 | 16384 | 8192 | 4), 0)"), value: oneOf("%d", 512, 16384, 8192, 4),
 		},
-		{name: "database", set: withOwner("USE owner{n}"), show: shown("NULLIF(DB_NAME(), N'app1')"), value: withOwner("owner{n}")},
-		{name: "language", set: oneOf("SET LANGUAGE %s", "British", "Deutsch"), show: shown("NULLIF(@@LANGUAGE, N'us_english')"), value: oneOf("%s", "British", "Deutsch")},
+		{name: "database", set: withOwner("USE owner{n}"), show: selectAsText("NULLIF(DB_NAME(), N'app1')"), value: withOwner("owner{n}")},
+		{name: "language", set: oneOf("SET LANGUAGE %s", "British", "Deutsch"), show: selectAsText("NULLIF(@@LANGUAGE, N'us_english')"), value: oneOf("%s", "British", "Deutsch")},
 		{
 			name: "isolation level", set: oneOf("SET TRANSACTION ISOLATION LEVEL %s", "READ UNCOMMITTED", "REPEATABLE READ", "SERIALIZABLE"),
-			show:  shown("NULLIF(transaction_isolation_level, 2)") + " FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
+			show:  selectAsText("NULLIF(transaction_isolation_level, 2)") + " FROM sys.dm_exec_sessions WHERE session_id = @@SPID",
 			value: oneOf("%d", 1, 3, 4), reported: true,
 		},
-		{name: "@@IDENTITY", set: withOwner("INSERT app1.dbo.identity{n} DEFAULT VALUES"), show: shown("CAST(@@IDENTITY AS bigint) / 1000000000")},
-		{name: "SCOPE_IDENTITY", set: withOwner("INSERT app1.dbo.identity{n} DEFAULT VALUES"), show: shown("CAST(SCOPE_IDENTITY() AS bigint) / 1000000000")},
+		{name: "@@IDENTITY", set: withOwner("INSERT app1.dbo.identity{n} DEFAULT VALUES"), show: selectAsText("CAST(@@IDENTITY AS bigint) / 1000000000")},
+		{name: "SCOPE_IDENTITY", set: withOwner("INSERT app1.dbo.identity{n} DEFAULT VALUES"), show: selectAsText("CAST(SCOPE_IDENTITY() AS bigint) / 1000000000")},
 		{
 			name: "@@ROWCOUNT", set: numbered("WITH n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT i FROM n OPTION (MAXRECURSION 0)", 100),
-			show: shown("CASE WHEN @@ROWCOUNT > 100 THEN @@ROWCOUNT - 100 END"),
+			show: selectAsText("CASE WHEN @@ROWCOUNT > 100 THEN @@ROWCOUNT - 100 END"),
 		},
-		{name: "@@ERROR", set: numbered("THROW %d, 'owned', 1", 60000), show: shown("CASE WHEN @@ERROR > 60000 THEN @@ERROR - 60000 END")},
+		{name: "@@ERROR", set: numbered("THROW %d, 'owned', 1", 60000), show: selectAsText("CASE WHEN @@ERROR > 60000 THEN @@ERROR - 60000 END")},
 		{name: "cursor", set: withOwner("DECLARE owned CURSOR GLOBAL SCROLL FOR SELECT N'{n}' OPEN owned"), show: "FETCH FIRST FROM owned"},
 		{
 			name: "application lock", show: strings.Join(locks, " "),

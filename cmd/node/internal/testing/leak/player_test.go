@@ -17,30 +17,30 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// patience is the timeout for a response.
-const patience = 5 * time.Minute
+// responseTimeout is the timeout for a response.
+const responseTimeout = 5 * time.Minute
 
-// errStruck means that a server fault or a node shutdown closed a player's connection.
-var errStruck = errors.New("a fault of the server")
+// errConnectionLost means that a server fault or a node shutdown closed a player's connection.
+var errConnectionLost = errors.New("a fault of the server")
 
 // player is a client with a random program. It runs each step through the node and directly on a
 // server of the same kind, and compares the responses immediately.
 type player struct {
-	run   *trial
-	who   int
-	r     *rand.Rand
-	sides [2]side // the connection through the node, and the direct one
-	login tds.Login7
-	at    int   // index of its node in trial.places
-	node  int32 // generation of the node at that index
+	run        *trial
+	who        int
+	r          *rand.Rand
+	sides      [2]side // the connection through the node, and the direct one
+	login      tds.Login7
+	placeIndex int   // index of its node in trial.places
+	node       int32 // generation of the node at that index
 
-	life    int        // part of the table names; incremented when their contents become unknown
-	handles [][2]int32 // handles of prepared statements, on each side
-	cursors [][2]int32 // handles of open cursors, on each side
-	steps   int
-	seen    int64
-	counts  map[string]int
-	recent  []string // the latest requests
+	tableGeneration int        // part of the table names; incremented when their contents become unknown
+	handles         [][2]int32 // handles of prepared statements, on each side
+	cursors         [][2]int32 // handles of open cursors, on each side
+	steps           int
+	seen            int64
+	counts          map[string]int
+	recent          []string // the latest requests
 
 	step        string // name of the current step
 	serverError error  // the direct side's first error in that step
@@ -51,24 +51,24 @@ type side struct {
 	addr      string
 	encrypted bool
 	client    *tdstest.Client
-	heard     *hearing
+	recorded  *recordingConn
 	recovery  *tdstest.Recovery // nil without session recovery
 }
 
-// hearing records the bytes received since the last request, to compare truncated responses.
-type hearing struct {
+// recordingConn records the bytes received since the last request, to compare truncated responses.
+type recordingConn struct {
 	net.Conn
 	b []byte
 }
 
-func (h *hearing) Read(b []byte) (int, error) {
+func (h *recordingConn) Read(b []byte) (int, error) {
 	n, err := h.Conn.Read(b)
 	h.b = append(h.b, b[:n]...)
 	return n, err
 }
 
 // payload returns the bodies of the received packets. The last may be incomplete.
-func (h *hearing) payload() (p []byte) {
+func (h *recordingConn) payload() (p []byte) {
 	for b := h.b; len(b) > tds.HeaderSize; {
 		head, err := tds.ParseHeader(b)
 		if err != nil {
@@ -110,18 +110,18 @@ func newPlayer(x *trial, who int) *player {
 	if x.acrossDatabases && who/2%2 == 1 { // each node has clients of both databases
 		p.login.Database = "app2"
 	}
-	p.at, p.sides[1].addr = who%len(x.places), x.alone[who%len(x.alone)]
+	p.placeIndex, p.sides[1].addr = who%len(x.places), x.directAddrs[who%len(x.directAddrs)]
 	return p
 }
 
 // play runs the program.
 func (p *player) play() error {
-	if err := p.begin(); err != nil && !errors.Is(err, errStruck) {
+	if err := p.begin(); err != nil && !errors.Is(err, errConnectionLost) {
 		return err
 	}
 	share := p.run.statements / int64(p.run.clients)
 	for p.steps = 0; !p.run.failed.Load() && (p.steps < p.run.steps && share == 0 || p.seen < share); p.steps++ {
-		o := any1(p.r, p.run.ops...)
+		o := pickRandom(p.r, p.run.ops...)
 		p.counts[o.name]++
 		p.step, p.serverError = o.name, nil
 		before := p.seen
@@ -138,13 +138,13 @@ func (p *player) play() error {
 		if err == nil {
 			err = p.leaveNode()
 		}
-		if errors.Is(err, errStruck) {
-			p.run.struck.Add(1)
+		if errors.Is(err, errConnectionLost) {
+			p.run.faultRestarts.Add(1)
 			err = p.begin()
 		} else if err != nil && p.run.continues {
 			err = p.continueAfter(err)
 		}
-		if err != nil && !errors.Is(err, errStruck) {
+		if err != nil && !errors.Is(err, errConnectionLost) {
 			return err
 		}
 	}
@@ -154,17 +154,17 @@ func (p *player) play() error {
 // begin starts over with new connections and new tables.
 func (p *player) begin() error {
 	for {
-		p.run.lives.Add(1)
-		old := p.life
-		p.life++
+		p.run.playerStarts.Add(1)
+		old := p.tableGeneration
+		p.tableGeneration++
 		err := p.connect()
 		if err == nil {
-			err = p.furnish(old)
+			err = p.createObjects(old)
 		}
-		if !errors.Is(err, errStruck) || p.run.failed.Load() {
+		if !errors.Is(err, errConnectionLost) || p.run.failed.Load() {
 			return err
 		}
-		p.run.struck.Add(1)
+		p.run.faultRestarts.Add(1)
 	}
 }
 
@@ -179,7 +179,7 @@ func (p *player) renew() error {
 	if _, err := p.sides[1].send(&a, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
 	}
-	if err := p.loose(text); err != nil {
+	if err := p.runUncompared(text); err != nil {
 		return err
 	}
 	t := "app1.dbo." + p.table()
@@ -201,10 +201,10 @@ func (p *player) renew() error {
 	return p.batch("INSERT %s (v) VALUES (0)", t)
 }
 
-// furnish creates the player's objects and drops those of its previous start.
-func (p *player) furnish(old int) error {
+// createObjects creates the player's objects and drops those of its previous start.
+func (p *player) createObjects(old int) error {
 	if old > 0 {
-		if err := p.loose(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.named("t", old))); err != nil {
+		if err := p.runUncompared(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.named("t", old))); err != nil {
 			return err
 		}
 	}
@@ -215,14 +215,14 @@ func (p *player) named(kind string, life int) string {
 	return fmt.Sprintf("%s%d_%d%s", kind, p.who, life, p.run.tag)
 }
 
-func (p *player) table() string { return p.named("t", p.life) }
+func (p *player) table() string { return p.named("t", p.tableGeneration) }
 
 // connect opens both connections again.
 func (p *player) connect() error {
 	p.leave()
 	p.handles, p.cursors = nil, nil
 	p.sides[0].recovery = p.newRecovery()
-	if err := p.through(p.at); err != nil {
+	if err := p.connectToNode(p.placeIndex); err != nil {
 		return p.lost("login", err)
 	}
 	if err := p.sides[1].connect(p.login); err != nil {
@@ -236,10 +236,10 @@ func (p *player) lost(what string, err error) error {
 	switch {
 	case p.run.faults > 0:
 		p.run.exceptions.add(exceptFault)
-		return errStruck
-	case p.nodeEnds():
+		return errConnectionLost
+	case p.nodeStopping():
 		p.run.exceptions.add(exceptNodeEnded)
-		return errStruck
+		return errConnectionLost
 	}
 	return fmt.Errorf("%s: through the node: %w", what, err)
 }
@@ -258,12 +258,12 @@ func (s *side) connect(login tds.Login7) error {
 	if err != nil {
 		return err
 	}
-	_ = raw.SetDeadline(time.Now().Add(patience))
+	_ = raw.SetDeadline(time.Now().Add(responseTimeout))
 	if s.encrypted { // TDS 8.0, so that the recorded bytes are already decrypted
 		raw = tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tds/8.0"}})
 	}
-	s.heard = &hearing{Conn: raw}
-	s.client = tdstest.NewClient(s.heard)
+	s.recorded = &recordingConn{Conn: raw}
+	s.client = tdstest.NewClient(s.recorded)
 	s.client.Recovery = s.recovery
 	if err := s.client.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login}); err != nil {
 		_ = raw.Close()
@@ -274,21 +274,21 @@ func (s *side) connect(login tds.Login7) error {
 
 // ask is a request, to be sent on both sides.
 type ask struct {
-	what   string
-	send   func(c *tdstest.Client, side int) error
-	handle bool  // the response contains a handle, which differs between the sides
-	loose  bool  // the responses may differ
-	unsure bool  // the request reads a value of an earlier batch, so the node may refuse it
-	reset  bool  // the request asks for a reset
-	fatal  bool  // the request ends the connection
-	own    bool  // the node generates the response: only the status of the DONE must be the same
-	number int32 // only the error number is compared, and must have this value
+	what         string
+	send         func(c *tdstest.Client, side int) error
+	handle       bool  // the response contains a handle, which differs between the sides
+	mayDiffer    bool  // the responses may differ
+	mayBeRefused bool  // the request reads a value of an earlier batch, so the node may refuse it
+	reset        bool  // the request asks for a reset
+	fatal        bool  // the request ends the connection
+	nodeResponds bool  // the node generates the response: only the status of the DONE must be the same
+	number       int32 // only the error number is compared, and must have this value
 }
 
 // send sends a request on one side and reads the response.
 func (s *side) send(a *ask, i int) (tdstest.Response, error) {
-	s.heard.b = s.heard.b[:0]
-	_ = s.heard.SetDeadline(time.Now().Add(patience))
+	s.recorded.b = s.recorded.b[:0]
+	_ = s.recorded.SetDeadline(time.Now().Add(responseTimeout))
 	if err := a.send(s.client, i); err != nil {
 		return tdstest.Response{}, err
 	}
@@ -299,11 +299,11 @@ func (s *side) send(a *ask, i int) (tdstest.Response, error) {
 func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 	p.note(a.what)
 	p.forgetUnbound(a.what)
-	if both[0], err = p.sides[0].send(&a, 0); err != nil || brokenOff(&both[0], &a) {
+	if both[0], err = p.sides[0].send(&a, 0); err != nil || endsWithAbort(&both[0], &a) {
 		if err == nil {
 			err = both[0].Err()
 		}
-		return both, p.broken(&a, err)
+		return both, p.compareTruncated(&a, err)
 	}
 	if both[1], err = p.sides[1].send(&a, 1); err != nil {
 		return both, fmt.Errorf("%s: alone: %w", a.what, err)
@@ -311,7 +311,7 @@ func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 	p.serverError = cmp.Or(p.serverError, both[1].Err())
 	if a.reset && p.run.faults > 0 && len(both[0].EnvChanges(tds.EnvResetConnection)) == 0 {
 		p.run.exceptions.add(exceptFault)
-		return both, errStruck // the server did not reset, and the node has hung up
+		return both, errConnectionLost // the server did not reset, and the node has hung up
 	}
 	err = p.compare(&a, &both)
 	return both, err
@@ -325,32 +325,32 @@ func (p *player) note(what string) {
 	p.recent = append(p.recent, what[:min(len(what), 90)])
 }
 
-// broken handles a pooled response that was truncated or ends with an error from the node. Up to
+// compareTruncated handles a pooled response that was truncated or ends with an error from the node. Up to
 // that point, it must match the direct response.
-func (p *player) broken(a *ask, cause error) error {
+func (p *player) compareTruncated(a *ask, cause error) error {
 	lost := p.lost(a.what, cause)
-	if !errors.Is(lost, errStruck) || a.loose || a.number != 0 {
+	if !errors.Is(lost, errConnectionLost) || a.mayDiffer || a.number != 0 {
 		return lost
 	}
-	got := upToLoss(p.sides[0].heard.payload(), p.login.Version)
+	got := upToLoss(p.sides[0].recorded.payload(), p.login.Version)
 	alone, err := p.sides[1].send(a, 1)
 	if err != nil {
 		return fmt.Errorf("%s: alone: %w", a.what, err)
 	}
-	if want := blank(alone.Message.Payload, p.login.Version, a.handle); !want.begins(blank(got, p.login.Version, a.handle)) {
+	if want := blank(alone.Message.Payload, p.login.Version, a.handle); !want.hasPrefix(blank(got, p.login.Version, a.handle)) {
 		return fmt.Errorf("%s: broken off by a fault (%w)\nthrough the node %x\nalone            %x", a.what, cause, got, alone.Message.Payload)
 	}
 	return lost
 }
 
 func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
-	if a.loose {
-		if !a.unsure { // insertNone checks such a response itself
+	if a.mayDiffer {
+		if !a.mayBeRefused { // insertNone checks such a response itself
 			p.run.exceptions.add(exceptUncompared)
 		}
 		return nil
 	}
-	p.counted()
+	p.countResponse()
 	if a.number != 0 {
 		p.run.exceptions.add(exceptNumberOnly)
 		for i := range both {
@@ -367,7 +367,7 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 		}
 		return nil
 	}
-	if a.own {
+	if a.nodeResponds {
 		p.run.exceptions.add(exceptStatusOnly)
 		mine, _ := both[0].Done()
 		if d, ok := both[1].Done(); !ok || d.Status != mine.Status {
@@ -386,10 +386,10 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 	return nil
 }
 
-// counted counts a compared response.
-func (p *player) counted() {
+// countResponse counts a compared response.
+func (p *player) countResponse() {
 	p.seen++
-	p.run.seen.Add(1)
+	p.run.responsesCompared.Add(1)
 }
 
 func (p *player) inTransaction() [2]bool {
@@ -403,9 +403,9 @@ func (p *player) batch(format string, args ...any) error {
 	return err
 }
 
-// loose runs a batch without comparing the responses, which depend on earlier cancellations.
-func (p *player) loose(text string) error {
-	_, err := p.ask(ask{what: text, loose: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+// runUncompared runs a batch without comparing the responses, which depend on earlier cancellations.
+func (p *player) runUncompared(text string) error {
+	_, err := p.ask(ask{what: text, mayDiffer: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	return err
 }
 

@@ -63,13 +63,13 @@ func unplayedEntries() (map[string]string, error) {
 	return unplayed, nil
 }
 
-// refer runs the sample of a reference entry, observes its effect, and undoes it.
-func (p *player) refer() error {
+// runReferenceEntry runs the sample of a reference entry, observes its effect, and undoes it.
+func (p *player) runReferenceEntry() error {
 	entries, err := sessionEntries()
 	if err != nil {
 		return err
 	}
-	e := any1(p.r, entries...)
+	e := pickRandom(p.r, entries...)
 	p.step += " (" + e.entry + ")"
 	// Each client has locks of its own: which client gets a shared one differs
 	// between the two servers.

@@ -46,7 +46,7 @@ func renamingRelay(t *testing.T, server string, names map[string]string) string 
 				wg.Go(func() {
 					rename(backend, client, requests)
 					_ = backend.(*net.TCPConn).CloseWrite()
-					_ = backend.SetReadDeadline(time.Now().Add(patience))
+					_ = backend.SetReadDeadline(time.Now().Add(responseTimeout))
 				})
 				rename(client, backend, responses)
 				_, _ = io.Copy(io.Discard, backend)

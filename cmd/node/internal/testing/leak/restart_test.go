@@ -29,23 +29,23 @@ func (a *place) start(f *nodetest.Fleet, x *trial) {
 	a.nodes.Add(1)
 }
 
-// through connects the player to the node at index to, or to the next node that is not shutting down.
-func (p *player) through(to int) error {
+// connectToNode connects the player to the node at index to, or to the next node that is not shutting down.
+func (p *player) connectToNode(to int) error {
 	for i := to; ; i++ {
-		p.at = i % len(p.run.places)
-		a := p.run.places[p.at]
+		p.placeIndex = i % len(p.run.places)
+		a := p.run.places[p.placeIndex]
 		if a.leaving.Load() {
 			continue
 		}
 		p.sides[0].addr, p.node = a.addr.Load().(string), a.nodes.Load()
-		if err := p.sides[0].connect(p.login); err == nil || !p.nodeEnds() {
+		if err := p.sides[0].connect(p.login); err == nil || !p.nodeStopping() {
 			return err
 		}
 	}
 }
 
-// restarts replaces the nodes in turn until the players are done.
-func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) {
+// restartNodes replaces the nodes in turn until the players are done.
+func (x *trial) restartNodes(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for n := int64(1); ; {
@@ -54,7 +54,7 @@ func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) 
 			return
 		case <-tick.C:
 		}
-		if x.every == 0 || x.seen.Load() < n*x.every {
+		if x.restartInterval == 0 || x.responsesCompared.Load() < n*x.restartInterval {
 			continue
 		}
 		n++
@@ -70,9 +70,9 @@ func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) 
 	}
 }
 
-// nodeEnds reports whether the player's node is shutting down or has stopped.
-func (p *player) nodeEnds() bool {
-	a := p.run.places[p.at]
+// nodeStopping reports whether the player's node is shutting down or has stopped.
+func (p *player) nodeStopping() bool {
+	a := p.run.places[p.placeIndex]
 	return a.leaving.Load() || a.nodes.Load() != p.node
 }
 
@@ -80,7 +80,7 @@ func (p *player) nodeEnds() bool {
 // finds its connection closed, and recovers on another node. In the middle of a step it starts
 // over, because a driver would prepare its statements again.
 func (p *player) leaveNode() error {
-	if !p.nodeEnds() {
+	if !p.nodeStopping() {
 		return nil
 	}
 	if p.sides[0].client.Transaction != 0 {
@@ -94,17 +94,17 @@ func (p *player) leaveNode() error {
 	p.note("wait for the end of the node")
 	s := &p.sides[0]
 	// A drain lets a client with session state continue until the drain's timeout.
-	mayHaveState, wait := s.recovery == nil || !s.recovery.Recoverable(), patience
+	mayHaveState, wait := s.recovery == nil || !s.recovery.Recoverable(), responseTimeout
 	if mayHaveState {
 		wait = statefulWait
 	}
-	_ = s.heard.SetDeadline(time.Now().Add(wait))
+	_ = s.recorded.SetDeadline(time.Now().Add(wait))
 	var b [1]byte
-	n, err := s.heard.Conn.Read(b[:])
+	n, err := s.recorded.Conn.Read(b[:])
 	if n > 0 || errors.Is(err, os.ErrDeadlineExceeded) && !mayHaveState {
 		return fmt.Errorf("a node that ends: %d bytes, %w", n, err)
 	}
-	return p.goOn(p.at + 1)
+	return p.recoverSession(p.placeIndex + 1)
 }
 
 // statefulWait is how long a player that may have session state idles before it leaves a draining node.

@@ -50,8 +50,8 @@ func (p *player) rpc(a ask, h tds.RPCHeader, of func(side int) []byte) ([2]tdste
 	return p.ask(a)
 }
 
-// system returns the header that calls a system procedure, by number or by name.
-func (p *player) system(id tds.ProcID) tds.RPCHeader {
+// systemProcHeader returns the header that calls a system procedure, by number or by name.
+func (p *player) systemProcHeader(id tds.ProcID) tds.RPCHeader {
 	if p.r.IntN(4) == 0 {
 		return tds.RPCHeader{Name: id.String()}
 	}
@@ -60,7 +60,7 @@ func (p *player) system(id tds.ProcID) tds.RPCHeader {
 
 // statement returns a statement to prepare, with the parameter @p int.
 func (p *player) statement() string {
-	return any1(p.r,
+	return pickRandom(p.r,
 		fmt.Sprintf("SELECT @p + %d, DB_NAME()", p.r.IntN(5)), "SELECT @p, @@LOCK_TIMEOUT, CONTEXT_INFO()",
 		"INSERT app1.dbo."+p.table()+" (v) VALUES (@p)", "UPDATE app1.dbo."+p.table()+" SET v = @p WHERE id = 2",
 		"SELECT COUNT(*) FROM app1.dbo."+p.table()+" WHERE v < @p", "SELECT 1/@p", "SELECT a FROM #mine WHERE a < @p",
@@ -88,7 +88,7 @@ func (p *player) prepare() error {
 	text := p.statement()
 	params := append(nullParam(tds.ParamByRef), textParam("@p int")...)
 	params = append(append(params, textParam(text)...), intParam(1, 0)...)
-	both, err := p.rpc(ask{what: "prepare " + text, handle: true}, p.system(tds.ProcPrepare), func(int) []byte { return params })
+	both, err := p.rpc(ask{what: "prepare " + text, handle: true}, p.systemProcHeader(tds.ProcPrepare), func(int) []byte { return params })
 	return p.keep(both, err)
 }
 
@@ -111,7 +111,7 @@ func (p *player) prepexec() error {
 	text := p.statement()
 	params := append(nullParam(tds.ParamByRef), textParam("@p int")...)
 	params = append(append(params, p.textParam(text)...), intParam(p.r.Int32N(100), 0)...)
-	both, err := p.rpc(ask{what: "prepexec " + text, handle: true}, p.system(tds.ProcPrepExec), func(int) []byte { return params })
+	both, err := p.rpc(ask{what: "prepexec " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(int) []byte { return params })
 	return p.keep(both, err)
 }
 
@@ -124,7 +124,7 @@ func (p *player) prepexecAgain() error {
 	text := p.statement()
 	rest := append(textParam("@p int"), textParam(text)...)
 	rest = append(rest, intParam(p.r.Int32N(100), 0)...)
-	both, err := p.rpc(ask{what: "prepexec in place " + text, handle: true}, p.system(tds.ProcPrepExec), func(i int) []byte {
+	both, err := p.rpc(ask{what: "prepexec in place " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(i int) []byte {
 		return append(intParam(h[i], tds.ParamByRef), rest...)
 	})
 	return p.keep(both, err)
@@ -154,8 +154,8 @@ func (p *player) execute() error {
 	if len(p.handles) == 0 {
 		return nil
 	}
-	h, v := any1(p.r, p.handles...), p.r.Int32N(100)
-	_, err := p.rpc(ask{what: "execute"}, p.system(tds.ProcExecute), func(i int) []byte { return append(intParam(h[i], 0), intParam(v, 0)...) })
+	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
+	_, err := p.rpc(ask{what: "execute"}, p.systemProcHeader(tds.ProcExecute), func(i int) []byte { return append(intParam(h[i], 0), intParam(v, 0)...) })
 	return err
 }
 
@@ -164,7 +164,7 @@ func (p *player) executeText() error {
 	if len(p.handles) == 0 {
 		return nil
 	}
-	h, v := any1(p.r, p.handles...), p.r.Int32N(100)
+	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
 	_, err := p.ask(ask{what: "execute by a batch", send: func(c *tdstest.Client, i int) error {
 		return c.Batch(fmt.Sprintf("SELECT 1 EXEC sp_execute %d, %d SELECT 2", h[i], v), 0)
 	}})
@@ -176,7 +176,7 @@ func (p *player) executeMany() error {
 	if len(p.handles) == 0 || !p.login.Version.AtLeast(tds.V72) {
 		return nil
 	}
-	h, v := any1(p.r, p.handles...), p.r.Int32N(100)
+	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
 	middle := p.textParam("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT")
 	_, err := p.rpc(ask{what: "execute, select, execute"}, tds.RPCHeader{ProcID: tds.ProcExecute}, func(i int) []byte {
 		b := append(intParam(h[i], 0), intParam(v, 0)...)
@@ -193,14 +193,14 @@ func (p *player) unprepare() error {
 	if !ok {
 		return nil
 	}
-	_, err := p.rpc(ask{what: "unprepare"}, p.system(tds.ProcUnprepare), func(i int) []byte { return intParam(h[i], 0) })
+	_, err := p.rpc(ask{what: "unprepare"}, p.systemProcHeader(tds.ProcUnprepare), func(i int) []byte { return intParam(h[i], 0) })
 	return err
 }
 
-// stale executes a handle that the client never received. The node generates that error, so only
+// executeUnknownHandle executes a handle that the client never received. The node generates that error, so only
 // its number is compared. The step is skipped in a transaction, because with some settings the
 // error would end it.
-func (p *player) stale() error {
+func (p *player) executeUnknownHandle() error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil
 	}
@@ -210,21 +210,21 @@ func (p *player) stale() error {
 }
 
 func (p *player) executeSQL() error {
-	text := any1(p.r, p.statement(), "SET LOCK_TIMEOUT @p SELECT @@LOCK_TIMEOUT", "SET @p = @p + 1 SELECT @p", "CREATE TABLE #inside (a int) INSERT #inside VALUES (@p) SELECT a FROM #inside")
+	text := pickRandom(p.r, p.statement(), "SET LOCK_TIMEOUT @p SELECT @@LOCK_TIMEOUT", "SET @p = @p + 1 SELECT @p", "CREATE TABLE #inside (a int) INSERT #inside VALUES (@p) SELECT a FROM #inside")
 	params := append(p.textParam(text), textParam("@p int OUTPUT")...)
 	params = append(params, intParam(600000+p.r.Int32N(100), tds.ParamByRef)...)
-	_, err := p.rpc(ask{what: "executesql " + text}, p.system(tds.ProcExecuteSQL), func(int) []byte { return params })
+	_, err := p.rpc(ask{what: "executesql " + text}, p.systemProcHeader(tds.ProcExecuteSQL), func(int) []byte { return params })
 	return err
 }
 
 // procedure creates, calls or drops a stored procedure.
 func (p *player) procedure() error {
-	name := p.named("p", p.life)
+	name := p.named("p", p.tableGeneration)
 	if p.r.IntN(3) == 0 {
 		if err := p.batch("USE app1"); err != nil {
 			return err
 		}
-		return p.batch("%s", any1(p.r,
+		return p.batch("%s", pickRandom(p.r,
 			"CREATE PROCEDURE "+name+" @p int AS SET DATEFIRST 3 INSERT app1.dbo."+p.table()+" (v) VALUES (@p) SELECT @p, SCOPE_IDENTITY() RETURN 7",
 			"CREATE PROCEDURE "+name+" @p int AS CREATE TABLE #in (a int) INSERT #in VALUES (@p) SELECT a FROM #in",
 			"CREATE PROCEDURE "+name+" @p int AS BEGIN TRAN SELECT @p COMMIT", "DROP PROCEDURE "+name))

@@ -47,38 +47,38 @@ var namesakes = []sandbox.ContainedUser{{Database: "app1", Name: "tenant", Passw
 
 var stateOps = []op{
 	text("stored-code", func(p *player) string {
-		return "EXEC app1.dbo." + any1(p.r, "leak_quiet", "leak_quiet", "leak_info", "leak_key N'"+fmt.Sprint(p.r.IntN(9))+"'", "leak_lock", "leak_unlock",
+		return "EXEC app1.dbo." + pickRandom(p.r, "leak_quiet", "leak_quiet", "leak_info", "leak_key N'"+fmt.Sprint(p.r.IntN(9))+"'", "leak_lock", "leak_unlock",
 			"leak_open", "leak_open_inside", "leak_close", "leak_begins", "leak_makes N'2"+fmt.Sprint(p.r.IntN(9))+"'", "leak_runs N'SET CONTEXT_INFO 0x31'", "leak_hidden")
 	}),
 	text("trigger", func(p *player) string {
-		return any1(p.r, "INSERT app1.dbo.leak_marked VALUES (1)", "DELETE m FROM app1.dbo.leak_marked m WHERE a = -1", "INSERT INTO app1.dbo.leak_keyed VALUES (1)")
+		return pickRandom(p.r, "INSERT app1.dbo.leak_marked VALUES (1)", "DELETE m FROM app1.dbo.leak_marked m WHERE a = -1", "INSERT INTO app1.dbo.leak_keyed VALUES (1)")
 	}),
 	text("key", func(p *player) string {
-		return any1(p.r, "OPEN SYMMETRIC KEY k0 DECRYPTION BY CERTIFICATE c", "OPEN SYMMETRIC KEY k1 DECRYPTION BY PASSWORD = "+keyPassword,
+		return pickRandom(p.r, "OPEN SYMMETRIC KEY k0 DECRYPTION BY CERTIFICATE c", "OPEN SYMMETRIC KEY k1 DECRYPTION BY PASSWORD = "+keyPassword,
 			"CLOSE SYMMETRIC KEY k0", "CLOSE SYMMETRIC KEY k1", "CLOSE ALL SYMMETRIC KEYS")
 	}),
 	text("encrypt", func(*player) string {
 		return "SELECT DATALENGTH(ENCRYPTBYKEY(KEY_GUID('k0'), 'a')), DATALENGTH(ENCRYPTBYKEY(KEY_GUID('k1'), 'b'))" // SQL Server's ciphertext is random
 	}),
 	text("error-in-the-middle", func(p *player) string {
-		before := any1(p.r, fmt.Sprint("SET DATEFIRST ", 1+p.r.IntN(7)), "EXEC sp_set_session_context N'k1', N'before'", "SET CONTEXT_INFO 0x61", "CREATE TABLE #mine (a int)",
+		before := pickRandom(p.r, fmt.Sprint("SET DATEFIRST ", 1+p.r.IntN(7)), "EXEC sp_set_session_context N'k1', N'before'", "SET CONTEXT_INFO 0x61", "CREATE TABLE #mine (a int)",
 			"USE app2", "OPEN SYMMETRIC KEY k0 DECRYPTION BY CERTIFICATE c", "BEGIN TRAN", "EXEC app1.dbo.leak_lock", "SET XACT_ABORT ON")
-		fails := any1(p.r, "SELECT 1/0", "SELECT * FROM nowhere_at_all", "SELECT CAST('x' AS int)", "THROW 51000, 'thrown', 1", "EXEC no_such_procedure")
-		return before + " " + fails + any1(p.r, " SET LOCK_TIMEOUT 600011", " SET TEXTSIZE 1007", " EXEC sp_set_session_context N'k1', N'after'", " DROP TABLE #mine", "")
+		fails := pickRandom(p.r, "SELECT 1/0", "SELECT * FROM nowhere_at_all", "SELECT CAST('x' AS int)", "THROW 51000, 'thrown', 1", "EXEC no_such_procedure")
+		return before + " " + fails + pickRandom(p.r, " SET LOCK_TIMEOUT 600011", " SET TEXTSIZE 1007", " EXEC sp_set_session_context N'k1', N'after'", " DROP TABLE #mine", "")
 	}),
-	{"reference", (*player).refer},
-	{"reference", (*player).refer},
-	{"reference", (*player).refer},
+	{"reference", (*player).runReferenceEntry},
+	{"reference", (*player).runReferenceEntry},
+	{"reference", (*player).runReferenceEntry},
 	{"insert-none", (*player).insertNone},
 	{"exclusive-lock", (*player).exclusiveLock},
 	{"reset-cancelled", (*player).resetCancelled},
-	{"left-open", (*player).leftOpen},
+	{"left-open", (*player).abandonTransaction},
 	{"single-user", (*player).singleUser},
 	{"namesake", (*player).namesake},
 }
 
-// equip creates the stored code on a server.
-func equip(t *testing.T, addr string, login tds.Login7) {
+// installStoredCode creates the stored code on a server.
+func installStoredCode(t *testing.T, addr string, login tds.Login7) {
 	t.Helper()
 	s := side{addr: addr}
 	login.Database, login.Version, login.OptionFlags2 = "app1", tds.V74, tds.LoginODBC
@@ -110,7 +110,7 @@ func (p *player) insertNone() error {
 		return err
 	}
 	const text = "SELECT ISNULL(CAST(SCOPE_IDENTITY() AS bigint), -1)"
-	both, err := p.ask(ask{what: text, loose: true, unsure: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	both, err := p.ask(ask{what: text, mayDiffer: true, mayBeRefused: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (p *player) insertNone() error {
 	if err != nil {
 		return err
 	}
-	p.counted()
+	p.countResponse()
 	if slices.Equal(through, alone) {
 		return nil
 	}
@@ -145,7 +145,7 @@ type holders struct {
 
 // exclusiveLock acquires an exclusive lock, does other work, and releases the lock.
 func (p *player) exclusiveLock() error {
-	if !p.run.calm() || p.sides[0].client.Transaction != 0 {
+	if !p.run.faultFree() || p.sides[0].client.Transaction != 0 {
 		return nil // a killed client loses the lock before it notices
 	}
 	// Draw these random numbers even if the lock is denied, so that a seed always gives the same programs.
@@ -154,7 +154,7 @@ func (p *player) exclusiveLock() error {
 		return "DECLARE @r int EXEC @r = sp_getapplock '" + resource + "', 'Exclusive', 'Session', 0 SELECT CONCAT(@r, ' ', DB_NAME())"
 	}
 	// The direct side has no contention: each client uses its own lock name there.
-	a := ask{what: take(name), loose: true, send: func(c *tdstest.Client, side int) error {
+	a := ask{what: take(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
 		return c.Batch(take(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.who)}[side])), 0)
 	}}
 	both, err := p.ask(a)
@@ -165,7 +165,7 @@ func (p *player) exclusiveLock() error {
 	if err != nil || len(got) != 1 {
 		return nil // FMTONLY, ROWCOUNT or a similar option suppressed the row
 	}
-	p.counted()
+	p.countResponse()
 	status, database, _ := strings.Cut(got[0], " ")
 	has := status == "0" || status == "1"
 	h, key := &p.run.locked, name+" of "+database // each database has its own application locks
@@ -187,18 +187,18 @@ func (p *player) exclusiveLock() error {
 	release := func(resource string) string {
 		return "IF APPLOCK_MODE('public', '" + resource + "', 'Session') <> 'NoLock' EXEC sp_releaseapplock '" + resource + "', 'Session'"
 	}
-	_, err = p.ask(ask{what: release(name), loose: true, send: func(c *tdstest.Client, side int) error {
+	_, err = p.ask(ask{what: release(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
 		return c.Batch(release(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.who)}[side])), 0)
 	}})
 	return err
 }
 
-// leftOpen disconnects with an open transaction. Every tenth client does this.
-func (p *player) leftOpen() error {
+// abandonTransaction disconnects with an open transaction. Every tenth client does this.
+func (p *player) abandonTransaction() error {
 	if p.who%10 != 0 {
 		return nil
 	}
-	if err := p.loose("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT = 0 BEGIN TRAN UPDATE app1.dbo." + p.table() + " SET v = v"); err != nil {
+	if err := p.runUncompared("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT = 0 BEGIN TRAN UPDATE app1.dbo." + p.table() + " SET v = v"); err != nil {
 		return err
 	}
 	return p.reconnect()
@@ -209,7 +209,7 @@ func (p *player) singleUser() error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil
 	}
-	own := p.named("own", p.life)
+	own := p.named("own", p.tableGeneration)
 	for _, text := range []string{
 		"CREATE DATABASE " + own, "USE " + own, "ALTER DATABASE " + own + " SET SINGLE_USER WITH ROLLBACK IMMEDIATE",
 		"SELECT DB_NAME(), DATABASEPROPERTYEX('" + own + "', 'UserAccess')", "CREATE TABLE t (a int) INSERT t VALUES (1)", "USE app1", "USE " + own,
@@ -225,10 +225,10 @@ func (p *player) singleUser() error {
 // namesake logs in as a contained user, with its own password or with that of the user of the same
 // name in another database.
 func (p *player) namesake() error {
-	if p.run.behind == nil || !p.run.calm() || p.r.IntN(4) > 0 {
+	if p.run.pooledServer == nil || !p.run.faultFree() || p.r.IntN(4) > 0 {
 		return nil
 	}
-	who, other := any1(p.r, namesakes...), any1(p.r, namesakes...)
+	who, other := pickRandom(p.r, namesakes...), pickRandom(p.r, namesakes...)
 	login := p.login
 	login.Features = nil // removes features such as an access token
 	login.Database, login.UserName, login.Password = who.Database, who.Name, other.Password
@@ -242,7 +242,7 @@ func (p *player) namesake() error {
 			_ = s.client.Close()
 		}
 	}
-	p.counted()
+	p.countResponse()
 	if refused[0] != refused[1] || refused[0] != (who != other) {
 		return fmt.Errorf("login of %v with the password of %v: refused %v", who, other, refused)
 	}
@@ -266,7 +266,7 @@ func (p *player) resetCancelled() error {
 	if err := c.Attention(); err != nil {
 		return p.lost(text, err)
 	}
-	if _, err := acknowledged(c, false); err != nil {
+	if _, err := readAttentionAck(c, false); err != nil {
 		return p.lost("reset, cancelled", err)
 	}
 	p.run.exceptions.add(exceptCancelled)
@@ -277,5 +277,5 @@ func (p *player) resetCancelled() error {
 	if _, err := p.sides[1].send(&alone, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
 	}
-	return p.look()
+	return p.queryState()
 }
