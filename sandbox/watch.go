@@ -12,8 +12,9 @@ import (
 // writes. A goroutine or timer per request would double the cost of a short request.
 const watchTick = 2 * time.Millisecond
 
-// idleTicks is the number of ticks without a request after which the watchdog sleeps.
-const idleTicks = 50
+// idleTicks is the number of ticks without a request after which the watchdog sleeps. It is small because
+// one process may run a hundred servers that are each rarely used.
+const idleTicks = 3
 
 // States of a watch, stored in the low bits of watch.word. The other bits count requests.
 const (
