@@ -61,8 +61,14 @@ func (o *operator) dispatchCommand(st parsedStatement, a *session.ConsoleAnswer)
 		return o.addLocalOnlyNote(o.confirm(st.args))
 	case "RELOAD":
 		return o.addLocalOnlyNote(o.reload(st.args))
+	case "DRAIN", "SHUTDOWN":
+		return o.shutDown(st.args, a)
 	}
-	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
+	return status.Table{}, badCommand("%s cannot be run here", st.verb)
+}
+
+func (o *operator) shutDown(args []token, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+	if len(args) > 0 && !wordIn(args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")
 	}
 	a.After = o.node.Stop // after the response is sent
