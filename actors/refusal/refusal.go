@@ -62,7 +62,7 @@ const (
 
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
-	CodeUnread      Cause = 50040 // the request timed out waiting for stored code to be analyzed
+	CodeUnread      Cause = 50040 // the request timed out waiting for stored code that must be analyzed before it may run
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
 	CredentialExpired  Cause = 50042 // a ticket or an access token has expired

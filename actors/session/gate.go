@@ -124,7 +124,7 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 	case v.Pause != "", st.serving == nil:
 	case st.serving() || hasBackend:
 		v.Pause = pausesUnknown
-	default: // if the node has no slots, the request waits in the bucket's queue and the client is checked again
+	default: // the node has no slots, so the request will queue; epoch 0 forces another check afterwards
 		v.Epoch = 0
 	}
 	if v.Pause != "" {

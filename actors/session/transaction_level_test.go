@@ -26,7 +26,7 @@ func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
 		for range 2 {
 			c := n.connect(credentials())
 			query(t, c, set)
-			for _, text := range []string{set, "SELECT 1"} { // the first batch sets the level again, which hides the reset's effect
+			for _, text := range []string{set, "SELECT 1"} { // the first batch sets the level again, so only the second shows the reset's effect
 				if err := c.Batch(text, tds.StatusReset); err != nil {
 					t.Fatal(err)
 				}

@@ -6,7 +6,7 @@
 //
 // Pin reasons are defined in reason.go, and listed again in configs/pins.go.
 // Statement handlers detect them (rand.go is a short example), and pins.go
-// tracks the resulting pins.
+// tracks the resulting pins. Each reason also needs an entry in package remedy.
 //
 // The package reads T-SQL with a lexer over UTF-16LE bytes and recognizes
 // statements by their reserved words. It is not a parser. If the text does not

@@ -59,7 +59,7 @@ type container struct {
 }
 
 func newContainer() *container {
-	// The prefix satisfies SQL Server's policy. Older TDS libraries allow only 30 characters.
+	// "Aa1-" satisfies SQL Server's password policy. Older TDS libraries allow only 30 characters.
 	return &container{project: "sluice-test-" + randomHex(6), password: "Aa1-" + randomHex(12)}
 }
 

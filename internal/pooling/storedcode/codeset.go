@@ -31,7 +31,7 @@ func (a *analysis) size() int {
 type codeSet struct {
 	key      codeKey
 	manifest *manifest
-	tables   *statement.Names     // the names, which are equal in all of the set's databases
+	tables   *statement.Names     // objects for which a write may run code; equal in all of the set's databases
 	analyses map[string]*analysis // by lookup.key
 	users    int                  // number of catalogs that use the set
 	bytes    int
@@ -109,7 +109,7 @@ func (c *Cache) growSet(s *codeSet, bytes int) {
 	c.bytes.Add(int64(bytes))
 }
 
-// newSet caches a new set. It inherits the analyses of similar sets that are valid for it too.
+// newSet caches a new set. It inherits those analyses of similar sets that their differences do not affect.
 func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, similar ...*codeSet) *codeSet {
 	s := &codeSet{key: key, manifest: m, tables: tables, analyses: map[string]*analysis{}}
 	if c.sets == nil {

@@ -31,7 +31,7 @@ func (r *Realm) AddGroup(t testing.TB, group string) {
 	r.apply(t, fmt.Sprintf("dn: %s\nchangetype: add\nobjectClass: group\nsAMAccountName: %s\n", dn(group), group))
 }
 
-// AddUser creates an account that is a member of existing groups.
+// AddUser creates an account and adds it to the given groups, which must exist.
 func (r *Realm) AddUser(t testing.TB, account string, groups ...string) {
 	t.Helper()
 	changes := []string{newAccount(account)}

@@ -1,4 +1,5 @@
 // Package pins records why a client keeps its backend between requests, for operators and metrics.
+// Package statement defines and detects those reasons.
 package pins
 
 import (

@@ -89,7 +89,7 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	return nil, bucket.ErrWithdrawn
 }
 
-// gateError is the reason why the gate has stopped a request whose client keeps its backend.
+// gateError reports that the gate refused a request. The client keeps its backend.
 type gateError struct{ why *refusal.Error }
 
 func (e gateError) Error() string { return e.why.Error() }

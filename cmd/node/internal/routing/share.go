@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
 
-// Store is a value that the nodes of a fleet share.
+// Store reads and writes one value that the nodes of a fleet share.
 type Store interface {
 	Load(ctx context.Context) ([]byte, error)
 	// Swap stores next if the stored value equals old, and otherwise returns false.

@@ -1,6 +1,7 @@
 // Package routing determines which server a login reaches. A Table is a snapshot of the routing,
 // and Live keeps a node's table current. The rules and their precedence are in [configs.Router];
-// package directory adds those of the tenant directory.
+// package directory adds those of the tenant directory. A new condition of a route also belongs in
+// changes.go and in the digest of package agreement.
 package routing
 
 import (

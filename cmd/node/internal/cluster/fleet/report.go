@@ -160,7 +160,7 @@ type ShareReport struct {
 	Self    bool           `json:"self,omitempty"`
 	keeper.Status
 	Ledger     int           `json:"ledger"`     // slots owned according to the ledger; -1 if it did not respond
-	Difference int           `json:"difference"` // the gap between the ledger's count and the node's
+	Difference int           `json:"difference"` // the node's count minus the ledger's
 	Age        time.Duration `json:"age_ns"`     // age of the node's report
 }
 
