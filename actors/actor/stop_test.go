@@ -274,7 +274,7 @@ func TestPanicsAreReportedOnce(t *testing.T) {
 			spawn:  func(s *System) Ref[int] { return Spawn(s, "test", func() Actor[int] { return panickingHooks{} }, nil) },
 			act:    func(_ *System, ref Ref[int]) { ref.Stop(errBoom) },
 			panics: []string{"hook"},
-			stack:  "brittle",
+			stack:  "panickingHooks",
 		},
 		{
 			name:  "in Inspect: the asker's error, the actor lives",
