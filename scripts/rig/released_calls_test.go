@@ -127,7 +127,7 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 }
 
 // vacanciesBetweenVersions sends both versions of the request to close idle connections. A release
-// acknowledges a request for a login's connections, and closes nothing.
+// before 0.6.0 acknowledges a request for a login's connections, and closes nothing.
 func vacanciesBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p, func(o *Options) { o.Limit, o.Set = 40, nil })
 	old, now := c.Nodes[0], c.Nodes[1]
@@ -169,9 +169,11 @@ func vacanciesBetweenVersions(t *testing.T, p programs) {
 	awaitCondition(t, "the release acknowledges a request for a login", rebalanceTimeout, func(context.Context) bool {
 		before := timeouts()
 		run(admin, "ALTER LOGIN shop WITH DEFAULT_LANGUAGE = Deutsch; SELECT 1")
-		return timeouts() == before
+		return timeouts() == before && (!p.release.ClosesByLogin || sessions() == 0)
 	})
-	if sessions() == 0 {
+	if p.release.ClosesByLogin {
+		leaveIdleConnection(old)
+	} else if sessions() == 0 {
 		t.Error("the release has closed a connection for a request that it cannot understand")
 	}
 	reconnect(now)

@@ -15,6 +15,7 @@ import (
 
 // programs are the binaries of a release and of the current version.
 type programs struct {
+	release      releasetest.Release
 	old, current string
 	source       string // directory with all files of the release
 }
@@ -58,7 +59,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 	releases := releasetest.All()
 	for _, r := range releases {
 		t.Run(r.Version, func(t *testing.T) {
-			p := programs{current: now}
+			p := programs{release: r, current: now}
 			p.old, p.source = r.Build(t)
 			for _, check := range []struct {
 				name    string

@@ -18,6 +18,8 @@ type Release struct {
 	Calls bool
 	// SameSlots means that it has the slot protocol of the release before it.
 	SameSlots bool
+	// ClosesByLogin means that it obeys a request to close the idle connections of a login.
+	ClosesByLogin bool
 }
 
 // All returns the releases that tests compare with, oldest first.
@@ -28,7 +30,7 @@ func All() []Release {
 		{Version: "0.3.1", Commit: "e3a55b9d", Handover: 2, Calls: true},
 		{Version: "0.4.0", Commit: "e641f30f", Handover: 2, Calls: true, SameSlots: true},
 		{Version: "0.5.0", Commit: "04727efe", Handover: 2, Calls: true, SameSlots: true},
-		{Version: "0.6.0", Commit: "d8220c5b", Handover: 2, Calls: true, SameSlots: true},
+		{Version: "0.6.0", Commit: "d8220c5b", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 	}
 }
 
