@@ -40,8 +40,8 @@ type Stopper interface {
 	Stopped(reason error)
 }
 
-// Inspector is implemented by actors that can show their state. Inspect runs as
-// a turn of the actor, ahead of its mailbox. Its result is read by other
+// Inspector is implemented by actors that can show their state. Inspect runs
+// between two messages, before any that are queued. Its result is read by other
 // goroutines and must not share memory that the actor still changes.
 type Inspector interface {
 	Inspect() any
@@ -86,9 +86,9 @@ func (r Ref[M]) Tell(m M) error {
 // another one. It may also handle a few messages that arrive meanwhile. If the actor is busy, TellHere
 // does not wait for it.
 //
-// Use it when the caller would only wait for the reply. The caller must not hold a lock that the actor
-// may need. Inside Receive it delays the calling actor, so the other actor's handlers must be quick.
-// Two actors may call each other this way, because the outer one counts as busy.
+// Use it when the caller would only wait for the reply. The caller must not hold a lock that the
+// actor may need. Inside Receive it delays the calling actor, so the other actor's handlers must be
+// quick. Two actors may call each other this way, because the one that called first counts as busy.
 func (r Ref[M]) TellHere(m M) error {
 	if r.cell == nil {
 		return ErrStopped

@@ -1,8 +1,8 @@
 package actor
 
-// Ask delivers m and waits until the actor has handled it. The actor stores its reply through m. An
-// idle actor handles m on the caller's goroutine. A busy one handles it after its current turn, ahead
-// of the mailbox.
+// Ask delivers m and waits until the actor has handled it. The actor stores its reply
+// in memory that m points to. An idle actor handles m on the caller's goroutine. A
+// busy one handles it after its current message, before any that are queued.
 //
 // An error means that m was not handled completely. A panic in the handler restarts or stops the
 // actor, even if the handler runs on the caller's goroutine.
@@ -46,7 +46,7 @@ func (c *cell[M]) askBusy(m M) error {
 	c.waiters.push(&wait)
 	c.enqueue(func() {
 		end := inspection{err: ErrStopped}
-		defer func() { wait.value.deliver(end) }() // runs even after a panic
+		defer func() { wait.value.deliver(end) }() // releases the caller even if the handler panics
 		c.actor.Receive(&c.ctx, m)
 		end.err = nil
 	})

@@ -21,7 +21,7 @@ func TestAsk(t *testing.T) {
 		*q.answer = sum
 	})
 	var wg sync.WaitGroup
-	for range 8 { // some callers find the actor busy
+	for range 8 { // concurrent callers, so that some find the actor busy
 		wg.Go(func() {
 			last := 0
 			for range 1000 {
@@ -89,7 +89,8 @@ func TestAskABusyActor(t *testing.T) {
 	}
 }
 
-// A panic stops the actor, not the asker whose goroutine it runs on.
+// A panic in the handler stops the actor. It does not reach the caller of Ask,
+// whose goroutine runs the handler.
 func TestAskPanics(t *testing.T) {
 	s := NewSystem()
 	ref := spawn(s, func(*Context[int], int) { panic("bad") })

@@ -13,11 +13,11 @@ const (
 )
 
 // cell is an actor with its mailbox. Fields without a lock belong to the goroutine that runs the
-// actor. The running flag, guarded by mu, passes their ownership from one burst to the next.
+// actor. The running flag, guarded by mu, passes their ownership from one such goroutine to the next.
 type cell[M any] struct {
 	cellBase
 	mail     ring[M]          // guarded by mu
-	senders  list[*sender[M]] // guarded by mu; not empty only while mail is full
+	senders  list[*sender[M]] // blocked Send calls; guarded by mu; empty unless mail is full
 	actor    Actor[M]         // nil during a restart and after the actor has stopped
 	newActor func() Actor[M]  // nil if the actor is never restarted
 	ctx      Context[M]
@@ -31,8 +31,8 @@ type sender[M any] struct {
 	done chan error
 }
 
-// post puts m into the mailbox, or fails immediately. If here is set, an idle actor runs on the
-// caller's goroutine.
+// post puts m into the mailbox, or fails immediately. If the here flag is set, an
+// idle actor runs on the caller's goroutine.
 func (c *cell[M]) post(m M, here bool) error {
 	c.mu.Lock()
 	if c.stopping {
@@ -88,8 +88,8 @@ func (c *cell[M]) send(ctx context.Context, m M) error {
 	return <-s.done // m was accepted, or the actor stopped, just as ctx ended
 }
 
-// admit gives room in the mailbox to waiting senders, so that a Tell that comes later
-// cannot overtake them. mu is held.
+// admit moves the messages of blocked senders into the mailbox while it has room,
+// so that a later Tell cannot overtake them. mu is held.
 func (c *cell[M]) admit() {
 	for !c.senders.empty() && c.mail.len() < c.opts.mailbox {
 		s := c.senders.pop()
@@ -121,9 +121,9 @@ func (c *cell[M]) burst(most int) bool {
 	return true
 }
 
-// turn performs the most urgent work, in this order: a stop, a restart, the control lane, the mailbox.
-// It returns how many messages it took from the mailbox. If more is false the goroutine must exit,
-// because another one may already be running the actor.
+// turn performs the most urgent work, in this order: a stop, a restart, a control event,
+// a message. It returns how many messages it took from the mailbox. If the second result
+// is false the goroutine must exit, because another one may already be running the actor.
 func (c *cell[M]) turn() (handled uint64, more bool) {
 	c.mu.Lock()
 	switch {
@@ -174,7 +174,8 @@ func (c *cell[M]) protect(f func()) {
 			return
 		}
 		v := recover()
-		if v == nil { // runtime.Goexit, as in testing.T.FailNow: this goroutine keeps unwinding
+		// No panic value means runtime.Goexit, as in testing.T.FailNow. This goroutine keeps unwinding.
+		if v == nil {
 			defer func() { go c.run() }()
 		}
 		c.handlePanic(newPanicError(v))

@@ -15,22 +15,24 @@ type cellBase struct {
 	opts      *Options
 	self      runner
 	spawnedAt time.Duration // the value of System.now when the actor was spawned
-	busySince atomic.Int64  // System.now plus 1 at the start of the current burst; 0 while idle
+	// busySince is 1 plus the value of System.now when the current burst of messages
+	// began. It is 0 while the actor is idle.
+	busySince atomic.Int64
 
 	mu         sync.Mutex // guards the fields below
 	running    bool       // a goroutine is running the actor, or is about to
 	needsStart bool       // the instance has to be created or started before its next turn
 	backingOff bool       // the actor is waiting to be restarted
-	stopping   bool       // the actor accepts no more messages; reason is final
-	dead       bool       // the last instance has had its Stopped call
+	stopping   bool       // the actor accepts no more messages, and its stop reason is final
+	dead       bool       // the Stopped hook of the last instance has been called
 	announced  bool       // all waiters and watchers have been notified of the stop
 	restarts   uint32
 	taken      uint64 // messages taken out of the mailbox
 	dropped    uint64 // messages rejected by a full mailbox, or still queued when the actor stopped
 	reason     error
-	control    *ring[func()] // the control lane: turns that run before the mailbox; nil while empty
+	control    *ring[func()] // control events, which run before queued messages; nil while empty
 	waiters    list[waiter]  // calls of Inspect and Ask that wait for their turn
-	watchers   list[watcher] // watches on this actor; each gets a Down when it stops
+	watchers   list[watcher] // other actors' watches on this one; each gets a Down when this one stops
 	watching   list[watcher] // this actor's watches on others
 	timers     list[*Timer]
 	history    *restartHistory // nil before the first restart
@@ -39,13 +41,13 @@ type cellBase struct {
 
 // runner is the part of an actor that depends on its message type.
 type runner interface {
-	run()                   // takes turns until there is no work left
-	queued() int            // messages in the mailbox; mu is held
-	inspection() inspection // calls the actor's Inspect method as one turn
+	run()                   // handles messages and control events until none is left
+	queued() int            // returns the number of messages in the mailbox; mu is held
+	inspection() inspection // calls the actor's Inspect method between two messages
 }
 
-// wake reports whether the caller, who holds mu and has just added work, must start a
-// burst after unlocking.
+// wake reports whether the caller, who holds mu and has just added work, must
+// start a goroutine for the actor after unlocking.
 func (c *cellBase) wake() bool {
 	if c.running || c.dead || c.backingOff && !c.stopping {
 		return false
@@ -54,7 +56,8 @@ func (c *cellBase) wake() bool {
 	return true
 }
 
-// unlock releases mu and starts a burst if there is work and no goroutine for it.
+// unlock releases mu. If its argument, the result of c.wake, is true, it starts a
+// goroutine for the actor.
 func (c *cellBase) unlock(wake bool) {
 	c.mu.Unlock()
 	if wake {
@@ -72,7 +75,7 @@ func (c *cellBase) stop(reason error) {
 	c.unlock(c.wake())
 }
 
-// enqueue adds a turn to the control lane. mu is held.
+// enqueue adds a control event, which runs before queued messages. mu is held.
 func (c *cellBase) enqueue(turn func()) {
 	if c.control == nil {
 		c.control = new(ring[func()])
@@ -80,7 +83,7 @@ func (c *cellBase) enqueue(turn func()) {
 	c.control.push(turn)
 }
 
-// dequeue takes the next turn of the control lane, which must not be nil. mu is held.
+// dequeue removes and returns the next control event. There must be one. mu is held.
 func (c *cellBase) dequeue() func() {
 	turn := c.control.pop()
 	if c.control.len() == 0 {

@@ -37,7 +37,7 @@ func TestTellHereDoesNotWaitForABusyActor(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-g.entered
-	if err := ref.TellHere(2); err != nil { // would block in the gate if the actor ran on this goroutine
+	if err := ref.TellHere(2); err != nil { // this call would block if the actor ran on this goroutine
 		t.Fatal(err)
 	}
 	if err := ref.TellHere(3); !errors.Is(err, ErrFull) {

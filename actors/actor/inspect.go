@@ -25,7 +25,7 @@ type Info struct {
 type KindTotals struct {
 	Kind     string
 	Count    int    // actors that have not stopped
-	Handled  uint64 // sum of Info.Handled; lags by at most one burst of each actor
+	Handled  uint64 // sum of Info.Handled; may omit each actor's current burst of messages
 	Dropped  uint64 // sum of Info.Dropped
 	Restarts uint64
 }
@@ -123,8 +123,8 @@ func (s *System) Inspect(ctx context.Context, id ID) (any, error) {
 	return got.value, got.err
 }
 
-// waiter receives the result of an Inspect or Ask. It buffers one value, so the first result wins,
-// whether it comes from the actor's turn or from its stop.
+// waiter receives the result of an Inspect or Ask. It buffers one value, so the first
+// result wins, whether that is the actor's reply or the error of a stopped actor.
 type waiter chan inspection
 
 func (l waiter) deliver(i inspection) {

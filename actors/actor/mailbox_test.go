@@ -171,7 +171,7 @@ func TestSendWaitsForRoomInOrder(t *testing.T) {
 				if err := ref.Send(context.Background(), i); err != nil {
 					t.Error(err)
 				}
-				order = append(order, i) // no lock: each opening of the gate admits one sender
+				order = append(order, i) // needs no lock, because the test lets one sender proceed at a time
 			}()
 			synctest.Wait()
 		}

@@ -18,8 +18,8 @@ type Options struct {
 // Option sets one part of Options.
 type Option func(*Options)
 
-// With returns the default options (a mailbox of 1024 messages, no restart) changed
-// by o.
+// With returns the default options (a mailbox of 1024 messages, no restart) with o
+// applied.
 func With(o ...Option) *Options {
 	opts := &Options{mailbox: defaultMailbox}
 	for _, set := range o {
@@ -44,10 +44,10 @@ func Mailbox(n int) Option {
 	return func(o *Options) { o.mailbox = min(max(n, 1), maxMailbox) }
 }
 
-// Restart replaces an actor that has panicked with a new instance, after waiting for backoff. It
-// allows n restarts in any period of length within, or n in total if within is 0. The next panic stops
-// the actor. The Ref, the mailbox and the watches are kept, and the message that caused the panic is
-// not delivered again.
+// Restart replaces an actor that has panicked with a new instance, after the backoff
+// delay. It allows n restarts per time window (the second argument), or n in total
+// if the window is 0. The next panic stops the actor. The Ref, the mailbox and the
+// watches are kept, and the message that caused the panic is not delivered again.
 //
 // The new instance may therefore receive a Down for a watch of its predecessor.
 func Restart(n int, within, backoff time.Duration) Option {

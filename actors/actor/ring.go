@@ -2,7 +2,7 @@ package actor
 
 const (
 	ringMin  = 4 // capacity of the first allocation
-	ringKeep = 4 // capacity that a frequently used ring keeps while it is empty
+	ringKeep = 4 // capacity that a frequently used ring retains when it becomes empty
 )
 
 // ring is a FIFO queue that grows by doubling, so its number of slots is a power of two. The zero ring
@@ -34,7 +34,7 @@ func (r *ring[T]) pop() T {
 	return v
 }
 
-// release frees the memory of an empty ring that has more than keep slots.
+// release frees the memory of an empty ring if its capacity exceeds the given number of slots.
 func (r *ring[T]) release(keep int) {
 	if r.n == 0 && len(r.buf) > keep {
 		*r = ring[T]{}

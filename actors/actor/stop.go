@@ -47,7 +47,7 @@ func (c *cell[M]) handlePanic(p *PanicError) {
 
 	c.sys.reportPanic(info, p)
 	if !again {
-		return // finish comes next and calls the Stopped hook
+		return // cell.finish runs next, and calls the Stopped hook
 	}
 	c.kind.restarts.Add(1)
 	stopRuntimeTimers(timers)
@@ -72,7 +72,7 @@ func (c *cell[M]) callStoppedHook(a Actor[M], reason error) {
 
 // finish stops the actor. It calls the Stopped hook first, which may still reply to pending requests.
 func (c *cell[M]) finish() {
-	defer c.announceStop() // runs even if the hook ends this goroutine
+	defer c.announceStop() // runs even if the Stopped hook calls runtime.Goexit
 	c.callStoppedHook(c.actor, c.reason)
 }
 

@@ -26,7 +26,7 @@ type System struct {
 type shard struct {
 	mu      sync.Mutex
 	actors  map[ID]*cellBase
-	drained chan struct{} // nil until Shutdown, closed once actors is empty
+	drained chan struct{} // nil until Shutdown; closed once the shard has no actors
 	reason  error         // the reason passed to Shutdown
 	_       [64 - 40]byte // padding, so that shards share no cache line
 }
@@ -159,7 +159,7 @@ func (sh *shard) close(reason error) []*cellBase {
 	return sh.list()
 }
 
-// signalIfDrained closes drained if the shard is closed and empty. mu is held.
+// signalIfDrained closes the drained channel if the shard is closed and empty. mu is held.
 func (sh *shard) signalIfDrained() {
 	if sh.drained == nil || len(sh.actors) > 0 {
 		return

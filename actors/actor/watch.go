@@ -9,10 +9,11 @@ type Down struct {
 	Reason error  // nil for a normal stop; a *PanicError carries the stack
 }
 
-// Watch delivers wrap(Down) to the actor of c when r stops, or immediately if r has already stopped.
-// For the zero Ref the reason is ErrStopped. The Down uses the control lane, so it is never rejected
-// and overtakes the mailbox. Each call yields exactly one Down, unless it is canceled or the watcher
-// stops first. Watches survive a restart of the watcher. wrap runs in the turn that receives the Down.
+// Watch delivers wrap(Down) to the calling actor when r stops, or immediately if r
+// has already stopped. For the zero Ref the reason is ErrStopped. The Down is a
+// control event, so it is never rejected and overtakes queued messages. Each call
+// yields exactly one Down, unless it is canceled or the watcher stops first. Watches
+// survive a restart of the watcher. wrap runs in the turn that receives the Down.
 //
 // Any goroutine may call cancel, more than once. After a call inside Receive, the Down is never
 // received. A watch ends automatically when either actor stops.
@@ -43,12 +44,13 @@ func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func())
 
 // watcher is the interface of a watch, independent of its message type.
 type watcher interface {
-	down(Down) // the target stopped
-	detach()   // the watcher has canceled the watch or stopped
+	down(Down) // called when the watched actor has stopped
+	detach()   // called when the watcher has canceled the watch or stopped
 }
 
-// watch links two actors. The call that removes it from the watcher's list decides whether a Down is
-// sent. The target's list only records which actors to notify.
+// watch links a watcher to its target, and is in a list of each. Whichever call
+// removes it from the watcher's list decides whether a Down is sent. The target's
+// list only records which actors to notify.
 type watch[M any] struct {
 	watcher   *cell[M]
 	target    *cellBase // nil if the zero Ref is watched

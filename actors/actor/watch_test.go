@@ -14,7 +14,7 @@ import (
 type observer struct {
 	downs   []Down
 	cancels []func()
-	open    chan struct{} // if not nil, a pause message waits for it
+	open    chan struct{} // if not nil, the handler of a pause message blocks on this channel
 }
 
 type observerMsg interface{ observerMsg() }
