@@ -20,7 +20,7 @@ type Answer struct {
 	Features   []tds.Feature
 	Routing    *tds.Routing
 	Envs       []tds.EnvChange // all other ENVCHANGE tokens, in order
-	Traits     Traits          // the server's traits, as far as they are known
+	Traits     Traits          // how the server differs from SQL Server, as far as is known
 	// Shareable means that a connection in NeutralDatabase can serve this login after a USE.
 	// It is set only with Target.ShareDatabases.
 	Shareable bool
@@ -31,7 +31,7 @@ type Answer struct {
 	// value may differ in Key.Features. It is set only in transaction pooling, where it is never empty.
 	Negotiated string
 
-	server string // Key.Server of the neutral connections that can serve this login
+	server string // Key.Server of the connections to NeutralDatabase that can serve this login
 }
 
 // LoginError holds the messages of a server that refused a login. They are
@@ -131,9 +131,9 @@ func (a *Answer) applyEnvChange(body []byte) error {
 	return nil
 }
 
-// Append appends the tokens of a login response to a client that logged in
-// with l, in the order in which SQL Server sends them (MS-TDS 4.2). own are
-// features that the node itself acknowledges.
+// Append appends the tokens of a login response to a client that logged in with l,
+// in the order in which SQL Server sends them (MS-TDS 4.2). The last argument
+// lists the features that the node itself acknowledges.
 func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	v, err := l.Version.Normalize()
 	if err != nil {
@@ -141,7 +141,8 @@ func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	}
 	ack := a.Ack
 	if v == tds.V80 {
-		ack.Version = tds.V80 // a server reached over TDS 7.4 has acknowledged 7.4
+		// The client uses TDS 8.0, even if the server connection negotiated 7.4.
+		ack.Version = tds.V80
 	}
 	info := func(number int32) {
 		for _, m := range a.Infos {

@@ -10,7 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// serverAnswer returns a scripted server's response to l, with more inserted before the DONE.
+// serverAnswer returns a scripted server's response to l, with the given extra
+// tokens inserted before the DONE.
 func serverAnswer(l tds.Login7, more ...[]byte) []byte {
 	b := tdstest.LoginTokens(l)
 	for _, m := range more {

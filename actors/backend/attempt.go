@@ -13,8 +13,8 @@ import (
 type dialer struct {
 	net.Dialer
 	target Target
-	// closeUnwanted closes an unwanted connection. It returns when the server has closed
-	// it too, or Target.Unanswered has taken it over.
+	// closeUnwanted closes an unwanted connection. It returns when the server has
+	// closed it too, or when Target.Unanswered has taken over the wait for that.
 	closeUnwanted func(*net.TCPConn)
 }
 

@@ -23,9 +23,9 @@ func (a *connectingSocket) begin(c syscall.RawConn) (err error) {
 	return err
 }
 
-// giveUp aborts the attempt. If the server may already have the connection, it
-// is returned with its FIN sent. The shutdown call decides between the two
-// cases atomically.
+// giveUp aborts the attempt. If the server may already have the connection, giveUp
+// sends a FIN and returns the connection. The shutdown call decides between the
+// two cases atomically.
 func (a *connectingSocket) giveUp() (made *net.TCPConn) {
 	if a.fd == 0 {
 		return nil

@@ -44,7 +44,7 @@ func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 	}
 }
 
-// A connection that the server never accepted leaves nothing to wait for.
+// A dial that the server never accepted leaves no close to wait for.
 func TestDialWithoutAnswerLeavesNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

@@ -39,8 +39,8 @@ func (w *Wire) recordLoginResponse(name string) {
 // maxNameLookupTime limits the time that one dial spends on asking other servers for their names.
 const maxNameLookupTime = 10 * time.Second
 
-// serversToIdentify returns the listed servers whose names the dial that opened c must
-// look up.
+// serversToIdentify returns the addresses of the configured servers whose names
+// must be looked up as part of the dial that opened c.
 func (s *Search) serversToIdentify(c *Conn) []string {
 	t := s.target
 	if t.Census == nil || len(t.FailoverAddresses) == 0 || c.Answer == nil || c.Answer.serverName() == "" {
@@ -59,7 +59,8 @@ func lookUpServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses 
 	}
 	for _, address := range addresses {
 		s := t.Search(l)
-		s.tried = len(s.plan.addresses) // the caller has already divided the time among the servers
+		// Reserve no time for other servers: the timeout below is already this server's share.
+		s.tried = len(s.plan.addresses)
 		at, login := s.targetAt(address), *l
 		login.ServerName = at.LoginName()
 		ctx, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addresses)))

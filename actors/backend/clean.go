@@ -125,8 +125,8 @@ func (c *Conn) clean() error {
 	}
 	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
 	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
-		// The cleared CONTEXT_INFO may come from the reset itself, for example from a logon
-		// trigger. No client's value is left now, so any value that another reset sets can stay.
+		// The CONTEXT_INFO that the batch cleared may have been set during the reset, for example by a
+		// logon trigger. No client's value is left now, so reset again and keep any value that this sets.
 		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
 	}
 	if err != nil {

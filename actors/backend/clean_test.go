@@ -129,7 +129,8 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 		c.cleanTimeout = timeout
 		return c.Clean(context.Background())
 	})
-	timer := time.AfterFunc(c.cleanTimeout+100*time.Millisecond, func() { close(release) }) // past the deadline of Clean
+	// The timer fires after the deadline that Clean had set.
+	timer := time.AfterFunc(c.cleanTimeout+100*time.Millisecond, func() { close(release) })
 	defer timer.Stop()
 	batch := tds.SQLBatch{Text: "x"}.Append(nil, tds.V74)
 	if _, err := c.Net.Write(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, batch)); err != nil {

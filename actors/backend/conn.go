@@ -21,7 +21,7 @@ type Conn struct {
 	Answer  *Answer
 	Key     Key
 	Version tds.Version // determines the layout of tokens
-	SPID    uint16      // the server's session id
+	SPID    uint16      // the server's session ID (@@SPID)
 	Born    time.Time
 	// IdleSince is when the last lease ended, and CheckedAt is when the server
 	// last responded. The governor owns both.
@@ -29,19 +29,21 @@ type Conn struct {
 	// Session is owned by the session that leases the connection, and otherwise
 	// by the governor.
 	Session Session
-	// Kept means that the server session has state that no reset clears, so
-	// Clean fails and no other client may use the connection. It is never
-	// unset, and has the same owner as Session.
+	// Kept means that the server session has state that no reset clears, so Clean
+	// fails and no other client may use the connection. It is never unset, and only
+	// the owner of the Session field may access it.
 	Kept bool
-	// Keys means that a client may have set session context keys or
-	// IDENTITY_INSERT, which a few servers keep at a reset. Clean checks for
-	// that. It has the same owner as Session.
+	// Keys means that a client may have set session context keys or IDENTITY_INSERT,
+	// which a few servers keep at a reset. Clean checks for that. Only the owner of
+	// the Session field may access it.
 	Keys bool
 	// Failures tracks consecutive errors. It is owned by the session that leases the connection.
 	Failures Failures
-	// ResetCheck is the result of the reset check as of the login. It is immutable.
+	// ResetCheck is the result, as of the login, of testing whether the server's
+	// reset clears session state. It is immutable.
 	ResetCheck ResetCheck
-	// resetProven means that the reset check has run, and the reset alone has cleared everything.
+	// resetProven means that a test has shown that the server's reset clears all
+	// session state without a cleanup batch.
 	resetProven bool
 	// loginState has the results of loginStateQuery after the login; "" if resets are not verified.
 	loginState string
@@ -50,12 +52,12 @@ type Conn struct {
 
 	origin           origin
 	bucket           string
-	probeTransaction uint64 // the transaction that the last probe query began
+	probeTransaction uint64 // descriptor of the transaction that the last probe query began
 	cleanTimeout     time.Duration
-	learned          *Learnt      // shared with the connection's Target
+	learned          *Learnt      // cache of detected server behavior, shared with the Target
 	poller           *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket           idle.Ticket
-	timings          *roundtrip.Timings // nil unless Try has been called
+	timings          *roundtrip.Timings // round-trip times for sluice verify; nil unless Try has been called
 }
 
 // Bucket is the id of the bucket the connection belongs to.
@@ -95,10 +97,9 @@ func (c *Conn) getCloser() *closer {
 	return c.closer
 }
 
-// Watch arranges for died to be called once, on another goroutine, if the
-// server disconnects or stops responding before the connection is closed
-// locally. It must be called before the connection is shared. died must not
-// block.
+// Watch arranges for the callback to run once, on another goroutine, if the server
+// disconnects or stops responding before the connection is closed locally. Watch
+// must be called before the connection is shared. The callback must not block.
 func (c *Conn) Watch(p *idle.Poller, died func()) {
 	if c.tcp == nil {
 		return

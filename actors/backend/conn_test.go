@@ -90,8 +90,8 @@ func TestCloseGivesUpOnASilentServer(t *testing.T) {
 	}
 }
 
-// Abort waits neither for the server nor for a blocked writer, behind which a TLS close_notify would
-// queue.
+// Abort waits neither for the server nor for a blocked writer. Sending a TLS
+// close_notify would have to wait for that writer.
 func TestAbort(t *testing.T) {
 	t.Parallel()
 	certificate := tdstest.Certificate(t, 0)

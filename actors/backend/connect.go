@@ -63,11 +63,11 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	return dialParallel(ctx, ips, dial, func(c net.Conn) { d.closeUnwanted(c.(*net.TCPConn)) })
 }
 
-// connect opens a TCP connection for t. A silent address may belong to a host
-// that has vanished, so each attempt is limited to connectAttemptTimeout. Then the
-// name is resolved again, or the search moves to the next server.
+// connect opens a TCP connection for t. An address that does not respond may belong
+// to a host that has vanished, so each attempt is limited to connectAttemptTimeout.
+// Then the name is resolved again, or the search moves to the next server.
 func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
-	var mayBeOpen atomic.Bool // an abandoned attempt still holds the slot
+	var mayBeOpen atomic.Bool // the server may still have the connection of an abandoned attempt
 	d := dialer{target: *t, closeUnwanted: func(c *net.TCPConn) {
 		closer := t.closer(c, entry)
 		closer.close()
@@ -81,7 +81,7 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || mayBeOpen.Load() || !bounded || ctx.Err() != nil {
 			return c, err
 		} else if !time.Now().Before(by) {
-			<-ctx.Done() // wait until the context has its cause
+			<-ctx.Done() // the deadline has passed; wait until context.Cause reports that
 			return nil, err
 		}
 	}
@@ -91,8 +91,8 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// dialParallel returns the first connection to any of the addresses. It
-// returns only after all dials have finished and end has closed all other
+// dialParallel returns the first connection to any of the addresses. It returns
+// only after all dials have finished and the end callback has closed all other
 // connections.
 func dialParallel(ctx context.Context, addresses []string, dial dialFunc, end func(net.Conn)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -20,15 +20,16 @@ func (k Key) Neutral() Key {
 	return k
 }
 
-// NeutralKey returns the key of the neutral connections at the server that answered k's login.
+// NeutralKey returns the key of the connections to NeutralDatabase at the server
+// that answered k's login.
 func (a *Answer) NeutralKey(k Key) Key {
 	k.Server = a.server
 	return k.Neutral()
 }
 
-// NeutralServer returns Key.Server of the neutral connections that can serve a database. ok is
-// false if only a login to the database can find its primary. The result may be out of date,
-// so the user of such a connection runs PrimaryCheck.
+// NeutralServer returns Key.Server of the connections to NeutralDatabase that can
+// serve a database. ok is false if only a login to the database can find its primary.
+// The result may be out of date, so the user of such a connection runs PrimaryCheck.
 func (t *Target) NeutralServer(database string) (address string, ok bool) {
 	s := t.Servers
 	if len(t.FailoverAddresses) == 0 || s == nil {
@@ -46,7 +47,8 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 // dialNeutral logs in to the neutral database of key.Server.
 func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	s := t.Search(l)
-	s.tried = 1 // makes this attempt leave time for the search that follows a failure
+	// Limit this attempt's time, so that the other servers can still be tried if it fails.
+	s.tried = 1
 	at := s.targetAt(key.Server)
 	c, ip, err := dialServer(ctx, at, l, key)
 	switch {
@@ -61,8 +63,8 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 	return nil, &searchError{err, s.failures, true}
 }
 
-// neutralOrigin returns the origin of a neutral connection. Such a connection is not retired when a
-// database moves.
+// neutralOrigin returns the origin of a connection to NeutralDatabase. Such a
+// connection is not retired when a database moves.
 func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	if s == nil {
 		return origin{}
@@ -72,7 +74,7 @@ func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	return origin{servers: s, instance: at, server: getOrAdd(s.instances, at), ip: s.ipCohort(hostOf(at.address), ip)}
 }
 
-// notPrimary is the message of PrimaryCheck.
+// notPrimary is the text of the error that the statement from PrimaryCheck raises.
 const notPrimary = "Sluice: this server is not primary for the database"
 
 // PrimaryCheck returns a statement that ends its batch with an error if a database is read-only, as
@@ -82,8 +84,8 @@ func PrimaryCheck(database string) string {
 	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimary + "', 16, 1) RETURN END"
 }
 
-// RoleErrorOf returns the number for ReportRoleError if e is the error of PrimaryCheck, or another
-// one of a server that is not primary. Otherwise it returns 0.
+// RoleErrorOf returns the error number to pass to ReportRoleError if e shows that the
+// server is not primary, as the error raised by PrimaryCheck does. Otherwise it returns 0.
 func RoleErrorOf(e *tds.ServerError) int32 {
 	switch {
 	case e.NotPrimary():
@@ -108,9 +110,9 @@ const (
 	afterEditions  = ") THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 )
 
-// mayShare reports whether a login is a candidate for Answer.Shareable. Three kinds are not: read-only
-// intent is routed by database, a login without a database already shares its connections, and a
-// mirrored database can move to a partner that the bucket does not list.
+// mayShare reports whether a login might share connections across databases (Answer.Shareable). Three
+// kinds cannot: read-only intent is routed by database, a login without a database already shares its
+// connections, and a mirrored database can move to a partner that the bucket does not list.
 func (c *Conn) mayShare() bool {
 	k, a := &c.Key, c.Answer
 	return k.Transaction && a.Partner == "" && k.Database != "" && k.TypeFlags&tds.LoginReadOnlyIntent == 0 &&

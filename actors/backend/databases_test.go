@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// asEdition answers the sharing query as a server with the given EngineEdition would.
+// asEdition answers ShareableQuery as a server with the given EngineEdition would.
 func asEdition(edition int) tdstest.Step {
 	editions := regexp.MustCompile(`'EngineEdition'\) AS int\) IN \((.*?)\)`)
 	answer := func(c *tdstest.ServerConn, m tds.Message) []byte {

@@ -55,7 +55,7 @@ const maxRedirects = 5
 // Open connects to address and completes the handshake up to LOGIN7. fedAuth
 // tells the server that the client supports federated authentication.
 func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
-	if by, ok := ctx.Deadline(); ok && t.othersLeft > 0 { // a hung server must leave time for the others
+	if by, ok := ctx.Deadline(); ok && t.othersLeft > 0 { // leave time for other servers if this one hangs
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(by)/2, errSlowHandshake)
 		defer cancel()
@@ -251,7 +251,7 @@ func Redirect(l *tds.Login7, to *tds.Routing) (address string) {
 	if to.Database != "" {
 		l.Database = to.Database
 	}
-	host, _, _ := strings.Cut(to.Server, `\`) // an instance name may follow
+	host, _, _ := strings.Cut(to.Server, `\`) // strip the instance name, if any
 	return net.JoinHostPort(host, strconv.Itoa(int(to.Port)))
 }
 

@@ -17,7 +17,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// never blocks a script that waits for it until the script's server is closed.
+// never is a channel that is never signaled. A script that waits for it blocks
+// until its server is closed.
 var never = make(chan struct{})
 
 func login() *tds.Login7 {
@@ -145,7 +146,7 @@ func TestSendLoginLargerThanAPacket(t *testing.T) {
 		if err := preLoginOnly(tds.EncryptOff)(c); err != nil {
 			return err
 		}
-		slow := tdstest.NewFaultConn(c.Conn()) // crypto/tls must not read past its records
+		slow := tdstest.NewFaultConn(c.Conn()) // keeps crypto/tls from reading beyond the TLS records
 		slow.Dribble = true
 		shim := tds.NewServerHandshakeConn(slow, 1<<20)
 		sec := tls.Server(shim, &tls.Config{Certificates: []tls.Certificate{cert}, MaxVersion: tls.VersionTLS12})
@@ -264,7 +265,8 @@ func TestDialFailures(t *testing.T) {
 			s := tdstest.NewServer(t, tc.script)
 			tg := target(s)
 			tg.Encryption, tg.TLS = tc.mode, &tls.Config{InsecureSkipVerify: true}
-			// This is shorter than the target's other timeouts: if one of those applied, the cause would differ.
+			// This timeout is shorter than the target's other timeouts, so a dial that
+			// waited for one of those would fail with a different cause.
 			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout*3/4)
 			defer cancel()
 			var err error

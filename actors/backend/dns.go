@@ -17,23 +17,26 @@ const (
 	// lookupEvery is the usual interval between lookups. confirmEvery applies while an address is missing.
 	lookupEvery  = 2 * time.Second
 	confirmEvery = 200 * time.Millisecond
-	// confirmations is how many identical responses in a row show that the name does not rotate quickly.
+	// confirmations is the number of consecutive identical DNS responses that rules
+	// out fast round-robin rotation.
 	confirmations = 10
 	lookupTimeout = 5 * time.Second
 
-	// A name rotates if missing addresses have reappeared rotationReturns times within
-	// rotationMemory, each after at most maxRotationGap. A single reappearance may be a failback.
+	// A name counts as round-robin DNS (it rotates) if missing addresses have
+	// reappeared rotationReturns times within rotationMemory, each after at most
+	// maxRotationGap. A single reappearance may be a failback.
 	rotationReturns = 2
 	rotationMemory  = time.Hour
 	maxRotationGap  = 10 * time.Minute
-	// An address of a rotating name counts as gone after rotationMargin times the longest such absence.
+	// An address of a round-robin name counts as gone once it has been missing
+	// rotationMargin times as long as any address that came back.
 	rotationMargin = 4
 )
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
 	latestIPs []string // the addresses from the latest lookup, sorted
-	repeats   int      // number of consecutive lookups that returned these addresses
+	repeats   int      // number of consecutive lookups that returned latestIPs
 	lookedUp  time.Time
 	addresses map[string]*hostAddress
 
@@ -43,7 +46,9 @@ type hostName struct {
 }
 
 type hostAddress struct {
-	cohort       *cohort   // connections to the address; nil if none was opened since the address was last gone
+	// cohort groups the connections to the address. It is nil if none was opened
+	// since the address was last retired.
+	cohort       *cohort
 	missingSince time.Time // zero while lookups return the address
 }
 
@@ -118,7 +123,8 @@ func (h *hostName) interval() (every time.Duration) {
 	return every
 }
 
-// ipCohort returns the cohort of a new connection to one of a host's addresses. s.mu is held.
+// ipCohort returns the group of connections to one IP address of a host, for a new
+// connection to join. s.mu is held.
 func (s *Servers) ipCohort(host, ip string) *cohort {
 	if ip == "" {
 		return nil
@@ -141,7 +147,7 @@ func (s *Servers) recordLookup(host string, ips []string, now time.Time) {
 	if h.lookedUp = now; len(ips) > 0 {
 		gone = h.observe(ips, now)
 	}
-	if len(gone) > 0 { // the address change explains the role errors so far
+	if len(gone) > 0 { // a DNS failover explains the host's earlier "not primary" errors
 		for _, p := range s.placements.Values() {
 			if strings.EqualFold(hostOf(p.demotion.instance.address), host) {
 				p.demotion.confirm()
@@ -154,7 +160,8 @@ func (s *Servers) recordLookup(host string, ips []string, now time.Time) {
 	}
 }
 
-// dueNames returns the names to look up now, and whether a change is being confirmed.
+// dueNames returns the names to look up now, and whether an address change still
+// needs lookups to confirm it.
 func (s *Servers) dueNames(now time.Time) (due []string, confirming bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +194,7 @@ func (t *Target) CheckNames(ctx context.Context) {
 			_, err := t.lookup(one, host)
 			cancel()
 			if err != nil {
-				return // the remaining names stay due
+				return // a later call looks up the remaining names
 			}
 		}
 		if _, confirming := t.Servers.dueNames(time.Now()); !confirming {

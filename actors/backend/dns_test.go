@@ -54,7 +54,7 @@ func TestDNSChangeRetires(t *testing.T) {
 	t.Parallel()
 	const change = 10 * time.Minute
 	for name, tc := range map[string]struct {
-		during   func(since time.Duration, lookup int) int // the address after the change
+		during   func(since time.Duration, lookup int) int // selects the address that DNS returns after the change
 		from, by time.Duration                             // earliest and latest expected time of the last retirement
 		count    int
 	}{

@@ -18,7 +18,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 		name   string
 		ack    []byte // the server's feature acknowledgment; nil if it sends none
 		learns bool
-		asked  []byte // the version requested by each login, for two connections
+		asked  []byte // the column encryption version of each login sent to open two connections
 		err    error
 	}{
 		{"no column encryption", nil, true, []byte{3, 1}, nil},
@@ -94,8 +94,9 @@ func TestVersionsOfColumnEncryptionShareAKey(t *testing.T) {
 	}
 }
 
-// The login that detects enclaves runs no query of the node, which would be malformed on it. SqlClient
-// sends such a login, and it may be a bucket's first.
+// The node runs none of its own queries on the connection that detects enclaves,
+// because they would lack the enclave field. SqlClient's logins trigger that
+// detection, and one may be a bucket's first login.
 func TestNoProbeOnTheEnclaveLogin(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Target){

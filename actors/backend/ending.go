@@ -43,13 +43,13 @@ type Ending struct {
 	unreachable bool
 	// serverClosed means that the server's FIN or RST was seen before the close began.
 	serverClosed bool
-	// systemLimit is how long the operating system waits for the server's FIN. expired means that
-	// the error came later than that, so it says nothing about the server.
+	// systemLimit is how long the operating system waits for the server's FIN. expired
+	// means that a read error came after that limit, and so says nothing about the server.
 	systemLimit time.Duration
 	expired     bool
 	// keepAlive is the server's TCP keep-alive timeout.
 	keepAlive time.Duration
-	entry     *census.Entry // set once the close counts as unanswered
+	entry     *census.Entry // the connection's census entry; set if the server did not close in time
 	released  sync.Once
 }
 
@@ -72,9 +72,9 @@ type closer struct {
 	aborted atomic.Bool
 	once    sync.Once
 	ending  *Ending   // nil if the socket was reset
-	waited  sync.Once // guards the wait for the server
-	// mayBeOpen is valid after close. It means that the server may still have
-	// the connection, and that unanswered was called.
+	waited  sync.Once // ensures a single wait for the server's close
+	// mayBeOpen means that the server may still have the connection, and that the
+	// unanswered callback was called. It is valid once close has returned.
 	mayBeOpen bool
 }
 
@@ -170,7 +170,7 @@ func (e *Ending) wait(d time.Duration) bool {
 	_ = e.tcp.SetReadDeadline(time.Now().Add(d))
 	n, err := io.CopyN(io.Discard, e.tcp, maxDiscarded-e.discarded)
 	for e.discarded += n; err == nil && !peerReceivedFIN(e.tcp); {
-		n, err = io.CopyN(io.Discard, e.tcp, maxDiscarded) // our FIN is in transit or lost
+		n, err = io.CopyN(io.Discard, e.tcp, maxDiscarded) // keep reading: our FIN is in transit or lost
 	}
 	switch silent := errors.Is(err, os.ErrDeadlineExceeded); {
 	case err == nil, silent && n > 0 && peerReceivedFIN(e.tcp):
@@ -193,9 +193,9 @@ func (e *Ending) wait(d time.Duration) bool {
 	return true
 }
 
-// closedByServer reports whether a read error proves that the server has dropped the connection.
-// Windows can report a reset as WSAECONNABORTED, but uses that for local aborts too, so it needs
-// earlier evidence.
+// closedByServer reports whether a read error proves that the server has dropped the
+// connection. Windows can report a reset as WSAECONNABORTED, but uses that for local
+// aborts too, so that error counts only if the server's FIN or RST was seen earlier.
 func (e *Ending) closedByServer(err error) bool { return e.serverClosed || neterr.IsReset(err) }
 
 // Wait returns when the server can no longer have the connection: it has

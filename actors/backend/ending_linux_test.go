@@ -68,8 +68,8 @@ func TestSecondHandleNeverMakesTheSocketBlock(t *testing.T) {
 	}
 }
 
-// Windows ends a half-closed connection after two minutes, with the error of a reset. A hung server
-// still has the session then.
+// Windows ends a half-closed connection after two minutes, with the same error as
+// for a TCP reset. That proves nothing, because a hung server still has the session.
 func TestResetAfterTheSystemsLimitProvesNothing(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tdstest.Pair(t)

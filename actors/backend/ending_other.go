@@ -12,7 +12,8 @@ import (
 // lend returns the connection that sessions use.
 func lend(tcp *net.TCPConn) net.Conn { return revocable.New(tcp) }
 
-// takeBack makes all calls on lent fail, and returns the connection, which is still open.
+// takeBack makes all calls on the sessions' wrapper fail, and returns the TCP
+// connection, which is still open.
 func takeBack(tcp *net.TCPConn, lent net.Conn) (*net.TCPConn, error) {
 	lent.(*revocable.Conn).Revoke()
 	return tcp, nil

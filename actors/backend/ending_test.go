@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// connWithUnansweredClose returns a connection whose server does not acknowledge its close promptly, and the
-// target's notifications of that.
+// connWithUnansweredClose returns a connection whose server does not acknowledge
+// its close promptly, and the channel that receives the calls of Target.Unanswered.
 func connWithUnansweredClose(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, chan *Ending) {
 	t.Helper()
 	ours, theirs := tdstest.Pair(t)

@@ -4,19 +4,19 @@ package backend
 // left in a state that fails every request and survives a reset, while health
 // checks still pass.
 type Failures struct {
-	served  bool   // the connection has served a request; otherwise a new one would be no better
-	client  uint64 // the client that failed last
+	served  bool   // a request has succeeded; until then a new connection would be no better
+	client  uint64 // ID of the client that got the latest error
 	number  int32  // the error number that the consecutive clients all got
 	clients int    // number of consecutive clients that failed
 }
 
-// Soundness is whether a connection can be used again.
+// Soundness classifies a connection by whether it can be reused after errors.
 type Soundness uint8
 
 const (
 	Sound   Soundness = iota
-	Suspect           // must be cleaned before the next client
-	Failing           // must be closed
+	Suspect           // the connection must be cleaned before the next client
+	Failing           // the connection must be closed
 )
 
 // A connection is suspect, or failing, after this many consecutive clients got

@@ -14,12 +14,12 @@ const (
 	maxFindings = 4096
 )
 
-// finding is the result of a reset check, with its scope.
+// finding is the result of a reset check, with the logins and the period that it applies to.
 type finding struct {
 	ResetCheck
 	keeps     bool          // some state survived a reset
 	allLogins bool          // the result applies to all logins, not only to the one that ran the check
-	validFor  time.Duration // 0 means until the server is unreachable
+	validFor  time.Duration // 0 means that the result is valid until the server becomes unreachable
 	at        time.Time
 	err       error // why the check could not be completed
 }
@@ -36,7 +36,7 @@ type findings struct {
 	mu      sync.Mutex
 	known   map[findingKey]finding
 	running map[findingKey]chan struct{} // closed when the check ends
-	perUser bool                         // a result has depended on the login, so users do not wait for each other
+	perUser bool                         // the last result depended on the login, so each user runs a separate check
 }
 
 // claim returns a cached finding that is still valid. Otherwise the caller runs the check, and must
@@ -53,7 +53,7 @@ func (fs *findings) claim(ctx context.Context, k serverKind, user string) (findi
 		running := fs.running[turn]
 		for _, s := range [...]findingKey{server, login} {
 			f, ok := fs.known[s]
-			// An expired failure is safe to use while it is being checked again.
+			// An expired result that reports a failure is safe to use while the check runs again.
 			if ok && (f.validFor == 0 || time.Since(f.at) < f.validFor || running != nil && f.Failure != "") {
 				fs.mu.Unlock()
 				return f, nil, nil

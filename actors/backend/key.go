@@ -22,19 +22,20 @@ type Key struct {
 	Features                 string // IDs and data of the feature extensions, sorted by ID
 	AppName, HostName        string // empty if the pool does not match on them
 	ProcessID                uint32 // set only for a client that calls HOST_ID()
-	// OtherApps means that a connection with another AppName is acceptable if
-	// none with this name can be opened.
+	// OtherApps means that a connection with another AppName is acceptable if none
+	// with this key's AppName can be opened.
 	OtherApps bool
 	// Transaction marks connections for transaction pooling, which pass between
 	// clients after each request. They are pooled separately from
 	// session-pooling connections, because their idle state is known but need
 	// not be the login state.
 	Transaction bool
-	// Server is the server address of a connection to NeutralDatabase in a bucket with failover hosts,
-	// whose databases can have different primaries. Other connections follow their own database.
+	// Server is the server address of a connection to NeutralDatabase in a bucket
+	// with failover hosts, whose databases can have different primaries. Other
+	// connections go to the primary of their own database.
 	Server string
-	// Holder is the identity of a login without a password, and nil for a SQL login. User is then
-	// only its name.
+	// Holder is the identity of a login without a password, and nil for a SQL login.
+	// User is then only that identity's name.
 	Holder *credential.Holder
 }
 
@@ -42,7 +43,8 @@ type Key struct {
 // applications. Connections with the same result have the same permissions on
 // the same server.
 func (k Key) Login() Key {
-	if !k.Transaction { // the bucket's own login uses only its own connections
+	// A key without Transaction, such as that of the bucket's own login, matches only itself.
+	if !k.Transaction {
 		return k
 	}
 	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server, Holder: k.Holder}
@@ -52,20 +54,22 @@ func (k Key) Login() Key {
 // to share backend connections. A server displays these names but does not act on them.
 type Match struct {
 	AppName, HostName bool
-	OtherApps         bool   // with AppName, accept another name if no connection with the client's own can be opened
-	NodeName          string // HostName of backends that several hosts share
+	// OtherApps relaxes AppName: a backend with another application name is
+	// acceptable if none can be opened with the client's.
+	OtherApps bool
+	NodeName  string // the host name that backends log in with if several client hosts share them
 	// FirstHost makes a shared backend log in with the HostName of the client
 	// that it is opened for, instead of NodeName.
 	FirstHost bool
-	// DetectHost gives a client that calls HOST_NAME() in transaction pooling
-	// backends with its own HostName. In session pooling every client gets
-	// them.
+	// DetectHost means that a client that calls HOST_NAME() in transaction pooling
+	// gets backends that logged in with its host name. In session pooling every
+	// client does.
 	DetectHost bool
 	MaxPacket  int // largest packet size to request, in bytes; 0 means 8000
 }
 
-// ForSessionPooling returns m for a client that keeps its first backend. Such a client cannot
-// move when it calls HOST_NAME() or APP_NAME(), so it needs its own names from the start.
+// ForSessionPooling returns m adjusted for a client that keeps its first backend. Such a client cannot
+// switch backends when it calls HOST_NAME() or APP_NAME(), so it needs its own names from the start.
 func (m Match) ForSessionPooling() Match {
 	m.HostName, m.OtherApps = m.HostName || m.DetectHost, false
 	return m

@@ -21,9 +21,9 @@ func (t *Target) probeAfter() time.Duration {
 	return max((t.DeadServerTimeout / 3).Truncate(time.Second), time.Second)
 }
 
-// systemTimeout is the silence after which the operating system may drop a
-// connection. That frees the slot immediately, so the server's own keep-alive
-// must have expired by then. A watchdog, if there is one, fires first.
+// systemTimeout is the time without any packet from the server after which the operating
+// system may drop a connection. That frees the slot immediately, so the server's own
+// keep-alive must have expired by then. A watchdog, if there is one, fires first.
 func (t *Target) systemTimeout() time.Duration {
 	return max(t.ServerKeepAlive, t.DeadServerTimeout+minKeepAliveProbes*time.Second)
 }
@@ -104,8 +104,8 @@ func (w *watchdog) stop() {
 	}
 }
 
-// missedProbes reports whether the peer has missed keep-alive probes. A request that is kept off such a
-// connection can wait for another, whereas one that was sent can only fail.
+// missedProbes reports whether the peer has missed keep-alive probes. Such a connection should get
+// no request: an unsent request can wait for another connection, but a sent one can only fail.
 func (w *watchdog) missedProbes() bool {
 	if w == nil || !w.suspect.Load() {
 		return false

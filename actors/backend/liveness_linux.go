@@ -29,7 +29,8 @@ func silenceOf(tcp *net.TCPConn) (s silence, ok bool) {
 		return s, false
 	}
 	silent := min(info.Last_ack_recv, info.Last_data_recv) // milliseconds
-	// A peer that has closed its window answers retransmissions without making progress.
+	// Retransmissions need not mean packet loss: a peer with a closed receive window
+	// acknowledges them but accepts no data.
 	lost := info.Snd_wnd > 0 || info.Last_data_sent > 1000 && info.Last_data_sent < silent
 	return silence{time.Duration(silent) * time.Millisecond, info.Probes >= 2 || info.Retransmits >= 2 && lost}, true
 }

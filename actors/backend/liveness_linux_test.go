@@ -25,8 +25,9 @@ func watched(t *testing.T, tg *Target) (*Conn, *net.TCPConn, chan struct{}) {
 	return c, theirs, died
 }
 
-// Silence aborts a connection only if packets go unanswered. The live connections are opened
-// first, so they have been silent for longer than the dead ones when those are detected.
+// A connection without traffic is aborted only if its packets are not
+// acknowledged. The live connections are opened first, so they have been silent
+// for longer than the dead ones when those are detected.
 func TestOnlyDeadServersAreAborted(t *testing.T) {
 	t.Parallel()
 	told := make(chan *Ending, 1)

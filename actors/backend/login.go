@@ -15,8 +15,8 @@ import (
 // maxLoginMessages bounds the server's messages in one login.
 const maxLoginMessages = 8
 
-// credentialFor returns the credential of a dial: that of ctx, else the newest one of the key's
-// identity. Only a key without an identity logs in with the password in the LOGIN7.
+// credentialFor returns the credential for a dial: the one in ctx, or else the newest one
+// of key.Holder. Only a key without a Holder logs in with the password in the LOGIN7.
 func credentialFor(ctx context.Context, key *Key) (credential.Credential, error) {
 	c, now := credential.FromContext(ctx), time.Now()
 	switch {
@@ -32,8 +32,8 @@ func credentialFor(ctx context.Context, key *Key) (credential.Credential, error)
 	return c, nil
 }
 
-// LogIn logs in with a credential, and returns the server's last message without its challenges.
-// That message accepts, redirects or refuses the login.
+// LogIn logs in with a credential, and returns the server's last message without its
+// authentication challenges. That message accepts, redirects or refuses the login.
 func (w *Wire) LogIn(ctx context.Context, l tds.Login7, c credential.Credential) (tds.Message, error) {
 	_, m, err := w.login(ctx, l, c)
 	if refusalOf(err) != nil {
@@ -51,7 +51,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 	}()
 	exchange, err := c.Begin(ctx, w.describe(), &l)
 	if err != nil {
-		if !isCredentialError(err) { // the server is not at fault
+		if !isCredentialError(err) { // attribute the error to the credential, not to the server
 			err = &credential.Error{Kind: credential.Unavailable, Text: "the credential could not be used", Err: err}
 		}
 		return nil, m, err
@@ -89,8 +89,8 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 	return nil, m, fmt.Errorf("more than %d messages in response to the login", maxLoginMessages)
 }
 
-// answerChallenges passes the challenges in a message to the exchange, and returns the other tokens.
-// Replies are sent only while the login is pending.
+// answerChallenges passes the authentication challenges in a server message to e,
+// and returns the other tokens. Replies are sent only while the login is pending.
 func (w *Wire) answerChallenges(e credential.Exchange, payload []byte, v tds.Version, pending bool) (others []byte, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)

@@ -16,8 +16,9 @@ import (
 // loginStateQuery is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
 const loginStateQuery = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
 
-// distrustsResets reports whether the connection is shared although its server keeps state at a
-// reset, or may do so. Session pooling probes no traits, so it has only the reset check to go by.
+// distrustsResets reports whether the connection passes between clients although
+// its server may keep state at a reset. Session pooling does not detect the
+// server's Traits, so it relies on the reset check.
 func (c *Conn) distrustsResets() bool {
 	if c.SingleClient() || c.Answer.Traits.Uncounted {
 		return false

@@ -13,9 +13,9 @@ const (
 	maxKeptRedirects = 4096
 )
 
-// Redirects remembers where a target's server sends logins that cannot be repeated at a second
-// server. Routing depends on the database and the application intent, not on the user. A nil
-// *Redirects remembers nothing.
+// Redirects remembers where a target's server redirects logins, for the sake of
+// logins that can be sent only once. Routing depends on the database and the
+// application intent, not on the user. A nil *Redirects remembers nothing.
 type Redirects struct {
 	mu    sync.Mutex
 	known map[redirectKey]keptRedirect

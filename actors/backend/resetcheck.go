@@ -19,8 +19,8 @@ type ResetCheck struct {
 	Failure string
 }
 
-// ResetMayKeepAnything reports whether the server's reset keeps some state or is assumed to, and has
-// not passed the reset check.
+// ResetMayKeepAnything reports whether any session state may survive a reset: the
+// server is known or assumed to keep some, and has not passed the reset check.
 func (c *Conn) ResetMayKeepAnything(t Traits) bool { return t.Keeps && !c.resetProven }
 
 // sessionState is one kind of state that a reset must clear. In both statements, {} stands
@@ -86,7 +86,7 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 		timeout = min(timeout, time.Until(end)/2)
 	}
 	_ = p.conn.Net.SetDeadline(time.Now().Add(timeout))
-	if p.err = p.ctx.Err(); p.err == nil { // checked after SetDeadline, which would undo a cancellation
+	if p.err = p.ctx.Err(); p.err == nil { // after SetDeadline, which could overwrite a cancellation's deadline
 		// Drivers also send their transaction descriptor with a reset.
 		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.probeTransaction}, Text: text}
 		r, p.err = p.conn.query(roundtrip.ResetCheck, tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
@@ -94,8 +94,8 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 	return r
 }
 
-// afterReset resets the session and runs a test. It then ends a transaction that has survived,
-// in which the server would refuse later requests.
+// afterReset resets the session and runs a test batch. If a transaction survived
+// the reset, it ends it, because the server would otherwise refuse later requests.
 func (p *resetProbe) afterReset(test string) probeReply {
 	if strings.Contains(test, "@@TRANCOUNT") { // not every server has @@TRANCOUNT
 		test += " " + EndTransaction
@@ -115,7 +115,7 @@ func (p *resetProbe) allCleared() bool {
 	return p.run(0, create+absent).empty() && p.afterReset(present).empty()
 }
 
-// test tests one kind of state.
+// test checks whether a reset clears one kind of session state.
 func (p *resetProbe) test(state sessionState) {
 	s := state.unique()
 	r := p.run(tds.StatusReset, s.create+s.ifAbsent())
@@ -123,8 +123,8 @@ func (p *resetProbe) test(state sessionState) {
 		switch e := p.run(tds.StatusReset, state.unique().create).firstError; {
 		case e == nil && state.create == beginTran: // Azure Synapse has no @@TRANCOUNT to test with
 			return
-		case e == nil: // only the condition was refused
-		case p.run(tds.StatusReset, noOpBatch).refused: // the error is not about this statement
+		case e == nil: // the state can be created, but the query that detects it fails
+		case p.run(tds.StatusReset, noOpBatch).refused: // even a no-op fails, so this statement is not the cause
 		case e.Class == classSyntax || e.Number == errNoProcedure: // the server lacks the feature
 			return
 		case e.Class == classPermission || e.Class == classGeneral:

@@ -18,10 +18,10 @@ import (
 // faultyEngine is the embedded server's engine with a reset or statements that misbehave.
 type faultyEngine struct {
 	*tsql.Engine
-	keeps   string                         // a pattern of statements whose effect survives a reset
+	keeps   string                         // matches the statements whose effects survive a reset
 	rewrite func(user, text string) string // may be nil
 	hangs   atomic.Bool                    // the engine hangs during the reset check
-	checks  atomic.Int32                   // counts the reset check's batches that create all kinds of state
+	checks  atomic.Int32                   // number of reset checks, counted by their batch that creates all state
 	batches atomic.Int32
 }
 
@@ -30,7 +30,8 @@ func (e *faultyEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.Engine
 	return &faultySession{Session: s, engine: e, user: o.User}, err
 }
 
-// keepsTransaction is a pattern that matches no statement: the transaction itself survives.
+// keepsTransaction is a value of faultyEngine.keeps that matches no statement, but
+// makes an open transaction survive a reset.
 const keepsTransaction = "<transaction>"
 
 type faultySession struct {
@@ -105,7 +106,7 @@ func dialShared(t *testing.T, to *Target, user string) *Conn {
 	return c
 }
 
-// replacing returns a rewrite function that replaces every batch that contains part.
+// replacing returns a rewrite function that replaces every batch that contains the given substring.
 func replacing(part, with string) func(_, text string) string {
 	return func(_, text string) string {
 		if strings.Contains(text, part) {

@@ -24,14 +24,14 @@ const (
 // write to. It does not grow, because any of them can become primary at any time.
 const searchAgainAfter = 3 * time.Second
 
-// demotion is a database's history of role errors.
+// demotion is a database's history of role errors, by which a server reports that it is not primary.
 type demotion struct {
 	instance instance // the instance that reported the last error; zero once the database was found elsewhere
 	at       time.Time
 	interval time.Duration
 }
 
-// report records a role error, and returns whether to retire connections because of it.
+// report records a "not primary" error, and returns whether to retire connections because of it.
 func (d *demotion) report(by instance, now time.Time) bool {
 	if now.Sub(d.at) < d.interval && d.instance != (instance{}) {
 		return false

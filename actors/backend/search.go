@@ -31,7 +31,7 @@ type Search struct {
 	login     *tds.Login7
 	plan      loginPlan
 	tried     int
-	mayBeOpen *atomic.Bool // a server may still count an earlier attempt
+	mayBeOpen *atomic.Bool // the connection of an earlier attempt may still be open at its server
 	// requiresWritable means that a login counts as successful only if its database is writable.
 	requiresWritable bool
 
@@ -68,12 +68,12 @@ func (s *Search) mayContinue() bool {
 
 func isFull(f failure) bool { return errors.Is(f.err, census.ErrFull) }
 
-// mayBeWritable reports whether a server that was skipped may be able to write to the database.
+// mayBeWritable reports whether the database may be writable at a server that the search skipped.
 func (s *Search) mayBeWritable() bool {
 	return slices.ContainsFunc(s.failures, func(f failure) bool { return isFull(f) || s.plan.wasWritable && errors.Is(f.err, census.ErrSilent) })
 }
 
-// targetAt returns the search's target with one of its addresses.
+// targetAt returns a copy of the search's target that dials the given address.
 func (s *Search) targetAt(address string) *Target {
 	t := *s.target
 	if address != t.Address {
@@ -106,7 +106,7 @@ func (s *Search) Skip(at *Target, err error) {
 	}
 }
 
-// Relayed records the response with which a server has accepted a login that a session relays.
+// Relayed records the server's successful response to a login that a session relays itself.
 func (s *Search) Relayed(at *Target, payload []byte, v tds.Version) {
 	if a, err := parseLoginResponse(payload, v, 0); err == nil {
 		s.recordSuccess(at, "", a, accessUnknown)
@@ -200,7 +200,7 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseA
 			err = errReadOnly
 		}
 		if err != nil {
-			_ = c.closeForRetry(ctx, at.Address) // s.mayBeOpen records the result
+			_ = c.closeForRetry(ctx, at.Address) // a failure to close is recorded in s.mayBeOpen
 			return nil, &DialError{StageLogin, at.Address, err}
 		}
 	}
@@ -211,7 +211,8 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseA
 	return c, nil
 }
 
-// lostWithin records that no primary was found, and reports whether that has lasted less than grace.
+// lostWithin records that no primary was found, and reports whether that has
+// lasted less than the grace period.
 func (s *Search) lostWithin(grace time.Duration) bool {
 	return s.target.Servers.recordNoPrimary(s.login, time.Now()) < grace
 }

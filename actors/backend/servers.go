@@ -34,11 +34,11 @@ type Event struct {
 }
 
 const (
-	// maxPlacements and maxTracked bound the databases, and the servers and names, that are
-	// remembered. Both need a bound, because their keys come from clients and servers.
+	// maxPlacements limits the databases that are remembered, and maxTracked the servers
+	// and host names. Both are needed because clients and servers choose the map keys.
 	maxPlacements = 32 << 10
 	maxTracked    = 256
-	// unreachableFor is how long a server that could not be reached is tried last.
+	// unreachableFor is how long a server stays last in the search order after it could not be reached.
 	unreachableFor = time.Minute
 )
 
@@ -51,7 +51,7 @@ type Servers struct {
 	mu         sync.Mutex
 	placements *simplelru.LRU[placementKey, *placement]
 	latest     string                            // the address to which a database last moved
-	current    string                            // like latest, but may be a mirroring partner
+	current    string                            // like the latest field, but may also be a mirroring partner's address
 	failedAt   *simplelru.LRU[string, time.Time] // time of the last failure, by address; zero if the server has not failed
 	instances  *simplelru.LRU[instance, *cohort]
 	names      *simplelru.LRU[string, *hostName]
@@ -104,7 +104,7 @@ func (s *Servers) emit(events ...Event) {
 }
 
 // cohort is a set of connections that are retired together. Connections opened
-// after that join a new cohort.
+// after the retirement join a new cohort.
 type cohort struct {
 	retired atomic.Bool
 	expires time.Time // when the cohort retires automatically; zero means never
@@ -125,13 +125,13 @@ type origin struct {
 	servers  *Servers
 	instance instance
 	key      placementKey
-	// The connection's cohorts: by database, by instance, and by IP address of
-	// a host name.
+	// The groups with which the connection is retired: those of its database, its
+	// server instance, and the IP address that its host name resolved to.
 	database, server, ip *cohort
 }
 
-// Retired reports whether the connection leads to a server that is no longer primary, or is silent.
-// It may finish its current use, and must then be closed.
+// Retired reports whether the connection leads to a server that is no longer primary,
+// or has stopped responding. It may finish its current use, and must then be closed.
 func (c *Conn) Retired() bool {
 	o := &c.origin
 	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
@@ -140,10 +140,11 @@ func (c *Conn) Retired() bool {
 // instance identifies a server by the address at which it was reached and the name that it reported.
 type instance struct{ address, name string }
 
-// placementKey identifies a unit that can fail over independently.
+// placementKey identifies a database, or its read-only replica, which can fail
+// over independently of others.
 type placementKey struct {
 	database string
-	user     string // only for logins that name no database, since each has its own default
+	user     string // set only if the login names no database, since each user has their own default
 	readOnly bool
 }
 
@@ -157,16 +158,19 @@ func placementOf(database, user string, readOnly bool) placementKey {
 // placement is where a database was last found.
 type placement struct {
 	instance
-	partner string  // address of the mirroring partner that the instance announced
-	skipped string  // searches begin at the address after this one, until a search succeeds
-	cohort  *cohort // nil until the next login
-	// everywhere means that every server has this database, as with master. It follows Servers.latest.
+	partner string // address of the mirroring partner that the instance announced
+	// skipped is the address that Search.Skip was called for. Searches begin at the
+	// next address until one succeeds.
+	skipped string
+	cohort  *cohort // the database's current connections; nil until the next login
+	// everywhere means that every server has this database, as with master. Its
+	// logins go to the address in Servers.latest.
 	everywhere bool
 	users      uint64    // a Bloom filter of the users that have logged in
 	lostAt     time.Time // when logins began to find no primary
 	readOnlyAt time.Time // when a search last found that no server can write to the database
-	// primary is the address at which the database was last writable, unless it has
-	// since been read-only there.
+	// primary is the address at which the database was last writable, or "" if it has
+	// since been found read-only there.
 	primary  string
 	demotion demotion
 }
@@ -177,9 +181,9 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 
 // loginPlan lists the servers at which to try a login.
 type loginPlan struct {
-	addresses   []string // in the order to try them
-	home        string   // where the login is expected to succeed
-	primary     string   // see placement.primary
+	addresses   []string // server addresses, in the order in which to try them
+	home        string   // the address at which the login is expected to succeed
+	primary     string   // where the database was last writable; see placement.primary
 	served      bool     // the login has succeeded before
 	wasWritable bool     // the database was writable at its last login
 	everywhere  bool     // every server has the database
@@ -274,7 +278,7 @@ func (s *Servers) skip(l *tds.Login7, address string) {
 	getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly())).skipped = address
 }
 
-// databaseAccess is whether a login has found its database writable.
+// databaseAccess describes whether a login found its database writable.
 type databaseAccess int
 
 const (
@@ -329,8 +333,8 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
 }
 
-// move retires the connections that become outdated when a database is found
-// at an instance.
+// move retires the connections that become outdated when a database is found at
+// the given server instance.
 func (s *Servers) move(p *placement, to instance, database string) (events []Event) {
 	switch {
 	case p.address == "":
@@ -340,7 +344,7 @@ func (s *Servers) move(p *placement, to instance, database string) (events []Eve
 	case p.name != to.name && p.name != "" && to.name != "":
 		events = append(events, Event{ServerChanged, database, p.name, to.name})
 	}
-	// A new name alone retires nothing, because a load balancer may have several servers.
+	// A new server name alone retires no connections, because a load balancer may have several servers.
 	if old := p.demotion.instance; old.address != "" && old != to {
 		if c, ok := s.instances.Peek(old); ok && old.address == to.address {
 			c.retire()

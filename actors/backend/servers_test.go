@@ -115,7 +115,8 @@ func TestPartnerAddress(t *testing.T) {
 	}
 }
 
-// However long no host was writable, the next search is at most searchAgainAfter away.
+// The hosts are searched again within searchAgainAfter, no matter how long none of
+// them has been writable.
 func TestSearchesForAPrimaryDoNotBackOff(t *testing.T) {
 	t.Parallel()
 	for _, can := range []databaseAccess{accessInterim, accessReadOnly} {

@@ -9,7 +9,8 @@ import (
 // Session is the known state of the server session behind a shared connection.
 // The zero value is the login state.
 type Session struct {
-	// State is the record of the session that the clients sharing it maintain. It is nil at first.
+	// State describes the server session. The clients that share the connection
+	// maintain it. It is nil at first.
 	State SessionState
 	// Print is the fingerprint of the session's settings. The bucket prefers a
 	// connection whose Print matches the client's. It is 0 for the login state.
@@ -45,7 +46,7 @@ func (s *Session) SetDatabase(name string) {
 	if was := s.database.Load(); was == nil && name == "" || was != nil && *was == name {
 		return
 	}
-	now := name // a copy, so that the early return does not allocate
+	now := name // a copy: taking the parameter's address would allocate even on an early return
 	s.database.Store(&now)
 }
 

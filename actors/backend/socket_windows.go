@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/internal/winsock"
 )
 
-// Windows can report its own timeouts with the error of a reset, which otherwise proves that the server
-// has dropped the connection. So none of these timeouts may expire before the server's keep-alive.
+// Windows can report its own timeouts with the same error as a TCP reset, which
+// otherwise proves that the server has dropped the connection. So none of these
+// timeouts may expire before the server's keep-alive.
 
 const (
 	// maxKeepAliveProbes is the probe count of Windows Server 2016, where it cannot be changed.
@@ -22,7 +23,8 @@ const (
 // runs on this system.
 func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
 	if raw, err := tcp.SyscallConn(); err == nil {
-		// The call fails only if the connection is gone, and under Wine, where Linux retransmits for longer.
+		// The error is ignored. The call fails only if the connection is gone, or under
+		// Wine, where the Linux kernel retransmits for longer anyway.
 		_ = raw.Control(func(socket uintptr) { _ = winsock.SetRetransmissionTimeout(socket, t.systemTimeout()) })
 	}
 	return false
@@ -51,7 +53,7 @@ type connectingSocket struct{}
 // begin limits SYN retransmissions, so that connecting to a closed port fails
 // within connectAttemptTimeout. Windows retries even refused attempts.
 func (*connectingSocket) begin(c syscall.RawConn) error {
-	return c.Control(func(socket uintptr) { _ = winsock.SetSYNRetransmissions(socket, 1) }) // on failure, the attempt times out
+	return c.Control(func(socket uintptr) { _ = winsock.SetSYNRetransmissions(socket, 1) }) // if this fails, the dial just times out
 }
 
 func (*connectingSocket) giveUp() *net.TCPConn { return nil }

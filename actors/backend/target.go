@@ -29,9 +29,9 @@ type Target struct {
 	// login. The default is the host of Address.
 	ServerName string
 	Encryption Encryption
-	// TLS is used when anything is encrypted. For EncryptFull and EncryptLogin
-	// a copy limited to TLS 1.2 is made: session tickets of 1.3 do not fit the
-	// wrapped handshake.
+	// TLS is used when anything is encrypted. For EncryptFull and EncryptLogin a copy
+	// limited to TLS 1.2 is made: TLS 1.3 session tickets do not work with a
+	// handshake inside PRELOGIN packets.
 	TLS *tls.Config
 	// RSAKeyExchange offers RSA key exchange, for servers that support nothing
 	// else.
@@ -53,8 +53,8 @@ type Target struct {
 	// Learnt caches the servers' detected behavior. If it is nil, each login detects
 	// the behavior again.
 	Learnt *Learnt
-	// ShareDatabases makes logins of transaction pooling determine
-	// Answer.Shareable.
+	// ShareDatabases makes each login in transaction pooling test whether its
+	// connections can be shared across databases; see Answer.Shareable.
 	ShareDatabases bool
 	// SkipResetCheck trusts the server's reset without testing it.
 	SkipResetCheck bool
@@ -62,8 +62,8 @@ type Target struct {
 	// DeadServerTimeout is how long a server may leave packets unacknowledged before its
 	// connections are aborted; 0 leaves that to KeepAlive and the system.
 	DeadServerTimeout time.Duration
-	// Servers tracks where the databases are. If it is nil, each login starts
-	// at Address.
+	// Servers tracks which server is primary for each database. If it is nil, each
+	// login starts at Address.
 	Servers *Servers
 	// Census enforces the connection limit of each server. If it is nil, connections
 	// are not counted by server.
@@ -79,7 +79,7 @@ type Target struct {
 	LoopMark uint32
 
 	// The remaining fields are set by Search for one attempt.
-	alternate  bool // Address is not the configured one
+	alternate  bool // this attempt uses another server than the configured Address
 	searching  bool // the search covers more than one server
 	othersLeft int  // number of servers that have not been tried yet
 }

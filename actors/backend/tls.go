@@ -42,7 +42,7 @@ func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 		cfg.ServerName = host
 	}
 	if redirected && configured != "" && !cfg.InsecureSkipVerify {
-		cfg.InsecureSkipVerify = true // VerifyConnection verifies instead
+		cfg.InsecureSkipVerify = true // VerifyConnection checks the certificate instead
 		cfg.VerifyConnection = func(s tls.ConnectionState) error {
 			return verifyAny(s, cfg.RootCAs, host, configured)
 		}

@@ -53,7 +53,7 @@ func TestOnePacketARecord(t *testing.T) {
 	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	l := login()
-	l.PacketSize = tds.MaxPacketSize // more than a record holds
+	l.PacketSize = tds.MaxPacketSize // larger than a TLS record
 	l.Features = []tds.Feature{{ID: tds.FeatureUTF8Support, Data: make([]byte, 9000)}}
 	// records reads a message and returns the sizes of the records it came in.
 	records := func(c *tls.Conn) (sizes []int, payload []byte, err error) {

@@ -32,9 +32,9 @@ type Traits struct {
 	// a reset.
 	Keeps bool
 	// Lasting means that a SET in a prepared statement, or in an RPC of
-	// sp_executesql, outlives that scope. LastingInside means the same for
-	// dynamic SQL that a batch runs. Babelfish restores options only in the
-	// latter case.
+	// sp_executesql, outlives that scope. LastingInside means the same for dynamic
+	// SQL that a batch runs. Babelfish restores options only after dynamic SQL in a
+	// batch.
 	Lasting, LastingInside bool
 }
 
@@ -204,23 +204,23 @@ func (c *Conn) probeTraits(t *Traits) error {
 	if r := ask(beginTran, 0); r.refused || r.began {
 		t.Silent = false
 	}
-	return failed // Clean ends the transaction
+	return failed // Clean will end the transaction that the probe began
 }
 
 // probeReply is the response to a probe query.
 type probeReply struct {
 	refused     bool             // the response has an error
 	began       bool             // the response announces a new transaction
-	transaction uint64           // that transaction's descriptor
+	transaction uint64           // descriptor of the new transaction
 	rows        []string         // the values of the result's single column
 	results     bool             // the response has a result set
-	firstError  *tds.ServerError // the first error
+	firstError  *tds.ServerError // the response's first error; nil if it has none
 }
 
 // empty reports whether the request succeeded without a result set.
 func (r probeReply) empty() bool { return !r.refused && !r.results }
 
-// yes reports whether the only value is 1.
+// yes reports whether the result is a single row with the value 1.
 func (r probeReply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
 
 // runBatch runs a batch, and gives up when ctx ends.

@@ -25,7 +25,7 @@ func (h *serverQuirks) serve(c *tdstest.ServerConn) error {
 		if err != nil {
 			return err
 		}
-		if m.Type == tds.PacketRPC { // sp_executesql with setInRPC
+		if m.Type == tds.PacketRPC { // the only RPC is the probe that runs setInRPC through sp_executesql
 			rowcount = h.lasting
 			if err := c.Reply(tdstest.DoneAnswer(c, m)); err != nil {
 				return err
@@ -87,7 +87,8 @@ func (h *serverQuirks) refuses(text string) bool {
 }
 
 func (h *serverQuirks) start(t *testing.T) *tdstest.Server {
-	return tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK([]byte{}), h.serve}) // acknowledges no session recovery
+	// The server does not acknowledge session recovery.
+	return tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK([]byte{}), h.serve})
 }
 
 // A server's traits are probed at the first login, for any TDS version, and are not inferred from its
@@ -125,7 +126,7 @@ func TestTraitsAreLearnt(t *testing.T) {
 					t.Errorf("login %d: %+v, want %+v", i, c.Answer.Traits, tc.want)
 				}
 				if tc.want.Keeps {
-					asked++ // each connection records its login state
+					asked++ // each new connection also runs loginStateQuery
 				}
 				if n := len(received(s, tds.PacketSQLBatch)); i == 0 {
 					asked = n

@@ -9,8 +9,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Try sends the requests of one kind on a new connection, for sluice verify, and describes the
-// conclusion that a node would draw. The connection must be closed afterwards.
+// Try sends one kind of the node's own requests on a new connection, for the
+// "sluice verify" command. It describes what a node would conclude from the
+// responses. The connection must be closed afterwards.
 func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
 	c.timings = timings
 	switch kind {

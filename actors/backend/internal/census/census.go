@@ -21,9 +21,10 @@ var (
 )
 
 const (
-	// probeEvery is the least time between probes of a silent server while one is unanswered.
+	// probeEvery is the minimum interval between connection attempts to a Silent
+	// server while an earlier attempt has had no response.
 	probeEvery = 30 * time.Second
-	// maxServers bounds the addresses without connections that are remembered.
+	// maxServers limits how many addresses without connections the census remembers.
 	maxServers = 256
 )
 
@@ -32,7 +33,7 @@ const (
 // and is safe for concurrent use.
 type Census struct {
 	anyUnresponsive atomic.Bool  // some server is not responsive
-	declared        atomic.Bool  // Declare has taken effect at least once
+	declared        atomic.Bool  // an operator has declared a server distinct from the others; see Declare
 	distinctCount   atomic.Int32 // number of servers whose distinctFrom is not empty
 
 	mu                 sync.Mutex
@@ -44,13 +45,13 @@ type Census struct {
 
 // server is the state of one server address.
 type server struct {
-	name         string // the name that its logins report; "" if there was none, or more than one
+	name         string // the server name from login responses; "" if unknown or not always the same
 	ambiguous    bool
 	state        atomic.Int32 // holds a State
 	respondedAt  time.Time    // time of the latest response of any kind
-	provenAt     time.Time    // time of the latest response on a connection whose login was answered
+	provenAt     time.Time    // time of the latest data on a connection that has had its login response
 	nameLookups  nameLookupSchedule
-	probe        *probe    // nil if none is running
+	probe        *probe    // the handshake that tests whether the server hangs; nil if there is none
 	entries      int       // number of entries at this address
 	distinctFrom []*server // servers that an operator has declared distinct from this one; see Declare
 }
@@ -62,11 +63,11 @@ type Entry struct {
 
 	// The remaining fields are guarded by Census.mu.
 	refs         int
-	name         string // the server name that its login reported
+	name         string // the server name from the login response
 	admittedAt   time.Time
 	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
-	loggedIn     bool                 // its login was answered
-	unansweredAt time.Time            // when its close was found unanswered; zero until then
+	loggedIn     bool                 // the login response has arrived
+	unansweredAt time.Time            // when the wait for the server's close timed out; zero until then
 	lastData     func() time.Duration // returns the time since the connection received data; negative if unknown
 }
 
@@ -152,9 +153,9 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	return nil, ErrFull
 }
 
-// awaitsProbe reports whether a server is limited to one connection attempt at
-// a time, and one is in progress. This applies to a silent server, and to its
-// replacement until a login confirms the name.
+// awaitsProbe reports whether a server is limited to one connection attempt at a
+// time, and one is in progress. That limit applies to a Silent server, and to its
+// replacement until a login confirms the replacement's name.
 func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	silent := s.is(Silent)
 	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.lastUnresponsiveAt)) {
@@ -168,7 +169,7 @@ func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	return false
 }
 
-// Heaviest returns the most connections that any one server may have.
+// Heaviest returns the highest number of connections that may currently be open at any one server.
 func (c *Census) Heaviest() (most int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -184,8 +185,8 @@ func (c *Census) Heaviest() (most int) {
 		}
 		seen[p] = true
 		for e := range c.entries {
-			// A named connection is counted under its name, together with all
-			// unnamed ones.
+			// A connection whose server name is known counts under that name, together with
+			// all connections whose server name is unknown.
 			if e.countsAt(p.server, p.name) && (p.name != "" || e.server == p.server || e.serverName() == "") {
 				n++
 			}
@@ -246,7 +247,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 		case name == "" || s.ambiguous:
 		case s.name == "":
 			s.name = e.name
-		case s.name != e.name: // the address is a listener or load balancer, so its next server is unknown
+		case s.name != e.name: // a listener or load balancer: the next login may reach any server
 			s.name, s.ambiguous = "", true
 		}
 	})

@@ -55,7 +55,7 @@ func TestOnlyAServerWithAnotherNameTakesOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, c, "other", now, ErrFull) // refused until the first login has confirmed the name
+	refuses(t, c, "other", now, ErrFull) // refused until the first login has confirmed the server's name
 	first.LoggedIn("B", nil, now)
 	loggedIn(t, c, "other", "B", now)
 	refuses(t, c, "other", now, ErrFull)
@@ -233,7 +233,7 @@ func TestDeclarationLastsAsLongAsTheOldConnections(t *testing.T) {
 	if first, again := c.Declare("STANDBY"), c.Declare("standby"); first != 1 || again != 1 {
 		t.Errorf("declared %d and %d connections", first, again)
 	}
-	loggedIn(t, c, "standby", "A", epoch) // a copy of the machine has the same name
+	loggedIn(t, c, "standby", "A", epoch) // the standby is a clone, so it reports the same server name
 	for _, address := range []string{"hung", "standby", "third"} {
 		refuses(t, c, address, epoch, ErrFull)
 	}

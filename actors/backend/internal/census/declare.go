@@ -33,7 +33,7 @@ func (c *Census) Declare(address string) (connections int) {
 // longer bounds each server, so connections need Admit instead of Add.
 func (c *Census) Declared() bool { return c.declared.Load() }
 
-// Elsewhere counts the connections admitted before the given time whose address differs from address.
+// Elsewhere counts the connections to all other addresses that were admitted before the given time.
 func (c *Census) Elsewhere(address string, before time.Time) (connections int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,9 +15,9 @@ type probe struct {
 	timedOut bool // set before done is closed
 }
 
-// AwaitTurn returns when a handshake with a server may begin. If the server has not responded
-// recently, only one handshake runs at a time, and the waiting ones fail if it times out. The
-// caller must call end when its own handshake is over.
+// AwaitTurn returns when a handshake with a server may begin. If the server has not
+// responded recently, only one handshake runs at a time, and the waiting ones fail if it
+// times out. The caller must call the returned function when its own handshake is over.
 func (c *Census) AwaitTurn(ctx context.Context, address string) (end func(timedOut bool), err error) {
 	for {
 		c.mu.Lock()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// State is whether a server responds. It affects only availability: Admit enforces the limit in
-// every state.
+// State describes whether a server responds. It affects only availability: Admit
+// enforces the limit in every state.
 type State int32
 
 // States of a server.
@@ -15,7 +15,7 @@ const (
 	// Stalled means that the connections have long been waiting for a response. The server may
 	// hang, or its queries may be slow.
 	Stalled
-	// Silent means that the server does not even answer a close.
+	// Silent means that the server does not respond even when a connection is closed.
 	Silent
 )
 
@@ -29,7 +29,7 @@ func (s *server) recordResponse(at time.Time) {
 	}
 }
 
-// Silent reports whether the connection's server is silent.
+// Silent reports whether the connection's server is in the Silent state.
 func (e *Entry) Silent() bool { return e != nil && e.server.is(Silent) }
 
 // Responsive reports whether the server at an address is responsive.
@@ -42,7 +42,7 @@ func (c *Census) Responsive(address string) bool {
 	return c.server(address).is(Responsive)
 }
 
-// jitter is the imprecision of the time at which, according to the operating system, data last arrived.
+// jitter is the margin of error in the operating system's timestamp of the last received data.
 const jitter = 100 * time.Millisecond
 
 // Review updates the servers' states, and returns the addresses of those that have stopped
@@ -74,9 +74,9 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 	return stopped
 }
 
-// observedState returns the state that a server's connections indicate. A
-// server below its limit is tested by the next connection to it. A full one
-// can be assessed only by its existing connections.
+// observedState returns the state that a server's connections indicate. A server
+// below its connection limit is tested by the next new connection. A server at its
+// limit can be assessed only by its existing connections.
 func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
 	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.load(s) >= c.limit
 	for e := range c.entries {
@@ -91,9 +91,9 @@ func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, n
 	return state
 }
 
-// Excused returns how many connections are at unresponsive or replaced servers and do not
-// count against a responsive server among addresses. closed is how many of
-// them were closed locally.
+// Excused counts the connections to unresponsive or replaced servers that do not
+// count toward the limit of a responsive server at one of the addresses. The
+// second result is how many of them were closed locally.
 func (c *Census) Excused(addresses []string) (all, closed int) {
 	if !c.anyUnresponsive.Load() && c.distinctCount.Load() == 0 {
 		return 0, 0

@@ -17,7 +17,7 @@ import (
 type Conn struct {
 	net.Conn
 	began      time.Time
-	lastRead   atomic.Int64 // nanoseconds after began
+	lastRead   atomic.Int64 // time of the last read that returned data, in nanoseconds since creation
 	peerClosed atomic.Bool
 
 	calls   sync.RWMutex // read-locked during each Read and Write

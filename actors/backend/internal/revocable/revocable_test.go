@@ -46,7 +46,8 @@ func TestRevokeInterruptsUsersAndKeepsTheConnection(t *testing.T) {
 	})
 }
 
-// Sessions clear deadlines all the time, which must not undo the interruption.
+// Sessions clear deadlines all the time, which must not remove the deadline with
+// which Revoke interrupts their calls.
 func TestRevokeRacesWithDeadlines(t *testing.T) {
 	for range 200 {
 		synctest.Test(t, func(t *testing.T) {
