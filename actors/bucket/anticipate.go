@@ -20,7 +20,7 @@ import (
 const (
 	baseAnticipation = 5 * time.Millisecond
 	maxAnticipation  = 50 * time.Millisecond
-	// minAnticipation is the shortest useful time: no client returns sooner.
+	// minAnticipation is the shortest reservation worth making: no client sends its next request sooner.
 	minAnticipation = time.Millisecond
 )
 
@@ -45,8 +45,8 @@ type reservation struct {
 	until  time.Time
 }
 
-// reservedForOthers reports whether all connections of a non-empty stack are kept for
-// tenants other than n, and every other idle connection is reserved too.
+// reservedForOthers reports whether every idle connection is reserved, and none in
+// the given non-empty stack is reserved for tenant n.
 func (i *idleSet) reservedForOthers(in *idleStack, n *tenant) bool {
 	if len(i.reservations) == 0 || n == nil || i.unreservedCount() > 0 {
 		return false
@@ -85,7 +85,7 @@ type doAnticipate struct{ after time.Duration }
 
 func (doAnticipate) effect() {}
 
-// anticipationOver triggers endAnticipation.
+// anticipationOver is the timer message for the expiry of a tenant's reservation; see endAnticipation.
 type anticipationOver struct{}
 
 func (anticipationOver) bucketMsg() {}
@@ -114,8 +114,8 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	return []effect{doAnticipate{pause}}
 }
 
-// endAnticipation offers the kept connections whose clients did not return in
-// time to the queue.
+// endAnticipation drops the reservations whose tenants sent no request in time,
+// and offers their connections to the queue.
 func (s *state) endAnticipation(now time.Time) []effect {
 	s.now = now
 	next := s.conns.idle.expireReservations(now)

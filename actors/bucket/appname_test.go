@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 )
 
-// askAs requests a connection for an application. If other is set, a full pool may grant a connection
-// of another application.
+// askAs requests a connection for an application. If the second argument is true,
+// a full pool may grant a connection of another application.
 func (s *sess) askAs(app string, other bool) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), "a", "db", "right")
@@ -26,8 +26,9 @@ func (s *sess) askAs(app string, other bool) {
 	}
 }
 
-// A full pool grants a connection with another application name, but prefers the request's own. It
-// never does so for a password that the server has not accepted with the request's name.
+// A full pool grants a connection with another application name, but prefers the
+// request's own. It never does so for a password that the server has not accepted
+// together with the request's application name.
 func TestOtherApplicationsConnections(t *testing.T) {
 	for _, other := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

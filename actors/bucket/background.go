@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Background requests come from the node itself, for example to read stored code.
-// Clients depend on them, so they are served first. But a reset destroys values
-// that a connection's last client may still read, so they avoid such connections.
+// Background requests come from the node itself, for example to read stored code. Clients
+// depend on them, so they are served first. But a reset destroys values that a connection's
+// last client may still read, so background requests avoid connections that a client has used.
 
 // backgroundWait is the minimum queue timeout of a background request, even if
 // clients may not wait at all.
@@ -52,8 +52,9 @@ func (s *state) hasFreeSlotFor(r *Request) bool {
 	return s.conns.open < s.limit() && s.mayOpen(r) && !s.rateLimited()
 }
 
-// forBackground returns the index of the latest connection that no client has used since its reset.
-// Without one it returns the second latest, so that older ones can still expire.
+// forBackground returns the index of the connection for a background request: the
+// newest that no client has used since its reset. If there is none it picks the
+// second newest, so that older ones can still expire.
 func (s *idleStack) forBackground() int {
 	for at, c := range slices.Backward(s.conns) {
 		if c.Session.Owner == 0 {

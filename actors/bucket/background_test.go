@@ -45,7 +45,7 @@ func TestBackgroundRequestAtItsTenantsLimit(t *testing.T) {
 }
 
 func TestBackgroundRequestOvertakesAFullQueue(t *testing.T) {
-	for _, user := range []string{"ann", "reader"} { // the background request uses the clients' pool key, then its own
+	for _, user := range []string{"ann", "reader"} { // first with the clients' pool key, then with a separate one
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute, MaxSize: 2})
 			defer r.end()
@@ -87,7 +87,7 @@ func TestBackgroundRequestWaitsWhereClientsMayNot(t *testing.T) {
 	})
 }
 
-// A background request takes the connection that a client has used last only if there is no other.
+// A background request takes a client's most recently used connection only if there is no other.
 func TestBackgroundRequestSparesTheLastConnection(t *testing.T) {
 	for _, c := range []struct {
 		limit, used int

@@ -12,12 +12,12 @@ import (
 // other requests wait.
 type breaker struct {
 	failures int       // number of failures since the last success; 0 means that logins are unrestricted
-	open     bool      // no login may start yet
+	open     bool      // the breaker is open: no login may start yet
 	retryAt  time.Time // when the next probe may start
 	since    time.Time // time of the first failure
-	// stalled is a login that was still in progress at a tick, although the
-	// previous one was refused. Its host may have disappeared in the failover,
-	// so one more login may run concurrently.
+	// stalled is a probe login that followed a refused one and was still in progress
+	// at a tick. Its host may have disappeared in a failover, so one more login may
+	// run concurrently.
 	stalled *dial
 	lastErr error // error of the latest failure
 }
@@ -41,8 +41,8 @@ type doRetry struct {
 
 func (doRetry) effect() {}
 
-// fail opens the breaker. n is the number of breakers, which together allow no
-// more logins than one would. Failures of concurrent logins count once.
+// fail opens the breaker. The minimum retry delay grows with n, the number of breakers, so that
+// together they allow no more logins than one would. Failures of concurrent logins count once.
 func (b *breaker) fail(err error, n int, now time.Time) []effect {
 	b.lastErr = err
 	if b.open {
@@ -69,28 +69,28 @@ func (b *breaker) maxProbes() int {
 	return 1
 }
 
-// retry lets the next login begin.
+// retry ends a breaker's pause, so that the next probe login may start.
 func (s *state) retry(b *breaker) []effect {
 	b.open = false
 	return s.serveNext()
 }
 
-// destination is a unit that can be unavailable on its own at one server
-// address: a database, or its read-only replica.
+// destination is a database, or its read-only replica. Each can be unavailable
+// while the rest of its server works.
 type destination struct {
 	database string
 	readOnly bool
 }
 
-// readOnlyIntent is the bit of LOGIN7's TypeFlags (MS-TDS 2.2.6.4).
+// readOnlyIntent is the ApplicationIntent=ReadOnly bit of LOGIN7's TypeFlags (MS-TDS 2.2.6.4).
 const readOnlyIntent = 0x20
 
 func destinationOf(k *backend.Key) destination {
 	return destination{k.Database, k.TypeFlags&readOnlyIntent != 0}
 }
 
-// reachability tracks the reachability of the server and its databases, and the
-// logins in progress.
+// reachability tracks whether the server and each of its databases are available,
+// and the logins in progress.
 type reachability struct {
 	address       string // the server's address
 	responded     bool   // the current server has responded to a login at least once
@@ -98,8 +98,8 @@ type reachability struct {
 	unreachableAt time.Time // time of the last login that could not reach the server
 	unavailable   map[destination]*breaker
 	dialing       int                 // number of backend logins in progress or about to start
-	dialingTo     map[destination]int // the same count for each destination; the values sum to dialing
-	slow          int                 // how many of those logins are slow; see markSlowLogins
+	dialingTo     map[destination]int // logins in progress by destination; the values sum to the total above
+	slow          int                 // number of logins in progress that are slow; see markSlowLogins
 	// neutralServer is backend.Target.NeutralServer, or nil if there is only
 	// one server.
 	neutralServer func(database string) (string, bool)
@@ -175,8 +175,8 @@ func (s *reachability) degraded() bool {
 	return s.server.failures > 0 || len(s.unavailable) > 0 || s.slow > 0
 }
 
-// mayDial reports whether a login for key k may start. most is the limit on
-// parallel logins.
+// mayDial reports whether a login for key k may start. The second argument is the
+// limit on parallel logins.
 func (s *reachability) mayDial(k *backend.Key, most int) bool {
 	if s.atLoginLimit(most) {
 		return false
@@ -194,7 +194,8 @@ func (s *reachability) mayDial(k *backend.Key, most int) bool {
 	return s.dialingTo[to] < most
 }
 
-// mayOpen reports whether a connection may be opened for r, or by its session.
+// mayOpen reports whether a connection may be opened for r now, either by the
+// bucket or, for a dedicated lease, by r's session.
 func (s *state) mayOpen(r *Request) bool {
 	return r.Dedicated || s.reach.mayDial(&r.Key, s.settings.MaxParallelLogins) && s.maySendPassword(r)
 }
@@ -217,9 +218,9 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 		s.responded, s.server = true, breaker{}
 		delete(s.unavailable, d.to)
 	case destinationUnavailable:
-		s.responded = s.responded || isServerFull(err) // the server responded
+		s.responded = s.responded || isServerFull(err) // a "server full" error is a response too
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
-			s.server = breaker{} // other databases need not wait for this one
+			s.server = breaker{} // close the server's breaker: only this database is unavailable
 		}
 		if !s.responded && !inconclusive(err) {
 			return nil

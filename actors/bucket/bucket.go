@@ -23,7 +23,8 @@ type Msg interface{ bucketMsg() }
 // stops. A session has at most one request or lease at a time.
 type Acquire struct {
 	Request *Request
-	// Watch starts the death watch on the requesting session.
+	// Watch makes the governor watch the requesting session, so that it is notified
+	// when the session stops.
 	Watch func(c *actor.Context[Msg], wrap func(actor.Down) Msg) (cancel func())
 	Reply actor.Reply[Grant]
 	// Died is called when the server closes the granted connection. It must not
@@ -40,8 +41,8 @@ type Grant struct {
 	// satisfies an AnswerOnly request.
 	Answer *backend.Answer
 	Err    error
-	// Kept, if not 0, is a reference to the session's stored login. The session
-	// passes it to Left when it ends.
+	// Kept, if not 0, is a reference to the session's stored login. The session sends
+	// it back in a Left message when it ends.
 	Kept uint64
 }
 
@@ -80,8 +81,8 @@ type Warm struct {
 	Login  *tds.Login7
 	Key    backend.Key
 	Digest Digest
-	// Guess means that the login's shape (application name, options, features)
-	// is a default. The first client with these credentials replaces it.
+	// Guess means that the login's application name, options and features are
+	// defaults. They are replaced by those of the first client with these credentials.
 	Guess bool
 }
 
@@ -98,8 +99,8 @@ type QueueSettings struct {
 // stops when all leases are released and all connections are closed.
 type Shut struct{ Cause error }
 
-// Left releases the stored login that Grant.Kept references, when its session
-// has ended.
+// Left reports that a session has ended, and releases its reference (Grant.Kept)
+// to the stored login.
 type Left struct {
 	Key    backend.Key
 	Digest Digest
@@ -122,7 +123,7 @@ type (
 	}
 	closed struct {
 		then *Request
-		conn *backend.Conn // nil for a dedicated lease
+		conn *backend.Conn // the closed connection; nil for a dedicated lease
 	}
 	cleaned struct {
 		conn  *backend.Conn
@@ -139,7 +140,7 @@ type (
 	gone        struct{ session actor.ID }
 	died        struct{ conn *backend.Conn }
 	tick        struct{}
-	// retry signals the end of a breaker's pause.
+	// retry is the timer message that lets a circuit breaker's next probe login start.
 	retry struct{ breaker *breaker }
 )
 

@@ -34,7 +34,7 @@ type chooser struct {
 	mayLogIn bool // there is a slot for a login, and the limits on logins allow one
 	reusable bool // some idle connection matches the pool key of a waiter
 
-	// Method values, which would otherwise be allocated for each request.
+	// These fields cache method values, which would otherwise be allocated for each request.
 	choose           func(*queue.State[*Request]) *Request
 	servable, reuses func(*Request) bool
 }
@@ -43,8 +43,8 @@ func (c *chooser) init(s *state) {
 	*c = chooser{state: s, choose: c.chooseFrom, servable: c.canServe, reuses: c.canReuse}
 }
 
-// hasAnythingToOffer updates mayLogIn and reusable, and reports whether any waiter
-// might be served.
+// hasAnythingToOffer updates c.mayLogIn and c.reusable, and reports whether any
+// waiter might be served.
 func (c *chooser) hasAnythingToOffer() bool {
 	open, limit := c.conns.open, c.limit()
 	c.mayLogIn = (open < limit || open == limit && c.conns.idle.unreservedCount() > 0) &&
@@ -83,8 +83,8 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if rival == nil {
 		return nil
 	}
-	// The rival overtakes exactly one waiter: the first that has not been
-	// overtaken yet.
+	// Serving rival out of order marks exactly one waiter as overtaken: the first
+	// that is not marked yet.
 	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtaken.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
 		loser.overtaken = c.now
@@ -92,7 +92,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	return rival
 }
 
-// maxLookAhead limits how many waiters blocksStranded compares with the connections.
+// maxLookAhead limits how many waiters blocksStranded examines.
 const maxLookAhead = 16
 
 // blocksStranded reports whether some waiter cannot be served without a new login, and enough idle

@@ -21,8 +21,8 @@ type Config struct {
 	Metrics *Metrics
 	Log     *slog.Logger
 
-	// Governed means that the bucket starts with no slots and gets them by
-	// Entitle. Otherwise it has Settings.Limit slots until the first Entitle.
+	// Governed means that the bucket starts with no slots and gets them from Entitle
+	// messages. Otherwise it has Settings.Limit slots until the first Entitle.
 	Governed bool
 	// Report receives the bucket's usage. It may be nil. It runs in the
 	// governor's turn and must not block. It is called:
@@ -35,16 +35,17 @@ type Config struct {
 	//
 	// A grant that finds a free slot causes no immediate report.
 	Report func(Usage)
-	// Revoked is called in the governor's turns, and must not block. It may be nil.
+	// Revoked is called when the server refuses a password that it used to accept. It
+	// runs in the governor's turn and must not block. It may be nil.
 	Revoked func(Revoked)
 	// Admit reports whether the node still owns its slots. The dialing
 	// goroutine calls it immediately before each dial, and it must not block.
 	// If it returns false, the request fails with refusal.SlotLost. A nil Admit
 	// allows all dials.
 	Admit func() bool
-	// Why briefly explains why this node cannot get more slots, or returns "".
-	// The text goes to clients whose wait timed out. Why may be nil. It runs in
-	// the governor's turn and must not block.
+	// Why returns a brief reason why this node cannot get more slots, or "". The text
+	// goes to clients whose wait timed out. The function may be nil. It runs in the
+	// governor's turn and must not block.
 	Why func() string
 
 	// Connection operations, which tests replace.

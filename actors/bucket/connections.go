@@ -13,33 +13,33 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// connections tracks the bucket's connections. open counts each connection from
-// before its dial until its close is complete.
+// connections tracks the bucket's connections. The open field counts each
+// connection from before its dial until its close is complete.
 type connections struct {
 	open       int                 // number of connections that are dialing, idle, leased, being cleaned or being closed
 	dials      []*dial             // logins in progress, oldest first
 	idle       idleSet             // connections available to the next request with their pool key
-	leases     map[actor.ID]*Lease // by session, including dedicated leases
+	leases     map[actor.ID]*Lease // current leases by session, including dedicated ones
 	cleanings  []*cleaning         // connections being cleaned or checked, oldest first
-	inheritors []*Request          // requests that each take over a slot once its old connection has closed
+	inheritors []*Request          // requests that wait for a connection to close, to take over its slot
 
 	closing        int // connections being closed to free their slots
-	unanswered     int // part of closing: closed locally, but perhaps not by the server
-	inherited      int // part of closing: left by failed governors
-	unsettled      int // failed governors whose connections may still be open
+	unanswered     int // closing connections that are closed locally, but perhaps not by the server
+	inherited      int // closing connections that were left by governors that panicked
+	unsettled      int // number of panicked governors whose connections may still be open
 	aborting       int // dials and cleanings that were aborted and have not returned yet
 	unclaimedDials int // number of dials that no request waits for
 
-	excused excused // part of open: counted only against an unresponsive server
+	excused excused // open connections that count only toward an unresponsive server's limit
 
-	rests   *restSignals // shared with the leases
+	rests   *restSignals // flags and counters that the governor shares with its leases
 	nextID  uint64       // ID of the latest lease
 	granted uint64       // number of leases granted so far
 }
 
 // dial is a backend login in progress.
 type dial struct {
-	req      *Request // nil for a MinIdle login
+	req      *Request // the request that caused the dial; nil for a MinIdle login
 	detached bool     // req no longer waits for this dial
 	canceled bool     // the dial has been canceled
 	to       destination
@@ -74,8 +74,8 @@ func (cs *connections) surplus(limit int) int {
 	return cs.open - cs.closing - cs.aborting - (limit - cs.excused.closed)
 }
 
-// unaccounted returns the difference between open and the tracked connections.
-// It is 0 unless there is a bug.
+// unaccounted returns the difference between cs.open and the sum of the
+// connections in each state. It is 0 unless there is a bug.
 func (cs *connections) unaccounted() int {
 	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.cleanings) - cs.closing - len(cs.inheritors)
 }
@@ -109,7 +109,7 @@ func (cs *connections) finishDial(d *dial, failed bool) {
 
 // takeDialingRequest returns the oldest request that has a login with key k in
 // progress and could use any connection with that key, or nil. The login
-// continues unclaimed.
+// continues, but no request waits for it.
 func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
@@ -172,8 +172,8 @@ func (cs *connections) clean(c *backend.Conn, check bool) effect {
 	return doClean{c, check}
 }
 
-// finishCleaning records the end of clean, and reports whether the connection was
-// aborted in the meantime.
+// finishCleaning records the end of a cleaning or health check, and reports
+// whether the connection was aborted in the meantime.
 func (cs *connections) finishCleaning(c *backend.Conn) (cut bool) {
 	at := slices.IndexFunc(cs.cleanings, func(b *cleaning) bool { return b.conn == c })
 	cut = cs.cleanings[at].aborted
@@ -282,7 +282,7 @@ func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 	}
 }
 
-// inherit counts the open connections of a failed governor as closing.
+// inherit counts the open connections of a governor that panicked as closing.
 func (cs *connections) inherit(old *connections, told int) {
 	cs.nextID, cs.granted = old.nextID, old.granted
 	cs.unsettled = old.unsettled + 1
@@ -322,7 +322,7 @@ func (cs *connections) hasKey() func(backend.Key) bool {
 	}
 }
 
-// hasAtLeast reports whether n connections that can serve r are open or being opened.
+// hasAtLeast reports whether at least n connections that can serve r are open or being opened.
 func (cs *connections) hasAtLeast(n int, r *Request) bool {
 	enough := func(fits bool) bool {
 		if fits {
@@ -344,13 +344,14 @@ func (cs *connections) hasAtLeast(n int, r *Request) bool {
 	return slices.ContainsFunc(cs.inheritors, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
 }
 
-// opensFor reports whether the connection that is being opened for r, which may be nil, can serve other.
+// opensFor reports whether the connection being opened for r could also serve the
+// other request. r may be nil.
 func (r *Request) opensFor(other *Request) bool {
 	return r != nil && !r.Dedicated && equivalent(&r.Key, r.Negotiated, other)
 }
 
-// busySince returns the time since which all connections that can serve r have been with
-// their current clients, or r's arrival if that is earlier.
+// busySince returns when the last of the connections that can serve r went to its
+// current client, or r's arrival time if that is earlier.
 func (cs *connections) busySince(r *Request) (since time.Time) {
 	leased := 0
 	for _, l := range cs.leases {

@@ -19,7 +19,7 @@ import (
 type Revoked struct {
 	User     string `json:"user"`
 	Database string `json:"database"`
-	Hint     uint32 `json:"hint"` // see logins.Hint
+	Hint     uint32 `json:"hint"` // a short hash of the password; see logins.Hint
 	// Everywhere means that a test login has shown the password to be changed, and not only
 	// refused by one contained database.
 	Everywhere bool `json:"everywhere,omitempty"`
@@ -39,8 +39,8 @@ type doAnnounceRevoked struct{ Revoked }
 
 func (doAnnounceRevoked) effect() {}
 
-// credentials returns the login with which a connection would be opened for r. For a connected
-// client that is the newest one of its pool key, whose connections the client shares anyway.
+// credentials returns the login with which a connection would be opened for r. For a connected client
+// that is the newest login stored for its pool key, whose connections the client shares anyway.
 func (s *state) credentials(r *Request) (logins.ID, credential.Credential) {
 	id, c := r.loginID(), r.Credential
 	switch {
@@ -54,8 +54,8 @@ func (s *state) credentials(r *Request) (logins.ID, credential.Credential) {
 	return id, c
 }
 
-// keepCredential makes the credential of a client whose login succeeds available to the connected
-// clients of its identity. Session pooling has no use for it.
+// keepCredential saves the credential of a successful login, so that connections can be
+// opened for connected clients with the same identity. Session pooling does not need it.
 func (r *Request) keepCredential() {
 	if r.Credential != nil && !r.Trusted && r.Key.Transaction {
 		r.Key.Holder.Keep(r.Credential, r.Digest)
@@ -72,7 +72,7 @@ func irreplaceable(c *backend.Conn, now time.Time) bool {
 	return c.Key.Transaction && c.Key.Holder.Outlived(now)
 }
 
-// countConnection adds delta to the open connections of c's identity.
+// countConnection adds delta to the number of open connections of c's identity (Key.Holder).
 func countConnection(c *backend.Conn, delta int32) {
 	if c.Key.Transaction && c.Key.Holder != nil {
 		c.Key.Holder.Connections.Add(delta)
@@ -87,10 +87,10 @@ func untrack(open map[*backend.Conn]struct{}, c *backend.Conn) {
 	}
 }
 
-// awaitsOpenConnection reports whether r waits for an open connection because its credential has
-// expired. Pinned clients may hold all such connections, so r waits for only half of its queue timeout.
-// Its login then fails, which makes the client present a new credential. After a timeout, the client
-// would only time out again.
+// awaitsOpenConnection reports whether r waits for an open connection because its
+// credential has expired. Pinned clients may hold all such connections, so r waits for
+// only half of its queue timeout. Its login then fails, which makes the client present
+// a new credential. A queue timeout would not, so the client would keep timing out.
 func (s *state) awaitsOpenConnection(r *Request) bool {
 	return r.Trusted && r.Key.Holder.Outlived(s.now) && s.now.Sub(r.arrived) < r.deadline.Sub(r.arrived)/2 && s.conns.hasAtLeast(1, r)
 }
@@ -126,7 +126,8 @@ func (s *state) lockedOut(r *Request, connected func(backend.Key) bool) bool {
 	return p == logins.Never && !connected(r.Key)
 }
 
-// refuseLockedOut refuses the waiting requests that are locked out.
+// refuseLockedOut refuses the waiting requests that can neither log in nor wait
+// for a connection with their pool key.
 func (s *state) refuseLockedOut() (out []effect) {
 	if !s.lockout.Restricts() || s.queue.waiting == 0 {
 		return nil
@@ -167,7 +168,8 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	if credentialFailed(err, credential.Unavailable) && r.Trusted && s.conns.hasKey()(r.Key) {
 		s.lockout.Suspect(id.Key.User) // the requests that wait try again at the next tick
 	}
-	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil // only passwords are tested in a working database
+	// Only passwords get a test login in another database. Tickets and tokens do not.
+	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)
 	}
@@ -185,8 +187,8 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	return out
 }
 
-// applyRevocation applies another node's report. That node gets time to test the
-// password, so that the nodes of a fleet do not all test it.
+// applyRevocation applies another node's report of a refused password. That node
+// gets time to test the password, so that the nodes of a fleet do not all test it.
 func (s *state) applyRevocation(m Revoked) (out []effect) {
 	s.logins.Reverify(m.User)
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {

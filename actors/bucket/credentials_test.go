@@ -33,7 +33,7 @@ func TestPasswordIsBoundToItsLogin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newState(Settings{Limit: 5, MaxParallelLogins: 8, ReverifyAfter: time.Hour})
-			// Both logins have a warm connection, with different passwords.
+			// Each of the two logins has an idle connection and its own password.
 			for i, l := range []logins.ID{{Key: base, Digest: Digest{1}}, {Key: other, Digest: Digest{2}}} {
 				s.conns.open++
 				s.conns.idle.put(newConn(l.Key, epoch))
@@ -49,7 +49,8 @@ func TestPasswordIsBoundToItsLogin(t *testing.T) {
 	}
 }
 
-// min_idle connections copy the login shape only from clients of the configured database.
+// min_idle connections copy the login's application name, options and features
+// only from clients of the configured database.
 func TestMinIdleStaysInItsDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		warm := request(0, "ann", "db", "p")
@@ -74,8 +75,8 @@ func TestMinIdleStaysInItsDatabase(t *testing.T) {
 	})
 }
 
-// While no connection can be opened, as when a KDC is down, a connected client waits
-// for a busy connection of its pool. Without one, it gets the credential's error.
+// While no connection can be opened, as when a KDC is down, a connected client waits for
+// a busy connection of its pool. If its pool has none, it gets the credential's error.
 func TestRequestsOutliveAnUnavailableCredential(t *testing.T) {
 	s := newState(Settings{Limit: 5, MaxParallelLogins: 8})
 	unavailable := &credential.Error{Kind: credential.Unavailable, Text: "no KDC"}

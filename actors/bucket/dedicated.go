@@ -12,9 +12,9 @@ import (
 // itself under a dedicated lease.
 type dedicatedSocket struct {
 	admit         func() bool  // Config.Admit; nil allows all dials
-	slotLostError func() error // builds the error that Begin returns once the slot is lost; nil in tests of state
+	slotLostError func() error // builds the error that Begin returns once the slot is lost; nil in unit tests
 
-	loginDeadline time.Time // see Lease.AnswerBy
+	loginDeadline time.Time // deadline for the login response; see Lease.AnswerBy
 
 	mu      sync.Mutex
 	begun   bool // the session may have a socket open
@@ -79,8 +79,8 @@ func (o *dedicatedSocket) abandon() bool {
 	return true
 }
 
-// revoke aborts the socket, cancels its dial, or prevents it from being opened.
-// It returns when no socket is open, or when done is closed.
+// revoke aborts the socket, cancels its dial, or prevents it from being opened. It
+// returns when no socket is open, or when the done channel is closed.
 func (o *dedicatedSocket) revoke(done <-chan struct{}) {
 	o.mu.Lock()
 	o.revoked = true

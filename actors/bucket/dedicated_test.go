@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A dedicated lease gives the session the right to dial, and the target.
+// A dedicated lease gives the session the right to dial, and the target to connect to.
 func TestDedicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -36,7 +36,8 @@ func TestDedicated(t *testing.T) {
 	})
 }
 
-// A crashed session's dedicated socket may stay open briefly, so its slot is not free until Freed.
+// A crashed session's dedicated socket may stay open briefly, so its slot is not
+// free until Lease.Freed is called.
 func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 2}, QueueSettings{Timeout: time.Minute})
@@ -65,7 +66,8 @@ func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 	})
 }
 
-// Force revokes dedicated leases whose sockets are open, being opened or not yet dialed.
+// An Entitle with Force revokes dedicated leases whose sockets are open, being
+// opened or not yet dialed.
 func TestForceDedicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20})

@@ -21,14 +21,15 @@ func (s *state) demand() int {
 	case !s.sharesConnections():
 		return kept + s.queue.waiting
 	}
-	// Count the requests that have waited for localWait, assuming even
-	// arrivals. Asking for the whole queue would leave other nodes short, and
-	// they would ask in turn.
+	// Count the requests that have waited for localWait, assuming that they arrived
+	// at a steady rate. Asking for slots for the whole queue would leave other nodes
+	// short, and they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
 	return kept + 1 + int(time.Duration(s.queue.waiting-1)*(waited-localWait)/waited)
 }
 
-// sharesConnections reports whether the queue's first request can have a connection that is in use.
+// sharesConnections reports whether the queue's first request could reuse a
+// connection that is now in use.
 func (s *state) sharesConnections() bool {
 	return s.queue.head != nil && s.queue.head.Trusted && len(s.conns.leases) > 0
 }
@@ -48,7 +49,8 @@ type demandDue struct{}
 
 func (demandDue) bucketMsg() {}
 
-// demandTimer returns when to send demandDue, or 0 if it is not needed or already on its way.
+// demandTimer returns the delay after which to send demandDue, or 0 if it is not
+// needed or already on its way.
 func (s *state) demandTimer() time.Duration {
 	if !s.entitled.governed || s.now.Before(s.demandAt) {
 		return 0

@@ -54,7 +54,7 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {
 		return
 	}
-	g.state.minIdle.resetBackoff(true) // the server accepts the login
+	g.state.minIdle.resetBackoff(true) // the server has accepted these credentials from a client
 	if !w.Guess || r.Login == nil {
 		return
 	}
@@ -103,10 +103,11 @@ func (g *Governor) dial(d *dial) {
 		start := time.Now()
 		conn, err := cfg.dial(ctx, target, login, id.Key)
 		if err == nil {
-			conn.Born = start // so that a target change during the dial is noticed
+			conn.Born = start // the dial's start, so that a target change during the dial retires conn
 			cfg.Metrics.LoginSeconds.Update(time.Since(start).Seconds())
 			conn.Watch(g.poller, func() {
-				if errors.Is(g.self.Tell(died{conn}), actor.ErrFull) { // the poller must not block
+				// The poller must not block, so a full mailbox is retried on another goroutine.
+				if errors.Is(g.self.Tell(died{conn}), actor.ErrFull) {
 					g.goAndReport(func() Msg { return died{conn} })
 				}
 			})

@@ -100,7 +100,7 @@ func (g *Governor) goAndReport(f func() Msg) {
 	})
 }
 
-// replyRetryDelay is the pause before a reply to a full mailbox is retried.
+// replyRetryDelay is the delay before a reply is sent again if the session's mailbox was full.
 const replyRetryDelay = 5 * time.Millisecond
 
 func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
@@ -110,9 +110,9 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	if l.socket != nil {
 		l.socket.admit, l.socket.slotLostError = g.cfg.Admit, g.slotLost
 	}
-	// The poller may report a dead connection only after a request has arrived.
-	// The check is skipped for a connection that was just used, unless others
-	// have died recently.
+	// Check the connection here, because the poller's report that it has died may
+	// come too late. The check is skipped for a connection that was just used, unless
+	// others have died recently.
 	if l.Warm && g.mayBeDead(l.Conn, now) && !l.Conn.Alive() {
 		g.lastDeath = now
 		return g.state.deadOnGrant(e.req, l, now)

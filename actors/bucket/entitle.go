@@ -2,9 +2,9 @@ package bucket
 
 import "errors"
 
-// Entitle sets how many slots a governor may use. The first Entitle makes the
-// bucket governed permanently, after which Settings.Limit no longer sets its
-// slots. A message with a lower version than the last is ignored.
+// Entitle sets how many slots a governor may use. From the first Entitle on,
+// Settings.Limit never sets the bucket's slots again. A message with a lower
+// version than the last is ignored.
 //
 // If more connections are open than Slots, idle ones are closed, least
 // recently used first. Those in use are closed on release, so no client is
@@ -19,17 +19,17 @@ type Entitle struct {
 
 func (Entitle) bucketMsg() {}
 
-// errSlotLost is the state's internal error for refusal.SlotLost.
+// errSlotLost is the error that type state uses internally for refusal.SlotLost.
 var errSlotLost = errors.New("bucket: slot lost")
 
 type (
-	// doRevokeLease revokes a lease: it notifies the session and aborts the connection.
-	// A closed message follows.
+	// doRevokeLease revokes a lease: it notifies the session and aborts the
+	// connection. The governor then gets a "closed" message.
 	doRevokeLease struct{ lease *Lease }
-	// doAbort aborts a connection that is being cleaned. A cleaned message
-	// still follows.
+	// doAbort aborts a connection that is being cleaned. The governor still gets the
+	// "cleaned" message.
 	doAbort struct{ cleaning *cleaning }
-	// doCancelDial cancels a dial in progress. A dialed message still follows.
+	// doCancelDial cancels a dial in progress. The governor still gets the "dialed" message.
 	doCancelDial struct{ dial *dial }
 )
 
@@ -39,15 +39,14 @@ func (doCancelDial) effect()  {}
 
 // entitlement holds the latest Entitle and the latest usage report.
 type entitlement struct {
-	governed bool // Entitle sets the limit, not Settings
+	governed bool // the limit comes from Entitle messages, not from Settings
 	slots    int
 	version  uint64 // version of the latest Entitle
-	acked    bool   // a report has acknowledged that version
-	reported Usage  // the latest report
+	acked    bool   // a usage report has acknowledged the latest Entitle
+	reported Usage  // the latest usage report
 }
 
-// limit returns how many connections may be open. configured is
-// Settings.Limit.
+// limit returns how many connections may be open. The argument is Settings.Limit.
 func (e *entitlement) limit(configured int) int {
 	if e.governed {
 		return e.slots
@@ -77,7 +76,9 @@ func (s *state) entitle(e Entitle) []effect {
 		return nil
 	}
 	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitled.reported}
-	if e.Force { // the remaining connections must fit at every server; the next turn recounts
+	// The connections that remain must fit within the slots at every server, so none
+	// is exempt from the limit. The next turn recounts the exempt ones.
+	if e.Force {
 		s.conns.excused.all, s.conns.excused.closed = 0, 0
 	}
 	out := append(s.recallAll(s.now), s.conns.shrink(s.limit(), e.Force)...)

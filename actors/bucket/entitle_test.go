@@ -93,7 +93,7 @@ func TestEntitleUpAndDown(t *testing.T) {
 	})
 }
 
-// Force revokes all slots immediately.
+// An Entitle with Force revokes all slots immediately.
 func TestForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20})
@@ -166,7 +166,7 @@ func TestForceMeetsAnUnreadGrant(t *testing.T) {
 	})
 }
 
-// Force also revokes the leases that a Shut is waiting for.
+// An Entitle with Force also revokes the leases that a Shut is waiting for.
 func TestForceDuringShut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 2})
@@ -245,13 +245,13 @@ func TestWhyNoSlotCameFree(t *testing.T) {
 	})
 }
 
-// Individual grants cause no reports.
+// Individual grants cause no usage reports.
 func TestGrantsAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 4})
 		r.entitle(1, 4, false)
 		_, before := l.last()
-		for range 1000 { // 2 s, during which every third connection is reopened
+		for range 1000 { // the loop takes 2 s, and reopens every third connection
 			s := r.session(16)
 			s.ask("ann", "p")
 			s.wait()

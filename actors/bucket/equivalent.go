@@ -46,7 +46,7 @@ func equivalent(key *backend.Key, negotiated string, r *Request) bool {
 	return k == r.Key
 }
 
-// groupKey returns the part that the keys of equivalent connections have in common.
+// groupKey reduces k to the fields that all equivalent (interchangeable) connections have in common.
 func groupKey(k backend.Key, negotiated string) backend.Key {
 	if k.OtherApps {
 		k.AppName = ""

@@ -35,7 +35,7 @@ type eventLog struct {
 
 	credentialLogged time.Time // when the failure of a credential was last logged
 
-	resetLogged string // the finding of the reset check that was logged last
+	resetLogged string // the last logged result of the reset check
 
 	failovers map[backend.Event]time.Time // when each event was last reported; keys omit the database
 }
@@ -47,7 +47,8 @@ func (l *eventLog) expire(now time.Time) {
 	}
 }
 
-// noteResetCheck publishes the reset check of the newest connection, and logs a new finding.
+// noteResetCheck publishes the result of the newest connection's reset check, and
+// logs a problem that is new.
 func (l *eventLog) noteResetCheck(c *backend.Conn) {
 	text := c.ResetCheck.Failure
 	switch {
@@ -118,8 +119,8 @@ func (l *eventLog) markReachable() {
 func (l *eventLog) noteCleaned(m cleaned) {
 	l.countCleaned(m)
 	switch {
-	case m.err == nil, errors.Is(m.err, net.ErrClosed): // the connection was aborted in the meantime
-	case errors.Is(m.err, backend.ErrKept): // routine with some applications
+	case m.err == nil, errors.Is(m.err, net.ErrClosed): // success, or the connection was aborted meanwhile
+	case errors.Is(m.err, backend.ErrKept): // not worth a warning: some applications cause this routinely
 		l.log.Debug("closing backend: it has state that a reset does not clear", "bucket", l.bucket)
 	default:
 		l.metrics.CleanFailed.Inc()

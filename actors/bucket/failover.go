@@ -60,8 +60,8 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// route directs a request for a neutral connection to its database's primary. If the primary
-// is unknown, the request logs in to its own database, which finds the primary.
+// route directs a request for a connection to backend.NeutralDatabase to its database's primary.
+// If the primary is unknown, the request logs in to its own database, which finds the primary.
 func (s *reachability) route(r *Request) {
 	if r.LoginDatabase == "" || s.neutralServer == nil {
 		return

@@ -29,7 +29,7 @@ func TestWaitsAreAlike(t *testing.T) {
 		name  string
 		think time.Duration // maximum time between requests
 		hold  time.Duration // how long every fourth request holds its connection
-		long  time.Duration // extra time for one request in 50, as for a transaction
+		long  time.Duration // extra time for one request in 50, to simulate a transaction
 		fails int           // one in this many requests loses its connection; 0 means none
 	}{
 		{name: "busy"},
@@ -82,7 +82,7 @@ func TestWaitsAreAlike(t *testing.T) {
 					wg.Wait()
 				}
 				r.sharedLogin("ann")
-				run(5) // opens the connections
+				run(5) // a warm-up run, which opens the connections
 				took = nil
 				run(each)
 				slices.Sort(took)

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// Many sessions come and go while the number of slots changes, every other time with Force. The server
-// never has more connections than the slots allow, and every request gets a reply.
+// Many sessions come and go while the number of slots changes. Every second change uses Force.
+// The server never has more connections than the slots allow, and every request gets a reply.
 func TestForceUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20, MinIdle: 2, MaxIdleTime: time.Second})

@@ -14,10 +14,12 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// errClosed is the state's internal error for a shut bucket. The governor replaces it with Shut.Cause.
+// errClosed is the internal error for a request to a bucket that has received
+// Shut. The governor replaces it with Shut.Cause.
 var errClosed = errors.New("bucket: closed")
 
-// Governor is the actor that wraps a state and performs its effects.
+// Governor is the actor that manages a bucket's pool. Type state makes the
+// decisions, and the Governor performs the resulting effects.
 type Governor struct {
 	cfg   Config
 	state *state
@@ -28,13 +30,13 @@ type Governor struct {
 	ctx      context.Context // canceled when the governor stops
 	cancel   context.CancelFunc
 	workers  *sync.WaitGroup
-	tasks    sync.WaitGroup             // this governor's goroutines; workers counts them too
+	tasks    sync.WaitGroup             // this governor's goroutines, which g.workers also counts
 	conns    map[*backend.Conn]struct{} // connections that are open and not being closed
 	cause    error                      // why the bucket was shut
 
 	events eventLog
 
-	queueFailures int // consecutive failures, each within a minute of the previous one
+	queueFailures int // consecutive queue failures, each within a minute of the previous one
 	queueFailedAt time.Time
 
 	lastDeath time.Time // when the server last closed a connection
@@ -131,7 +133,7 @@ func (g *Governor) Stopped(reason error) {
 	}
 }
 
-// Receive implements actor.Actor. The most frequent messages bypass receive,
+// Receive implements actor.Actor. The most frequent messages bypass g.receive,
 // whose stack frame is too large for a new goroutine's initial stack.
 func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	ticked, now := false, time.Now()
@@ -183,7 +185,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case waitExpired:
 		g.run(c, g.state.refuseTimedOut(now))
 	case queueDown:
-		c.After(queuePause, queueLost{}) // other work continues even if the queue keeps failing
+		c.After(queuePause, queueLost{}) // the delay lets other work continue if the queue keeps failing
 	case queueLost:
 		if g.state.closed {
 			break // no request is waiting
@@ -196,8 +198,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case resendReply:
 		g.retryReply(c, m.effect)
 	case down:
-		// A session that ended gracefully sent its Release before it stopped. This
-		// message overtook the Release, which is still in the mailbox.
+		// A session that ended gracefully sent its Release before it stopped. This notification
+		// may have overtaken the Release, so requeue it at the end of the mailbox.
 		c.After(0, gone(m))
 	case gone:
 		g.sessionGone(c, m, now)
@@ -354,7 +356,7 @@ func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
 	g.cfg.Settings, g.cfg.Queue = m.Settings, m.Queue
 	g.publishSettings()
 	if w := g.cfg.Warm; w == nil || m.Warm == nil || w.Digest != m.Warm.Digest {
-		g.cfg.Warm = m.Warm // with unchanged credentials, the login from adoptLoginShape stays
+		g.cfg.Warm = m.Warm // only for new credentials, so a reload does not undo adoptLoginShape
 		g.state.minIdle.resetBackoff(false)
 	}
 	g.state.queue.ask(func(q *queue.State[*Request]) { q.SetLimit(m.Queue.MaxSize) })

@@ -47,7 +47,8 @@ func TestManySessionsShareFewSlots(t *testing.T) {
 	})
 }
 
-// If a session's end was never reported, an audit's Ended message reclaims its connection.
+// If the governor missed a session's stop, the Ended message from a later audit
+// reclaims the session's connection.
 func TestEndedIsToldAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -97,7 +98,8 @@ func TestCrashGivesItsSlotBack(t *testing.T) {
 	})
 }
 
-// A session's Down overtakes its last Release, which must still take effect.
+// The notification that a session has stopped overtakes its last Release, which
+// must still take effect.
 func TestReleaseRacesStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -164,8 +166,8 @@ func TestShut(t *testing.T) {
 		a, b, c := r.session(16), r.session(16), r.session(16)
 		a.ask("ann", "p")
 		a.wait()
-		b.ask("bob", "p") // still dialing
-		c.ask("eve", "p") // waiting
+		b.ask("bob", "p") // this request is still dialing
+		c.ask("eve", "p") // this request waits in the queue
 		synctest.Wait()
 		cause := &refusal.Error{Cause: refusal.Draining}
 		_ = r.gov.Tell(Shut{Cause: cause})

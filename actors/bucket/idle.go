@@ -13,13 +13,13 @@ import (
 type idleSet struct {
 	byKey        map[backend.Key]*idleStack
 	n            int
-	last         *idleStack // the latest lookup, cached with its key
+	last         *idleStack // cached result of the latest lookup, which was for the key below
 	key          backend.Key
-	reservations map[*backend.Conn]reservation // reserved for a tenant's next request; some may no longer be idle
+	reservations map[*backend.Conn]reservation // connections kept for a tenant's next request; some may no longer be idle
 }
 
-// idleStack holds the idle connections of one key. An empty stack is kept until purge, because a
-// connection is likely to return soon.
+// idleStack holds the idle connections of one key. An empty stack is kept until
+// idleSet.purge runs, because a connection is likely to return soon.
 type idleStack struct{ conns []*backend.Conn }
 
 func newIdleSet() idleSet {
@@ -82,12 +82,12 @@ type fit uint8
 // Values of fit, from best to worst.
 const (
 	fitOwn        fit = iota // the requesting session used the connection last
-	fitSetUp                 // the setup that the request needs was sent in advance
+	fitSetUp                 // the batch that applies the request's settings was sent in advance
 	fitOwnPending            // the session used the connection last, and its reset may still be running
-	fitPending               // the request's setup may still be running
+	fitPending               // like fitSetUp, but that batch may still be running
 	fitAlike                 // the connection's last user had the same settings
 	fitOther
-	fitOtherSetUp // a different setup was sent in advance, and would be wasted
+	fitOtherSetUp // a batch with other settings was sent in advance, and would be wasted
 )
 
 // setupTime is a generous estimate of how long a setup batch takes at a given round-trip time.
@@ -114,8 +114,8 @@ func fitOf(c *backend.Conn, r *Request) fit {
 	return fitOther
 }
 
-// takeFor takes the idle connection that fits r best. Among equals it takes
-// the newest, or the oldest if a setup may still be running.
+// takeFor takes the idle connection that fits r best. Among equals it takes the
+// newest, or the oldest if a setup batch may still be running.
 func (i *idleSet) takeFor(r *Request) *backend.Conn {
 	return i.takeFrom(i.stack(&r.Key), r)
 }

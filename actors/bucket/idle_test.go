@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A session gets its previous connection if that is among the most recent, or if it needs values that
-// it left there.
+// A session gets its previous connection if that is among the most recent, or if
+// it needs values that it left in that connection.
 func TestTakeOwn(t *testing.T) {
 	key := backend.Key{User: "u", Transaction: true}
 	const n = 3 * maxFitCandidates

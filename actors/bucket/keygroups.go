@@ -6,13 +6,13 @@ import "sluice.internal/sluice.git/actors/backend"
 // searched only if the search can succeed, and without comparing keys.
 type keyGroups struct {
 	byKey map[backend.Key]*keyGroup
-	round uint64 // incremented by each match
+	round uint64 // number of calls of keyGroups.match so far
 }
 
 // keyGroup counts the waiters of one pool key. Equivalent keys share a group.
 type keyGroup struct {
 	waiting int
-	round   uint64 // the latest round that found an idle connection for the group
+	round   uint64 // keyGroups.round when an idle connection last matched this group
 }
 
 // join counts r as waiting.
@@ -41,7 +41,7 @@ func (g *keyGroups) match(idle *idleSet) (found bool) {
 			continue
 		}
 		c := stack.conns[0]
-		// A client that is logging in has not negotiated anything yet.
+		// The first key is for clients that are logging in, which have not negotiated any features yet.
 		for _, k := range [...]backend.Key{groupKey(c.Key, ""), groupKey(c.Key, negotiatedBy(c)), familyOf(c)} {
 			if group := g.byKey[k]; group != nil && group.waiting > 0 {
 				group.round, found = g.round, true
@@ -51,7 +51,7 @@ func (g *keyGroups) match(idle *idleSet) (found bool) {
 	return found
 }
 
-// matched reports whether the latest match marked a group.
+// matched reports whether the latest call of match found an idle connection for the group.
 func (g *keyGroups) matched(group *keyGroup) bool { return group.round == g.round }
 
 // purge drops the groups without waiters.

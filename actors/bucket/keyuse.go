@@ -12,7 +12,7 @@ const (
 	// useWindow is the time over which the grants of a pool key are averaged. A key without a grant
 	// for that long is forgotten.
 	useWindow = 10 * time.Second
-	// activeInterval is the longest mean time between the grants of an active key.
+	// activeInterval is the longest mean time between grants at which a pool key still counts as active.
 	activeInterval = 2 * time.Second
 	// duplicateFactor weights the idle time of a connection whose key has another connection
 	// available. Closing it may cost the key a short wait, whereas closing the last one costs a login.
@@ -26,15 +26,18 @@ const (
 // node needs to avoid such closes.
 type keyUse struct {
 	byKey map[backend.Key]*keyRate
-	// active is the number of keys that need a connection between their requests, as of the last tick.
+	// active is the number of pool keys used often enough to need an open connection
+	// between requests, as of the last tick.
 	active int
 }
 
 type keyRate struct {
 	grants      float64 // number of grants, decaying with the time constant useWindow
 	last        time.Time
-	reusesLogin bool          // the key's clients make many requests per login: transaction pooling, or background work
-	keep        *backend.Conn // during leastNeeded: the newest of the available connections that serve most clients
+	reusesLogin bool // the key's clients make many requests per login: transaction pooling, or background work
+	// keep is temporary state of leastNeeded: the key's available connection that is most worth
+	// keeping. That is the newest of those with the smallest packet size, which suit the most clients.
+	keep *backend.Conn
 }
 
 // interval returns the mean time between grants.

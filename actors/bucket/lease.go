@@ -14,7 +14,7 @@ import (
 type Lease struct {
 	ID   uint64
 	Conn *backend.Conn // nil for a dedicated lease
-	// Warm means that no backend login was needed.
+	// Warm means that the connection was already open, so no backend login was needed.
 	Warm   bool
 	Waited time.Duration
 	// Granted is when the lease was handed over.
@@ -23,16 +23,15 @@ type Lease struct {
 
 	session actor.ID
 	charge
-	cancel    func()       // ends the death watch on the session
+	cancel    func()       // stops the governor's watch on the session
 	died      func(*Lease) // tells the session that its backend is gone
 	dedicated bool
 	process   uint32 // copied from Request.Process
 	lost      atomic.Bool
 	pinned    atomic.Bool
-	phase     atomic.Uint32 // inUse, resting or recalled
+	phase     atomic.Uint32 // one of the constants inUse, resting and recalled
 	rests     *restSignals  // shared with the governor; nil if the lease may not rest (see Rest)
-	// When the lease last started resting and last resumed, relative to
-	// restEpoch.
+	// The times of the last calls of Rest and Resume, as offsets from restEpoch.
 	restsSince, resumedAt atomic.Int64
 	socket                *dedicatedSocket // nil unless the lease is dedicated
 	user                  atomic.Value     // holds a User once SetUser has been called
@@ -44,8 +43,8 @@ type User interface {
 	Busy() bool
 }
 
-// SetUser lets the bucket distinguish a connection that awaits a response from one whose client
-// is idle. All users must have the same type.
+// SetUser lets the bucket distinguish a connection that awaits a response from one
+// whose client is idle. Every call must pass the same concrete type.
 func (l *Lease) SetUser(u User) { l.user.Store(u) }
 
 // Lost reports whether the bucket has revoked the lease. Its connection is

@@ -37,7 +37,7 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	s.recordOpened(c, r.loginID(), now)
 	s.loginSucceeded(r, now)
 	switch {
-	case d.canceled: // the cancellation came too late
+	case d.canceled: // the login succeeded before the cancellation took effect
 		return append(s.refuse(r, errSlotLost), s.conns.abort(c))
 	case r.gone || s.closed:
 		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
@@ -94,7 +94,7 @@ func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
 func (s *state) recordOpened(c *backend.Conn, id logins.ID, now time.Time) {
 	c.CheckedAt = now
 	if !c.Born.Before(s.retireBefore) {
-		id.Key.Database = c.Key.Database // a neutral login proves nothing about another database
+		id.Key.Database = c.Key.Database // a login to the neutral database verifies no other database
 		s.logins.Accepted(id, now)
 		s.lockout.Accepted(id, now)
 		if c.Key.Transaction && !s.vacancies.mustClose(c, now) {
@@ -168,10 +168,10 @@ func (s *state) slotClosed(then *Request) []effect {
 	}
 	s.conns.finishTransfer(then)
 	if !then.Dedicated {
-		s.reach.removePendingLogin(destinationOf(&then.Key)) // useSlot counts the login again
+		s.reach.removePendingLogin(destinationOf(&then.Key)) // avoids counting the login twice: useSlot adds it again
 	}
 	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
-	may := s.mayOpen(then)                              // a login may have failed meanwhile
+	may := s.mayOpen(then)                              // check again: another login may have failed during the close
 	if !then.gone && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
 		return s.useSlot(then)
 	}
@@ -241,8 +241,8 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	case how == Used:
 		return []effect{s.conns.clean(l.Conn, false)}
 	}
-	// This includes Gone: a pooled connection counts as closed only when the
-	// governor has closed it.
+	// This also applies to a release as Gone: a pooled connection counts as closed
+	// only when the governor has closed it.
 	return []effect{s.close(l.Conn, "broken")}
 }
 

@@ -5,8 +5,8 @@ import "time"
 // rateLimited reports whether Settings.LoginRate forbids starting a login now.
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
-// awaitLogin schedules another serveNext for the time when the rate limits on logins and replacements
-// allow the next login, or when a pinning request may be served.
+// awaitLogin schedules another serveNext for the time when the rate limits on logins and
+// replacements allow the next login, or when a request that will pin its connection may be served.
 func (s *state) awaitLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// errSlowServer fails a login before the client times out on its own without
-// learning the cause.
+// errSlowServer fails a login before the client's own timeout expires, so that the
+// client gets an error with the cause.
 var errSlowServer = errors.New("bucket: timed out waiting for the server's login response")
 
 // setDeadlines sets how long r may wait. Clients time out sooner at login than

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// Limits on the lists of one inspection, which runs in the governor's turn.
+// Limits on the lengths of the lists in Info. The governor does nothing else while it builds them.
 const (
 	maxPoolInfos   = 50
 	maxWaiterInfos = 100
@@ -31,7 +31,7 @@ type Info struct {
 	Dialing  int    `json:"dialing"`
 	Cleaning int    `json:"cleaning"`
 	Closing  int    `json:"closing"`
-	// Unanswered is the part of Closing that the server has not closed yet.
+	// Unanswered is how many of the Closing connections the server has not closed yet.
 	Unanswered int `json:"unanswered,omitempty"`
 	// Unaccounted is Open minus the tracked connections. Any value but 0 is a
 	// bug.
@@ -102,7 +102,7 @@ func (g *Governor) Inspect() any {
 	return info
 }
 
-// pools lists idle and resting connections by pool key.
+// pools lists idle connections, and leased ones that are unused (resting), by pool key.
 func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
 	at := map[backend.Key]int{}
 	var out []PoolInfo

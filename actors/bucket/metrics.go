@@ -60,18 +60,19 @@ type Gauges struct {
 
 	Limit, Slots, MinIdle, QueueMax                         atomic.Int64
 	Open, Idle, Leased, Dialing, Cleaning, Closing, Waiting atomic.Int64
-	// Counted is the part of Open that counts against the limit: the most that one server may have.
+	// Counted is how many of the Open connections count against the limit: the most
+	// that may be open at any one server.
 	Counted atomic.Int64
-	// Resting is the part of Leased that sessions keep unused until another
-	// request needs it.
+	// Resting is how many of the Leased connections are unused, and stay with their
+	// sessions only until another request needs them.
 	Resting atomic.Int64
-	// Unanswered is the part of Closing that is closed locally, but perhaps not
-	// by the server.
+	// Unanswered is how many of the Closing connections are closed locally, but
+	// perhaps not by the server.
 	Unanswered atomic.Int64
 	// Oldest is when the request that has waited longest arrived, in Unix
 	// nanoseconds; 0 if none waits.
 	Oldest atomic.Int64
-	Paused atomic.Int64 // 0 or 1
+	Paused atomic.Int64 // 1 while the bucket is paused, otherwise 0
 	// Failure is the error of the last attempt to reach the server, or nil if
 	// it succeeded or there was none.
 	Failure atomic.Pointer[string]
@@ -86,19 +87,19 @@ type Gauges struct {
 	// the same login in another database, and DatabaseEvictedAt is the time of the last such
 	// close, in Unix nanoseconds. Neither changes if the target shares databases.
 	DatabaseEvictions, DatabaseEvictedAt atomic.Int64
-	// Keys is the number of pool keys among the connections of transaction pooling, and SharedKeys
-	// the same without regard to the database. Both are updated every second.
+	// Keys is the number of pool keys among the connections of transaction pooling, and
+	// SharedKeys is that number if the database is ignored. Both are updated every second.
 	Keys, SharedKeys atomic.Int64
 	// ActiveKeys is the number of pool keys in regular use, with or without a connection.
 	ActiveKeys atomic.Int64
-	// ResetCheck is nil before the first connection; see Reset.
+	// ResetCheck is the result of the reset check, or nil before the first connection; see Gauges.Reset.
 	ResetCheck atomic.Pointer[ResetStatus]
 }
 
 // ResetStatus describes the reset check of a bucket's newest connection.
 type ResetStatus struct {
-	Text   string // the finding and its consequence, "" for a pass
-	Failed bool   // no cleanup compensates for the finding
+	Text   string // the problem found and its consequence; "" if the check passed
+	Failed bool   // the cleanup batch cannot compensate for the problem
 }
 
 // Reset returns the result of the reset check, which is zero until there is one.
@@ -109,10 +110,10 @@ func (g *Gauges) Reset() ResetStatus {
 	return ResetStatus{}
 }
 
-// InUse returns the number of leased connections that are not resting.
+// InUse returns the number of leased connections minus those that sessions keep unused (Resting).
 func (g *Gauges) InUse() int64 { return max(g.Leased.Load()-g.Resting.Load(), 0) }
 
-// Unused returns the number of idle and resting connections.
+// Unused returns the number of idle connections plus those that sessions keep unused (Resting).
 func (g *Gauges) Unused() int64 { return g.Idle.Load() + g.Resting.Load() }
 
 // countDatabaseEviction counts a close that sharing databases would have avoided.

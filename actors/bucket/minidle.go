@@ -11,9 +11,9 @@ import (
 // minIdle tracks the logins that a bucket makes itself to keep MinIdle
 // connections open.
 type minIdle struct {
-	key      *backend.Key // the login's key as of the last tick; nil if there is no login
+	key      *backend.Key // pool key of the MinIdle login at the last tick; nil if there is no such login
 	accepted bool         // the server has accepted the login; until then only one attempt runs at a time
-	refusals int          // consecutive refusals since the last renew
+	refusals int          // consecutive refusals since the last resetBackoff
 	until    time.Time
 	why      error
 }

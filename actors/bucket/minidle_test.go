@@ -13,7 +13,7 @@ func TestRefusedMinIdleBacksOff(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		err      error
-		min, max int64 // logins in half an hour
+		min, max int64 // bounds on the expected number of logins in half an hour
 	}{
 		{"password", errPassword, 2, 4},
 		{"locked", refusedWith(18486), 2, 4},

@@ -126,7 +126,7 @@ func (m *model) grant(e doGrant) []effect {
 		m.backFrom(c)
 		return m.st.release(c.req.Session, l.ID, Unused, m.now)
 	}
-	if m.rng.IntN(20) > 0 { // the other clients keep their leases until the end of the run
+	if m.rng.IntN(20) > 0 { // one client in 20 keeps its lease until the end of the run
 		m.later(func() { m.giveBack(c) })
 	}
 	return nil
@@ -141,8 +141,9 @@ func (m *model) checkWarmGrant(c *client, l *Lease) {
 	if l.Conn.Key != c.req.Key {
 		m.fail("session %d got a connection of another key", c.req.Session)
 	}
-	// A request whose login is in progress has already left the queue, perhaps while others waited to try a
-	// password. The waiters of a failed queue cannot be served until it is replaced.
+	// The order is not checked in these cases. A request whose login is in progress
+	// has already left the queue, perhaps while others waited to try a password. The
+	// waiters of a failed queue cannot be served until it is replaced.
 	if !m.steady || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
 		return
 	}

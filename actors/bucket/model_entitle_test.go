@@ -13,14 +13,14 @@ type fleet struct {
 	pending bool // an Entitle has not been acknowledged
 	forced  bool // the current step is an Entitle with Force
 
-	forcedTo          int // the number of open connections that a Force has demanded, or -1
+	forcedTo          int // the limit on open connections from an Entitle with Force, or -1
 	abortingDedicated int // dedicated sockets that are being aborted
 	canceledDials     map[*dial]bool
 	aborted           map[*backend.Conn]bool // connections that were aborted while being cleaned
 	cuts              int                    // number of aborts in this step
 
 	lastReport Usage
-	ceiling    int  // upper bound on Open, from the last acknowledgement and the connections open since
+	ceiling    int  // upper bound on Open: the slots, or the previous Open if that is higher
 	acked      bool // the latest Entitle has been acknowledged
 	ticked     bool // the current step is a tick
 }
@@ -104,8 +104,8 @@ func (m *model) cut(e effect) {
 	}
 }
 
-// dialEnds completes a dial. It may be canceled, lack the right to dial, or get the server's response,
-// which can arrive despite a cancellation.
+// dialEnds completes a dial. The dial may be canceled, lose its slot, or get the
+// server's response, which can arrive despite a cancellation.
 func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Time) (*backend.Conn, error) {
 	m.dials--
 	m.dialsTo[d.to]--
@@ -173,11 +173,11 @@ func (m *model) checkReport(u Usage) {
 			oldest = c.req.arrived
 		}
 	}
-	if m.noQueue { // the longest wait is known again when there is a new queue
+	if m.noQueue { // Usage.Oldest is unknown until the failed queue is replaced
 		oldest = u.Oldest
 	}
 	if m.st.sharesConnections() && u.Waiting < waiting && (u.Waiting > 0 || m.st.now.Sub(u.Oldest) < localWait) {
-		waiting = u.Waiting // the other requests still wait for the node's own connections
+		waiting = u.Waiting // the unreported requests still wait for the node's own connections
 	}
 	idle := 0
 	for _, p := range m.places {

@@ -28,8 +28,9 @@ func (m *model) checkOvertaking(c *client) {
 	}
 }
 
-// checkReplacement is called when a connection is closed for r. If a waiter could have used an
-// idle connection and r's key has another one, the replacement was avoidable and must be paced.
+// checkReplacement is called when a connection is closed for r. If a waiter could
+// have used an idle connection and r's key has another one, the replacement was
+// avoidable and must obey the replacement rate limit.
 func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 	usable, wanted := false, false
 	for c, p := range m.places {

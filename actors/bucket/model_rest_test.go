@@ -9,7 +9,7 @@ import (
 
 // settle releases the leases one by one until no work is left.
 func (m *model) settle() {
-	m.pause(false) // otherwise requests would wait forever, as they would without slots
+	m.pause(false) // a paused bucket, like one without slots, would never serve its waiters
 	if m.limit == 0 {
 		m.entitle(1, false)
 	}

@@ -26,12 +26,12 @@ const (
 // client is a session as the model sees it.
 type client struct {
 	req       *Request
-	arrival   int // order among all requests
+	arrival   int // the request's position in arrival order
 	password  string
 	answers   int
 	lease     *Lease
 	returned  bool // the client has released its lease
-	rests     bool // the client's lease is resting
+	rests     bool // the client keeps its lease unused; see Lease.Rest
 	cut       bool // the client's lease was revoked
 	stopped   bool
 	queued    bool      // the request is in the queue
@@ -40,8 +40,8 @@ type client struct {
 	started   bool      // the request got a slot, a dial or a connection
 }
 
-// model surrounds a state with a queue, a server and sessions that behave randomly, and checks the
-// invariants after every step. External events happen in any order.
+// model runs a governor's state against a queue, a server and sessions that behave randomly,
+// and checks the invariants after every step. External events happen in any order.
 type model struct {
 	background bool // this run includes background requests
 
@@ -65,16 +65,16 @@ type model struct {
 	paused          bool
 	unreachable     bool                 // the server is unreachable
 	unresponsiveDBs map[string]bool      // databases that do not respond
-	vacates         bool                 // this run vacates databases, which leaves few idle connections
-	vacant          map[string]time.Time // the end of each database's vacancy
+	vacates         bool                 // this run sends Vacate messages, which leave few idle connections
+	vacant          map[string]time.Time // when the Vacate of each database expires
 	broken          bool                 // the governor has seen that the server is unreachable
 	reached         bool                 // the server had responded at least once before the outage
 	noQueue         bool                 // the queue's actor has failed
 	dropsQueueCall  func() bool          // reports whether to drop a call to the queue; may be nil
 	lastOpen        int
-	replaced        time.Time // when a connection was last replaced avoidably
+	replaced        time.Time // time of the last avoidable replacement of a connection
 	timeout         time.Duration
-	crowded         bool // this run has long waits of connected clients with two pool keys
+	crowded         bool // in this run, connected clients with two pool keys wait for a long time
 	tenants         bool // requests have tenants in this run
 
 	// mutate, where a test sets it, breaks something on purpose. It returns
@@ -241,7 +241,7 @@ func (m *model) down(c *client) {
 	m.step(m.st.handleSessionDown(c.req.Session, m.now))
 }
 
-// giveBack releases a lease normally, or lets it rest.
+// giveBack releases a lease normally, or keeps it unused with Lease.Rest.
 func (m *model) giveBack(c *client) {
 	if c.stopped || c.returned {
 		return
@@ -322,7 +322,7 @@ func (m *model) breakIdle() {
 	}
 }
 
-// ask runs the state's calls to the queue.
+// ask runs f on the model's queue, in place of the queue actor.
 func (m *model) ask(f func(*queue.State[*Request])) {
 	if m.noQueue || m.dropsQueueCall != nil && m.dropsQueueCall() {
 		return
@@ -331,8 +331,8 @@ func (m *model) ask(f func(*queue.State[*Request])) {
 	m.recordQueue()
 }
 
-// recordQueue records which requests wait. If the queue has failed, it uses the state's record of
-// those that the next queue will get.
+// recordQueue records which requests wait. If the queue has failed, it uses the
+// state's record of the requests that will move to the replacement queue.
 func (m *model) recordQueue() {
 	for _, c := range m.clients {
 		c.queued = m.noQueue && c.req.queued

@@ -74,7 +74,8 @@ func outcomeOf(err error, address string) outcome {
 		return loginUntried
 	case !errors.As(err, &failed):
 		return loginUntried
-	case errors.Is(err, backend.ErrNoPrimary), failed.Stage == backend.StageLogin, failed.Address != address: // another address means a redirect
+	// A failure at a different address means that the server responded with a redirect.
+	case errors.Is(err, backend.ErrNoPrimary), failed.Stage == backend.StageLogin, failed.Address != address:
 		return destinationUnavailable
 	}
 	return serverUnreachable

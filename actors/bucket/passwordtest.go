@@ -12,8 +12,8 @@ import (
 // exists: one with a working connection.
 
 const (
-	// maxChecks limits the health checks that help choose the database. After a change of
-	// password they may close connections that connected clients could still have used.
+	// maxChecks limits the health checks that help choose the database for a password test. After a
+	// change of password they may close connections that connected clients could still have used.
 	maxChecks = 4
 	// checkWait limits how long a password test waits for those health checks.
 	checkWait = time.Second

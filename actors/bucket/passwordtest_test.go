@@ -14,8 +14,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// containedFleet is a set of governors whose tenants all have one user and password. A database that
-// refuses the password also fails the checks of its connections, but does not close them.
+// containedFleet is a set of governors whose tenants are contained databases with
+// the same user and password. A database that refuses the password also fails its
+// connections' health checks, but does not close them.
 type containedFleet struct {
 	t        *testing.T
 	nodes    []*rig

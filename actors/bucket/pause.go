@@ -14,7 +14,7 @@ type Resume struct{}
 func (Pause) bucketMsg()  {}
 func (Resume) bucketMsg() {}
 
-// pause closes the idle connections. release and makeIdle close the others.
+// pause closes the idle connections. The others are closed later, by state.release and state.makeIdle.
 func (s *state) pause() []effect {
 	s.paused = true
 	return append(s.recallAll(s.now), s.closeIdle("paused")...)

@@ -12,22 +12,23 @@ import (
 
 const (
 	maxMargin = 4
-	// marginWait is how long a pinning request waits for a part of the margin that
-	// other requests do not need.
+	// marginWait is how long a request that will pin waits before it may take an
+	// unneeded connection from the margin kept for other requests.
 	marginWait = time.Second
-	// lastConnectionWait limits a pinning request's wait for the last connection, while no pinning request is served.
+	// lastConnectionWait is how long a request that will pin waits at most for the
+	// last unpinned connection, while no such request is served.
 	lastConnectionWait = 10 * time.Second
 )
 
 // pinMargin decides whether another connection may be pinned.
 type pinMargin struct {
-	full  bool      // pinning requests must wait, as of the last review
-	due   time.Time // when to review again; zero unless full
-	ceded int       // number of connections in the margin that may be pinned
+	full  bool      // requests that will pin must wait, as of the last call of review
+	due   time.Time // when to call review again; zero unless full is set
+	ceded int       // number of margin connections that have been opened up to pinning requests
 
 	servedAt   time.Time // when a pinning request last got a connection
 	releasedAt time.Time // when a pinned connection was last released
-	neededAt   time.Time // when other requests last needed a connection, or pinning requests began to wait
+	neededAt   time.Time // when a non-pinning request last needed a connection, or pinning ones began to wait
 }
 
 // pinLoad describes how a node's connections are being used.
@@ -38,10 +39,12 @@ type pinLoad struct {
 	others  bool // non-pinning requests have a connection, or wait for one
 }
 
-// marginOf returns how many connections are kept for non-pinning requests. One can always be pinned.
+// marginOf returns how many connections are kept for non-pinning requests. At
+// least one connection can always be pinned.
 func marginOf(usable int) int { return max(min(1+usable/8, maxMargin, usable-1), 0) }
 
-// review updates full and due. first is the oldest pinning request.
+// review decides whether requests that will pin must wait (m.full), and until when
+// (m.due). It is passed the oldest such request.
 func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	if load.others || load.waiting == 0 {
 		m.neededAt = now
@@ -51,7 +54,7 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 		m.ceded = 0
 	}
 	m.full, m.due = false, time.Time{}
-	if left <= 0 || left > margin-m.ceded { // without any connection left, the limit itself applies
+	if left <= 0 || left > margin-m.ceded { // if all are pinned, the connection limit blocks requests anyway
 		return
 	}
 	long := min(lastConnectionWait, first.deadline.Sub(first.arrived)/2)
@@ -73,8 +76,9 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	m.ceded = cede
 }
 
-// recordRelease records the end of a lease. After a brief pin the margin stays open to pins. Otherwise
-// each brief pin would have to wait again behind pins that never end.
+// recordRelease records the end of a lease. Only the end of a long pin restores
+// the margin kept for non-pinning requests. If brief pins did too, each would have
+// to wait for the margin again while other pins never end.
 func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now
@@ -93,13 +97,15 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// Pin records that the lease's client is pinned. It counts as such until the lease rests or ends.
+// Pin records that the lease's client is pinned. The pin counts until Rest is
+// called or the lease ends.
 func (l *Lease) Pin() { l.pinned.Store(true) }
 
 // TryPin is Pin for a request that has not run yet. If it returns false, the connection may be one
 // of the last unpinned ones: the session should release it, and ask again with Request.Pins.
 func (l *Lease) TryPin() bool {
-	// The governor sets crowded before it counts pins, so either it counts this pin or this check fails.
+	// The governor sets the crowded flag before it counts pins, so either it counts
+	// this pin or this check fails.
 	if l.pinned.Swap(true) || l.rests == nil || !l.rests.crowded.Load() {
 		return true
 	}
@@ -127,8 +133,9 @@ func (cs *connections) pinned() (n int) {
 	return n
 }
 
-// publishCrowding sets the flag that TryPin reads: whether the connections in
-// use, plus more, leave less than the reserve and the margin free.
+// publishCrowding updates the flag that TryPin reads. The flag is set if, after
+// the given number of further grants, too few connections would be free for the
+// reserve and the margin for non-pinning requests.
 func (s *state) publishCrowding(more int) {
 	crowded := s.headroom()-more < s.reserved()+marginOf(s.limit()-s.reserved())
 	if flag := &s.conns.rests.crowded; flag.Load() != crowded {
@@ -136,8 +143,8 @@ func (s *state) publishCrowding(more int) {
 	}
 }
 
-// reviewPins decides whether pinning requests can be served now. arriving is a
-// new pinning request that is not queued yet, or nil.
+// reviewPins decides whether requests that will pin can be served now. The
+// argument is such a request that has just arrived and is not queued yet, or nil.
 func (s *state) reviewPins(arriving *Request) {
 	first, waiting := arriving, len(s.queue.pinning)
 	if waiting > 0 {
@@ -156,7 +163,8 @@ func (s *state) reviewPins(arriving *Request) {
 	s.pins.review(load, first, s.now)
 }
 
-// keptFromPinning reports whether r must leave the remaining connections to other requests.
+// keptFromPinning reports whether r will pin, and so must leave the remaining
+// connections to other requests.
 func (s *state) keptFromPinning(r *Request) bool {
 	return r.Pins && (s.pins.full || s.onlyReserveLeft())
 }

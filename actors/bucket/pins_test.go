@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// pin sends n pinning requests. Each calls hold when it has a connection.
+// pin sends n requests that will pin. Each runs the callback once it has a connection.
 func (x *traffic) pin(n int, hold func(release func())) {
 	for range n {
 		x.sessions++

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// With RefuseEarly, exactly the requests that would time out are refused immediately.
+// With RefuseEarly, requests that would time out are refused immediately, and no others.
 func TestLongWaitsAreRefusedEarly(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,22 +16,26 @@ import (
 // only about as long as a replacement would cost.
 
 const (
-	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a connection is
-	// replaced for it, regardless of the pace. The request counts as overdue after a third of that time.
+	// maxOvertaken is how long a request may wait once a later request has overtaken
+	// it. Then a connection is replaced for it, regardless of the rate limit. The
+	// request counts as overdue after a third of that time.
 	maxOvertaken = 3 * time.Second
-	// poolTurnoverTime is the time in which replacements at the normal pace renew the whole pool.
+	// poolTurnoverTime is how long it takes to replace every connection in the pool
+	// at the normal replacement rate.
 	poolTurnoverTime = 10 * time.Second
-	// callsPerLogin is the number of grants per replacement at the normal pace. Some key always
-	// lags by chance, so a queue that never empties uses every replacement that this pace allows.
+	// callsPerLogin is the number of grants per replacement at the normal rate. By chance, some pool
+	// key always has too few connections, so a queue that never empties uses every replacement allowed.
 	callsPerLogin = 500
 	// maxInterval is the longest time between replacements, for small pools and slow calls.
 	maxInterval = time.Second
-	// urgentPaceFactor is how many times faster the pace is for a request that is stranded or falls further behind.
+	// urgentPaceFactor multiplies the replacement rate for a request that no open
+	// connection can serve, or whose pool key keeps falling further behind.
 	urgentPaceFactor = 4
-	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
-	// The duration of two logins applies instead if it is shorter.
+	// unusedAfter is the idle time after which a connection's pool key evidently does
+	// not need it. The duration of two logins applies instead if it is shorter.
 	unusedAfter = 500 * time.Millisecond
-	// unneededFor is the value of candidate.neededIn at or above which a connection counts as unneeded.
+	// unneededFor is a threshold: a connection counts as unneeded if its pool key is
+	// not expected to need it for at least this long (candidate.neededIn).
 	unneededFor = duplicateFactor * unusedAfter
 	// minLoginTime is the least that a login is assumed to cost, because it also loads the server.
 	minLoginTime = 10 * time.Millisecond
@@ -42,17 +46,19 @@ type replacementRequest struct {
 	*Request
 	stranded  bool // no connection that is open or being opened can serve the request
 	contested bool // another waiter can use an idle connection
-	needed    bool // the competing waiter was overtaken too, or would be stranded although this request is not
+	// needed means that the competing waiter has priority: it was overtaken too, or
+	// it would lose its only usable connection although this request still has one.
+	needed bool
 
-	// The remaining fields are set only if the request is neither stranded nor contested.
+	// The remaining fields are set only if stranded and contested are both false.
 	idleSince time.Time // when the connection that would be closed became idle
-	unneeded  bool      // that connection's pool key is unlikely to need it soon
-	imminent  bool      // that connection's pool key is about to use it
-	busySince time.Time // see connections.busySince
+	unneeded  bool      // the idle connection's pool key is unlikely to need it soon
+	imminent  bool      // the idle connection's pool key is about to use it
+	busySince time.Time // since when all connections that can serve the request have been busy
 }
 
-// overtakenFor returns how long the request has been overtaken, and the limit on that time.
-// The limit is low enough that a short queue timeout does not expire first.
+// overtakenFor returns the time since a later request first overtook this one, and the limit
+// on that time. The limit is low enough that a short queue timeout does not expire first.
 func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 	if !c.overtaken.IsZero() {
 		elapsed = now.Sub(c.overtaken)
@@ -62,10 +68,12 @@ func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Dur
 
 // pace limits how often connections are replaced.
 type pace struct {
-	last          time.Time     // time of the latest paced replacement
-	calls         uint64        // the bucket's number of grants at that time
-	lag           time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
-	next          time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
+	last  time.Time // time of the latest replacement that counted toward the rate limit
+	calls uint64    // the bucket's total number of grants at that replacement
+	// lag is the longest time that a request had been overtaken when it got a
+	// replacement. It is reset when the first waiter is not overdue (see maxOvertaken).
+	lag           time.Duration
+	next          time.Time     // earliest time to retry the last denied replacement; zero if there is none
 	meanLoginTime time.Duration // moving average of the duration of logins; 0 before the first
 }
 
@@ -76,17 +84,18 @@ func (p *pace) recordLoginTime(took time.Duration) {
 	p.meanLoginTime += (took - p.meanLoginTime) / 4
 }
 
-// uncontestedAt returns when an idle connection that no waiter can use may be replaced for c. paced is
-// when the pace would allow that.
+// uncontestedAt returns when an idle connection that no waiter can use may be
+// replaced for c. The second argument is when the rate limit would allow that.
 func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.Duration) time.Time {
-	// Taking a connection that its key needs costs two logins: this one, and one to take it back.
+	// Replacing a connection that its pool key still needs costs two logins: one now,
+	// and one when that key takes the slot back.
 	cost := min(2*cmp.Or(p.meanLoginTime, unusedAfter), unusedAfter, bound)
-	// A key that has just used the connection may be about to use it again, as after a stall.
+	// A pool key that has just used the connection may be about to use it again, as after a stall.
 	at := c.idleSince.Add(cost)
 	if paced.Before(at) {
 		at = paced
 	}
-	if c.imminent { // the connection's key would in turn take a third key's connection
+	if c.imminent { // the pool key that loses the connection would replace yet another one
 		cost = min(2*cost, unusedAfter, bound)
 	}
 	if worthwhile := c.busySince.Add(cost); !c.unneeded && worthwhile.After(at) {
@@ -103,8 +112,8 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 	if !overdue {
 		p.lag = 0
 	}
-	// A lag that has stopped growing needs no urgency: the key is catching up, and more
-	// connections would only make another key lag.
+	// Speed up only while the delay keeps growing. Otherwise the pool key is catching
+	// up, and giving it more connections would only delay another key.
 	growing := overdue && elapsed >= p.lag+bound/2/time.Duration(max(limit, 1))
 	interval := min(poolTurnoverTime/time.Duration(max(limit, 1)), maxInterval)
 	switch {

@@ -26,7 +26,7 @@ type traffic struct {
 
 	sessions actor.ID
 	then     map[*Request]func()               // each client's next action after its call
-	holds    map[*Request]func(release func()) // each pinned client's use of its connection
+	holds    map[*Request]func(release func()) // for each request that pins, the function to run once it has a connection
 	calls    []call
 	logins   int
 }
@@ -149,7 +149,8 @@ func (x *traffic) loop(n int, user, tenant string) {
 	}
 }
 
-// open adds calls that arrive at a rate per second, whether or not earlier ones have ended.
+// open adds an open-loop load: calls arrive at the given rate per second, whether
+// or not earlier ones have ended.
 func (x *traffic) open(rate int, user string) {
 	x.after(x.around(time.Second/time.Duration(rate)), func() {
 		x.send(user, "", func() {})
@@ -257,9 +258,11 @@ func TestPoolRecoversFromAStall(t *testing.T) {
 	}
 }
 
-// A key that gets a sudden load takes its share of a busy pool, and is overtaken for a bounded time meanwhile.
+// A pool key with a sudden load gets its share of a busy pool. Until then its
+// requests are overtaken only for a bounded time.
 func TestShareFollowsDemand(t *testing.T) {
-	// If the queue wait exceeds maxOvertaken, the shares oscillate, and only the bounds hold.
+	// If the queue wait exceeds maxOvertaken, the keys' shares of the pool oscillate,
+	// so only the bounds are checked.
 	for clients, settles := range map[int]bool{40: true, 400: true, 1000: false} {
 		const limit, login = 20, 200 * time.Millisecond
 		x := newTraffic(t, limit, login, 20*time.Millisecond)
@@ -393,7 +396,7 @@ func TestNoLongWaitBesideIdleConnections(t *testing.T) {
 
 // A node in a fleet of ten has about as many slots as pool keys. One call in 200 is slow.
 func TestFewSlotsPerKeyCauseFewLogins(t *testing.T) {
-	for slots, most := range map[int]int{4: 150, 5: 35, 6: 25} { // most is the limit on logins per 1,000 calls
+	for slots, most := range map[int]int{4: 150, 5: 35, 6: 25} { // maps slots to the maximum logins per 1,000 calls
 		x := newTraffic(t, slots, 25*time.Millisecond, 10*time.Millisecond)
 		for i, rate := range []int{19, 9, 6, 4, 4} {
 			user := fmt.Sprint("user", i)

@@ -2,20 +2,20 @@ package bucket
 
 import "time"
 
-// Usage is a governor's report to the owner of its slots, as of the end of a
-// turn.
+// Usage is a governor's report to the actor that assigns its slots (the keeper),
+// as of the end of a turn.
 //
-// A report with a new Version acknowledges that Entitle. Until the next
-// Entitle, Open never exceeds the larger of Slots and this report's Open.
+// A report with a new Version acknowledges the Entitle with that version. Until
+// the next Entitle, Open never exceeds the larger of Slots and this report's Open.
 // While Open is above Slots it only falls, and each decrease is reported.
 type Usage struct {
 	Bucket  string
 	Version uint64 // version of the latest Entitle
 	Slots   int    // slots that the bucket may use
-	Open    int    // connections from dial to close, at the server that has the most
+	Open    int    // connections at the server that has the most, including those dialing or closing
 	InUse   int    // leases, and slots that are being prepared for a request
 	Idle    int
-	Waiting int // demand for slots; 0 while paused, or while local connections may suffice
+	Waiting int // number of slots wanted; 0 while paused, or while the node's connections may suffice
 	// Oldest is when the request that has waited longest arrived; zero if none waits.
 	Oldest   time.Time
 	Acquired uint64 // grants so far
@@ -39,9 +39,9 @@ func (s *state) usage() Usage {
 	return u
 }
 
-// reportDue reports whether the turn that just ended must be reported. At a
-// tick, any change is reported. Between ticks, a grant is not reported if it
-// stays within the slots and no request waits.
+// reportDue reports whether a usage report must be sent after the message that was
+// just handled. At a tick, any change is reported. Between ticks, a grant is not
+// reported if it stays within the slots and no request waits.
 func (s *state) reportDue(tick bool) bool {
 	t, open := &s.entitled.reported, s.slotsInUse()
 	switch {
@@ -61,7 +61,7 @@ func (s *state) report() Usage {
 
 // endTurn publishes the gauges and, if due, reports the usage.
 func (g *Governor) endTurn(ticked bool) {
-	g.limitServers() // must run before the report gives a slot away
+	g.limitServers() // must come first: the report may let another node take a slot
 	g.publish()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()

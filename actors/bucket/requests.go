@@ -39,7 +39,8 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return s.refuse(r, errLoginUnknown)
 	}
 	back := s.recallFor(r, now)
-	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters would pin, so r may use the margin
+	// If all waiters would pin, r may pass them and use the connections kept for non-pinning requests.
+	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning)
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
@@ -66,9 +67,9 @@ func (s *state) blockedByReservation(in *idleStack, r *Request) bool {
 	return s.conns.open >= s.limit() && s.conns.idle.reservedForOthers(in, r.tenant)
 }
 
-// serve gives r a warm connection, or starts to open one for it. If all slots are taken, it
-// replaces the idle connection that is least needed, provided that the pace allows it or the
-// chooser has chosen r. ok is false if r has to wait.
+// serve gives r an idle connection, or starts to open one for it. If all slots are taken,
+// it replaces the idle connection that is least needed, provided that the replacement
+// rate limit allows it or r was chosen from the queue. ok is false if r has to wait.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
 	if r.Pins && !chosen {
 		s.reviewPins(r)
@@ -136,26 +137,26 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 		l.Pin()
 		s.pins.servedAt = s.now
 	}
-	s.publishCrowding(0) // the session may use the lease before this turn ends
-	r.charged = 0        // the charge has moved to the lease
+	s.publishCrowding(0) // update now: the session may call TryPin before this turn ends
+	r.charged = 0        // the tenant's prepaid connection time is now recorded in the lease
 	s.forget(r)
 	out := make([]effect, 0, 2) // another effect usually follows
 	return append(out, doGrant{r, l})
 }
 
-// deadOnGrant takes back a warm connection that turned out to be dead before
-// the client had seen it, and serves the request again.
+// deadOnGrant takes back a pooled connection that turned out to be dead before the
+// client had seen it, and serves the request again.
 func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 	return s.regrant(r, l, "died while idle", now)
 }
 
-// regrant closes a warm connection that the client has not seen, and serves the request again.
+// regrant closes a pooled connection that the client has not seen, and serves the request again.
 func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effect {
 	s.conns.ungrant(l)
 	s.accounts.settleCharge(&l.charge, now)
 	out := []effect{s.close(l.Conn, why)}
 	s.pending[r.Session] = r
-	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // a free slot belongs to the first waiter
+	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // otherwise r must queue: a free slot goes to the first waiter
 		if more, ok := s.serve(r, now, false); ok {
 			return append(out, more...)
 		}
@@ -203,7 +204,7 @@ func (s *state) forget(r *Request) {
 	}
 }
 
-// cancelRequest calls forget, and counts a cancellation if r was still queued.
+// cancelRequest drops r with state.forget, and counts a cancellation if r was still queued.
 func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}

@@ -9,22 +9,23 @@ import "time"
 // stallAfter is how long a request must wait, with nothing completing, before the reserve is used.
 const stallAfter = 2 * time.Second
 
-// stall tracks whether the connections outside the reserve make progress.
+// stall detects that no request on an unreserved connection completes, which
+// unlocks the reserved connections.
 type stall struct {
 	active      bool
 	lastLease   uint64    // ID of the newest lease when the stall began
-	completedAt time.Time // when a request outside the reserve last completed
+	completedAt time.Time // when a request on an unreserved connection last completed
 }
 
-// recordCompletion records the end of a lease. Requests that the reserve serves do not end a stall.
+// recordCompletion records the end of a lease. Requests on reserved connections do not end a stall.
 func (st *stall) recordCompletion(l *Lease, now time.Time) {
 	if !st.active || l.ID <= st.lastLease {
 		*st = stall{completedAt: now}
 	}
 }
 
-// reserved returns this node's part of the reserve. It always leaves at least one connection
-// unreserved.
+// reserved returns this node's share of Settings.Reserve. It always leaves at
+// least one connection unreserved.
 func (s *state) reserved() int {
 	if s.settings.Reserve == 0 {
 		return 0

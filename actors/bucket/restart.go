@@ -30,9 +30,9 @@ type (
 		governor *Governor
 		msg      Msg
 	}
-	// settled means that all connections of one failed governor are closed.
-	// Each failed governor sends it once. A governor may fail while its
-	// predecessors' connections are still closing.
+	// settled is the message that all connections of one failed governor are closed.
+	// Each failed governor sends it once. A governor may fail while its predecessors'
+	// connections are still closing.
 	settled struct{}
 )
 
@@ -46,8 +46,8 @@ func (m governorTaggedMsg) Discarded() {
 	}
 }
 
-// newGovernor creates a bucket's governor. before is the predecessor that
-// panicked, or nil. The queue sends its messages through tell.
+// newGovernor creates a bucket's governor. It is passed the previous governor if that one
+// panicked, and otherwise nil. The queue sends its messages through the tell function.
 func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
@@ -89,8 +89,8 @@ func (g *Governor) inheritFrom(before *Governor) {
 	s.conns.inherit(&old.conns, old.entitled.reported.Open)
 }
 
-// settle records that the connections of one failed governor are closed. Grants resume after the last
-// failed governor has settled.
+// settle records that the connections of one failed governor are closed. Grants
+// resume once that is true of all failed governors.
 func (s *state) settle() []effect {
 	s.conns.finishPredecessor()
 	if s.conns.recovering() {
@@ -133,8 +133,8 @@ func (g *Governor) showFault(p *actor.PanicError) {
 	g.cfg.Metrics.Gauges.Fault.Store(&text)
 }
 
-// abortAll aborts all connections of a governor that panicked, and sends
-// settled when they are closed.
+// abortAll aborts all connections of a governor that panicked, and sends the
+// settled message when they are closed.
 func (g *Governor) abortAll() {
 	s := g.state
 	cut := func(c *backend.Conn) {

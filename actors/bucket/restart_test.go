@@ -49,7 +49,7 @@ func TestGovernorPanics(t *testing.T) {
 		if l := <-user.died; l != user.lease {
 			t.Error("the session with a connection is not told")
 		}
-		<-time.After(2 * time.Second) // the replacement has started
+		<-time.After(2 * time.Second) // by then the new governor has started
 		if r.metrics.Gauges.Fault.Load() == nil {
 			t.Error("the fault is not shown")
 		}
@@ -150,7 +150,7 @@ func TestQueuePanicsAgainAndAgain(t *testing.T) {
 	})
 }
 
-// A replacement governor keeps the pause and the entitlement.
+// A governor that replaces a failed one keeps its pause state and its slots.
 func TestSuccessorKeepsItsOrders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fail atomic.Bool

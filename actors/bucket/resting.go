@@ -9,14 +9,14 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// restEpoch is the origin of a lease's rest times, which are stored as atomic
-// integers.
+// restEpoch is the base time for a lease's Rest and Resume timestamps, which are
+// stored as atomic offsets.
 var restEpoch = time.Now()
 
 // A session that shares connections keeps its last one while no other request
-// needs it. The lease then rests: the session may resume it for its next
-// request, and the governor may recall it. One atomic word decides who is
-// first, so neither needs a message.
+// needs it. The lease then rests: the session may resume it for its next request,
+// and the governor may recall it. An atomic compare-and-swap decides who is first,
+// so neither needs a message.
 
 // The phases of a lease.
 const (
@@ -27,11 +27,11 @@ const (
 
 // restSignals is the state that a governor shares with its leases.
 type restSignals struct {
-	wanted   atomic.Bool               // leases must be released instead of resting
-	inDemand atomic.Bool               // the value of wanted at the end of the governor's last turn
+	wanted   atomic.Bool               // sessions must release their leases instead of keeping them with Rest
+	inDemand atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
 	crowded  atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
 	stopped  atomic.Bool               // the bucket is paused or closed
-	oldest   atomic.Pointer[time.Time] // connections opened before this have an outdated target; may be nil
+	oldest   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
 	lifetime atomic.Int64              // Settings.MaxLifetime
 	n        *atomic.Int64             // number of resting leases
 	metrics  *Metrics                  // may be nil
@@ -46,8 +46,9 @@ const (
 	Revoking               // the bucket is paused, or the connection is retired: no further request may start on it
 )
 
-// Claim returns the bucket's claim as of the end of the governor's last turn. A session must
-// consult it before any reuse of the connection outside a transaction or pin.
+// Claim returns how urgently the bucket needs the connection back, as of the end
+// of the governor's last turn. A session must consult it before any reuse of the
+// connection outside a transaction or pin.
 func (l *Lease) Claim(now time.Time) Claim {
 	r := l.rests
 	if r == nil {
@@ -90,8 +91,8 @@ func (l *Lease) Rest(now time.Time) bool {
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
 	r.n.Add(1)
 	l.phase.Store(resting)
-	// The governor sets wanted before it looks for resting leases, so either it
-	// sees this lease or this check sees the flag.
+	// The governor sets the wanted flag before it looks for resting leases, so either
+	// it sees this lease or this check sees the flag.
 	if r.wanted.Load() && l.phase.CompareAndSwap(resting, inUse) {
 		r.n.Add(-1)
 		return false
@@ -136,7 +137,7 @@ func (l *Lease) Held() (since time.Time, waited time.Duration) {
 	return l.Granted, l.Waited
 }
 
-// doRecalled ends the death watch on the session of a recalled lease.
+// doRecalled stops watching a session whose unused lease the governor has taken back.
 type doRecalled struct {
 	lease *Lease
 	conn  *backend.Conn
@@ -154,12 +155,12 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	delete(cs.leases, l.session)
 	a.chargeUntil(l, l.restedSince())
 	c := l.Conn
-	l.Conn = nil // the session may keep a reference to the lease for a long time
+	l.Conn = nil // lets the connection be garbage collected while the session still references l
 	return c
 }
 
-// chargeUntil charges a lease's tenant for its last use. Resting time is free,
-// because no other request wanted the connection.
+// chargeUntil charges a lease's tenant for its last use. Time spent resting
+// (unused) is not charged, because no other request wanted the connection.
 func (a *accounts) chargeUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
 		l.served, _ = l.Held()
@@ -198,12 +199,12 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 		return nil
 	}
 	since := l.restedSince()
-	c.CheckedAt = since // the server last responded then
+	c.CheckedAt = since // the server last responded when the lease began to rest
 	return append([]effect{doRecalled{l, c}}, s.makeIdleSince(c, since, now)...)
 }
 
-// recallFor recalls the longest-resting connection that r can use. If there is
-// none it recalls all, because one may have to be replaced.
+// recallFor takes back the resting (unused) lease that r can use and that has rested longest. If
+// there is none it takes back all resting leases, because a connection may have to be replaced.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
 	if s.conns.rests.n.Load() == 0 || s.hasIdleFor(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
@@ -222,8 +223,8 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 	return s.recallAll(now)
 }
 
-// recallAll recalls all resting leases, and forbids resting until
-// updateResting allows it.
+// recallAll takes back all resting (unused) leases, and makes Lease.Rest fail
+// until updateResting allows it.
 func (s *state) recallAll(now time.Time) []effect {
 	s.conns.rests.wanted.Store(true)
 	if s.conns.rests.n.Load() == 0 {
@@ -236,8 +237,8 @@ func (s *state) recallAll(now time.Time) []effect {
 	return out
 }
 
-// updateResting runs at the end of a turn. It allows leases to rest unless
-// connections are in demand.
+// updateResting runs at the end of a turn. It allows sessions to keep unused
+// leases (Lease.Rest) unless connections are in demand.
 func (s *state) updateResting(now time.Time) []effect {
 	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.inheritors) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0

@@ -33,7 +33,7 @@ func TestLeaseRestsUntilSomebodyAsks(t *testing.T) {
 		a, b := r.session(16), r.session(16)
 		rest := func(s *sess) {
 			t.Helper()
-			synctest.Wait() // a busy governor may forbid resting
+			synctest.Wait() // Rest may fail while the governor is busy
 			if !s.lease.Rest(time.Now()) {
 				t.Fatal("a connection that nobody wants has to be released")
 			}
@@ -110,7 +110,7 @@ func TestRestingConnectionsHaveOneUser(t *testing.T) {
 	r.end()
 }
 
-// A connection that exceeds its lifetime while in use cannot rest afterwards.
+// A connection that exceeds its lifetime while in use must be released afterwards: Rest fails.
 func TestLeaseInUseLearnsOfItsClaim(t *testing.T) {
 	for name, want := range map[string]Claim{"new target": Revoking, "max_lifetime": Wanted} {
 		synctest.Test(t, func(t *testing.T) {

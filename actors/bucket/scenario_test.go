@@ -272,7 +272,7 @@ func (s *script) ofRequest(words []string, r *Request, opt map[string]string, er
 			c.Born = s.now.Add(-d)
 		}
 		return st.handleDialResult(d, c, err, s.now), nil
-	case "closed": // the socket of a dedicated lease that was revoked
+	case "closed": // reports the close of a revoked dedicated lease's socket
 		return st.slotClosed(nil), nil
 	case "down":
 		return st.handleSessionDown(r.Session, s.now), nil

@@ -21,8 +21,8 @@ type Request struct {
 	Key     backend.Key
 	Digest  Digest
 	Login   *tds.Login7 // sent if a new connection is needed
-	// Credential is the client's credential, if Key has a Holder. A Trusted request has none: it
-	// gets the Holder's newest when it needs a connection opened.
+	// Credential is the client's credential, if Key has a Holder. A Trusted request has
+	// none: it gets the Holder's newest credential when it needs a connection opened.
 	Credential credential.Credential
 	// Outlast means that the connection must not expire before Credential does.
 	Outlast   bool
@@ -30,17 +30,17 @@ type Request struct {
 	// AnswerOnly means that the session needs only a login response. With verified
 	// credentials it gets Grant.Answer instead of a connection.
 	AnswerOnly bool
-	// Trusted means that the session has already logged in to this bucket. Any
-	// idle connection with its key fits. Login may be nil, because the bucket
+	// Trusted means that the session has already logged in to this bucket. Any idle
+	// connection with its pool key can serve it. Login may be nil, because the bucket
 	// stores it until the server refuses it.
 	Trusted bool
 	// HostName, if set, replaces the host name of the stored login. The stored login
 	// is then looked up under Key without its host name.
 	HostName string
-	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName fits.
+	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName can serve the request.
 	OwnAppName bool
-	// Negotiated, if set, is backend.Answer.Negotiated of the session's login. A connection with the
-	// same value fits although its Key.Features differ.
+	// Negotiated, if set, is backend.Answer.Negotiated of the session's login. A connection
+	// with the same value can serve the request even if its Key.Features differ.
 	Negotiated string
 	// LoginDatabase, if set, is the database of the stored login. Key then names the database
 	// to log in to; see backend.Key.Neutral.
@@ -65,8 +65,8 @@ type Request struct {
 	From string
 	// Process identifies the client's process, 0 if it is unknown. See reserve.go.
 	Process uint32
-	// Tenant is the request's group for fair queuing. User is a second group, used
-	// only for its connection limit.
+	// Tenant is the request's group for fair queuing. User is a second group, which
+	// only has a connection limit.
 	Tenant, User Tenant
 
 	arrived           time.Time
@@ -76,12 +76,12 @@ type Request struct {
 	waited            time.Duration // time spent in the queue
 	queued            bool          // the request is in the queue
 	reply             actor.Reply[Grant]
-	cancel            func()       // ends the death watch
+	cancel            func()       // stops the governor's watch on the session
 	died              func(*Lease) // tells the session that its backend is gone
 	gone              bool         // the session has stopped, or has been sent a reply
 	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
 	charge
-	group     *keyGroup    // set while the request is queued
+	group     *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
 	overtaken time.Time    // when another request was first served ahead of this one; zero if never
 	dialing   atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
 }
@@ -92,17 +92,17 @@ type GiveBack int
 // States of a returned connection.
 const (
 	Unused GiveBack = iota // nothing was sent on the connection
-	Used                   // in sync with the server; must be cleaned
+	Used                   // the connection is in sync with the server, but must be cleaned
 	Known                  // a shared connection that is in sync, and whose state is in Conn.Session
-	Broken                 // unknown state, or dead: must be closed
-	Gone                   // already closed by the session (dedicated leases)
+	Broken                 // the connection is dead or in an unknown state, and must be closed
+	Gone                   // the session has already closed the connection (dedicated leases)
 )
 
 // Settings configure a bucket. All but Limit can change without affecting a
 // connection.
 type Settings struct {
 	Limit             int // maximum open connections, unless an Entitle overrides it
-	Reserve           int // part of Limit that is used only while no request completes
+	Reserve           int // connections within Limit that are granted only while no request completes
 	MinIdle           int // number of idle connections that are exempt from MaxIdleTime
 	MaxIdleTime       time.Duration
 	MaxLifetime       time.Duration
@@ -128,8 +128,8 @@ type state struct {
 	pending  map[actor.ID]*Request // unanswered requests, at most one per session
 	arrivals uint64                // number of requests so far
 
-	// Each of these parts has one job, and its methods take anything else that they need as
-	// arguments.
+	// The remaining fields are components with one job each. Their methods get any
+	// other state as arguments.
 	conns     connections
 	queue     waitList
 	accounts  *accounts
@@ -143,13 +143,14 @@ type state struct {
 	rate      logins.RateLimiter
 	pace      pace
 	use       keyUse
-	loginAt   time.Time // when the latest doAwaitLogin fires
+	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
 	minIdle   minIdle
 	vacancies vacancies
 }
 
-// effect is an action that the Governor performs for the state.
+// effect is an action, such as a dial or a reply, that a method of state returns
+// for the Governor to perform.
 type effect interface{ effect() }
 
 type (
@@ -170,7 +171,7 @@ type (
 	}
 	// doDial opens a connection.
 	doDial struct{ dial *dial }
-	// doClose closes a connection. A closed message follows.
+	// doClose closes a connection. The governor then gets a "closed" message.
 	doClose struct {
 		conn          *backend.Conn
 		slotRecipient *Request // the request that takes over the slot; may be nil

@@ -14,17 +14,18 @@ import (
 // serverCounts is the governor's state for counting connections by server.
 type serverCounts struct {
 	census     backend.Census
-	limit      int       // the limit last given to census
+	limit      int       // the limit last passed to census.SetLimit
 	addresses  []string  // the target's addresses
-	granted    uint64    // number of leases granted as of the last review
-	progressAt time.Time // time of the last review that found the bucket idle or making progress
+	granted    uint64    // number of leases granted as of the last call of reviewServers
+	progressAt time.Time // when reviewServers last found the bucket idle or making progress
 }
 
-// excused counts the connections that count only against the limit of an unresponsive server.
+// excused holds the number of connections that are exempt from the bucket's limit,
+// because they count only toward an unresponsive server's.
 type excused struct {
 	all, closed int
-	// heaviest returns the most connections at any one server. It is nil unless connections were
-	// excused since the total was last within the slots.
+	// heaviest returns the most connections at any one server. It is set when a connection
+	// becomes exempt, and is nil again once none is and the total fits the slots.
 	heaviest func() int
 }
 
@@ -51,8 +52,8 @@ func (g *Governor) censusFor(t *backend.Target) *backend.Census {
 	return &g.counts.census
 }
 
-// recount updates the excused connections. It runs at the start of each turn,
-// because a connection leaves the census before the governor is notified.
+// recount updates the number of connections that are exempt from the limit. It runs at the
+// start of each turn, because a connection leaves the census before the governor is notified.
 func (g *Governor) recount() {
 	s, e := g.state, &g.state.conns.excused
 	switch e.all, e.closed = g.counts.census.Excused(g.counts.addresses); {
@@ -73,7 +74,8 @@ func (g *Governor) reviewServers(now time.Time) {
 	if cs := &g.state.conns; t.granted != cs.granted || !cs.mostlyAwaitServer() {
 		t.granted, t.progressAt = cs.granted, now
 	}
-	// A dedicated request cannot wait for a server to have capacity.
+	// A request for a dedicated connection does not count as stalled, because it
+	// cannot wait for a server to have capacity.
 	first := g.state.queue.head
 	stalled := first != nil && !first.Dedicated && now.Sub(t.progressAt) >= target.DeadServerTimeout
 	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {
@@ -94,8 +96,9 @@ func (cs *connections) mostlyAwaitServer() bool {
 	return cs.idle.len() == 0 && busy > 0 && 2*busy >= len(cs.leases)
 }
 
-// slotsInUse is how many slots the node must keep, so that no server exceeds the limit when other
-// nodes use the rest. A dial in progress may still fill any server up to the slots.
+// slotsInUse is how many slots the node must keep, so that no server exceeds the
+// limit when other nodes use the rest. A dial in progress may still raise any
+// server's count up to the node's number of slots.
 func (s *state) slotsInUse() int {
 	if heaviest := s.conns.excused.heaviest; heaviest != nil && s.conns.open > s.slots() {
 		return min(s.conns.open, max(s.slots(), heaviest()))

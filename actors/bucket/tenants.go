@@ -14,25 +14,25 @@ type Tenant struct {
 	Most   int // maximum connections in use at a time; 0 means unlimited
 }
 
-// accounts implements weighted fair queuing: the queue serves the tenant that
-// has paid least. A tenant pays its connection time divided by its weight. An
-// idle tenant builds up no credit, because it starts at the total of the
-// tenant that was served last.
+// accounts implements weighted fair queuing: the queue serves the tenant with the
+// lowest total charge. A tenant is charged its connection time divided by its
+// weight. An idle tenant builds up no credit, because it starts at the total of
+// the tenant that was served last.
 //
-// A request's duration is unknown when it is served, so it prepays the mean
-// duration and settles the difference on release.
+// A request's duration is unknown when it is served, so it is charged the mean
+// duration in advance, which is corrected on release.
 type accounts struct {
 	tenants          map[string]*tenant
 	users            map[string]*tenant // users with a connection limit
-	waiting          int                // tenants with requests in the queue
-	changed          []*tenant          // waiting tenants whose paid total the queue has not seen yet
-	paid             float64            // virtual time: the total of the last tenant served, before that request
+	waiting          int                // number of tenants with requests in the queue
+	changed          []*tenant          // waiting tenants whose new total charge has not been passed to the queue
+	paid             float64            // virtual time: the total charge of the last tenant served, before that request
 	meanLeaseSeconds float64            // moving average of the seconds that a request holds a connection
 	active           int                // total weight of recently active tenants
 }
 
-// tenant is the account of a Tenant that has active requests or has paid more
-// than accounts.paid.
+// tenant is the fair-queuing account of a Tenant. It exists while the tenant has
+// requests, or its total charge is ahead of the virtual time.
 type tenant struct {
 	Tenant
 	paid    float64 // connection time in seconds, divided by the weight
@@ -41,24 +41,25 @@ type tenant struct {
 	changed bool    // the tenant is in accounts.changed
 
 	counted int  // the weight that the tenant contributes to accounts.active
-	seen    bool // active since the last dropInactive
+	seen    bool // the tenant has been active since the last dropInactive
 }
 
 func newAccounts() *accounts {
 	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanLeaseSeconds: 0.01}
 }
 
-// charge records the accounts that pay for a request or lease, and the amount prepaid.
+// charge records the fair-queuing accounts of a request or lease, and the
+// connection time charged in advance.
 type charge struct {
 	tenant  *tenant
 	user    *tenant   // nil if the user has no limit
-	charged float64   // seconds prepaid; 0 while no connection is in use
+	charged float64   // seconds charged in advance; 0 while no connection is in use
 	served  time.Time // when the use of the connection began
 }
 
-// lookUp finds or creates the accounts of a request. They may have been dropped
-// while the request was neither queued nor served. A tenant's weight and limit
-// come from its latest request.
+// lookUp finds or creates the tenant and user accounts of a request. They may have
+// been dropped while the request was neither queued nor served. A tenant's weight
+// and limit come from its latest request.
 func (a *accounts) lookUp(r *Request) {
 	if r.queued || r.charged > 0 {
 		return
@@ -89,7 +90,7 @@ func (a *accounts) markActive(n *tenant) {
 
 func (r *Request) hasConnectionLimit() bool { return r.tenant.Most > 0 || r.user != nil }
 
-// recordEnqueue records that r enters the queue, and refunds its prepayment.
+// recordEnqueue records that r enters the queue, and refunds any connection time charged in advance.
 func (a *accounts) recordEnqueue(r *Request) {
 	if r.charged > 0 {
 		a.endUse(&r.charge, -r.charged)
@@ -164,7 +165,7 @@ func (a *accounts) pay(n *tenant, seconds float64) {
 	}
 }
 
-// syncQueue passes the tenants' changed totals to the queue.
+// syncQueue passes the tenants' changed total charges to the queue.
 func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	for i, n := range a.changed {
 		q.Pay(n.Name, n.paid)
@@ -173,8 +174,8 @@ func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	a.changed = a.changed[:0]
 }
 
-// dropInactive drops inactive tenants that have not paid ahead, and inactive users.
-// It is called every second.
+// dropInactive drops inactive tenants whose total charge is not ahead of the
+// virtual time, and inactive users. It is called every second.
 func (a *accounts) dropInactive() {
 	for name, n := range a.tenants {
 		if n.seen || n.busy > 0 || n.queued > 0 {

@@ -32,7 +32,7 @@ func TestTenantsGetTheirShare(t *testing.T) {
 		{name: "in turn, own logins, long", turn: true, own: true, hold: 200 * time.Millisecond},
 		// The load that a balancer sends to one of three nodes, which has a third of the slots.
 		{name: "in turn, one node of three", turn: true, own: true, hold: 10 * time.Millisecond, limit: 6, many: 167, few: 4},
-		// Releases are rare in this case.
+		// With few connections and long requests, a connection is rarely released.
 		{name: "in turn, few connections", turn: true, hold: 200 * time.Millisecond, limit: 3, many: 167, few: 1},
 	} {
 		t.Run(load.name, func(t *testing.T) {

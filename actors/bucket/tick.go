@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// tick does the periodic work: it expires idle connections beyond MinIdle and
-// old connections, starts health checks, and opens connections up to MinIdle
-// with the pool key in warm, if it is not nil.
+// tick does the periodic work: it expires idle connections beyond MinIdle and old
+// connections, starts health checks, and opens connections up to MinIdle with the
+// given pool key, if that is not nil.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.markSlowLogins(s.conns.dials)
@@ -54,7 +54,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.conns.idle.purge()
 	s.queue.groups.purge()
 	s.logins.Expire(now)
-	return append(out, s.serveNext()...) // a message may have been lost to a full mailbox
+	return append(out, s.serveNext()...) // in case a wake-up message was lost to a full mailbox
 }
 
 // configure applies new settings. Above a lowered limit, idle connections are

@@ -12,7 +12,7 @@ import (
 
 type (
 	// unanswered reports a close that the server has not acknowledged. It arrives before
-	// the closed message of the same connection, so the slot is never free in between.
+	// the "closed" message of the same connection, so the slot is never free in between.
 	unanswered struct{ ending *backend.Ending }
 	// unansweredOver frees the slot once the connection can no longer be open at the server.
 	unansweredOver struct{}

@@ -45,7 +45,7 @@ type scope struct{ database, login string }
 
 func (v Vacate) scope() scope {
 	if v.Login != "" {
-		return scope{login: cmp.Or(logins.FoldName(v.Login), v.Login)} // a blank name must not select all
+		return scope{login: cmp.Or(logins.FoldName(v.Login), v.Login)} // a name of only spaces must not select all connections
 	}
 	return scope{database: strings.ToLower(v.Database)}
 }
@@ -70,8 +70,8 @@ func (s scope) mayInclude(user, database string) bool {
 // vacancy is the period during which one Vacate is in effect.
 type vacancy struct{ since, until time.Time }
 
-// vacancies tracks the vacated databases, and all connections that are being
-// closed.
+// vacancies tracks the databases for which a Vacate is in effect, and all
+// connections that are being closed.
 type vacancies struct {
 	vacant  map[scope]vacancy
 	closing map[*backend.Conn]struct{} // connections that are being closed, for any reason
@@ -103,8 +103,8 @@ func (s *state) vacate(which scope, now time.Time) []effect {
 	return out
 }
 
-// mustClose reports whether a released connection must be closed because its
-// database or login was vacated.
+// mustClose reports whether a released connection must be closed because a Vacate
+// applies to its database or login.
 func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	for which, v := range s.vacant {
 		if (c.Born.Before(v.since) || !which.all() && now.Before(v.until)) && which.has(c) {
@@ -119,7 +119,7 @@ func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 
 // countToClose counts the leased connections that will be closed on release,
-// however late that is.
+// because of a Vacate, however late the release comes.
 func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
 		for which, v := range s.vacant {
@@ -132,8 +132,8 @@ func (s *vacancies) countToClose(cs *connections) (n int) {
 	return n
 }
 
-// blocksMinIdle reports whether a vacancy forbids opening a MinIdle connection
-// with key k.
+// blocksMinIdle reports whether a Vacate in effect forbids opening a MinIdle
+// connection with key k.
 func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	for which, v := range s.vacant {
 		if now.Before(v.until) && !which.all() && which.mayInclude(k.User, k.Database) {
@@ -143,8 +143,8 @@ func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	return false
 }
 
-// expire drops the vacancies whose period is over and whose older connections
-// have all been released.
+// expire drops each Vacate whose period is over, once the connections that predate
+// it have all been released.
 func (s *vacancies) expire(cs *connections, now time.Time) {
 	if len(s.vacant) == 0 {
 		return
@@ -162,9 +162,9 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 	}
 }
 
-// mayBeConnected reports whether a connection that is closing, being cleaned or
-// unclaimed may still be in a scope. If leases is set, leased connections count
-// too.
+// mayBeConnected reports whether a scope may still have a connection that is
+// closing, being cleaned, or being opened for no request. If the leases flag is
+// set, leased connections count too.
 func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bool {
 	in := func(c *backend.Conn) bool { return c != nil && which.has(c) }
 	for c := range s.closing {
@@ -177,7 +177,7 @@ func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bo
 			return true
 		}
 	}
-	for _, d := range cs.dials { // an unclaimed dial is closed as soon as it completes
+	for _, d := range cs.dials { // a connection that no request waits for is closed once its dial completes
 		if d.unclaimed() && which.mayInclude("", d.to.database) {
 			return true
 		}

@@ -12,10 +12,10 @@ import (
 // requests. The state calls the queue synchronously within its own turn, so
 // the waiters cannot change during a call.
 type waitList struct {
-	// inQueue calls f in a turn of the queue.
+	// inQueue runs f on the queue actor, and waits for it.
 	inQueue     func(f func(*queue.State[*Request]))
-	turn        func(*queue.State[*Request]) // calls asks, and updates head; allocated once
-	currentCall func(*queue.State[*Request]) // the argument of the current call of ask
+	turn        func(*queue.State[*Request]) // runs currentCall and updates head; allocated once
+	currentCall func(*queue.State[*Request]) // the function passed to the current call of ask
 	waiting     int                          // requests in the queue
 	head        *Request                     // the longest-waiting request; nil if none waits
 	background  []*Request                   // the waiting background requests, in arrival order
@@ -44,7 +44,7 @@ type (
 	}
 )
 
-// ask calls f in a turn of the queue.
+// ask runs f on the queue actor, and waits for it.
 func (l *waitList) ask(f func(*queue.State[*Request])) {
 	if l.turn == nil {
 		l.turn = func(q *queue.State[*Request]) {
@@ -56,8 +56,8 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 	l.inQueue(l.turn)
 }
 
-// enqueue queues r in arrival order, or refuses it if the queue rejects it.
-// again means that r was queued before.
+// enqueue queues r in arrival order, or refuses it if the queue rejects it. The
+// again flag means that r was queued before.
 func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
 	r.dialing.Store(0)
@@ -110,8 +110,8 @@ func (l *waitList) recordDequeue(r *Request, a *accounts) {
 	a.recordDequeue(r)
 }
 
-// serveNext serves the next waiting request that can be served, and makes sure that it is
-// called again when a login may begin.
+// serveNext serves the next waiting request that can be served, and schedules
+// another call for when a login may begin.
 func (s *state) serveNext() []effect {
 	r := s.next()
 	if r == nil {
@@ -135,7 +135,7 @@ type doServeNext struct{}
 
 func (doServeNext) effect() {}
 
-// dequeue removes and returns the next request that fits, or nil.
+// dequeue removes and returns the next request for which the predicate is true, or nil.
 func (s *state) dequeue(fits func(*Request) bool) *Request {
 	return s.dequeueBy(func(q *queue.State[*Request]) *Request {
 		r, _ := q.Peek(fits, s.now)

@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// maxResponses limits the cached login responses. A login without one borrows a connection.
+// maxResponses limits the cached login responses. A login without a cached
+// response needs a connection.
 const maxResponses = maxProofs
 
 // StoreAnswer caches the server's response to a login with the given pool key.
@@ -30,16 +31,17 @@ func (c *Cache) ForgetDatabase(database string) {
 	})
 }
 
-// ForgetLogin drops the cached responses and proofs of a login that is being altered or dropped.
+// ForgetLogin drops the cached responses and verified credentials of a login that
+// is being altered or dropped.
 func (c *Cache) ForgetLogin(user string) {
 	c.Reverify(user)
 	user = FoldName(user)
 	maps.DeleteFunc(c.responses, func(k backend.Key, _ *backend.Answer) bool { return FoldName(k.User) == user })
 }
 
-// PruneAnswers drops the cached responses of pool keys that have no open connection. A
-// database without connections may have been dropped, and a login must report that.
-// Neutral connections count for all databases that they serve: the server checks each USE.
+// PruneAnswers drops the cached responses of pool keys that have no open connection. A database
+// without connections may have been dropped, and a login must report that. A connection that is
+// shared across databases counts for all of them, because the server checks each USE.
 func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))

@@ -32,7 +32,8 @@ type proof struct {
 
 func (p *proof) matches(d *Digest) bool { return subtle.ConstantTimeCompare(p.digest[:], d[:]) == 1 }
 
-// maxProofs limits the pool keys with a proof. The server verifies the logins of other keys.
+// maxProofs limits the pool keys whose accepted password is cached. The server
+// verifies the logins of other keys.
 const maxProofs = 16 << 10
 
 // NewCache returns an empty cache, in which no login counts as verified until SetMaxAge is called.
@@ -56,10 +57,10 @@ func (c *Cache) Proven(id ID, now time.Time) bool {
 }
 
 // Refused records that a login failed with err. Any refusal by the server
-// invalidates the cached response. Only bad credentials invalidate proofs and
-// the stored login. A wrong password does not evict the right one, but a
-// disabled, locked or expired login loses all its proofs. Other errors, such as
-// an unreachable server, change nothing.
+// invalidates the cached response. Only bad credentials invalidate proofs (cached
+// password digests) and the stored login. A wrong password does not evict the
+// right one, but a disabled, locked or expired login loses all its proofs. Other
+// errors, such as an unreachable server, change nothing.
 func (c *Cache) Refused(id ID, err error) {
 	var refused *backend.LoginError
 	if errors.As(err, &refused) {
@@ -68,7 +69,8 @@ func (c *Cache) Refused(id ID, err error) {
 	if !BadCredentials(err) {
 		return
 	}
-	stored := id.Key.Holder != nil || c.sealed.byID.Remove(id) // an identity's LOGIN7 also serves its other credentials
+	// An identity's stored LOGIN7 is not removed, because its other credentials use it too.
+	stored := id.Key.Holder != nil || c.sealed.byID.Remove(id)
 	p, ok := c.proofs[id.proofKey()]
 	switch {
 	case refused.Errors[0].Number != wrongPassword:
@@ -78,13 +80,14 @@ func (c *Cache) Refused(id ID, err error) {
 	}
 }
 
-// Reverify drops the proofs of a user, so that the server verifies the user's next logins.
+// Reverify drops the verified credentials of a user, so that the server verifies
+// the user's next logins.
 func (c *Cache) Reverify(user string) {
 	user = FoldName(user)
 	maps.DeleteFunc(c.proofs, func(id ID, _ proof) bool { return FoldName(id.Key.User) == user })
 }
 
-// ForgetUser drops the proofs and stored logins of a user whose password has changed.
+// ForgetUser drops the verified credentials and stored logins of a user whose password has changed.
 func (c *Cache) ForgetUser(user string) {
 	c.Reverify(user)
 	user = FoldName(user)
@@ -95,15 +98,15 @@ func (c *Cache) ForgetUser(user string) {
 	}
 }
 
-// ForgetServer drops all proofs and cached responses, because the bucket may now point
-// at another server. Stored logins stay: their sessions need them to connect to it.
+// ForgetServer drops all verified credentials and cached responses, because the bucket may
+// now point at another server. Stored logins stay: their sessions need them to connect to it.
 func (c *Cache) ForgetServer() {
 	clear(c.proofs)
 	clear(c.responses)
 }
 
-// Expire drops proofs that have reached the maximum age, and stored logins that no
-// session has used since the previous call. Call it periodically.
+// Expire drops verified credentials that have reached the maximum age, and stored
+// logins that no session has used since the previous call. Call it periodically.
 func (c *Cache) Expire(now time.Time) {
 	maps.DeleteFunc(c.proofs, func(_ ID, p proof) bool { return now.Sub(p.acceptedAt) >= c.maxAge })
 	c.sealed.sweep()

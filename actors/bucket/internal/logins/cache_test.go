@@ -18,7 +18,8 @@ func refusedWith(numbers ...int32) *backend.LoginError {
 	return e
 }
 
-// cacheWith returns a cache that has the proof, login response and stored login of one user.
+// cacheWith returns a cache that has the verified password, login response and
+// stored login of one user.
 func cacheWith(user string) (*Cache, ID) {
 	c := NewCache()
 	c.SetMaxAge(time.Hour)
@@ -29,7 +30,7 @@ func cacheWith(user string) (*Cache, ID) {
 	return c, id
 }
 
-// contents reports whether the cache has a login's proof, response and stored LOGIN7.
+// contents reports whether the cache has a login's verified password, response and stored LOGIN7.
 func contents(c *Cache, id ID) (has [3]bool) {
 	return [3]bool{c.Proven(id, epoch), c.Answer(id.Key) != nil, c.Load(id) != nil}
 }
@@ -89,7 +90,7 @@ func TestInvalidation(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		do   func(*Cache, ID)
-		want [3]bool // whether the proof, the response and the stored login remain
+		want [3]bool // whether the verified password, the response and the stored login remain
 	}{
 		{"another client's wrong password", func(c *Cache, id ID) { c.Refused(ID{Key: id.Key}, refusedWith(18456)) }, [3]bool{true, false, true}},
 		{"password change", func(c *Cache, _ ID) { c.ForgetUser("app") }, [3]bool{false, true, false}},

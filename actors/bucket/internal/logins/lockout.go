@@ -14,14 +14,14 @@ import (
 type Lockout struct {
 	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after freshFor
 	revoked    map[Digest]*revocation
-	suspected  map[string]bool // users passed to Suspect; cleared at the next Expire
+	suspected  map[string]bool // users whose logins Suspect has delayed until the next Expire
 }
 
-// revocation records the databases that refused a previously accepted password. Each contained
-// database has its own users, and once it is dropped, logins fail as if the password had changed.
-// So any number of refusals only marks the password as unverified. One test login to another
-// database then decides. That makes two failures with the first refusal, which is below the
-// lowest common lockout threshold of 3.
+// revocation records the databases that refused a previously accepted password. Each
+// contained database has its own users, and once it is dropped, logins fail as if the
+// password had changed. So any number of refusals only marks the password as unverified.
+// One test login to another database then decides. With the first refusal, that makes
+// two failed logins, which is below the lowest common lockout threshold of 3.
 type revocation struct {
 	databases []string
 	status    passwordStatus
@@ -34,14 +34,15 @@ type passwordStatus uint8
 
 const (
 	valid      passwordStatus = iota // the password was accepted after the last refusal
-	unverified                       // unverified: no test login has ended since the last refusal
+	unverified                       // no test login has ended since the last refusal
 	changed                          // the test login was refused
 )
 
 const (
 	// freshFor is how long after a successful login a password may be used in parallel.
 	freshFor = time.Second
-	// maxTests limits the test logins of an unverified password that fail for unrelated reasons.
+	// maxTests limits how many test logins an unverified password gets if they keep
+	// failing for unrelated reasons.
 	maxTests = 8
 	// revokedFor is how long a revocation is kept: the longest common period in
 	// which Windows counts failed logins.
@@ -50,14 +51,14 @@ const (
 	maxRevokedDatabases = 64
 )
 
-// Permission is whether a login may be sent to the server.
+// Permission says whether and when a login may be sent to the server.
 type Permission uint8
 
 const (
 	Parallel Permission = iota // the login may start at any time
-	Alone                      // it may start while no other login with this password is in progress
-	Later                      // it must wait for the next Expire
-	Never                      // it must not start, because it would only count toward a lockout
+	Alone                      // the login may start only if no other with this password is in progress
+	Later                      // the login must wait for the next call of Expire
+	Never                      // the login must not start, because it would only count toward a lockout
 )
 
 // NewLockout returns an empty Lockout.
@@ -65,7 +66,7 @@ func NewLockout() *Lockout {
 	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, suspected: map[string]bool{}}
 }
 
-// ForNode returns the permission of a login that the node makes for a connected client.
+// ForNode returns whether and when the node may log in on behalf of a connected client.
 func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 	switch r := l.revoked[id.Digest]; {
 	case r != nil && (r.status == changed || slices.Contains(r.databases, FoldName(id.Key.Database))):
@@ -81,7 +82,7 @@ func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 // Fresh reports whether the server has just accepted a password.
 func (l *Lockout) Fresh(d Digest, now time.Time) bool { return now.Sub(l.acceptedAt[d]) < freshFor }
 
-// ForClient returns the permission of a client's own login.
+// ForClient returns whether and when a client's own login may be sent to the server.
 func (l *Lockout) ForClient(id ID) Permission {
 	if r := l.revoked[id.Digest]; r != nil && r.status != valid {
 		return Alone
@@ -108,9 +109,9 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	}
 }
 
-// Revoke records that a previously accepted password was refused in a
-// database. everywhere means that the login was a test. Revoke reports whether
-// it changed the password's state.
+// Revoke records that a previously accepted password was refused in a database.
+// The everywhere flag means that a test login failed, so the refusal applies to
+// all databases. Revoke reports whether it changed the password's state.
 func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Time) bool {
 	r := l.revoked[d]
 	if r == nil {
@@ -135,8 +136,8 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 	return true
 }
 
-// InDoubt reports whether a password is unverified after a refusal, so that the node's next
-// login with it is a test. since is the time of the last refusal.
+// InDoubt reports whether a password is unverified after a refusal, so that the
+// node's next login with it is a test. It also returns the time of the last refusal.
 func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 	if r := l.revoked[d]; r != nil && r.status == unverified {
 		return r.at, true
@@ -163,9 +164,9 @@ func (l *Lockout) Tested(d Digest, database string) bool {
 	return r != nil && slices.Contains(r.tests, FoldName(database))
 }
 
-// Suspect delays the node's logins for a user until the next Expire. A password change can make
-// the connections of all nodes fail at once. Their clocks tick at different moments, so one node
-// tries the password first and can warn the others.
+// Suspect delays the node's logins for a user until the next Expire. A password
+// change can make the connections of all nodes fail at once. The nodes call Expire at
+// different moments, so one node tries the password first and can warn the others.
 func (l *Lockout) Suspect(user string) {
 	if len(l.suspected) < maxGroups {
 		l.suspected[FoldName(user)] = true

@@ -32,8 +32,9 @@ type ID struct {
 	Digest Digest
 }
 
-// proofKey returns the key under which a login's proof is cached. A SQL login has one password, so
-// a new proof replaces the old one. An identity can have many valid credentials.
+// proofKey returns the key under which the record of an accepted login (its proof)
+// is cached. A SQL login has one password, so a new proof replaces the old one. An
+// identity can have many valid credentials.
 func (id ID) proofKey() ID {
 	if id.Key.Holder == nil {
 		id.Digest = Digest{}

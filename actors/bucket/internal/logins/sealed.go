@@ -18,9 +18,9 @@ import (
 type sealedLogins struct {
 	aead       cipher.AEAD
 	byID       *simplelru.LRU[ID, *sealedLogin]
-	newest     map[backend.Key]Digest // credentials of the most recently accepted stored login
+	newest     map[backend.Key]Digest // for each pool key, the digest of its most recently accepted stored login
 	lastRef    uint64
-	needsSweep bool // some login may have no session
+	needsSweep bool // some stored login may no longer be referenced by any session
 }
 
 type sealedLogin struct {
@@ -28,7 +28,7 @@ type sealedLogin struct {
 	ciphertext []byte
 	ref        uint64 // distinguishes this entry from a dropped one with the same id
 	sessions   int
-	stale      bool // the previous sweep found no session
+	stale      bool // no session referenced this login at the previous sweep
 }
 
 // maxSealed limits the stored logins; the least recently used is evicted.
@@ -92,7 +92,8 @@ func (c *Cache) Load(id ID) *tds.Login7 {
 	return &login
 }
 
-// Newest returns the credentials that were stored last for id's pool key, or else id's own.
+// Newest returns the credentials that were stored last for id's pool key, or
+// id.Digest if there are none.
 func (c *Cache) Newest(id ID) Digest {
 	if d, ok := c.sealed.newest[id.Key]; ok {
 		return d

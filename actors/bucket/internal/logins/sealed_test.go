@@ -59,7 +59,7 @@ func TestLoginsAreForgotten(t *testing.T) {
 	}
 }
 
-// Sessions of a dropped login do not count for the login that replaced it.
+// References to a dropped login do not affect the stored login that replaced it.
 func TestSessionsOfForgottenLogins(t *testing.T) {
 	c := NewCache()
 	id, login := pooledLogin("a", "secret")

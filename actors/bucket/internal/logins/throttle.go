@@ -23,8 +23,8 @@ type Throttle struct {
 	acceptedAt   map[group]time.Time // time of the last successful login, by passwordGroup
 }
 
-// group is a set of attempts whose failures are counted together. Either database
-// and digest are set, or user and from.
+// group is a set of attempts whose failures are counted together. It is identified
+// either by database and password digest, or by user and client address.
 type group struct {
 	database   string
 	digest     Digest
@@ -45,7 +45,7 @@ const (
 
 	minBackoff = time.Second
 	maxBackoff = 16 * time.Second
-	// forgetAfter is how long after its back-off a group's count starts over.
+	// forgetAfter is the time after the end of a back-off at which a group's failure count is reset.
 	forgetAfter = time.Minute
 	// maxGroups limits the size of each map in Throttle. A group that does not fit is not throttled.
 	maxGroups = 16 << 10
