@@ -12,9 +12,9 @@ import (
 //
 //	EXEC sp_unprepare 1;EXEC sp_unprepare 2;EXEC sp_cursorunprepare 3;
 //
-// The node's handles are freed locally, and the rest of such a batch is relayed. If the
-// batch has other statements, each freed call is replaced by a no-op. A batch that
-// creates handles pins the session, because their numbers cannot be translated.
+// Handles that the node issued are freed locally, and the rest of such a batch is relayed. If
+// the batch has other statements, each call that frees such a handle is replaced by a no-op.
+// A batch that creates handles pins the session, because their numbers cannot be translated.
 func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	uses, makes := callsWithHandles(text)
 	if !uses {
@@ -54,8 +54,8 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	return d
 }
 
-// markFinal clears DONE_MORE in the DONEPROC that ends answer. The low byte of the
-// status directly follows the token type.
+// markFinal clears DONE_MORE in the DONEPROC that ends a response. The low byte of
+// the status directly follows the token type.
 func markFinal(answer []byte, v tds.Version) []byte {
 	size := len(tds.Done{Kind: tds.TokenDoneProc}.Append(nil, v))
 	answer[len(answer)-size+1] &^= byte(tds.DoneMore)
@@ -173,9 +173,9 @@ func mentionsHandles(text []byte) bool {
 	}
 }
 
-// freeHandlesInMixedBatch frees the node's handles that EXEC sp_unprepare statements name in a
-// batch with other statements. It returns the text with each of them replaced by a
-// no-op that has the same response, or nil if it freed none.
+// freeHandlesInMixedBatch handles a batch that mixes EXEC sp_unprepare with other
+// statements. It frees the handles that the node issued, and returns the text with those
+// calls replaced by no-ops that have the same response. It returns nil if it freed none.
 func freeHandlesInMixedBatch(text []byte, h *Handles) (without []byte) {
 	var drops []unprepareCall
 	s := statement.NewScanner(text)

@@ -7,10 +7,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxFreedPerBefore is the maximum number of evicted handles that a Before message frees.
+// maxFreedPerBefore is the maximum number of evicted handles that the message from Plan.Before frees.
 const maxFreedPerBefore = 8
 
-// maxKept limits the bytes of tokens kept from the response to Before.
+// maxKept limits the bytes of tokens kept from the response to the Plan.Before message.
 const maxKept = 64 << 10
 
 // buildBefore builds the message that prepares the statements that the connection
@@ -33,7 +33,7 @@ func (p *Plan) buildBefore(transaction uint64) {
 // carries it, and Cache.Forget must already have been called.
 func (p *Plan) Before() []byte { return p.before }
 
-// BeforeToken handles a token of the response to Before, as a tds.Handler receives it.
+// BeforeToken handles a token of the response to the Before message, as a tds.Handler receives it.
 func (p *Plan) BeforeToken(t tds.Token, body []byte) error {
 	switch t {
 	case tds.TokenReturnValue:
@@ -75,11 +75,11 @@ func (p *Plan) keep(t tds.Token, body []byte) {
 	p.beforeTokens = append(p.beforeTokens, body...)
 }
 
-// BeforeEnd must be called after the whole response to Before, with the payload and
-// request that were passed to Prepare. If it returns nil and no error, the payload is
-// ready to send. A non-nil answer means that preparing failed: it is the response for
-// the client, and contains the server's errors. After an error, the connection is
-// unusable.
+// BeforeEnd must be called after the whole response to the Before message, with
+// the payload and request that were passed to Prepare. If it returns nil and no
+// error, the payload is ready to send. A non-nil answer means that preparing
+// failed: it is the response for the client, and contains the server's errors.
+// After an error, the connection is unusable.
 func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) {
 	p.before = nil
 	if undone := len(p.missing) + len(p.freed) - p.beforeCallsDone; undone > 0 {
@@ -115,7 +115,7 @@ func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) 
 }
 
 // failure builds a response that fails every call of the request. It includes the
-// errors and transaction changes from the response to Before only once.
+// errors and transaction changes from the response to the Before message only once.
 func (p *Plan) failure(calls int) []byte {
 	out := p.beforeTokens
 	for i := range calls {

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Handles that a failed Before message should have freed are not leaked.
+// If the Plan.Before message fails, the evicted handles that it should have freed are not leaked.
 func TestGarbageSurvivesFailure(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
@@ -22,7 +22,7 @@ func TestGarbageSurvivesFailure(t *testing.T) {
 		t.Errorf("answer %+v, garbage %d", a, two.cache.Garbage())
 	}
 	st.Text = good
-	c.tran = 5 // inside a transaction, where no call may fail
+	c.tran = 5 // inside a transaction, which a failed call could end
 	c.do(two, execute(h))
 	if two.cache.Garbage() != 1 {
 		t.Error("freed in a transaction")

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// executeAgain returns a function that does a session's work, without the network, for an
-// sp_execute with named parameters whose statement the connection has already prepared.
+// executeAgain returns a function that processes one sp_execute as a session does, but without the
+// network. The call has named parameters, and the connection has already prepared its statement.
 func executeAgain(tb testing.TB) func() {
 	s := NewStore(Limits{})
 	c := newClient(tb, s)

@@ -7,11 +7,11 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// binding is the context that SQL Server binds a handle to. An unknown field is zero
-// and matches any value, so that a handle is refused only where the server would
-// certainly refuse it.
+// binding is the database and SET options to which SQL Server binds a prepared
+// handle. An unknown field is zero and matches any value, so that a handle is
+// refused only where the server would certainly refuse it.
 type binding struct {
-	database          uint16 // checksum of the name, to keep every client's binding small
+	database          uint16 // checksum of the database name, which takes less memory per client
 	ansiNulls, quoted int8   // 1: ON, -1: OFF
 }
 
@@ -52,8 +52,8 @@ func flag(now, login *statement.Settings, o statement.Option) int8 {
 	return -1
 }
 
-// usedBy returns the statement of a call's handle. It returns nil if the handle is
-// unknown, or if the call would execute it in a different context.
+// usedBy returns the statement of a call's handle. It returns nil if the handle is unknown, or
+// if the call would execute it under another database or SET options than it was prepared under.
 func (h *Handles) usedBy(c *Call) *Statement {
 	i, ok := h.find(c.Handle.Value)
 	if !ok || c.executes() && h.held[i].bound.differs(h.bound) {

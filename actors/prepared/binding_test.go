@@ -46,7 +46,7 @@ func TestHandleIsBoundToItsContext(t *testing.T) {
 				}
 			}
 			run(&tc.now, tc.refused, errInvalidHandle)
-			c.tran = 7 // the call is relayed, and the server does not know the handle
+			c.tran = 7 // in a transaction the call is relayed, and the server rejects the handle
 			run(&tc.now, tc.refused, errUnknownHandle)
 			run(&initial, false, 0)
 			c.tran = 0

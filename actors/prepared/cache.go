@@ -46,8 +46,8 @@ type Cache struct {
 
 // NewCache returns the cache of a new connection.
 func (s *Store) NewCache() *Cache {
-	// The list itself is unlimited: trim evicts, because the statements of the
-	// current request must stay even if they exceed the limit.
+	// The LRU has no size limit. Cache.trim evicts instead, because the statements of
+	// the current request must stay even if they exceed the limit.
 	entries, _ := simplelru.NewLRU(math.MaxInt, func(k key, _ *entry) { s.release(k.stmt) }) // cannot fail: the size is positive
 	return &Cache{store: s, entries: entries}
 }
@@ -63,7 +63,7 @@ func (c *Cache) Garbage() int { return len(c.garbage) }
 // for the server to confirm the reset would be too late: by then the cache may contain
 // new statements.
 func (c *Cache) Forget() {
-	for c.entries.Len() > 0 { // Purge would take time in proportion to the largest size so far
+	for c.entries.Len() > 0 { // not Purge, whose cost grows with the LRU's peak size
 		c.entries.RemoveOldest()
 	}
 	c.garbage = nil
@@ -114,8 +114,8 @@ func (c *Cache) owns(real int32) bool {
 	return slices.Contains(c.garbage, real)
 }
 
-// trim evicts the least recently used statements until there is room for more,
-// but none that the current request uses.
+// trim evicts the least recently used statements until there is room for the given
+// number of new ones, but none that the current request uses.
 func (c *Cache) trim(more int) {
 	for c.entries.Len()+more > c.store.limits.Cached {
 		k, e, ok := c.entries.GetOldest()

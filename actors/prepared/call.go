@@ -7,11 +7,11 @@ type Request struct {
 	// First is the first call, and More holds those after batch separators.
 	First Call
 	More  []Call
-	// Whole is false if only the beginning of the message was inspected. The last call
-	// may then be Cut, and more calls may follow.
+	// Whole is false if only the beginning of the message was inspected. The last
+	// call may then be truncated (Call.Cut), and more calls may follow.
 	Whole   bool
 	Headers tds.AllHeaders
-	// Open means that a transaction is open, though Headers may not name it.
+	// Open means that a transaction is open, even if Headers has no transaction descriptor.
 	Open bool
 
 	version tds.Version
@@ -50,24 +50,25 @@ type Call struct {
 	Params, Stmt Text
 	// Scroll and Concur are the options of a cursor that is prepared.
 	Scroll, Concur int32
-	// ValuesAt is the offset of the first parameter after those above.
+	// ValuesAt is the offset of the first parameter that follows the handle,
+	// declaration, text and options.
 	ValuesAt int
 	// End is the offset just past the call's last parameter.
 	End int
 	// Cut means that the call may continue beyond the inspected bytes.
 	Cut bool
 
-	unusual   bool // one of the parameters above has a type or name that drivers do not send
+	unusual   bool // a leading parameter has a type or name that drivers do not send
 	foreign   bool // Handle may be a server handle of the pinned connection
 	handleOut bool // Handle is an output parameter
 	act       action
-	stmt      *Statement // the statement of Handle, if act is actRun
+	stmt      *Statement // the statement that Handle refers to; set only for actRun
 }
 
 // start is the offset of the call's first byte.
 func (c *Call) start() int {
 	if c.Name == nil {
-		return c.OptionsAt - 4 // the 0xFFFF marker and the procedure ID
+		return c.OptionsAt - 4 // 4 bytes for the 0xFFFF marker and the procedure ID
 	}
 	return c.OptionsAt - 2 - len(c.Name)
 }

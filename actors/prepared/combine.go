@@ -26,7 +26,8 @@ type combinedCall struct {
 // prepares and executes, and Before returns nil.
 func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
-	// Only Before frees evicted handles while a client keeps its connection.
+	// While a client keeps its connection, only the Before message frees evicted
+	// handles. So send one if enough of them are waiting.
 	if transaction == 0 && len(c.garbage) >= maxFreedPerBefore || !p.combine(payload, r) {
 		p.finish(payload, r, transaction)
 	}
@@ -76,11 +77,11 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 	return true
 }
 
-// maxCombined bounds a combined request, in bytes.
+// maxCombined limits the bytes of a request whose sp_execute calls are rewritten as sp_prepexec.
 const maxCombined = 256 << 10
 
-// hideHandle marks a RETURNVALUE for removal if it is the handle of a combined call,
-// and reports whether it was. The handle is NULL if the statement failed to compile.
+// hideHandle marks a RETURNVALUE for removal if it is the handle from an sp_execute that was sent as
+// sp_prepexec, and reports whether it was. The handle is NULL if the statement failed to compile.
 func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	i := slices.IndexFunc(p.hidden, func(x combinedCall) bool { return x.call == p.call || p.single })
 	if i < 0 {
@@ -103,9 +104,9 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	return true, nil
 }
 
-// Omit must be called after each Token of a plan made by PrepareCombined. If ok, that
-// token must be removed from the response; it occupies [from:to] of the current
-// payload. A negative from counts back from the end of the packets held for Walk.
+// Omit must be called after each Token of a plan made by PrepareCombined. If ok, that token
+// must be removed from the response; it occupies [from:to] of the current payload. A negative
+// start offset counts back from the end of the packets that Walk told the caller to keep.
 func (p *Plan) Omit() (from, to int, ok bool) {
 	from, to = p.omitFrom, p.omitTo
 	p.omitFrom, p.omitTo = 0, 0

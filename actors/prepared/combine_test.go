@@ -13,7 +13,7 @@ import (
 func (c *client) walkOmitting(response []byte) []byte {
 	c.t.Helper()
 	var omitted [][2]int
-	begin, sent := 0, 0 // offset of the current packet, and bytes that are no longer held
+	begin, sent := 0, 0 // offset of the current packet, and number of bytes already sent to the client
 	c.walker.Handler = handlerFunc(func(t tds.Token, body []byte, at int) error {
 		err := c.plan.Token(t, body, at)
 		if from, to, ok := c.plan.Omit(); ok {
@@ -81,8 +81,8 @@ func TestCombinedEviction(t *testing.T) {
 	}
 }
 
-// sendLongRequest sends a request that repeats calls until it has size bytes, and returns the
-// largest number of bytes that the plan buffered at once. The plan is not ended.
+// sendLongRequest sends a request that repeats the given calls up to the given size, and
+// returns the largest number of bytes that the plan buffered at once. The plan is not ended.
 func (c *client) sendLongRequest(b *backend, size int, calls []byte) (held int) {
 	c.t.Helper()
 	first := message(c.v, 0, executeSQL("SELECT 1"))

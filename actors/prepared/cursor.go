@@ -3,10 +3,10 @@ package prepared
 import "sluice.internal/sluice.git/tds"
 
 // A driver that has opened a cursor knows its columns, and fetches rows without
-// metadata. The session is pinned while the cursor is open, so that option is left
-// unchanged, and the columns from the open response are kept to parse the rows. A
-// cursor that is only prepared does not pin: like a statement, it gets one of the
-// node's handles.
+// metadata. The session is pinned while the cursor is open, so the no-metadata
+// option is left unchanged, and the columns from the open response are kept to
+// parse the rows. A cursor that is only prepared does not pin: like a statement,
+// it gets one of the node's handles.
 
 // maxCursors limits the cursors per session whose columns are kept.
 const maxCursors = 64
@@ -21,7 +21,7 @@ type cursorCall struct {
 	columns      tds.Columns // column metadata from the response
 	opened       int32       // handle of a cursor, from the response
 	prepared     int32       // handle of a prepared cursor, from the response
-	isNodeHandle bool        // the prepared cursor's handle is one of the node's
+	isNodeHandle bool        // the node, not the server, issued the prepared cursor's handle
 	direct       bool        // the server ran the statement without a cursor
 	outputs      uint16      // output parameters seen so far
 }
@@ -89,9 +89,9 @@ func (c *cursorCall) prepares() bool {
 func (p *Plan) Cursor() (handle int32, ok bool) { return p.cursor.opened, p.cursor.opens() }
 
 // PreparedCursor returns the server handle that the client received for a prepared
-// cursor, or 0 if it received one of the node's handles, which work on any connection.
-// told is false if it received no handle. ok is false if the request does not prepare a
-// cursor.
+// cursor, or 0 if it received one of the node's handles, which work on any
+// connection. The second result is false if it received no handle. ok is false if
+// the request does not prepare a cursor.
 func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
 	if handle = p.cursor.prepared; p.cursor.isNodeHandle {
 		handle = 0

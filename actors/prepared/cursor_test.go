@@ -149,8 +149,8 @@ func testColumnsOfPreparedCursors(t *testing.T, v tds.Version) {
 	}
 }
 
-// A session at its handle limit gets a server handle, and gives up the handle that the
-// call replaces. The server must never receive one of the node's handles.
+// A session at its handle limit gets the server's own handle, and the old handle that the
+// call replaces is freed. The server must never receive a handle that the node issued.
 func TestFullSessionPreparesACursorAgain(t *testing.T) {
 	c := newClient(t, NewStore(Limits{Handles: 1}))
 	c.handles.add(c.handles.store.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, "a"), Present: true}, prepareForm{cursor: true}))

@@ -29,18 +29,18 @@ type action byte
 
 const (
 	actRelay        action = iota
-	actRun                 // execute or free one of the node's handles, for a statement or a cursor
+	actRun                 // execute or free a statement or cursor handle that the node issued
 	actUnknown             // sp_execute or sp_unprepare of a handle that is not valid for the client
-	actRecordHandle        // prepare: the response contains a new handle
-	actNamed               // sp_execute of an ODBC call, turned into a call by name
+	actRecordHandle        // a call that prepares: its response contains a new handle
+	actNamed               // sp_execute of an ODBC {call ...}, sent as a direct call of the procedure
 )
 
 // Decide analyzes a request before it has a connection, and records in r what Prepare
 // must do. If the request only frees handles, Decide frees them.
 //
-// pinned is the cache of the connection that the session is pinned to; handles that
-// only this connection knows are then relayed. It is nil for a session that is not
-// pinned, even if the session holds a connection for a transaction.
+// The last argument is the cache of the connection that the session is pinned to;
+// handles that only this connection knows are then relayed. It is nil for a session
+// that is not pinned, even if the session holds a connection for a transaction.
 //
 // Inside a transaction, unknown handles are left for the server to reject, because with
 // XACT_ABORT that error ends the transaction.
@@ -105,8 +105,8 @@ func (c *Call) executes() bool { return c.Proc == tds.ProcExecute || c.Proc == t
 // isUnprepare reports whether a procedure does nothing but free a prepared statement.
 func isUnprepare(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
 
-// decideCursor handles calls for prepared cursors. A handle that is not the node's is a
-// server handle, and the session stays pinned while the client holds it.
+// decideCursor handles calls for prepared cursors. A handle that the node did not
+// issue is a server handle, and the session stays pinned while the client holds it.
 func (c *Call) decideCursor(r *Request, h *Handles) {
 	switch prepares := c.Proc == tds.ProcCursorPrepare || c.Proc == tds.ProcCursorPrepExec; {
 	case c.unusual || c.Handle.Kind == HandleNone:

@@ -27,7 +27,7 @@ type Handles struct {
 
 	store *Store
 	held  []heldHandle // sorted by number
-	bound binding      // the context of the current request
+	bound binding      // the database and SET options of the current request
 	last  int32        // the last handle issued, minus firstHandle
 
 	cursors map[int32]tds.Columns // columns of open and prepared cursors, by handle
@@ -47,9 +47,9 @@ func (s *Store) NewHandles() Handles { return Handles{store: s} }
 // BeginAt.
 const Elsewhere = firstHandle / 2
 
-// BeginAt sets the offset, below Elsewhere, at which a new session's handles start. A
-// client that recovers its session after a lost connection may still hold old handles,
-// which must not refer to statements of the new session.
+// BeginAt sets the offset at which a new session's handles start. It must be less than
+// the constant Elsewhere. A client that recovers its session after a lost connection
+// may still hold old handles, which must not refer to statements of the new session.
 func (h *Handles) BeginAt(place int32) { h.last = place }
 
 // Len is the number of handles.

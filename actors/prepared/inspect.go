@@ -15,9 +15,9 @@ var ErrNotUnderstood = errors.New("prepared: cannot parse RPC request")
 // maxCalls bounds the calls of one message; a call takes five bytes at least.
 const maxCalls = 16 << 10
 
-// Inspect parses the calls of an RPC message for Decide and Prepare. whole means that
-// payload is the entire message, not just its beginning. It does not allocate for a
-// single call, unless a text is sent in chunks.
+// Inspect parses the calls of an RPC message for Decide and Prepare. The whole
+// flag means that payload is the entire message, not just its beginning. It does
+// not allocate for a single call, unless a text is sent in chunks.
 //
 // A message with enclave packages or encrypted parameters yields ErrNotUnderstood.
 func Inspect(payload []byte, whole bool, v tds.Version) (Request, error) {
@@ -43,7 +43,7 @@ func (r *Request) Begin(h tds.AllHeaders, whole bool, v tds.Version) {
 	*r = Request{Whole: whole, Headers: h, version: v}
 }
 
-// Take records the walker's current step.
+// Take records the element of the RPC message that w has just parsed.
 func (r *Request) Take(w *tds.RPCWalker) {
 	if r.err != nil {
 		return
@@ -83,7 +83,7 @@ func (r *Request) Err() error {
 	return r.err
 }
 
-// begin initializes a call whose header is at offset at of the payload.
+// begin initializes a call whose header is at the given offset in the payload.
 func (c *Call) begin(h *tds.RPCScan, at int) {
 	c.Proc, c.Name, c.Options, c.OptionsAt = h.ProcID, h.Name, h.Options, at+h.OptionsAt
 	if c.Proc == 0 {
@@ -102,7 +102,7 @@ func (c *Call) recordParam(w *tds.RPCWalker) {
 	}
 }
 
-// recordRole records parameter p, whose value is at offset at of the payload.
+// recordRole records parameter p, whose value is at the given offset in the payload.
 func (c *Call) recordRole(r paramRole, p *tds.ParamScan, value []byte, at int) {
 	if !r.acceptsName(p.Name) {
 		c.unusual = true
@@ -132,7 +132,7 @@ func (c *Call) recordRole(r paramRole, p *tds.ParamScan, value []byte, at int) {
 	}
 }
 
-// parseHandleParam reads a handle, whose value begins at offset at of the payload.
+// parseHandleParam reads a handle, whose value begins at the given offset in the payload.
 func parseHandleParam(p *tds.ParamScan, value []byte, at int) Handle {
 	switch {
 	case p.Status&tds.ParamDefault != 0:

@@ -32,7 +32,7 @@ func TestInspectCaptured(t *testing.T) {
 		proc         tds.ProcID
 		handle       HandleKind
 		value        int32
-		params, stmt string // expected prefixes
+		params, stmt string // expected prefixes of the declaration and the SQL text
 	}{
 		{"tedious-rpc-prepare", tds.ProcPrepare, HandleNull, 0, "@a int", "SELECT @a AS r"},
 		{"tedious-rpc-unprepare", tds.ProcUnprepare, HandleInt, 1, "", ""},
@@ -189,10 +189,10 @@ func TestDecideText(t *testing.T) {
 		remain string
 	}{
 		{text: "EXEC sp_unprepare 536870913;EXEC sp_unprepare 536870914;", local: true, drops: 2},
-		{text: "EXEC sp_unprepare 536870913\nEXEC sp_unprepare 536870914\n", local: true, drops: 2}, // jTDS
+		{text: "EXEC sp_unprepare 536870913\nEXEC sp_unprepare 536870914\n", local: true, drops: 2}, // the form that jTDS sends
 		{text: " exec\tsys.SP_UNPREPARE  536870913 ", local: true, drops: 1},
 		{text: "EXEC sp_unprepare\u00a0536870913", local: true, drops: 1},
-		{text: "EXEC\u00a0sp_unprepare\u3000536870913\u00a0", local: true, drops: 1}, // pasted from a web page
+		{text: "EXEC\u00a0sp_unprepare\u3000536870913\u00a0", local: true, drops: 1}, // Unicode spaces, as if pasted from a web page
 		{text: "EXEC /* a */ sp_unprepare 536870913", local: true, drops: 1},
 		{text: "EXEC sys . [sp_unprepare] 536870913", local: true, drops: 1},
 		{text: "EXEC sp_unprepare.x 536870913"},

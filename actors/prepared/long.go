@@ -15,15 +15,15 @@ import (
 type streamedRequest struct {
 	plan         *Plan
 	pinned       *Cache
-	call         Call // the current call; offsets are relative to out
+	call         Call // the current call; its offsets refer to the out buffer
 	calls        int
-	ordinalShift int // ordinal shift of the current call
+	ordinalShift int // offset to add to the ordinals of the current call's output parameters
 	err          error
 
 	out           []byte // the rewritten request bytes
-	ready         int    // length of the prefix of out that Ready has returned
-	base          int    // offset in out of the current payload, adjusted for replaced calls
-	pendingCallAt int    // offset of the current call while its handle is pending; otherwise -1
+	ready         int    // number of bytes at the start of the out buffer that Ready has returned
+	base          int    // where the current payload starts in the out buffer, adjusted for replaced calls
+	pendingCallAt int    // offset of the current call until its handle has arrived; otherwise -1
 }
 
 func newStreamedRequest(p *Plan, r *Request) *streamedRequest {
@@ -53,7 +53,9 @@ const MaxPart = 1 << 10
 // Add appends the next payload. Call it before feeding the payload to the walker.
 func (p *Plan) Add(payload []byte) {
 	l := p.long
-	if l.ready > 0 { // otherwise everything is still buffered, possibly across many small packets
+	// Drop the bytes that Ready has returned. If there are none, skip the copy, which
+	// could otherwise repeat for many small packets.
+	if l.ready > 0 {
 		l.out = l.out[:copy(l.out, l.out[l.ready:])]
 		l.pendingCallAt = max(l.pendingCallAt-l.ready, -1)
 	}
@@ -61,7 +63,7 @@ func (p *Plan) Add(payload []byte) {
 	l.out = append(l.out, payload...)
 }
 
-// Take handles a walker step after the part of the request that Inspect saw.
+// Take handles the element that w has just parsed, beyond the part of the request that Inspect saw.
 func (p *Plan) Take(w *tds.RPCWalker) {
 	l := p.long
 	if l == nil || l.err != nil {
@@ -72,7 +74,7 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 		l.begin(&w.Call, l.base+w.At)
 	case tds.RPCParam:
 		l.rewriteParam(w, l.base+w.At)
-		if w.Param.Status&tds.ParamByRef != 0 { // only calls with output parameters need a shift
+		if w.Param.Status&tds.ParamByRef != 0 { // only output parameters have ordinals to correct
 			p.setShift(l.calls-1, l.ordinalShift)
 		}
 	case tds.RPCSeparator:
@@ -82,8 +84,8 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 	}
 }
 
-// Ready returns the bytes that can be sent now: all that remain if last is set, and
-// otherwise those that can no longer change. They are valid until the next Add.
+// Ready returns the bytes that can be sent now: all that remain after the last payload,
+// and otherwise those that can no longer change. They are valid until the next Add.
 //
 // An error means that the rest cannot be parsed. It is relayed unchanged, and the
 // session must be pinned. Check Pin after the last payload too.
@@ -113,7 +115,7 @@ func (p *Plan) OneCall() bool {
 	return p.long != nil && p.long.err == nil && p.long.calls == 1
 }
 
-// begin starts a call whose header is at offset at of out.
+// begin starts a call whose header is at the given offset in l.out.
 func (l *streamedRequest) begin(h *tds.RPCScan, at int) {
 	l.end()
 	l.calls++
@@ -121,10 +123,11 @@ func (l *streamedRequest) begin(h *tds.RPCScan, at int) {
 	l.call, l.ordinalShift = Call{Cut: true}, 0
 	c := &l.call
 	c.begin(h, at)
-	if c.Proc == 0 { // a function returns a value even without an output parameter
+	// Reset the ordinal shift: a user function returns a RETURNVALUE even without an output parameter.
+	if c.Proc == 0 {
 		l.plan.setShift(l.calls-1, 0)
 	}
-	c.Name = nil // it aliases the walker's buffer
+	c.Name = nil // the name points into the walker's buffer, which is reused
 	clearOptions(l.out, c)
 	if l.pendingCallAt = -1; l.takesHandle() {
 		l.pendingCallAt = at
@@ -151,14 +154,14 @@ func (l *streamedRequest) pin(p Pin) {
 	}
 }
 
-// rewriteParam handles a parameter at offset at of out.
+// rewriteParam handles a parameter at the given offset in l.out.
 func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 	c := &l.call
 	roles := rolesOf(c.Proc)
 	if w.Index >= len(roles) {
 		return
 	}
-	whole := w.Param.Size > 0 // otherwise the value arrives in parts
+	whole := w.Param.Size > 0 // a value without a size arrives in parts
 	if whole {
 		c.recordRole(roles[w.Index], &w.Param, w.Value, at+w.Param.ValueAt)
 	}
@@ -167,7 +170,7 @@ func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 		l.translateHandle(at + w.Param.Size)
 	case c.Proc != tds.ProcPrepare && c.Proc != tds.ProcPrepExec:
 	case role == roleParams:
-		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // it aliases the walker's buffer
+		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // the text points into the walker's buffer
 	case role == roleStmt:
 		l.pin(c.decidePrepare(l.plan.handles, l.pinned))
 		if c.act == actRecordHandle {
@@ -176,7 +179,7 @@ func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 	}
 }
 
-// translateHandle translates the call's first parameter, a handle, which ends at offset end.
+// translateHandle translates the call's first parameter, a handle, which ends at the given offset.
 func (l *streamedRequest) translateHandle(end int) {
 	c, p, from := &l.call, l.plan, l.pendingCallAt
 	l.pendingCallAt = -1
@@ -207,7 +210,7 @@ func (l *streamedRequest) translateHandle(end int) {
 	}
 }
 
-// rewriteExecute rewrites a call that executes one of the node's handles.
+// rewriteExecute rewrites a call that executes a handle that the node issued.
 func (l *streamedRequest) rewriteExecute(from, end int) {
 	c, p := &l.call, l.plan
 	k := p.keyOf(c)

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// sendLong streams a request: Decide sees only the first window bytes, and the rest follows in
-// packets.
+// sendLong streams a request: Decide sees only a prefix of the given window size,
+// and the rest follows in packets.
 func (c *client) sendLong(b *backend, payload []byte, window, packet int) []byte {
 	c.t.Helper()
 	first := slices.Clone(payload[:window])
@@ -83,7 +83,7 @@ func TestLongBatch(t *testing.T) {
 		want = append(want, fmt.Sprint("@a int|a", []int32{i}))
 	}
 	payload := message(c.v, 0, calls...)
-	// The window may end even before the first handle.
+	// The inspected prefix may end even before the first handle.
 	for _, window := range []int{37, 28, 30, 32, 34, 36, 44, 51, 58, 65, 72, 79, 86, 93, 100, 300, 1000} {
 		two.ran = nil
 		a := parseResponse(t, c.sendLong(two, payload, window, 64+window%50), c.v)
@@ -148,8 +148,8 @@ func TestLongText(t *testing.T) {
 	}
 }
 
-// An sp_prepexec whose values extend beyond the inspected prefix still returns one of
-// the node's handles.
+// An sp_prepexec whose values extend beyond the inspected prefix still returns a
+// handle that the node issued.
 func TestLongValues(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)

@@ -103,7 +103,8 @@ func appendUnknown(dst []byte, handle int32, server string, status tds.DoneStatu
 	return appendFailure(dst, tds.ServerError{Number: errUnknownHandle, State: 2, Server: server, Text: text}, status, v)
 }
 
-// appendInvalid appends the response to a call with a handle that is bound to another context.
+// appendInvalid appends the response to a call with a handle that was prepared
+// under another database or other SET options.
 func appendInvalid(dst []byte, handle int32, server string, status tds.DoneStatus, v tds.Version) []byte {
 	text := fmt.Sprintf("The prepared statement handle %d is not valid in this context.  Please verify that current database, "+
 		"user default schema, and ANSI_NULLS and QUOTED_IDENTIFIER set options are not changed since the handle is prepared.", handle)

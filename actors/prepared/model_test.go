@@ -14,13 +14,13 @@ type server struct {
 	v       tds.Version
 	handles map[int32]string
 	last    int32
-	// ran are the statements that were executed, with their values.
+	// ran lists the statements that were executed, with their parameter values.
 	ran []string
 	// keepsOld means that a failed sp_prepexec does not free the old handle.
 	keepsOld bool
 	// aborts means that the first error ends a batch, as with XACT_ABORT.
 	aborts bool
-	// trans are the transaction descriptors received.
+	// trans lists the transaction descriptors that the server received.
 	trans []uint64
 	calls int
 }
@@ -144,7 +144,7 @@ type client struct {
 	tran     uint64
 	pinned   bool
 	combines bool // use PrepareCombined instead of Prepare
-	pin      Pin  // the pin of the last request
+	pin      Pin  // why the last request pinned the session, if it did
 	packet   int  // size of response packets; 0 means a single packet
 	walker   tds.Walker
 }
@@ -243,7 +243,7 @@ func (c *client) feed(response []byte, feed func(*tds.Walker, []byte) (bool, err
 
 // parsedResponse is a response as a driver reads it.
 type parsedResponse struct {
-	handles []int32 // output parameters
+	handles []int32 // values of the output parameters
 	errors  []int32
 	dones   []tds.DoneStatus // statuses of the DONEPROC tokens
 }

@@ -12,8 +12,8 @@ import (
 // such a call without running it. So on a connection that lacks the handle, the
 // procedure is called by name instead, with the same values.
 
-// noOp is a placeholder statement for a call that frees a handle among other calls,
-// where the original statement cannot be prepared or run.
+// noOp is a placeholder statement. It is used when one of several calls in a
+// request frees a handle whose own statement cannot be prepared or run.
 var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, prepareForm: prepareForm{noParams: true}}
 
 // maxNamedCallBytes limits the bytes of a request that is rewritten as a call by name.
@@ -23,7 +23,7 @@ const maxNamedCallBytes = 64 << 10
 // the result would be too long.
 func (p *Plan) rewriteAsNamedCall(payload []byte, r *Request) bool {
 	c := &r.First
-	name, _ := tds.ODBCCall(c.stmt.Text) // Decide has checked that it parses
+	name, _ := tds.ODBCCall(c.stmt.Text) // Decide has checked that the text parses
 	b := append(make([]byte, 0, len(payload)+len(name)), payload[:r.Headers.Size]...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(name)/2))
 	b = append(b, name...)
@@ -33,7 +33,7 @@ func (p *Plan) rewriteAsNamedCall(payload []byte, r *Request) bool {
 		return false
 	}
 	p.replacement = b
-	// Prepare may see the request again, for another connection.
+	// Update r to match, because Prepare may be called with it again for another connection.
 	r.First = Call{OptionsAt: at, act: actNamed}
 	return true
 }

@@ -40,7 +40,7 @@ func beginningOf(t tds.TypeInfo, b []byte) []byte {
 	}
 	length := 2
 	if t.PLP() {
-		length = 8 + 4 // total length and first chunk length
+		length = 8 + 4 // sizes of the PLP total length and the first chunk's length
 	}
 	return b[min(length, len(b)):]
 }

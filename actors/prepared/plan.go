@@ -36,15 +36,15 @@ type Plan struct {
 	encrypted          bool
 	long               *streamedRequest
 	cursor             cursorCall
-	replacement        []byte  // replaces the client's payload; see rewriteAsNamedCall
-	shifts             []shift // sorted by call
+	replacement        []byte  // sent instead of the client's payload; see rewriteAsNamedCall
+	shifts             []shift // corrections to the ordinals of output parameters, sorted by call
 
-	combined         []byte         // see combine.go
-	hidden           []combinedCall // combined calls whose handle has not arrived
+	combined         []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
+	hidden           []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
 	omitFrom, omitTo int
 
-	// current is the payload being walked, and held is the previous one if it was held back. gathered
-	// is how many bytes of the current token arrived before current.
+	// current is the payload being walked, and held is the previous one if it was held back.
+	// gathered is how many bytes of the current token arrived before the current payload.
 	current, held []byte
 	gathered      int
 }
@@ -55,7 +55,7 @@ type missingStatement struct {
 	serverHandle int32
 	hasHandle    bool
 	// once means that the handle serves only one call, an sp_unprepare among other calls.
-	// It is written at offset at of the payload, and is not cached.
+	// It is written into the payload at the offset in the next field, and is not cached.
 	once bool
 	at   int
 }
@@ -105,8 +105,8 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 			p.planHandleCall(payload, r, call)
 		case actUnknown:
 			if call.Handle.Value <= firstHandle {
-				// This number may identify another statement on this connection. firstHandle is
-				// never issued.
+				// The client's number may identify another statement on this connection. Send
+				// firstHandle instead, which is never issued.
 				setHandle(payload, call.Handle, firstHandle)
 			}
 		}
@@ -173,7 +173,7 @@ func (p *Plan) drop(handle int32) {
 // query, drivers may run it through sp_execute, which needs a statement handle.
 func (p *Plan) keyOf(c *Call) key { return key{c.stmt, p.scope, c.stmt.cursor && isCursor(c.Proc)} }
 
-// planHandleCall plans a call that uses one of the node's handles.
+// planHandleCall plans a call that uses a handle that the node issued.
 func (p *Plan) planHandleCall(payload []byte, r *Request, c *Call) {
 	k := p.keyOf(c)
 	if isUnprepare(c.Proc) {
@@ -197,7 +197,7 @@ func (p *Plan) planHandleCall(payload []byte, r *Request, c *Call) {
 	}
 	if k.stmt.call {
 		if !p.single || !p.rewriteAsNamedCall(payload, r) {
-			setHandle(payload, c.Handle, firstHandle) // this handle is never issued, so the client prepares again
+			setHandle(payload, c.Handle, firstHandle) // an invalid handle, so that the client prepares again
 		}
 		return
 	}
@@ -241,7 +241,8 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 	if c.Proc != tds.ProcPrepare && p.handles.statement(old) != nil {
 		p.drop(old)
 	}
-	if c.foreign || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil { // already a server handle
+	// A server handle needs no translation.
+	if c.foreign || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil {
 		return
 	}
 	now := int32(0)
@@ -260,7 +261,7 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 // seen it on another connection, and rows cannot be parsed without it.
 func clearOptions(payload []byte, c *Call) {
 	if isCursor(c.Proc) {
-		return // see cursor.go
+		return // cursor calls keep their options; see cursor.go
 	}
 	if o := c.sentOptions(); o != c.Options {
 		binary.LittleEndian.PutUint16(payload[c.OptionsAt:], o)
@@ -317,10 +318,11 @@ func (p *Plan) invalidate(k key) {
 // These errors mean that the server's response was unexpected. The connection must be
 // closed.
 var (
-	// ErrNoHandle means that sp_prepare neither failed nor gave a handle.
+	// ErrNoHandle means that sp_prepare neither failed nor returned a handle.
 	ErrNoHandle = errors.New("prepared: no handle in the response to sp_prepare")
 	// ErrTransaction means that sp_prepare began or ended a transaction.
 	ErrTransaction = errors.New("prepared: sp_prepare changed the transaction")
-	// ErrHeldTooLate means that a handle began in a packet that was already sent.
+	// ErrHeldTooLate means that a handle cannot be translated, because the packet
+	// with its first bytes was already sent.
 	ErrHeldTooLate = errors.New("prepared: handle spread over packets that were not held")
 )

@@ -14,9 +14,9 @@ const errInvalidHandle = 586
 // msgRanWithoutCursor is the number of the message that a statement ran without a cursor.
 const msgRanWithoutCursor = 16954
 
-// Walk feeds the payload of the next response packet to the walker. hold means that a
-// RETURNVALUE that Token may change or omit begins in this packet. The caller must then
-// keep the packet, unsent and unmodified, until it has fed the next one.
+// Walk feeds the payload of the next response packet to the walker. It returns true
+// if this packet starts a RETURNVALUE that Token may change or omit. The caller
+// must then keep the packet, unsent and unmodified, until it has fed the next one.
 func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	if !p.responseBegan {
 		p.responseBegan, p.encrypted = true, w.ColumnEncryption
@@ -119,15 +119,15 @@ func (p *Plan) translateReturnValue(body []byte, at int) error {
 	return nil
 }
 
-// overwrite writes b at offset off of a token's body, which may span the held and
-// current packets.
+// overwrite writes b into a token's body, starting at body[off]. The body may span
+// the previous (unsent) and current packets.
 func (p *Plan) overwrite(body []byte, off, at int, b []byte) error {
 	if at >= 0 {
 		copy(body[off:], b)
 		return nil
 	}
 	for i, v := range b {
-		// A negative n lies in the held packet, counted from its end.
+		// A negative n is an offset from the end of the previous packet, which is still unsent.
 		n := off + i - p.gathered
 		switch {
 		case n >= 0 && n < len(p.current):

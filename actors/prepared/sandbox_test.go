@@ -202,7 +202,7 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 		t.Errorf("%d handles are left, and columns of %d", c.handles.Len(), len(c.handles.cursors))
 	}
 	for _, on := range []connection{one, two} {
-		on.cache.request++ // the previous request has ended
+		on.cache.request++ // start a new request, so that the last one's statements can be evicted
 		on.cache.trim(1)
 		if on.cache.Garbage() == 0 {
 			t.Error("nothing is left to be freed")

@@ -105,7 +105,7 @@ func TestPrepExecOldHandle(t *testing.T) {
 	if len(one.handles) != before || one.cache.Garbage() != 0 {
 		t.Errorf("%d handles on the server, %d before; garbage %d", len(one.handles), before, one.cache.Garbage())
 	}
-	oneHandle(t, other.do(one, prepExec("SELECT 2", nil))) // a NULL parameter has no room for the old handle
+	oneHandle(t, other.do(one, prepExec("SELECT 2", nil))) // a NULL parameter cannot be overwritten with the old handle
 	if one.cache.Garbage() != 1 {
 		t.Errorf("garbage %d, want 1", one.cache.Garbage())
 	}
@@ -246,7 +246,7 @@ func TestPins(t *testing.T) {
 		{callSpec{name: "sp_cursorfetch"}, ""},
 		{callSpec{name: "dbo.proc"}, ""},
 		{callSpec{proc: 99}, ""},
-		{callSpec{proc: tds.ProcPrepare, name: "sp_execute", params: ptr("x"), stmt: "y"}, ""}, // a NULL handle
+		{callSpec{proc: tds.ProcPrepare, name: "sp_execute", params: ptr("x"), stmt: "y"}, ""}, // sp_execute with a NULL handle
 		{callSpec{proc: tds.ProcExecuteSQL, name: "sp_execute", stmt: "y"}, PinNotUnderstood},
 		{callSpec{proc: tds.ProcPrepExecRPC, name: "sp_prepexec"}, PinNotUnderstood},
 	} {

@@ -8,15 +8,15 @@ import (
 )
 
 // shift is an offset for the ordinals of output parameters, needed when a call runs
-// through a different procedure than the client named. It applies from call up to the
-// next shift, so a long run of similar calls needs only one.
+// through a different procedure than the client named. It applies from the call with
+// the given index up to the next shift, so a long run of similar calls needs only one.
 type shift struct{ call, by int }
 
-// maxShifts limits the shifts of a request to 4 MB.
+// maxShifts limits the memory for a request's ordinal shifts to 4 MB.
 const maxShifts = 1 << 18
 
-// setShift sets the offset for a call and those after it. Calls must be passed in
-// ascending order.
+// setShift sets the offset of output parameter ordinals for a call and those after
+// it. Calls must be passed in ascending order.
 func (p *Plan) setShift(call, by int) {
 	if n := len(p.shifts); n > 0 && p.shifts[n-1].call == call {
 		p.shifts = p.shifts[:n-1]
@@ -37,7 +37,7 @@ func (p *Plan) shiftOf(call int) int {
 // shiftOrdinal changes the ordinal of a RETURNVALUE.
 func (p *Plan) shiftOrdinal(body []byte, at, by int) error {
 	if !p.version.AtLeast(tds.V72) {
-		return nil // this field holds a length before TDS 7.2
+		return nil // before TDS 7.2 the token has a length in place of the ordinal
 	}
 	n := binary.LittleEndian.Uint16(body) + uint16(by)
 	return p.overwrite(body, 0, at, binary.LittleEndian.AppendUint16(nil, n))

@@ -55,7 +55,7 @@ type Statement struct {
 	next *Statement // the next statement with the same hash
 }
 
-// prepareForm is how a statement is prepared, apart from its texts.
+// prepareForm holds the properties of a prepared statement other than its declaration and SQL text.
 type prepareForm struct {
 	noParams       bool  // the declaration was NULL, not empty
 	call           bool  // Text is an ODBC call, prepared by sp_prepexecrpc
@@ -149,8 +149,8 @@ func (s *Store) retain(st *Statement) *Statement {
 	return st
 }
 
-// release drops a reference, and removes the statement with its last one. It ignores
-// nil.
+// release drops a reference, and removes the statement when none is left. It
+// ignores nil.
 func (s *Store) release(st *Statement) {
 	if st == nil {
 		return

@@ -18,7 +18,7 @@ func TestTextHandles(t *testing.T) {
 		"DECLARE @s nvarchar(99) = N'EXEC sp_execute 7' EXEC (@s)":  "DECLARE @s nvarchar(99) = N'EXEC sp_execute #' EXEC (@s)",
 		"EXEC sp_executesql N'EXEC sp_execute 7' EXEC sp_execute 8": "EXEC sp_executesql N'EXEC sp_execute #' EXEC sp_execute #",
 		"EXEC('EXEC(''EXEC sp_execute 7, a'')')":                    "EXEC('EXEC(''EXEC sp_execute #, a'')')",
-		"EXEC sp_execute 7, " + strings.Repeat("'", 1<<20):          "EXEC sp_execute #, " + strings.Repeat("'", 1<<20), // the quotes must be scanned once, not once per pair
+		"EXEC sp_execute 7, " + strings.Repeat("'", 1<<20):          "EXEC sp_execute #, " + strings.Repeat("'", 1<<20), // scanning the quotes must take linear time
 		"EXEC sp_execute 7.5 EXEC sp_execute @h, 7":                 "EXEC sp_execute 7.5 EXEC sp_execute @h, 7",
 		"EXEC sp_execute 99999999999 SELECT 'open":                  "EXEC sp_execute 99999999999 SELECT 'open",
 	} {
@@ -34,7 +34,8 @@ func TestTextHandles(t *testing.T) {
 	}
 }
 
-// The handle 7 is executed; 8 is part of a value, or cannot be replaced.
+// In these texts, every 7 is a handle that must be found. Every 8 must be left
+// alone, because it is part of a value or cannot be replaced.
 func TestValuesAreNotHandles(t *testing.T) {
 	for _, text := range []string{
 		"EXEC sp_executesql N'EXEC sp_execute 7, @b', N'@b ntext', N'EXEC sp_execute 8'",

@@ -10,7 +10,7 @@ import (
 // callSpec is a call that a test sends.
 type callSpec struct {
 	proc    tds.ProcID
-	name    string // if set, it is sent instead of proc
+	name    string // procedure name; if set, it is sent instead of the procedure ID
 	options uint16
 	handle  *int32 // nil sends NULL; only for procedures that take a handle
 	params  *string
@@ -85,7 +85,7 @@ func message(v tds.Version, tran uint64, calls ...callSpec) []byte {
 	return b
 }
 
-// decodedCall is a call as a server reads it, with decoders that Inspect does not use.
+// decodedCall is a call as a server reads it. It is decoded independently of Inspect.
 type decodedCall struct {
 	proc   tds.ProcID
 	handle *int32
