@@ -32,7 +32,7 @@ func TestAcceptsAnyConnection(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				s := newServer(t, sqlServer(answerAll))
 				n := startNode(t, s.Addr(), func(o *setup) { o.transaction = settings })
-				n.park(time.Millisecond) // on systems that support parking
+				n.park(time.Millisecond) // idle clients give up their goroutine, on systems that support it
 				conn, accepted := connect(t)
 				n.srv.Accept(accepted)
 				c := tdstest.NewClient(conn)

@@ -11,22 +11,22 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 )
 
-// These types are defined where they are used, in the internal packages.
+// These aliases export types that are defined in the internal packages that use them.
 type (
-	// Info describes a session, for Inspect, List and Look.
+	// Info describes a session. Inspect, List and Look return it.
 	Info = report.Info
 	// Wait describes what a session is waiting for.
 	Wait = report.Wait
-	// Standing is a session's state at one moment, for Census.
+	// Standing is a session's state at one moment, as Server.Census reports it.
 	Standing = report.Standing
-	// Doing describes a client that has a backend or waits for one, for Work.
+	// Doing describes a client that has a backend or waits for one, as Server.Work reports it.
 	Doing = report.Doing
 	// PinInfo is a reason why a session keeps its backend.
 	PinInfo = pins.Info
 
 	// Client is the key by which limits and timeouts are looked up.
 	Client = client.Client
-	// Terms are the limits of a client.
+	// Terms are the limits that apply to a client.
 	Terms = client.Terms
 	// Timeouts limit how long a client may take.
 	Timeouts = timeout.Limits
@@ -46,8 +46,8 @@ type (
 	TransactionSettings = txpool.Settings
 	// Announcing selects how to treat a server that may not announce transactions.
 	Announcing = txpool.Announcing
-	// Observing configures observe mode, which counts in session pooling what transaction pooling
-	// would pin.
+	// Observing configures observe mode, which uses session pooling but counts the
+	// pins that transaction pooling would cause.
 	Observing = sessionpool.Observing
 
 	// CodeChanges is notified of DDL from session-pooled clients.

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// interruptible answers every batch except "slow", which runs until an attention. end sends that
-// response.
+// interruptible answers every batch except "slow", which runs until an attention.
+// The callback then sends the response to that batch.
 func interruptible(end func(c *tdstest.ServerConn) error) handler {
 	return func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
@@ -230,8 +230,8 @@ func forEachPoolingMode(t *testing.T, f func(t *testing.T, change func(*setup)))
 	t.Run("transaction", func(t *testing.T) { f(t, transactionPooled(1)) })
 }
 
-// A client whose data source fails in the middle of a message cancels it with an attention. One
-// acknowledgement answers both.
+// A client whose data source fails in the middle of a message cancels it with an
+// attention. One acknowledgement covers both the message and the attention.
 func TestAttentionAmidAMessage(t *testing.T) {
 	t.Parallel()
 	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)

@@ -9,8 +9,8 @@ func (s *Server) Held(database string) bool {
 	return st.serving != nil || st.waitReason(&gate.Client{Database: database}) != ""
 }
 
-// Left reports whether logins that name only this database are known to be routed to a server other
-// than b's.
+// Left reports whether the database has moved off b's server: a login that names
+// only the database is known to be routed to another server.
 func (r *Routing) Left(database string, b *Bucket) bool {
 	l := routedLogin(Client{Database: database})
 	to := r.Buckets[r.Route(l)]

@@ -67,7 +67,7 @@ func TestRelayAllocates(t *testing.T) {
 			}
 		})
 		t.Logf("encrypted %v: %v allocations a round trip", encrypted, allocs)
-		// crypto/tls allocates, also on the client's side.
+		// Encrypted connections are exempt, because crypto/tls allocates, in the test's client too.
 		if most := 1.0; !encrypted && allocs > most {
 			t.Errorf("%v allocations a round trip", allocs)
 		}
@@ -113,8 +113,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleSession reports the heap and stack of an idle session, including its backend and its
-// share of the governor. It subtracts the memory of as many clients without a node.
+// BenchmarkIdleSession reports the heap and stack of an idle session, including its backend and
+// its share of the governor. It subtracts the memory of the same number of clients without a node.
 func BenchmarkIdleSession(b *testing.B) {
 	const sessions = 1000
 	request, response := sampleExchange()

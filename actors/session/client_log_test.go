@@ -39,7 +39,7 @@ func (l *logBuffer) lines() []string {
 	return strings.Split(strings.TrimSpace(l.b.String()), "\n")
 }
 
-// captureLog makes a node log at info level, sampling one in sample clients.
+// captureLog makes a node log at info level, with the given sampling rate (one client in N).
 func (n *node) captureLog(sample int, slow time.Duration) *logBuffer {
 	l := &logBuffer{}
 	n.log.to(l)
@@ -59,7 +59,7 @@ func logField(t *testing.T, line, name string) string {
 	return v
 }
 
-// The log line of a disconnected client breaks down its time.
+// The log line of a disconnected client shows how its time was spent.
 func TestClientLine(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
@@ -206,7 +206,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 			g := &n.governor.Gauges
 			eventually(t, "it waits", func() bool { return g.Waiting.Load() == 1 || opening && g.Dialing.Load() == 1 })
 			testwait.Pause(t.Context(), 50*time.Millisecond)
-			if pooling == "session" { // drivers differ in how they give up
+			if pooling == "session" { // drivers abandon a wait in different ways
 				if _, err := conn.Write(tds.AppendMessage(nil, tds.PacketAttention, 0, 0, tds.DefaultPacketSize, nil)); err != nil {
 					t.Fatal(err)
 				}

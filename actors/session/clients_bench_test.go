@@ -57,7 +57,7 @@ func BenchmarkTransactionManyClients(b *testing.B) {
 		name  string
 		hold  time.Duration
 		login time.Duration
-		cold  bool          // include the cold start
+		cold  bool          // the measurement includes opening the backends
 		think time.Duration // a client's pause between requests
 		text  func(client, n int) string
 	}{

@@ -205,8 +205,8 @@ func TestBackendDies(t *testing.T) {
 	}
 }
 
-// If the server disconnects while both are idle, the client must notice before its driver's pool
-// reuses the connection.
+// If the server disconnects while the session is idle, the client must notice
+// before its driver's pool reuses the connection.
 func TestBackendDiesWhileIdle(t *testing.T) {
 	t.Parallel()
 	for name, end := range endings {

@@ -7,8 +7,8 @@ import (
 
 // Directory is the tenant directory. A Routing holds a snapshot of it.
 type Directory interface {
-	// Reread returns nil if the login can be routed now. Otherwise it returns a function that must
-	// be called, and that waits a bounded time for a newer Routing.
+	// Reread returns nil if the login can be routed now. Otherwise the caller must
+	// call the returned function, which waits a bounded time for a newer Routing.
 	Reread(*tds.Login7) (wait func())
 	// Accepted notes that a login has succeeded.
 	Accepted(*tds.Login7)

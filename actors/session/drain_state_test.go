@@ -71,7 +71,8 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 	}
 }
 
-// go-mssqldb retries a request only if writing it fails, which takes a TCP reset.
+// go-mssqldb retries a request only if writing it fails, so a drain must end its
+// connection with a TCP reset.
 func TestDrainResetsGoClientsAfterALongResponse(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {

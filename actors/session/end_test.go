@@ -104,7 +104,7 @@ func TestDrainRacesRequests(t *testing.T) {
 		if text == "x" {
 			arrived <- struct{}{}
 		}
-		timer := time.NewTimer(2*watch.After + time.Millisecond) // so that the client is watched
+		timer := time.NewTimer(2*watch.After + time.Millisecond) // slow enough for a second goroutine to read the client
 		defer timer.Stop()
 		<-timer.C
 		// Also acknowledge a reset, which drivers' pools request.

@@ -17,17 +17,20 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// gateState is the routing and the pauses of one epoch. Clients keep only the epoch's number, so
-// that they do not keep an old mapping in memory.
+// gateState is a snapshot of the routing and the pauses. Each change starts a new epoch.
+// Clients keep only the epoch's number, so that they do not keep an old mapping in memory.
 type gateState struct {
 	epoch   uint32
 	routing *Routing
 	pauses  gate.Set
-	homes   Homes       // nil: no move is recorded
-	lapsed  func() bool // see Server.WatchMembership; nil: the node has no fleet
-	// serving is set while the node may not know all pauses; see Server.DoubtPauses.
+	homes   Homes // the recorded buckets of moved tenants; nil if no move is recorded
+	// lapsed reports whether the node may have been excluded from its fleet. It is
+	// nil without a fleet; see Server.WatchMembership.
+	lapsed func() bool
+	// serving reports whether the node has slots. It is set only while the node may
+	// not know all pauses; see Server.DoubtPauses.
 	serving func() bool
-	changed chan struct{} // closed when pauses or serving are replaced
+	changed chan struct{} // closed when the pauses field or the serving field is replaced
 }
 
 type gateStates struct {
@@ -47,7 +50,8 @@ func (g *serverGate) state() *gateState {
 	return g.advance(nil)
 }
 
-// advance starts a new epoch if the routing has changed, or if change is given to modify the pauses.
+// advance starts a new epoch if the routing has changed, or if it is passed a
+// function that modifies the pauses.
 func (g *serverGate) advance(change func(*gateState)) *gateState {
 	g.gate.mu.Lock()
 	defer g.gate.mu.Unlock()
@@ -68,7 +72,8 @@ func (g *serverGate) advance(change func(*gateState)) *gateState {
 	return &next
 }
 
-// checkedState returns the state after checking the node's membership, which may change the state.
+// checkedState first checks that the node is still in its fleet, which may start a
+// new epoch, and then returns the current state.
 func (g *serverGate) checkedState() (st *gateState, lapsed bool) {
 	if st = g.state(); st.lapsed != nil && st.lapsed() {
 		return g.state(), true
@@ -112,7 +117,8 @@ func (g *serverGate) Local(c *client.Profile, database string) bool {
 // defaultPauseWait bounds the wait of a client whose login has no bucket at the moment.
 const defaultPauseWait = 30 * time.Second
 
-// Check implements client.Gate. A client whose login has no route any more stays where it is.
+// Check implements client.Gate. A client whose login has no route any more stays
+// on its current bucket.
 func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bool) client.Verdict {
 	st, lapsed := g.checkedState()
 	who := c.Client()
@@ -218,7 +224,8 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 		return to, nil
 	}
 	configured, allowed := login.Remap(&r.Mapping, who.User, mapped, stored, b.target())
-	// A reload may have turned auth.mode mapped off, and the stored login is then not the client's own.
+	// A reload may have changed auth.mode from "mapped", and the stored login is then
+	// not the client's own.
 	if !allowed || !r.Mapping.On && (stored.UserName != who.User || mapped != nil) {
 		return cannot("the user is not allowed to access that bucket")
 	}
@@ -230,7 +237,7 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 	case g.Recovery == nil:
 	case mapped != nil:
 		to.Recovery = (*Server)(g).identityRecovery(id, *mapped, who.Database)
-	case !r.Mapping.On: // a mapped client's own password is not kept
+	case !r.Mapping.On: // impossible with mapped credentials: the client's own password is not stored
 		to.Recovery = g.Recovery.Bind(recovery.Login{Bucket: id, User: who.User, Password: stored.Password, Database: who.Database})
 	}
 	return to, nil

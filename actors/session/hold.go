@@ -8,27 +8,29 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client must wait while a pause applies to it, or while the node's mapping disagrees with the
-// recorded home of its database or user (quarantine). The comparison uses the routing of the same epoch,
-// so no request runs between a reload and the quarantine. It is made once per client and epoch.
+// A client must wait while a pause applies to it, or while the node's mapping
+// disagrees with the bucket to which its database or user is recorded to have moved
+// (quarantine). The comparison uses the routing of the same epoch, so no request
+// runs between a reload and the quarantine. It is made once per client and epoch.
 
 type (
 	// Home is the bucket to which a tenant has moved.
 	Home = gate.Home
-	// Homes returns the recorded home of the database or user that a Pause would select. It must not
-	// block, and its results must not change.
+	// Homes looks up the bucket to which a database or user, identified by a Pause,
+	// has moved. It must not block, and its results must not change.
 	Homes = gate.Homes
 )
 
 const pausesUnknown = "this node cannot read the fleet's list of pauses"
 
-// SetHolds replaces the pauses in force and the recorded homes in one step. homes may be nil.
+// SetHolds replaces the pauses in force and the recorded buckets of moved tenants
+// in one step. homes may be nil.
 func (s *Server) SetHolds(pauses []Pause, homes Homes) {
 	(*serverGate)(s).advance(func(st *gateState) { st.pauses, st.homes = gate.NewSet(pauses...), homes })
 }
 
-// WatchMembership makes every request call lapsed, which reports whether the node may have been
-// excluded from its fleet. Before it returns true, it must have called DoubtPauses.
+// WatchMembership makes every request call the given function, which reports whether the node may
+// have been excluded from its fleet. Before it returns true, it must have called DoubtPauses.
 func (s *Server) WatchMembership(lapsed func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.lapsed = lapsed })
 }
@@ -65,7 +67,8 @@ func (st *gateState) waitReason(c *gate.Client) string {
 	return ""
 }
 
-// LoginOf returns a login that has only the attribute that p selects.
+// LoginOf returns a login that has only the attribute by which p selects clients,
+// such as the database or user.
 func LoginOf(p Pause) (who Client) {
 	switch p.Kind {
 	case PauseDatabase:
@@ -78,7 +81,7 @@ func LoginOf(p Pause) (who Client) {
 	return who
 }
 
-// HomeOf returns where the routing sends LoginOf(tenant), or the zero Home.
+// HomeOf returns the bucket to which the tenant's login (see LoginOf) is routed, or the zero Home.
 func (r *Routing) HomeOf(tenant Pause) Home {
 	if b := r.Buckets[r.Route(routedLogin(LoginOf(tenant)))]; b != nil {
 		return Home{Bucket: b.ID, Server: b.Server}
@@ -86,7 +89,8 @@ func (r *Routing) HomeOf(tenant Pause) Home {
 	return Home{}
 }
 
-// Misroutes describes how the routing disagrees with a tenant's home, or returns "".
+// Misroutes describes how the routing disagrees with the bucket to which a tenant
+// has moved, or returns "".
 func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	routed := r.HomeOf(tenant)
 	if routed.Bucket == home.Bucket {
@@ -102,7 +106,8 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	return fmt.Sprintf("%v has moved to bucket %s, but this node routes it to %s", tenant, home.Bucket, to)
 }
 
-// usesHomeServer reports whether a bucket uses the same server as a tenant's home.
+// usesHomeServer reports whether a bucket uses the same server as the bucket to
+// which a tenant has moved.
 func (r *Routing) usesHomeServer(bucket, home Home) bool {
 	var current Home
 	for _, b := range r.Buckets {

@@ -20,7 +20,7 @@ func preLogin(e tds.Encryption) []byte {
 	return tds.AppendMessage(nil, tds.PacketPreLogin, 0, 0, 4096, p.Append(nil))
 }
 
-// login7 returns the bytes of a LOGIN7 message, after change has modified its payload.
+// login7 returns the bytes of a LOGIN7 message, after the callback has modified its payload.
 func login7(change func([]byte)) []byte {
 	l := credentials().Login
 	l.Version = tds.V74
@@ -31,11 +31,11 @@ func login7(change func([]byte)) []byte {
 
 const recordTypeHandshake = 0x16 // the first byte of a TLS handshake
 
-// partialClientHello returns TLS records with the beginning of a handshake message whose declared length is
-// size.
+// partialClientHello returns TLS records with the beginning of a handshake message
+// that declares the given size.
 func partialClientHello(size, have int) []byte {
 	body := make([]byte, have)
-	body[0] = 1 // ClientHello
+	body[0] = 1 // handshake type: ClientHello
 	body[1], body[2], body[3] = byte(size>>16), byte(size>>8), byte(size)
 	var b []byte
 	for len(body) > 0 {
@@ -57,7 +57,7 @@ func TestHostileClients(t *testing.T) {
 	plainHello := preLogin(tds.EncryptNotSupported)
 	tlsHello := preLogin(tds.EncryptOn)
 	outside := bytes.Clone(plainHello)
-	outside[8+1] = 0xF0 // VERSION's offset
+	outside[8+1] = 0xF0 // point the VERSION option's offset outside the packet
 	long := append(tds.Header{Type: tds.PacketPreLogin, Length: 5000}.Append(nil), make([]byte, 4992)...)
 	endless := append(tds.Header{Type: tds.PacketLogin7, Length: 30000}.Append(nil), make([]byte, 29992)...)
 	for _, tc := range []struct {
@@ -166,7 +166,7 @@ func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
 			return err
 		}
 		silent := n.dial()
-		expectClosed(t, silent) // this takes as long as the timeout
+		expectClosed(t, silent) // this waits until the login timeout has passed
 		query(t, c, "SELECT n")
 		return nil
 	})

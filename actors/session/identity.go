@@ -37,11 +37,11 @@ func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
 	})
 }
 
-// probe asks a bucket to begin a login with c. After an error the session must end, which withdraws
-// a request that is still pending.
+// probe asks a bucket to begin a login with credential c. After an error the
+// session must end, which withdraws a request that is still pending.
 func (s *Session) probe(ctx context.Context, b *Bucket, hello *login.Hello, c credential.Credential) error {
 	send, key := backend.Request(hello.Login, s.srv.Match)
-	send.Features = nil // with secure enclaves, the bucket would not dial
+	send.Features = nil // the bucket might not dial for a login that supports secure enclaves
 	key.Holder = credential.Fixed(credential.Identity{}, c)
 	req := &bucket.Request{Session: s.ID(), Key: key, Login: &send, Credential: c}
 	_, req.Digest = key.Holder.Newest(time.Now())
@@ -80,8 +80,8 @@ func refusalOfLogin(err error) error {
 	return nil
 }
 
-// identityUser is an identity in place of a user name, in digests and recovery keys. It is not valid
-// UTF-8, so no LOGIN7 can have it.
+// identityUser returns the string that stands for an identity, in place of a user name,
+// in digests and recovery keys. It is not valid UTF-8, so no LOGIN7 can contain it.
 func identityUser(id credential.Identity) string { return "\xff" + id.Name + "\xff" + id.Key }
 
 // identify sets a request's pool key, credential and digest from an authenticated identity.
@@ -91,21 +91,23 @@ func (s *Server) identify(req *bucket.Request, bucketID string, l *credential.Lo
 	req.Credential, req.Digest = l.Credential, s.Credentials.Digest("", identityUser(l.Identity), l.Proof)
 }
 
-// identityRecovery returns the keys that seal an identity's sessions. They do not depend on the
-// credential, because a client reconnects with a new one.
+// identityRecovery returns the keys that encrypt an identity's session recovery data.
+// They do not depend on the credential, because a client reconnects with a new one.
 func (s *Server) identityRecovery(bucketID string, id credential.Identity, database string) recovery.Bound {
 	return s.Recovery.Bind(recovery.Login{Bucket: bucketID, User: identityUser(id), Database: database})
 }
 
-// identifiedClient is a client in transaction pooling that has an identity. Unless it is mapped, its
-// connections are opened with the newest credential of that identity.
+// identifiedClient is a client in transaction pooling that logged in with a ticket
+// or token. Unless it is mapped to server credentials, its connections are opened
+// with the newest credential of that identity.
 type identifiedClient struct {
 	member
-	holder atomic.Pointer[credential.Holder] // changes when the client moves
-	mapped *credential.Identity              // set instead of holder
+	holder atomic.Pointer[credential.Holder] // the identity's credentials; replaced on a move to another bucket
+	mapped *credential.Identity              // set instead of holder if the client is mapped to server credentials
 }
 
-// identifiedClients is separate from the registry of sessions, so that SQL logins do not pay for it.
+// identifiedClients holds the identifiedClient of each session that has one. It is
+// separate from the registry of sessions, so that it costs SQL logins nothing.
 type identifiedClients struct{ byID sync.Map }
 
 func (cs *identifiedClients) add(m member, p *pendingLogin) {
@@ -127,9 +129,10 @@ func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
 	return c
 }
 
-// drainExpired disconnects the clients for which no connection can be opened any more, so that they
-// log in again. A client that still has a backend can go on with it. While the identity's connections
-// outlive its credential, only clients that will not notice are disconnected.
+// drainExpired disconnects the clients for which no connection can be opened any
+// more, so that they log in again. A client that still has a backend can go on
+// with it. While the identity still has usable connections after its credential
+// has expired, only clients that will not notice are disconnected.
 func (cs *identifiedClients) drainExpired(now time.Time) {
 	for _, v := range cs.byID.Range {
 		c := v.(*identifiedClient)

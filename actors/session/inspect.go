@@ -17,12 +17,13 @@ type Order uint8
 // Each order puts the most notable sessions first.
 const (
 	ByAge    Order = iota // oldest first
-	ByWait                // waits for a backend, then for a server, then for the client; longest first
+	ByWait                // sessions waiting for a backend, then for a server, then for the client; longest first
 	ByPinned              // pinned sessions only, longest first
 )
 
-// Find is List for the sessions that match; nil matches all. If only a MARS branch of a session
-// matches, the Info is that of the branch, as with Look.
+// Find is like List, but returns only the sessions that satisfy a predicate; nil
+// matches all. If only one of a session's concurrent MARS requests (a branch)
+// matches, the Info describes that branch, as with Look.
 func (s *Server) Find(bucket string, order Order, n int, match func(Info) bool) (found []Info, all int) {
 	top, all := s.topSessions(bucket, order, n, match)
 	found = make([]Info, len(top))
@@ -33,7 +34,8 @@ func (s *Server) Find(bucket string, order Order, n int, match func(Info) bool) 
 	return found, all
 }
 
-// matchingBranches returns a branch that matches for each session that has one.
+// matchingBranches returns one matching MARS branch (a concurrent request) for
+// each session that has one.
 func (s *Server) matchingBranches(match func(Info) bool) map[actor.ID]*client.Conn {
 	if match == nil {
 		return nil
@@ -78,7 +80,7 @@ func (s *Server) topSessions(bucket string, order Order, n int, match func(Info)
 // ranked is a session with its sort keys.
 type ranked struct {
 	member
-	group int // lower groups come first
+	group int // primary sort key; lower values come first
 	time  time.Duration
 	age   time.Duration
 }
@@ -140,7 +142,7 @@ func (s *Server) Work(f func(Doing)) {
 type Lost struct {
 	ID     actor.ID
 	Bucket string
-	// Holds means that it has a connection to a server, or is opening one.
+	// Holds means that the session has a connection to a server, or is opening one.
 	Holds bool
 }
 

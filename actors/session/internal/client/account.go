@@ -57,7 +57,7 @@ func (c *Conn) Describe(typ tds.PacketType, body []byte) (s Statement) {
 	return s
 }
 
-// Running records the statement of the exchange that began at the given time.
+// Running records the statement of the request that began at the given time.
 func (c *Conn) Running(s Statement, began time.Time) { c.Usage.BeginStatement(s, began, c.Pins.Any()) }
 
 // JudgeBackend records whether a backend has served this client or failed with an error number, and

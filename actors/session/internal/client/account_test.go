@@ -19,10 +19,10 @@ func charged(c *Conn) int {
 	return 0
 }
 
-// The table of tenants gets short leases in batches, and the rest when the session ends. Until
-// then the session's Standing has them.
+// Short leases are added to the tenant table in batches, and the rest when the
+// session ends. Until then they appear in the session's Standing.
 func TestShortLeasesAreChargedInBatches(t *testing.T) {
-	const flushCount, flushAfter = 32, time.Second // as in package usage
+	const flushCount, flushAfter = 32, time.Second // copies of the constants in package usage
 	synctest.Test(t, func(t *testing.T) {
 		c := idleConn(nil)
 		lease := func() {

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// Close ends the session. Only the first call counts. how is the state of the backend, and err
-// the reason, nil for a normal disconnect. A cause from SetCause or a timeout replaces err.
+// Close ends the session. Only the first call counts. The arguments are the state of the backend and
+// the reason, which is nil for a normal disconnect. A cause from SetCause or a timeout replaces err.
 //
 // Only a goroutine that knows the backend's state may call Close. Others call Interrupt.
 func (c *Conn) Close(how bucket.GiveBack, err error) {
@@ -43,8 +43,8 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 // Closed reports whether Close has been called.
 func (c *Conn) Closed() bool { return c.closed.Load() }
 
-// Interrupt ends the session from outside. The goroutine that reads the client finds the socket
-// closed, and its service does the rest.
+// Interrupt ends the session from outside. The goroutine that reads the client
+// finds the socket closed, and the client's Service then ends the session.
 func (c *Conn) Interrupt(cause error) {
 	c.SetCause(cause)
 	c.unblock(false)
@@ -98,9 +98,9 @@ func (c *Conn) Left() bool {
 	return interrupted || hungUp(c.socket)
 }
 
-// BackendFailed closes the connection because of the Loss of its backend. If notify is set, the
-// client gets the error first. That is possible only between responses: in the middle of one, the
-// error would look like data.
+// BackendFailed closes the client's connection because its backend was lost (see
+// Loss). If notify is set, the client gets the error first. That is possible only
+// between responses: in the middle of one, the error would look like data.
 func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 	if c.Closed() {
 		return

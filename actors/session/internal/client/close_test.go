@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// hastySocket is the socket of a client whose disconnect is noticed before a write returns.
+// hastySocket is a client socket that simulates a disconnect before its Write returns.
 type hastySocket struct {
 	net.Conn
 	disconnect func()

@@ -9,7 +9,8 @@
 //	usage.Meter  its waits, leases and statements
 //	pins.List    why it keeps its backend
 //
-// Packages drain, timeout and watch decide when a Conn acts, and package report describes its Status.
+// Packages drain, timeout and watch decide when to drain a Conn, time it out or
+// start its second reader, and package report describes its Status.
 //
 // Any goroutine may call a method unless its comment says otherwise. The Conn's mutex is private,
 // and is never held while calling a Service, an Owner or anything that parses or blocks.
@@ -45,18 +46,18 @@ type Conn struct {
 
 	tran     transactionClock
 	timeouts atomic.Pointer[timeout.Limits] // nil: no timeouts
-	closed   atomic.Bool                    // set with mu held
+	closed   atomic.Bool                    // written only with mu held
 
-	mu         sync.Mutex // may be held while the lock of Usage is taken
+	mu         sync.Mutex // lock order: mu before the lock of Usage
 	traits     Traits     // the result of service.Traits
 	phase      phase.Phase
 	movable    bool  // the client can recover its session on another node
 	gone       bool  // the client cannot be read or written any more
-	enforced   bool  // see timeout.Client.Enforced
+	enforced   bool  // a timeout has expired the session, or interrupted it during a request
 	admitted   uint8 // messages passed to the service since the last request began, modulo 256
 	parking    parking
 	service    Service
-	phaseStart time.Duration // when the phase began; all such times are ages of the connection
+	phaseStart time.Duration // when the phase began, measured like all times here from the accept
 	times      phase.Times
 	cause      error // why the node ends the session; nil if it is not ending it
 	watch      watch.State
@@ -160,9 +161,9 @@ func (c *Conn) Refuse(err error) {
 	c.Close(bucket.Unused, err)
 }
 
-// Branch returns an idle connection for one MARS request of this client that is to run
-// concurrently with its current one. It returns nil if the client has no request in progress,
-// or is being drained.
+// Branch returns a new idle Conn for a MARS request that runs concurrently with
+// the client's current request. It returns nil if the client has no request in
+// progress, or is being drained.
 func (c *Conn) Branch(owner Owner, lane *mars.Lane) *Conn {
 	from, _ := c.Address().(*net.TCPAddr)
 	c.mu.Lock()
@@ -182,7 +183,8 @@ func (c *Conn) Branch(owner Owner, lane *mars.Lane) *Conn {
 	return b
 }
 
-// Merge adds the counts of a branch that has ended. The client was not idle meanwhile.
+// Merge adds the request and byte counts of a finished MARS branch (see Branch) to c. It
+// restarts the client's idle time, because the client was not idle while the branch ran.
 func (c *Conn) Merge(branch *Conn) {
 	c.Wire.requests.Add(branch.Wire.requests.Load())
 	c.Wire.bytesOut.Add(branch.Wire.bytesOut.Load())

@@ -8,13 +8,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxCreated is how many databases of one request are checked. Each may wait for the directory.
+// maxCreated limits how many of the databases that one request creates are checked
+// for being on the wrong server. Each check may wait for the tenant directory.
 const maxCreated = 4
 
-// BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or alter
-// databases or logins, and can wait for a bounded time. payload is the request or, if whole is
-// false, its beginning. in is the client's current database, "" for that of its login. pipelined
-// means that another response is in progress.
+// BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or
+// alter databases or logins, and can wait for a bounded time. payload is the request or, if
+// the whole flag is false, its beginning. The first argument is the client's current
+// database, "" for that of its login. pipelined means that another response is in progress.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
 	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
 	if c.host.RetireLogin != nil {

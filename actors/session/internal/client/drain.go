@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// Drain disconnects the client as soon as it is idle and has nothing to lose. A cause of 0 means
-// refusal.Draining. deadline is when the node's own drain ends, and may be zero.
+// Drain disconnects the client as soon as it is idle and has no session state to lose. A cause
+// of 0 means refusal.Draining. deadline is when the node's own drain ends, and may be zero.
 func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 	var age time.Duration
 	if !deadline.IsZero() {
@@ -25,8 +25,8 @@ func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 // minIdleForSilentDrain is the idle time after which a disconnect is unlikely to race with a request.
 const minIdleForSilentDrain = 2 * time.Second
 
-// DrainIfUnnoticed drains a client that has been idle for some time, has nothing to lose, and whose
-// driver recovers its session.
+// DrainIfUnnoticed drains a client that has been idle for some time, has no
+// session state to lose, and whose driver recovers its session.
 func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
 	c.mu.Lock()
 	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.phaseStart >= minIdleForSilentDrain

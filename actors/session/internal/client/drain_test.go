@@ -21,7 +21,7 @@ func TestDrainSparesRequestsThatHaveCome(t *testing.T) {
 	c := idleConn(ours)
 	c.phaseStart = -time.Hour
 	c.drain.Begin(0, 0)
-	c.drain.Postpone(drain.Idle{}, 0) // claims the only timer, so that no timer disconnects the client
+	c.drain.Postpone(drain.Idle{}, 0) // marks the timer as started, so that none disconnects the client
 	rests := func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()

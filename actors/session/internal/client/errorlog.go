@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/internal/trace"
 )
 
-// addError counts an error that the client got, or would have got.
+// addError counts an error that the client got, or that could not be delivered to it.
 func (a account) addError(cause string, number int32, message string) {
 	m, who := a.p.host.Metrics, a.tenant()
 	m.Errors.Add(a.p.Now(), clienterrors.Key{
@@ -51,9 +51,9 @@ func (w *Wire) CountRefusedLogin(e *backend.LoginError) {
 // CountFailedHandshake counts a connection that ended before its login could be routed.
 func (w *Wire) CountFailedHandshake(reason string, err error) {
 	switch reason {
-	case "hung_up", "network": // TCP health checks end like this
+	case "hung_up", "network": // a TCP health check also disconnects before a login
 		w.profile.host.Metrics.Dropped(reason).Inc()
-	case "protocol": // err may quote the client's bytes
+	case "protocol": // omit the text of err, which may quote the client's bytes
 		account{w.profile}.addError(reason, 0, "The client sent an invalid TDS handshake.")
 	default:
 		account{w.profile}.addError(reason, 0, "The handshake failed: "+err.Error())

@@ -13,9 +13,9 @@ import (
 // A request that starts outside a server transaction first passes the gate: it waits while a pause
 // applies to its client, and it must not run on a bucket that the mapping no longer names.
 //
-// A connection becomes busy before it checks the gate, and an operator's pause is published before
-// the connections are inspected. So either the request sees the pause, or the pause sees the
-// request and waits for it.
+// A connection becomes busy before it checks the gate, and an operator's pause is
+// published before the connections are inspected. So either the request sees the
+// pause, or the inspection finds the request and the pause waits for it.
 
 // Gate checks clients against a node's pauses and its mapping.
 type Gate interface {
@@ -23,48 +23,51 @@ type Gate interface {
 	Epoch() uint32
 	// Check decides whether a client's request may run.
 	Check(c *Profile, subject gate.Client, hasBackend bool) Verdict
-	// CheckPlace decides whether a client may enter a database.
+	// CheckPlace decides whether a client may switch to a database.
 	CheckPlace(c *Profile, place gate.Place) Verdict
 	// Local reports whether the mapping assigns a database to the client's bucket.
 	Local(c *Profile, database string) bool
 }
 
-// Verdict is the gate's decision. With neither Pause nor Moved, the request may run.
+// Verdict is the gate's decision. If Pause and Moved are both empty, the request may run.
 type Verdict struct {
-	Epoch uint32 // the epoch in which the verdict is valid; 0: it must not be cached
+	Epoch uint32 // the Gate.Epoch in which the verdict is valid; 0 if it must not be cached
 
-	Pause   string          // the pause that applies to the client; "": none
+	Pause   string          // describes the pause that applies to the client; "" if none does
 	Wait    time.Duration   // how long a request may wait for the end of the pause
 	Changed <-chan struct{} // closed when pauses change
-	// Lapsed means that the node may have been excluded from its fleet. Pauses have then not waited
-	// for its transactions, so even those must stop.
+	// Lapsed means that the node may have been excluded from its fleet. A pause may then have
+	// completed without waiting for this node's transactions, so even open transactions must stop.
 	Lapsed bool
 
-	Moved string // how the mapping differs from the client's bucket; "": it does not
-	To    string // the bucket to which the client's login goes now; "": it has not changed
-	// SameServer means that To uses the same server as the client's bucket, so that a client that
-	// cannot follow may stay.
+	Moved string // describes how the mapping disagrees with the client's bucket; "" if it agrees
+	To    string // the bucket to which the client's login is now routed; "" if unchanged
+	// SameServer means that the bucket in To has the same server as the client's
+	// bucket, so a client that cannot move may stay.
 	SameServer bool
 }
 
 // Open reports whether the request may run.
 func (v *Verdict) Open() bool { return v.Pause == "" && v.Moved == "" }
 
-// Pass is one client's state at the Gate: the databases that it uses, and the epoch in which it
-// last passed. It takes no lock. Only the goroutine that serves the client's request changes it.
+// Pass is one client's state for the Gate's pause and move checks: the databases
+// that it uses, and the epoch of its last successful check. It takes no lock. Only
+// the goroutine that serves the client's request changes it.
 type Pass struct {
 	profile     *Profile
 	usage       *usage.Meter
-	places      atomic.Pointer[places] // nil: the client is in the database that its login names
-	passedEpoch atomic.Uint32          // the epoch in which the client last passed; 0: none
+	places      atomic.Pointer[places] // the databases in use; nil if only the one that the login names
+	passedEpoch atomic.Uint32          // Gate.Epoch at the client's last successful check; 0 if there was none
 }
 
-// open reports whether nothing has changed since the client last passed.
+// open reports whether nothing has changed since the client's last successful
+// check, so that it needs no new one.
 func (g *Pass) open() bool {
 	return g.profile.host.Gate == nil || g.passedEpoch.Load() == g.profile.host.Gate.Epoch()
 }
 
-// Check returns the verdict on a request outside a transaction, or nil if it may run.
+// Check returns why a pause or a move stops a request outside a transaction, or
+// nil if the request may run.
 func (g *Pass) Check() *Verdict {
 	if g.open() {
 		return nil
@@ -77,8 +80,8 @@ func (g *Pass) Check() *Verdict {
 	return &v
 }
 
-// CannotFollow returns the error for a client whose bucket is no longer the right one. It returns
-// nil, and lets the client pass from now on, if both buckets have the same server.
+// CannotFollow returns the error for a client that is now mapped to another bucket but cannot move
+// there. If both buckets have the same server, it returns nil and lets the client's requests run.
 func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	if v.SameServer {
 		g.passedEpoch.Store(v.Epoch)
@@ -87,10 +90,10 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	return g.profile.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
-// CheckTransaction is the gate for a request inside the transaction with the given descriptor. The
-// transaction that is open when its client is found to have moved may finish. A later transaction,
-// begun by the request that ended the first, gets an error. So does a request that ends the
-// transaction by a reset.
+// CheckTransaction is like Check, for a request inside the transaction with the
+// given descriptor. The transaction that is open when its client is found to have
+// moved may finish. A later transaction, begun by the request that ended the
+// first, gets an error. So does a request that ends the transaction by a reset.
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {
@@ -110,15 +113,15 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	return nil
 }
 
-// ErrWoken means that a wait at the gate has ended because the client has sent something or left.
+// ErrWoken means that a paused client's wait has ended because it has sent data or disconnected.
 var ErrWoken = errors.New("session: the wait for a pause has ended")
 
-// disconnectPollInterval is how often a client at the gate is checked for a disconnect. No goroutine reads a
-// client that has sent only a part of its request.
+// disconnectPollInterval is how often a paused client is checked for a disconnect.
+// No goroutine reads a client that has sent only a part of its request.
 const disconnectPollInterval = 250 * time.Millisecond
 
 // AwaitResume waits until no pause applies to the client, and returns the gate's verdict then. The
-// wait times out at since + v.Wait. The error is ErrWoken or a *refusal.Error.
+// wait times out v.Wait after the given start time. The error is ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*Verdict, error) {
 	poll := time.NewTicker(disconnectPollInterval)
 	defer poll.Stop()

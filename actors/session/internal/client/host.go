@@ -30,10 +30,10 @@ type Host struct {
 	// Grace limits two waits at the end of a session: for a client to read an error, and for a
 	// server to acknowledge a cancel.
 	Grace   time.Duration
-	Poller  *idle.Poller    // waits for parked clients
+	Poller  *idle.Poller    // watches idle clients that have no goroutine; see Conn.Park
 	Serving *sync.WaitGroup // counts the goroutines that serve clients
-	// Terms returns the function that finds a client's limits, nil if there are none, and a
-	// generation that changes with each reload.
+	// Terms returns a function that looks up a client's limits, or nil if no limits
+	// are set. It also returns a generation number that changes with each reload.
 	Terms func() (of func(Client) Terms, generation uint64)
 	// CloseIdle closes the idle connections to a database on all nodes; it may be nil.
 	CloseIdle func(bucket, database string)
@@ -52,11 +52,11 @@ type Host struct {
 // Bucket is the bucket that a connection was routed to.
 type Bucket struct {
 	ID       string
-	Server   unique.Handle[string] // the address of its server; zero: not known
+	Server   unique.Handle[string] // the address of the bucket's server; zero if unknown
 	Governor bucket.Ref
 	Metrics  *BucketMetrics
-	Traffic  *workload.Traffic // nil: not counted
-	Pins     PinMetrics        // nil: not counted
+	Traffic  *workload.Traffic // nil if traffic is not counted
+	Pins     PinMetrics        // nil if pins are not counted
 
 	CodeChanges *CodeChanges // may be nil
 }
@@ -120,10 +120,11 @@ type Metrics struct {
 type BucketMetrics struct {
 	QuerySeconds Summary
 	Requests     [256]Counter // indexed by packet type
-	// Cancels counts attentions from clients, Abandoned those sent for clients that had left.
+	// Cancels counts attentions from clients. Abandoned counts attentions that the
+	// node sent for disconnected clients.
 	Cancels, Abandoned Counter
-	// Replays counts batches that restored a client's settings, Resets the resets that the node
-	// requested.
+	// Replays counts batches that restored a client's settings. Resets counts the
+	// resets that the node requested.
 	Replays, Resets Counter
 	// AwaitingCode counts the requests that may not join the queue until stored code is analyzed.
 	AwaitingCode atomic.Int64

@@ -12,13 +12,13 @@ import (
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
 // poller then waits for the client. It is guarded by the connection's mu.
 type parking struct {
-	asked  bool        // the reader must park: its read deadline has been set to the past
-	woken  bool        // unpark was called since the reader began to park
+	asked  bool        // Park has set a past read deadline to make the reading goroutine exit
+	woken  bool        // unpark was called while the reading goroutine was still exiting
 	parked bool        // no goroutine reads the client
-	ticket idle.Ticket // valid while parked is set
+	ticket idle.Ticket // the registration with the poller; valid while parked is set
 }
 
-// Park makes the connection give up its goroutine if the client has been idle for some time.
+// Park makes the connection give up its goroutine if the client has been idle for the given duration.
 func (c *Conn) Park(now time.Time, after time.Duration) {
 	c.mu.Lock()
 	lane, due := c.loadHandshake().lane, c.parkDue(now, after)
@@ -38,7 +38,8 @@ func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
 	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after
 }
 
-// cancelParking withdraws a request to park, and reports whether there was one. The caller must hold mu.
+// cancelParking withdraws a pending request from Park, and reports whether there
+// was one. The caller must hold mu.
 func (c *Conn) cancelParking() bool {
 	if !c.parking.asked {
 		return false
@@ -48,7 +49,7 @@ func (c *Conn) cancelParking() bool {
 	return true
 }
 
-// parkAsked reports whether Park is the reason why a read failed.
+// parkAsked reports whether a read failed only because Park set its deadline.
 func (c *Conn) parkAsked(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
@@ -89,7 +90,7 @@ func (k *parking) leave() (ticket idle.Ticket, parked bool) {
 	return k.ticket, parked
 }
 
-// unpark gives a parked connection its goroutine back.
+// unpark starts a goroutine that reads a parked connection again.
 func (c *Conn) unpark() {
 	c.mu.Lock()
 	ticket, parked := c.parking.leave()

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// sink is a Service that ends each exchange without a response.
+// sink is a Service that ends each request without a response.
 type sink struct {
 	NoService
 	conn     *Conn

@@ -11,14 +11,16 @@ import (
 // places are the databases that a client uses besides the one that its login names. A value is
 // replaced, never changed, and only by the goroutine that serves the client's request.
 type places struct {
-	all     []gate.Place // if hasHome is set, the first is the login's default database
+	all     []gate.Place // the databases; if hasHome is set, the first is the login's default
 	hasHome bool
-	current string // the current database; "": that of the login
-	// finishing is the transaction that was open when the client was found to have moved; 0: none.
+	current string // the current database; "" means the login's database
+	// finishing is the descriptor of the transaction that was open when the client's
+	// move was detected, which may still finish. It is 0 if there is none.
 	finishing uint64
 }
 
-// maxPlaces bounds the databases that are tracked for one transaction, besides those of its request.
+// maxPlaces bounds the databases that are tracked for one transaction, in addition
+// to those that the current request uses.
 const maxPlaces = 16
 
 func (w *places) index(name string) int {
@@ -39,7 +41,7 @@ func (g *Pass) loadPlaces() places {
 	return places{}
 }
 
-// storePlaces replaces the client's places, and makes the gate check the client again.
+// storePlaces replaces the client's list of databases, and forces a new check for pauses and moves.
 func (g *Pass) storePlaces(w places) {
 	if len(w.all) == 0 && w.finishing == 0 {
 		g.places.Store(nil)
@@ -63,8 +65,9 @@ func (g *Pass) SetHome(name string) {
 // Database returns the client's current database as last recorded, "" for that of its login.
 func (g *Pass) Database() string { return g.loadPlaces().current }
 
-// Locate records the client's current database, and those that its request enters. "" means the login's
-// database. If keep is set, earlier ones still count, because a transaction may have used them.
+// Locate records the client's current database, and those that its request
+// switches to. "" means the login's database. If the keep flag is set, earlier
+// databases still count, because a transaction may have used them.
 func (g *Pass) Locate(current string, next []string, keep bool) {
 	if current != "" || len(next) > 0 || g.places.Load() != nil {
 		g.relocate(current, next, keep)
@@ -75,7 +78,9 @@ func (g *Pass) Locate(current string, next []string, keep bool) {
 // the databases it has used, but gets an error for entering one that is paused or has moved.
 func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error {
 	old := g.loadPlaces()
-	g.Locate(current, next, true) // must come first, so that a pause that the check misses still counts the client
+	// Record the databases before the check, so that a pause that begins after the
+	// check still counts this client.
+	g.Locate(current, next, true)
 	for _, place := range g.loadPlaces().all {
 		if g.profile.host.Gate == nil || old.index(place.Name) >= 0 {
 			continue
@@ -125,7 +130,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 	}
 }
 
-// Subject describes the client for the gate. Any goroutine may call it.
+// Subject describes the client for matching against pauses and moves. Any goroutine may call it.
 func (g *Pass) Subject() gate.Client {
 	address, _ := netip.ParseAddr(g.profile.IP())
 	h := g.profile.loadHandshake()

@@ -29,19 +29,19 @@ type Profile struct {
 	terms  atomic.Pointer[cachedTerms]
 
 	packetSize int32       // the packet size; final when the login is accepted
-	greeted    atomic.Bool // set once hello is final; until then hello is zero
+	greeted    atomic.Bool // set once the hello field is final; until then that field is zero
 	hello      handshake
 }
 
 // handshake holds the results of the client's handshake.
 type handshake struct {
-	from *net.TCPAddr // the client's address from a load balancer; nil: none reported it
+	from *net.TCPAddr // the client's address as a load balancer reported it; nil if none did
 	lane *mars.Lane   // nil without MARS
 
 	user, database, app, host string
 
-	names    unique.Handle[sharedNames] // mostly the same for all clients
-	process  uint32                     // see processOf
+	names    unique.Handle[sharedNames] // interned, because most clients have the same names
+	process  uint32                     // identifies the client's process; see processOf
 	version  tds.Version
 	quirks   driver.Quirks
 	readOnly bool
@@ -65,14 +65,14 @@ func (h *handshake) userAlias() string {
 type Greeting struct {
 	Login    *tds.Login7  // nil if none arrived
 	From     *net.TCPAddr // the client's address, if a load balancer reported it
-	Stream   net.Conn     // carries the packets after the login; nil: the socket
+	Stream   net.Conn     // carries the packets after the login; nil means the socket itself
 	Lane     *mars.Lane   // nil unless the client was granted MARS
 	AsksMARS bool
 }
 
 func (p *Profile) recordHandshake(g Greeting) {
 	if l := g.Login; l != nil {
-		version, _ := l.Version.Normalize() // the handshake has checked it
+		version, _ := l.Version.Normalize() // the handshake has already validated the version
 		p.hello = handshake{
 			user: l.UserName, database: l.Database, app: l.AppName, host: l.HostName, names: unique.Make(sharedNames{l.ServerName, l.UserAlias}),
 			process: processOf(l), version: version.Tokens(), quirks: driver.For(l), readOnly: l.ReadOnly(), hasLogin: true,
@@ -110,7 +110,8 @@ func (p *Profile) PacketSize() int { return int(p.packetSize) }
 // Quirks returns how the client's driver differs from others.
 func (p *Profile) Quirks() driver.Quirks { return p.hello.quirks }
 
-// Lane returns the client's MARS lane. It is nil without MARS, and its methods accept a nil receiver.
+// Lane returns the MARS lane that carries this connection's requests. It is nil
+// without MARS, and its methods accept a nil receiver.
 func (p *Profile) Lane() *mars.Lane { return p.hello.lane }
 
 // Now is time.Now with one clock read instead of two. It is called several times per request.
@@ -119,7 +120,7 @@ func (p *Profile) Now() time.Time { return p.acceptedAt.Add(p.Age()) }
 // Born returns when the connection was accepted.
 func (p *Profile) Born() time.Time { return p.acceptedAt }
 
-// Age returns the time since Born.
+// Age returns the time since the connection was accepted.
 func (p *Profile) Age() time.Duration { return time.Since(p.acceptedAt) }
 
 // Route records the bucket that serves the client.
@@ -159,7 +160,8 @@ func (p *Profile) IP() string {
 	}
 }
 
-// Login describes the client without Bucket and Address; ok is false before its LOGIN7.
+// Login describes the client, leaving Bucket and Address empty. ok is false until
+// its LOGIN7 has arrived.
 func (p *Profile) Login() (who Client, ok bool) {
 	h := p.loadHandshake()
 	if !h.hasLogin {
@@ -168,7 +170,8 @@ func (p *Profile) Login() (who Client, ok bool) {
 	return Client{User: h.user, UserAlias: h.userAlias(), Database: h.database, App: h.app, Server: h.names.Value().server, ReadOnly: h.readOnly}, true
 }
 
-// Client describes the client without Address. It is empty until the login is routed.
+// Client describes the client, leaving Address empty. The whole result is empty
+// until the login is routed.
 func (p *Profile) Client() (who Client) {
 	if b := p.Bucket(); b != nil {
 		who, _ = p.Login()
@@ -193,7 +196,7 @@ func (p *Profile) Terms() *Terms {
 	return &cached.Terms
 }
 
-// Charge sets the tenant and the user whose limits a request to the bucket counts against.
+// Charge fills in r's client process, and the tenant and user whose limits apply to r.
 func (p *Profile) Charge(r *bucket.Request) {
 	r.Process = p.hello.process
 	if t := p.Terms(); t != nil {

@@ -92,7 +92,7 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	return false
 }
 
-// admit decides how to treat a message, which may begin an exchange. The caller must hold mu.
+// admit decides how to treat a message, which may begin a new request. The caller must hold mu.
 func (c *Conn) admit(m *Message, validates bool) verdict {
 	request, attention := m.Header.Type.IsRequest(), m.Header.Type == tds.PacketAttention
 	switch c.phase {
@@ -110,11 +110,12 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 		return unexpected
 	case phase.Busy:
 		switch {
-		case c.Wire.TimedOut(): // this response is the last one
+		case c.Wire.TimedOut(): // a timeout ends the session after the current response
 			return stopReading
 		case !request && !attention:
 			return unexpected
-		case request && (!c.traits.Pipelining || !c.Pass.open()): // the goroutine that serves the previous request will read this one
+		// The goroutine that serves the previous request will read this request afterwards.
+		case request && (!c.traits.Pipelining || !c.Pass.open()):
 			c.watch.Stop()
 			return stopReading
 		}
@@ -177,7 +178,7 @@ func (c *Conn) readFailed(err error) {
 	}
 }
 
-// Result describes how an exchange has ended.
+// Result describes how an exchange (a request and its response) has ended.
 type Result struct {
 	At     time.Time // when the client had the whole response
 	Rows   uint64
@@ -194,13 +195,13 @@ type Result struct {
 	// AwaitsRows means that the server waits for the rows of a bulk load.
 	AwaitsRows bool
 
-	// These are fields of the trace.Line. An exchange without a Reason is not traced.
+	// The remaining fields are copied to the trace.Line. A request without a Reason is not traced.
 	Error           int32
 	Batches, Reason string
 	Statement       string // set for a request that the node has answered itself
 }
 
-// Next is the next action of the goroutine that has ended an exchange.
+// Next tells the goroutine that called EndRequest what to do next.
 type Next uint8
 
 const (
