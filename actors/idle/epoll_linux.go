@@ -14,11 +14,12 @@ type epollSet struct {
 	raw  syscall.RawConn
 	fd   int // -1 once the set is closed
 
-	// The arguments and results of wait. As local variables they would be allocated for each call.
+	// These fields hold the arguments and results of the wait method. As local
+	// variables they would be allocated for each call.
 	events []syscall.EpollEvent
 	n      int
 	err    error
-	poll   func(fd uintptr) bool // the method value of tryWait
+	poll   func(fd uintptr) bool // tryWait as a method value, allocated once
 }
 
 func newEpollSet() (*epollSet, error) {
@@ -26,7 +27,7 @@ func newEpollSet() (*epollSet, error) {
 	if err != nil {
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
-	if err := syscall.SetNonblock(fd, true); err != nil { // otherwise a wait would block a thread
+	if err := syscall.SetNonblock(fd, true); err != nil { // with a blocking descriptor, each wait would occupy a thread
 		_ = syscall.Close(fd)
 		return nil, fmt.Errorf("epoll: %w", err)
 	}

@@ -136,7 +136,8 @@ func (p *Poller) add(fd int32, until Event, owner Owner) Ticket {
 	if until == Readable {
 		e.Events |= syscall.EPOLLIN
 	}
-	// A socket stays in the set until it is closed, and most have been added before.
+	// Try to modify before adding: a socket stays in the epoll set until it is
+	// closed, so most are already in it.
 	err := p.sockets.control(syscall.EPOLL_CTL_MOD, int(fd), &e)
 	if errors.Is(err, syscall.ENOENT) {
 		err = p.sockets.control(syscall.EPOLL_CTL_ADD, int(fd), &e)

@@ -51,7 +51,7 @@ func (k *Keeper) send(x limits.Send) {
 // Nudge returns a sync hint: a message that makes a keeper synchronize buckets with the
 // ledger now.
 func Nudge(buckets ...string) []byte {
-	b, _ := limits.EncodeMsg(limits.Nudge{Buckets: buckets}) // strings always encode
+	b, _ := limits.EncodeMsg(limits.Nudge{Buckets: buckets}) // cannot fail: the message contains only strings
 	return append([]byte{tagMsg}, b...)
 }
 

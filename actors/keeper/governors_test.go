@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A reload may add a bucket again while its old governor still waits for clients.
+// A reload may restore a removed bucket while its old governor still waits for clients to finish.
 func TestSuccessorOfAGovernorWaitsForItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -21,7 +21,7 @@ func TestSuccessorOfAGovernorWaitsForItsEnd(t *testing.T) {
 		next, never := r.govern(n, 10), r.govern(n, 10)
 		n.shared.Register("b", never.ref)
 		n.shared.Register("b", next.ref)
-		n.shared.Unregister("b", never.ref) // unregistered before it took over
+		n.shared.Unregister("b", never.ref) // this governor is unregistered before it has taken over
 		r.setUsage(next, use{waiting: 3})
 		r.advance(2 * time.Second)
 		if e := next.last(); e.Slots >= 0 {

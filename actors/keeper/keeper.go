@@ -33,10 +33,10 @@ type Config struct {
 	// Publish announces a bucket's status to the fleet, at most once per second per
 	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
-	// Remember persists the ledger sessions that this process may have registered, and
-	// the time until which their slots may be on loan. It is called before either is
-	// disclosed to another process. An error is logged and suspends lending. Remember may
-	// be nil.
+	// Remember persists the ledger sessions that this process may have registered,
+	// and the time until which their slots may be on loan to other nodes. It is
+	// called before either is disclosed to another process. An error is logged and
+	// suspends lending. Remember may be nil.
 	Remember func(sessions []limits.Session, lentUntil time.Duration) error
 	// Clock is monotonic, and keeps running while the machine is suspended.
 	Clock func() time.Duration
@@ -60,7 +60,7 @@ type Keeper struct {
 	timer         *actor.Timer
 	wakeAt        time.Duration
 	persisted     persistedState
-	persistFailed bool                   // the last Config.Remember failed, so nothing may be lent
+	persistFailed bool                   // the last Config.Remember failed, so no slots may be lent
 	relays        map[uint64]bool        // this node's pending calls through peers, by call number
 	relaying      map[limits.Process]int // number of calls being relayed for each peer
 	quit          []actor.Reply[struct{}]
@@ -99,11 +99,11 @@ type (
 		Declared limits.Counts
 		Changed  []string
 	}
-	// Quit reports that all governors have stopped and all connections are closed. Done
-	// is called once the ledger has recorded the departure.
+	// Quit reports that all governors have stopped and all connections are closed.
+	// Done is called once the ledger has recorded that the node has left.
 	Quit struct{ Done actor.Reply[struct{}] }
-	// Connected sets whether this process owns the node's fleet ports, which is the
-	// default. Without them it has no peers and is not a witness. Done may be nil.
+	// Connected sets whether this process owns the ports on which the node talks to its fleet. By
+	// default it does. Without the ports it has no peers and is not a witness. Done may be nil.
 	Connected struct {
 		To   bool
 		Done actor.Reply[struct{}]
@@ -218,7 +218,7 @@ func (k *Keeper) setConnected(c *actor.Context[Msg], m Connected) {
 	}
 }
 
-// step passes an event to the node and executes the resulting effects.
+// step passes an event to the limits.Node and executes the resulting effects.
 func (k *Keeper) step(c *actor.Context[Msg], e limits.Event) {
 	if k.left {
 		return
@@ -233,14 +233,15 @@ func (k *Keeper) step(c *actor.Context[Msg], e limits.Event) {
 	k.publish(noted)
 }
 
-// do executes an effect, and reports whether the view should be refreshed immediately.
+// do executes an effect, and reports whether the snapshot for Registry.View should
+// be refreshed immediately.
 func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	switch x := x.(type) {
 	case limits.Entitle:
 		k.registry.entitle(x, k.node.Until(x.Bucket))
 	case limits.Send:
 		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.persistFailed {
-			return false // drop the message: a restarted process would not wait for this loan to end
+			return false // the loan is not persisted, so a restarted process would not wait for its end
 		}
 		k.send(x)
 	case limits.CallLedger:
@@ -319,8 +320,8 @@ const (
 	viewEvery    = 200 * time.Millisecond
 )
 
-// publish refreshes the registry's view and publishes changed bucket statuses. Both are
-// rate limited; now bypasses the limit for the view.
+// publish refreshes the snapshot for Registry.View and publishes changed bucket
+// statuses. Both are rate limited; passing true refreshes the snapshot regardless.
 func (k *Keeper) publish(now bool) {
 	t := k.cfg.Clock()
 	if now || t-k.viewAt >= viewEvery {

@@ -91,7 +91,7 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 			t.Fatalf("told %+v although its mailbox was full", g.last())
 		}
 		close(gate)
-		synctest.Wait() // the governor reports, gets its entitlement, and acknowledges it
+		synctest.Wait() // the governor reports its usage, gets its slots, and acknowledges them
 		if g.last().Slots != 10 {
 			t.Errorf("the governor was told %+v", g.last())
 		}
@@ -134,7 +134,7 @@ func TestReportsAreCoalesced(t *testing.T) {
 	}
 }
 
-// The right to the slots expires by the clock, even if the keeper is not running.
+// A node's slots expire on time, even if its keeper is not running.
 func TestRightEndsThoughTheKeeperStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -14,15 +14,15 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Registry is the state that a keeper shares with other goroutines: the dial deadlines,
-// which governors must read without messaging the keeper, the governors' latest
-// reports, and the keeper's view. It is safe for concurrent use.
+// Registry is the state that a keeper shares with other goroutines: the expiry times
+// of the slots, which governors must read without messaging the keeper, the governors'
+// latest reports, and a snapshot of the keeper's state. It is safe for concurrent use.
 type Registry struct {
 	counters
 	clock      func() time.Duration
 	notify     func() error
 	view       atomic.Pointer[limits.View]
-	validUntil atomic.Int64 // the latest time so far until which any slot, owned or borrowed, may be used
+	validUntil atomic.Int64 // the latest expiry time that any slot, owned or borrowed, has had
 
 	ledgerError atomic.Pointer[string]
 
@@ -41,8 +41,8 @@ type entry struct {
 	governor   bucket.Ref
 	registered bool
 	next       []bucket.Ref   // governors that wait to take over, in FIFO order
-	last       bucket.Entitle // the latest entitlement, whether or not it was delivered
-	unsent     bool           // last was not delivered, because the governor's mailbox was full
+	last       bucket.Entitle // the latest Entitle message, whether or not it was delivered
+	unsent     bool           // the latest Entitle was not delivered, because the governor's mailbox was full
 }
 
 // sendEntitlement sends the latest entitlement to the registered governor. If its mailbox is full,
@@ -54,7 +54,7 @@ func (st *entry) sendEntitlement() {
 	}
 }
 
-// revokeAll is a governor's final entitlement.
+// revokeAll is the last Entitle that a governor gets. It takes all slots away by force.
 var revokeAll = bucket.Entitle{Version: math.MaxUint64, Force: true}
 
 func newRegistry(clock func() time.Duration) *Registry {
@@ -164,7 +164,8 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	st.until.Store(int64(until)) // must precede tell: the entry may be new, and the governor may dial at once
+	// Store the expiry before sendEntitlement: the entry may be new, and the governor may dial at once.
+	st.until.Store(int64(until))
 	st.last = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
 	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open

@@ -39,7 +39,7 @@ func StatusOf(b limits.BucketView) Status {
 func (s Status) Encode() []byte {
 	b, err := json.Marshal([...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys})
 	if err != nil {
-		panic(err) // integers always encode
+		panic(err) // unreachable: encoding integers cannot fail
 	}
 	return b
 }
@@ -59,6 +59,6 @@ func DecodeStatus(b []byte) (Status, error) {
 			return Status{}, fmt.Errorf("%w: %d is negative", ErrStatus, x)
 		}
 	}
-	n = append(n, 0, 0) // the numbers that older releases omit
+	n = append(n, 0, 0) // defaults for Tenants and Keys, which older releases omit
 	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9]}, nil
 }

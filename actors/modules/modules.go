@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// Ask runs a query that selects one column of text. An error means that the connection is
-// unusable. The result told is false if the server has refused the query, or if its response was
-// not a result set of at most MaxResponse bytes.
+// Ask runs a query that selects one column of text. An error means that the
+// connection is unusable. The boolean result is false if the server has refused
+// the query, or if its response was not a result set of at most MaxResponse bytes.
 type Ask func(sql string) (rows []string, told bool, err error)
 
 // MaxResponse is the longest response that an Ask has to keep, in bytes.
@@ -24,7 +24,7 @@ func Batch(query string) string { return storedcode.Batch(query) }
 
 // Place identifies a database and the login that accesses it.
 type Place struct {
-	User, Home string // the login's name and its own database
+	User, Home string // the login's name, and the database that it logs in to
 	Database   string
 }
 
@@ -47,10 +47,11 @@ func (c *Cache) Bytes() int { return c.get().Bytes() }
 
 // Library caches the stored code of a bucket. The zero value is ready for concurrent use.
 type Library struct {
-	// Hidden is called once for each place with a procedure that cannot be read. It may be nil.
+	// Hidden is called once for each database and login with a procedure that cannot
+	// be read. It may be nil.
 	Hidden func(p Place, procedure string)
-	// ReaderQuery is called for each query. awaited means that a request needs the result. It may
-	// be nil.
+	// ReaderQuery is called for each query. Its argument means that a request needs
+	// the result. It may be nil.
 	ReaderQuery func(awaited bool)
 	// Cache is shared with other libraries; nil gives the library its own.
 	Cache *Cache
@@ -62,8 +63,8 @@ type Library struct {
 	reader *Reader
 }
 
-// Core returns the library that does the work, for sessions that are configured with l. It returns
-// nil if l is nil.
+// Core returns the storedcode.Library that l wraps, for sessions that are
+// configured with l. It returns nil if l is nil.
 func (l *Library) Core() *storedcode.Library {
 	if l == nil {
 		return nil
@@ -93,7 +94,7 @@ func (l *Library) failed(p storedcode.Problem) {
 	}
 }
 
-// Shelf returns the stored code of a place.
+// Shelf returns the stored code of a database, as one login sees it.
 func (l *Library) Shelf(p Place) *Shelf {
 	return &Shelf{lib: l.Core(), place: p, login: new(shelfLogin)}
 }
@@ -129,10 +130,10 @@ func (l *Library) HasReader() bool { return l.Core().HasLogin() }
 // Clear drops everything that the library has cached.
 func (l *Library) Clear() { l.Core().Clear() }
 
-// Len returns the number of cached summaries.
+// Len returns the number of cached analyses of procedures and triggers.
 func (l *Library) Len() (n int) { return l.Core().Len() }
 
-// Moment used to mark when a request began to inspect stored code. It is now
+// Moment formerly marked when a request began to inspect stored code. It is now
 // empty, because every read sees all changes.
 type Moment struct{}
 

@@ -82,7 +82,8 @@ func TestLookAndRead(t *testing.T) {
 		t.Error("a look lasts too long for requests that run code, or not long enough for others")
 	}
 
-	// Another login shares the catalog, although the first one has no call in progress.
+	// A second login can read from the shared catalog, even though the first login
+	// has no Look or Read call in progress.
 	expect(t, l.Shelf(Place{"second", "db", "db"}), ask, "EXEC unused", "rand_seed")
 
 	version := s.Version()

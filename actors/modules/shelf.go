@@ -21,10 +21,11 @@ type Shelf struct {
 	login     *shelfLogin
 }
 
-// maxOthers bounds the other databases that Look checks.
+// maxOthers limits how many databases, other than the shelf's own, Look checks for changes.
 const maxOthers = 32
 
-// shelfLogin implements storedcode.Login for a Shelf, with the Ask of the Look or Read call in progress.
+// shelfLogin implements storedcode.Login for a Shelf, using the query function
+// (Ask) of the Look or Read call in progress.
 type shelfLogin struct {
 	call sync.Mutex // held during a call of Look or Read
 	mu   sync.Mutex // held during a query
@@ -32,7 +33,7 @@ type shelfLogin struct {
 	ask  Ask
 	err  error
 
-	others []string // other databases passed to Read, most recent last; guarded by call
+	others []string // other databases passed to Read, most recent last; guarded by the call mutex
 }
 
 var errNoAsk = errors.New("modules: no call is in progress that could run a query")
@@ -60,7 +61,7 @@ func (l *shelfLogin) Connect(context.Context, string) (storedcode.Conn, error) {
 	}}, nil
 }
 
-// swapAsk replaces the Ask, and returns the error of the previous one.
+// swapAsk replaces the query function, and returns any error that the previous one had.
 func (l *shelfLogin) swapAsk(user string, ask Ask) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +91,7 @@ func (s *Shelf) Procedure(n statement.ObjectName) *statement.Module { return s.c
 // Triggers implements statement.Code.
 func (s *Shelf) Triggers(n statement.ObjectName) *statement.Module { return s.client().Triggers(n) }
 
-// Known returns the summary of code that was read, else nil.
+// Known returns the analysis of stored code that has been read, or nil if it has not.
 func (s *Shelf) Known(ref statement.Reference) *statement.Module { return s.client().Known(ref) }
 
 // How long the result of Look stays valid for requests that run code, and for those that only read.
@@ -147,7 +148,8 @@ func (s *Shelf) withAsk(ask Ask, f func(*storedcode.Client)) error {
 	return s.login.swapAsk(s.place.User, nil)
 }
 
-// clientFor returns a client for a database, whose queries use the Ask of the call in progress.
+// clientFor returns a client for a database, whose queries use the query function
+// (Ask) of the call in progress.
 func (s *Shelf) clientFor(database string) *storedcode.Client {
 	k := new(storedcode.Client)
 	k.Begin(s.lib, storedcode.Place{User: s.place.User, Home: s.place.Home, Database: database}, nil)

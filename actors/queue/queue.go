@@ -28,12 +28,12 @@ type Queue[R any] struct {
 	unsent           bool      // the last notification failed, because the governor's mailbox was full
 }
 
-// wakeSlack delays the timer so that close deadlines expire together. It is also the
-// retry interval for a failed notification.
+// wakeSlack delays the timer so that deadlines that are close to each other expire
+// together. It is also the retry interval for a failed notification.
 const wakeSlack = 2 * time.Millisecond
 
-// New returns the actor. It calls tell when a deadline has passed, so that the governor
-// calls Expire. tell must not block, and is retried after an error.
+// New returns the actor. It runs the callback when a deadline has passed, so that the
+// governor calls Expire. The callback must not block, and is retried after an error.
 func New[R any](limit int, tell func() error) actor.Actor[Msg[R]] {
 	return &Queue[R]{state: NewState[R](limit), notify: tell}
 }

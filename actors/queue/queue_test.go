@@ -20,8 +20,8 @@ type governor struct {
 	sys                  *actor.System
 	queue                actor.Ref[Msg[int]]
 	began                time.Time
-	full                 atomic.Bool // its mailbox is full
-	ignoresNotifications atomic.Bool // it ignores notifications
+	full                 atomic.Bool // simulates a full mailbox
+	ignoresNotifications atomic.Bool // the governor does not act on notifications
 	notificationCount    atomic.Int64
 
 	timedOut []int // the requests that have timed out
@@ -118,7 +118,8 @@ func TestTimeouts(t *testing.T) {
 	})
 }
 
-// The governor is not notified about served requests, nor repeatedly if it is slow.
+// The governor is not notified of the deadlines of served requests. A slow
+// governor is notified only once.
 func TestToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, end := start(t, 0)

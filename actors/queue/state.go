@@ -21,7 +21,7 @@ import (
 type Waiter[R any] struct {
 	ID       actor.ID // the waiting session
 	Tenant   string   // the fair-queuing key
-	Paid     float64  // the service charged to the tenant so far; see Pay
+	Paid     float64  // the tenant's total charge in fair queuing so far; see Pay
 	Order    uint64   // sequence number of arrival
 	Arrived  time.Time
 	Deadline time.Time
@@ -47,7 +47,7 @@ type State[R any] struct {
 	first, last *entry[R]                  // ends of the list of all waiters, in order of arrival
 	tenants     map[string]*tenantQueue[R] // keyed by Waiter.Tenant
 	next        tenantHeap[R]              // heap of the non-empty tenant queues
-	earliest    time.Time                  // no waiter's deadline is earlier; zero only if the queue is empty
+	earliest    time.Time                  // lower bound on the waiters' deadlines; zero only if the queue is empty
 }
 
 // entry is a waiter's node in the list of all waiters.
@@ -75,9 +75,9 @@ func (s *State[R]) Len() int { return len(s.byID) }
 // SetLimit changes the limit. Current waiters are kept.
 func (s *State[R]) SetLimit(n int) { s.limit = n }
 
-// Enqueue inserts w at the position given by its Order. again means that w was dequeued
-// but could not be served; it then regains its position and is exempt from the limit.
-// The error is a Reason.
+// Enqueue inserts w at the position given by its Order. The again flag means that
+// w was dequeued but could not be served; it then regains its position and is
+// exempt from the limit. The error is a Reason.
 func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 	switch {
 	case !w.Deadline.After(now):
@@ -185,7 +185,7 @@ func (s *State[R]) Expire(now time.Time) (late []R) {
 	return late
 }
 
-// due reports whether a deadline has passed. It recomputes earliest, because the
+// due reports whether a deadline has passed. It recomputes s.earliest, because the
 // request with that deadline may have been served.
 func (s *State[R]) due(now time.Time) bool {
 	s.earliest = time.Time{}

@@ -139,7 +139,7 @@ func TestStateRandom(t *testing.T) {
 		var waiting, taken []Waiter[int]
 		paid := map[string]float64{}
 		now, last := 0, 0
-		next := func() (at int) { // order by the tenant's paid total, then by arrival
+		next := func() (at int) { // order by the tenant's total charge, then by arrival
 			at = -1
 			for i, w := range waiting {
 				if w.Deadline.After(epoch.Add(time.Duration(now)*time.Second)) && (at < 0 || paid[w.Tenant] < paid[waiting[at].Tenant]) {

@@ -14,8 +14,8 @@ func (s *State[R]) Pay(tenant string, paid float64) {
 	}
 }
 
-// Next removes and returns the first request, in service order, for which fits is true.
-// It skips requests whose deadline has passed.
+// Next removes and returns the first request, in service order, that satisfies the
+// predicate. It skips requests whose deadline has passed.
 func (s *State[R]) Next(fits func(R) bool, now time.Time) (r R, ok bool) {
 	p := s.find(0, nil, fits, now)
 	if p == nil {
@@ -43,9 +43,9 @@ func (s *State[R]) Upcoming() (r R) {
 	return r
 }
 
-// find returns the first eligible entry in the heap's subtree at i, or best if none
-// precedes best. It can prune because no entry in a subtree precedes the first entry of
-// its root.
+// find searches the heap's subtree at i for an eligible entry that precedes the
+// best one so far, and returns the new best. It can prune because no entry in a
+// subtree precedes the first entry of its root.
 func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time) *entry[R] {
 	if i >= len(s.next) {
 		return best

@@ -18,7 +18,7 @@ type Cause int32
 // The causes. docs/reference/errors.md lists what each means to an operator.
 const (
 	Internal           Cause = 50000
-	PoolExhausted      Cause = 50001 // no slot and no queueing allowed
+	PoolExhausted      Cause = 50001 // no slot is free, and queueing is disabled
 	NoRoute            Cause = 50002
 	BackendUnavailable Cause = 50003
 	QueueTimeout       Cause = 50004
@@ -28,10 +28,10 @@ const (
 	EncryptionRequired Cause = 50008 // the client cannot or will not encrypt
 	LoginNotSupported  Cause = 50009 // a kind of login that cannot be served here
 	LoginRejected      Cause = 50010 // the node's own check of mapped credentials failed
-	Overloaded         Cause = 50011 // a mailbox of the node is full
-	SessionExpired     Cause = 50012 // session_timeout
+	Overloaded         Cause = 50011 // one of the node's internal message queues is full
+	SessionExpired     Cause = 50012 // the client has reached session_timeout
 	BucketRemoved      Cause = 50013 // the bucket was removed from the configuration
-	Killed             Cause = 50014 // ended by an operator
+	Killed             Cause = 50014 // an operator ended the session
 	Protocol           Cause = 50015 // the client broke the protocol
 	SlotLost           Cause = 50016 // the node has lost the connection's slot
 	StrayTransaction   Cause = 50017 // a request names a transaction that is not open in its session
@@ -39,7 +39,7 @@ const (
 	NotAllowed         Cause = 50019 // the console login's roles do not include the command
 	BadCommand         Cause = 50020 // the console command or its target is unknown
 	LoginRefused       Cause = 50021 // the server now rejects a login that it accepted earlier
-	StateLost          Cause = 50022 // the backend was released, with any state that unreadable code left on it
+	StateLost          Cause = 50022 // the backend was released, so any state that unreadable stored code left is lost
 
 	IdleTransactionTimeout Cause = 50023
 	ClientIdleTimeout      Cause = 50024
@@ -48,7 +48,7 @@ const (
 	NotRecovered           Cause = 50027 // session recovery failed
 	UnreadResults          Cause = 50028 // a MARS client's unread results leave no memory for another request
 
-	BucketForbidden     Cause = 50029 // the users setting denies access to the bucket or database
+	BucketForbidden     Cause = 50029 // the "users" setting denies access to the bucket or database
 	TooManyClients      Cause = 50030 // a user or an address has reached its client limit
 	TooManyLogins       Cause = 50031 // a user or an address has exceeded its login rate
 	TooManyFailedLogins Cause = 50032 // a user has failed to log in too often from one address
@@ -57,11 +57,13 @@ const (
 
 	ValueLost Cause = 50035 // a request reads @@IDENTITY or a similar value that cannot be restored
 
-	Moved        Cause = 50036 // the mapping names another bucket, and the client cannot follow
+	Moved        Cause = 50036 // the client is now mapped to another bucket, and its session cannot move
 	ClientPaused Cause = 50037 // an operator paused the client, or its moved tenant is in quarantine
 
-	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
-	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
+	// WrongHostName means that a request calls HOST_NAME(), APP_NAME() or HOST_ID()
+	// on a shared backend, and the client cannot switch to another backend.
+	WrongHostName   Cause = 50038
+	NodeUnavailable Cause = 50039 // the node cannot serve clients, but listens because of proxy.keep_port_open
 	CodeUnread      Cause = 50040 // the request timed out waiting for stored code that must be analyzed before it may run
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
@@ -69,7 +71,7 @@ const (
 	CredentialUnusable Cause = 50043 // the KDC or the Kerberos setup prevents a server login
 )
 
-// Numbers that SQL Server itself uses and drivers know.
+// Error numbers that SQL Server itself uses and drivers know.
 const (
 	CannotOpenDatabase = 4060  // the login's database does not exist
 	LoginFailed        = 18456 // wrong user or password
@@ -210,7 +212,7 @@ type Error struct {
 	Waited time.Duration // time spent in the queue
 	Detail string
 	Err    error // the underlying error, for logs only; clients see Detail
-	Fatal  bool  // it ends the connection, even if its cause usually does not
+	Fatal  bool  // the error closes the connection, even if its Cause usually does not
 }
 
 // fatalClass is the severity at which drivers consider a connection closed.

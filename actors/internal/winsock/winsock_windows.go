@@ -35,7 +35,7 @@ func Poll(socket uintptr) Events {
 
 // Info is TCP_INFO_v0 of mstcpip.h.
 type Info struct {
-	_             [0]uint64 // alignment
+	_             [0]uint64 // forces the alignment of the C struct
 	State         uint32
 	_             [6]uint32 // unused fields Mss to MinRttUs
 	BytesInFlight uint32
