@@ -1,6 +1,6 @@
 package statement
 
-// number reads the longest possible number, or a binary constant.
+// number reads a binary constant, or the longest prefix of the input that is a number.
 func (l *lexer) number(t *token) {
 	b := l.b
 	start := l.pos
@@ -26,12 +26,12 @@ func (l *lexer) number(t *token) {
 			case k > j:
 				i = k
 			case j+1 < len(b) && partOfName(b, j) || j > i+2:
-				// In 1EXEC, a server may read "1E" as the number.
+				// The text is ambiguous: in "1EXEC", for example, a server may read "1E" as the number.
 				l.ambiguous = true
 			}
 		}
 	}
-	if i+7 >= len(b) && !l.final { // an exponent may follow
+	if i+7 >= len(b) && !l.final { // an exponent may follow in the next part of the input
 		if i-start <= l.keep {
 			t.kind = tokCut
 			return
@@ -62,7 +62,8 @@ func hexDigits(b []byte, i int) int {
 	return i
 }
 
-// continuation skips a backslash and a line break at i, after which a binary constant continues.
+// continuation skips the line continuation (a backslash and a line break) at offset i of a
+// binary constant, if there is one.
 func continuation(b []byte, i int) int {
 	end := i + 2
 	if isUnit(b, end, '\r') {

@@ -14,7 +14,7 @@ type origin uint8
 const (
 	fromText     origin = iota // a literal of SQL text
 	fromMoney                  // a money literal; the token's text omits the currency sign
-	fromValue                  // a parameter or column value, which has no escapes
+	fromValue                  // an RPC parameter or a column value, whose text needs no unescaping
 	fromFixed                  // a char, nchar or binary value at its full length
 	fromUnpadded               // a char, nchar or binary value that is shorter than its type, so the server pads it
 )
@@ -68,7 +68,8 @@ func (t *token) stringLiteral() (string, bool) {
 	case !hasContinuation(s):
 		return quote(open, s), true
 	}
-	// A backslash at the end of a literal is not a line continuation.
+	// Split the string into concatenated literals between each backslash and line break,
+	// so that the server does not read the pair as a line continuation.
 	split := strings.NewReplacer("\\\n", "\\' + "+open+"\n", "\\\r", "\\' + "+open+"\r")
 	return typ + "(" + itoa(int64(units)) + ") " + split.Replace(quote(open, s)), true
 }

@@ -41,7 +41,7 @@ func typedToken(t tds.TypeInfo, b []byte) token {
 		case 4:
 			at := begin.AddDate(0, 0, int(le.Uint16(b))).Add(time.Duration(le.Uint16(b[2:])) * time.Minute)
 			return prefixedToken("smalldatetime", at.Format("'2006-01-02T15:04:05'"))
-		case 8: // the time is in units of 1/300 s, which three digits represent uniquely
+		case 8: // the time is in units of 1/300 s, so three decimal places identify it exactly
 			at := begin.AddDate(0, 0, int(int32(le.Uint32(b)))).Add(time.Duration((int64(le.Uint32(b[4:]))*10+1)/3) * time.Millisecond)
 			return prefixedToken("datetime", at.Format("'2006-01-02T15:04:05.000'"))
 		}

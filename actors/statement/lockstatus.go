@@ -5,14 +5,15 @@ import "strings"
 // statusTest records what a condition implies about the return status of
 // sp_getapplock. A negative status means that the lock was not granted.
 type statusTest struct {
-	lock int // event.lock of the call; 0 if the condition tests something else
+	lock int // event.lock of the sp_getapplock call; 0 if the condition tests something else
 	held bool
 }
 
 func (t statusTest) granted(e *event) bool { return t.lock != 0 && t.lock == e.lock && t.held }
 func (t statusTest) refused(e *event) bool { return t.lock != 0 && t.lock == e.lock && !t.held }
 
-// lockStatus tracks the return status of the last sp_getapplock up to the IF right after it.
+// lockStatus tracks the variable that received the return status of the last sp_getapplock,
+// so that an IF directly after the call can be recognized as a test of that status.
 type lockStatus struct {
 	statusVariable string
 	statusLock     int
@@ -21,8 +22,8 @@ type lockStatus struct {
 	lastTest       statusTest // condition of the previous statement or block; used by ELSE
 }
 
-// noteLockStatusKept records EXEC @status = sp_getapplock, whose event must be the
-// latest.
+// noteLockStatusKept records that EXEC @status = sp_getapplock has stored its return status
+// in a variable. The call's event must be the most recent event.
 func (r *reader) noteLockStatusKept() {
 	if r.stmt == kwExec && assignmentPrefixLen(r.toks[:r.n]) == 2 && !r.guarded {
 		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1

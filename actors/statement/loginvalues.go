@@ -12,7 +12,8 @@ const (
 	LoginProcessID                         // HOST_ID()
 	LoginDatabase                          // ORIGINAL_DB_NAME()
 
-	// LoginNames are the values assumed to be used if only the effect UsesHostName is known.
+	// LoginNames are the values that code is assumed to read if it has the effect UsesHostName
+	// and no details are known.
 	LoginNames = LoginHostName | LoginAppName
 )
 
@@ -20,8 +21,8 @@ const (
 // LoginValues except LoginDatabase.
 const UsesHostName Effects = 1 << 28
 
-// LoginValueCalls are the lower-case texts by which a catalog search finds the definitions that
-// may have the effect UsesHostName. Do not modify the list.
+// LoginValueCalls are the lower-case strings to search for in the catalog, to find stored code
+// that may have the effect UsesHostName. Do not modify the list.
 var LoginValueCalls = []string{
 	"host_name(", "host_name (", "app_name(", "app_name (", "program_name(", "program_name (", "host_id(", "host_id (",
 }
@@ -67,7 +68,8 @@ func (n *Names) WithLoginValues(used LoginValues) *Names {
 	return &with
 }
 
-// WithHostNameCall is WithLoginValues for a search that does not report which call it has found.
+// WithHostNameCall is shorthand for WithLoginValues(LoginNames). Use it after a catalog search
+// that does not report which function it has found.
 func (n *Names) WithHostNameCall() *Names { return n.WithLoginValues(LoginNames) }
 
 // LoginValues returns the values that any code of the database is known to use. n may be nil.

@@ -14,8 +14,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func u16(s string) []byte { return tds.AppendUTF16(nil, s) }
 
-// formatVerdict formats a verdict: its settings as a replay from the login's, its unknown options, its
-// remaining pins, and the selected effects.
+// formatVerdict formats a verdict: its settings as the SQL that would set them after a login, its
+// unknown options, its remaining pins, and the selected effects.
 func formatVerdict(v *Verdict, effects Effects) string {
 	var out []string
 	known := v.Settings

@@ -11,11 +11,11 @@ import (
 type mentions struct {
 	writes  bool // the text has INSERT, UPDATE, DELETE or MERGE
 	defines bool // the text creates, alters or drops a module or synonym
-	ddl     bool // a CREATE, ALTER or DROP is open, and no #name has followed yet
+	ddl     bool // inside a CREATE, ALTER or DROP that has not named a temporary object so far
 	drops   bool // the statement is a DROP, which may list several names
-	begun   bool // a token was read
-	fired   bool // a touched table may have triggers, or a name depends on the backend
-	lost    bool // a table's database is unknown, or touched is full
+	begun   bool // at least one token has been read
+	fired   bool // the text names a table that may have triggers, or an object whose result depends on the backend
+	lost    bool // some tables are untracked: their database is unknown, or the list is full
 	uses    bool // the text has a USE statement
 	touched []ObjectName
 
@@ -29,7 +29,7 @@ type mentions struct {
 type dottedName struct {
 	parts int  // parts so far, including omitted ones; 0 between names
 	dot   bool // the last token was a dot
-	table bool // the name is in a table position
+	table bool // the name appears where the grammar allows a table
 	size  [3]uint16
 	text  [3][2 * maxSysname]byte
 }
@@ -48,8 +48,8 @@ func (n *dottedName) add(text []byte) {
 	n.parts++
 }
 
-// maxTouched limits the tables that are tracked for one text. Beyond it, the text is assumed
-// to write every table of their databases, for up to maxTouched databases.
+// maxTouched limits the tables that are tracked for one text. Beyond the limit, the text is
+// assumed to write every table in the databases involved, for up to maxTouched databases.
 const maxTouched = 64
 
 // mention checks whether a token names an object with triggers. Any word can
@@ -58,12 +58,12 @@ func (r *reader) mention(t *token) {
 	s, n := &r.mentions, &r.mentions.name
 	r.noteDDL(t)
 	r.noteDatabaseDDL(t)
-	if !s.begun { // MayWrite's text may be a name alone
+	if !s.begun { // a text passed to Judge.MayWrite may consist of only a table name
 		s.begun, s.position.next = true, s.writes
 	}
 	switch {
 	case t.is('.'):
-		if s.position.next && !n.table { // INSERT ..t
+		if s.position.next && !n.table { // a table name may begin with a dot, as in INSERT ..t
 			n.parts, n.table = 0, true
 		}
 		if n.dot && n.parts > 0 { // like parseName, drop empty leading parts
@@ -75,7 +75,7 @@ func (r *reader) mention(t *token) {
 		if bytes.HasPrefix(n.part(n.parts-1), []byte("#\x00")) {
 			return // a temporary table, whatever the rest of the name is
 		}
-		n.parts-- // the placeholder stands for the whole part
+		n.parts-- // the placeholder replaces the whole name part that it continues
 	case n.dot && t.isName() && !startsWrite(t.kw):
 		s.position.next = false
 	default:
@@ -96,8 +96,8 @@ func (r *reader) mention(t *token) {
 	if t.doubled {
 		text = tds.AppendUTF16(nil, t.value())
 	}
-	// A known name also counts outside a table position, in case the position
-	// was misidentified.
+	// A name that may have triggers also counts where no table is expected, in case the
+	// statement was misparsed.
 	if !n.table && names != nil && names.has(text) {
 		r.touchHere(n.part(n.parts-1), text)
 	}
@@ -115,7 +115,7 @@ func startsWrite(k keyword) bool {
 	return k == kwInsert || k == kwUpdate || k == kwDelete || k == kwMerge
 }
 
-// noteWriteOrDefinition looks for words that write, or that change stored code.
+// noteWriteOrDefinition looks for keywords that modify rows or change stored code.
 func (r *reader) noteWriteOrDefinition(t *token) {
 	s := &r.mentions
 	if (r.prev == kwCreate || r.prev == kwAlter) && (t.kw == kwProcedure || equalsWord(t.text, "SYNONYM")) {
@@ -137,8 +137,8 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 	}
 }
 
-// endName handles a complete name in the position of a table. Four parts name a table
-// on another server, whose triggers run in a session there.
+// endName handles a complete name in the position of a table. A four-part name refers to a
+// table on another server, whose triggers run in a session there.
 func (r *reader) endName() {
 	n := &r.mentions.name
 	parts, table := n.parts, n.table
@@ -171,8 +171,8 @@ func (r *reader) endName() {
 	}
 }
 
-// touchHere records a name in the text's initial database, unless a USE has
-// left that database.
+// touchHere records that the text may write a table in its initial database. It does nothing
+// if a USE has left that database.
 func (r *reader) touchHere(schema, name []byte) {
 	if r.placeholderIn(schema) {
 		schema = []byte(anyName)
@@ -236,8 +236,8 @@ func (r *reader) noteDDL(t *token) {
 	}
 }
 
-// noteCatalogChange records a statement that may fire a DDL trigger. It does
-// nothing without a Code, since unseen code is then either trusted or pins.
+// noteCatalogChange records a statement that may fire a DDL trigger. It does nothing if Judge.Code is
+// nil, because stored code is then never analyzed: it is either trusted or pins the client.
 func (r *reader) noteCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
@@ -273,7 +273,7 @@ func (r *reader) analyzeIndirect() {
 		r.pinForUnknownCode("triggers of tables that are not known")
 	}
 	if s.writes && len(s.touched) > 0 {
-		r.cond = true // the table may be named without being written
+		r.cond = true // the triggers might not fire: the text may name the table without writing to it
 		s.fired = true
 		for _, n := range s.touched {
 			r.applyModule(r.j.Code.Triggers(n), n, true)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// written lists the tables whose triggers a verdict reports as unread.
+// written lists the tables whose triggers a verdict reports as not analyzed yet.
 func written(v *Verdict) string {
 	var names []string
 	for _, ref := range v.Unread() {
@@ -17,8 +17,8 @@ func written(v *Verdict) string {
 	return strings.Join(names, " ")
 }
 
-// While the trigger names are not known, every table that a text may write is reported as
-// unread, wherever the text is split.
+// While it is unknown which tables have triggers, the triggers of every table that a text may write
+// are reported as not analyzed yet. This holds however the text is split into parts.
 func TestTablesOfAWrite(t *testing.T) {
 	j := Judge{Code: &fakeCode{}}
 	for text, want := range map[string]string{
@@ -71,7 +71,7 @@ func TestTablesNamedLikeKeywords(t *testing.T) {
 	}
 }
 
-// A write to an unknown database pins.
+// A write to a table whose database cannot be determined pins the client.
 func TestWritesInUnknownDatabases(t *testing.T) {
 	for text, want := range map[string]bool{
 		"IF @a = 1 USE o DELETE a":                         true,
@@ -86,7 +86,7 @@ func TestWritesInUnknownDatabases(t *testing.T) {
 	}
 }
 
-// In dynamic SQL, a part of a name that is not known stands for every name.
+// In dynamic SQL, an unknown part of a name is treated as a wildcard.
 func TestTablesOfDynamicSQL(t *testing.T) {
 	for expression, want := range map[string]string{
 		"'DELETE ' + @n":                                  "*.*",
@@ -109,7 +109,7 @@ func TestTablesOfDynamicSQL(t *testing.T) {
 	}
 }
 
-// A write is not cached as harmless while the trigger names are unknown.
+// A write is not cached as harmless while it is unknown which tables have triggers.
 func TestWritesOfColdDatabasesAreNotRemembered(t *testing.T) {
 	code := &fakeCode{}
 	j := Judge{Code: code, Texts: NewTexts()}

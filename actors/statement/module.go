@@ -15,24 +15,24 @@ const maxChanges = 64
 type Module struct {
 	effects  Effects
 	changes  []change
-	context  Settings // holds only CONTEXT_INFO; valid if sets is true
+	context  Settings // only the CONTEXT_INFO that the module sets, if it sets one
 	sets     bool     // the module sets CONTEXT_INFO
 	unread   []Reference
-	defines  bool // see Defines
+	defines  bool // the module may change the stored code of its database
 	replaces bool // the module may replace a whole database
 
 	login LoginValues
 }
 
-// Unread lists the code that the module runs and Code did not know, sorted and
-// without duplicates. Callers of the module are pinned for each.
+// Unread lists the stored code that the module runs and that has not been analyzed yet, sorted and
+// without duplicates. Each entry pins the module's callers.
 func (m *Module) Unread() []Reference { return m.unread }
 
 // Harmless reports whether the module changes no session state, even if it fails.
 func (m *Module) Harmless() bool { return len(m.changes) == 0 && len(m.unread) == 0 && !m.sets }
 
-// LeavesState reports whether a session may differ after the module has run, apart from state with
-// a silenced reason. failed means that an error may have interrupted it.
+// LeavesState reports whether the module may leave session state behind. It ignores state whose
+// pin reason is silenced. Set failed if an error may have interrupted the module.
 func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 	return m.sets || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
 		return (c.acquisitions > 0 || c.transient && failed) && !silenced.Has(c.reason)
@@ -71,11 +71,11 @@ func Unreadable(name string) *Module {
 // state that its client needs.
 func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered | Unseen} }
 
-// Join returns the effect of running either module or both, in any order and any
-// number of times. It is commutative and associative, and the results form a
-// lattice of finite height. To summarize recursive code, start from Nothing and
-// repeat m = Join(m, judge.Module(definition)) until m stays the Same: without
-// Join, state that one member of a cycle makes and another ends can alternate.
+// Join returns the effect of running either module or both, in any order and any number of times.
+// It is commutative and associative, and the results form a lattice of finite height. To summarize
+// recursive code, start from Nothing and repeat m = Join(m, judge.Module(definition)) until m
+// stops changing (see Same). Without Join, the result can oscillate if one procedure of a cycle
+// creates state and another ends it.
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
 	m.login, m.replaces = a.login|b.login, a.replaces || b.replaces
@@ -102,7 +102,7 @@ func (m *Module) normalized() *Module {
 		m.unread = m.unread[:maxUnread]
 		m.changes = append(m.changes, Unreadable("more calls than are tracked").changes...)
 	}
-	// One pin for unknown code is enough.
+	// Keep only the first UnseenCode change by name, because one such pin is enough.
 	unseen := func(c *change) bool { return c.reason == UnseenCode && c.name != overBudget }
 	first := -1
 	for i := range m.changes {
@@ -120,7 +120,7 @@ func (m *Module) normalized() *Module {
 	return m
 }
 
-// saturated limits the counts of a change and clears its irrelevant fields.
+// saturated returns c with its counts capped and its irrelevant fields cleared.
 func (c change) saturated() change {
 	switch {
 	case !c.reason.counted():
@@ -191,7 +191,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 			e.kind = pinMayHaveEnded
 		}
 		e.inCurrentDB = e.inCurrentDB && r.runsHere(n) && !systemPrefix(n.Name)
-		e.uncounted = e.uncounted || triggers // a trigger fires once per statement that writes
+		e.uncounted = e.uncounted || triggers // a trigger may fire many times: once per statement that writes
 		r.addEvent(e)
 	})
 	if m.sets {

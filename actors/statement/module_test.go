@@ -57,11 +57,11 @@ func programText(list []node) (text string) {
 	return text
 }
 
-// machine runs programs. An error ends everything up to the next CATCH.
+// machine interprets the random programs. After an error, it skips to the next CATCH.
 type machine struct {
 	rnd        *rand.Rand
 	procedures [][]node
-	held       map[string]int // keyed by pin name
+	held       map[string]int // count of each piece of session state, by pin name
 	calls      int
 }
 
@@ -125,8 +125,8 @@ func (m *machine) step(s node) (how int) {
 	return how
 }
 
-// Summaries of mutually recursive procedures converge, stay small, and pin for any state that a run
-// leaves.
+// Summaries of mutually recursive procedures converge, stay small, and have a pin for all state that
+// running the procedures leaves behind.
 func TestCyclicCallGraphs(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(29, 1))
 	for range 300 {
@@ -242,7 +242,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 	}
 }
 
-// Stored code that is analyzed after it ran has the same effect in any order.
+// Stored code may be analyzed after it ran. The order of those analyses does not affect the result.
 func TestLearn(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
 	s := newFakeCode([2]string{"take", "CREATE PROC p AS " + take}, [2]string{"give", "CREATE PROC p AS " + give},

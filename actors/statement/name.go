@@ -38,7 +38,7 @@ func (t *token) value() string {
 	return strings.ReplaceAll(s, "''", "'")
 }
 
-// valueOr is like value, but returns known without allocating if the two are equal.
+// valueOr is like value, but avoids an allocation by returning its argument if that equals the token's value.
 func (t *token) valueOr(known string) string {
 	if len(t.text) != 2*len(known) || t.doubled {
 		return t.value()
@@ -51,7 +51,7 @@ func (t *token) valueOr(known string) string {
 	return known
 }
 
-// begins reports whether a name or string begins with an ASCII text.
+// begins reports whether a name or string begins with the ASCII prefix s.
 func (t *token) begins(s string) bool {
 	if len(t.text) < 2*len(s) {
 		return false
@@ -103,7 +103,7 @@ func parseName(toks []token) (n name) {
 		t := &toks[i]
 		switch {
 		case t.is('.'):
-			if part && n.n > 0 { // a part is left out
+			if part && n.n > 0 { // an omitted part, as in tempdb..t
 				n.n++
 			}
 			part = true

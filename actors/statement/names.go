@@ -8,10 +8,9 @@ const AnyName = "*"
 // anyName is AnyName in UTF-16LE.
 const anyName = AnyName + "\x00"
 
-// Names is the set of a database's objects for which a write may run code:
-// tables with triggers, and the views, synonyms and cascading tables that may
-// lead to them. It may have false positives, but no false negatives. It is
-// immutable.
+// Names is the set of a database's objects for which a write may fire a trigger: tables with
+// triggers, and the views, synonyms and cascading tables that may pass a write on to such
+// tables. It may have false positives, but no false negatives. It is immutable.
 type Names struct {
 	objects  map[uint32]struct{}
 	partial  bool

@@ -3,9 +3,9 @@ package statement
 // Option is a session setting that SET, USE or a similar statement changes.
 type Option uint8
 
-// The options up to ResultSetCaching are ON/OFF flags that are tracked. Those
-// up to OtherOption are OFF at login and, except for restoredExtras, pin
-// unless they are OFF. The rest have values and are tracked.
+// The options form three groups. Those up to ResultSetCaching are tracked ON/OFF flags.
+// The next ones, up to OtherOption, are OFF at login and pin the client unless they are
+// OFF (restoredExtras are exempt). The rest have values and are tracked.
 const (
 	AnsiNulls Option = iota
 	AnsiPadding
@@ -21,7 +21,7 @@ const (
 	NoCount
 	XactAbort
 	ImplicitTransactions
-	RemoteProcTransactions // no function reports this option or the next
+	RemoteProcTransactions // no T-SQL function reports this option or the next one
 	ResultSetCaching
 
 	ForcePlan

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// The server converts a parameter of sp_executesql from the type that it was sent with
-// to the type that the text declares, which may round, truncate or pad it.
+// The server converts each parameter of sp_executesql from its wire type to its declared
+// type. That conversion may round, truncate or pad the value.
 
 // declaredType returns the type of a parameter in a declaration such as
 // @a int, @b decimal(5, 2) OUTPUT, in lower case and without spaces; "" if it has none.

@@ -4,7 +4,7 @@ import "bytes"
 
 // partReader feeds a streamed text to a reader.
 type partReader struct {
-	carry []byte // the unread end of the previous parts
+	carry []byte // bytes at the end of the previous parts that are not analyzed yet
 }
 
 // read analyzes the next part and does not retain it.
@@ -36,7 +36,8 @@ func (f *partReader) finish(r *reader, complete bool) {
 	f.carry = f.carry[:0]
 }
 
-// copyTokenTexts copies the texts of tokens that are still needed out of the input.
+// copyTokenTexts copies the text of each token that is still needed, so that no token
+// points into the input buffer.
 func (r *reader) copyTokenTexts() {
 	for ; r.saved < r.n; r.saved++ {
 		r.toks[r.saved].text = bytes.Clone(r.toks[r.saved].text)

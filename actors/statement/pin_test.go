@@ -129,7 +129,7 @@ func TestPins(t *testing.T) {
 		{"EXEC sp_prepare @h OUTPUT, N'', N'SELECT 1'", "prepared_statement sp_prepare"},
 		{"EXEC sp_unprepare 5; EXEC sp_cursorunprepare 6", ""},
 
-		// Text that the server may read differently pins, unless it caused an error.
+		// Text that the server may parse differently pins the client, unless the request failed.
 		{"SELECT 'abc", "not_understood"},
 		{"SELECT /* x", "not_understood"},
 		{"SELECT [x", "not_understood"},

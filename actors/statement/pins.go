@@ -9,16 +9,16 @@ type Pin struct {
 	Digest string // digest of the statement that created the pin
 	Since  time.Time
 
-	unread    *Reference // for an unread-code pin, the stored code that awaits Learn
+	unread    *Reference // for an unread-code pin, the stored code whose analysis has yet to be passed to Learn
 	count     int
 	uncounted bool // created an unknown number of times, so releases cannot be counted
 	inTran    bool // created in the open transaction, so a rollback ends it
 	dropped   bool // dropped in a transaction that is still open
 	// mayBeInTran means that the state may have been created in a transaction.
 	mayBeInTran bool
-	uncertain   bool // the state may not exist, so Question probes it
+	uncertain   bool // the state may not exist, so the query from State.Question checks for it
 	ended       bool // a probe query showed that the state has ended
-	probed      bool // the context value was probed, and the pin remains
+	probed      bool // a probe query has read the context value, but that did not end the pin
 	inCurrentDB bool // a lock that APPLOCK_MODE can check in the current database
 }
 
@@ -66,7 +66,7 @@ func (st *State) release(e *event) {
 	p := &st.pins[i]
 	if p.Reason == AppLock && (p.Name != e.name || e.name == "") {
 		for k := range st.pins {
-			st.pins[k].inCurrentDB = false // from now on only the total count is reliable, not the names
+			st.pins[k].inCurrentDB = false // it is unknown which lock was released, so no lock can be checked by name
 		}
 	}
 	if p.Reason.counted() && (p.uncounted || p.count > 1) {
@@ -76,9 +76,9 @@ func (st *State) release(e *event) {
 	st.drop(func(q *Pin) bool { return q == p })
 }
 
-// pinEndedBy returns the index of the pin that an event ends, or -1. Application locks are counted
-// together: the server has released some held lock, so if either name is unknown, any lock's pin
-// matches.
+// pinEndedBy returns the index of the pin that an event ends, or -1. Application locks match
+// loosely: if the event or a pin has no known lock name, they match, because the server has
+// released one of the client's locks.
 func (st *State) pinEndedBy(e *event) int {
 	if i := st.find(e.reason, e.name, e.exact); i >= 0 || e.reason != AppLock {
 		return i
@@ -109,9 +109,8 @@ func (st *State) find(r Reason, name string, exact bool) int {
 	return folded
 }
 
-// TransactionDone resolves the pins whose state was dropped inside a
-// transaction. A rollback restores them. Otherwise they end once no
-// transaction is open.
+// TransactionDone resolves the pins whose state was dropped inside a transaction. A rollback
+// restores that state. Otherwise the pins end once no transaction is open.
 func (st *State) TransactionDone(rolledBack, stillOpen bool) {
 	for i := range st.pins {
 		p := &st.pins[i]
@@ -152,8 +151,8 @@ func (st *State) Lasting() bool {
 	return false
 }
 
-// drop removes the pins for which gone is true, and reports whether there were
-// any. A client without pins keeps no slice.
+// drop removes the pins that match the predicate, and reports whether there were any. It frees the
+// slice when no pins remain.
 func (st *State) drop(gone func(*Pin) bool) bool {
 	kept := 0
 	for i := range st.pins {

@@ -18,8 +18,8 @@ const (
 	inSetConfig
 )
 
-// followSetConfig finds calls of set_config. On SQL Server, a user's function of that name needs a
-// schema, and a table of that name is followed by column names.
+// followSetConfig finds calls of set_config. SQL Server objects are not mistaken for it: a user function of
+// that name is called with its schema, and a table of that name is followed by column names.
 func (r *reader) followSetConfig(t *token) {
 	was := r.setConfig
 	r.setConfig = outsideSetConfig

@@ -9,12 +9,12 @@ import (
 type procedure uint8
 
 const (
-	procUser     procedure = iota // not a system procedure, so it is unseen code
+	procUser     procedure = iota // a user procedure, whose code is not in the request
 	procHarmless                  // changes no session state
 	procCatalog                   // changes the catalog, which may fire DDL triggers
 	procText                      // runs its first text parameter in its own scope
-	procPrepare                   // creates a handle, and may run the text
-	procHandle                    // takes a handle
+	procPrepare                   // creates a prepared statement handle, and may also run the statement
+	procHandle                    // takes a prepared statement handle
 	procSetAppRole
 	procUnsetAppRole
 	procSessionContext
@@ -46,9 +46,10 @@ var systemProcedures = map[string]procedure{
 	"sp_set_session_context": procSessionContext,
 	"sp_getapplock":          procGetAppLock, "sp_releaseapplock": procReleaseAppLock,
 	"sp_xml_preparedocument": procXMLPrepare, "sp_xml_removedocument": procXMLRemove,
-	"sp_reset_connection":    procReset,
-	"sp_bindsession":         procBind,
-	"sp_getbindtoken":        procHarmless, // the token ends with its transaction, which holds the connection anyway
+	"sp_reset_connection": procReset,
+	"sp_bindsession":      procBind,
+	// A bind token is valid only during its transaction, which keeps the connection anyway.
+	"sp_getbindtoken":        procHarmless,
 	"sp_babelfish_configure": procConfigure,
 	"sp_rename":              procRename,
 }
@@ -79,13 +80,13 @@ type argument struct {
 	name  string // includes the @; "" if positional
 	value token  // a literal, a variable, or tokEnd
 	minus bool
-	// omitted means that the argument only fills its position and takes its
-	// default.
+	// omitted means that the argument is a placeholder, and the parameter gets its
+	// default value.
 	omitted bool
 }
 
-// parameters returns the documented names of the arguments that are looked up by
-// name, in positional order, or nil if there are none.
+// parameters returns the procedure's documented parameter names in positional order, or
+// nil if the analysis looks up none of its arguments by name.
 func (p procedure) parameters() []string { return parameterNames[p] }
 
 var parameterNames = [procMsdb + 1][]string{
@@ -98,9 +99,9 @@ var parameterNames = [procMsdb + 1][]string{
 	procCursorWrite:     {"@cursor", "@optype"},
 }
 
-// nameByPosition renames arguments with undocumented names by position, because
-// extended procedures ignore names: @readonly works as @read_only. It returns
-// false if another argument already has the resulting name.
+// nameByPosition replaces each undocumented argument name with the documented name for
+// its position, because extended procedures ignore names: @readonly works as @read_only.
+// It returns false if another argument already has the resulting name.
 func nameByPosition(args []argument, names []string) bool {
 	for i := range args[:min(len(args), len(names))] {
 		a := &args[i]

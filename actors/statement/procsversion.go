@@ -19,8 +19,8 @@ sp_provider_types_100_rowset sp_special_columns_100 sp_special_columns_90 sp_spr
 sp_statistics_100 sp_table_type_columns_100 sp_tablecollations_100 sp_tablecollations_90
 `)
 
-// familyOf returns a lowercase name without its version. It returns the name itself if it has
-// no version, or may name a user procedure.
+// familyOf strips the version from a lowercase procedure name, such as sp_columns_100. It
+// returns the name unchanged if it has no version, or may refer to a user procedure.
 func familyOf(name string, schema []byte) string {
 	if !equalsWord(schema, "SYS") && !slices.Contains(shippedVersions, name) {
 		return name
@@ -34,8 +34,8 @@ func familyOf(name string, schema []byte) string {
 	return name
 }
 
-// procedureCalled is procedureNamed for the procedure that is being called, whose database and
-// schema can decide whether it is a user procedure.
+// procedureCalled classifies the procedure of the current call. Unlike procedureNamed, it also
+// considers the call's database and schema, which can show that it is a user procedure.
 func (r *reader) procedureCalled(name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:

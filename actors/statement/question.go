@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Readable reports whether probe queries could unpin the client. That requires
-// every pin to be an option that ReadBack reports, state that may have ended,
-// or a value for ContextQuestion.
+// Readable reports whether probe queries could unpin the client. That requires every pin
+// to be an option that ReadBack reports, state that may have ended, or a context value
+// that ContextQuestion reads.
 func (st *State) Readable() bool {
 	lack := st.Settings.Unfollowed()
 	if lack&^(st.Settings.unknown&(readableOptions|rowSuppressing|1<<ContextInfo)) != 0 {
@@ -32,9 +32,8 @@ func (st *State) Readable() bool {
 // unknown. Recall reads its result.
 func (st *State) Question() string { return st.probeQuery(readableOptions) }
 
-// NarrowQuestion is Question for a server that does not support all of
-// ReadBack: it selects only the unknown options. RecallNarrow reads its
-// result.
+// NarrowQuestion is like Question, but for a server that does not support all of
+// ReadBack: it selects only the unknown options. RecallNarrow reads its result.
 func (st *State) NarrowQuestion() string { return st.probeQuery(st.unknownReadable()) }
 
 func (st *State) probeQuery(options Options) string {
@@ -137,14 +136,14 @@ func (p *Pin) endedCondition() string {
 	return ""
 }
 
-// Recall reads the result of Question. It drops the pins that have ended and
-// sets the unknown options. Other options are unchanged, so login defaults
-// stay implicit.
+// Recall applies the result of the probe query that Question returned. It drops the pins
+// that have ended and sets the unknown options. Other options are unchanged, so login
+// defaults stay implicit.
 func (st *State) Recall(answer string, now time.Time) error {
 	return st.applyProbeResult(readableOptions, answer, now)
 }
 
-// RecallNarrow is Recall for the result of NarrowQuestion.
+// RecallNarrow is like Recall, but applies the result of NarrowQuestion.
 func (st *State) RecallNarrow(answer string, now time.Time) error {
 	return st.applyProbeResult(st.unknownReadable(), answer, now)
 }

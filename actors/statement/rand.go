@@ -3,12 +3,13 @@ package statement
 // randSeed tracks the argument of RAND. A seed determines what later calls of
 // RAND() in the session return, unless the seed itself is random.
 type randSeed struct {
-	seedParen int  // depth of the argument's parentheses; 0 outside
-	seeded    bool // there is an argument
+	seedParen int  // parenthesis depth of RAND's argument; 0 outside a RAND call
+	seeded    bool // RAND has an argument
 	random    bool // the argument calls NEWID or CRYPT_GEN_RANDOM
 }
 
-// seedToken reads a token after "RAND(", before the token's parenthesis is counted.
+// seedToken handles a token that follows "RAND(". It is called before r.paren is updated
+// for that token.
 func (r *reader) seedToken(t *token) {
 	if !t.is(')') || r.paren > r.seedParen {
 		r.seeded = true

@@ -28,7 +28,7 @@ var optionBits = [...]Option{
 type readField struct {
 	options    Options
 	expression string
-	inView     bool // a column of sys.dm_exec_sessions
+	inView     bool // the expression is a column of sys.dm_exec_sessions
 	parse      func(s *Settings, value string) bool
 }
 
@@ -126,7 +126,8 @@ func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 // readableOptions are the options that ReadBack reports.
 const readableOptions = trackedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
 
-// rowSuppressing are the options under which ReadBack returns no row. A row proves them OFF.
+// rowSuppressing are the options under which ReadBack returns no row. If it returns a row,
+// they are all OFF.
 const rowSuppressing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
 
 // Executes reports whether the session certainly executes statements: FMTONLY, NOEXEC,

@@ -3,31 +3,31 @@ package statement
 // Limits on the work for one text.
 const (
 	maxTokens = 32       // tokens kept per statement
-	maxFrames = 32       // nested blocks
+	maxFrames = 32       // maximum depth of nested blocks
 	maxLevels = 4        // nesting of dynamic SQL, as in EXEC('EXEC(''...'')')
 	maxKept   = 16 << 10 // bytes of an unfinished token that are kept
 )
 
-// frame is a BEGIN ... END or CASE ... END that is open.
+// frame is a BEGIN ... END or CASE ... END block whose END has not been read yet.
 type frame struct {
 	isCase     bool
 	cond       bool       // some or all of the block's statements might not run
 	loop       bool       // the block may run many times
 	isLoopBody bool       // the block is the body of a WHILE
 	guarded    bool       // the block is the body of an IF, ELSE or WHILE
-	test       statusTest // what the block's condition implies about a lock
+	test       statusTest // whether the block's condition implies that sp_getapplock succeeded or failed
 	try        int        // the block's number, if it is a TRY block
 	catch      bool
 	catches    int // for a CATCH block, the number of its TRY block
 	events     int // number of events when the block opened
-	loosened   int // the block's events before this index can no longer be undone
+	loosened   int // undo can no longer cancel the block's events before this index
 }
 
 // reader analyzes one text, token by token.
 type reader struct {
 	readerState
-	toks   [maxTokens]token // the first n are the statement's tokens, without its first word
-	frames [maxFrames]frame // the first nf are open
+	toks   [maxTokens]token // toks[:n] are the statement's tokens, without its first word
+	frames [maxFrames]frame // frames[:frameCount] are the open blocks
 }
 
 // readerState is the part of a reader that is cleared for each text.
@@ -38,7 +38,7 @@ type readerState struct {
 	nested    bool // the text has its own scope
 	level     int
 	first     bool // no statement has begun yet
-	malformed bool // the text is invalid as this package reads it
+	malformed bool // this package could not parse the text
 
 	currentStatement
 	controlFlow
@@ -54,7 +54,7 @@ type readerState struct {
 	setConfig     setConfigCall
 	loginFunction LoginValues // the value that the last token names, if it is a function such as HOST_NAME
 
-	moreUnread map[Reference]bool // the elements of v.unread after the first
+	moreUnread map[Reference]bool // the elements of v.unread except the first, as a set
 
 	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
 	callee         ObjectName // the procedure of the current EXEC
@@ -68,8 +68,8 @@ type readerState struct {
 // currentStatement is the state of the statement that is being read.
 type currentStatement struct {
 	stmt      keyword // the statement's first keyword; noKeyword between statements
-	n         int     // tokens in toks
-	saved     int     // leading tokens whose text no longer aliases the input
+	n         int     // number of tokens in reader.toks
+	saved     int     // number of leading tokens whose text was copied out of the input buffer
 	truncated bool    // the statement has more than maxTokens tokens
 	collect   bool
 	cond      bool // the statement might not run
@@ -77,22 +77,22 @@ type currentStatement struct {
 	prev              keyword // keyword of the previous token
 	bare              bool    // the statement is a call without the word EXEC
 	paren             int
-	semicolon         bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
-	brace             bool   // ODBC's {call ...} is open
+	semicolon         bool   // a semicolon was read, which ends the EXEC unless a procedure number follows, as in p;1
+	brace             bool   // inside ODBC's {call ...} escape
 	update            bool   // the next SET belongs to an UPDATE
 	rows              bool   // the INSERT's row source has been seen
 	inPermissionList  bool   // a GRANT, DENY or REVOKE is still listing permissions
 	inModuleBody      bool   // the rest is a module's body, which is stored and not run
 	alteredDatabase   string // the database of ALTER DATABASE ... SET
 	pendingBeginOrEnd keyword
-	into              uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
+	into              uint8 // the token expected in the name after SELECT INTO: 1 for a name part, 2 for an optional dot
 	target            token // last part of the name after SELECT INTO
 }
 
 // controlFlow tracks which statements of a text run, and how often.
 type controlFlow struct {
 	frameCount      int
-	overflowFrames  int  // frames beyond maxFrames
+	overflowFrames  int  // number of open blocks beyond maxFrames
 	guard           bool // the next statement is the body of an IF, ELSE or WHILE
 	guarded         bool // the current statement is the body of an IF, ELSE or WHILE
 	loopNext        bool // the next statement may run many times
@@ -102,10 +102,11 @@ type controlFlow struct {
 	inEndedTry      bool // the code being analyzed ran inside a TRY block that has ended
 	tries           int  // TRY blocks so far
 	lastTry         int  // the number of the TRY block that has just ended, or 0
-	loosened        int  // the events before this index can no longer be undone
-	hasGoto         bool // there is a GOTO, perhaps backwards
+	loosened        int  // undo can no longer cancel the events before this index
+	hasGoto         bool // the text has a GOTO, which may jump backwards
 	tran            tranState
-	// transacted means that a transaction may have ended, so the transaction state stays unknown.
+	// transacted means that an earlier statement may have ended a transaction, so the
+	// transaction state is unknown for the rest of the text.
 	transacted    bool
 	calls         int    // calls of procedures and dynamic SQL so far
 	mayHaveExited bool   // after RETURN or GOTO, no statement is certain to run
@@ -119,16 +120,16 @@ type statementEffects struct {
 	maySetRowCount  bool    // a statement may have set @@ROWCOUNT
 	didSetRowCount  bool    // a statement has certainly set @@ROWCOUNT
 	mayKeepRowCount bool    // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
-	counted         bool    // the last statement counts rows and certainly ran
+	counted         bool    // the last statement reports a row count, and certainly ran
 	hiddenCount     bool    // the last statement calls a system procedure, whose row count may go unreported
 	inserted        bool    // a statement may have set @@IDENTITY
 	fetched         bool    // a statement has set @@FETCH_STATUS
 	opened          bool    // a statement has set @@CURSOR_ROWS
 	hasLocalCursor  bool    // a LOCAL cursor was declared
-	madeTemp        bool    // this scope, or an enclosing scope that also ends, created a #table
+	madeTemp        bool    // this scope, or an enclosing procedure or dynamic SQL scope, created a #table
 	assigned        bool    // a setting was assigned, perhaps to its existing value
-	datesSet        Options // DateFirst and DateFormat, if this text has set them
-	undone          Options // Database and Language, if an inner scope has set them
+	datesSet        Options // which of DateFirst and DateFormat this text has set
+	undone          Options // which of Database and Language an inner scope has set
 }
 
 // begin resets r for a new text.
@@ -267,8 +268,8 @@ func (r *reader) firstToken(t *token) {
 	}
 }
 
-// canStartStatement reports whether a keyword after lastStarter can start a
-// statement.
+// canStartStatement reports whether a keyword that is declared after the constant lastStarter
+// can start a statement.
 func canStartStatement(k keyword) bool {
 	switch k {
 	case kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend:
@@ -288,7 +289,7 @@ func (r *reader) handlePunct(t *token) {
 			r.seedParen = r.paren
 		}
 		if r.stmt == kwUpdate && r.prev == kwUpdate {
-			r.update, r.guard = false, true // IF UPDATE(column)
+			r.update, r.guard = false, true // this is the function in IF UPDATE(column), not an UPDATE statement
 		}
 	case ')':
 		r.paren--
@@ -309,7 +310,7 @@ func (r *reader) handlePunct(t *token) {
 		r.brace = false
 		return
 	case ':':
-		r.values, r.generatedIn = false, 0 // a GOTO may lead to a label
+		r.values, r.generatedIn = false, 0 // a GOTO to this label may skip an earlier INSERT
 		if r.bare && r.n == 1 {            // a label, not a procedure
 			r.stmt, r.n, r.saved, r.collect, r.bare, r.first = noKeyword, 0, 0, false, false, true
 			return
@@ -325,7 +326,7 @@ func (r *reader) handlePunct(t *token) {
 	}
 }
 
-// add keeps a token of the statement.
+// add appends a token to the current statement.
 func (r *reader) add(t *token) {
 	if r.n == maxTokens {
 		r.truncated = true
@@ -336,7 +337,7 @@ func (r *reader) add(t *token) {
 	if r.n > 1 {
 		return
 	}
-	switch r.stmt { // the first token shows whether the rest matters
+	switch r.stmt { // the first token decides whether the statement's other tokens are collected
 	case kwDeclare, kwSet:
 		r.collect = t.kind != tokVar
 	case kwIf:

@@ -3,37 +3,37 @@ package statement
 // Reason identifies why a client must keep its backend.
 type Reason uint8
 
-// Pin reasons. Each comment gives the cause and, after the colon, what ends
-// the pin. A connection reset ends all but ExecuteAs, AppRole, DTC and
-// SingleUser, for which the connection must be closed.
+// Pin reasons. Each comment gives the cause of the pin, and how the pin ends. A
+// connection reset ends all but ExecuteAs, AppRole, DTC and SingleUser, for which the
+// connection must be closed.
 const (
 	NoReason               Reason = iota
-	TempTable                     // #t, #procedure: DROP
-	GlobalTemp                    // ##t, which ends with the session that created it: DROP
-	Cursor                        // a global or API cursor: DEALLOCATE, sp_cursorclose
-	AppLock                       // a session-owned application lock: sp_releaseapplock
-	ExecuteAs                     // EXECUTE AS, SETUSER: REVERT
-	AppRole                       // sp_setapprole: sp_unsetapprole
-	BulkLoad                      // INSERT BULK: the end of the bulk load
-	DTC                           // a distributed or bound transaction: its end, if T-SQL began it
-	XMLDocument                   // sp_xml_preparedocument: sp_xml_removedocument
-	TraceFlag                     // DBCC TRACEON for the session: DBCC TRACEOFF
-	IdentityInsert                // SET IDENTITY_INSERT t ON: OFF for the same name
-	SessionContext                // a value that is not a literal, or too many values: never
-	SessionContextReadOnly        // a key that may be read-only and cannot be restored: never
-	SetOption                     // an untracked or unknown option: setting it again
-	OpenKey                       // OPEN SYMMETRIC KEY, OPEN MASTER KEY: CLOSE
+	TempTable                     // a #table or #procedure; ended by DROP
+	GlobalTemp                    // a ##table, which lasts only as long as its creator's session; ended by DROP
+	Cursor                        // a global or API cursor; ended by DEALLOCATE or sp_cursorclose
+	AppLock                       // a session-owned application lock; ended by sp_releaseapplock
+	ExecuteAs                     // EXECUTE AS or SETUSER; ended by REVERT
+	AppRole                       // sp_setapprole; ended by sp_unsetapprole
+	BulkLoad                      // INSERT BULK; ends with the bulk load
+	DTC                           // a distributed or bound transaction; ends with it if T-SQL began it
+	XMLDocument                   // sp_xml_preparedocument; ended by sp_xml_removedocument
+	TraceFlag                     // DBCC TRACEON for the session; ended by DBCC TRACEOFF
+	IdentityInsert                // SET IDENTITY_INSERT t ON; ended by OFF for the same table name
+	SessionContext                // a context value that is not a literal, or too many values; never ends
+	SessionContextReadOnly        // a context key that may be read-only and cannot be restored; never ends
+	SetOption                     // an untracked or unknown option; ended by setting it again
+	OpenKey                       // OPEN SYMMETRIC KEY or OPEN MASTER KEY; ended by CLOSE
 	OLEObject                     // unused, since sp_OACreate objects end with their batch; kept for configurations that name it
-	Prepared                      // a statement prepared inside a batch: never
-	UnseenCode                    // a procedure or dynamic SQL that was not analyzed: never
-	TooLong                       // text that was not read to its end: never
-	NotUnderstood                 // text that the server may read differently from this package: never
-	OutOfStep                     // the session lost track of a response: never
-	Transaction                   // a transaction that the server does not announce: its end, found by a probe query
-	ServerState                   // the server reports unrecoverable state: a report that it is recoverable
-	SingleUser                    // the connection has exclusive access to a database: SET MULTI_USER
-	RandSeed                      // RAND(seed), which fixes what later calls of RAND() return: never
-	SPID                          // rows are stored or looked up by @@SPID: never
+	Prepared                      // a statement prepared inside a batch; never ends
+	UnseenCode                    // a procedure or dynamic SQL that was not analyzed; never ends
+	TooLong                       // SQL text that was not analyzed completely; never ends
+	NotUnderstood                 // text that the server may parse differently from this package; never ends
+	OutOfStep                     // the session lost track of a response; never ends
+	Transaction                   // a transaction that the server does not report; ends when a probe finds none
+	ServerState                   // the server reports unrecoverable state; ends when it is reported recoverable
+	SingleUser                    // exclusive access to a database; ended by SET MULTI_USER
+	RandSeed                      // RAND(seed), which determines later results of RAND(); never ends
+	SPID                          // rows are stored or looked up by @@SPID; never ends
 	reasonCount
 )
 
@@ -44,9 +44,9 @@ var reasonNames = [reasonCount]string{
 	"transaction", "server_state", "single_user", "rand_seed", "spid",
 }
 
-// DistributedTransaction names the pin of BEGIN DISTRIBUTED TRANSACTION, which
-// ends with the transaction. A session that a driver has enlisted stays pinned
-// after it.
+// DistributedTransaction names the pin of BEGIN DISTRIBUTED TRANSACTION, which ends with
+// the transaction. A session that a driver has enlisted stays pinned after the
+// transaction.
 const DistributedTransaction = "BEGIN DISTRIBUTED TRANSACTION"
 
 // String returns the value of the metric label pin_reason.
@@ -81,9 +81,9 @@ func SetOf(rs ...Reason) (s ReasonSet) {
 // Has reports whether r is in the set.
 func (s ReasonSet) Has(r Reason) bool { return s>>r&1 != 0 }
 
-// CanBeSilenced reports whether pins with reason r may be ignored. The state
-// that the client then loses must be its own, must end with a reset, and must
-// not silently change what its next statements do. That excludes transactions,
+// CanBeSilenced reports whether pins with reason r may be ignored. The client then loses
+// the state. So the state must belong to that client alone and end with a reset, and its
+// loss must not silently change what later statements do. That excludes transactions,
 // bulk loads, impersonation, options and unknown state.
 func (r Reason) CanBeSilenced() bool {
 	switch r {

@@ -10,7 +10,7 @@ import "sluice.internal/sluice.git/tds"
 // A report can show that state exists, but never that none does. Servers need
 // not report, and are not known to report everything.
 type Recovery struct {
-	unrecoverable [4]uint64 // states that cannot be recovered, by id
+	unrecoverable [4]uint64 // bit set of the state ids that cannot be recovered
 	last          uint32    // SeqNo of the latest token
 	off           bool      // the server has stopped reporting, or reported unrecoverable state without an id
 }

@@ -14,7 +14,7 @@ func TestRecovery(t *testing.T) {
 		}
 		return s
 	}
-	reset := tds.SessionState{SeqNo: 1 << 30} // a marker for a reset
+	reset := tds.SessionState{SeqNo: 1 << 30} // a sentinel value that stands for a connection reset in this test
 	tests := []struct {
 		name   string
 		tokens []tds.SessionState

@@ -31,7 +31,7 @@ func (v *Verdict) LeavesValue() bool {
 type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
 	merging     bool // the INSERT may be a clause of a MERGE
-	generatedIn int  // 1 + the block depth of the tracked INSERT; 0 if there is none
+	generatedIn int  // 1 + the block depth of an INSERT ... VALUES that certainly ran; 0 if there is none
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
@@ -64,7 +64,8 @@ func (r *reader) noteLastValueRead(k keyword) {
 	}
 }
 
-// noteNeedsEarlier records a read of an earlier request's value, unless this request may have set it.
+// noteNeedsEarlier records that the request reads a value, such as @@ROWCOUNT, that an earlier request
+// left. It does nothing if this request may have set the value itself.
 func (r *reader) noteNeedsEarlier(value Effects, set bool) {
 	if !set {
 		r.v.Effects |= value
@@ -82,10 +83,11 @@ func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
 	}
 }
 
-// readsIdentity are the effects of an inner scope that depend on what ran before it.
+// readsIdentity are the effects of reading @@IDENTITY. For an inner scope, they depend on the statements
+// that ran before that scope.
 const readsIdentity = NeedsIdentity | MayNeedIdentity
 
-// noteInnerReads records the reads of @@IDENTITY among the effects of an inner scope.
+// noteInnerReads records an inner scope's reads of @@IDENTITY. e holds that scope's effects.
 func (r *reader) noteInnerReads(e Effects) {
 	if e&readsIdentity != 0 {
 		r.noteIdentityRead(NeedsIdentity, e&NeedsIdentity == 0 || r.hasInserted(Identity))
@@ -104,8 +106,8 @@ func (r *reader) noteModuleReads(e Effects, trigger bool) {
 	}
 }
 
-// hasInserted reports whether a completed statement may have inserted rows. scope is Identity for
-// any scope, or BatchIdentity.
+// hasInserted reports whether a completed statement may have inserted rows. Pass Identity to count
+// inserts in any scope, or BatchIdentity for only the batch's scope.
 func (r *reader) hasInserted(scope Effects) bool { return r.inserted && r.v.Effects&scope != 0 }
 
 // noteLastValuesSet records which values, such as @@ROWCOUNT and @@IDENTITY, the completed

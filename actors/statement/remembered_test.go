@@ -43,7 +43,8 @@ func TestLeavesLast(t *testing.T) {
 	}
 }
 
-// An identity value is restored for a read only if some path to the read generates none.
+// A request needs the previous identity value restored only if it can reach the read of
+// that value without generating a new one.
 func TestMayNeedIdentity(t *testing.T) {
 	const insert, read = " INSERT t VALUES (1) ", " SELECT @@IDENTITY, SCOPE_IDENTITY() "
 	for text, want := range map[string]bool{

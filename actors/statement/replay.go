@@ -68,8 +68,8 @@ func Replay(from, to, base Settings) (sql string, ok bool) {
 	return replayChanges(from, to, base)
 }
 
-// replayChanges is separate from Replay because its arguments are allocated on the heap, and most
-// backends need no change.
+// replayChanges is separate from Replay because its arguments escape to the heap. Most backends
+// need no change, and so avoid that allocation.
 func replayChanges(from, to, base Settings) (sql string, ok bool) {
 	r := replay{from: &from, to: &to, base: &base, ok: true}
 	r.language()
@@ -198,7 +198,7 @@ func (r *replay) flags(on bool) {
 		return
 	}
 	if set&untrackedOptions != 0 {
-		r.ok = false // these options pin, so they are never replayed
+		r.ok = false // these options pin the client, so they are never replayed
 		return
 	}
 	word := " OFF"
@@ -214,7 +214,7 @@ func (r *replay) flags(on bool) {
 	(set & restoredExtras).Each(func(o Option) { r.add("SET ", o.String(), word) })
 }
 
-// flagValue is ON, OFF, or the unknown value that the login set.
+// flagValue is the value of an ON/OFF option: ON, OFF, or the login's default, which is unknown.
 type flagValue uint8
 
 const (

@@ -8,14 +8,15 @@ import (
 
 // nameResolution is the context in which object names resolve.
 type nameResolution struct {
-	// in overrides the database of the settings, as for the text of db..sp_executesql.
+	// in, if set, is the database in which names resolve instead of the session's
+	// database, as for the text that db..sp_executesql runs.
 	in databaseRef
 	// impersonations counts the impersonations that the text has begun and not certainly
 	// reverted.
 	impersonations int
 }
 
-// databaseRef stores a result of reader.database.
+// databaseRef refers to a database that may be unknown, as returned by reader.database.
 type databaseRef struct {
 	set, unknown bool
 	name         []byte
@@ -58,7 +59,7 @@ func (r *reader) noteUse() {
 // databases. ok is false if it is not known which procedure the name means.
 func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.stored {
-		return n, false // the default schema belongs to another user
+		return n, false // the name resolves in another user's default schema, which is unknown
 	}
 	if r.placeholderIn(n.Database, n.Schema, n.Name) {
 		return ObjectName{Name: toUTF16(dynamicSQL)}, false
@@ -70,8 +71,8 @@ func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	return n, ok
 }
 
-// runsHere reports whether the named stored code runs in the database that the
-// session is in afterwards. A USE that outlasts the text is left to State.Apply.
+// runsHere reports whether the stored code n runs in the session's own database, not in one that its
+// name or an inner scope selects. State.Apply handles a USE that outlasts the text.
 func (r *reader) runsHere(n ObjectName) bool {
 	return len(n.Database) == 0 && !r.in.unknown && r.in.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
 }

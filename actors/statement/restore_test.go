@@ -72,7 +72,8 @@ func TestParametersAreRestoredExactly(t *testing.T) {
 	}
 }
 
-// A later statement that restores the original value overrides a parameter.
+// A context key is set from a parameter, and then back to its original value. The
+// parameter must not be taken for the key's final value.
 func TestParameterIsOverwritten(t *testing.T) {
 	v := Judge{Version: tds.V74}.RPC(withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', NULL"), true, Settings{})
 	if got := formatVerdict(&v, 0); !strings.HasSuffix(got, "session_context k") {

@@ -8,26 +8,26 @@ import (
 
 // Limits on the data that is examined in RPC requests.
 const (
-	maxArgs   = 8       // parameters kept for a system procedure, or for a text's pending assignments
-	maxValue  = 1 << 10 // bytes of a long value of a system procedure
-	rpcDigest = 256     // bytes of text for the digest
+	maxArgs   = 8       // maximum arguments kept for a call of a system procedure
+	maxValue  = 1 << 10 // maximum bytes kept of a long argument of a system procedure
+	rpcDigest = 256     // maximum bytes of SQL text used for the digest
 	// maxDeclared is how much of a declaration of parameters is kept, in bytes.
 	maxDeclared = 4 << 10
 )
 
 // rpc analyzes the calls of an RPC message from the steps of a tds.RPCWalker.
 type rpc struct {
-	outer reader     // collects the verdict
+	outer reader     // accumulates the verdict of the whole message
 	inner reader     // reads the current SQL text
-	f     partReader // feeds inner
+	f     partReader // passes streamed SQL text to the inner reader
 	call  rpcCall
 	param parameter
 	calls int // calls started so far
 
-	separated  bool // the last step was a separator, which may end a message
+	separated  bool // the last element was the separator between calls, which may also end a message
 	over       bool // the message has ended
 	truncated  bool // the message ended in the middle of an element
-	unparsable bool // the rest was not understood
+	unparsable bool // the rest of the message could not be parsed
 
 	head      [rpcDigest]byte // the beginning of the SQL texts, for the digest
 	headLen   int

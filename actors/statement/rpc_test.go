@@ -109,7 +109,7 @@ func TestRPC(t *testing.T) {
 	}
 }
 
-// A streamed body gets the same analysis as the whole.
+// An RPC body gets the same analysis whether it is streamed or passed in one piece.
 func TestRPCInParts(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	sc := Judge{}.NewScan(RPCBody, Settings{})
@@ -141,7 +141,8 @@ func TestRPCCut(t *testing.T) {
 	}
 }
 
-// From TDS 7.2 on, the byte that used to separate calls means a parameter name of maximum length.
+// From TDS 7.2 on, the byte that separated calls in TDS 7.1 is instead the length prefix of a
+// 128-character parameter name.
 func TestLongestNameOfAParameter(t *testing.T) {
 	name := "@" + strings.Repeat("n", 127)
 	body := intParam(nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "SELECT 1"), "", name+" int"), name, 5)

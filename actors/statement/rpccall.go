@@ -11,8 +11,8 @@ type rpcCall struct {
 	systemProc
 	args [maxArgs]argument
 	n    int  // parameters seen
-	from int  // leading parameters that are not the procedure's arguments
-	read bool // the text was read
+	from int  // number of leading parameters that are not the procedure's arguments
+	read bool // the call's SQL text has been analyzed
 	// declaration is the declaration of the text's parameters, for drivers that send
 	// them without names.
 	declaration []byte
@@ -23,7 +23,7 @@ type systemProc struct {
 	name      string
 	proc      procedure
 	textIndex int // position of the SQL text parameter, or -1
-	values    int // position of the text's first parameter
+	values    int // position of the first parameter whose value is passed to the SQL text
 }
 
 // systemProcNamed finds a system procedure by name, ignoring case as servers do.
@@ -134,7 +134,7 @@ func (c *rpc) endCall() {
 			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
 		}
 	case procHandle:
-		r.v.Effects |= Handles // the statement is analyzed where its text is known
+		r.v.Effects |= Handles // the call has only a handle; the statement's text is analyzed separately
 	case procCursorOpen:
 		r.v.Effects |= OpensCursor
 		if q.read {

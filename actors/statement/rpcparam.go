@@ -7,7 +7,7 @@ type parameter struct {
 	typ      tds.TypeInfo
 	arg      int  // index in the call's args; -1 if the parameter is ignored
 	text     bool // the parameter is the SQL text
-	declared bool // the parameter declares the text's parameters
+	declared bool // the parameter is the declaration list, such as "@a int, @b int"
 	parts    bool // the value arrives in parts, and is not complete yet
 	long     []byte
 }
@@ -44,8 +44,8 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	}
 }
 
-// beginText starts a SQL text. params means that it runs with the call's
-// parameters.
+// beginText starts the analysis of a SQL text. params is true if the text runs with the
+// call's parameter values.
 func (c *rpc) beginText(params bool) {
 	c.outer.initInnerReader(&c.inner)
 	c.inner.params = params

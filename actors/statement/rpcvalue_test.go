@@ -92,7 +92,7 @@ func TestSessionContextKeepsItsType(t *testing.T) {
 		{"datetime", tds.TypeDateTimN, []byte{1, 0, 0, 0, 0x2B, 1, 0, 0}, "DECLARE @v0 datetime = '1900-01-02T00:00:00.997' EXEC sys.sp_set_session_context N'k', @v0"},
 		{"smalldatetime", tds.TypeDateTimN, []byte{31, 0, 61, 0}, "DECLARE @v0 smalldatetime = '1900-02-01T01:01:00' EXEC sys.sp_set_session_context N'k', @v0"},
 		{"date", tds.TypeDateN, []byte{0x7F, 0x4A, 0x0B}, "DECLARE @v0 date = '2026-12-18' EXEC sys.sp_set_session_context N'k', @v0"},
-		{"float", tds.TypeFltN, []byte{0, 0, 0, 0, 0, 0, 0xF0, 0x7F}, "session_context k"}, // infinite
+		{"float", tds.TypeFltN, []byte{0, 0, 0, 0, 0, 0, 0xF0, 0x7F}, "session_context k"}, // positive infinity
 	} {
 		const text = "EXEC sp_set_session_context N'k', @t"
 		checkVerdict(t, tt.declared+" of the procedure", Judge{}.RPC(value(nvarchar(byName("sp_set_session_context"), "@key", "k"), "@value", tt.typ, tt.b...), true, Settings{}), tt.want)

@@ -80,8 +80,8 @@ func (c *Scan) feed(part []byte, last bool) {
 	}
 }
 
-// Take replaces Add for a caller that walks the RPC request itself. It
-// analyzes w's current step.
+// Take analyzes the current step of w. A caller that walks the RPC request itself uses it
+// instead of Add.
 func (c *Scan) Take(w *tds.RPCWalker) {
 	if !c.j.Blind {
 		c.rpc.analyzeStep(w)

@@ -17,7 +17,7 @@ func inParts(sc *Scan, k Kind, b []byte, size int, rnd *rand.Rand) Verdict {
 		n := min(len(b), 1+rnd.IntN(size))
 		part := append([]byte(nil), b[:n]...)
 		sc.Add(part)
-		for i := range part { // the scan must not retain a part
+		for i := range part { // overwrite the buffer, to check that the scan does not retain it
 			part[i] = 0xEE
 		}
 		b = b[n:]
@@ -31,7 +31,7 @@ func sameVerdict(a, b *Verdict) bool {
 	return reflect.DeepEqual(x, y)
 }
 
-// A streamed text gets the same analysis as the whole.
+// A text gets the same analysis whether it is streamed or passed in one piece.
 func TestScanInParts(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	sc := Judge{}.NewScan(BatchText, Settings{})
@@ -83,8 +83,8 @@ var repeatedUnits = []string{
 	"SELECT 1 INTO #t ", "SET ", "DBCC TRACEON(1) ", "CREATE TABLE #a ", "x:", "{call p}", "EXEC sp_set_session_context 'k',1 ", "END ",
 }
 
-// analyzeRepeated returns a function that analyzes unit repeated to a length of chars, and
-// applies the result to a new session.
+// analyzeRepeated returns a function that analyzes a text of the given length, made by repeating
+// a fragment, and applies the result to a new session.
 func analyzeRepeated(unit string, chars int) func() *State {
 	text := u16(strings.Repeat(unit, chars/len(unit)))
 	return func() *State {

@@ -203,7 +203,7 @@ func TestAgainstServer(t *testing.T) {
 	}
 }
 
-// merge copies one option.
+// merge returns s with option o copied from the other settings.
 func merge(s, from Settings, o Option) Settings {
 	keep := s.Forget(1 << o)
 	rest := from.Forget(allOptions &^ (1 << o))

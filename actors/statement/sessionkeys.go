@@ -8,7 +8,8 @@ import (
 // maxContextBytes limits the tracked session context, in bytes of text.
 const maxContextBytes = 1024
 
-// Separators of stored entries. A key or value that contains one pins instead.
+// Separators of stored entries. A key or value that contains one is not stored, and pins
+// the client instead.
 const (
 	keyEnd   = "\x00"
 	valueEnd = "\x01"
@@ -190,7 +191,7 @@ func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	}
 }
 
-// pinKey pins for a key whose value or mode is not known.
+// pinKey pins the client for a session context key whose value or read-only mode is unknown.
 func (r *reader) pinKey(key *argument, mode keyMode) {
 	name, _ := key.contextKey()
 	r.addEvent(event{kind: pinMade, reason: mode.reason(), name: name})

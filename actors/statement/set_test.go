@@ -114,7 +114,8 @@ func TestConditionalSet(t *testing.T) {
 	}, batch)
 }
 
-// Options that an inner scope sets are undone at its end, except for the context.
+// Options that an inner scope sets are undone at its end, except for CONTEXT_INFO and the
+// session context.
 func TestScopedSet(t *testing.T) {
 	table(t, 0, []row{
 		{"SET NOCOUNT ON", ""},

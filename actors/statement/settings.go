@@ -15,11 +15,12 @@ type Settings struct {
 	unknown   Options
 
 	lockTimeout, textSize, rowCount int32 // in milliseconds (valid if known), bytes and rows, respectively
-	costLimit                       int32 // valid if known, because the server may have its own default
-	isolation                       uint8 // 0 means READ COMMITTED, as at login; otherwise one of the levels below
-	dateFirst                       uint8 // 0 means the language's default
-	dateFormat                      uint8 // 0 means the language's default; otherwise 1 + an index into dateFormats
-	deadlock                        int8  // 0 means NORMAL
+	// Valid only if the option is in s.known, because the server may have its own default.
+	costLimit  int32
+	isolation  uint8 // 0 means READ COMMITTED, as at login; otherwise one of the levels below
+	dateFirst  uint8 // 0 means the language's default
+	dateFormat uint8 // 0 means the language's default; otherwise 1 + an index into dateFormats
+	deadlock   int8  // 0 means NORMAL
 
 	database, language string // "" means the login's default
 	contextInfo        string // a 0x... literal; "" if unset
@@ -46,9 +47,9 @@ const defaultTextSize = 4096
 // Unknown returns the options whose value is not known.
 func (s *Settings) Unknown() Options { return s.unknown }
 
-// Unfollowed returns the options that pin a client to its backend: unknown
-// options, untracked options that are ON, and a database or language name that
-// no statement can spell exactly.
+// Unfollowed returns the options that pin a client to its backend: unknown options,
+// untracked options that are ON, and a database or language name that cannot be written
+// exactly in a SQL statement.
 func (s *Settings) Unfollowed() Options {
 	loose := s.unknown | s.on&untrackedOptions
 	if !isVerbatimSafe(s.database) {
@@ -64,7 +65,7 @@ func (s *Settings) Unfollowed() Options {
 // login value or is unknown.
 func (s *Settings) Flag(o Option) (on, stated bool) { return s.on.Has(o), s.known.Has(o) }
 
-// MayBe reports whether a flag is ON or may be; login is its value at login.
+// MayBe reports whether flag o is or may be ON. The second argument is the flag's value at login.
 func (s *Settings) MayBe(o Option, login bool) bool {
 	return s.unknown.Has(o) || s.on.Has(o) || login && !s.known.Has(o)
 }
@@ -116,8 +117,8 @@ func (s Settings) AfterReset() Settings {
 	return Settings{isolation: s.isolation, unknown: s.unknown & (1 << Isolation)}
 }
 
-// LeftByReset is AfterReset for a backend, whose isolation level may become
-// unknown: Azure and the first releases of SQL Server 2014 reset it too.
+// LeftByReset is like AfterReset, but for the settings of a backend. Its isolation level may become
+// unknown, because Azure and the first releases of SQL Server 2014 also reset the level.
 func (s Settings) LeftByReset() Settings {
 	s = s.AfterReset()
 	if s.isolation != 0 {

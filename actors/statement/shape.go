@@ -23,7 +23,7 @@ func Shape(text []byte) (shown string, id uint64) {
 		t    token
 		call callPart
 		out  []byte
-		list [2]int // offsets in out of the last two tokens, if they are ? and a comma
+		list [2]int // output offsets of the last two tokens, if they are "?" and ","
 	)
 	for {
 		before := l.pos
@@ -33,7 +33,7 @@ func Shape(text []byte) (shown string, id uint64) {
 		}
 		value := call.value(&t, len(out) == 0)
 		at := len(out)
-		if value && list[1] > list[0] { // "?, ?" and so on
+		if value && list[1] > list[0] { // a further literal in a list such as "?, ?"
 			out = append(out[:list[0]], "?\x00,\x00 \x00.\x00.\x00.\x00"...)
 			list[1] = 0
 			continue
@@ -68,8 +68,8 @@ type callPart uint8
 
 const (
 	noCall callPart = iota
-	callee          // the name, or a part of it, comes next
-	called          // the last token was a part of the name
+	callee          // the procedure's name, or a part of it, comes next
+	called          // the last token was a part of the procedure's name
 	inArguments
 )
 

@@ -50,7 +50,7 @@ func FuzzShape(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, most int) {
 		const secret = "hUnTeR2"
 		if strings.ContainsAny(text, "'\"[]/-") || strings.Contains(strings.ToLower(text), "hunter") {
-			return // the input's own quotes change what is quoted
+			return // quotes inside the fuzzed input would change which text is quoted
 		}
 		b := tds.AppendUTF16(nil, strings.ReplaceAll(text, "%", " '"+secret+"' "))
 		if most >= 0 {

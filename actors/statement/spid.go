@@ -11,7 +11,7 @@ type spidUse struct {
 	found bool // the text depends on @@SPID
 
 	depth   int // nesting of parentheses
-	n       int // open queries
+	n       int // number of open queries
 	queries [maxQueryDepth]spidQuery
 	tooDeep bool
 	// unionStored means that the next SELECT continues a UNION whose result is stored.
@@ -91,8 +91,8 @@ func (r *reader) pinForSPID() {
 
 func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SPID") }
 
-// step consumes the next token. stored means that the statement does not return its
-// rows.
+// step consumes the next token. stored is true if the statement does not return its rows
+// to the client.
 func (u *spidUse) step(t *token, stored bool) {
 	if u.n > 0 {
 		u.inQuery(&u.queries[u.n-1], t)
@@ -175,7 +175,7 @@ func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 func (u *spidUse) readName(q *spidQuery, t *token, wantTable bool) {
 	n := &u.name
 	if t.is('.') {
-		if wantTable { // FROM ..t
+		if wantTable { // a table name may begin with a dot, as in FROM ..t
 			u.endName(q)
 			n.open, n.table = true, true
 		}
@@ -201,7 +201,7 @@ func (u *spidUse) endName(q *spidQuery) {
 	u.name = spidName{}
 }
 
-// closeFrom ends the queries that are nested in at least depth parentheses.
+// closeFrom ends the open queries at the given parenthesis depth or deeper.
 func (u *spidUse) closeFrom(depth int) {
 	for u.n > 0 && int(u.queries[u.n-1].depth) >= depth {
 		u.n--

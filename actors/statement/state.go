@@ -20,15 +20,15 @@ type Outcome struct {
 	// NotCompiled means that the request had a syntax error, so none of it ran.
 	// No other error proves that a statement did not run.
 	NotCompiled bool
-	// Wire means that Database and Language come from the last ENVCHANGE 1 and
-	// 2, and are "" if there was none. Otherwise the request's text is trusted.
+	// Wire means that Database and Language come from the response's last ENVCHANGE tokens (types 1
+	// and 2), and are "" if there was none. Otherwise the request's text is trusted.
 	Wire               bool
 	Database, Language string
 	// WasOpen and IsOpen report whether a transaction was open before and after
 	// the request.
 	WasOpen, IsOpen bool
-	// RolledBack means that there was an ENVCHANGE 10, or a transaction manager
-	// request to roll back, even to a savepoint.
+	// RolledBack means that there was a rollback ENVCHANGE (type 10), or a transaction
+	// manager request to roll back, even to a savepoint.
 	RolledBack bool
 	// ReturnStatus is the status of a procedure called by name, or 0 if there
 	// was none.
@@ -78,7 +78,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	const unsure = Begins | Commits | Unseen
 	switch {
 	case v.Effects&unsure == 0 && o.WasOpen && !o.IsOpen && o.RolledBack:
-		st.dropRolledBackPins() // the response overrides the text
+		st.dropRolledBackPins() // the response shows a full rollback, whatever the SQL text says
 	case v.Effects&(unsure|RollsBack)&^Begins != 0:
 		for i := range st.pins {
 			st.pins[i].inTran = false // the pin's transaction may have ended, and another begun
@@ -200,7 +200,7 @@ func (st *State) NameCursor(handle int32) {
 	st.rename(Cursor, CursorName(0), CursorName(handle))
 }
 
-// NamePreparedCursor is NameCursor for a cursor that was prepared.
+// NamePreparedCursor is like NameCursor, but for a prepared cursor.
 func (st *State) NamePreparedCursor(handle int32) {
 	st.rename(Prepared, preparedCursor(0), preparedCursor(handle))
 }

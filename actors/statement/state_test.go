@@ -220,13 +220,14 @@ func TestDigest(t *testing.T) {
 func TestReadable(t *testing.T) {
 	failed := Outcome{Errors: true}
 	for text, want := range map[string]bool{
-		"SELECT 1":                                  false,
-		"SET NOCOUNT ON SELECT 1/0":                 true,
-		"SET DATEFIRST 3; USE x; SET LANGUAGE y":    true,
-		"SET NOCOUNT ON SET ROWCOUNT 5 SELECT 1/0":  false, // no function reports ROWCOUNT
-		"SET NOCOUNT ON SET NOEXEC ON SELECT 1/0":   true,  // a row in the result proves NOEXEC OFF
-		"SET SHOWPLAN_XML ON SELECT 1/0":            false,
-		"SET NOCOUNT ON CREATE TABLE #t (a int)":    true, // the table may not be there
+		"SELECT 1":                                 false,
+		"SET NOCOUNT ON SELECT 1/0":                true,
+		"SET DATEFIRST 3; USE x; SET LANGUAGE y":   true,
+		"SET NOCOUNT ON SET ROWCOUNT 5 SELECT 1/0": false, // no function reports ROWCOUNT
+		"SET NOCOUNT ON SET NOEXEC ON SELECT 1/0":  true,  // if the probe query returns a row, NOEXEC is OFF
+		"SET SHOWPLAN_XML ON SELECT 1/0":           false,
+		// After an error, a probe query can check whether the table exists.
+		"SET NOCOUNT ON CREATE TABLE #t (a int)":    true,
 		"SET NOCOUNT ON EXEC sp_setapprole 'r'":     false,
 		"SET CONTEXT_INFO 0x01 SELECT 1/0":          true,
 		"SET TRANSACTION ISOLATION LEVEL SNAPSHOT":  true,

@@ -1,7 +1,7 @@
 package statement
 
-// currentDatabase stands for the database that a session is in, where its name
-// is not known.
+// currentDatabase is a placeholder for the session's current database when its name is
+// unknown.
 const currentDatabase = "CURRENT"
 
 // databaseAccess analyzes a word of ALTER DATABASE ... SET. Exclusive access

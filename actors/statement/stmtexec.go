@@ -149,8 +149,8 @@ func (r *reader) revert(e event) {
 	r.notePinEnded(e)
 }
 
-// scopeName names an impersonation after its scope, because REVERT ends only
-// one that began in the same scope.
+// scopeName returns the pin name for an impersonation that begins in the current scope. The name
+// identifies the scope, because REVERT ends only an impersonation that began in the same scope.
 func (r *reader) scopeName() string {
 	if r.nested {
 		return "in a scope of its own"
@@ -223,13 +223,13 @@ func (r *reader) initInnerReader(n *reader) {
 	}
 }
 
-// applyInnerScope applies the effects of an inner scope. If lasts is true, its SET
-// options survive too.
+// applyInnerScope applies the effects of an inner scope. The second argument says whether
+// the scope's SET options also outlive it.
 func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.noteInnerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	for _, e := range n.v.events {
-		e.lock, e.endedIn = 0, 0 // these numbers are local to the inner text
+		e.lock, e.endedIn = 0, 0 // lock and TRY block numbers are valid only within the inner text
 		if e.kind != pinTransient {
 			r.record(e)
 		}
@@ -272,11 +272,11 @@ func (r *reader) leaveScope() {
 	r.v.varied &= survivesScope
 }
 
-// survivesScope are the options that a procedure or dynamic text changes for
-// the session.
+// survivesScope are the options whose changes outlive the procedure or dynamic SQL that
+// makes them.
 const survivesScope = 1<<ContextInfo | 1<<SessionKeys
 
-// keep adopts the options of an inner scope that survive it.
+// keep copies to s those options of an inner scope that outlive the scope.
 func (s *Settings) keep(inner *Settings) {
 	s.unknown = s.unknown&^survivesScope | inner.unknown&survivesScope
 	s.contextInfo, s.keys = inner.contextInfo, inner.keys

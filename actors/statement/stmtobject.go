@@ -65,9 +65,9 @@ func (r *reader) doCreate() {
 	r.makeTemporary(n.last())
 }
 
-// otherTemporary returns the pin for a #x object that is neither a table nor a
-// procedure, given the words after CREATE or DROP. Such an object outlives its
-// scope. The statement that ends it is known only for keys.
+// otherTemporary returns the pin for a #x object that is neither a table nor a procedure,
+// given the words after CREATE or DROP. Such an object outlives its scope. Only for
+// temporary keys is it known which statement ends the pin.
 func otherTemporary(toks []token) (e event, ok bool) {
 	for i := range toks {
 		t := &toks[i]
@@ -75,7 +75,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 		case !t.startsName(), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
 			return e, false
 		case t.kind == tokWord && equalsWord(t.text, "INDEX"):
-			return e, false // an index ends with its table
+			return e, false // an index is dropped with its table, so it needs no pin
 		case !t.begins("#") || i == 0:
 		case toks[i-1].kw == kwKey:
 			return event{reason: OpenKey, name: truncateName(temporaryKey + t.value()), exact: true}, true
@@ -116,7 +116,8 @@ func (r *reader) doDrop() {
 			if r.guardedObject != "" && name == r.guardedObject {
 				r.cond = false // the table is gone whether or not it existed
 			}
-			// IF EXISTS raises no error for a name that differs in case.
+			// With IF EXISTS, require an exact match: a name in the wrong case may drop
+			// nothing and raise no error.
 			r.notePinEnded(event{reason: reason, name: name, exact: ifExists})
 			r.cond = cond
 		}
@@ -250,7 +251,8 @@ func (r *reader) keyName() (string, bool) {
 	return "", false
 }
 
-// doSetuser analyzes SETUSER 'x', which a SETUSER without a name ends.
+// doSetuser analyzes SETUSER. With a user name it begins an impersonation, and without
+// one it ends it.
 func (r *reader) doSetuser() {
 	if r.n == 0 {
 		r.revert(event{reason: ExecuteAs})

@@ -194,9 +194,9 @@ func (r *reader) setValue(o Option, toks []token) {
 	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
-// datesDiffer returns the date options that are not known to be equal in two settings.
-// SQL Server's SET LANGUAGE keeps the date options that the same batch has set, and
-// other servers override them: the result is known only where both give the same value.
+// datesDiffer returns the date options that are not known to be equal in two settings. SQL Server's
+// SET LANGUAGE keeps the date options that the same batch has set, and other servers override them.
+// So an option is known only if both behaviors give the same value.
 func datesDiffer(a, b *Settings) (differ Options) {
 	firstA, formatA := a.dateValues()
 	firstB, formatB := b.dateValues()
@@ -278,9 +278,9 @@ func (r *reader) markUnknown(o Option) {
 	r.assign(&next, true)
 }
 
-// expectEnvChange records that the response will report an option's value.
-// That does not apply in an inner scope, at whose end a server may or may not
-// report the restored value.
+// expectEnvChange records that the response will report an option's value. A change in an
+// inner scope is recorded separately, because a server may or may not report the restored
+// value when that scope ends.
 func (r *reader) expectEnvChange(o Option) {
 	if r.nested {
 		r.undone |= 1 << o

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// maxCount limits the acquisitions or releases of one name that a module counts. Further
-// acquisitions are uncounted: only the server, or a reset, can end their pin.
+// maxCount limits the acquisitions or releases of one name that a module counts. Beyond the limit
+// the count is unknown, so only a probe query or a reset can end the pin.
 const maxCount = 4
 
 // overBudget names the pin that replaces state beyond a summary's size limit.
@@ -22,7 +22,7 @@ type stateKey struct {
 // state, and then creates state that remains.
 type change struct {
 	stateKey
-	ends         int  // how often the code certainly ends existing state
+	ends         int  // number of releases of existing state that are certain to run
 	mayEnd       bool // the code may end existing state
 	all          bool // the code ends all state with this reason, whatever its name
 	anyCase      bool // the code also ends state whose name differs only in case
@@ -30,7 +30,7 @@ type change struct {
 	acquisitions int  // upper bound on the acquisitions that are not released
 	cond         bool // the acquisitions might not happen
 	uncounted    bool // there may be more acquisitions than counted
-	elsewhere    bool // a lock that APPLOCK_MODE cannot report, see canProbeLock
+	elsewhere    bool // the state is a lock that APPLOCK_MODE cannot report; see canProbeLock
 }
 
 // summary folds events into one change per reason and name.
@@ -42,7 +42,7 @@ type summary struct {
 	transacted bool
 }
 
-// summarize returns the net effect of events that come from a text with these effects.
+// summarize returns the net effect of a text's events. The second argument holds the text's Effects.
 func summarize(events []event, effects Effects) []change {
 	s := summary{transacted: effects&(Begins|Commits|RollsBack|Saves) != 0}
 	for i := range events {
@@ -107,7 +107,7 @@ func (s *summary) add(e *event) {
 	}
 }
 
-// end applies a statement that ends state and certainly ran.
+// end updates c for event e, which ends session state and is certain to have run.
 func (s *summary) end(c *change, e *event) {
 	c.anyCase = c.anyCase || !e.exact
 	switch {
@@ -138,9 +138,9 @@ func (s *summary) release(c *change, n int) {
 	}
 }
 
-// limitChanges returns at most about limit changes, in canonical order. Beyond the limit, lasting
-// state is replaced by one pin with the reason overflow, and transient state by one transient pin.
-// Releases are dropped, which only keeps pins longer. Both replacements absorb later additions.
+// limitChanges returns at most about limit changes, in canonical order. Beyond the limit, lasting state is
+// replaced by one pin with the given reason, and transient state by one transient pin. Releases are dropped,
+// which only keeps pins longer. Once present, these two catch-all pins also cover changes that are added later.
 func limitChanges(changes []change, limit int, overflow Reason) []change {
 	over := change{stateKey: stateKey{overflow, overBudget}, elsewhere: true}
 	held := 0
@@ -163,8 +163,8 @@ func limitChanges(changes []change, limit int, overflow Reason) []change {
 	return changes
 }
 
-// replaceCovered substitutes the catch-all change over for the changes that it covers. State that
-// survives a reset keeps its reason, so that the connection is still closed.
+// replaceCovered replaces with the given catch-all change all the changes that it covers. State
+// that survives a reset keeps its reason, so that the connection is still closed.
 func replaceCovered(changes []change, over change) []change {
 	var kept summary
 	for _, c := range changes {
@@ -182,7 +182,7 @@ func replaceCovered(changes []change, over change) []change {
 	return append(kept.changes, over)
 }
 
-// expand calls emit with events that have the effect of changes.
+// expand converts changes back into equivalent events, and calls emit for each.
 func expand(changes []change, emit func(event)) {
 	for i := range changes {
 		c := &changes[i]

@@ -6,12 +6,12 @@ package statement
 type tablePosition struct {
 	next  bool   // the next name may be a table
 	depth int    // nesting of parentheses
-	from  uint64 // bit n: a FROM clause is open at depth n
-	top   int    // depth + 1 inside the count of a TOP (n) clause
+	from  uint64 // bit n is set while a FROM clause is open at parenthesis depth n
+	top   int    // inside the parentheses of TOP (n), 1 + the parenthesis depth of that clause
 }
 
-// step consumes the next token, other than the later parts of a name, and reports
-// whether it may begin the name of a table.
+// step consumes the next token, and reports whether it may begin the name of a table. Of
+// a multi-part name, it gets only the first part.
 func (p *tablePosition) step(t *token) (table bool) {
 	was, clause := p.next, uint64(1)<<min(p.depth, 63)
 	p.next = false
@@ -37,7 +37,7 @@ func (p *tablePosition) step(t *token) (table bool) {
 	case kwValues, kwDefault, kwStatistics, kwWith, kwAs:
 	case noKeyword:
 		return p.word(t.text, was)
-	default: // most keywords of this package are not reserved
+	default: // most keywords that this package knows are not reserved, so they can name a table
 		return was
 	}
 	return false
@@ -83,8 +83,8 @@ func (p *tablePosition) punct(c byte, was bool, clause uint64) {
 	}
 }
 
-// endClause ends the FROM clause at this depth. The deepest bit stands for all greater
-// depths too, and so is never cleared.
+// endClause ends the FROM clause at this depth. The highest bit of p.from stands for all
+// greater depths too, and so is never cleared.
 func (p *tablePosition) endClause() {
 	if p.depth < 63 {
 		p.from &^= 1 << p.depth

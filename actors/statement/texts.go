@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// Limits of Texts.
+// Size limits of the Texts cache.
 const (
 	textSlots = 1 << 12
 	maxText   = 8000 // bytes; the longest text that is not nvarchar(max)
@@ -21,7 +21,7 @@ type Texts struct {
 
 type textSlot struct {
 	text atomic.Pointer[PreparedText]
-	last atomic.Uint64 // hash of the last text that missed in this slot
+	last atomic.Uint64 // hash of the last text that caused a cache miss in this slot
 }
 
 // NewTexts returns an empty cache.
@@ -75,12 +75,12 @@ type PreparedText struct {
 	names    atomic.Pointer[Names] // the Names that the cached effects are valid for; see dependsOnNames
 }
 
-// Bits that are stored above the effects.
+// A cache slot holds the Effects in its low 32 bits, and these values in the bits above.
 const (
 	effectsCached = 1 << (32 + iota) // the slot holds effects
 	namesObjects
 
-	loginShift = 40 // position of the LoginValues
+	loginShift = 40 // bit offset of the LoginValues
 )
 
 // effectsSlot returns the slot that caches the effects for an analyzer,
@@ -115,8 +115,8 @@ func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, 
 	return e, true
 }
 
-// dependsOnNames reports whether a text with effects e could have more effects
-// if it contained one of the names.
+// dependsOnNames reports whether the analysis of a text with effects e depends on the database's
+// Names. It does if the text writes, or if the result of some object depends on the backend.
 func dependsOnNames(e Effects, names *Names) bool { return e&Writes != 0 || names.hasBackendUses() }
 
 // cachedVerdict returns the analysis of a cached text. It avoids a reader,

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// database is a Code that knows which tables have triggers, and no procedures.
+// database is a fake Code. It lists the tables that have triggers, and has no procedures.
 type database struct {
 	Unread
 	names    *Names

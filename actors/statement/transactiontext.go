@@ -14,13 +14,13 @@ const maxTransactionText = 200
 // represented as the equivalent transaction manager request.
 type TransactionText struct {
 	tds.TransMgr
-	Guarded bool // it ends a transaction only if there is one
+	Guarded bool // the batch ends a transaction only if one is open
 	First   int  // with BeginNext, the length in bytes of the part that ends the first transaction
 }
 
-// ReadTransactionText parses such a batch. Drivers that do not use transaction
-// manager requests send these texts when autocommit is off. It rejects texts
-// with names or comments, which no driver sends.
+// ReadTransactionText parses a batch that only begins or ends a transaction. Drivers that
+// do not use transaction manager requests send these texts when autocommit is off. It
+// rejects texts with names or comments, which no driver sends.
 func ReadTransactionText(utf16 []byte) (m TransactionText, ok bool) {
 	if len(utf16) > maxTransactionText || len(utf16)%2 != 0 {
 		return m, false

@@ -1,9 +1,9 @@
 package statement
 
-// A statement that ends state created by the same text cancels it out, even if neither statement is
-// certain to run, unless some path exits between the two. Such a path starts at RETURN, GOTO, BREAK
-// or CONTINUE, at a condition, or at an error inside TRY. An error outside TRY shows in the
-// response. An event that can no longer be canceled out is called loose.
+// If a text creates session state and later ends it, the two statements cancel out, even if neither
+// is certain to run. The exception is when execution can skip the second statement after running the
+// first: through RETURN, GOTO, BREAK, CONTINUE, a condition, or an error inside TRY. (An error
+// outside TRY shows in the response.) An event that can no longer be canceled out is called loose.
 
 // noteEarlyExit handles statements that may skip later statements.
 func (r *reader) noteEarlyExit(k keyword) {
@@ -73,8 +73,8 @@ func (r *reader) innerTry() int {
 // inTry reports whether an error here may be caught, so that the response does not show it.
 func (r *reader) inTry() bool { return r.inEndedTry || r.overflowFrames > 0 || r.innerTry() != 0 }
 
-// undo cancels state that the text itself created, if every path from its
-// creation leads here. It returns false if the pin does not end yet.
+// undo cancels the earlier event that created the state which e ends, if every path from that event
+// reaches the current statement. It returns false if the pin does not end yet.
 func (r *reader) undo(e event) (undone bool) {
 	for i := len(r.v.events) - 1; i >= r.oldestOpen() && r.overflowFrames == 0; i-- {
 		m := &r.v.events[i]
@@ -95,8 +95,8 @@ func (r *reader) undo(e event) (undone bool) {
 // oldestOpen is the index of the oldest event that may still be undone.
 func (r *reader) oldestOpen() int { return max(r.loosened, len(r.v.events)-recentEvents) }
 
-// conditionsHoldSince reports whether the conditions of all branches entered since an event are
-// true whenever the event's state exists.
+// conditionsHoldSince checks the branches that were entered after the event at the given index. It
+// reports whether they are all certain to be taken if the event's state exists.
 func (r *reader) conditionsHoldSince(at int) bool {
 	e := &r.v.events[at]
 	for i := range r.frames[:r.frameCount] {
@@ -109,8 +109,8 @@ func (r *reader) conditionsHoldSince(at int) bool {
 	return !r.guarded || r.test.granted(e)
 }
 
-// undoAt ends the state of an event. Inside TRY the state ends only if there is no error, so the
-// CATCH block must end it again, or rethrow the error.
+// undoAt ends the state that the event at the given index created. Inside TRY the state ends only if
+// there is no error, so the CATCH block must end it again, or rethrow the error.
 func (r *reader) undoAt(at int) bool {
 	m := &r.v.events[at]
 	if m.endedIn = r.innerTry(); m.endedIn != 0 {
@@ -118,12 +118,12 @@ func (r *reader) undoAt(at int) bool {
 	}
 	m.loose = true
 	e := event{kind: pinUndone, reason: m.reason, name: m.name, exact: true, inCurrentDB: m.inCurrentDB}
-	r.v.events = append(r.v.events, e) // append directly, because record may move the events
+	r.v.events = append(r.v.events, e) // bypass r.record, which may compact the events and change their indexes
 	return true
 }
 
-// doThrow handles an unconditional THROW. In a CATCH block it exposes the
-// error that kept the TRY block from ending its state.
+// doThrow handles an unconditional THROW. In a CATCH block, THROW makes the response show the error
+// that kept the TRY block from cleaning up its session state.
 func (r *reader) doThrow() {
 	if r.frameCount == 0 || r.overflowFrames > 0 || r.frames[r.frameCount-1].catches == 0 {
 		return

@@ -26,8 +26,8 @@ func OnlyUses(utf16 []byte) bool {
 	return len(name) < len(text)-3 && !strings.ContainsAny(name, " \t\r\n;[]\"'-/*(")
 }
 
-// UsedDatabases returns the database of each USE statement in a batch, or in
-// its beginning if whole is false. Comments and strings do not count.
+// UsedDatabases returns the database of each USE statement in a batch, which may be
+// truncated (whole is then false). Comments and strings do not count.
 func UsedDatabases(utf16 []byte, whole bool) (names []string) {
 	if !mentionsUse(utf16) {
 		return nil

@@ -50,8 +50,8 @@ const (
 	OpensCursor
 	// Cut: the text was not read to its end.
 	Cut
-	// Private: the request may fire triggers that are not analyzed: DDL triggers, or those
-	// that the login cannot see. Such a request counts as a write when MARS runs it on another
+	// Private: the request may fire triggers that are not analyzed (DDL triggers, or triggers that
+	// the login cannot see). Such a request counts as a write when MARS runs it on another
 	// connection.
 	Private
 	// BatchIdentity: like Identity, but at batch scope, which SCOPE_IDENTITY()
@@ -63,14 +63,15 @@ const (
 	// under Remembered. The value may come from an earlier request even if this one inserts rows.
 	ReadsScopeIdentity
 	ReadsRemembered
-	// OthersBatchIdentity, OthersRemembered: left by an earlier client; see HandOver.
+	// OthersBatchIdentity, OthersRemembered: an earlier client of the backend had the effect
+	// BatchIdentity or Remembered; see HandOver.
 	//
 	// Deprecated: no request has these effects.
 	OthersBatchIdentity
 	OthersRemembered
-	// Uncounted: the response does not determine the final @@ROWCOUNT. Either
-	// the text has its own scope and sets NOCOUNT or may not end with a counted
-	// statement, or it ends with a system procedure.
+	// Uncounted: the response does not determine the final @@ROWCOUNT. This applies to a text that
+	// ends with a system procedure. It also applies to a text with its own scope, if it sets NOCOUNT
+	// or its last statement might not report a row count.
 	Uncounted
 	// LeavesLast: the request may run no statement that sets @@ROWCOUNT and @@ERROR, so they
 	// may keep the previous request's values.
@@ -82,7 +83,7 @@ const (
 	NeedsError
 	NeedsIdentity
 	NeedsScopeIdentity
-	// Inserts: like Identity, by a statement of the request itself and not of stored code.
+	// Inserts: like Identity, but the INSERT is in the request's own text, not in stored code.
 	Inserts
 
 	// NeedsEarlier combines the effects of reading a value that an earlier request has set.
@@ -103,16 +104,16 @@ type Verdict struct {
 	Digest string
 
 	varied          Options // options that differed from their initial value at some point
-	reported        Options // Database and Language, if the response reports their values
-	scoped          Options // Database and Language, if an inner scope set them
+	reported        Options // which of Database and Language the response will report
+	scoped          Options // which of Database and Language an inner scope has set
 	events          []event
 	unread          []Reference
-	changed         []string // see ChangedDatabases
+	changed         []string // the databases for ChangedDatabases
 	defines         bool
 	replaces        bool // the request may replace a whole database
-	drops           bool // see DropsDatabase
-	rollsBackToName bool // see RollsBackToName
-	leavesOpen      bool // see LeavesTransactionOpen
+	drops           bool // the request may drop a database; see DropsDatabase
+	rollsBackToName bool // a ROLLBACK names a savepoint or a transaction
+	leavesOpen      bool // the request leaves a transaction open; see LeavesTransactionOpen
 	namesObjects    bool
 	login           LoginValues
 	hidesErrors     bool // stored code that has not been analyzed ran inside TRY, which hides its errors
@@ -188,7 +189,7 @@ const (
 type tranState uint8
 
 const (
-	tranAsBefore tranState = iota // the transaction that was open before the request, if any
+	tranAsBefore tranState = iota // the transaction state is the same as before the request
 	tranInside                    // a transaction is certainly open
 	tranUnclear
 )
@@ -202,8 +203,8 @@ type event struct {
 	uncounted   bool // the statement may have run many times
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
 	tran        tranState
-	lock        int // identifies a lock whose status is kept, see lockStatus
-	endedIn     int // the TRY block that ended the state, unless the block had an error
+	lock        int // identifies an sp_getapplock call whose return status is stored; see lockStatus
+	endedIn     int // number of the TRY block that ends the state if that block has no error
 	repeats     int // how often the state was created after the first time
 	name        string
 }

@@ -1,6 +1,6 @@
-// Package tenantstats ranks tenants by wait time, connection time and errors, in
-// bounded memory for any number of tenants. It is updated when a lease ends, never
-// during one.
+// Package tenantstats ranks tenants by wait time, connection time and errors, in bounded
+// memory for any number of tenants. It is updated when a client releases a server
+// connection, never while the client holds it.
 package tenantstats
 
 import (
@@ -119,14 +119,14 @@ type Ranking struct {
 	Other   float64   `json:"other"`
 }
 
-// Live is a tenant's usage in progress, which has not been passed to Spent yet.
+// Live is a tenant's ongoing wait or connection use, which Table.Spent has not recorded yet.
 type Live struct {
 	Tenant
 	Waited, Held time.Duration
 }
 
-// Top returns the n heaviest tenants by a measure, including the usage that live
-// yields. live may be nil.
+// Top returns the n heaviest tenants by a measure, including the ongoing usage from the
+// given iterator, which may be nil.
 func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 	t.mu.Lock()
 	t.rotate()
@@ -139,7 +139,7 @@ func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 				sum[m].merge(c.tenant, c.weight, c.excess)
 			}
 		}
-		// Merging the cells does not count the weight of evicted tenants.
+		// Set the total explicitly, because the merged cells omit the weight of evicted tenants.
 		sum[m].total = t.old[m].total + t.now[m].total
 	}
 	t.mu.Unlock()

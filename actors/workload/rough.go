@@ -23,7 +23,7 @@ func roughHash(text []byte) (h uint64, ok bool) {
 			for i = closingMark(text, i, c); utf16At(text, i+2) == c; { // a doubled quote is an escape
 				i = closingMark(text, i+2, c)
 			}
-			if i+1 >= len(text) { // unterminated
+			if i+1 >= len(text) { // the string is unterminated
 				return 0, false
 			}
 			h, name = (h^quoted^uint64(c))*prime, false // N'' is one literal, but N"" is two tokens
@@ -33,7 +33,7 @@ func roughHash(text []byte) (h uint64, ok bool) {
 			for ; i < end; i += 2 {
 				h = (h ^ uint64(utf16At(text, i))) * prime
 			}
-			if i+1 >= len(text) { // unterminated
+			if i+1 >= len(text) { // the name is unterminated
 				return 0, false
 			}
 			c, name = ']', false
@@ -70,7 +70,8 @@ func utf16At(text []byte, i int) uint16 {
 	return uint16(text[i]) | uint16(text[i+1])<<8
 }
 
-// closingMark returns the offset of the first mark after i, or the end of the text.
+// closingMark returns the offset of the first occurrence of the given delimiter after i,
+// or the end of the text.
 func closingMark(text []byte, i int, mark uint16) int {
 	for i += 2; i+1 < len(text) && utf16At(text, i) != mark; {
 		i += 2

@@ -84,7 +84,7 @@ func (t *Table) Shape(text []byte) *Shape {
 	without, ok := roughHash(text)
 	if ok {
 		if s := t.cachedShape(without); s != nil {
-			if rand.N(16) == 0 { // sample exact texts, in case they repeat
+			if rand.N(16) == 0 { // occasionally cache the exact text too, in case it repeats
 				t.cacheShape(h, s)
 			}
 			return s
@@ -138,8 +138,9 @@ type statsShard struct {
 	capacity                    int
 	began, previousBegan        time.Time // start of the current and of the previous window
 	currentCells, previousCells map[cellKey]*cell
-	// cells lists the values of the map now, and weights has their weights, including any inherited from an
-	// evicted statement. Weights are contiguous, because a node with many buckets searches them on most calls.
+	// cells lists the values of currentCells, and weights has their weights, including any inherited from
+	// an evicted statement. The weights have their own slice for speed, because a node with many buckets
+	// searches them on most calls.
 	cells   []*cell
 	weights []time.Duration
 }
@@ -191,7 +192,8 @@ func (t *Table) Add(now time.Time, bucket string, s *Shape, by Who, sum Sum) {
 	defer in.mu.Unlock()
 	in.rotate(now)
 	x := in.cellFor(cellKey{bucket, s.ID}, s.Text)
-	in.weights[x.index] += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // frequent statements gain weight even if they are fast
+	// Each call adds 1 µs, so frequent statements gain weight even if they are fast.
+	in.weights[x.index] += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond
 	x.sum.Add(sum)
 	if sum.Calls > 0 {
 		x.countCaller(by, sum.Calls)

@@ -32,8 +32,8 @@ type Live struct {
 func (r *Row) Holds() time.Duration { return r.Served + r.Kept }
 
 // Top returns up to n statements that held connections longest in a bucket, or in all buckets if
-// bucket is "". It includes the requests in progress that the iterator each yields. holds is the
-// total for all tracked statements that match bucket.
+// bucket is "". It includes the requests in progress that the given iterator yields. The second
+// result is the total connection time of all tracked statements that match bucket.
 func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Row, holds time.Duration, since time.Time) {
 	var live []Live
 	each(func(l Live) { // this runs first, because inspecting a client may add its latest costs to the table
