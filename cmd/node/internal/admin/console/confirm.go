@@ -28,7 +28,8 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 	return textResult("removals confirmed: " + strconv.Itoa(confirmed) + o.missingNames()), nil
 }
 
-// missingNames returns a clause about the removals that still need confirmation, or "".
+// missingNames returns a phrase about the names that were removed from the tenant
+// directory and still need confirmation, or "".
 func (o *operator) missingNames() string {
 	if s := o.status.Routing.Table().Directory; s != nil && s.Mapping.Missing() > 0 {
 		return "; " + s.Mapping.MissingWarning()

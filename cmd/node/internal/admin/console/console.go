@@ -23,7 +23,7 @@ import (
 
 // Node is the part of a node that console commands control.
 type Node interface {
-	// ReloadAndDescribe reads the configuration again. fallbacks is the number of names that the
+	// ReloadAndDescribe reads the configuration again. fallbacks is the number of tenant names that the
 	// operator allows to fall back to another server.
 	ReloadAndDescribe(fallbacks int) (Reloaded, error)
 	// Vacate makes all nodes close their idle connections to a database of a bucket's server. An
@@ -159,7 +159,8 @@ func (o *operator) run(text string) (a session.ConsoleAnswer) {
 	parseOnly, conditional := setsParseOnly(batch), false
 	for _, st := range batch {
 		conditional = conditional || st.conditional()
-		o.dryRun.apply(st, conditional || a.Err != nil) // after an error, options can still be turned on
+		// After an error, SET ... ON still applies, but SET ... OFF does not.
+		o.dryRun.apply(st, conditional || a.Err != nil)
 		if st.verb == "" || a.Err != nil {
 			continue
 		}
@@ -221,7 +222,7 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 	default:
 		t, err = o.dispatchCommand(st, a)
 	}
-	if o.outdated(st) { // the new version may also have missed a command that was running when the upgrade happened
+	if o.outdated(st) { // check again: if an upgrade happened while the command ran, the new process may have missed it
 		t, err = status.Table{}, badCommand("the node has been upgraded, and this session belongs to the previous version; reconnect and repeat %s", st.verb)
 	}
 	said := []any{"command", st.String(), "user", o.user, "from", o.from, "client", o.id}

@@ -18,7 +18,7 @@ import (
 
 const (
 	inspectTimeout = time.Second      // timeout for a governor's reply
-	pauseWait      = 10 * time.Second // default wait of PAUSE
+	pauseWait      = 10 * time.Second // how long PAUSE waits by default
 	maxPauseWait   = 10 * time.Minute
 	pausePoll      = 10 * time.Millisecond
 )
@@ -71,7 +71,7 @@ func (o *operator) shutDown(args []token, a *session.ConsoleAnswer) (status.Tabl
 	if len(args) > 0 && !wordIn(args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")
 	}
-	a.After = o.node.Stop // after the response is sent
+	a.After = o.node.Stop // stop only after the response is sent
 	return textResult("the node is draining and will then stop; this console stays available until then"), nil
 }
 
@@ -295,7 +295,8 @@ func bucketStateTable(about []status.Bucket, result func(status.Bucket) string) 
 	return t
 }
 
-// set rejects SET and refers to the configuration, where a change also survives a restart.
+// set rejects SET with an error that tells the user to edit the configuration, so that the change also
+// survives a restart.
 func (o *operator) set(args []token) *refusal.Error {
 	asked := args[0].text
 	for _, v := range o.status.Config().ShortValues() {

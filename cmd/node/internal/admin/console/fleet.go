@@ -23,7 +23,7 @@ var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE"
 const (
 	replyTimeout  = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
 	reloadTimeout = time.Minute
-	maxReport     = 1800 // characters in a list of nodes; drivers cut longer messages
+	maxReport     = 1800 // maximum characters in a list of nodes; drivers truncate longer messages
 )
 
 // outcome is one node's result of a FLEET command.
@@ -167,8 +167,8 @@ func joinNodeMessages(lines []string) string {
 	return b.String()
 }
 
-// mergeRows puts the node's name before each row. With failures, a last column holds the error
-// of a node that has no rows. Columns are matched by name, as versions may differ.
+// mergeRows puts the node's name before each row. If failures is true, a last column holds the error of a
+// node that has no rows. Columns are matched by name, as versions may differ.
 func mergeRows(all []outcome, failures bool) status.Table {
 	t := status.NewTable("node")
 	at := map[string]int{}
@@ -204,7 +204,7 @@ func mergeRows(all []outcome, failures bool) status.Table {
 	return t
 }
 
-// valueOf reverses status.Text.
+// valueOf parses a cell that status.Text has formatted.
 func valueOf(kind tds.ResultKind, text string) any {
 	var (
 		v   any = text

@@ -119,7 +119,7 @@ func TestListsFilterAndReportTruncation(t *testing.T) {
 	if got := nodetest.Rows(t, op, "KILL WHERE address = '127.0.0.1'"); got[0]["clients"] != fmt.Sprint(clients) {
 		t.Errorf("KILL by address: %v", got)
 	}
-	nodetest.Rows(t, op, "SHOW VERSION") // the operator has the same address
+	nodetest.Rows(t, op, "SHOW VERSION") // KILL spared the console session, although it has the same address
 }
 
 func TestKilledClientsAreToldWhy(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// The console does not evaluate T-SQL. It runs a command only where SQL Server would
-// certainly run a statement in the same place.
+// The console does not evaluate T-SQL. So it runs a command only if SQL Server would be certain to
+// execute a statement at that position of the batch.
 
 // controlFlow are the keywords after which a statement may not be reached.
 var controlFlow = []string{"IF", "ELSE", "WHILE", "GOTO", "RETURN", "THROW", "CATCH"}
@@ -19,9 +19,9 @@ var (
 	// endsTransaction matches the conditional COMMIT or ROLLBACK that drivers send. Nothing after it
 	// depends on the condition.
 	endsTransaction = regexp.MustCompile(`^IF @@TRANCOUNT > 0 (COMMIT|ROLLBACK)( TRAN| TRANSACTION)?$`)
-	// statementEnd matches the end of a statement that the next word cannot continue.
+	// statementEnd matches text that ends with a complete statement, so the next word begins a new one.
 	statementEnd = regexp.MustCompile(`(^| )(SET (\w+ , )*\w+( \w+)? (ON|OFF)|SET \w+ \S+|LEVEL (READ \w+|REPEATABLE READ|SNAPSHOT|SERIALIZABLE)|(USE|PRINT) \S+|GO)$`)
-	// statementEndAtLine matches the end of a statement that the next line does not continue.
+	// statementEndAtLine matches text that ends with a complete statement if a line break follows.
 	statementEndAtLine = regexp.MustCompile(`(^| )(TRAN|TRANSACTION|COMMIT|ROLLBACK|BEGIN|TRY|END|'|\)|@@\w+|\d+)$`)
 )
 
@@ -39,11 +39,12 @@ func normalizeTokens(ts []token) string {
 // conditional reports whether st has T-SQL control flow that could skip the rest of the batch.
 func (st parsedStatement) conditional() bool {
 	return !st.isCommand() && !endsTransaction.MatchString(normalizeTokens(st.all)) && slices.ContainsFunc(st.all, func(t token) bool {
-		return wordIn(t, controlFlow) || !t.quoted && strings.Contains(t.text, "--") // names may have dashes, but here they begin a comment
+		// The tokenizer allows dashes in names, but in T-SQL "--" begins a comment.
+		return wordIn(t, controlFlow) || !t.quoted && strings.Contains(t.text, "--")
 	})
 }
 
-// checkIntent refuses a batch in which a command may not be meant to run.
+// checkIntent refuses a batch if it is unclear whether the user meant one of its commands to run.
 func checkIntent(batch []parsedStatement) *refusal.Error {
 	conditional := false
 	for i, st := range batch {
@@ -98,7 +99,7 @@ func (d dryRun) apply(st parsedStatement, conditional bool) {
 }
 
 // blockingOption returns the option that keeps a command from running, "" if none does. Drivers use
-// FMTONLY to learn the columns of a result, so it does not stop SHOW.
+// FMTONLY to discover the columns of a result, so it does not stop SHOW.
 func (d dryRun) blockingOption(verb string) string {
 	for _, option := range slices.Sorted(maps.Keys(d)) {
 		if option != "FMTONLY" || verb != "SHOW" {

@@ -60,7 +60,7 @@ func (o *operator) killIDs(args []token) (status.Table, *refusal.Error) {
 		return status.Table{}, badCommand("KILL requires a client id or WHERE; SHOW CLIENTS lists the ids")
 	}
 	var ids []actor.ID
-	for _, a := range args { // one invalid id means that no client is disconnected
+	for _, a := range args { // validate all ids first, so that no client is disconnected if one is invalid
 		id, err := strconv.ParseUint(a.text, 10, 64)
 		if err != nil {
 			return status.Table{}, badCommand("unknown client %s", a.text)

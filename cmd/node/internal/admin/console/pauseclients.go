@@ -13,7 +13,7 @@ import (
 
 // PAUSE and RESUME by database, user, application or address act on all nodes.
 
-// pauseKinds are the words, and the keys of a filter, that select the clients of a pause.
+// pauseKinds maps each keyword or WHERE key that selects clients to its kind of pause.
 var pauseKinds = map[string]session.PauseKind{
 	"database": session.PauseDatabase, "user": session.PauseUser, "address": session.PauseAddress,
 	"application": session.PauseApplication, "app": session.PauseApplication,

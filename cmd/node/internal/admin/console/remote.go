@@ -18,7 +18,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// fleetTopic names the calls that carry FLEET commands, and the version of their JSON.
+// fleetTopic is the topic of the calls between nodes that carry FLEET commands. It
+// includes the version of their JSON format.
 const fleetTopic = "console/1"
 
 // request is a FLEET command as it is sent to all nodes.
@@ -59,7 +60,7 @@ func ServeFleet(n Node, s *status.Node, log *slog.Logger) {
 	s.Fleet.Handle(fleetTopic, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		var r request
 		d := json.NewDecoder(bytes.NewReader(payload))
-		d.DisallowUnknownFields() // an unknown field may restrict the command
+		d.DisallowUnknownFields() // ignoring an unknown field could drop a restriction on the command
 		if err := d.Decode(&r); err != nil {
 			return nil, fmt.Errorf("cannot parse the command: %w", err)
 		}

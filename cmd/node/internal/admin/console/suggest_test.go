@@ -143,7 +143,7 @@ func TestConsoleDisable(t *testing.T) {
 	}
 }
 
-// Tools print columns as wide as they are declared.
+// Columns are declared to fit their text, because tools print them at their declared width.
 func TestConsoleColumnsFitTheirTexts(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))

@@ -9,7 +9,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A session on the old version of an upgrade must not report a change that the new version lacks.
+// After an upgrade, a console session on the old process must not report success for a change
+// that the new process has not applied.
 func TestReplacedProcessRefusesChanges(t *testing.T) {
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1")))
 	c := n.Console(t, configs.RoleAdmin)

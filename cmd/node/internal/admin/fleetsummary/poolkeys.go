@@ -15,7 +15,7 @@ func (s *summary) addKeyShortages(rows []status.Row) {
 			if keys[id] == nil {
 				keys[id] = map[string]int64{}
 			}
-			keys[id][node] = max(keys[id][node], n) // an upgrade's second process is temporary
+			keys[id][node] = max(keys[id][node], n) // do not sum a node's two processes, which coexist only during an upgrade
 		}
 	}
 	for _, b := range s.Buckets {

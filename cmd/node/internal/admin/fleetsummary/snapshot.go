@@ -28,8 +28,9 @@ type Problem struct {
 
 // Node is one node. During an upgrade, it is the sum of two processes.
 type Node struct {
-	Name    string `json:"name"`
-	Status  string `json:"status"` // as in /health; up if its version reports none, unknown if it did not respond
+	Name string `json:"name"`
+	// As in /health; "up" if the node is too old to report one, "unknown" if it did not respond.
+	Status  string `json:"status"`
 	Version string `json:"version"`
 	UptimeS int64  `json:"uptime_s"`
 	Clients int64  `json:"clients"`
@@ -52,7 +53,7 @@ type Bucket struct {
 	OldestWaitMS int64    `json:"oldest_wait_ms"`
 }
 
-// Waiters are the queued clients that have a bucket, a node, an identity and a reason in common.
+// Waiters is a group of queued clients with the same bucket, node, identity and wait reason.
 type Waiters struct {
 	Bucket       string `json:"bucket"`
 	Node         string `json:"node"`

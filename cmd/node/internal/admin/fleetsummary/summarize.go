@@ -150,10 +150,10 @@ func (s *summary) setHealth(node, state string, problems []string) {
 	s.node(node).Status = state
 	for i, text := range problems {
 		switch {
-		case strings.HasPrefix(text, status.FailingBuckets): // addBuckets has the details
+		case strings.HasPrefix(text, status.FailingBuckets): // skipped, because addBuckets reports these errors in detail
 		case i < 2:
 			s.addProblem(node, "", text)
-		default: // a conflict in each of 120 buckets must not hide a server that is down
+		default: // list further problems last, so that 120 bucket conflicts cannot hide a server that is down
 			s.deferred = append(s.deferred, [2]string{node, text})
 		}
 	}
@@ -179,7 +179,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	for _, r := range rows {
 		if b := &s.Buckets[at[r["bucket"]]]; r["node"] == asked {
 			b.Limit = r.Int("limit")
-			if s.incomplete { // the totals from gossip may include the missing nodes
+			if s.incomplete { // some nodes did not respond, but the totals from gossip may include them
 				b.InUse, b.Open, b.Waiting = max(b.InUse, r.Int("fleet_in_use")), max(b.Open, r.Int("fleet_open")), max(b.Waiting, r.Int("fleet_waiting"))
 			}
 		}
@@ -196,7 +196,8 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	}
 }
 
-// addStatus records a node's status other than ok. A failure outranks an operator's command.
+// addStatus records a node's status other than ok. A failure takes precedence over a status that an
+// operator set, such as paused.
 func (b *Bucket) addStatus(node, state string) {
 	ordered := func(state string) bool { return state == "paused" || state == "disabled" }
 	if b.Status == ok || ordered(b.Status) && !ordered(state) {

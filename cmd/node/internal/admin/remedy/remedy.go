@@ -16,7 +16,7 @@ import (
 const (
 	SessionPooling    = "session_pooling"
 	Observed          = "observed"      // session pooling in observe mode
-	EarlierLogin      = "earlier_login" // session pooling, although the bucket has transaction pooling
+	EarlierLogin      = "earlier_login" // the client has session pooling, although its bucket has transaction pooling
 	IdleInTransaction = "idle_in_transaction"
 	IdentityHold      = "identity_hold"
 )

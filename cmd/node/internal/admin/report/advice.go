@@ -12,7 +12,7 @@ import (
 const (
 	// minRequests is how many requests a recommendation must be based on.
 	minRequests = 100
-	// shortPeriod is the observation time below which the peak has probably been missed.
+	// shortPeriod is the minimum observation time. A shorter one has probably missed the peak load.
 	shortPeriod = 24 * time.Hour
 )
 
@@ -55,7 +55,9 @@ func (b *Bucket) concludeObserved(now time.Time) {
 		b.Status, b.Summary = NoBenefit, "keep session pooling: transaction pooling would save less than 10%"
 	default:
 		limit := withHeadroom(b.NeededAtMost + b.OverheadConnections)
-		if b.isObserved() { // otherwise, other clients have replaced the observed ones
+		// Once observation has ended, the unobserved clients replace the observed ones and must not be
+		// added.
+		if b.isObserved() {
 			limit += b.Unobserved
 		}
 		b.Status, b.RecommendedConnections = Ready, b.withinLimits(limit)
@@ -113,14 +115,14 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
 }
 
-// withinLimits adds the reserve to a number of connections, and keeps the result valid. It never
-// raises the limit: only the DBA knows if the server can take more.
+// withinLimits adds the reserve to n connections, and clamps the result between min_idle and the current
+// max_connections. It never raises the limit: only the DBA knows if the server can take more.
 func (b *Bucket) withinLimits(n int) int {
 	return max(min(max(n+b.Reserve, b.MinIdle), b.MaxConnections), 1)
 }
 
-// needsSharing reports whether clients use more databases than the bucket needs connections, and
-// pool.share_databases would help.
+// needsSharing reports whether the databases in use outnumber the connections that the bucket
+// needs, and pool.share_databases would help.
 func (b *Bucket) needsSharing() bool {
 	if m := b.Measured; b.Status == Measured {
 		return m.Keys > withHeadroom(m.Peak) && m.Keys >= 2*m.SharedKeys

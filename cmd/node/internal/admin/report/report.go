@@ -15,13 +15,13 @@ import (
 
 // Query selects what a report covers.
 type Query struct {
-	Bucket string `json:"bucket,omitempty"` // "": all
+	Bucket string `json:"bucket,omitempty"` // empty for all buckets
 	Reset  bool   `json:"reset,omitempty"`  // discard the observations first
 	Local  bool   `json:"-"`                // do not query other nodes
 }
 
 // PartVersion is the version of a Part's JSON. Version 1 has no version field, no overhead and no
-// measurement. Its readers ignore these fields.
+// measurement. Nodes that read version 1 ignore these fields.
 const PartVersion = 2
 
 // Part is one node's contribution to a report.
@@ -39,7 +39,7 @@ type Part struct {
 // settings holds the report inputs that apply to all buckets.
 type settings struct {
 	nowSharesDatabases, matchesHostName bool // true only if set on every node
-	sharesDatabases                     bool // the value after the report's steps have been followed
+	sharesDatabases                     bool // pool.share_databases after the report's steps have been followed
 	codeChecks                          int  // stored code checks per second and bucket
 	partial                             bool // some nodes are not included
 }
@@ -148,7 +148,7 @@ func Build(parts []Part, now time.Time) Report {
 	s.sharesDatabases = s.nowSharesDatabases
 	r.conclude(s)
 	if !s.sharesDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
-		s.sharesDatabases = true // sharing adds round trips in every bucket, so conclude again
+		s.sharesDatabases = true // sharing adds round trips in every bucket, so recompute the recommendations
 		r.conclude(s)
 	}
 	slices.SortFunc(r.Buckets, func(a, b Bucket) int { return cmp.Compare(a.ID, b.ID) })

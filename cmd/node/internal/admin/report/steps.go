@@ -15,9 +15,9 @@ type Step struct {
 	Configuration string `json:"configuration,omitempty"` // YAML
 }
 
-// recommend sets the steps and the configuration. Connected clients keep their pooling mode, and
-// would fill a smaller pool. So a limit is printed only for a bucket that has been measured, and
-// all printed keys can be applied together.
+// recommend sets the steps and the configuration. All printed keys must be safe to apply
+// together. So it prints a limit only for a bucket that has been measured in transaction
+// pooling: connected clients keep their old pooling mode, and would fill a smaller pool.
 func (r *Report) recommend(s settings) {
 	var modes, limits, pool strings.Builder
 	hostName, switching := false, false

@@ -24,7 +24,7 @@ const (
 
 const usageHeader = "CONNECTIONS\tPEAK\tNEEDED\tPINNED CLIENTS"
 
-// page is text for a terminal with width columns.
+// page accumulates the report's text for a terminal of a given width.
 type page struct {
 	strings.Builder
 	width int
@@ -33,7 +33,7 @@ type page struct {
 // Text returns the report for a file or pipe. Names and statements from clients are escaped.
 func (r *Report) Text() string { return r.TextFor(0) }
 
-// TextFor is like Text, but fits a terminal that is columns wide. 0 means unlimited.
+// TextFor is like Text, but fits a terminal of the given width. 0 means unlimited.
 func (r *Report) TextFor(columns int) string {
 	w := page{width: cmp.Or(max(columns, 0), math.MaxInt)}
 	fmt.Fprintf(&w, "Transaction pooling readiness, %s\nNodes: %s\n", timestamp(r.Time), status.Printable(cmp.Or(strings.Join(r.Nodes, ", "), "none")))
@@ -42,13 +42,13 @@ func (r *Report) TextFor(columns int) string {
 	}
 	r.writeMeasured(&w)
 	r.writeObserved(&w)
-	w.fold() // the steps below are not folded, because users copy their commands and settings
+	w.fold() // wrap only the text so far, because users copy commands and settings from the steps below
 	if len(r.Steps) > 0 {
 		w.WriteString("\nRecommended configuration, in this order:\n")
 	}
 	for i, step := range r.Steps {
 		text, command, _ := strings.Cut(step.Text, "run: ")
-		if command != "" { // on a line of its own, so that it is not wrapped
+		if command != "" { // print the command on its own line, so that it is not wrapped
 			text, command = text+"run:", "       "+command+"\n"
 		}
 		w.WriteString("\n" + w.wrap(strconv.Itoa(i+1)+". ", "   ", text) + command)
@@ -217,7 +217,8 @@ func (w *page) fold() {
 	}
 }
 
-// wrap breaks a text into lines. The first begins with first, and the others with rest.
+// wrap breaks a text into lines. The first two arguments are the prefixes of the first line and of
+// all later lines.
 func (w *page) wrap(first, rest, text string) string {
 	var lines strings.Builder
 	line := first

@@ -23,7 +23,7 @@ type Actor struct {
 	BusyFor  time.Duration `json:"busy_ns"`
 	Age      time.Duration `json:"age_ns"`
 	Bucket   string        `json:"bucket,omitempty"`
-	State    any           `json:"state,omitempty"` // set only on request
+	State    any           `json:"state,omitempty"` // set only if the caller asked for the state
 }
 
 func actorOf(i actor.Info) Actor {
@@ -80,10 +80,10 @@ var orders = map[string]func(a, b actor.Info) int{
 	"age":     func(a, b actor.Info) int { return cmp.Compare(b.Age, a.Age) },
 }
 
-// Actors returns the first actors of a kind, and how many more there are. It
-// keeps no more than q.Limit of them at any time.
+// Actors returns the first actors of a kind, and how many more there are. It holds at most
+// q.Limit of them in memory.
 func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left int, err error) {
-	n.scans.Lock() // one scan at a time, for any number of viewers
+	n.scans.Lock() // run one scan at a time, however many users are viewing
 	defer n.scans.Unlock()
 	if by, ok := sessionOrders[q.Order]; ok && q.Kind == "session" {
 		found, left = n.sessions(ctx, q, by)
@@ -113,7 +113,7 @@ func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left in
 		if q.State {
 			s, err := n.Sessions.System.Inspect(ctx, i.ID)
 			if err != nil && !errors.Is(err, actor.ErrNotInspectable) {
-				continue // stopped, or too busy to reply
+				continue // the actor has stopped, or is too busy to reply
 			}
 			a.State = s
 		}

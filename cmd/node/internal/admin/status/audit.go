@@ -20,9 +20,9 @@ type Finding int
 
 // The values of Finding.
 const (
-	SlotWithoutConnection   Finding = iota // counted as open, but no such connection is known
+	SlotWithoutConnection   Finding = iota // a connection is counted as open, but no such connection is known
 	ConnectionWithoutSlot                  // a known connection that is not counted as open
-	ConnectionWithoutClient                // leased to a session that does not exist
+	ConnectionWithoutClient                // a connection is leased to a session that does not exist
 	ActorWithoutSocket                     // a session whose client has gone
 	findings
 )
@@ -102,8 +102,8 @@ func (a *audit) newPersistent(found map[difference]int) map[difference]int {
 
 const (
 	auditEvery = time.Minute
-	// lostAfter is how long a disconnected session may stay in one phase before it is lost. It exceeds any
-	// wait for a server, unless the configured timeouts are very long.
+	// lostAfter is how long a disconnected session may stay in one phase before it counts as leaked. It
+	// exceeds any wait for a server, unless the configured timeouts are very long.
 	lostAfter = 5 * time.Minute
 )
 

@@ -30,9 +30,9 @@ func TestAuditFindsWhatLasts(t *testing.T) {
 		now  auditSnapshots
 		want map[difference]int
 	}{
-		{sound, none}, {faulty, none}, {sound, none}, // transient
-		{faulty, none}, {faulty, all}, {faulty, none}, // reported once
-		{sound, none}, {faulty, none}, {faulty, all}, // reported again when it recurs
+		{sound, none}, {faulty, none}, {sound, none}, // a transient difference is not reported
+		{faulty, none}, {faulty, all}, {faulty, none}, // a persistent difference is reported once
+		{sound, none}, {faulty, none}, {faulty, all}, // a difference is reported again when it recurs
 	} {
 		if got := a.newPersistent(step.now.differences()); !maps.Equal(got, step.want) {
 			t.Errorf("audit %d: %v, want %v", i, got, step.want)

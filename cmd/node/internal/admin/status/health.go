@@ -12,7 +12,7 @@ import (
 // Health is the response of /health.
 type Health struct {
 	Status  string         `json:"status"`        // ok, degraded, outside, draining
-	Why     string         `json:"why,omitempty"` // why the node is outside or draining
+	Why     string         `json:"why,omitempty"` // why the node is outside its fleet or draining
 	Node    string         `json:"node"`
 	Version string         `json:"version"`
 	Uptime  string         `json:"uptime"`
@@ -40,7 +40,7 @@ type BucketHealth struct {
 	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), paused, disabled, restarting
 	Address string `json:"address"`
 	Error   string `json:"error,omitempty"`
-	MinIdle string `json:"min_idle_refused,omitempty"` // why the bucket's own login is backing off
+	MinIdle string `json:"min_idle_refused,omitempty"` // why logins for min_idle connections are backing off
 	Open    int64  `json:"open"`
 	Idle    int64  `json:"idle"`
 	InUse   int64  `json:"in_use"`

@@ -75,8 +75,8 @@ func (n *Node) takeSample() record {
 	return r
 }
 
-// rate returns a bucket's requests per second over the last minute. now is its current request
-// count.
+// rate returns a bucket's requests per second over the last minute. The second argument is its
+// current request count.
 func (h *history) rate(bucket string, now uint64) float64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

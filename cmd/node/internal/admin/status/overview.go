@@ -42,13 +42,13 @@ type Overview struct {
 type cachedOverview struct {
 	mu   sync.Mutex
 	last *Overview
-	took time.Duration // how long it took to build last
+	took time.Duration // time taken to build the cached Overview
 }
 
 const (
 	overviewTTL       = 500 * time.Millisecond
 	overviewTTLFactor = 20  // cache lifetime, as a multiple of the time to build it
-	overviewRows      = 12  // per list of waiting, connection-holding and pinned clients
+	overviewRows      = 12  // maximum rows in each list of waiting, connection-holding and pinned clients
 	overviewBuckets   = 100 // only the busiest buckets are listed
 )
 

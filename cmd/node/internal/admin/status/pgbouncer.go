@@ -37,7 +37,7 @@ func showDatabases(_ context.Context, n *Node, q Query) Table {
 }
 
 // databasesOf returns the names that SHOW DATABASES lists for a bucket. The tenant directory is
-// shown only as a count, unless it maps the database wanted to this bucket.
+// shown only as a count, unless it maps the requested database to this bucket.
 func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []string {
 	switch {
 	case r.Directory == nil && len(b.Databases) == 0:
@@ -107,7 +107,7 @@ func showSockets(ctx context.Context, n *Node, q Query) Table {
 		t.Add("client", c.Client, c.Phase, uint64(c.ID), spid, c.Bucket, c.User, c.Database, c.App)
 	}
 	servers := q
-	servers.Where = q.Where.Without("address") // a server's row has the server's address
+	servers.Where = q.Where.Without("address") // the filter means a client's address, but backend rows show the server's
 	all := showBackends(ctx, n, servers)
 	all.keep(servers.Where)
 	all.truncate(max(q.Rows, 1))

@@ -11,11 +11,11 @@ import (
 
 // Query selects the rows of a table.
 type Query struct {
-	Bucket string // "": all
+	Bucket string // empty for all buckets
 	Where  Filter
 	Rows   int    // row limit for lists that grow with the number of clients
-	Limit  int    // replaces Rows, and applies to all lists; 0: not set
-	Client uint64 // the argument of SHOW CLIENT; 0: all
+	Limit  int    // if not 0, overrides Rows and applies to all lists
+	Client uint64 // the client id of SHOW CLIENT; 0 for all clients
 	Name   string // the argument of SHOW ROUTE
 }
 
@@ -74,14 +74,14 @@ func LeftOut(rows int) string {
 	return fmt.Sprintf("Rows left out: %d. Narrow the list with WHERE, or raise LIMIT (at most %d).", rows, MaxRows)
 }
 
-// find returns the first q.Rows clients that match both q and the optional predicate also, and the
-// number of further matches.
+// find returns the first q.Rows clients that match both q and the optional predicate, and the number
+// of further matches.
 func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) (found []session.Info, more int) {
 	var match func(session.Info) bool
 	if len(q.Where) > 0 || also != nil {
 		match = func(c session.Info) bool { return q.Where.MatchesClient(c) && (also == nil || also(c)) }
 	}
-	n.scans.Lock() // one scan at a time, for any number of viewers
+	n.scans.Lock() // run one scan at a time, however many users are viewing
 	defer n.scans.Unlock()
 	found, all := n.Sessions.Find(q.Bucket, order, q.Rows, match)
 	return found, all - len(found)

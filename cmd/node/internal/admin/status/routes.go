@@ -16,11 +16,12 @@ import (
 type DirectoryHealth struct {
 	Source    string    `json:"source"`
 	Entries   int       `json:"entries"`
-	Read      time.Time `json:"read"`                 // when the source last delivered the mapping in force
+	Read      time.Time `json:"read"`                 // when the current mapping was last read from its source
 	Error     string    `json:"error,omitempty"`      // why the latest read failed
 	SaveError string    `json:"save_error,omitempty"` // why the mapping could not be saved for the next start
-	Missing   int       `json:"missing,omitempty"`    // names that the source lacks, and that keep their last bucket
-	Warning   string    `json:"warning,omitempty"`    // describes the missing names
+	// Number of names that have disappeared from the source, but keep their last bucket.
+	Missing int    `json:"missing,omitempty"`
+	Warning string `json:"warning,omitempty"` // describes the missing names
 }
 
 func directoryHealth(s *directory.State) *DirectoryHealth {
@@ -37,8 +38,8 @@ func directoryHealth(s *directory.State) *DirectoryHealth {
 	return h
 }
 
-// showRoute shows where logins with a name go. The name is a database, or whatever directory.key
-// is. The last row is for logins that match none of the routes in the rows before it.
+// showRoute shows where logins with the name q.Name are routed. That is a database name, unless directory.key
+// selects another login field. The last row is for logins that match none of the routes in the earlier rows.
 func showRoute(_ context.Context, n *Node, q Query) Table {
 	const maxConditional = 100
 	t := NewTable("key", "name", "bucket", "decided_by", "detail")
@@ -53,7 +54,8 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 		if d.By == configs.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
 			break
 		}
-		// A pattern matches its own text, so this login meets the route's other conditions.
+		// Build a login from the route's own patterns. Each pattern matches itself, so only the
+		// name decides whether the route matches.
 		other := configs.Login{Database: route.Database, User: route.User, ServerName: route.ServerName, AppName: route.AppName, ReadOnly: route.ReadOnly != nil && *route.ReadOnly}
 		if route.Bucket != "" && route.Matches(routing.WithName(other, key, q.Name)) {
 			t.Add(string(key), q.Name, route.Bucket, string(configs.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))
@@ -71,7 +73,7 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// showRemovals lists the names that the directory's source lacks, and that keep their last bucket.
+// showRemovals lists the names that have disappeared from the directory's source, but keep their last bucket.
 func showRemovals(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("name", "bucket", "after_confirmation")
 	r := n.Routing.Table()

@@ -10,7 +10,7 @@ import (
 )
 
 // Search finds clients for the status page. Unlike a Filter it also matches parts of names, so it
-// never selects the clients of a command.
+// is never used to select the targets of a command such as KILL.
 type Search struct {
 	Text  string `json:"text"`
 	Field string `json:"field,omitempty"` // one of searchFields, or "" for all but bucket
@@ -47,8 +47,8 @@ func (s Search) covers(field string) bool {
 	return s.Field == field || s.Field == "" && field != "bucket"
 }
 
-// matchers returns two predicates: whole matches a field that equals the text, and part a field
-// that contains it. Numbers, bucket ids and complete addresses match only in full.
+// matchers returns two predicates. The first matches a field that equals the search text, and the
+// second a field that contains it. Numbers, bucket ids and complete addresses match only in full.
 func (s Search) matchers() (whole, part func(session.Info) bool) {
 	var filters []Filter
 	for _, field := range searchFields {
@@ -71,8 +71,8 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 	return whole, part
 }
 
-// Search returns the first clients that match. Whole matches come first, so that the names which
-// contain a SPID cannot crowd out the client that has it.
+// Search returns the first clients that match. Exact matches come first, so that in a search for
+// a SPID, names that contain the number cannot crowd out the client with that SPID.
 func (n *Node) Search(ctx context.Context, s Search) Found {
 	whole, part := s.matchers()
 	q := Query{Rows: searchRows}

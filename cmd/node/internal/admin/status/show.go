@@ -77,7 +77,8 @@ func idlePools(i bucket.Info) []bucket.PoolInfo {
 
 func showQueue(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why")
-	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{} // longer: buckets whose snapshot omits some waiters
+	// The first map holds the buckets whose snapshot omits some waiters.
+	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
@@ -112,7 +113,8 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		client actor.ID
 		spid   uint16
 	}
-	longer, listed := map[string]bool{}, map[lease]bool{} // longer: buckets whose snapshot omits some leases
+	// The first map holds the buckets whose snapshot omits some leases.
+	longer, listed := map[string]bool{}, map[lease]bool{}
 	add := func(c session.Info, held any) {
 		listed[lease{c.ID, c.BackendPID}] = true
 		var unread any

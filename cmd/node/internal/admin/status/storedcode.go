@@ -76,7 +76,7 @@ func (n *Node) codeRows(b Bucket) []codeRow {
 	}
 	s := b.Code.Status()
 	if b.Gauges.Paused.Load() != 0 {
-		s.Checked = 0 // a paused bucket has no checks, and so no delay
+		s.Checked = 0 // a paused bucket runs no code checks, so do not report them as delayed
 	}
 	return codeRows(s, b.Code.Problems(), n.Config().Pool.CodeChecksPerSecond == 0)
 }

@@ -55,7 +55,7 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 		"rows:i", "errors:i", "pins:i", "users", "apps", "digest", "statement")
 	known := n.Sessions.Metrics.Statements
 	if known == nil {
-		return t // admin.statements is 0
+		return t // statement statistics are disabled: admin.statements is 0
 	}
 	top, holds, _ := known.Top(q.Bucket, math.MaxInt, func(yield func(workload.Live)) {
 		n.eachActiveClient(func(d session.Doing) {
@@ -107,7 +107,7 @@ func (n *Node) Tenants(by tenantstats.Measure, limit int) tenantstats.Ranking {
 
 func showTenants(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("of_pool_pct:f", "used_ms:i", "waited_ms:i", "errors:i", "bucket", "user", "database", "app")
-	r := n.Tenants(tenantstats.Use, math.MaxInt) // all tenants, because those of one bucket may rank low
+	r := n.Tenants(tenantstats.Use, math.MaxInt) // fetch all tenants, because those of the requested bucket may rank low
 	for _, row := range r.Tenants {
 		if q.Bucket == "" || q.Bucket == row.Bucket {
 			t.Add(percent(row.Used, r.Total), int64(1000*row.Used), int64(1000*row.Waited), int64(row.Errors), row.Bucket, row.Login, row.Database, row.App)
@@ -191,7 +191,8 @@ func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	return "running a request", "SHOW STATEMENTS"
 }
 
-// recentEviction is how long SHOW POOLING recommends sharing databases after it would have saved a login.
+// recentEviction is how long SHOW POOLING recommends pool.share_databases after a connection was closed
+// to make room for one to another database.
 const recentEviction = time.Minute
 
 // showPooling lists why connections are in use.

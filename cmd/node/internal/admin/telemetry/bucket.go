@@ -155,7 +155,7 @@ func (b bucketSet) session(lazy *counterCache) *session.BucketMetrics {
 	roundTrips := func(p roundtrip.Purpose, waited bool) roundtrip.Counter {
 		return lazy.get("proxy_node_round_trips_total", fmt.Sprintf(`,purpose=%q,waited="%t"`, p, waited))
 	}
-	roundTrips(roundtrip.Setup, true) // starts at 0, so that a query of the metric has a result
+	roundTrips(roundtrip.Setup, true) // create the counter at 0, so that a query of the metric has a result
 	s := &session.BucketMetrics{
 		QuerySeconds:  b.histogram("proxy_query_duration_seconds", "", queryBounds),
 		ServerPackets: b.counter("proxy_tds_packets_total", `,direction="server",type="reply"`),

@@ -59,7 +59,7 @@ func NewMetrics() *Metrics {
 		Tenants: tenantstats.NewTable(),
 	}
 	for _, reason := range []string{"login_timeout", "hung_up", "protocol", "tls", "encryption", "strict_disabled", "network", "no_route", "max_client_connections", "out_of_files"} {
-		m.Sessions.Dropped(reason) // starts at 0, so that the first event shows as an increase
+		m.Sessions.Dropped(reason) // create the counter at 0, so that the first event shows as an increase
 	}
 	return m
 }
@@ -84,7 +84,7 @@ func (m *Metrics) Redis(operation, result string, took time.Duration) {
 func (m *Metrics) Watch(n *status.Node) {
 	gauge := func(name string, f func() float64) { m.set.NewGauge(name, f) }
 	gauge("proxy_clients_connected", func() float64 { return float64(m.Sessions.Clients.Load()) })
-	limit := float64(n.Config().Proxy.MaxClientConnections) // only a restart changes it
+	limit := float64(n.Config().Proxy.MaxClientConnections) // read once, because only a restart changes this limit
 	gauge("proxy_clients_max", func() float64 { return limit })
 	gauge("proxy_uptime_seconds", func() float64 { return time.Since(n.Started).Seconds() })
 	gauge(fmt.Sprintf("proxy_build_info{version=%q,instance_id=%q}", n.Version, n.Name()), func() float64 { return 1 })

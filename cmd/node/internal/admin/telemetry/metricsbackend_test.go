@@ -135,7 +135,7 @@ func checkTransactionPoolingMetrics(t *testing.T, seen *changedFamilies) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
-	c.Pool.CodeChecksPerSecond = 0 // a check would reset the only connection, with its prepared statements
+	c.Pool.CodeChecksPerSecond = 0 // a code check would reset the only connection, and drop its prepared statements
 	n := nodetest.Start(t, c)
 	m := metricChecker{t, n, seen}
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")

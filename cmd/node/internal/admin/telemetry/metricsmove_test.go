@@ -52,7 +52,7 @@ func (m metricChecker) expect(what string, act func(), want metricChanges) {
 	m.shows(what, before, want)
 }
 
-// shows waits for the expected changes relative to before.
+// shows waits until the metrics differ from the earlier samples as expected.
 func (m metricChecker) shows(what string, before map[string]sample, want metricChanges) {
 	m.t.Helper()
 	var wrong []string
@@ -190,7 +190,7 @@ func TestEveryMetricMoves(t *testing.T) {
 	}
 }
 
-// Gauges that change too briefly to observe are still tested for their wiring to the governor.
+// Some gauges change too briefly to observe, so this test checks only that they are connected to the governor.
 func TestGaugesOfABucketAreWired(t *testing.T) {
 	m := telemetry.NewMetrics()
 	g := &m.Bucket("b").Governor.Gauges

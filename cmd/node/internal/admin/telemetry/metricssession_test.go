@@ -39,7 +39,8 @@ func checkSessionMetrics(t *testing.T, seen *changedFamilies) {
 		"proxy_clients_max": "=50", "proxy_actors kind=session": "+1", "proxy_actor_messages_total kind=bucket": "+",
 	})
 	m.expect("a request has three packets", func() {
-		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000))) // 4096 bytes per packet; the text is UTF-16
+		// Spans three 4096-byte packets, because the text is UTF-16.
+		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000)))
 	}, metricChanges{"proxy_tds_packets_total type=sql_batch": "+3", "proxy_requests_total type=sql_batch": "+1"})
 	m.expect("a procedure is called", func() { nodetest.One[int](t, db, "SELECT CAST(@p1 AS int)", 1) }, metricChanges{
 		"proxy_requests_total type=rpc": "+1", "proxy_requests_total": "+1",

@@ -13,7 +13,7 @@ type family struct {
 	Kind   string // counter, gauge, histogram, summary
 	Labels string // separated by spaces
 	Help   string
-	When   string // key in conditions; empty if the metric is always exported
+	When   string // a key of the conditions map; empty if the metric is always exported
 }
 
 // conditions describes, for the reference, when a metric is exported.

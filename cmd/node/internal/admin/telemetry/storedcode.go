@@ -29,6 +29,6 @@ func (b *BucketMetrics) Failures(log *slog.Logger) *roundtrip.Failures {
 	series := func(p roundtrip.Purpose) roundtrip.Counter {
 		return b.counters.get("proxy_node_query_failures_total", fmt.Sprintf(",purpose=%q", p))
 	}
-	series(roundtrip.Catalog) // starts at 0, so that a query of the metric has a result
+	series(roundtrip.Catalog) // create the counter at 0, so that a query of the metric has a result
 	return roundtrip.NewFailures(log, func(p roundtrip.Purpose) { series(p).Inc() })
 }

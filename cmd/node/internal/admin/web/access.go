@@ -108,7 +108,8 @@ func (p *Pages) requireRole(to route) http.Handler {
 			given.token = "" // a node without a token ignores a presented token, so that one script works on all nodes
 		}
 		c := p.authenticate(r, given, a)
-		if c.has(to.role) && (given.any() || to.role != roleMetrics) { // admin.metrics_token applies to local callers too
+		// Even local callers must present credentials if admin.metrics_token is set.
+		if c.has(to.role) && (given.any() || to.role != roleMetrics) {
 			to.handler(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 			return
 		}

@@ -11,7 +11,7 @@ import (
 
 // gzipWriters are reused because each allocates about 1 MB.
 var gzipWriters = sync.Pool{New: func() any {
-	z, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // the level is valid
+	z, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // cannot fail, because the compression level is valid
 	return z
 }}
 

@@ -52,7 +52,7 @@ func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// limitOf parses the parameter ?n=, which must be between 1 and most. The default is usual.
+// limitOf parses the parameter ?n=, given its default and its maximum. The minimum is 1.
 func limitOf(q url.Values, usual, most int) (int, error) {
 	n, err := strconv.Atoi(cmp.Or(q.Get("n"), strconv.Itoa(usual)))
 	if err != nil || n < 1 || n > most {

@@ -31,7 +31,7 @@ func makeOlder(n *nodetest.Node) {
 	n.Fleet().Handle(pageTopic, func(context.Context, string, []byte) ([]byte, error) { return nil, fleet.ErrOlderVersion })
 }
 
-// askFleet requests /debug/fleet, and calls each with every line as it arrives.
+// askFleet requests /debug/fleet, and passes every line to the callback as it arrives.
 func askFleet(t *testing.T, n *nodetest.Node, query string, each func(status.NodeAnswer)) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr("health").String()+"/debug/fleet?"+query, nil)

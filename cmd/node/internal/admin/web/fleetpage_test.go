@@ -49,7 +49,8 @@ func listens(t *testing.T, addr string) bool {
 func largeFleet(t *testing.T) (first, second *nodetest.Node) {
 	t.Helper()
 	redis, f := startRedis(t), nodetest.NewFleet(t, 8)
-	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second // a browser can stall a small machine
+	// Long timeouts, because a browser can stall a small machine.
+	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second
 	users := nodetest.ConsoleConfig().Admin.Users
 	for i, name := range nodetest.Names(2) {
 		c := f.Config(name)
@@ -82,7 +83,7 @@ func (b *chromium) awaitValue(expression, want string) {
 	nodetest.Eventually(b.t, expression+" is "+want, func() bool { return b.eval(expression) == want })
 }
 
-// enter presses Enter on the first element of a selector whose text contains label.
+// enter presses Enter on the first element that matches the selector and whose text contains label.
 func (b *chromium) enter(selector, label string) {
 	b.t.Helper()
 	b.awaitValue(fmt.Sprintf(`{ const e = [...document.querySelectorAll(%q)].find((e) => e.textContent.includes(%q)); e?.focus(); e === document.activeElement }`, selector, label), "true")
@@ -140,7 +141,7 @@ func TestFleetPageInABrowser(t *testing.T) {
 		b.awaitValue(firstBuckets, step[1])
 	}
 
-	// A refresh keeps the details and the focus.
+	// A refresh keeps the expanded details and the keyboard focus.
 	b.enter("#buckets .expand", "bucket-077")
 	b.awaitText("buckets", "owned: ledger")
 	nodetest.Rows(t, op, "DISABLE bucket-002")
@@ -152,7 +153,8 @@ func TestFleetPageInABrowser(t *testing.T) {
 	}
 	b.eval(`document.getElementById("field").value = "user"`)
 	b.search("sa", "3 clients")
-	b.eval(`document.getElementById("field").value = "spid"`) // the machine's name may contain the number
+	// Search only SPIDs, because the host name may contain the same digits.
+	b.eval(`document.getElementById("field").value = "spid"`)
 	b.search(spid, "1 client ")
 	b.eval(`document.getElementById("field").value = ""`)
 	b.search(hostileName, "1 client ")

@@ -17,9 +17,10 @@ const pageToken = "0123456789abcdef0123456789abcdef"
 // fleetWithDirectory starts three nodes with a token, a directory, and a bucket whose server is down.
 func fleetWithDirectory(t *testing.T) (nodes []*nodetest.Node, directories []string) {
 	t.Helper()
-	t.Chdir(t.TempDir()) // for short paths on the page
+	t.Chdir(t.TempDir()) // keeps the file paths that the page shows short
 	f, down := nodetest.NewFleet(t, 3), nodetest.Port(t)
-	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second // a browser can stall a small machine
+	// Long timeouts, because a browser can stall a small machine.
+	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second
 	for _, name := range nodetest.Names(3) {
 		file := name + "-tenants.csv"
 		writeOld(t, file, "database,bucket\napp1,bucket-001\nacme,billing\nglobex,archive\n")
@@ -74,7 +75,8 @@ func TestIncidentInABrowser(t *testing.T) {
 	}
 	nodes, directories := fleetWithDirectory(t)
 	b.setViewport(1240, false, "light")
-	b.open("http://anyone:" + pageToken + "@" + nodes[0].Addr("health").String() + "/") // as if typed into the prompt
+	// As if the token were typed into the browser's login prompt.
+	b.open("http://anyone:" + pageToken + "@" + nodes[0].Addr("health").String() + "/")
 	b.awaitValue(`document.getElementById("status")?.innerText`, "ok")
 	b.awaitText("directory", "tenants.csv")
 
@@ -130,12 +132,13 @@ func TestIncidentInABrowser(t *testing.T) {
 	b.awaitValue(`document.getElementById("status").innerText.includes("paused")`, "false")
 
 	b.typeInto("pause-name", "amce")
-	b.confirm("#pause button", "Pause", "acme") // the error suggests the name
+	b.confirm("#pause button", "Pause", "acme") // the error suggests the correct spelling
 	b.eval(`document.getElementById("pause-kind").value = "application"`)
 	b.typeInto("pause-name", hostileName)
 	b.confirm("#pause button", "Pause", "node-2: paused: no request is running")
 	b.awaitText("pauses", "<img src=x")
-	b.confirm("#pauses button", "Resume", "node-1: ") // a second attempt would find no pause
+	// Accept any result, because a retry would find the pause already ended.
+	b.confirm("#pauses button", "Resume", "node-1: ")
 	b.awaitText("pauses", "No database, user or application is paused")
 
 	writeOld(t, directories[1], "\x00")

@@ -41,7 +41,7 @@ type Pages struct {
 	Upgrade func(context.Context) error
 
 	waits   waitHistory
-	answers sync.Map // *latestAnswers by user and role, because nodes may refuse some users
+	answers sync.Map // *latestAnswers values, kept per user and role because nodes may refuse some users
 }
 
 func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {

@@ -34,6 +34,6 @@ func (p *Pages) report(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	width, _ := strconv.Atoi(q.Get("width"))    // 0 without a terminal
+	width, _ := strconv.Atoi(q.Get("width"))    // 0 if the caller has no terminal
 	_, _ = fmt.Fprint(w, result.TextFor(width)) // the client may have disconnected
 }

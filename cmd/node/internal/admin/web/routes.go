@@ -86,7 +86,7 @@ func root(paths string, hasPage bool) route {
 	}}
 }
 
-// redirectToPage keeps the query, which may contain the token.
+// redirectToPage redirects to the status page. It keeps the query, which may contain the token.
 func redirectToPage(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, (&url.URL{Path: pagePath, RawQuery: r.URL.RawQuery}).String(), http.StatusFound)
 }

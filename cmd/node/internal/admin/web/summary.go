@@ -24,7 +24,7 @@ type fleetState struct {
 	fleetsummary.Snapshot
 	ProblemTexts []string            `json:"problem_texts"`
 	Answers      []status.NodeAnswer `json:"answers"`
-	Complete     bool                `json:"complete"` // false in the interim line
+	Complete     bool                `json:"complete"` // false in the interim line that is sent while a node is slow
 }
 
 // summary serves /debug/status. If a node is slow, an interim line with that node's previous
@@ -94,7 +94,7 @@ func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 func fillMissingTables(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(a.Data, &fields) == nil && fields != nil {
-		fields["health"], _ = show("HEALTH", a.Node).MarshalJSON() // plain values cannot fail
+		fields["health"], _ = show("HEALTH", a.Node).MarshalJSON() // encoding plain values cannot fail
 		a.Data, _ = json.Marshal(fields)
 		return a
 	}

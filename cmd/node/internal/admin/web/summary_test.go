@@ -50,7 +50,8 @@ func TestFailingClientsAreAProblemButTheNodeStaysReady(t *testing.T) {
 		return strings.Contains(list, "login_refused,4060") && strings.Contains(list, "b2,sa,missing") && strings.Contains(list, "no_route,50002")
 	})
 	nodetest.Eventually(t, "the summary and the metric have the problem", func() bool {
-		for range clienterrors.Threshold { // a busy machine may not manage that many logins in a minute
+		// Record the errors directly, because a busy machine may not manage enough logins in a minute.
+		for range clienterrors.Threshold {
 			n.Status().Sessions.Metrics.Errors.Add(time.Now(), clienterrors.Key{Source: clienterrors.Source{Cause: "no_route"}}, "")
 		}
 		_, got := summaries(t, n)

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// probe is a credential.Credential that ends its connection before the LOGIN7. It is also the actor
-// that owns the request for that connection.
+// probe is a credential.Credential that closes its connection after PRELOGIN, without logging in.
+// It is also the actor that owns the request for that connection.
 type probe struct{ answer atomic.Uint32 }
 
 func (*probe) Expires() time.Time                         { return time.Time{} }

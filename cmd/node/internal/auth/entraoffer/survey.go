@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// firstAnswerWait is how long after the first probes clients may wait for their results.
+	// firstAnswerWait is how long clients may wait for probe results, counted from the start of the first
+	// probes.
 	firstAnswerWait = 2 * time.Second
 	retryAfter      = 10 * time.Second
 	answerValidFor  = time.Hour
@@ -22,7 +23,7 @@ const (
 // Survey asks each server whether it offers Entra ID, when a client first needs the result. The
 // zero value is ready. It is safe for concurrent use, and has no goroutine.
 type Survey struct {
-	probe func(b *session.Bucket, done func(answer)) // nil: probeBucket
+	probe func(b *session.Bucket, done func(answer)) // if nil, probeBucket is used
 
 	mu        sync.Mutex
 	log       *slog.Logger
@@ -47,7 +48,8 @@ type server struct {
 	due     time.Time // time of the next probe
 }
 
-// For returns the session.Routing.FedAuth of a configuration. Earlier probe results are kept.
+// For returns the function to use as session.Routing.FedAuth with a configuration. Earlier probe results are
+// kept.
 func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log *slog.Logger) func() bool {
 	switch {
 	case auth.OfferEntraID != nil:

@@ -45,7 +45,8 @@ func TestOffer(t *testing.T) {
 						time.AfterFunc(time.Second, func() { done(a) })
 					}
 				}}
-				for _, wait := range []time.Duration{c.wait, 0} { // the second client follows a reload
+				// The second iteration simulates a client after a reload, which must not wait.
+				for _, wait := range []time.Duration{c.wait, 0} {
 					start := time.Now()
 					if got := s.For(c.auth, buckets, slog.New(slog.NewTextHandler(log, nil)))(); got != c.want || time.Since(start) != wait {
 						t.Errorf("got %v after %v, want %v after %v", got, time.Since(start), c.want, wait)

@@ -34,8 +34,8 @@ type account struct {
 	options kerberos.Options
 }
 
-// Load reads all keytabs of c, without contacting a KDC. previous may be nil. Its accounts, with their
-// tickets and pooled connections, carry over, and get their new keys at Commit.
+// Load reads all keytabs of c, without contacting a KDC. The accounts of the previous Set, if any, carry
+// over with their tickets and pooled connections, and get their new keys at Commit.
 func Load(c *configs.Config, previous *Set) (*Set, error) {
 	if previous == nil {
 		previous = &Set{acceptor: kerberos.NewAcceptor()}
