@@ -129,7 +129,7 @@ func (c *Client) do(req *http.Request) (Response, error) {
 	return r, nil
 }
 
-// PrintableLines is status.Printable for a text of several lines.
+// PrintableLines is like status.Printable, but for a text of several lines.
 func PrintableLines(text string) string {
 	lines := strings.Split(strings.ToValidUTF8(text, "\uFFFD"), "\n")
 	for i, line := range lines {

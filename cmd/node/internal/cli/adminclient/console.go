@@ -18,7 +18,7 @@ const MaxStatement = 64 << 10
 
 // CommandError means that the node has refused a console command, or that the command failed.
 type CommandError struct {
-	Text string // control characters are escaped
+	Text string // the error message, with control characters escaped
 	// Nodes has each node's rows or node_error after a FLEET command. Versions before 0.4.0 omit it.
 	Nodes status.Table
 }

@@ -27,9 +27,9 @@ var fleetTables = []string{
 // Bundle holds the options for a diagnostic archive.
 type Bundle struct {
 	Client     *adminclient.Client
-	Timeout    time.Duration // for fetching each part
+	Timeout    time.Duration // timeout for fetching each file of the archive
 	Version    string        // this program's version
-	CPUSeconds uint          // 0: no CPU profile
+	CPUSeconds uint          // duration of the CPU profile; 0 for none
 }
 
 // part is a file of the archive.

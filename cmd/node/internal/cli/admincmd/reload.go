@@ -14,7 +14,7 @@ import (
 )
 
 // Reload reloads the node of c, or all nodes of its fleet. It fails unless each node confirmed.
-// fallbacks is the number of names that may fall back to another server.
+// fallbacks is the number of tenant names that may fall back to another server.
 func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, w io.Writer) error {
 	command := "RELOAD"
 	if fleet {
@@ -47,10 +47,11 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 	return err
 }
 
-// describeReload prints nodes with the same outcome together, and failures last, next to the prompt.
+// describeReload groups the nodes by outcome. Failures come last, where the user sees them next to
+// the shell prompt.
 func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
 	var good, bad []string
-	nodes := map[string][]string{} // by outcome
+	nodes := map[string][]string{} // node names by outcome
 	for _, r := range rows {
 		outcome, list := describeSuccess(r, screen), &good
 		if why := r[adminclient.NodeError]; why != "" {

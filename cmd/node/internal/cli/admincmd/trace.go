@@ -23,7 +23,7 @@ const tracePollInterval = 250 * time.Millisecond
 // Trace streams the activity of a fleet's clients.
 type Trace struct {
 	Client  *adminclient.Client
-	Timeout time.Duration // for each fetch
+	Timeout time.Duration // timeout for each fetch
 	Filter  status.Filter
 	JSON    bool
 	Out     io.Writer
@@ -42,7 +42,7 @@ func (t *Trace) Follow(ctx context.Context) error {
 	}
 	for {
 		if err := t.fetch(ctx, command+where); err != nil {
-			if errors.Is(err, syscall.EPIPE) { // as with `sluice trace | head`
+			if errors.Is(err, syscall.EPIPE) { // the reader has closed the pipe, as in `sluice trace | head`
 				t.Out = io.Discard
 				return t.fetch(ctx, command+" STOP"+where)
 			}
@@ -56,7 +56,8 @@ func (t *Trace) Follow(ctx context.Context) error {
 	}
 }
 
-// fetch completes even if ctx ends, because nodes do not keep the lines that they have sent.
+// fetch gets the next trace lines. It completes even if ctx ends, because nodes do not keep the
+// lines that they have sent.
 func (t *Trace) fetch(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
 	defer cancel()
@@ -84,8 +85,8 @@ func (t *Trace) fetch(ctx context.Context, command string) error {
 	return out.Flush()
 }
 
-// markGaps turns a node's failure or second start into the event "lost". It returns false for a
-// repeated failure.
+// markGaps turns a node's failure, or its second start event, into a "lost" event that marks a
+// gap in the trace. It returns false for a repeated failure.
 func (t *Trace) markGaps(l line) bool {
 	node, failure := l.text("node"), l.text(status.NodeError)
 	previous := t.failures[node]

@@ -6,7 +6,7 @@ func TestGapsAreReportedOnce(t *testing.T) {
 	trace := Trace{started: map[string]bool{}, failures: map[string]string{}}
 	for i, step := range []struct {
 		line line
-		want string // "": not printed
+		want string // empty if the line is not printed
 	}{
 		{line{"node": "a", "event": "start"}, "start"},
 		{line{"node": "b", "event": "start"}, "start"},

@@ -34,7 +34,8 @@ func TestCheckOfAnOldServer(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Certificate: &old})
 	c := nodetest.Config(nodetest.Bucket("b", s, 5, "app1"))
 	c.BackendTLS.Mode = configs.BackendTLSRequired
-	for _, allowed := range []bool{false, true} { // allowing SHA-1 is permanent for the process
+	// False comes first, because allowing SHA-1 is permanent for the process.
+	for _, allowed := range []bool{false, true} {
 		c.BackendTLS.AllowSHA1 = allowed
 		for _, password := range []configs.Secret{"", nodetest.Password} {
 			c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, password

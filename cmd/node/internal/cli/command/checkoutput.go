@@ -15,8 +15,8 @@ type findings struct{ errors, warnings, passed []string }
 
 // Limits of the output without --verbose.
 const (
-	maxSimilar = 2  // messages of one kind
-	maxLines   = 20 // applies separately to errors, warnings and settings
+	maxSimilar = 2  // maximum messages of one kind
+	maxLines   = 20 // maximum lines each for errors, warnings and settings
 )
 
 func (f *findings) text(cfg *configs.Config, verbose bool) string {
@@ -64,8 +64,8 @@ func abridge(messages []string, kind func(string) string) (kept []string) {
 	return kept
 }
 
-// changedSettings returns the keys outside lists that were set to other than their defaults, each
-// with its value and where it was set.
+// changedSettings returns the keys that differ from their defaults, each with its value and where
+// it was set. It omits keys inside lists.
 func changedSettings(cfg *configs.Config) (lines []string) {
 	defaults := map[string]string{}
 	eachSetting(configs.Defaults(), func(key string, value *yaml.Node) { defaults[key] = value.Value })

@@ -42,7 +42,8 @@ func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, e
 		return configs.Load(src)
 	}
 	src.EnvFile = filepath.Join(dir, filepath.Base(src.EnvFile))
-	for i, file := range src.Files { // in place, so that the caller's names stay valid too
+	// Modify the slice in place, so that the caller's paths also survive the change of directory.
+	for i, file := range src.Files {
 		if src.Files[i], err = filepath.Abs(file); err != nil {
 			return nil, err
 		}
@@ -54,7 +55,7 @@ func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, e
 	if err != nil {
 		return nil, err
 	}
-	overridden := false // the unit's variable overrides only the YAML files
+	overridden := false // the unit's state directory overrides the YAML files, but not a flag or an environment variable
 	eachSetting(cfg, func(key string, value *yaml.Node) {
 		overridden = overridden || key == "limits.state_dir" && (strings.Contains(value.LineComment, "SLUICE_") || strings.Contains(value.LineComment, "--limits"))
 	})
@@ -74,7 +75,7 @@ func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, e
 	if !fileaccess.Privileged() {
 		return cfg, nil
 	}
-	// systemd reads sluice.env as root.
+	// sluice.env is not checked, because systemd reads it as root.
 	files = slices.DeleteFunc(slices.Concat(src.Files, files), func(file string) bool { _, err := os.Stat(file); return err != nil })
 	switch denied, err := unreadableBy(ctx, account, files); {
 	case err != nil:

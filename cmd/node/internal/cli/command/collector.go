@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// By default, Go collects when the heap reaches twice its live size. That wastes memory on a node
-// that has many idle clients and allocates little. The cost of collection is the allocation rate
-// divided by the GC percentage, whatever the heap size, so the percentage follows that rate.
+// By default, Go collects when the heap reaches twice its live size. That wastes memory on a node that has
+// many idle clients and allocates little. The cost of collection is the allocation rate divided by the GC
+// percentage, whatever the heap size, so the node sets the percentage in proportion to that rate.
 
 const (
-	// fullRate is the rate of allocation, in bytes a second, at which the heap grows
-	// as much as by default. On a mostly idle node the collector scans about 400 MB per
-	// second, so it uses 2% of a core at this rate and at all lower ones.
+	// fullRate is the allocation rate, in bytes per second, at which the GC percentage reaches Go's default.
+	// On a mostly idle node the collector scans about 400 MB per second, so it uses 2% of a core at this rate
+	// and at all lower ones.
 	fullRate = 8 << 20
 	// minHeapGrowth is the minimum heap growth between collections, in bytes.
 	minHeapGrowth = 4 << 20
@@ -81,10 +81,10 @@ func runGCPacer(ctx context.Context) {
 	}
 }
 
-// pace is how much the heap may grow, in percent.
+// pace tracks the GC percentage: how much the heap may grow between collections.
 type pace struct {
 	now  int
-	most int // maximum since memory was last released
+	most int // highest percentage since memory was last released
 	wait int // seconds until memory may be released again
 }
 

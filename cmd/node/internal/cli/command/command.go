@@ -32,7 +32,8 @@ func programVersion() string { return cmp.Or(version, strings.TrimSpace(release)
 // Main runs the subcommand that the program's arguments name. built is the version set at build time, or "".
 func Main(built string) {
 	version = built
-	cobra.MousetrapHelpText, cobra.MousetrapDisplayDuration = doubleClickHelp, 0 // 0: until Enter is pressed
+	// 0 shows the text until Enter is pressed.
+	cobra.MousetrapHelpText, cobra.MousetrapDisplayDuration = doubleClickHelp, 0
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()

@@ -92,7 +92,7 @@ func TestDemo(t *testing.T) {
 		_ = db.Close()
 	}
 	stop()
-	for range lines { // until the demo has ended
+	for range lines { // discard the output until the demo has ended
 	}
 	if err := <-done; err != nil {
 		t.Error(err)

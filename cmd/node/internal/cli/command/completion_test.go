@@ -40,7 +40,7 @@ echo "${COMPREPLY[*]}"`
 	}
 }
 
-// Directive 0 makes each shell complete file names.
+// Cobra's completion directive 0 makes each shell complete file names.
 func TestFilesAreCompleted(t *testing.T) {
 	if got := output(t, "__complete", "serve", "--config", ""); got != ":0\n" {
 		t.Errorf("got %q", got)

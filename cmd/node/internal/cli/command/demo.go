@@ -102,7 +102,7 @@ func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
 	return runNodeDemo(ctx, cfg, o, servers[0], out, errs)
 }
 
-// runNodeDemo runs one node, and sample clients that use server through it.
+// runNodeDemo runs one node, and sample clients that reach the emulated server through that node.
 func runNodeDemo(ctx context.Context, cfg *configs.Config, o demoOptions, server *sandbox.Server, out, errs io.Writer) error {
 	if o.clients > 0 {
 		if err := createDemoSchema(server); err != nil {
@@ -114,7 +114,7 @@ func runNodeDemo(ctx context.Context, cfg *configs.Config, o demoOptions, server
 		return err
 	}
 	var running sync.WaitGroup
-	defer running.Wait() // after the drain, which ends queued logins
+	defer running.Wait() // runs after the drain, which ends the clients' queued logins
 	defer n.Drain()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

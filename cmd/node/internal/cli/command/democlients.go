@@ -59,7 +59,8 @@ func demoClientLimit(files, maxConnections int) int {
 	if files == 0 {
 		return maxDemoClients
 	}
-	const reserved, perBackend = 128, 6 // reserved covers listeners and the user's clients; perBackend covers two buckets
+	// Descriptors for listeners and the user's own clients, and for one backend in each of the two buckets.
+	const reserved, perBackend = 128, 6
 	return min(maxDemoClients, max(1, (files-reserved-perBackend*maxConnections)/2))
 }
 
@@ -69,7 +70,8 @@ type demoClients struct {
 	connected, served, failed atomic.Int64
 }
 
-// run runs count clients until ctx ends, and reports every second. On a terminal, it rewrites one line.
+// run runs the given number of clients until ctx ends, and reports every second. On a terminal, it
+// rewrites one line.
 func (d *demoClients) run(ctx context.Context, count int, server *sandbox.Server, out io.Writer) {
 	var all sync.WaitGroup
 	defer all.Wait()

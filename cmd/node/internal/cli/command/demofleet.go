@@ -40,7 +40,8 @@ const (
 	demoLoan        = 3 * time.Second
 )
 
-// startDemoNodes starts count nodes with the same buckets. The first uses the ports of base.
+// startDemoNodes starts the given number of nodes with the same buckets. The first uses the ports of the
+// base configuration.
 func startDemoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet, error) {
 	d := &demoFleet{out: out}
 	var err error
@@ -172,7 +173,7 @@ func (d *demoFleet) runScenario(ctx context.Context, clients int, step time.Dura
 		for end := time.Now().Add(step); time.Now().Before(end); {
 			if !pauseFor(ctx, 2*time.Second) {
 				if away {
-					_ = d.redis.Restart(false) // nodes shut down more slowly without the ledger
+					_ = d.redis.Restart(false) // restart Redis first, because nodes shut down more slowly without the ledger
 				}
 				return
 			}

@@ -24,7 +24,8 @@ func TestDriversOnExternalServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// One certificate cannot name both the server and the node.
+	// Certificate validation is not supported, because one certificate cannot name both
+	// the server and the node.
 	if strings.Contains(direct.Query().Get("encrypt"), "strict") || direct.Query().Has("cert") {
 		t.Fatalf("%s: cert and encrypt=strict are not supported", nodetest.ExternalVariable)
 	}
@@ -46,7 +47,7 @@ func TestDriversOnExternalServer(t *testing.T) {
 	}
 }
 
-// needsEmbedded skips a test that an external server cannot serve.
+// needsEmbedded skips a test that cannot run against an external server.
 func needsEmbedded(t *testing.T, why string) {
 	t.Helper()
 	if *flagExternal {

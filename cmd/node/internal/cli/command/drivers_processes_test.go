@@ -20,9 +20,9 @@ import (
 // bulkDrivers are the drivers whose suites implement the pattern "bulk".
 var bulkDrivers = []string{"go-mssqldb", "tedious", "mssql", "pymssql", "SqlClient", "tiberius"}
 
-// In production every client is a process of its own, and some drivers do more on the
-// first connection of a process than on later ones: pyodbc asks for type information.
-// Neither that nor an ordinary operation may leave a connection of a new node in use.
+// In production every client is a process of its own, and some drivers do more on the first connection of a
+// process than on later ones: pyodbc asks for type information. Even on a newly started node, a client must not
+// keep a server connection after such a request or after an ordinary operation.
 func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 	needsEmbedded(t, "it starts a new server for each driver")
 	const processes = 3
@@ -32,7 +32,8 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 		if _, lacking := d.lacks[pattern]; lacking {
 			pattern = "parameters"
 		}
-		// A pattern begins by dropping its table. After its iterations it counts the rows, or disconnects.
+		// A stage makes a client idle before a given statement of a workload pattern. A pattern
+		// begins by dropping its table. After its iterations it counts the rows, or disconnects.
 		type stage struct {
 			name, pattern, idleBefore string
 			inserts                   bool
@@ -87,7 +88,7 @@ func newIdlingRelay(t *testing.T, node net.Addr, idleBefore string) *idlingRelay
 	marker, insert := tds.AppendUTF16(nil, idleBefore), tds.AppendUTF16(nil, "INSERT")
 	forward := func(server, client net.Conn) {
 		for buf := make([]byte, tds.MaxPacketSize); ; {
-			n, err := client.Read(buf) // the requests are short, and only the login is encrypted
+			n, err := client.Read(buf) // one read is enough: the requests are short, and only the login is encrypted
 			if err != nil {
 				return
 			}

@@ -154,8 +154,8 @@ func driverCases(t *testing.T, dsn, suite, cases string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "bash", "../../../../../scripts/drivers/run.sh", dsn, suite, "--", cases)
 }
 
-// compareDrivers runs suites directly and through a node. The direct results are kept in the file
-// results for the next comparison, unless that is "".
+// compareDrivers runs suites directly and through a node. The direct results are kept in the
+// given file for the next comparison, unless its name is "".
 func compareDrivers(t *testing.T, results, direct, node string, args ...string) {
 	t.Helper()
 	script, err := filepath.Abs("../../../../../scripts/drivers/compare.sh")

@@ -54,7 +54,7 @@ func (p *program) start() {
 		p.cmd.ExtraFiles = []*os.File{p.socket}
 	}
 	p.cmd.SysProcAttr = p.attr
-	p.cmd.Stderr = log // a file, so that Wait does not wait for the guard, which inherits it
+	p.cmd.Stderr = log // use a file: with a pipe, Wait would also wait for the guard, which inherits it
 	if err := p.cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
@@ -104,14 +104,15 @@ func (p *program) processes() (nodes, guards []int) {
 	return nodes, guards
 }
 
-// killGuards ends the guards of a killed node, which would wait for a Redis that ends with the test.
+// killGuards ends the guards of a killed node. Otherwise they would keep waiting for Redis, which
+// stops when the test ends.
 func (p *program) killGuards() {
 	if _, err := os.Stat("/proc/self"); err != nil {
 		return
 	}
 	_, guards := p.processes()
 	for _, pid := range guards {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited
+		_ = syscall.Kill(pid, syscall.SIGKILL) // the guard may have exited already
 	}
 }
 

@@ -42,7 +42,7 @@ func helpCommand() *cobra.Command {
 }
 
 // addHelpFlags gives all commands a --help and a --help-all that stop parsing, so that they work
-// whatever follows them. Cobra's own flag would first report errors in the rest.
+// whatever follows them. Cobra's own flag would first report errors in the remaining arguments.
 func addHelpFlags(root *cobra.Command) {
 	root.PersistentFlags().VarPF(new(helpValue), "help", "h", "show help").NoOptDefVal = "true"
 	root.PersistentFlags().VarPF(new(helpValue), helpAll, "", "show help with all flags").NoOptDefVal = "true"

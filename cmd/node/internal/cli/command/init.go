@@ -87,7 +87,8 @@ func initialize(args []string, dir string, limit int, adminToken bool, out io.Wr
 	return writeConfiguration(dir, &p, adminToken, out)
 }
 
-// addArgument adds a connection string, or those of a file. name identifies the argument in messages.
+// addArgument adds a connection string, or all connection strings in a file. name identifies the
+// argument in messages.
 func (p *plan) addArgument(arg, name string) error {
 	switch {
 	case isFileName(arg):

@@ -93,7 +93,7 @@ func (p *plan) merge(a, b *newBucket) *newBucket {
 
 // finish derives each bucket's settings from its connection strings.
 func (p *plan) finish(limit int) {
-	owners := map[string]*newBucket{} // by database
+	owners := map[string]*newBucket{} // the bucket of each database
 	for i, b := range p.buckets {
 		b.id, b.limit = fmt.Sprintf("bucket-%03d", i+1), limit
 		for _, c := range b.connections {

@@ -35,7 +35,7 @@ func addFileFlags(c *cobra.Command) {
 type strictness int
 
 const (
-	strict  strictness = iota // report an error; for check, which runs outside the service
+	strict  strictness = iota // fail; used by sluice check, which runs outside the service
 	lenient                   // warn, so that a node that has run with this input can restart
 )
 
@@ -60,7 +60,7 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 	*src = configs.Sources{Files: append(files, namedFiles(c)...), Flags: c.Flags(), Lenient: mode == lenient}
 	stray := rejectArguments(c, c.Flags().Args())
 	read = func() (cfg *configs.Config, err error) {
-		if mode == strict { // a node gets these variables from its service manager
+		if mode == strict { // check reads the environment file itself; a node gets those variables from its service manager
 			src.EnvFile = adminclient.EnvFile(src.Files)
 			cfg, err = loadAsService(c.Context(), *src)
 		} else {
@@ -70,7 +70,7 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 		case stray == nil:
 		case err != nil:
 			err = fmt.Errorf("%w; ignored: %w", err, stray)
-		default: // see warnOfArguments
+		default: // a stray argument is only a warning; see warnOfArguments
 			cfg.Warnings = append(cfg.Warnings, "ignored: "+stray.Error())
 		}
 		return cfg, err
@@ -111,7 +111,7 @@ func filesInDir(c *cobra.Command, dir string) ([]string, error) {
 	if len(namedFiles(c)) > 0 {
 		return nil, errors.New("--dir cannot be used together with --config or --buckets")
 	}
-	if onWindows { // the names must stay valid after enterDir
+	if onWindows { // the paths must stay valid after enterDir changes the directory
 		if absolute, err := filepath.Abs(dir); err == nil {
 			dir = absolute
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) == 2 && os.Args[1] == "guard" { // started by a node that a test runs
+	if len(os.Args) == 2 && os.Args[1] == "guard" { // a node in a test has started this binary as its guard
 		if err := guard(context.Background(), os.Stderr); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)

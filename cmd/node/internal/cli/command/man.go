@@ -18,7 +18,7 @@ var manPage string
 // manCommand prints the manual page that scripts/dist puts into the packages.
 func manCommand() *cobra.Command {
 	return printCommand("man", "Print the manual page in roff format", func(w io.Writer) error {
-		// In roff, a plain - is a hyphen.
+		// Escape the version's dashes, because roff typesets a plain - as a hyphen.
 		_, err := io.WriteString(w, strings.Replace(manPage, "@VERSION@", strings.ReplaceAll(programVersion(), "-", `\-`), 1))
 		return err
 	})

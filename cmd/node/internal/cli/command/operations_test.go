@@ -21,20 +21,20 @@ func TestProgramOperations(t *testing.T) {
 		}
 	}
 
-	// Reload the configuration
+	// Procedure "Reload the configuration".
 	edit(t, p.config, "queue_timeout: 5m", "queue_timeout: 7m")
 	p.sluice("check", "--config", p.config)
 	p.mustCommand("FLEET RELOAD")
 	has("SHOW CONFIG", "7m")
 
-	// Upgrade
+	// Procedure "Upgrade".
 	install(t, p.binary)
 	p.sluice("check", "--connect", "--config", p.config)
 	p.sluice("upgrade", "--address", p.health)
 	has("SHOW VERSION", "Sluice")
 	p.awaitEndOfOverlap()
 
-	// Pause a bucket
+	// Procedure "Pause a bucket".
 	mustSucceed(t, "a client is served", query(t, port))
 	nodetest.Eventually(t, "the old version has left the ledger", func() bool {
 		_, err := p.command("FLEET PAUSE bucket-001 30")
@@ -46,7 +46,7 @@ func TestProgramOperations(t *testing.T) {
 	p.mustCommand("FLEET RESUME bucket-001")
 	mustSucceed(t, "the held client is served", held)
 
-	// Find and kill a blocker
+	// Procedure "Find and kill a blocker".
 	clients := openTransactions(t, port, 2)
 	blocker, bystander := clients[0], clients[1]
 	has("SHOW BACKENDS", fmt.Sprint(blocker.spid))
@@ -58,7 +58,7 @@ func TestProgramOperations(t *testing.T) {
 		t.Errorf("the blocker got %v", err)
 	}
 
-	// Drain a node
+	// Procedure "Drain a node".
 	p.mustCommand("DRAIN")
 	nodetest.Eventually(t, "the node is not ready", func() bool { return p.status().Status == "draining" })
 	finish(t, bystander)
@@ -66,7 +66,7 @@ func TestProgramOperations(t *testing.T) {
 		t.Error(err)
 	}
 
-	// Rolling restart
+	// Procedure "Rolling restart".
 	p.start()
 	p.sluice("health", "--ready", "--address", p.health)
 	has("SHOW NODES", "alive")

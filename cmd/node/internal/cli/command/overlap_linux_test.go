@@ -10,7 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// A container ends with its first process, which also has to reap exited processes.
+// An upgrade works if the node is PID 1 of a container. That process must stay alive, or
+// the container would stop, and must reap exited processes.
 func TestProgramIsUpgradedAsProcessOne(t *testing.T) {
 	t.Parallel()
 	p, port := newLongDrainProgram(t, true)

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Clients, more than there are server connections, connect and disconnect during repeated upgrades.
-// None fails, and the server's connection count never exceeds the limit.
+// Clients connect and disconnect during repeated upgrades, and outnumber the server connections. No
+// client fails, and the server's connection count never exceeds the limit.
 func TestProgramIsUpgraded(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
@@ -86,7 +86,7 @@ func TestProgramSecondUpgradeWaitsForTheFirst(t *testing.T) {
 	})
 }
 
-// The main process forwards signals during the overlap and after it.
+// The main process forwards signals while both versions of an upgrade run, and afterwards.
 func TestProgramIsSignalledDuringTheOverlap(t *testing.T) {
 	t.Parallel()
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
@@ -236,7 +236,7 @@ func TestProgramConsoleDuringTheOverlap(t *testing.T) {
 	t.Parallel()
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
 		if text, _ := os.ReadFile(p.config); !strings.Contains(string(text), p.redis.Addr()) {
-			edit(t, p.config, `state_dir: "`, `state_dir: ""} #`) // pauses are only in memory
+			edit(t, p.config, `state_dir: "`, `state_dir: ""} #`) // without a state directory, pauses are kept only in memory
 		}
 		p.start()
 		old := openTransactions(t, port, 1)[0]
@@ -361,7 +361,8 @@ func TestProgramIsUpgradedInAFleet(t *testing.T) {
 	p.stop()
 }
 
-// gossipPort returns a port that is free for TCP and UDP. nodetest.Port occupies the UDP one.
+// gossipPort returns a port that is free for TCP and UDP. nodetest.Port is unsuitable, because it
+// keeps the UDP port bound.
 func gossipPort(t *testing.T) int {
 	t.Helper()
 	for range 100 {

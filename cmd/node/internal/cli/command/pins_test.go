@@ -23,7 +23,8 @@ var (
 	pinsTable = flag.String("pins.table", "", "file for the table of what pins, in Markdown")
 )
 
-// pinDrivers lists the table's drivers by case name, each with the typical patterns that it lacks.
+// pinDrivers lists the drivers of the results table by the name of their test cases, each with the typical
+// workload patterns that it does not support.
 var pinDrivers = []struct {
 	name, suite string
 	lacks       map[string]string
@@ -54,7 +55,7 @@ var pinDrivers = []struct {
 // cursorDrivers read results through cursors, which pin a client while they are open.
 var cursorDrivers = []string{"r2dbc", "mssql-jdbc-cursors"}
 
-// The typical patterns must not pin, and the control patterns must.
+// The typical workload patterns must not pin a client. The contrast patterns are controls that must.
 var (
 	typicalPatterns  = []string{"plain", "parameters", "prepared", "transactions"}
 	contrastPatterns = []string{"bulk", "temp_table"}
@@ -133,7 +134,7 @@ func TestIdleTransactionsHoldNoConnection(t *testing.T) {
 type pinRow struct {
 	driver, pattern string
 	requests        int // requests that the server responded to
-	taken           int // backends acquired for those requests
+	taken           int // backends acquired for the requests
 	pins            int
 	reasons         []string
 	logins, resets  int // counted by the server
@@ -167,7 +168,7 @@ func runPattern(t *testing.T, n *nodetest.Node, dsn, suite, driver, pattern stri
 
 type pinCount struct {
 	requests, taken int
-	pins            map[string]int // by reason
+	pins            map[string]int // number of pins by reason
 }
 
 // pinCounts reads the node's metrics.

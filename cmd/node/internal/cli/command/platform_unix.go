@@ -11,7 +11,7 @@ import (
 // packageDir is where the packages keep the configuration of the service.
 const packageDir = "/etc/sluice"
 
-// enterDir does nothing: relative paths in the configuration start at the working directory.
+// enterDir does nothing on Unix: paths in the configuration are relative to the working directory.
 func enterDir(string) (leave func(), err error) { return func() {}, nil }
 
 func controlService(*cobra.Command, []string, string, string) error {

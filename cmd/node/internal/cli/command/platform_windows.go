@@ -14,8 +14,8 @@ import (
 // packageDir is the default directory of the service.
 var packageDir = fileaccess.DefaultDir()
 
-// enterDir makes relative paths in the configuration start at its directory, as for the service.
-// It refuses a directory in ProgramData that another user has created.
+// enterDir changes to the configuration's directory, so that relative paths resolve as they do for the
+// service. It refuses a directory in ProgramData that another user has created.
 func enterDir(dir string) (leave func(), err error) {
 	if fileaccess.IsDefaultDir(dir) {
 		if err := fileaccess.CheckOwner(dir); err != nil {
@@ -26,7 +26,8 @@ func enterDir(dir string) (leave func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	return func() { _ = os.Chdir(before) }, os.Chdir(dir) // no relative path is opened afterward
+	// A failure to change back is harmless, because no relative path is opened afterward.
+	return func() { _ = os.Chdir(before) }, os.Chdir(dir)
 }
 
 // loadAsService uses the service's state directory if there is one, and warns about secrets that every

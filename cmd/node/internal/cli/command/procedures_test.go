@@ -107,7 +107,7 @@ func startOperatedFleet(t *testing.T, limit int) (*nodetest.Fleet, func(node int
 	return f, config
 }
 
-// "Find and kill a blocker" in docs/operations.md.
+// This test follows "Find and kill a blocker" in docs/operations.md.
 func TestKillABlockerOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	f, _ := startOperatedFleet(t, 1)
@@ -137,7 +137,8 @@ func TestKillABlockerOnAnotherNode(t *testing.T) {
 	}
 }
 
-// "Reload the configuration" in docs/operations.md, and "Change a limit" in docs/fleet.md.
+// This test follows "Reload the configuration" in docs/operations.md, and "Change a limit" in
+// docs/fleet.md.
 func TestReloadAFleet(t *testing.T) {
 	t.Parallel()
 	f, config := startOperatedFleet(t, 4)
@@ -161,7 +162,7 @@ func TestReloadAFleet(t *testing.T) {
 	o.expect(1, []string{"console", "--token-file", token, "FLEET SHOW HEALTH"}, "node-1", "the result is incomplete")
 }
 
-// "Move a tenant" in docs/tenants.md.
+// This test follows "Move a tenant" in docs/tenants.md.
 func TestMoveATenant(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{})
@@ -207,12 +208,12 @@ func TestAllCommandsReadTheInstallation(t *testing.T) {
 	o.do(1, []string{"upgrade"}, "upgrade failed") // authorized, but this node has no binary to upgrade to
 }
 
-// Steps 6 and 7 of "Set up a fleet" in docs/fleet.md.
+// This test follows steps 6 and 7 of "Set up a fleet" in docs/fleet.md.
 func TestFirstStartOfAFleet(t *testing.T) {
 	t.Parallel()
 	f := nodetest.NewFleet(t, 2)
 	f.Hold = 5 * time.Minute
-	first := nodetest.Start(t, f.Config("node-1")) // without limits.bootstrap, so it waits
+	first := nodetest.Start(t, f.Config("node-1")) // limits.bootstrap is not set, so the node waits before it serves
 	f.Join = first.Fleet().Addr()
 	nodetest.Start(t, f.Config("node-2"))
 	o := operatorOf(t, first)
@@ -228,7 +229,7 @@ func TestFirstStartOfAFleet(t *testing.T) {
 	nodetest.Eventually(t, "a ready node logs serving", func() bool { return strings.Contains(n.Log.String(), "msg=serving tds=") })
 }
 
-// Step 4 of "Set up a fleet" in docs/fleet.md.
+// This test follows step 4 of "Set up a fleet" in docs/fleet.md.
 func TestFleetSettingsAppendToTheFilesOfInit(t *testing.T) {
 	t.Parallel()
 	o := operator{t, t.TempDir()}

@@ -27,7 +27,7 @@ type process struct {
 	interrupted int // clients that were still busy when the drain ended
 
 	isMain     bool
-	main       *handover.Lifeline   // nil in a main process before its first upgrade
+	main       *handover.Lifeline   // the link to the main process; nil in a main process before its first upgrade
 	supervisor *handover.Supervisor // set only in the main process, from its first upgrade on
 	successor  *handover.Successor  // nil unless a new process has taken over
 }
@@ -75,8 +75,8 @@ func (p *process) reportStopped() error {
 	return p.main.Stopped()
 }
 
-// startSuccessor is the node's Options.Next. It leaves successor nil if the installed binary can
-// start only after this process has drained.
+// startSuccessor starts the new process of an upgrade; it implements node.Options.Next. It leaves
+// p.successor nil if the installed binary can start only after this process has drained.
 func (p *process) startSuccessor(ctx context.Context, n *node.Node) error {
 	if err := handover.Available(); err != nil {
 		return err
@@ -127,9 +127,9 @@ func (p *process) retire(ctx context.Context, stopping bool) error {
 		p.supervisor.Follow(p.successor.Process)
 		send = p.supervisor.Signal
 	} else {
-		_ = p.main.Serving(p.successor.Process.Pid) // it fails only if the main process has ended
+		_ = p.main.Serving(p.successor.Process.Pid) // this fails only if the main process has ended
 	}
-	forward := func(s os.Signal) { _ = send(s) } // it fails if the node is ending anyway
+	forward := func(s os.Signal) { _ = send(s) } // an error means that the node is exiting anyway
 	if stopping {
 		forward(syscall.SIGTERM)
 	}

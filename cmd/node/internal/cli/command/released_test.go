@@ -35,7 +35,9 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 				} else {
 					upgradesOverlap(t, p, port, current, earlier)
 					pause := "PAUSE DATABASE shop"
-					if r.Version == "0.4.0" || r.Version == "0.5.0" { // these versions refuse to pause a name that only a fallback routes
+					// Without FORCE, these versions refuse to pause a database that only a fallback route
+					// matches.
+					if r.Version == "0.4.0" || r.Version == "0.5.0" {
 						pause += " FORCE"
 					}
 					pausesOutlastRestarts(t, p, pause, current, earlier)
@@ -46,7 +48,8 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 	}
 }
 
-// With version 1 of the handover, an upgrade and a rollback drain first, and refuse no client.
+// With version 1 of the handover protocol, the node drains before an upgrade or a rollback,
+// and refuses no client.
 func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, current []byte) {
 	main, clients := p.cmd.Process.Pid, startNewcomers(t, port)
 	upgradeTo := func(binary []byte) int {
@@ -70,8 +73,8 @@ func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, curren
 	clients.end()
 }
 
-// With version 2, each binary serves while the previous one still has an open transaction, and
-// takes over its pauses.
+// With version 2 of the handover protocol, each binary serves while the previous one still has
+// an open transaction, and takes over its pauses.
 func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
 	clients := startNewcomers(t, port)
 	for _, binary := range binaries {

@@ -49,7 +49,7 @@ type host struct {
 	serving func(*process) // called when the node accepts clients; may be nil
 }
 
-// serve runs a node until it shuts down. The new binary of an upgrade gets args.
+// serve runs a node until it shuts down. An upgrade passes args to the new binary.
 func serve(ctx context.Context, args []string, h host) error {
 	// Install the handlers first, because by default these signals terminate the process.
 	p := &process{args: args, reload: make(chan os.Signal, 1), upgrade: make(chan os.Signal, 1)}

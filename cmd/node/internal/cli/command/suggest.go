@@ -38,7 +38,7 @@ func suggestFlag(c *cobra.Command, err error) error {
 	var names, similar []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		names = append(names, f.Name)
-		if strings.HasSuffix(f.Name, "."+typed) { // the section was left out
+		if strings.HasSuffix(f.Name, "."+typed) { // the user omitted the key's section prefix
 			similar = append(similar, f.Name)
 		}
 	})
@@ -67,8 +67,8 @@ func rejectArguments(c *cobra.Command, args []string) error {
 	return fmt.Errorf("unexpected argument %q: %s accepts only flags%s", arg, c.CommandPath(), hint)
 }
 
-// warnOfArguments is rejectArguments for the commands of the first release, which
-// ignored such arguments: service files and images that have one must keep working.
+// warnOfArguments is like rejectArguments, but only warns. It is for the commands of the first
+// release, which ignored stray arguments: service files and images that have one must keep working.
 func warnOfArguments(c *cobra.Command, args []string) error {
 	if err := rejectArguments(c, args); err != nil {
 		c.PrintErrln("sluice: ignored:", err)

@@ -20,8 +20,8 @@ import (
 // layoutPrefix begins the line in which `sluice takeover` prints its node.Layout.
 const layoutPrefix = "handover: "
 
-// takeoverCommand returns the command that a running node, possibly of an older release, calls with
-// its own serve flags before it upgrades.
+// takeoverCommand returns `sluice takeover`. Before an upgrade, the running node, which may be an
+// older release, runs this command of the new binary with its own serve flags.
 func takeoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "takeover",
@@ -59,7 +59,7 @@ func installedBinary() (string, error) {
 // binary is too old to print one.
 func checkBinary(ctx context.Context, path string, args []string) (layout node.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
-	cmd.WaitDelay = time.Second // for children of a killed script that still have its output open
+	cmd.WaitDelay = time.Second // do not wait long for children of a killed script that keep its output open
 	out, err := cmd.CombinedOutput()
 	text := strings.TrimSpace(string(out))
 	switch {

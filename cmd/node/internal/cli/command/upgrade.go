@@ -55,7 +55,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 		one, done := context.WithTimeout(ctx, 3*time.Second)
 		_, err = client.Health(one, "/health/ready")
 		done()
-		// The old version may still respond.
+		// Compare the start times, because the response may still come from the old version.
 		if at := fetchStartTime(ctx, client); err == nil && (at != before || at == "") {
 			_, err = fmt.Fprintln(out, "the new version is ready")
 			return err
@@ -68,7 +68,8 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 	}
 }
 
-// fetchStartTime returns the start time of the responding process, or "" for the first release.
+// fetchStartTime returns the start time of the responding process, or "" if it runs the first
+// release, which reports none.
 func fetchStartTime(ctx context.Context, client *adminclient.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -165,7 +165,7 @@ func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f, err := os.OpenFile(slow, os.O_WRONLY, 0) // waits for the program to open it
+	f, err := os.OpenFile(slow, os.O_WRONLY, 0) // blocks until the program opens the file for reading
 	if err == nil {
 		err = cmd.Process.Signal(syscall.SIGHUP)
 	}
@@ -187,7 +187,7 @@ func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 	edit(t, p.config, "shutdown_timeout", fmt.Sprintf("admin: {users: [{user: operator, password: %s, roles: [admin]}]}\nshutdown_delay: 3s\nshutdown_timeout", nodetest.Password))
 	p.start()
 	console := nodetest.Conn(t, nodetest.DSN(port, "sluice", "user", "operator"))
-	edit(t, p.config, "id: bucket-001", "id: renamed") // so that the node must drain first
+	edit(t, p.config, "id: bucket-001", "id: renamed") // renaming a bucket forces the node to drain before the upgrade
 	if err := p.cmd.Process.Signal(syscall.SIGUSR2); err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,8 @@ checks could not be run or were inconclusive.`,
 		},
 	}
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if strings.Contains(err.Error(), "shorthand") { // pflag would quote sqlcmd's -Ppassword
+		// pflag's error would reveal a password given in sqlcmd's style, -Ppassword.
+		if strings.Contains(err.Error(), "shorthand") {
 			return errors.New("verify takes the server and login as a connection string; see sluice verify --help")
 		}
 		return suggestFlag(c, err)

@@ -31,7 +31,8 @@ func TestVerifyPrintsJSON(t *testing.T) {
 
 func TestVerifyExitsWith2OnFailure(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
-	s.SetFault(sandbox.Fault{Kind: sandbox.RejectReset, Connections: 2}) // the first login and the first check
+	// Affects two connections: the initial login and the first check.
+	s.SetFault(sandbox.Fault{Kind: sandbox.RejectReset, Connections: 2})
 	var out bytes.Buffer
 	err := run(t.Context(), []string{"verify", "--timeout", "2m", fmt.Sprintf("sqlserver://sa:%s@%s", nodetest.Password, s.Addr())}, &out, io.Discard)
 	if err == nil || exitStatus(err) != 2 {

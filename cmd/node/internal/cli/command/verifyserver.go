@@ -46,7 +46,7 @@ func (o *verifyOptions) server(c *cobra.Command, args []string) (verify.Server, 
 
 // bucketServer returns a bucket's current server, with its login, first database and TLS settings.
 func (o *verifyOptions) bucketServer(c *cobra.Command) (s verify.Server, err error) {
-	if o.kerberos.KeytabFile != "" { // load can change the working directory
+	if o.kerberos.KeytabFile != "" { // resolve the path first, because load can change the working directory
 		if o.kerberos.KeytabFile, err = filepath.Abs(o.kerberos.KeytabFile); err != nil {
 			return s, err
 		}
@@ -73,7 +73,7 @@ func (o *verifyOptions) bucketServer(c *cobra.Command) (s verify.Server, err err
 		s.Database = b.Databases[0]
 	}
 	if s.TLS.ServerName == b.Host {
-		s.TLS.ServerName = "" // a failover host has its own name
+		s.TLS.ServerName = "" // do not fix the TLS server name, because a failover host has a different one
 	}
 	current := node.Trial{Address: b.Addr()}
 	if len(b.FailoverHosts) > 0 {

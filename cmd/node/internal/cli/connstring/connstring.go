@@ -22,12 +22,12 @@ const DefaultPort = 1433
 // Connection holds the parts of a connection string that a bucket needs.
 type Connection struct {
 	Server          Server
-	FailoverPartner Server // zero: there is none
+	FailoverPartner Server // the zero value if there is no partner
 	Database        string
 	User, Password  string                 // a SQL Server login; empty for other authentication
-	TLS             configs.BackendTLSMode // empty: the default
+	TLS             configs.BackendTLSMode // empty for the default mode
 	CertificateName string
-	// Notes explain the keywords that matter to Sluice but are not carried over.
+	// Notes explain the keywords that matter to Sluice but are not copied to the bucket.
 	Notes []string
 
 	settings settings
@@ -84,8 +84,8 @@ func Parse(text string) (Connection, error) {
 	return c, cmp.Or(mistake, err)
 }
 
-// ParseLenient is Parse for a string that a login is about to test. Like go-mssqldb, it accepts input
-// that is probably but not certainly a mistake, such as a password that begins with a quotation mark.
+// ParseLenient is like Parse, for callers that will test the string by logging in. Like go-mssqldb, it accepts
+// input that is probably but not certainly a mistake, such as a password that begins with a quotation mark.
 func ParseLenient(text string) (Connection, error) {
 	c, mistake, err := parse(text)
 	if err != nil || errors.Is(mistake, errURL) || errors.Is(mistake, errDSN) {
@@ -100,7 +100,8 @@ func parse(text string) (c Connection, mistake, err error) {
 	}
 	s := settings{}
 	mistake = s.read(text)
-	// A host name can end in .db too, but it comes with a login or a database.
+	// Detect other products and database files. A host name can also end in .db, but then the string has
+	// a login or a database too.
 	if otherProvider.MatchString(s["provider"]) || databaseFile.MatchString(s[literalPrefix+"server"]) && s["user"]+s["database"]+s["integratedsecurity"] == "" {
 		return c, nil, errProduct
 	}

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// errNotDocument means that a file is a list of connection strings.
+// errNotDocument means that a file is not XML, JSON or YAML, so it is read as a list of connection strings.
 var errNotDocument = errors.New("not an XML, JSON or YAML document")
 
 var (
@@ -41,7 +41,8 @@ func syntaxError(format string, line int) error {
 
 func xmlValues(text string) (values []inputLine, _ error) {
 	d := xml.NewDecoder(strings.NewReader(text))
-	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // already decoded
+	// The text has already been decoded.
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	for depth := 0; ; {
 		line, _ := d.InputPos()
 		token, err := d.Token()
@@ -70,8 +71,8 @@ func xmlValues(text string) (values []inputLine, _ error) {
 	}
 }
 
-// jsonExtensions match the comments and trailing commas that .NET accepts, and strings, which can
-// contain the same characters.
+// jsonExtensions match the comments and trailing commas that .NET accepts in JSON. They also match
+// strings, so that the same characters inside a string are left alone.
 var jsonExtensions = []*regexp.Regexp{
 	regexp.MustCompile(`("(?:[^"\\]|\\.)*")|//.*|/\*(?s:.*?)\*/`),
 	regexp.MustCompile(`("(?:[^"\\]|\\.)*")|,(\s*[]}])`),

@@ -25,8 +25,8 @@ type inputLine struct {
 	number     int
 	text       string
 	underlined bool // a line of dashes follows, as under a column title in sqlcmd
-	foreign    bool // its XML element names another product's provider
-	chosen     bool // the user has copied its XML element out of a document
+	foreign    bool // the value's XML element names another product's provider
+	chosen     bool // the value is the connectionString of a single XML element that the user copied from a document
 }
 
 var (

@@ -51,7 +51,7 @@ func unwrap(text string) (string, error) {
 		return trim(strings.ReplaceAll(text[1:last], `""`, `"`)), nil // CSV quoting, as saved by a spreadsheet
 	case last > 0 && text[0] == '\'' && text[last] == '\'':
 		return trim(text[1:last]), nil
-	case strings.Contains(text, "=&quot;"): // Entity Framework's attribute, without its element
+	case strings.Contains(text, "=&quot;"): // an Entity Framework attribute value, copied without its XML element
 		return html.UnescapeString(text), nil
 	}
 	return text, nil
@@ -85,7 +85,7 @@ func (s settings) read(text string) error {
 			return errProduct
 		}
 	}
-	text, _ = cutPrefixFold(text, "ODBC;") // a linked table in Access
+	text, _ = cutPrefixFold(text, "ODBC;") // Microsoft Access adds this prefix for linked tables
 	return s.readPairs(text)
 }
 

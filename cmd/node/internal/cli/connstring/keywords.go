@@ -98,7 +98,7 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 func (s settings) set(name, value string) error {
 	plain := normalize(name)
 	switch keyword := keywords[plain]; {
-	case keyword == "nested" && s[keyword] == "": // no driver nests deeper than one level
+	case keyword == "nested" && s[keyword] == "": // a nested connection string; no driver nests deeper than one level
 		s[keyword] = "seen"
 		return s.readPairs(value)
 	case keyword != "":

@@ -38,7 +38,9 @@ func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 		a.Asked = local[0]["node"]
 	}
 	if !hasAnswer(a.Health, a.Asked) {
-		r, _ := c.Health(ctx, "/health") // 503 has a body too; with admin.debug_addr the port may be unknown
+		// Ignore errors: status 503 has a body too, and with admin.debug_addr the health port may be
+		// unknown.
+		r, _ := c.Health(ctx, "/health")
 		if h := new(status.Health); json.Unmarshal(r.Body, h) == nil && h.Node == a.Asked {
 			a.AskedHealth = h
 		}
@@ -47,7 +49,7 @@ func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
 		commands["FLEET SHOW BACKENDS '"+strings.ReplaceAll(id, "'", "''")+"' LIMIT 1"] = &a.Backends
 	}
-	query(ctx, c, commands) // the summary is still correct without holders
+	query(ctx, c, commands) // ignore errors: the summary is still correct without the clients that hold connections
 	return summarize(a, time.Now()), nil
 }
 

@@ -36,7 +36,7 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 		}
 		used += c.height()
 	}
-	// On a small screen, the explanations matter more than the tables at the end.
+	// On a small screen, drop up to two tables at the end, to leave room for the explanations.
 	for range 2 {
 		if last := len(sections) - 1; lines > 0 && used > lines && len(errors.entries)+len(unshared.entries) > 0 && last > 0 {
 			used, sections = used-sections[last].height(), sections[:last]
@@ -45,7 +45,8 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	for grew := lines > 0; grew; {
 		grew = false
 		for _, c := range sections {
-			// Showing the last two entries takes no more room than one and a count of the rest.
+			// Also try adding two entries: if they are the last two, the second replaces the line
+			// that counts the omitted entries.
 			for _, step := range []int{1, 2} {
 				was, before := c.shown, c.height()
 				if c.shown = min(was+step, len(c.entries)); c.shown > was && used+c.height()-before <= lines {

@@ -89,7 +89,7 @@ func (v vocabulary) inUsage(usage, words []string) (next []string) {
 		end := slices.IndexFunc(usage, func(w string) bool { return strings.HasSuffix(w, "]") })
 		next = v.inUsage(usage[max(end, 0)+1:], words)
 	}
-	var choices []string // nil: any word
+	var choices []string // nil means that any word is accepted
 	switch word := strings.Trim(usage[0], "[]"); {
 	case word == "bucket":
 		choices = v.buckets

@@ -16,7 +16,7 @@ const maxHistory = 500 // lines
 // history is the lines that the user has entered, oldest first. It implements term.History.
 type history struct {
 	lines []string
-	path  string // "": not saved
+	path  string // empty if the history is not saved
 	err   error  // why saving failed
 }
 

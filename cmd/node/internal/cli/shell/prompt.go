@@ -20,7 +20,7 @@ type Prompt struct {
 	out     io.Writer
 	raw     func() (restore func(), err error) // turns off the terminal's own editing
 	editor  *term.Terminal
-	plain   *bufio.Reader // used instead of editor, if out cannot move the cursor
+	plain   *bufio.Reader // replaces the line editor if the terminal cannot move the cursor
 	history *history
 }
 
@@ -34,7 +34,7 @@ func NewPrompt(in io.Reader, out io.Writer, historyFile string) *Prompt {
 	p := newEditor(in, out, historyFile)
 	p.raw = func() (func(), error) {
 		before, err := term.MakeRaw(int(f.Fd()))
-		return func() { _ = term.Restore(int(f.Fd()), before) }, err // it fails if the terminal is gone
+		return func() { _ = term.Restore(int(f.Fd()), before) }, err // Restore fails if the terminal has been closed
 	}
 	if !terminal.Detect(out).Terminal {
 		p.plain = bufio.NewReader(in)

@@ -20,11 +20,11 @@ import (
 // Shell runs commands on one node.
 type Shell struct {
 	Client  *adminclient.Client
-	Timeout time.Duration // for each request
+	Timeout time.Duration // timeout for each request
 	Format  tableview.Format
-	Columns []string  // the columns to print; nil: all
-	Out     io.Writer // gets only rows
-	Err     io.Writer // gets messages
+	Columns []string  // the columns to print; nil for all
+	Out     io.Writer // receives only result rows
+	Err     io.Writer // receives messages
 }
 
 var (
@@ -81,8 +81,8 @@ func (s *Shell) ask(ctx context.Context, text string) ([]status.Table, error) {
 	return s.Client.Console(ctx, text)
 }
 
-// await returns the result of read, or the error of ctx. A read of standard input cannot be
-// interrupted; the process exits without waiting for it.
+// await calls read and returns its result, or the error of ctx if that ends first. A read of
+// standard input cannot be interrupted; the process exits without waiting for it.
 func await(ctx context.Context, read func() (string, error)) (string, error) {
 	var (
 		text string

@@ -15,7 +15,7 @@ import (
 const resetCheckID = "query-reset-check"
 
 // queryChecks returns a check for each kind of query that a node can send. The package that sends a
-// query also provides the function that tests it (its trial), so that no query is defined twice.
+// query also provides a trial function that tests it, so that no query is defined twice.
 func queryChecks() (checks []check) {
 	for kind := range roundtrip.Kinds() {
 		c := check{

@@ -85,8 +85,8 @@ func unrecoverable(reports []tds.SessionState) (ids []int) {
 	return ids
 }
 
-// transactionCheck returns a check that ENVCHANGE tokens announce the transaction that begin
-// opens and end closes.
+// transactionCheck returns a check that ENVCHANGE tokens report the start and the end of a
+// transaction, which the two given statements open and close.
 func transactionCheck(id, title, begin, end string) check {
 	return check{
 		id: id, title: title,
@@ -107,7 +107,7 @@ func transactionCheck(id, title, begin, end string) check {
 	}
 }
 
-// scopeCheck returns a check that request leaves nothing behind that query can see.
+// scopeCheck returns a check that the given request leaves no session state that the query can detect.
 func scopeCheck(id, title, query string, request func(*probe) response) check {
 	return check{
 		id: id, title: title,

@@ -125,7 +125,8 @@ const (
 	clearedByReset = "a reset alone also clears this"
 )
 
-// clearedByResetCheck returns a check that a reset undoes set, as seen by query.
+// clearedByResetCheck returns a check that a reset undoes the given statement. The query reads
+// the affected state.
 func clearedByResetCheck(id, state, set, query string) check {
 	return check{
 		id: id, title: "A reset clears " + state,

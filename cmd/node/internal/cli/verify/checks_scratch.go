@@ -45,7 +45,8 @@ func scratchChecks() []check {
 				}
 			},
 		}.needs(user),
-		// This check can write to the error log, so it runs only if permanent effects are allowed.
+		// This check can write to the server's error log, so it runs only if the user has allowed
+		// permanent effects by naming a scratch database.
 		check{
 			id: "reset-cancelled", title: "A reset that a cancel interrupts is complete if it is acknowledged",
 			consequence: "The next client of the same login can inherit session state if it cancels its first request.", remedy: noSharing,

@@ -28,7 +28,7 @@ const (
 type client struct {
 	ctx         context.Context
 	conn        *backend.Conn
-	timeout     time.Duration // per request
+	timeout     time.Duration // timeout for each request
 	transaction uint64        // the transaction descriptor that the server last sent
 	err         error
 }
@@ -38,7 +38,7 @@ func dial(ctx context.Context, s Server, version tds.Version, timeout time.Durat
 	return dialAs(ctx, s, version, timeout, false)
 }
 
-// dialAs is like dial. With asNode, it also detects the server's traits if a node would.
+// dialAs is like dial. If asNode is set, it also probes the server's behavior, as a node would.
 func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Duration, asNode bool) (*client, error) {
 	cfg := s.config(1)
 	if err := cfg.Validate(); err != nil {
@@ -62,7 +62,7 @@ func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Dur
 	backend.ForTransactionPooling(&login, &key)
 	target.Learnt, target.SkipResetCheck, target.CleanTimeout = new(backend.Learnt), true, timeout
 	if !asNode {
-		key = backend.Key{} // Dial then neither probes the session nor compensates for the server
+		key = backend.Key{} // with an empty key, Dial neither probes the session nor works around server differences
 	}
 	as := ctx
 	if s.User == "" {
@@ -258,7 +258,7 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 	return r
 }
 
-// runWithTimeout calls use, and aborts the connection if the timeout expires or the run ends first.
+// runWithTimeout calls the function, and aborts the connection if the timeout expires or the run ends first.
 func (c *client) runWithTimeout(use func(context.Context) error) error {
 	ctx, cancel := timeoutContext(c.ctx, c.timeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// transcript has the responses of a scenario's steps, up to the first that got none.
+// transcript has the responses of a scenario's steps, up to the first step that got no response.
 type transcript struct {
 	responses []response
 	err       error // why the next step got no response
@@ -121,7 +121,8 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 	for i, st := range sc.steps {
 		where := fmt.Sprintf("step %d (client %d: %s)", i+1, st.client+1, st.label)
 		if i == len(pooled.responses) {
-			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // this step got a response on the direct connection
+			// The step did not time out on a direct connection, so the small pool is the likely cause.
+			if limit < sc.clients && errors.Is(pooled.err, errTimeout) {
 				r.needsRetry, r.Consequence = true, "Clients that use this feature keep their connection."
 				return r.with(Failed, fmt.Sprintf("%s probably waited for a pinned client's connection: %v", where, pooled.err)), nil
 			}

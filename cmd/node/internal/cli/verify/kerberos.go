@@ -16,7 +16,7 @@ import (
 // Kerberos is a keytab to test. It is also the login of a Server that has no User.
 type Kerberos struct {
 	settings configs.Kerberos
-	spn      string // the node's SPN; "": only logins use the keytab
+	spn      string // the node's SPN; empty if the keytab is used only to log in
 	account  *kerberos.Account
 }
 

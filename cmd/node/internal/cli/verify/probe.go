@@ -14,7 +14,7 @@ type check struct {
 	id, title   string
 	consequence string // reported on failure
 	remedy      remedy
-	asNode      bool // the connection adapts to the server, as a node's does
+	asNode      bool // the connection works around server differences, as a node's connections do
 	tds71       bool
 	objects     []object // objects that the check needs in the scratch database
 	run         func(*probe)
@@ -26,7 +26,7 @@ type probe struct {
 	*client
 	status Status
 	detail string
-	// The remaining Result fields of a query check.
+	// The following fields are copied to the Result of a query check.
 	millis        float64
 	warning       string
 	warningRemedy remedy
@@ -60,8 +60,8 @@ func (p *probe) expect(what string, r response, want string) {
 	p.require(r.String() == want, "%s: got %q, expected %q", what, r, want)
 }
 
-// change runs the statement set, and returns the earlier result of query. It skips the check if
-// query does not show the change, because the check could then never fail.
+// change runs a statement that changes session state, and returns the query's result from before the change. It
+// skips the check if the query does not show the change, because the check could then never fail.
 func (p *probe) change(set, query string) (before string) {
 	before = p.setup(p.batch(query)).String()
 	p.setup(p.batch(set))

@@ -50,8 +50,8 @@ func refuseCall(proc tds.ProcID) func(*tds.Message, tds.Version) {
 	})
 }
 
-// This test fails for a new roundtrip.Kind until the sending package has a trial that really sends
-// the query, and the test has a faulty server on which that trial fails.
+// When a roundtrip.Kind is added, this test fails until two things exist: a trial function that
+// really sends the query, and a faulty server in this test on which that trial fails.
 func TestEveryKindOfQueryIsChecked(t *testing.T) {
 	t.Parallel()
 	type change = func(*tds.Message, tds.Version)
@@ -122,7 +122,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 			if r := run(chain()); r.Status != Passed || r.Millis <= 0 {
 				t.Errorf("want a pass with a duration, got %+v", r)
 			}
-			if kind == roundtrip.Traits { // every response is a valid finding
+			if kind == roundtrip.Traits { // this query only detects server behavior, so even a refusal passes
 				if r := run(refuse("@@TRANCOUNT")); r.Status != Passed || r.Detail != "no @@TRANCOUNT" {
 					t.Errorf("want the difference, got %+v", r)
 				}

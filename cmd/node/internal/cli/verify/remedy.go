@@ -28,8 +28,8 @@ const (
 // advice describes a remedy.
 type advice struct {
 	text string
-	// session and transaction are how safe the pooling modes are if the check fails and the
-	// recommended setting is applied.
+	// The safety of session pooling and of transaction pooling, if the check fails and the recommended
+	// setting is applied.
 	session, transaction Safety
 	key, value           string // a setting to recommend; may be empty
 }

@@ -47,14 +47,15 @@ func transient(err error) bool {
 		return !errors.As(err, new(backend.Mismatch))
 	}
 	if e, ok := errors.AsType[*net.OpError](err); ok {
-		return e.Op != "remote error" // a TLS alert
+		return e.Op != "remote error" // "remote error" is a TLS alert, which is not transient
 	}
 	return slices.ContainsFunc([]error{errTimeout, io.EOF, io.ErrUnexpectedEOF, os.ErrDeadlineExceeded, net.ErrClosed},
 		func(target error) bool { return errors.Is(err, target) })
 }
 
 func transientMessage(e *tds.ServerError) bool {
-	if cause := refusal.Cause(e.Number); slices.Contains(refusal.All(), cause) { // from the temporary node
+	// A Sluice error from the temporary node.
+	if cause := refusal.Cause(e.Number); slices.Contains(refusal.All(), cause) {
 		return cause == refusal.BackendUnavailable || cause == refusal.BackendLost
 	}
 	return roundtrip.Transient(e)

@@ -11,8 +11,8 @@ import (
 type scenario struct {
 	id, title string
 	clients   int
-	// poolSize is max_connections in transaction pooling. It is less than clients, which forces clients
-	// to reuse each other's connections.
+	// poolSize is max_connections in transaction pooling. It is less than the number of clients, which
+	// forces them to reuse each other's connections.
 	poolSize int
 	steps    []step
 	objects  []object // objects that the scenario needs in the scratch database
@@ -22,7 +22,7 @@ type scenario struct {
 type step struct {
 	client int
 	label  string
-	send   func(*player) response // nil: disconnect and log in again
+	send   func(*player) response // if nil, the client disconnects and logs in again
 }
 
 // player is a scenario's client.

@@ -64,11 +64,11 @@ func (e *leftoverError) Error() string {
 	return fmt.Sprintf("cannot remove objects from the scratch database (%v); run this in %s: %s", e.cause, e.database, strings.Join(drops, "; "))
 }
 
-// withObjects creates the objects in the scratch database, calls use with a login to that
-// database, and drops them. use must close its connections. Without objects, use gets s.
+// withObjects creates the objects in the scratch database, calls the callback with a login to that database,
+// and drops them. The callback must close its connections. Without objects, it gets s.
 //
-// Creating and dropping ignore the end of ctx: after an interrupted CREATE, it would be
-// unknown when the object appears.
+// CREATE and DROP are not canceled with ctx: after an interrupted CREATE, it would be unknown when the object
+// appears.
 func withObjects(ctx context.Context, s Server, o Options, objects []object, use func(Server) error) error {
 	if len(objects) == 0 {
 		return use(s)

@@ -27,7 +27,7 @@ func leftovers(t *testing.T, s Server) string {
 	return r.String()
 }
 
-// onBatch calls do when the server receives a batch that contains text.
+// onBatch runs the callback when the server receives a batch that contains text.
 func onBatch(text string, do func()) func(*tds.Message, tds.Version) {
 	return func(m *tds.Message, _ tds.Version) {
 		if bytes.Contains(m.Payload, tds.AppendUTF16(nil, text)) {

@@ -20,7 +20,7 @@ type Server struct {
 	Password configs.Secret
 	ReadOnly bool // ApplicationIntent=ReadOnly
 	TLS      configs.BackendTLS
-	Kerberos *Kerberos // nil: Kerberos is not tested
+	Kerberos *Kerberos // nil if Kerberos is not tested
 
 	// literalPassword is the password with its quotes or braces. It is set if drivers parse it
 	// differently: go-mssqldb sends 'a' and {a} as they are written.

@@ -52,8 +52,8 @@ func (m *ModeVerdict) lower(to Safety, r Result) {
 	}
 }
 
-// resetCheckOffNote states the conditions for turning off the reset check that no scenario can test.
-// Session pooling reads no stored code, so it would pass on the state that a procedure leaves.
+// resetCheckOffNote lists further conditions for turning off the reset check, which no scenario can test.
+// Session pooling reads no stored code, so it would pass the state that a procedure leaves to the next client.
 const resetCheckOffNote = "only if every bucket and route uses transaction pooling, and Sluice can read all procedures and triggers; unsafe in session pooling"
 
 // verdictOn derives the verdict from the remedies of the checks that have not passed.

@@ -19,7 +19,7 @@ import (
 
 // Options control a run.
 type Options struct {
-	Timeout    time.Duration // per request
+	Timeout    time.Duration // timeout for each request
 	RetryPause time.Duration // the delay before the first retry after a transient failure
 	Version    string        // Sluice's version
 	// ScratchDatabase is where permanent objects may be created. Without it, the checks

@@ -161,7 +161,7 @@ func TestUnacknowledgedCancelTimesOut(t *testing.T) {
 	server, s := embedded(t, sandbox.Options{})
 	server.SetFault(sandbox.Fault{Kind: sandbox.DropAttention})
 	c := find(t, "cancel-acknowledged")
-	c.run = func(p *probe) { // only the cancel may time out
+	c.run = func(p *probe) { // shorten the timeout after the login, so that only the cancel can time out
 		p.timeout = 50 * time.Millisecond
 		p.cancel()
 	}
@@ -186,7 +186,8 @@ func TestMissingFeatureIsSkipped(t *testing.T) {
 	}
 }
 
-// The server behind the node loses state, keeps it, or runs the wrong statement.
+// Every scenario must fail if the server behind the node loses state, keeps it, or runs
+// the wrong statement.
 func TestEveryScenarioFailsOnDifference(t *testing.T) {
 	const noop = "IF 1 = 0 SELECT 1"
 	requests := map[string]func(*tds.Message, tds.Version){
@@ -253,7 +254,8 @@ func TestScenariosFindALeak(t *testing.T) {
 
 func TestWrongPasswordIsTriedOnce(t *testing.T) {
 	server, s := embedded(t, sandbox.Options{})
-	s.User, s.Password = "hunter2", "hunter2" // the server quotes the user name
+	// The server's error repeats the user name, which here is also the password.
+	s.User, s.Password = "hunter2", "hunter2"
 	report, err := Run(t.Context(), s, options())
 	if err == nil || report.Error != err.Error() || strings.Contains(report.Error, "hunter2") || !strings.Contains(report.Error, "Login failed") {
 		t.Errorf("error %v, report %+v", err, report)
