@@ -92,8 +92,8 @@ func TestAddressesOfOneServer(t *testing.T) {
 	}
 }
 
-// A node that is always one tenant behind is not reported. A persistent difference is reported,
-// even while the directory keeps changing and the node is sometimes unresponsive.
+// A node whose directory always lacks just the newest tenant is not reported. A persistent difference is
+// reported, even while the directory keeps changing and the node is sometimes unresponsive.
 func TestBusyDirectory(t *testing.T) {
 	c := table(nil).Router.Config()
 	c.Directory.File = filepath.Join(t.TempDir(), "tenants.csv")

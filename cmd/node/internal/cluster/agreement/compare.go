@@ -13,7 +13,8 @@ type Difference struct {
 	Bucket  string // set if the setting is that bucket's address
 	Nodes   string // node names grouped by value, as in "node-1, node-2 vs. node-3"
 
-	// versions identifies the conflicting values of each shard, whichever nodes have them.
+	// versions has a key for each shard in which nodes differ. The key is made of the conflicting values, and
+	// does not depend on which nodes have them.
 	versions []string
 }
 
@@ -59,7 +60,8 @@ func (g groups) nodes() string {
 	return strings.Join(parts, " vs. ")
 }
 
-// compare returns the differences between members. It covers only the settings and buckets in the digest own.
+// compare returns the differences between members. It covers only the settings and buckets in this node's own
+// digest.
 func compare(own Digest, members []member) (all []Difference) {
 	for _, setting := range slices.Sorted(maps.Keys(own.Settings)) {
 		all = append(all, compareSetting(setting, len(own.Settings[setting]), members))
@@ -71,7 +73,7 @@ func compare(own Digest, members []member) (all []Difference) {
 }
 
 func compareSetting(setting string, shards int, members []member) Difference {
-	// A later release may have dropped the setting.
+	// Ignore members that lack the setting, because a later release may have dropped it.
 	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return len(m.Settings[setting]) != shards })
 	whole := groups{}
 	for _, m := range members {

@@ -16,7 +16,8 @@ import (
 // has only hashes, because it is also exchanged without gossip.secret_key.
 type Digest struct {
 	Settings map[string][]uint64 `json:"settings"` // one hash for each shard of a setting
-	Servers  map[string]Server   `json:"servers"`  // by the bucket's name in the ledger, which a rename keeps
+	// Keyed by the bucket's name in the ledger, which does not change when the bucket is renamed.
+	Servers map[string]Server `json:"servers"`
 }
 
 const (
@@ -28,7 +29,7 @@ const (
 
 func hash(parts ...string) uint64 { return hashFolded(configs.FoldName(strings.Join(parts, "\x00"))) }
 
-// hashFolded is hash for parts that are already folded. It does not allocate.
+// hashFolded is like hash, but for parts that are already case-folded. It does not allocate.
 func hashFolded(parts ...string) uint64 {
 	h := fnv.New64a()
 	for i, part := range parts {
@@ -40,8 +41,8 @@ func hashFolded(parts ...string) uint64 {
 	return h.Sum64()
 }
 
-// mix makes hashes safe to add. FNV alone is nearly linear in its last byte, so the sum could stay
-// the same when two names swap the buckets sql1 and sql2.
+// mix scrambles a hash, so that hashes can be combined by addition. FNV alone is nearly linear in
+// its last byte, so the sum could stay the same when two names swap the buckets sql1 and sql2.
 func mix(h uint64) uint64 {
 	h = (h ^ h>>32) * 0x9e3779b97f4a7c15
 	return h ^ h>>29
@@ -71,7 +72,8 @@ func digestOf(t *routing.Table) Digest {
 	}
 	for _, b := range buckets {
 		for _, name := range b.Databases {
-			// A name is hashed only if a database list decides its route. That also covers combine_routes.
+			// Hash a database name only if a bucket's database list decides its route. The hash
+			// then also reflects the effect of combine_routes.
 			if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
 				lists += mix(hash(name, target(b.ID)))
 			}
@@ -85,7 +87,7 @@ func digestOf(t *routing.Table) Digest {
 		}
 	}
 	defaultID := c.DefaultBucket
-	if len(buckets) == 1 { // no setting can choose another server
+	if len(buckets) == 1 { // with a single bucket, no setting can route to another server
 		routes, lists, defaultID = 0, 0, buckets[0].ID
 	}
 	defaultBucket, servers := hash(target(defaultID)), map[string]Server{}

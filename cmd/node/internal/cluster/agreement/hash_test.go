@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Nodes of version 0.6.0 hash their directory with hash.
+// hashFolded must agree with the function hash, which nodes of version 0.6.0 use for their directory.
 func TestFoldedPartsHashTheSame(t *testing.T) {
 	for _, name := range []string{"Shop", "MÜLLER ", "İstanbul", "\u212aelvin", "ΟΔΟΣ", "a b"} {
 		name = configs.FoldName(name)

@@ -17,7 +17,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic names the calls that return a Digest, and the version of its JSON.
+// Topic is the topic of the calls between nodes that return a Digest. It includes the version of
+// the JSON format.
 const Topic = "routing.digest.v1"
 
 const (
@@ -40,9 +41,9 @@ type Monitor struct {
 	router  *configs.Router
 	mapping *directory.Mapping
 
-	// Only Poll uses known and since.
+	// The next two fields are used only by Poll.
 	known map[limits.Process]Digest
-	since map[string]time.Time // when each version of a difference was first seen
+	since map[string]time.Time // when each key in Difference.versions was first seen
 
 	lasting atomic.Pointer[[]Difference]
 }
@@ -61,7 +62,7 @@ func (m *Monitor) ownDigest() Digest {
 	return Digest{m.digest.Settings, m.Servers.complete(m.digest.Servers)}
 }
 
-// Answer is the handler of Topic.
+// Answer handles calls to Topic by returning this node's Digest.
 func (m *Monitor) Answer(context.Context, string, []byte) ([]byte, error) {
 	return json.Marshal(m.ownDigest())
 }
@@ -72,8 +73,8 @@ func (m *Monitor) Differences(ctx context.Context) []Difference {
 	return all
 }
 
-// survey compares the nodes' digests, and returns them too. For an unresponsive node, it uses the
-// digest in last.
+// survey compares the nodes' digests, and returns them too. For an unresponsive node, it uses
+// that node's digest from the previous survey.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()

@@ -11,10 +11,10 @@ import (
 type Server struct {
 	ID        string   `json:"id"`
 	Host      uint64   `json:"host"`
-	AllHosts  uint64   `json:"all_hosts"`           // including failover_hosts, in any order
+	AllHosts  uint64   `json:"all_hosts"`           // hash of the host and failover_hosts, independent of their order
 	Former    []uint64 `json:"former,omitempty"`    // hosts that reloads have replaced
 	Endpoints []uint64 `json:"endpoints,omitempty"` // IP addresses and ports that logins have reached
-	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME as returned to those logins
+	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME values that logins have returned
 }
 
 func serverOf(b configs.EffectiveBucket) Server {
@@ -35,12 +35,13 @@ func (s Server) differs(o Server) bool {
 	switch {
 	case s.Host == o.Host, s.AllHosts == o.AllHosts:
 		return false
-	case len(s.Names) > 0 && len(o.Names) > 0 && !sameName: // Azure SQL servers share endpoints
+	case len(s.Names) > 0 && len(o.Names) > 0 && !sameName:
+		// The names decide, because different Azure SQL servers share endpoints.
 		return true
 	case overlap(s.Endpoints, o.Endpoints):
 		return false
 	case slices.Contains(s.Former, o.Host), slices.Contains(o.Former, s.Host):
-		return true // one node missed a change, and a cloned server keeps its name
+		return true // one node missed a host change; equal names prove nothing, because a cloned server keeps its name
 	case len(s.Endpoints) == 0, len(o.Endpoints) == 0: // one node has not logged in yet, so only an edited host counts as a difference
 		return len(s.Former)+len(o.Former) > 0
 	}

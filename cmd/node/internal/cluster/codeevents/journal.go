@@ -8,7 +8,8 @@ import (
 const (
 	// maxEntries bounds a journal. A node that has missed dropped entries is told that everything has changed.
 	maxEntries = 16384
-	// maxBatchBytes bounds the names in one message, so that it fits a call even if JSON escapes all of them.
+	// maxBatchBytes bounds the names in one message, so that it stays within the size limit of a call even
+	// if JSON escapes every character.
 	maxBatchBytes = 64 << 10
 )
 

@@ -19,8 +19,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic names the fleet calls that carry changes. A message only makes its receiver check its
-// cache, and has no reply.
+// Topic is the topic of the calls between nodes that report changes of stored code. A message only
+// makes its receiver check its cache, and has no reply.
 const Topic = "code.v1"
 
 // Any stands for all buckets, or all databases of a bucket.
@@ -40,7 +40,7 @@ const (
 	warnAfter = 5
 	// maxCatchUpAge is the maximum age of the changes that are sent to a newly seen process.
 	maxCatchUpAge = 30 * time.Second
-	// receiverTTL is how long the position of a process is kept after it was last seen.
+	// receiverTTL is how long a process's position in the journal is kept after the process was last seen.
 	receiverTTL = time.Hour
 	// maxName is an upper bound on the length of a database name, in bytes.
 	maxName = 512
@@ -76,7 +76,7 @@ type Relay struct {
 
 // receiver is another process. Relay.mu guards it.
 type receiver struct {
-	position uint64 // the receiver's position in its journal
+	position uint64 // number of the last journal entry that the receiver has received
 	seen     time.Time
 	busy     bool      // a message is in flight, or the pause after it has not ended
 	failures int       // consecutive failed messages
@@ -193,7 +193,7 @@ func (r *Relay) Run(ctx context.Context) {
 	}
 }
 
-// serve starts to send a process its next message, if one is due. mu is held.
+// serve starts sending the next message to a process, if one is due. mu must be held.
 func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Process, sibling bool) {
 	j, to, now := &r.forPeers, r.receivers[p], time.Now()
 	if sibling {
@@ -249,8 +249,9 @@ func (r *Relay) recordResult(to *receiver, next uint64, err error) (pause time.D
 		to.position, to.failures = next, 0
 		return sendInterval, 0
 	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
-		// Skip these changes. Without gossip.secret_key, older versions refuse all calls. A starting
-		// process also appears to be an older version, and has cached nothing yet.
+		// Skip these changes, because the receiver does not accept them. Without gossip.secret_key,
+		// older versions refuse all calls. A starting process also appears to be an older version,
+		// and has cached nothing yet.
 		to.position, to.failures = next, 0
 		return maxBackoff, 0
 	default:

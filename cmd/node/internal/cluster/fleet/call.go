@@ -21,7 +21,7 @@ import (
 // status bytes, then the payload or the text of the error. A topic whose payload
 // changes incompatibly gets a new name.
 const (
-	callFeature = "call.v1=on" // announced among the settings that gossip carries
+	callFeature = "call.v1=on" // gossiped with a node's settings, to show that it supports calls
 
 	replyOK           byte = 0
 	replyFailed       byte = 1
@@ -53,8 +53,8 @@ var (
 // UnknownNodes is the Result.Node of a placeholder result for nodes that cannot be listed.
 const UnknownNodes = "(other nodes)"
 
-// Handler handles a call from the node named from. It may block until ctx ends, which it does when
-// the caller gives up. Handlers run concurrently.
+// Handler handles a call from the named node. It may block until ctx ends, which happens when the caller
+// gives up. Handlers run concurrently.
 type Handler func(ctx context.Context, from string, payload []byte) ([]byte, error)
 
 // Result is one node's result of a CallAll.
@@ -65,18 +65,18 @@ type Result struct {
 	Reply   []byte
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
 
-	via limits.Process // the sibling process that must forward the call, if any; see topicSibling
+	via limits.Process // the other process of an upgrading node, if it must forward the call; see topicSibling
 }
 
 // Calls sends calls to the fleet's processes, and handles incoming calls.
 type Calls struct {
 	self    limits.Process
-	trusted bool // only nodes of this fleet can reach the links
+	trusted bool // only nodes of this fleet can connect to the peer port
 	callees func(context.Context) []Result
 	links   func() *gossip.Links // nil before the node has joined
 	sibling func() *sibling      // nil except during an upgrade
 
-	handlers sync.Map      // topic to Handler
+	handlers sync.Map      // maps each topic to its Handler
 	notices  sync.Map      // the set of topics that need no trusted caller
 	calling  chan struct{} // semaphore with one element for each CallAll in progress
 }
@@ -128,7 +128,7 @@ func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yiel
 		calls.Go(func() {
 			c.callOne(ctx, &results[i], topic, payload)
 			if ended.Add(1) == int64(len(results)) {
-				release() // release here, so that a slow consumer does not delay other calls
+				release() // release the semaphore here, so that a slow consumer does not delay other calls
 			}
 			done <- i
 		})
@@ -207,7 +207,7 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 // The payload is that process's name, a zero byte and the request. The reply is passed back as is.
 const topicSibling = "sibling.v1"
 
-// callThrough calls a process through its sibling.
+// callThrough calls one process of an upgrading node through that node's other process.
 func (c *Calls) callThrough(ctx context.Context, via, to limits.Process, topic string, payload []byte) ([]byte, error) {
 	reply, err := c.call(ctx, via, topicSibling, append([]byte(string(to)+"\x00"+topic+"\x00"), payload...))
 	switch {
@@ -265,7 +265,7 @@ func (c *Calls) serveTrustedCall(ctx context.Context, from string, request []byt
 	return append([]byte{replyOK}, reply...)
 }
 
-// trustsPeers reports whether only fleet members can use the links. Calls require that, because
+// trustsPeers reports whether only fleet members can connect to the peer port. Calls require that, because
 // they expose statements and close connections.
 func trustsPeers(c configs.Gossip) bool {
 	return c.SecretKey != "" || net.ParseIP(c.BindAddr).IsLoopback()

@@ -24,9 +24,9 @@ type roster struct {
 	sibling  limits.Process // this node's other process during an upgrade, or ""
 	members  []gossip.Member
 	sessions []limits.Session
-	// current means that sessions was just read from the ledger. Otherwise sessions is this node's
-	// cached list. No session is granted slots before every other session has it in its list, so the
-	// cached list is complete if joined is set.
+	// current means that the list of sessions was just read from the ledger, and is not this node's cached
+	// copy. joined means that this node has joined the ledger. Its cached copy is then complete, because no
+	// session is granted slots before all other sessions have listed it.
 	current, joined bool
 }
 
@@ -59,7 +59,9 @@ func (r roster) callees() []Result {
 		_, listed := all[p]
 		switch {
 		case m.State == gossip.Left:
-		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)): // skip it only if the list is current: it could borrow slots while the ledger is unreachable
+		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)):
+			// Skip a failed or replaced process only if the list is current, because the process could
+			// borrow slots while the ledger is unreachable.
 		case slices.Contains(strings.Fields(m.Info.Settings), callFeature):
 			all[p] = nil
 		default:
@@ -108,7 +110,7 @@ func (r roster) replaced(m gossip.Member) bool {
 }
 
 // Peers returns the processes of other nodes that support calls, including those that gossip has
-// recently found to have failed, and this node's other process of an upgrade, or "".
+// recently marked as failed. sibling is this node's other process during an upgrade, or "".
 func (f *Fleet) Peers() (others []limits.Process, sibling limits.Process) {
 	sibling = f.siblingProcess()
 	g := f.gossip.Load()

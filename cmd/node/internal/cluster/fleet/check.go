@@ -18,7 +18,8 @@ func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 		_, err := fmt.Fprintln(out, "redis: not configured, skipped")
 		return err
 	}
-	redisledger.LogClient(slog.New(slog.DiscardHandler)) // the returned errors have the same information
+	// Discard the Redis client's log, which only repeats the returned errors.
+	redisledger.LogClient(slog.New(slog.DiscardHandler))
 	rc, err := redisConfig(cfg)
 	if err != nil {
 		return err

@@ -21,8 +21,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Fleet combines the keeper of a node's slots, the ledger, and the connections to other nodes. A
-// standalone node has only a keeper, and a ledger in memory.
+// Fleet combines the keeper (the actor that manages a node's slots), the ledger, and the connections
+// to other nodes. A standalone node has only a keeper, and a ledger in memory.
 type Fleet struct {
 	*Calls
 	// Protocol is the version of the protocol between nodes. It may be changed before Start.
@@ -50,7 +50,7 @@ type Fleet struct {
 	declared  limits.Counts // the limits last sent to the keeper
 
 	changed    chan struct{}   // signals a gossip update
-	ctx        context.Context // ends with Close
+	ctx        context.Context // canceled by Close
 	stop       context.CancelFunc
 	stopListen func() // ends the goroutine that reads gossip, and waits for it
 	background sync.WaitGroup
@@ -71,8 +71,8 @@ type Options struct {
 	Version string // the binary's version
 	// Observe is called for each Redis call.
 	Observe func(operation, status string, took time.Duration)
-	// Vacate closes this node's idle connections of a database or login, for
-	// another node. It returns when they are closed.
+	// Vacate closes this node's idle connections of a database or login, at another node's request.
+	// It returns when they are closed.
 	Vacate func(Vacancy)
 	// Joins is called before the node joins the fleet, and again after it was fenced. It must not
 	// block, and may be nil.
@@ -148,7 +148,8 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	kc.Ledger = f.ledger
 	f.keeper, f.slots = keeper.Spawn(o.System, kc, o.Workers)
 	if p := o.Predecessor; p != nil {
-		// The keeper joins the ledger only after declare, so it never acts as a witness before this.
+		// Disable the witness role, which the predecessor still has. This is early enough, because
+		// the keeper joins the ledger only after f.declare is called.
 		_ = f.keeper.Tell(keeper.Connected{To: false})
 		f.overlap.predecessor = p
 		f.attachSibling(p.Link, p.Process)
@@ -157,9 +158,9 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	return f, nil
 }
 
-// callTimeout bounds a call to the ledger. A late reply still renews the node's slots, and a
-// repeated call only adds to the load of a slow Redis. But two failed calls and a third through
-// another node must fit into half of the slot timeout.
+// callTimeout bounds a call to the ledger. A long timeout is better: a late reply still renews the
+// node's slots, and a repeated call only adds to the load of a slow Redis. But two failed calls and
+// a third through another node must fit into half of the slot timeout.
 func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
 // Govern configures the governor of b to get its slots from this fleet.
@@ -174,7 +175,7 @@ func (f *Fleet) Govern(c *bucket.Config, b configs.EffectiveBucket) {
 }
 
 // Connecting is called before a backend connection is made to a TCP port, so that the guard can
-// check whether the server has seen it end.
+// check whether the server has seen the connection close.
 func (f *Fleet) Connecting(port int) {
 	if f.state != nil {
 		f.state.notePort(port)
@@ -233,7 +234,8 @@ func (f *Fleet) declare(cfg *configs.Config, changed []string) {
 }
 
 // Attach assigns a bucket's slots to governor g until g stops. After a graceful shutdown, all its
-// connections are closed by then. If crashed returns true, canceled logins may take a moment longer.
+// connections are closed by then. If the callback reports that g has crashed, its canceled logins
+// may take a moment longer to close.
 func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() bool) {
 	name := f.names.of(b)
 	f.slots.Register(name, g)

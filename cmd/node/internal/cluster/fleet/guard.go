@@ -16,9 +16,10 @@ import (
 // guardInstructions is a node's instructions to its guard. It is sent on standard input because it
 // contains a password, and is sent again when the password changes.
 type guardInstructions struct {
-	State   string        `json:"state"` // path of the node's state file
-	Redis   configs.Redis `json:"redis"`
-	Secrets [2]string     `json:"secrets"` // passwords for Redis and its Sentinels; configs.Secret would be masked
+	State string        `json:"state"` // path of the node's state file
+	Redis configs.Redis `json:"redis"`
+	// Passwords for Redis and its Sentinels, as strings because JSON would mask a configs.Secret.
+	Secrets [2]string     `json:"secrets"`
 	Cluster string        `json:"cluster"`
 	Loan    time.Duration `json:"loan"`
 	GiveUp  time.Duration `json:"give_up"`
@@ -46,7 +47,7 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 	if err := waitForParent(ctx); err != nil {
 		return err
 	}
-	o = <-last // the node's end of the pipe is closed
+	o = <-last // does not block for long, because the node's end of the pipe is closed
 	f, err := os.Open(o.State)
 	if err != nil {
 		return fmt.Errorf("guard: %w", err)

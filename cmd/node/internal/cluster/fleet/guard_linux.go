@@ -26,7 +26,7 @@ type guardProcess struct {
 	order  guardInstructions
 }
 
-// pidfdFile is the descriptor by which a guard finds the process it watches.
+// pidfdFile is the descriptor number at which a guard inherits the pidfd of the node that it watches.
 const pidfdFile = 3
 
 // startGuard starts the guard of this process.
@@ -80,8 +80,9 @@ func (g *guardProcess) logIn(username, password string) error {
 	return g.send()
 }
 
-// release ends the guard if the ledger has recorded that all of this process's sessions have ended, or if
-// a successor will report that. Otherwise the guard stays, and reports it when the process exits.
+// release stops the guard if it has nothing left to report: the ledger has recorded the end of this
+// process's sessions, or a successor will report it. Otherwise the guard stays, and reports their end
+// when the process exits.
 func (g *guardProcess) release(hasSuccessor bool) {
 	if !hasSuccessor && !g.state.allReported() {
 		return

@@ -131,8 +131,8 @@ func (f *Fleet) Addr() string {
 	return ""
 }
 
-// peerAddr returns the advertised address of the links' port. An empty host means the node's gossip
-// address.
+// peerAddr returns the advertised address of the port for direct messages between nodes. An empty
+// host means the node's gossip address.
 func peerAddr(c configs.Gossip, l *gossip.Links) string {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -155,7 +155,8 @@ func (f *Fleet) sendToPeer(to limits.Process, msg []byte) {
 		return
 	}
 	if !g.Alive(string(to)) && keeper.IsNudge(msg) {
-		// During an upgrade only one of a node's processes gossips. It forwards nudges to the other.
+		// During an upgrade only one of a node's processes gossips. Send the sync hint
+		// (keeper.Nudge) to that process, which forwards it to the other one.
 		others := f.others()
 		if i := slices.IndexFunc(others, func(p limits.Process) bool { return p.Name() == to.Name() }); i >= 0 {
 			to = others[i]

@@ -17,16 +17,16 @@ type sharedLedger interface {
 	keeper.Ledger
 	// LogIn changes the login that is used from now on, if the store accepts it.
 	LogIn(ctx context.Context, username, password string) error
-	// Register returns a value that the nodes share in the same store as the ledger.
+	// Register returns a handle to a named value that all nodes share, stored alongside the ledger.
 	Register(name string) *redisledger.Register
 	Close() error
 }
 
-// Register returns a value that all nodes share. The node must not be standalone.
+// Register returns a handle to a named value that all nodes share. The node must not be standalone.
 func (f *Fleet) Register(name string) *redisledger.Register { return f.shared.Register(name) }
 
-// announceJoins wraps the keeper's Remember callback, so that joins is called before each new
-// ledger session is used.
+// announceJoins wraps the keeper's Remember callback, so that the function joins is called before
+// each new ledger session is used.
 func announceJoins(remember func([]limits.Session, time.Duration) error, joins func()) func([]limits.Session, time.Duration) error {
 	var current limits.Session
 	return func(sessions []limits.Session, lentUntil time.Duration) error {

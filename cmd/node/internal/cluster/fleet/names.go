@@ -33,7 +33,7 @@ func (n *slotNames) of(b configs.EffectiveBucket) string {
 	return name
 }
 
-// keep removes the names of buckets that are not in all.
+// keep removes the names of buckets that are not in the given list.
 func (n *slotNames) keep(all []configs.EffectiveBucket) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -18,7 +18,8 @@ func (c *Calls) HandleNotices(topic string, h Handler) {
 	})
 }
 
-// HandlePublic is like Handle, for a topic that is as harmless as a notice, but has a reply.
+// HandlePublic is like Handle, for a topic that is safe to serve to untrusted callers. Unlike a
+// notice, it has a reply.
 func (c *Calls) HandlePublic(topic string, h Handler) {
 	c.notices.Store(topic, true)
 	c.Handle(topic, h)

@@ -13,15 +13,15 @@ type orphans struct {
 	keepAlive time.Duration // time after which a server drops an unreachable peer
 	dropAfter time.Duration // time after which the kernel drops a socket whose FIN was acknowledged
 
-	packetsLost bool // packets have been lost
+	packetsLost bool // a close was retransmitted, so the network is losing packets
 	hung        bool // the kernel has dropped sockets that a server had not closed on its side
 }
 
 // dropMargin covers the delay in noticing the process's exit, and the interval between socket checks.
 const dropMargin = 5 * time.Second
 
-// pending reports whether a server may still have a connection. all counts the half-closed sockets,
-// and unheard those whose close was retransmitted.
+// pending reports whether a server may still have a connection. Its arguments are the number of
+// half-closed sockets, and how many of them have retransmitted their close.
 func (o *orphans) pending(all, unheard int, now time.Duration) bool {
 	elapsed, acknowledged := now-o.since, all > unheard
 	// A connection with unread data is closed with a reset, which is never retransmitted. If packets

@@ -68,7 +68,9 @@ func (f *Fleet) reportOtherState() {
 		return
 	}
 	defer file.Close()
-	r.Started = 0 // the lock proves that the process has closed its connections, though it may live on as the main process
+	// Do not wait for the process to exit: it may live on as the main process, and the lock proves that it
+	// has closed its connections.
+	r.Started = 0
 	if len(r.Sessions) > 0 && reportDeath(f.ctx, f.ledger, r, f.params.Loan, f.log) == nil {
 		_, _ = file.WriteAt([]byte("{}\n"), 0) // if this fails, the sessions are reported again
 	}

@@ -17,7 +17,7 @@ import (
 // never exceeds the limit.
 func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	t.Parallel()
-	const limit, most = 20, 19 // most is 95% of the limit
+	const limit, most = 20, 19 // 19 is 95% of the limit
 	r := nodetest.NewFleet(t, limit, nodetest.Names(3)...)
 	r.StartAll(nodetest.Names(3)...)
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
@@ -25,8 +25,8 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 
 	took := nodetest.Eventually(t, "one node uses the whole limit", func() bool { return r.Nodes[0].InUse() >= most })
 	t.Logf("Redis up: 95 %% in use on one node after %v", took)
-	// Slots that the ledger is transferring are unusable until it replies, so do not stop it during a
-	// transfer.
+	// Slots that the ledger is transferring are unusable until it replies, so do not stop Redis
+	// during a transfer.
 	nodetest.Eventually(t, "nothing is borrowed", func() bool {
 		for _, n := range r.Nodes {
 			if b := n.Slots(); b.Borrowed+b.Lent > 0 {
@@ -82,7 +82,7 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	stopFirst, stopSecond := l.Run(30, 0), l.Run(30, 1)
 	nodetest.Eventually(t, "two nodes share the slots", func() bool { return first.InUse() >= 8 && second.InUse() >= 8 })
 	before := l.Failed.Load()
-	go stopFirst() // its clients do not return, as with a load balancer
+	go stopFirst() // the leaving node's clients do not reconnect to it, as with a load balancer
 	start := time.Now()
 	done := make(chan struct{})
 	go func() { defer close(done); first.End(func() { first.Drain() }) }()

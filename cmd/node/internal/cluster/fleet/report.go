@@ -26,8 +26,8 @@ type Health struct {
 func (f *Fleet) View() limits.View { return f.names.withLocalIDs(f.currentView(nil)) }
 
 // currentView returns the node's slots without the buckets that were removed, which the slot
-// protocol never forgets. A removed bucket stays in view while this node or a node in others has
-// connections or waiting requests in it.
+// protocol never forgets. A removed bucket is still included while this node or one of the given
+// nodes has connections or waiting requests in it.
 func (f *Fleet) currentView(others map[limits.Process]map[string]gossipedStatus) limits.View {
 	used := func(s keeper.Status) bool { return s.Open+s.Waiting > 0 }
 	v := f.slots.View()

@@ -23,7 +23,7 @@ import (
 // The kinds of messages between siblings.
 const (
 	kindNudge  = "nudge"
-	kindLedger = "ledger" // a call to the ledger in the old process's memory
+	kindLedger = "ledger" // a call to the old process's in-memory ledger
 	kindCall   = "call"   // a call made by CallAll
 	kindVacate = "vacate"
 )
@@ -35,7 +35,7 @@ type overlap struct {
 	replaced    atomic.Bool             // a successor has taken over
 
 	mu      sync.Mutex
-	settled chan struct{} // closed when no other process of this node has a session; may be nil
+	settled chan struct{} // closed when no other process of this node has a ledger session; may be nil
 }
 
 type sibling struct {
@@ -48,7 +48,7 @@ type nudge struct {
 	Message []byte         `json:"message"`
 }
 
-// nudge sends the sibling a keeper.Nudge message, addressed to the sibling or to another node.
+// nudge sends the sibling a sync hint (keeper.Nudge), addressed to the sibling or to another node.
 // Other messages are dropped, because their meaning depends on the sender.
 func (s *sibling) nudge(to limits.Process, msg []byte) {
 	if keeper.IsNudge(msg) {
@@ -137,7 +137,8 @@ func (f *Fleet) AwaitSettled(ctx context.Context) error {
 	}
 }
 
-// settleOtherState releases the slots that an upgraded process left behind when the node last crashed.
+// settleOtherState releases the slots recorded in the node's other state file. A process started by an
+// upgrade leaves them there if the node crashes.
 func (f *Fleet) settleOtherState() {
 	f.overlap.unsettle()
 	f.settle(f.reportOtherState)
@@ -179,7 +180,7 @@ const reclaimPoll = 10 * time.Millisecond
 // reclaim removes all other sessions from the in-memory ledger. If that ledger was the sibling's, it is
 // rebuilt like a Redis that has lost its data: it grants nothing until those sessions are removed.
 func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
-	f.declareAgain() // the keeper notices the empty ledger with its next call
+	f.declareAgain() // makes the keeper call the ledger, and so notice that it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
 		if err != nil || list.Status != limits.OK {
@@ -208,7 +209,8 @@ func memoryLedger(p *Predecessor) keeper.Ledger {
 	return &inheritedLedger{p.Link, keeper.NewMemory()}
 }
 
-// inheritedLedger is the predecessor's ledger while that process runs, and then an empty one.
+// inheritedLedger forwards calls to the predecessor's in-memory ledger while that process runs.
+// Afterwards it uses its own ledger, which starts empty.
 type inheritedLedger struct {
 	link *handover.Link
 	own  *keeper.Memory

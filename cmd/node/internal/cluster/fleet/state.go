@@ -119,8 +119,8 @@ func (s *stateFile) write() error {
 	return nil
 }
 
-// remember records the sessions that end with this process. The predecessor's sessions stay in the
-// file until the ledger has recorded that they have ended.
+// remember records this process's ledger sessions. The predecessor's sessions stay in the file until the
+// ledger has recorded that they have ended.
 func (s *stateFile) remember(sessions []limits.Session, lentUntil time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,12 +202,12 @@ func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 	})
 }
 
-// socketCloseDelay is how long peers take at most to see the sockets of an exited process close, if the
-// network delivers packets.
+// socketCloseDelay is the maximum time until peers notice that an exited process's sockets have closed, on a
+// working network.
 const socketCloseDelay = time.Second
 
-// reportDeath reports a dead process to the ledger, once no loan of its slots can be in use. It
-// retries until it succeeds or ctx ends.
+// reportDeath reports a dead process to the ledger, once all slots that it lent to other nodes have expired.
+// It retries until it succeeds or ctx ends.
 func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.Duration, log *slog.Logger) error {
 	now := monotonic()
 	if r.Boot != bootID() {

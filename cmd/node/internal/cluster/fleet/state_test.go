@@ -62,7 +62,8 @@ func TestStateOfANodeInOrder(t *testing.T) {
 	if err := s.remember([]limits.Session{"a-session-with-a-long-name", "another"}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.remember([]limits.Session{"s"}, 0); err != nil { // shorter than the record that it overwrites
+	// This record is shorter than the one that it overwrites.
+	if err := s.remember([]limits.Session{"s"}, 0); err != nil {
 		t.Fatal(err)
 	}
 	if r := readRecordedState(t, c); !slices.Equal(r.Sessions, []limits.Session{"s"}) || r.LentUntil != 0 || s.allReported() {
@@ -127,8 +128,8 @@ func TestPredecessorOfAnEarlierBoot(t *testing.T) {
 	}
 }
 
-// Nothing shows whether the servers have noticed the end of the connections of an earlier boot. On
-// systems other than Linux, that applies to every earlier process.
+// After a reboot, it is unknown whether the servers have noticed that the earlier connections are
+// gone. On systems other than Linux, the same applies after every restart of the process.
 func TestPredecessorOfAnEarlierBootKeepsItsSlotsForTheKeepAlive(t *testing.T) {
 	c := stateConfig(t)
 	keepAlive := monotonic() + time.Hour

@@ -13,8 +13,8 @@ import (
 )
 
 // unended counts this machine's connections to these ports that are closed locally but not by the
-// server. The kernel continues to close the connections of a dead process. unheard counts those
-// whose close was retransmitted for lack of an acknowledgement.
+// server. The kernel continues to close the connections of a dead process. The second result
+// counts those whose close was retransmitted for lack of an acknowledgement.
 func unended(ports []int) (all, unheard int, err error) {
 	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(name)

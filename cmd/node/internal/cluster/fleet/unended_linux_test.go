@@ -143,7 +143,7 @@ func TestDeathBehindACutIsReportedLater(t *testing.T) {
 	}
 }
 
-// pausing is a context that detects the pauses between checks of the connections.
+// pausing is a context that lets a test detect each wait between two checks of the connections.
 type pausing struct {
 	context.Context
 	pauses int

@@ -40,7 +40,7 @@ func accounting(cfg *configs.Config, names *slotNames) Accounting {
 	return a
 }
 
-// Conflict returns why a process with the accounting next would not share the limits with this one, or nil.
+// Conflict returns why a process with the given Accounting would not share the limits with this one, or nil.
 func (a Accounting) Conflict(next Accounting) error {
 	if a.Ledger != next.Ledger {
 		return errors.New("proxy.instance_id, gossip.cluster_name, limits.state_dir or the Redis address has changed")
@@ -73,7 +73,8 @@ type Predecessor struct {
 	Link *handover.Link
 }
 
-// Offer starts an overlap with a new process. It must follow AwaitSettled.
+// Offer registers the new process of an upgrade, and returns the message to send to it. Call AwaitSettled
+// first.
 func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link) Offer {
 	o := Offer{Process: f.self, Successor: limits.NewProcess(f.self.Name(), random64())}
 	if !f.alone {
@@ -99,7 +100,7 @@ func (f *Fleet) tryPeerPorts(c configs.Gossip, old Offer) error {
 }
 
 // AwaitAdmission waits until the ledger may grant this process slots, and reports whether that happened before
-// ctx ended. Every other session must first acknowledge this one, so they are nudged to do that now.
+// ctx ended. Every other session must first acknowledge this one, so it sends them a sync hint to do that now.
 func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 	for pause := reclaimPoll; ; pause = min(pause*3/2, f.params.Heartbeat) {
 		v := f.slots.View()
@@ -172,7 +173,7 @@ func (f *Fleet) TakePeers(ctx context.Context, c configs.Gossip, seeds []string)
 			_ = f.keeper.Send(ctx, keeper.Connected{To: true})
 			return
 		}
-		if pause > time.Second { // a process that was killed takes a moment to release its ports
+		if pause > time.Second { // do not log the first failures: a killed process takes a moment to release its ports
 			f.log.Error("failed to open the ports for other nodes; retrying", "err", err)
 		}
 		select {

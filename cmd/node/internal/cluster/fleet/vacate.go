@@ -12,23 +12,22 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// vacateKey is the key under which nodes gossip about databases that must be
-// vacated. No bucket can have this name, and a node of an older version ignores
-// the value.
+// vacateKey is the key under which nodes gossip requests to close idle connections to a database
+// (vacate requests). No bucket can have this name, and a node of an older version ignores the value.
 const vacateKey = "/let-go"
 
 // vacateGossip is a node's gossip value: its own vacate requests, and those of other nodes that it
 // has completed. A node that has published nothing yet is not waited for.
 type vacateGossip struct {
-	Asked []vacateRequest           `json:"asked,omitempty"` // newest last
+	Asked []vacateRequest           `json:"asked,omitempty"` // this node's requests, newest last
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
 }
 
-// Vacancy selects the connections to close: those to a database of the server at Address, or those of
-// a login of the server at LoginAt. Nodes before 0.6.0 ignore the latter, because it has no Address.
+// Vacancy selects the connections to close: those to a database of the server at Address, or those of a login
+// of the server at LoginAt. Nodes before 0.6.0 ignore a Vacancy for a login, because its Address is empty.
 type Vacancy struct {
 	Address  string `json:"address"`
-	Database string `json:"database,omitempty"` // "": all
+	Database string `json:"database,omitempty"` // empty for all databases
 	LoginAt  string `json:"login_at,omitempty"`
 	Login    string `json:"login,omitempty"`
 }
@@ -40,8 +39,8 @@ type vacateRequest struct {
 	at time.Time
 }
 
-// Limits of the gossip about vacating: how long a request is repeated, the number of requests, and
-// the number of nodes whose requests are acknowledged.
+// Limits on gossiped vacate requests: how long a request is repeated, the number of requests, and the
+// number of nodes whose requests are acknowledged.
 const (
 	vacateRequestTTL  = 10 * time.Second
 	maxVacateRequests = 4
@@ -58,7 +57,7 @@ type vacateRequests struct {
 	last     uint64
 	answered []limits.Process // keys of here.Done, oldest first
 	others   map[limits.Process]vacateGossip
-	changed  chan struct{} // closed, and replaced, when the map others changes
+	changed  chan struct{} // closed and replaced whenever another node's gossip value changes
 }
 
 func newVacateRequests() *vacateRequests {
@@ -80,7 +79,7 @@ func (l *vacateRequests) add(v Vacancy, now time.Time) uint64 {
 func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequest {
 	var n vacateGossip
 	if json.Unmarshal(value, &n) != nil {
-		return nil // a later version's format
+		return nil // ignore the value, which may be in a later version's format
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,8 +106,8 @@ func (l *vacateRequests) markDone(from limits.Process, n uint64) {
 	}
 }
 
-// pending reports whether any live node has yet to complete request n of self. changed is closed at
-// the next update.
+// pending reports whether any live node has yet to complete this process's request number n. The
+// returned channel is closed at the next update.
 func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n uint64) (more bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

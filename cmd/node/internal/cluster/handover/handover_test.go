@@ -156,7 +156,8 @@ func TestSocketsArePassedOn(t *testing.T) {
 	}
 }
 
-// The main process and the old process of an upgrade run earlier code, so these records must not change.
+// The main process and the old process of an upgrade may run an earlier release, so these records must
+// not change.
 func TestRecordFormat(t *testing.T) {
 	got, err := json.Marshal([]any{
 		record{Event: eventHello, Version: Version, PID: 7},

@@ -19,11 +19,11 @@ type Handler func(ctx context.Context, request json.RawMessage) (reply any, err 
 // or ask it to perform a step of the upgrade. The other side receives steps in order, with Await.
 type Link struct {
 	conn     io.ReadWriteCloser
-	ctx      context.Context // ends with the link
+	ctx      context.Context // canceled when the link ends
 	cancel   context.CancelFunc
 	out      chan frame
 	steps    chan frame
-	handlers sync.Map // kind to Handler
+	handlers sync.Map // maps each kind of message to its Handler
 	workers  sync.WaitGroup
 
 	mu      sync.Mutex
@@ -33,8 +33,8 @@ type Link struct {
 
 // frame is one JSON value on the link.
 type frame struct {
-	ID    uint64          `json:"id,omitempty"`   // 0: no reply is expected
-	Kind  string          `json:"kind,omitempty"` // "": this is the reply to ID
+	ID    uint64          `json:"id,omitempty"`   // 0 if no reply is expected
+	Kind  string          `json:"kind,omitempty"` // empty in a reply; ID then identifies the request
 	Step  bool            `json:"step,omitempty"`
 	Body  json.RawMessage `json:"body,omitempty"`
 	Error string          `json:"error,omitempty"`
@@ -162,7 +162,7 @@ func decode(body json.RawMessage, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// reply returns when the reply is written, so that the process may exit afterwards.
+// reply sends a reply and waits until it is written, so that the process may exit afterwards.
 func (l *Link) reply(to frame, result any, err error) {
 	if to.ID == 0 {
 		return

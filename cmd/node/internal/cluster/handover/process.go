@@ -28,8 +28,9 @@ const (
 
 // The records with which a link begins.
 const (
-	eventHello   = "hello"   // from the new process
-	eventSockets = "sockets" // the reply: the lifeline, then the listening sockets
+	eventHello = "hello" // from the new process
+	// The old process's reply, with the descriptors of the Lifeline and then the listening sockets.
+	eventSockets = "sockets"
 )
 
 // Successor is the new process of an upgrade, as the old process sees it.
@@ -61,7 +62,7 @@ func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, 
 		return nil, err
 	}
 	go func() {
-		_ = next.cmd.Wait() // Abort reports the status
+		_ = next.cmd.Wait() // Abort reports the exit status
 		close(next.exited)
 	}()
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
@@ -101,12 +102,12 @@ func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *
 	return errors.Join(closed, err)
 }
 
-// Abort kills the process, waits for it and closes the link. It returns cause, or the exit status
-// if the cause is that the process has exited.
+// Abort kills the process, waits for it and closes the link. It returns cause, unless cause only says that
+// the process has exited; it then returns the exit status.
 func (s *Successor) Abort(cause error) error {
 	s.kill.Do(func() {
 		if s.Process != nil {
-			_ = s.Process.Kill() // it may have exited
+			_ = s.Process.Kill() // the process may have exited already
 		}
 		_ = s.cmd.Process.Kill()
 		<-s.exited

@@ -10,10 +10,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
 
-// The records on a lifeline. The main process keeps the code that it started with, so later
-// versions must go on sending these events.
+// The events that are sent to the main process over a Lifeline. That process keeps running its
+// original version, so later versions must go on sending these events.
 const (
-	eventServing = "serving" // the process PID now accepts clients
+	eventServing = "serving" // the process in the record's PID field now accepts clients
 	eventStopped = "stopped" // the node has shut down gracefully
 	eventExec    = "exec"    // the main process is to execute the installed binary, with the attached sockets
 )
@@ -52,7 +52,7 @@ type Supervisor struct {
 	mu      sync.Mutex
 	serving *os.Process
 
-	// The result, valid when done is closed.
+	// The results of Wait, valid once the done channel is closed.
 	sockets *sockets.Sockets
 	err     error
 }

@@ -37,7 +37,7 @@ var (
 // machine holds the state that outlasts a node's processes.
 type machine struct {
 	disk    []byte
-	file    map[string]string // the directory's source
+	file    map[string]string // the content of the tenant directory file
 	mapping map[string]string // the mapping in force, which is also saved
 	procs   []*testNode       // the last process accepts clients; an earlier one is draining
 	frozen  bool
@@ -53,7 +53,7 @@ type model struct {
 
 	home     map[string]string   // where each tenant's data is
 	exports  []map[string]string // every version of the directory
-	copying  map[string]bool     // PAUSE has succeeded, and RESUME has not
+	copying  map[string]bool     // tenants for which PAUSE has succeeded, and RESUME has not
 	copied   map[string]bool     // the tenant's data was copied during this pause
 	damaged  bool                // Redis has lost data, and has not been repaired
 	history  []string
@@ -197,14 +197,14 @@ func (m *model) operate() {
 		m.home[tenant], m.copied[tenant] = choose(m, modelBuckets), true
 		m.exports = append(m.exports, maps.Clone(m.home))
 		m.note("move", tenant, m.home[tenant])
-		for _, box := range m.machines { // FLEET RELOAD
+		for _, box := range m.machines { // simulate FLEET RELOAD
 			if !box.frozen && len(box.procs) > 0 && m.rng.IntN(6) > 0 {
 				m.reload(box, m.home)
 			}
 		}
 	default:
 		o := Resume{Pause: database(tenant), Force: m.rng.IntN(2) == 0}
-		// The operator names the bucket, or has checked the mapping of this node.
+		// The operator gives the bucket with TO, and omits it only if this node's mapping is correct.
 		if m.rng.IntN(2) == 0 || n.sessions.Routing.Load().HomeOf(o.Pause).Bucket != m.home[tenant] {
 			o.To = m.home[tenant]
 		}
@@ -244,7 +244,7 @@ func (m *model) disturbMachine(box *machine) {
 	at, dice := slices.Index(m.machines, box), m.rng.IntN(8)
 	switch {
 	case len(box.procs) == 0:
-		if dice < 2 { // a new machine, with any complete file
+		if dice < 2 { // replace the machine with a new one, which has a random version of the directory file
 			*box = machine{file: choose(m, m.exports)}
 		}
 		m.note("start", at, dice < 2)

@@ -18,7 +18,7 @@ import (
 
 // files is a node's configuration. Buckets are indexes into modelBuckets.
 type files struct {
-	listedBy [4]int // the bucket that lists each of modelTenants; -1: none
+	listedBy [4]int // the bucket that lists each of modelTenants; -1 for none
 	host     [3]int // how often each bucket's server was replaced
 	billing  string // the bucket of the billing application's route, or ""
 }
@@ -74,8 +74,8 @@ type filesModel struct {
 	now      time.Time
 }
 
-// Whatever files the nodes have, a tenant's writes do not keep reaching two servers unless every
-// node reports a difference. Nodes with equal files report none.
+// If the nodes' configuration files keep sending a tenant's writes to two servers, every node
+// reports a difference. Nodes with equal files report none.
 func TestModelOfFiles(t *testing.T) {
 	t.Parallel()
 	coverage := map[string]int{}
@@ -172,7 +172,7 @@ func (m *filesModel) check() {
 	for _, n := range m.fleet {
 		equal = equal && n.files == m.fleet[0].files
 	}
-	if equal { // an edited address that differs is reported until each node has logged in there
+	if equal { // log in on every node first: until then, an edited address is reported as a difference
 		m.note("equal")
 		for _, n := range m.fleet {
 			for _, id := range modelBuckets {

@@ -31,15 +31,15 @@ const (
 type move struct {
 	session.Pause
 	session.Home
-	Version int64     `json:"version"` // the serial of that RESUME
+	Version int64     `json:"version"` // the serial number of the RESUME that recorded the move
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
-	// Inherited marks a move that a RESUME of release 0.3 has stored. That release stored the bucket
-	// even if nothing had moved, and did not enforce it, so it may be out of date.
+	// Inherited marks a move that a RESUME of release 0.3 has stored. That release stored the
+	// bucket even if nothing had moved, and did not enforce it, so the bucket may be out of date.
 	Inherited bool `json:"inherited,omitempty"`
 }
 
-// unsettled reports whether an inherited move has been neither confirmed nor cleared.
+// unsettled reports whether a move from release 0.3 (see Inherited) has been neither confirmed nor cleared.
 func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 
 // compareMoves orders the records of one tenant. Clearing a record keeps its version, so that it
@@ -47,7 +47,7 @@ func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 func compareMoves(a, b move) int {
 	return cmp.Or(cmp.Compare(a.Version, b.Version), compareBools(!a.Inherited, !b.Inherited), compareBools(a.Bucket == "", b.Bucket == ""),
 		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By),
-		strings.Compare(a.Left, b.Left)) // releases before 0.6 drop Left, and their copy must lose
+		strings.Compare(a.Left, b.Left)) // releases before 0.6 drop the field Left, so a copy that has it must win
 }
 
 func compareBools(a, b bool) int {
@@ -67,11 +67,11 @@ func (m move) hash() uint64 {
 }
 
 // moves holds the latest record of each tenant. It is never changed in place, and the zero value is
-// empty. Like values of type state, moves can be merged in any order and any number of times.
+// empty. Two values can be merged in any order and any number of times.
 type moves struct {
 	byTenant  map[session.Pause]move
 	recorded  int    // number of records with a bucket
-	inherited int    // number of unsettled records
+	inherited int    // number of records from release 0.3 that are neither confirmed nor cleared
 	digest    uint64 // a hash of all records
 	encoded   func() []byte
 }
@@ -171,7 +171,7 @@ func (s moves) encode() []byte {
 
 func (s moves) compress() []byte {
 	var b bytes.Buffer
-	// None of these can fail: the level is valid, and the output is memory.
+	// None of these can fail: the compression level is valid, and the output goes to memory.
 	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
 	_ = json.NewEncoder(w).Encode(storedMoves{movesFormat, s.sorted()})
 	_ = w.Close()

@@ -36,7 +36,7 @@ func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
 	wantWrites(t, "new", away.routeTo("new"))
 	wantWrites(t, "", a.routeTo("old"))
 
-	wantError(t, a.pause(app1), "") // paused while the nodes disagree, so the move back needs TO
+	wantError(t, a.pause(app1), "") // the nodes disagree at this pause, so moving the tenant back needs RESUME with TO
 	for _, n := range w.nodes {
 		n.routeTo("old")
 	}

@@ -26,10 +26,10 @@ type Node struct {
 	Bucket  string // where the node routes the database; "" if nowhere, or if the pause is not of a database
 	Warning string // set only by Pause
 
-	// The results of a Resume.
+	// The next two fields are set only by Resume.
 	Recorded bool   // Bucket is in the record of moves
 	Held     string // why the node still quarantines the tenant
-	Err      error  // why the node has not confirmed; it reads the store by itself
+	Err      error  // why the node has not confirmed the command; it will still read the change from the store
 }
 
 type pauseRequest struct {
@@ -95,9 +95,9 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 	return nodes, nil
 }
 
-// origin returns the bucket from which a tenant may be about to move, or "" if that is uncertain. A
-// database's move needs all nodes, so its pause fails if one is missing. Other pauses are useful
-// even on only some nodes.
+// origin returns the bucket from which a tenant may be about to move, or "" if that is uncertain.
+// Moving a database needs all nodes, so pausing a database fails if a node does not respond. Other
+// pauses are useful even on only some nodes.
 func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	switch o.Kind {
 	case session.PauseDatabase:
@@ -120,7 +120,7 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
 }
 
-// errOnlyFallback means that only a fallback routes the database. It is reported as a warning.
+// errOnlyFallback means that the database matches only a fallback route. It is reported as a warning.
 var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
 
 // checkName returns an error if a tenant is not known to exist, because its name may be a typo.
@@ -142,8 +142,8 @@ func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveCli
 	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
-// begin stores a pause. A repeated PAUSE gets a new serial number, because a node that is now
-// excluded may have resumed the earlier one.
+// begin stores a pause. A repeated PAUSE gets a new serial number, because a node that the fleet has
+// since excluded may have resumed the earlier pause.
 func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
 	err := p.update(ctx, record{})
 	r, now := p.snapshot(), time.Now().UTC()

@@ -50,11 +50,11 @@ type Pauses struct {
 	record    atomic.Pointer[record]
 	recordMu  sync.Mutex // serializes writers of record
 
-	current      atomic.Bool // the record is known to be up to date
+	current      atomic.Bool // the node's copy of the pauses and moves is known to be up to date
 	mu           sync.Mutex
 	doubts       uint64    // how often the record was marked as possibly outdated
-	failure      error     // the error of the last attempt to catch up
-	waitingSince time.Time // since when only unresponsive nodes have kept this one from catching up
+	failure      error     // the error of the last attempt to bring the record up to date
+	waitingSince time.Time // when this node began to wait only for unresponsive nodes, to bring its record up to date
 }
 
 const (
@@ -96,7 +96,7 @@ func (p *Pauses) Attach(o Options) error {
 }
 
 // Doubt marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
-// fleet. The node may have missed a pause, so no request runs until it has read them as a member.
+// fleet. The node may have missed a pause, so no request runs until it has joined and read the pauses again.
 func (p *Pauses) Doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -167,8 +167,8 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// membership returns how often the record was marked as possibly outdated, and whether this node is a
-// member that PAUSE would call. A member either reads the stored pause or receives the call.
+// membership returns how often the record was marked as possibly outdated, and whether this node is a member
+// that PAUSE would call. A member cannot miss a pause: it either reads it from the store or receives the call.
 func (p *Pauses) membership() (doubts uint64, member bool) {
 	p.mu.Lock()
 	doubts = p.doubts
@@ -206,8 +206,9 @@ func (p *Pauses) poll(ctx context.Context) error {
 	return p.finishCatchUp(doubts, storeErr, peers)
 }
 
-// finishCatchUp marks the node as up to date if a poll has completed the record, and the counter doubts has
-// not changed since the poll began. Reading the store is not enough, because it may have lost data.
+// finishCatchUp marks the node as up to date after a poll that has obtained all pauses and moves, unless the
+// record was marked as possibly outdated again during that poll. Reading the store is not enough, because it
+// may have lost data.
 func (p *Pauses) finishCatchUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -266,7 +267,8 @@ func (p *Pauses) snapshot() record {
 	return record{}
 }
 
-// adopt merges an update into the copy, and then applies, saves and returns the result.
+// adopt merges an update into this node's copy of the pauses and moves, and then applies, saves and returns
+// the result.
 func (p *Pauses) adopt(ctx context.Context, news record) record {
 	p.recordMu.Lock()
 	before := p.snapshot()
@@ -282,7 +284,7 @@ func (p *Pauses) adopt(ctx context.Context, news record) record {
 	return now
 }
 
-// enforce gives sessions a new record, and logs the pauses that have started and ended.
+// enforce applies new pauses and moves to the sessions, and logs the pauses that have started and ended.
 func (p *Pauses) enforce(before, now record) {
 	var pauses []session.Pause
 	for _, e := range now.pauses {

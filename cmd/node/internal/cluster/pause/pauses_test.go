@@ -89,7 +89,7 @@ func TestPauseOfAnUnknownDatabase(t *testing.T) {
 	wantError(t, err, "")
 	wantError(t, b.pause(typo), "") // PAUSE may be repeated
 	wantError(t, a.resumeAs(Resume{Pause: typo}), "")
-	wantError(t, b.pause(typo), "") // a name that an operator has confirmed
+	wantError(t, b.pause(typo), "") // FORCE is not needed again, because an operator has confirmed the name
 	b.routeTo("new")
 	wantError(t, a.pause(database("only on b")), "")
 	wantPaused(t, 2, a, b)

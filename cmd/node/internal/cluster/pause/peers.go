@@ -46,7 +46,8 @@ type exchangeRequest struct {
 type exchangeReply struct {
 	Record  encodedRecord `json:"record"`
 	Current bool          `json:"current"`
-	Held    string        `json:"held,omitempty"` // why the node quarantines the request's About tenant, which is not paused
+	// Why the node quarantines the tenant in exchangeRequest.About, if that tenant is not paused.
+	Held string `json:"held,omitempty"`
 }
 
 // stateReply is the reply to topicState, whose request is either empty or a state to merge.
@@ -121,9 +122,9 @@ func (p *Pauses) exchange(ctx context.Context, within time.Duration, about sessi
 
 // peerCounts counts the other nodes by their result in an exchange.
 type peerCounts struct {
-	current     int // responded, and are up to date
-	behind      int // responded, but may be outdated
-	unsupported int // too old or untrusted, so they cannot have confirmed a pause
+	current     int // nodes that responded, and are up to date
+	behind      int // nodes that responded, but may be outdated
+	unsupported int // nodes that are too old or untrusted, and so cannot have confirmed a pause
 	silent      int
 }
 

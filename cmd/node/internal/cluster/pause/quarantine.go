@@ -10,12 +10,13 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// The session gate quarantines a tenant that the node's mapping misroutes. This file only reports such tenants.
+// Package session quarantines a tenant whose mapping on this node differs from the record of moves. This file
+// only reports such tenants.
 
 // quarantinedTenant is a quarantined tenant: the node's mapping disagrees with its recorded move.
 type quarantinedTenant struct {
 	move
-	routed string // the mapping's bucket
+	routed string // the bucket to which this node's mapping routes the tenant
 	why    string
 }
 
@@ -90,7 +91,7 @@ type Status struct {
 	Name  string            `json:"name"`
 	By    string            `json:"by"`
 	Since time.Time         `json:"since"`
-	// Problem is set if the fleet has resumed, and this node cannot.
+	// Problem is set if the fleet has resumed the tenant, but this node quarantines it.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -131,7 +132,7 @@ type Move struct {
 	Version int64
 	By      string
 	At      time.Time
-	Routed  string // the bucket of this node's mapping
+	Routed  string // the bucket to which this node's mapping routes the tenant
 	Problem string // why this node quarantines the tenant, or ""
 }
 
@@ -153,9 +154,10 @@ func (p *Pauses) Moves() []Move {
 	return append(held, others...)
 }
 
-// settleInherited confirms the inherited moves that every node's mapping agrees with, and clears those that no
-// mapping agrees with. Under release 0.3 a mapping could change after RESUME, and an upgrade must not
-// quarantine that tenant. Once confirmed, such a move overrides an outdated mapping, as any other move does.
+// settleInherited resolves the moves that release 0.3 has stored. It confirms those that every node's mapping
+// agrees with, and clears those that no mapping agrees with. Under release 0.3 a mapping could change after
+// RESUME, and an upgrade must not quarantine that tenant. Once confirmed, such a move overrides an outdated
+// mapping, as any other move does.
 func (p *Pauses) settleInherited(ctx context.Context) {
 	r, routing := p.snapshot(), p.o.Sessions.Routing.Load()
 	if r.moves.inherited == 0 {

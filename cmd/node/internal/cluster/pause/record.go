@@ -19,8 +19,8 @@ func isTenant(p session.Pause) bool {
 	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser
 }
 
-// merge combines two records. The end of a pause and its move each imply the other, so a node that
-// gets only one of them never resumes a tenant without knowing its bucket.
+// merge combines two records. It derives a tenant's move from the end of its pause, and vice versa, so a
+// node that receives only one of the two never resumes a tenant without knowing its bucket.
 func (r record) merge(other record) record {
 	r.moves = r.moves.merge(other.moves)
 	var implied []move
@@ -42,8 +42,9 @@ func (r record) merge(other record) record {
 	return r
 }
 
-// nextSerial returns a serial number for a new command on a pause, higher than all known ones. It leaves a
-// gap, so that the command also sorts after a RESUME of a known pause that this node has missed.
+// nextSerial returns a serial number for a new command on a pause, higher than all known ones. It skips
+// one number: a RESUME uses its pause's number plus one, and the command must also sort after a RESUME
+// that this node has missed.
 func (r record) nextSerial(p session.Pause, nowMilli int64) int64 {
 	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
 	if n := len(r.pauses); n > 0 {

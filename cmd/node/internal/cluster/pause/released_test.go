@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Release 0.3.1 wrote the file, and stores the same value in Redis. Never regenerate it. It has a
-// pause of each kind, and the database app1, which was resumed on the bucket "new".
+// Release 0.3.1 wrote this test's data file, and stores the same value in Redis. Never regenerate
+// it. It has a pause of each kind, and the database app1, which was resumed on the bucket "new".
 func TestReleasedPausesApply(t *testing.T) {
 	stored, err := File("testdata/0.3.1/node-1.pauses").Load(t.Context())
 	if err != nil {
@@ -50,7 +50,8 @@ func TestReleasedMovesAreInherited(t *testing.T) {
 	wantWrites(t, "old", a.polled(), b.polled(), a.polled())
 }
 
-// Version 0.4.0 wrote the file. Never regenerate it. Redis has the value of its field "moves".
+// Version 0.4.0 wrote this test's data file. Never regenerate it. The file's field "moves" is the
+// value that Redis stores.
 func TestReleasedRecordOpens(t *testing.T) {
 	saved, err := File("testdata/0.4.0/node-1.moves").Load(t.Context())
 	if err != nil {

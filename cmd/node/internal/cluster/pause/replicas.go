@@ -18,8 +18,8 @@ const (
 
 var errContended = errors.New("other nodes keep changing the pauses")
 
-// sharedStore keeps a record in two stores, because release 0.3 reads the pauses and would drop
-// anything else that was stored with them.
+// sharedStore keeps the pauses and the moves in separate stores, because release 0.3 reads the
+// pauses and would drop anything else that was stored with them.
 type sharedStore struct {
 	pauses Store
 	moves  Store // nil if only the node's file stores the moves
@@ -103,7 +103,7 @@ func (c *localCopy) load(ctx context.Context) (record, error) {
 	return c.saved, err
 }
 
-// save writes the latest record if it has changed. It returns only the first of a series of errors.
+// save writes the latest record if it has changed. Of consecutive failures, only the first returns an error.
 func (c *localCopy) save(ctx context.Context, latest func() record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

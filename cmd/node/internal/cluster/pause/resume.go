@@ -16,7 +16,7 @@ import (
 type Resume struct {
 	session.Pause
 	By    string
-	To    string // the tenant's new bucket; "": use the mapping
+	To    string // the tenant's new bucket; if empty, the mapping decides
 	Force bool   // resume even if nodes are unresponsive or route the tenant elsewhere; they then block its requests
 }
 
@@ -39,8 +39,9 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	if !known || last.Resumed {
 		return alreadyResumed(o, r, a, known)
 	}
-	// For a tenant, the command ends exactly this pause, however late it arrives. Other kinds get a
-	// new serial, because no move record replaces their entry when the oldest ones are dropped.
+	// A tenant's RESUME gets the pause's serial number plus one, so it ends only this pause, however late
+	// it arrives. Other kinds of pause get a new, highest number: the oldest entries are dropped first,
+	// and they have no move record to take the entry's place.
 	end := entry{Pause: last.Pause, Serial: last.Serial + 1, By: o.By, At: time.Now().UTC(), Resumed: true}
 	if !isTenant(o.Pause) {
 		end.Serial = r.nextSerial(o.Pause, end.At.UnixMilli())
@@ -74,8 +75,8 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	return p.exchange(ctx, replyTimeout, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
 }
 
-// formerLocations computes Home.Left, the buckets and servers that a tenant has left. was is the tenant's
-// previous record, from is the bucket it is leaving, and home is its destination.
+// formerLocations computes Home.Left, the buckets and servers that a tenant has left. The last three
+// arguments are the tenant's previous record, the bucket it is leaving, and its destination.
 func formerLocations(routing *session.Routing, was session.Home, from string, home session.Home) string {
 	if home.Bucket == "" {
 		return ""
@@ -96,7 +97,7 @@ func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) 
 	if o.Force || home.Bucket == "" {
 		return nil
 	}
-	replies, _ := p.routes(ctx, o.Pause, nil) // an unresponsive node still blocks its own clients
+	replies, _ := p.routes(ctx, o.Pause, nil) // ignore unresponsive nodes, which still quarantine their own clients
 	for _, r := range replies {
 		for _, who := range r.Logins {
 			if why := p.o.Sessions.Routing.Load().Strands(who, o.Pause, home); why != "" {
@@ -116,8 +117,9 @@ func (o Resume) mayHaveMoved(pause entry, home session.Home) bool {
 	return o.To != "" || o.Force || pause.From != home.Bucket
 }
 
-// mappingChanged reports whether the mapping has certainly changed to another bucket during a pause.
-// Only such a change proves a move: a mapping that differed from the record before may be outdated.
+// mappingChanged reports whether the mapping has certainly changed to another bucket during a pause. Only
+// such a change proves a move: a mapping that already differed from the record before the pause may just
+// be outdated.
 func mappingChanged(home session.Home, pause entry) bool {
 	return pause.From != "" && home.Bucket != "" && home.Bucket != pause.From
 }
@@ -197,7 +199,7 @@ func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (
 	if err := p.update(ctx, record{moves: moves{}.with(cleared...)}); err != nil {
 		return 0, fmt.Errorf("the change could not be stored: %w", err)
 	}
-	if len(cleared) <= Max { // more might not fit into a call; nodes read them from the store
+	if len(cleared) <= Max { // a longer list might not fit into a call, so nodes read it from the store instead
 		p.exchange(ctx, storeTimeout, session.Pause{}, cleared...)
 	}
 	return len(cleared), nil

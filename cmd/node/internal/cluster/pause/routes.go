@@ -46,7 +46,7 @@ func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]by
 }
 
 // routes asks all nodes for the logins of a pause's clients or, if logins are given, for their
-// buckets. silent describes the nodes that did not reply.
+// buckets. The second result describes the nodes that did not reply.
 func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
 	request, _ := json.Marshal(routesRequest{pause, logins})
 	results := p.call(ctx, replyTimeout, topicRoutes, request)
@@ -65,8 +65,8 @@ func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []sessi
 
 // survey records where each node routes the clients of a pause.
 type survey struct {
-	// logins begins with a login that has only the paused name. The logins of connected clients
-	// follow, because routes may depend on other fields too.
+	// logins begins with a synthetic login in which only the paused name is set. The logins of
+	// connected clients follow, because routes may depend on other fields too.
 	logins  []session.Client
 	replies []routesReply
 	silent  string

@@ -31,7 +31,7 @@ type entry struct {
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
 	Resumed bool      `json:"resumed,omitempty"`
-	// From is where the tenant was routed when it was paused; "": not known.
+	// From is where the tenant was routed when it was paused, or "" if that is unknown.
 	From string `json:"from,omitempty"`
 	// Home is where the tenant has moved, if the pause has ended. Release 0.3 stores no server.
 	session.Home

@@ -32,7 +32,7 @@ type testNode struct {
 	disk     *[]byte
 	handlers map[string]fleet.Handler
 	err      error // the error that calls to this node return
-	unlisted bool  // the fleet has excluded it, so its slots have expired
+	unlisted bool  // the fleet has excluded this node, so its slots have expired
 	noStore  bool
 }
 
