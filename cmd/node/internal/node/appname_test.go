@@ -28,7 +28,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 		match       *bool
 		limit       int
 		most, least int  // bounds on the number of logins at the server
-		own         bool // every request sees its own name
+		own         bool // every request sees its own client's application name
 	}{
 		{transaction, uncalled, nil, 2, 2 * names, 2, false},
 		{transaction, called, nil, 2, 2 * rounds * names, rounds, true},

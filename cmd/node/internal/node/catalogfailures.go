@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// rejectionLogInterval is how long further login rejections count as repeats of the logged one. The
+	// rejectionLogInterval is how long further login rejections are not logged after the first. The
 	// delay before the login is retried is longer than this.
 	rejectionLogInterval = time.Minute
 	// maxUnreadable limits how many unreadable databases get a one-time warning. Others share the
@@ -45,8 +45,8 @@ func (c *catalogFailures) report(p storedcode.Problem) {
 	c.failures.Report(roundtrip.Failure{Purpose: roundtrip.Catalog, Database: p.Database, User: p.User, Err: p.Err, Cause: p.Cause(), Expected: p.Expected})
 }
 
-// warn logs a failure of the bucket's login, unless it is a repeat. It returns false if no warning,
-// new or earlier, covers the failure.
+// warn logs a failure of the bucket's login, unless it is a repeat. It reports whether this call or
+// an earlier one has logged a warning for the failure.
 func (c *catalogFailures) warn(p storedcode.Problem) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

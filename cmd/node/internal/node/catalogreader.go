@@ -12,7 +12,8 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code, gauges := &p.code, &p.metrics.Governor.Gauges
 	code.Cache = &n.code
 	code.Pool = func() (size, inUse int) {
-		// A node with one slot can ask the fleet for a second, which counts as in use until it is granted.
+		// A node with one slot can ask the fleet for a second. Include that slot in the total, but count
+		// it as in use until it is granted.
 		limit := gauges.Limit.Load()
 		slots := min(gauges.Slots.Load(), limit)
 		missing := max(min(2, limit)-slots, 0)
@@ -24,7 +25,8 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code.Announce = func(database string) { n.changes.Announce(bucketID, database) }
 	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
 	p.changes.Changed = code.ChangedByClient
-	p.changes.Wanted.Store(!n.fleet.Alone()) // other nodes may cache the code
+	// In a fleet, always detect code changes, because other nodes may cache the code.
+	p.changes.Wanted.Store(!n.fleet.Alone())
 	p.failures.log = n.log.With("bucket", bucketID)
 	p.failures.failures = p.metrics.Failures(p.failures.log)
 	p.metrics.Session.Failures, code.Failed = p.failures.failures, p.failures.report
@@ -55,7 +57,7 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 	login := bucketLogin(b, keytab)
 	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
 		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
-		// The digest differs from that of min_idle connections, which would otherwise copy this login's options.
+		// Use a different digest than min_idle connections do. Otherwise they would copy this login's options.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})
 }

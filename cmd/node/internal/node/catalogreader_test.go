@@ -53,7 +53,7 @@ func executeAll(t *testing.T, c *sql.Conn, texts ...string) {
 	}
 }
 
-// Even the only connection of a bucket is enough to read definitions for other logins.
+// The bucket's own login reads definitions for other logins, even if the bucket has only one connection.
 func TestBucketLoginReadsDefinitions(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)
@@ -95,8 +95,8 @@ func TestBucketLoginUnderABurst(t *testing.T) {
 	}
 }
 
-// Clients that commit before their code has been read keep their connections, and are released
-// while they are idle, unless their code left session state.
+// Clients that commit before their stored code has been analyzed keep their connections. After the analysis,
+// the idle clients release them, unless the code left session state.
 func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)
@@ -147,7 +147,8 @@ func TestStatelessProceduresAreReloaded(t *testing.T) {
 	}
 }
 
-// A procedure that the catalog lacks pins nobody, unless the client may have created it itself.
+// Calling a procedure that is not in the catalog does not pin the client, unless that client may have created
+// the procedure.
 func TestProceduresThatDoNotExist(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 3)

@@ -59,7 +59,7 @@ func (s *clientTLS) config(c *configs.Config) (*tls.Config, *configs.Revocations
 		return nil, nil, fmt.Errorf("tls.client_ca_file: %w", err)
 	}
 	t.ClientCAs, t.ClientAuth = pool, tls.RequireAndVerifyClientCert
-	t.SessionTicketsDisabled = true // a client that resumes a session is not asked for a certificate
+	t.SessionTicketsDisabled = true // a resumed TLS session would skip the request for a client certificate
 	if c.TLS.ClientCRLFile == "" {
 		return t, nil, nil
 	}
@@ -168,8 +168,8 @@ func CertificateWarnings(c *configs.Config) (warnings []string) {
 	return warnings
 }
 
-// revocationWarning returns a warning if a revocation list has expired or soon will, "" if not.
-// till is when the first of them expires.
+// revocationWarning returns a warning if a revocation list has expired or soon will, "" if not. till is the
+// earliest expiry of all lists.
 func revocationWarning(till, now time.Time) string {
 	const soon = 24 * time.Hour // revocation lists are often reissued weekly
 	switch {

@@ -112,7 +112,7 @@ func TestCertificatesNameLogins(t *testing.T) {
 	}
 }
 
-// revoke writes a revocation list that expires at till.
+// revoke writes a revocation list that expires at the given time.
 func (a authority) revoke(t *testing.T, file string, till time.Time, serials ...int64) {
 	t.Helper()
 	der, err := testcert.Revoke(x509.RevocationList{NextUpdate: till}, a.Certificate, serials...)

@@ -21,13 +21,13 @@ type clientPort struct {
 	config    net.ListenConfig
 	admission clientAdmission
 	grace     time.Duration
-	keepOpen  bool // proxy.keep_port_open: clients get an error instead
+	keepOpen  bool // proxy.keep_port_open: send clients an error instead of closing the port
 
 	mu          sync.Mutex
 	address     string
 	listener    net.Listener // nil while closed
 	accepting   bool         // the accept loop has been started for listener
-	refusing    bool         // logins are refused: keep is set and the node cannot serve
+	refusing    bool         // logins are refused: keepOpen is set and the node cannot serve
 	stopped     bool
 	stop        chan struct{}
 	accepts     sync.WaitGroup
@@ -129,8 +129,8 @@ func (p *clientPort) watch() {
 	}
 }
 
-// setAvailability opens the port if why, the reason that the node cannot serve, is "". Otherwise it closes the
-// port, or refuses logins if proxy.keep_port_open is set.
+// setAvailability takes the reason why the node cannot serve. If that is "", it opens the port. Otherwise it
+// closes the port, or refuses logins if proxy.keep_port_open is set.
 func (p *clientPort) setAvailability(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,7 +141,7 @@ func (p *clientPort) setAvailability(why string) {
 	switch {
 	case p.stopped:
 	case why != "" && p.listener != nil:
-		// With port 0 in the configuration the same port must open again.
+		// Remember the actual address, so that the same port is reopened even if the configured port is 0.
 		p.address = p.listener.Addr().String()
 		_ = p.listener.Close()
 		p.listener, p.accepting = nil, false
@@ -163,7 +163,7 @@ func (p *clientPort) setAvailability(why string) {
 	}
 }
 
-// refuseClients makes logins fail with the reason why; "" allows them again. mu must be held.
+// refuseClients makes logins fail with the given reason; "" allows them again. mu must be held.
 func (p *clientPort) refuseClients(why string) {
 	p.node.sessions.SetUnavailable(why)
 	switch was := p.refusing; {

@@ -98,7 +98,8 @@ func TestNodeIsNotReadyBeforeItsPortCloses(t *testing.T) {
 	if code, _ := n.Get(t, "health", "/health/ready"); code != http.StatusServiceUnavailable {
 		t.Errorf("ready says %d", code)
 	}
-	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // a client from a load balancer that has not noticed yet
+	// Still served, like a client whose load balancer has not noticed the drain yet.
+	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	<-ended
 	if c, err := net.Dial("tcp", n.TDS().String()); err == nil {
 		c.Close()

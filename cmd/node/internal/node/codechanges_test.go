@@ -32,7 +32,7 @@ func withoutChecks(c *configs.Config) *configs.Config {
 	return c
 }
 
-// serverWithP returns a direct connection after it has created a harmless procedure p.
+// serverWithP creates a harmless procedure p, and returns a direct connection to the server.
 func serverWithP(t *testing.T, s *sandbox.Server) *sql.Conn {
 	t.Helper()
 	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1"))
@@ -102,7 +102,8 @@ func TestDDLReachesOtherNodes(t *testing.T) {
 	}
 }
 
-// changesSeen returns a function that reports whether a node's library has had an event since the last call.
+// changesSeen returns a function that reports whether a node's stored code library has been notified of a
+// change since the last call.
 func changesSeen(n *nodetest.Node) func() bool {
 	var k storedcode.Client
 	return func() bool {
@@ -296,7 +297,7 @@ func TestFailedQueriesAreVisible(t *testing.T) {
 	lock.Release()
 	nodetest.Eventually(t, "the problem is gone", func() bool { return !poolingShows(t, console, "cannot be read") })
 
-	// The client's database is dropped while it has no connection, so the next setup fails.
+	// The client's database is dropped while it has no connection, so setting up its next backend fails.
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "USE app2")
 	nodetest.Rows(t, console, "RECONNECT")
@@ -344,7 +345,8 @@ func TestNodeWithOnlySessionPoolingAnnouncesChanges(t *testing.T) {
 	executeAll(t, c, "ALTER"+pinningBody)
 	awaitAnalysisOfP(t, caching, "open_key")
 
-	// Before a restore, older nodes send only a request to vacate the database.
+	// Before a database restore, older nodes announce no code change. They only ask to close the database's
+	// idle connections.
 	executeAll(t, direct, "ALTER"+harmlessBody)
 	f.Nodes[0].Vacate("bucket-001", "app1")
 	awaitAnalysisOfP(t, caching, "")

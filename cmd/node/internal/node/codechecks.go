@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// codeChecks decides how often and where a bucket's stored code gets routine checks. The library
-// calls it with its lock held, so nothing here takes Node.mu.
+// codeChecks decides how often and where a bucket's stored code gets routine checks. The
+// storedcode.Library calls it with the library's lock held, so nothing here takes Node.mu.
 type codeChecks struct {
 	node   *Node
 	bucket string

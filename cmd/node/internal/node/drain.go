@@ -14,7 +14,7 @@ const (
 	reasonDraining = "draining"
 )
 
-// Stop signals Stopping, which asks the node's owner to drain it.
+// Stop asks the node's owner to drain it, by signaling the channel that Stopping returns.
 func (n *Node) Stop() {
 	select {
 	case n.stop <- struct{}{}:
@@ -32,7 +32,7 @@ func (n *Node) Stopping() <-chan struct{} { return n.stop }
 func (n *Node) Drain() (interrupted int) {
 	n.leaving.Store(true) // the health check fails from now on
 	if old := n.upgrade.predecessor; old != nil {
-		_ = requestStep(old, stepStopping, nil) // the old process has usually exited long ago
+		_ = requestStep(old, stepStopping, nil) // ignore the error, because the old process has usually exited long ago
 	}
 	if delay := n.config().ShutdownDelay; delay > 0 {
 		n.log.Info("readiness check now fails; client port closes after shutdown_delay", "in", delay)

@@ -203,10 +203,10 @@ func TestForgedTokenGetsNothingAndHarmsNobody(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
 		w := startEntra(t, mode)
 		genuine := w.Issue(nodetest.Grant{User: alice})
-		w.leave(w.client(genuine)) // its connection is idle, and its login is cached
+		w.leave(w.client(genuine)) // leaves an idle connection and a cached login for the genuine token
 		victim := w.client(genuine)
 		forged := nodetest.Forge(nodetest.Grant{User: alice, Expires: time.Now().Add(1000 * time.Hour)})
-		for range 12 { // enough to be throttled
+		for range 12 { // enough failed logins to trigger throttling
 			w.wantRefused(forged, refusal.LoginFailed)
 		}
 		w.wantRefused(genuine+"x", refusal.LoginFailed)
@@ -300,7 +300,8 @@ func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 	nodetest.Eventually(t, "the connection is retired, and the reason is logged", func() bool {
 		return w.server.Sessions() == 0 && strings.Contains(w.Log.String(), "credential_expired")
 	})
-	w.wantRefused(token, int32(refusal.CredentialExpired)) // although it was verified recently
+	// The expired token is refused, although it was verified recently.
+	w.wantRefused(token, int32(refusal.CredentialExpired))
 }
 
 func TestTransactionOutlivesItsToken(t *testing.T) {
@@ -316,7 +317,8 @@ func TestTransactionOutlivesItsToken(t *testing.T) {
 		if r, err := c.Query("BEGIN TRAN SELECT COUNT(*) FROM sys.objects"); errors.Join(err, r.Err()) != nil {
 			return errors.Join(err, r.Err())
 		}
-		// The sweep that disconnects the second client has also examined the first.
+		// Wait until a second, idle client is disconnected for its expired token. The same
+		// sweep has then examined the first client too.
 		idle, _ := w.shortLived(nodetest.Grant{User: alice})
 		wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
 		wantUser(t, c, alice)
@@ -344,7 +346,7 @@ func TestSessionGetsAConnectionThatLastsAsLongAsItsToken(t *testing.T) {
 	early := w.Issue(nodetest.Grant{User: alice, Shown: "early", Expires: time.Now().Add(time.Hour)})
 	late := w.Issue(nodetest.Grant{User: alice, Shown: "late"})
 	w.leave(w.client(late))
-	w.leave(w.client(early)) // its connection is now the first choice
+	w.leave(w.client(early)) // the early token's connection is now the pool's first choice
 	for _, token := range []string{late, early} {
 		c := w.client(token)
 		wantUser(t, c, "late")
@@ -464,7 +466,7 @@ func TestMARSBranchHasTheIdentity(t *testing.T) {
 	wantWholeResult(t, first)
 }
 
-// greetEncrypted asks for MARS and TLS.
+// greetEncrypted sends a PRELOGIN that requests MARS and TLS.
 func greetEncrypted(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	t.Helper()
 	c, ask := n.Dial(t), tds.PreLogin{Encryption: tds.EncryptOn, MARS: 1}

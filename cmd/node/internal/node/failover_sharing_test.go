@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Two availability groups have different primaries. The clients only read, so no error of a
-// secondary could show the node that it has chosen the wrong server.
+// Two availability groups have different primaries. The clients only read, so a secondary would
+// return no error if the node chose the wrong server.
 func TestSharedConnectionsFollowEachDatabasesPrimary(t *testing.T) {
 	t.Parallel()
 	databases := []string{"a1", "b1", "a2", "b2", "a3", "b3"}

@@ -143,7 +143,7 @@ func TestBackendLostDuringIdentityHold(t *testing.T) {
 	}
 	r.one.KillAll()
 	noBackends(t, n)
-	var id int // correct if the node saved the value in time
+	var id int // the query returns the right value if the node saved it in time, and otherwise fails
 	if err := c.QueryRowContext(t.Context(), "SELECT @@IDENTITY").Scan(&id); id != 7 && !strings.Contains(fmt.Sprint(err), "cannot be restored") {
 		t.Errorf("@@IDENTITY is %d, error %v", id, err)
 	}
@@ -162,7 +162,8 @@ func TestAnnouncedPartnerSurvivesAReload(t *testing.T) {
 	nodetest.Eventually(t, "the new limit", func() bool { return n.Gauges().Limit.Load() == 4 })
 	r.one.SetRole(sandbox.RoleMirror)
 	r.one.KillAll()
-	nodetest.Eventually(t, "the principal's backends to be closed", func() bool { // a catalog lookup may already use the partner
+	// Ignore backends at the partner, which a catalog lookup may already have opened.
+	nodetest.Eventually(t, "the principal's backends to be closed", func() bool {
 		return n.Gauges().Census.Load().Elsewhere(r.two.Addr().String(), time.Now()) == 0
 	})
 	writesTo(t, c, "two")
@@ -273,7 +274,8 @@ func TestRequestsWaitForAHostThatHasVanished(t *testing.T) {
 	}
 	lost := <-writeLater(t, busy)
 	writesTo(t, idle, "two")
-	// The request fails if it was sent, and waits if the node already suspected a dead connection.
+	// The write failed if the node sent it on the dead connection. If the node already suspected
+	// that connection, the write waited and then added a row.
 	want := 3
 	if lost == "two 1234" {
 		want++

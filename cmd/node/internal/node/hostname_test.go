@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// backendHost returns the backend's host name without calling HOST_NAME().
+// backendHost is a query for the backend's host name without calling HOST_NAME().
 const backendHost = "SELECT RTRIM(hostname) FROM sys.sysprocesses WHERE spid = @@SPID"
 
 // Without pool.match_host_name, a backend's host name is the address of the client that it was opened for.
@@ -38,7 +38,7 @@ func TestAddressAsHost(t *testing.T) {
 			connector.Dialer = &balancer{header: "PROXY TCP4 " + address + " 192.0.2.1 5000 1433\r\n"}
 			db := sql.OpenDB(connector)
 			t.Cleanup(func() { nodetest.Closing(t, db) })
-			tx := nodetest.Begin(t, db) // keeps the backend from the next client
+			tx := nodetest.Begin(t, db) // occupies the backend, so that the next client needs a new one
 			if got := nodetest.One[string](t, tx, backendHost); got != address {
 				t.Errorf("%s pooling: the server sees %q, want %s", pooling, got, address)
 			}
@@ -203,8 +203,8 @@ func TestHostNameAfterASavepoint(t *testing.T) {
 	}
 }
 
-// A use of HOST_NAME() that is detected while a transaction's first request is queued applies to
-// that transaction.
+// If the node detects a use of HOST_NAME() while a transaction's first request is queued, that transaction
+// already gets its client's host name.
 func TestHostNameIsLearnedWhileQueued(t *testing.T) {
 	t.Parallel()
 	n, from := hostNode(t, 1)
@@ -304,7 +304,8 @@ func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 	}
 }
 
-// Neither the transaction's own DDL nor the length of a request hides code of another database.
+// HOST_NAME() in another database's stored code is detected even after DDL in the transaction, or in a
+// long request.
 func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
 	const call = "EXEC app2.dbo.audit"
@@ -320,7 +321,8 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 4, "app1", "app2"))
 			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
 			n := nodetest.Start(t, c)
-			var search storedcode.Client // so that the result does not depend on the lookup's speed
+			// Wait until app2 has been searched, so that the result does not depend on the lookup's speed.
+			var search storedcode.Client
 			mustRun(t, n.Conn(t, "app2"), "BEGIN TRAN COMMIT")
 			nodetest.Eventually(t, "app2 is searched", func() bool {
 				search.Begin(libraryOf(n), storedcode.Place{Database: "app2"}, nil)

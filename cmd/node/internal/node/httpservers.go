@@ -58,7 +58,7 @@ func (s *httpServers) serve(isBalancer func(net.Addr) bool, log *slog.Logger) {
 	}
 }
 
-// stopAccepting closes the ports. Unlike http.Server.Shutdown, it still answers the first request
+// stopAccepting closes the ports. Unlike http.Server.Shutdown, it still serves the first request
 // of a connection that has just been accepted.
 func (s *httpServers) stopAccepting() {
 	for _, p := range s.ports {

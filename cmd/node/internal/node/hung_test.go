@@ -19,7 +19,8 @@ import (
 
 const hungLimit = 3
 
-// newHangingReplicas returns replicas whose primary can hang, and with short timeouts to detect the hang.
+// newHangingReplicas returns replicas whose primary can hang, configured with short timeouts to detect the
+// hang.
 func newHangingReplicas(t *testing.T) replicas {
 	t.Helper()
 	if runtime.GOOS != "linux" {
@@ -64,7 +65,8 @@ func (r replicas) withinLimit(t *testing.T) {
 	}
 }
 
-// fillPool opens all connections at one server at once, and returns clients that hold none.
+// fillPool opens all of the pool's connections to one server concurrently, and returns idle clients that
+// hold no connection.
 func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Conn) {
 	t.Helper()
 	for range hungLimit {
@@ -86,7 +88,8 @@ func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Con
 	return clients
 }
 
-// occupy sends a request on each client, and never cancels it. wait returns when all have ended.
+// occupy sends a request on each client, and never cancels it. The returned function waits until all
+// requests have ended.
 func occupy(t *testing.T, n *nodetest.Node, clients []*sql.Conn) (wait func()) {
 	t.Helper()
 	var running sync.WaitGroup
@@ -243,7 +246,7 @@ func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
 	}
 }
 
-// Most of these requests wait for their code to be read, ahead of the bucket's queue.
+// Most of these requests wait for their stored code to be analyzed, before they enter the bucket's queue.
 func TestAllWaitingClientsAreCounted(t *testing.T) {
 	t.Parallel()
 	const clients = 10

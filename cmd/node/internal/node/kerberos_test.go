@@ -46,7 +46,7 @@ func (w *windowsSite) token(user string) []byte {
 	return token
 }
 
-// connect returns the text of all errors of a failed login.
+// connect logs a client in. If the login fails, it returns the text of all errors.
 func (w *windowsSite) connect(token []byte, encryption tds.Encryption) (c *tdstest.Client, failure string) {
 	l := login("app1")
 	l.UserName, l.Password, l.ServerName, l.SSPI = "", "", "sluice.example", token

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Layout is what two processes must agree on to run side by side during an upgrade.
+// Layout holds the settings that two processes must agree on to run concurrently during an upgrade.
 type Layout struct {
 	Version    int               `json:"version"` // version of the handover protocol
 	Accounting fleet.Accounting  `json:"accounting"`
@@ -43,7 +43,7 @@ func listenHosts(cfg *configs.Config) map[string]string {
 	return hosts
 }
 
-// Conflict returns why a process with the layout next cannot run at the same time as this one, or nil.
+// Conflict returns why a process with the given layout cannot run at the same time as this one, or nil.
 func (l Layout) Conflict(next Layout) error {
 	if l.Version != next.Version {
 		return fmt.Errorf("the installed binary does not support handover protocol %d", l.Version)

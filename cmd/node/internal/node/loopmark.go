@@ -18,7 +18,7 @@ func loopMark(c *configs.Config) uint32 {
 	switch {
 	case c.Fleet():
 		return sum(c.Gossip.ClusterName, sorted(c.Redis.Seeds()), c.Redis.MasterName, c.Redis.DB, sorted(c.Limits.Witnesses))
-	case c.Proxy.ListenPort == 0: // any free port, so several nodes may have the same settings
+	case c.Proxy.ListenPort == 0: // port 0 selects any free port, so several nodes may have identical settings
 		return 0
 	}
 	machine, _ := os.Hostname() // the mark's other inputs suffice without a host name

@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// startMARSNode starts a node in transaction pooling with a connection limit, and with memory MiB for
-// buffering unread results.
+// startMARSNode starts a node in transaction pooling with a connection limit, and a memory limit, in
+// MiB, for buffering unread results.
 func startMARSNode(t *testing.T, connections, memory int, changes ...func(*configs.Config)) (*nodetest.Node, *sandbox.Server) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
@@ -113,7 +113,7 @@ func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 }
 
 // A write runs on the client's own backend if possible, to preserve the session state that it sets.
-// If the open result cannot be buffered, the write runs on a branch instead.
+// If the open result cannot be buffered, the write runs on an additional backend (a branch) instead.
 func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
@@ -151,7 +151,7 @@ func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	}
 }
 
-// Queries on branches do not change the client's identity values.
+// MARS queries on additional backends (branches) do not change the client's identity values.
 func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 3, 4, withoutCatalog)
@@ -288,7 +288,8 @@ func TestKilledClientLeavesNoBranch(t *testing.T) {
 	nodetest.Eventually(t, "the client is gone, and what it had is free", func() bool { return n.Clients() == 0 && n.Gauges().InUse() == 0 })
 }
 
-// A request on a branch has a server session of its own, which no other client uses.
+// A MARS request on an additional backend (a branch) has a server session of its own, which no other
+// client uses.
 func TestServerSessionOfABranchDies(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
@@ -316,8 +317,9 @@ func TestServerSessionOfABranchDies(t *testing.T) {
 // One client's concurrent requests cannot exhaust a bucket's connections.
 func TestOneClientTakesFewConnections(t *testing.T) {
 	t.Parallel()
-	// The maximum is one connection for the client's own requests, one for each of eight branches,
-	// and one for each parallel login that was still being opened when another came free.
+	// The maximum is one connection for the client's own requests, one for each of eight concurrent
+	// MARS requests, and one for each parallel login that was still being opened when another
+	// connection became free.
 	const requests, most = 40, 1 + 2*8
 	n, s := startMARSNode(t, 2*requests, 64)
 	open := multiplexed(t, n, "app1")

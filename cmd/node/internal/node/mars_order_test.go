@@ -11,7 +11,7 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 	t.Parallel()
 	const slow = "WAITFOR DELAY '00:00:00.1' "
 	for name, tt := range map[string]struct {
-		memory int // MiB; 0: no result is open
+		memory int // size of the result buffer in MiB; 0 if the case leaves no result open
 		write  string
 	}{
 		"running update":        {0, slow + "UPDATE few SET n = 2"},
@@ -42,8 +42,8 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 	}
 }
 
-// After a driver's pool resets a connection, the first query allows concurrent queries, as on a new
-// connection. They inherit nothing from the previous user's session.
+// After a driver's pool resets a connection, other queries can run concurrently with the first one,
+// as on a new connection. They inherit nothing from the previous user's session.
 func TestQueriesRunConcurrentlyAfterAReset(t *testing.T) {
 	t.Parallel()
 	n, _ := startMARSNode(t, 3, 4)

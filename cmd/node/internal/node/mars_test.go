@@ -89,7 +89,7 @@ func queryInt(t *testing.T, c *tdstest.Client, text string) string {
 	return got[0]
 }
 
-// bothPoolings runs a test in each pooling mode, with memory MiB for buffering unread results.
+// bothPoolings runs a test in each pooling mode, with the given memory, in MiB, for buffering unread results.
 func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.Node, s *sandbox.Server)) {
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(mode), func(t *testing.T) {
@@ -141,7 +141,7 @@ func readPacketSize(c *tdstest.Client) (size int, last bool, err error) {
 	return int(n), h.EOM(), err
 }
 
-// finish reads the rest of the response after begin.
+// finish reads the rest of a response whose first packet the function begin has read.
 func finish(t *testing.T, c *tdstest.Client) (size int) {
 	t.Helper()
 	for {

@@ -270,7 +270,7 @@ func TestQueuedRequestDoesNotRunOnTheOldBucket(t *testing.T) {
 	}
 	queued(paused)
 	w.pause(pauseApp1)
-	w.await(pauseApp1, 0, 1) // although no backend has become free
+	w.await(pauseApp1, 0, 1) // the queued client now waits for the pause, although no backend has become free
 	if err := paused.Close(); err != nil {
 		t.Fatal(err)
 	}

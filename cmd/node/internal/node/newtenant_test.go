@@ -12,7 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// newTenantConfig is directoryConfig with a server for each bucket, and no periodic read during a test.
+// newTenantConfig is like directoryConfig, but with a server for each bucket, and no periodic directory
+// refresh during a test.
 func newTenantConfig(t *testing.T, text string) *configs.Config {
 	c := directoryConfig(t, text)
 	c.Directory.RefreshInterval, c.Buckets[0] = time.Hour, nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2)
@@ -30,7 +31,8 @@ func TestNewTenantIsFoundByItsLogin(t *testing.T) {
 			replaceDirectory(t, c, "other,b1\napp1,b2\n")
 			began := time.Now()
 			err := n.Open(t, "app1").PingContext(t.Context())
-			gaveUp := time.Since(began) >= 3*time.Second // the login must stop waiting if a busy machine stalls the read
+			// On a busy machine, the login may time out while it waits for the directory to be read.
+			gaveUp := time.Since(began) >= 3*time.Second
 			if !gaveUp && (err != nil || len(n.Sessions(t, "b2")) != 1) {
 				t.Errorf("the client is not in bucket b2: %v", err)
 			}

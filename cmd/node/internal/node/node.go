@@ -55,7 +55,7 @@ type Node struct {
 	changes   *codeevents.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
-	routing            *routing.Live // its lock also serializes reloads
+	routing            *routing.Live // the routing state, whose lock also serializes reloads
 	read               func() (*configs.Config, error)
 	mu                 sync.Mutex // guards the fields that a reload changes
 	cfg                *configs.Config
@@ -64,14 +64,14 @@ type Node struct {
 	keytabs            *keytabs.Set                     // written only with both the routing lock and mu held
 	entraOffer         entraoffer.Survey
 	ledgerRecoveryTime time.Duration // how long the ledger of a new fleet may take to recover
-	announcing         atomic.Int32  // revocations that are being sent to other nodes
+	announcing         atomic.Int32  // number of refused-password warnings that are being sent to other nodes
 
 	port          *clientPort
 	tls           clientTLS
 	background    sync.WaitGroup // the node's background goroutines
 	http          httpServers
 	sockets       *sockets.Sockets
-	addrs         map[string]net.Addr // see Addr
+	addrs         map[string]net.Addr // listening addresses by port name; see Addr
 	started       atomic.Bool         // clients are accepted
 	leaving       atomic.Bool         // the node reports that it is not ready
 	draining      atomic.Bool         // the node accepts no new clients
@@ -92,13 +92,14 @@ type Options struct {
 	Read func() (*configs.Config, error)
 	// Sockets are the inherited listening sockets, or nil.
 	Sockets *sockets.Sockets
-	// Next starts the new version of an upgrade, or verifies that it can start later; nil: no upgrades.
+	// Next starts the new version of an upgrade, or verifies that it can start later. If it is nil,
+	// the node cannot be upgraded.
 	Next func(context.Context, *Node) error
 	// BlindAnalyzer sets statement.Judge.Blind. It is for tests.
 	BlindAnalyzer bool
 
 	predecessor *fleet.Predecessor // set by TakeOver
-	lastID      actor.ID           // client ids start above it
+	lastID      actor.ID           // client ids start above this value
 }
 
 // New makes a node, which opens its ports with Start.
@@ -182,7 +183,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.routing, err = routing.Open(n.consoleCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
-			if a := n.keytabs.Node(); a != nil { // the account's cache keeps an outdated keytab from causing a lockout
+			// Use the shared account, whose cache keeps an outdated keytab from causing a lockout.
+			if a := n.keytabs.Node(); a != nil {
 				return credential.NewContext(ctx, a.Credential())
 			}
 			return ctx

@@ -159,7 +159,8 @@ func TestEndpoints(t *testing.T) {
 		}
 	}
 	var body string
-	nodetest.Eventually(t, "the client is idle again", func() bool { // shortly after its response
+	// The client counts as idle only shortly after its response.
+	nodetest.Eventually(t, "the client is idle again", func() bool {
 		_, body = n.Get(t, "health", "/debug/actors?kind=session&state=1&bucket=bucket-001")
 		return strings.Contains(body, `"phase": "idle"`)
 	})

@@ -18,9 +18,9 @@ import (
 // alteredEngine is the emulator with different reset behavior, or with a feature missing.
 type alteredEngine struct {
 	*tsql.Engine
-	logon   string         // runs at each login and reset, as a logon trigger does
+	logon   string         // SQL that runs at each login and reset, like a logon trigger
 	keeps   *regexp.Regexp // statements whose effect survives a reset; may be nil
-	lacks   string         // a batch that contains this fails
+	lacks   string         // any batch that contains this text fails
 	refused atomic.Int32
 	logins  atomic.Int32
 }
@@ -97,7 +97,7 @@ func TestContextInfoAfterAChangeOfClients(t *testing.T) {
 				e := &alteredEngine{logon: tc.logon, keeps: tc.keeps}
 				n := e.start(t, func(c *configs.Config) { c.Pool.ResetCheck = check })
 				for i := range 3 {
-					c := loginTo(t, n, login("app1")) // unlike go-mssqldb, it sends no reset of its own
+					c := loginTo(t, n, login("app1")) // unlike go-mssqldb, this client never requests a reset
 					if got := queryInt(t, c, "SELECT CONCAT(ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0), '')"); got != strconv.Itoa(tc.want) {
 						t.Errorf("reset check %v: client %d read %s, want %d", check, i, got, tc.want)
 					}
@@ -148,8 +148,8 @@ func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
 	}
 }
 
-// A server that supports only part of the query that reads session state back does not pin clients
-// that do not need the rest.
+// If a server supports only part of the query that reads session state back, clients that need
+// only that part are not pinned.
 func TestReadBackWithoutAVariable(t *testing.T) {
 	t.Parallel()
 	for _, lacks := range []string{"@@TEXTSIZE", "@@DATEFIRST", "sys.dm_exec_sessions"} {
@@ -180,7 +180,7 @@ func TestReadBackAfterAFailure(t *testing.T) {
 	n := e.start(t, func(c *configs.Config) { c.Proxy.Pooling, c.Pool.ResetCheck = configs.PoolingTransaction, false })
 	c := n.Conn(t, "app1")
 	mustExec(t, c, "IF 1 = 1 SET TEXTSIZE 100", "IF 1 = 1 SET LOCK_TIMEOUT 5", "SET TEXTSIZE 200")
-	mustExec(t, n.Conn(t, "app1"), "SELECT 1") // needs the only connection
+	mustExec(t, n.Conn(t, "app1"), "SELECT 1") // another client can get the only connection
 	if got := nodetest.One[int](t, c, "SELECT @@LOCK_TIMEOUT"); got != 5 {
 		t.Errorf("got %d", got)
 	}

@@ -40,7 +40,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 				gone, back time.Time // start and end of the outage
 				noticed    time.Time // when the node had dropped its connections to the server
 				served     = map[int]time.Time{}
-				hit        int // errors of clients that had a request or connection at the server
+				hit        int // number of errors of clients that had a request or connection at the server
 			)
 			stop, wg := make(chan struct{}), sync.WaitGroup{}
 			end := sync.OnceFunc(func() { close(stop); wg.Wait() })

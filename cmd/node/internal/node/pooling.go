@@ -19,7 +19,7 @@ import (
 // pool holds the state that all sessions of a bucket share, whatever their route.
 type pool struct {
 	metrics    *telemetry.BucketMetrics
-	statements *prepared.Store // one for all sessions, as they share their backends
+	statements *prepared.Store // shared by all sessions, because they share their backends
 	code       storedcode.Library
 	checks     codeChecks
 	failures   catalogFailures
@@ -28,7 +28,7 @@ type pool struct {
 	texts      *statement.Texts // shared by all buckets of the node
 	observed   readiness.Recorder
 	measured   readiness.Meter
-	measures   atomic.Bool // see report.Observation.Measures
+	measures   atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
 }
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
@@ -124,7 +124,7 @@ func newJudge(c *configs.Config, silenced, raised statement.ReasonSet) statement
 	return statement.Judge{}
 }
 
-// reasons returns the set of reasons with these names, which the configuration has checked.
+// reasons returns the set of pin reasons with these names, which the configuration has checked.
 func reasons(names []string) (s statement.ReasonSet) {
 	for _, name := range names {
 		if r, ok := statement.ParseReason(strings.ToLower(name)); ok {

@@ -76,7 +76,8 @@ func TestServerTellsOfUnseenState(t *testing.T) {
 	if got := pinnedFor(t, n, statement.ServerState); got != 0 {
 		t.Errorf("%v pins when the lock is given back", got)
 	}
-	nodetest.Eventually(t, "the backend is given back", func() bool { return leased(t, n) == 0 }) // b got no lock
+	// Client b got no lock, so it is not pinned either.
+	nodetest.Eventually(t, "the backend is given back", func() bool { return leased(t, n) == 0 })
 	// A completed transaction does not pin.
 	if err := execute(t, a, "BEGIN TRAN CREATE TABLE t (v int) COMMIT"); err != nil {
 		t.Fatal(err)
@@ -102,7 +103,7 @@ func TestOptionsAfterAnError(t *testing.T) {
 		t.Errorf("%v pins", got)
 	}
 	nodetest.Eventually(t, "the hold for @@ERROR ends", func() bool { return leased(t, n) == 0 })
-	if err := execute(t, b, "CREATE TABLE #mine (a int)"); err != nil { // takes the backend
+	if err := execute(t, b, "CREATE TABLE #mine (a int)"); err != nil { // pins client b to the backend
 		t.Fatal(err)
 	}
 	if got := nodetest.One[int](t, a, "SELECT @@LOCK_TIMEOUT * 10 + @@DATEFIRST"); got != 47113 {
@@ -110,7 +111,8 @@ func TestOptionsAfterAnError(t *testing.T) {
 	}
 }
 
-// A client that has read a value from its previous batch keeps its backend for later such reads.
+// Once a client has read a value such as @@ROWCOUNT from its previous batch, it keeps its backend
+// for later reads of that kind.
 func TestReadersAreWaitedFor(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.IdentityHold = 10 * time.Second })

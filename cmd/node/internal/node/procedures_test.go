@@ -34,7 +34,7 @@ func TestCutOverAndRollBack(t *testing.T) {
 	console := n.Console(t, configs.RoleAdmin)
 	clients := func() int { return len(nodetest.Rows(t, console, "FLEET SHOW CLIENTS WHERE app = 'shop'")) }
 
-	// One instance uses the node while another is still connected directly.
+	// One application instance uses the node while another is still connected directly.
 	moved := n.Open(t, "app1", "app name", "shop")
 	nodetest.One[int](t, moved, "INSERT orders VALUES (2) SELECT 1")
 	nodetest.One[int](t, direct, "INSERT orders VALUES (4) SELECT 1")

@@ -24,8 +24,8 @@ func pooledRecoveringClient(t *testing.T, n *nodetest.Node, driver string) *reco
 
 const sqlClient = "Core Microsoft SqlClient Data Provider"
 
-// After Close and Open, SqlClient names the login's database and language again. If it then has
-// to recover, it forgets the reset that it meant to send.
+// After Close and Open, SqlClient's recovery data has the login's database and language again. If
+// the driver then has to recover the session, it never sends its pending reset.
 func TestRecoveryAppliesAPendingReset(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
@@ -44,7 +44,8 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 }
 
 // A reset whose request is cancelled in the queue takes effect without an acknowledgement. A driver
-// that still names the earlier database is refused, because the node cannot tell whose state it has.
+// whose recovery data still names the earlier database is refused, because the node cannot tell
+// whether that data is from before or after the reset.
 func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 })
@@ -99,7 +100,7 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 		}
 	}
 
-	// An older node puts the session context into the recovery data for every driver.
+	// Simulate an older node, which puts the session context into the recovery data for every driver.
 	d := pooledRecoveringClient(t, a, "")
 	d.do(context)
 	d.login.CltIntName = sqlClient

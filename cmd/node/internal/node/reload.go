@@ -26,8 +26,8 @@ func (n *Node) Reload() error {
 	return err
 }
 
-// ReloadAndDescribe is Reload, and also returns what changed. fallbacks is the number of names
-// that may fall back to another server.
+// ReloadAndDescribe is like Reload, but also returns what changed. fallbacks is the number of tenant
+// names that may fall back to another server.
 func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	if n.read == nil {
 		return r, ErrNoFiles
@@ -122,7 +122,7 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 	defer n.mu.Unlock()
 	n.keytabs = accounts
 	changes := configs.Compare(n.cfg, cfg)
-	cfg = n.routing.Table().Router.Config() // without the changes that need a restart
+	cfg = n.routing.Table().Router.Config() // the configuration in effect, without the changes that need a restart
 	r := console.Reloaded{Changed: describeChanges(n.cfg, cfg, changes), NeedsRestart: changes.Restart}
 	for _, w := range append(changes.Renamed(), cfg.Warnings...) {
 		n.log.Warn(w)
@@ -146,7 +146,7 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 	for _, b := range changes.Removed {
 		n.removeBucket(b.ID)
 	}
-	for _, b := range cfg.EffectiveBuckets() { // the same file may now have another account's keys
+	for _, b := range cfg.EffectiveBuckets() { // the same keytab file may now have another account's keys
 		if rb := n.buckets[b.ID]; rb != nil && rb.Holder != accounts.Bucket(b) {
 			n.changeBucket(cfg, configs.BucketChange{Old: b, New: b, Login: true})
 		}

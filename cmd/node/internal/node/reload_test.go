@@ -19,7 +19,7 @@ func TestReloadTellsWhatWaitsForARestart(t *testing.T) {
 	n := nodetest.Start(t, c)
 	changed := *c
 	changed.Gossip.SecretKey, changed.Proxy.LoginTimeout = "bmV3", time.Minute
-	changed.Proxy.SessionTimeout = time.Hour // reloadable
+	changed.Proxy.SessionTimeout = time.Hour // this setting needs no restart
 	told := func(next *configs.Config) int {
 		before := len(n.Log.String())
 		n.ReloadWith(t, next)

@@ -14,11 +14,12 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// problem is a test case that triggers one reason, such as a pin, with an attempt for each remedy.
+// problem is a test case for one reason to keep a connection, such as a pin. It has one attempt that
+// causes the problem, and one for each remedy.
 type problem struct {
 	reason string
 	schema []string
-	server tdstest.Script // replaces the emulator
+	server tdstest.Script // if set, a scripted server that replaces the emulator
 	cause  attempt
 	fixes  map[string]attempt // by the remedy's text
 	// symptom reports whether an attempt has the problem. By default, the problem is that the client

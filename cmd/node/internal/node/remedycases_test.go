@@ -23,12 +23,14 @@ func problems() []problem {
 
 type fixes = map[string]attempt
 
-// releasableProblem returns a problem that the statement cause triggers and the statement release ends.
+// releasableProblem returns a problem that one statement causes and another ends. text is the wording
+// of the remedy.
 func releasableProblem(reason, cause, text, release string, schema ...string) problem {
 	return problem{reason: reason, schema: schema, cause: batches(cause), fixes: fixes{text: batches(cause, release)}}
 }
 
-// or adds a remedy, with the attempt to run in place of the one that causes the problem.
+// or adds a remedy to the problem. The given attempt follows that remedy, and runs instead of the
+// attempt that causes the problem.
 func (p problem) or(text string, instead attempt) problem {
 	p.fixes[text] = instead
 	return p
@@ -176,11 +178,11 @@ func (r *trial) interject(text string) {
 	r.mustQuery(other, text)
 }
 
-// findings are the problems that do not pin.
+// findings returns the problems that do not pin a client.
 func findings() []problem {
 	call := batches("EXEC p").with(pooling(configs.PoolingObserve))
 	inTransaction := attempt{batches: []string{"BEGIN TRAN SELECT 1"}, then: func(r *trial) { r.last = r.query(r.Client, "SELECT HOST_NAME()") }}
-	// The other client must not find a second connection.
+	// Disable catalog queries, which could open a second connection for the other client to use.
 	noCatalog := func(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
 	oneConnection := func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 }
 	const failing = "RAISERROR ('failed', 16, 1) "

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
-// reportTopic names the fleet calls of the readiness report. The reply has its own version,
-// report.PartVersion.
+// reportTopic is the topic of the calls between nodes for the readiness report. The reply has its
+// own version, report.PartVersion.
 const reportTopic = "report/1"
 
 type reportRequest struct {
@@ -100,7 +100,7 @@ func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observa
 	return o
 }
 
-// sampleInterval is the interval at which the use of buckets with transaction pooling is measured.
+// sampleInterval is how often connection use is sampled in buckets with transaction pooling.
 const sampleInterval = 100 * time.Millisecond
 
 // measureUse samples all buckets until ctx ends.
@@ -128,7 +128,8 @@ func (rb *runningBucket) sampleUse(now time.Time) {
 		return
 	}
 	demand := g.InUse()
-	if g.Paused.Load() == 0 && g.Failure.Load() == nil { // otherwise, requests wait whatever the limit is
+	// Skip a paused or failing bucket, whose requests wait whatever the limit is.
+	if g.Paused.Load() == 0 && g.Failure.Load() == nil {
 		demand += g.Waiting.Load()
 	}
 	p.measured.Record(readiness.Sample{

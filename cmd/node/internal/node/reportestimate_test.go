@@ -118,7 +118,7 @@ func TestReportEstimate(t *testing.T) {
 
 			pooled := newStage(t, configs.PoolingTransaction, 100)
 			workload(pooled)
-			opened := pooled.server.PeakSessions() - 1 // without the direct connection
+			opened := pooled.server.PeakSessions() - 1 // not counting the test's direct connection
 			figures := fmt.Sprintf("observe mode used %d connections and estimated %d; transaction pooling opened %d", b.PeakConnections, b.Needed, opened)
 			if math.Abs(float64(b.Needed-opened)) > 0.2*float64(opened) {
 				t.Fatal(figures)

@@ -50,7 +50,9 @@ func TestFailedResetCheckStopsSharing(t *testing.T) {
 				if (inherited == 1) != (tc.off && i > 0) {
 					t.Errorf("client %d: inherited is %d", i, inherited)
 				}
-				if tc.pooling == configs.PoolingSession { // in transaction pooling, the node must reclaim an idle client's connection
+				// Only session pooling needs the disconnect; in transaction pooling, the node must reclaim
+				// the connection itself.
+				if tc.pooling == configs.PoolingSession {
 					nodetest.Closing(t, db)
 				}
 			}

@@ -15,8 +15,8 @@ import (
 // the whole fleet stay below the account lockout threshold.
 
 const (
-	// topicRevoked reports one refusal. topicRevokedV2 adds that a test has shown the password
-	// to be changed. Releases that lack the second topic conclude that from two refusals.
+	// topicRevoked reports that a server has refused a password once. topicRevokedV2 also reports that a test
+	// login has confirmed a password change. Releases without topicRevokedV2 infer a change from two refusals.
 	topicRevoked   = "revoked.v1"
 	topicRevokedV2 = "revoked.v2"
 	// announceTimeout bounds the wait for other nodes. A node that misses the warning tries the password itself.
@@ -30,7 +30,7 @@ type revocation struct {
 	Bucket string `json:"bucket"`
 }
 
-// versions returns the warning in each format that it is sent in, by topic.
+// versions returns the message to send for each version of the topic.
 func (r revocation) versions() map[string]revocation {
 	all := map[string]revocation{}
 	if r.Everywhere {

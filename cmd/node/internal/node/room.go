@@ -10,8 +10,8 @@ import (
 // clientAdmission decides whether the node can admit another client. It reserves file descriptors for
 // backends, the HTTP ports, Redis and peers, and for sending errors to rejected clients.
 type clientAdmission struct {
-	maxClients int // maximum clients; 0: unlimited
-	maxFiles   int // maximum file descriptors; 0: unlimited
+	maxClients int // maximum clients; 0 for unlimited
+	maxFiles   int // maximum file descriptors; 0 for unlimited
 
 	lastError time.Time // when an error was last logged
 	errors    int       // errors suppressed since lastError
@@ -28,7 +28,7 @@ const (
 )
 
 // checkCapacity returns why another client cannot be admitted with these numbers of clients and backends,
-// or nil. tell means that the client can be sent the error.
+// or nil. The second result reports whether the client can be sent the error.
 func (r *clientAdmission) checkCapacity(clients, backends int) (why *refusal.Error, tell bool) {
 	if r.maxClients > 0 && clients >= r.maxClients {
 		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.maxClients)}, clients < r.maxClients+maxConcurrentRejections

@@ -27,8 +27,8 @@ func identify(remote net.Addr, name string) serverIdentity {
 // behindGateway reports whether a host is an Azure SQL server, many of which share an IP address.
 func behindGateway(host string) bool { return strings.Contains(strings.ToLower(host), ".database.") }
 
-// SameServers returns a warning for each bucket that has reached the server of an earlier one under
-// another address. tried has the buckets' results from TryServer.
+// SameServers returns a warning for each bucket that reaches the same server as an earlier bucket,
+// under another address. The second argument has the buckets' results from TryServer.
 func SameServers(buckets []configs.EffectiveBucket, tried []Trial) (warnings []string) {
 	const advice = "the sum of their max_connections; merge them into one bucket"
 	for i, b := range buckets {

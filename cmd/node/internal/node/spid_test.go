@@ -18,7 +18,7 @@ func mustExec(t *testing.T, c *sql.Conn, texts ...string) {
 	}
 }
 
-// Clients whose trigger stores rows by @@SPID keep their sessions, unless the reason is silenced.
+// Clients whose trigger stores rows by @@SPID keep their backends, unless that pin reason is silenced.
 func TestRowsKeyedBySPID(t *testing.T) {
 	t.Parallel()
 	start := func(silence ...string) (*nodetest.Node, *sql.Conn) {

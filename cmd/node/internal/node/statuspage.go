@@ -14,7 +14,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// pageTopic names the fleet calls of the status page, and the version of their JSON.
+// pageTopic is the topic of the calls between nodes for the status page. It includes the
+// version of their JSON format.
 const pageTopic = "page/1"
 
 const (
@@ -24,7 +25,7 @@ const (
 
 type pageRequest struct {
 	Caller console.Caller `json:"caller"`
-	Search *status.Search `json:"search,omitempty"` // nil: the summary
+	Search *status.Search `json:"search,omitempty"` // nil requests the summary
 }
 
 // askNodes yields each node's summary or search result as it arrives.

@@ -261,8 +261,8 @@ func TestStoredCodeInTransactions(t *testing.T) {
 	}
 }
 
-// @@IDENTITY is the key that a trigger made for the client. Without
-// pool.identity_hold it is not saved, and reading it may fail.
+// @@IDENTITY returns the value that the client's trigger generated. Without pool.identity_hold the value is
+// not saved, and reading it may fail.
 func TestIdentitiesMadeByTriggers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -306,7 +306,7 @@ func TestIdentitiesMadeByTriggers(t *testing.T) {
 	}
 }
 
-// A pool of one has no connection for a lookup during a transaction or a long request.
+// A pool with one connection cannot look up stored code during a transaction or a long request.
 func TestPoolOfOneKeepsWhatUnreadCodeLeaves(t *testing.T) {
 	t.Parallel()
 	const enter = " AS EXEC sp_set_session_context N'tenant', 7"
@@ -346,7 +346,8 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
 		"CREATE PROCEDURE third AS RETURN", "CREATE TABLE t (id int IDENTITY(40, 1), a int)")
-	const ownValues = "SELECT HOST_NAME(), APP_NAME(), HOST_ID()" // so that no request waits for its lookup
+	// A client that has read these values does not wait for its stored code to be looked up.
+	const ownValues = "SELECT HOST_NAME(), APP_NAME(), HOST_ID()"
 	inTransaction := func(text string) *sql.Conn {
 		c := n.Conn(t, "app1")
 		executeAll(t, c, ownValues, "BEGIN TRAN", text, "COMMIT")
