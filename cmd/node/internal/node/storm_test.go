@@ -114,7 +114,8 @@ func TestOutOfFiles(t *testing.T) {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
 	c.Proxy.Pooling, c.Log.Level = "transaction", "info"
 	n := nodetest.Start(t, c)
-	// The node has read the limit. Clients are in this process too and need files.
+	// The node has already read the lowered file limit. Restore it, because the
+	// clients run in this process too.
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}

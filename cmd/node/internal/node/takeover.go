@@ -113,7 +113,7 @@ func (n *Node) completeTakeover(old *handover.Predecessor) {
 	}
 	var seeds []string
 	await(stepPeers, &seeds, func() {
-		_ = old.Main.Serving(os.Getpid()) // it fails only if the main process has ended, which ends this one
+		_ = old.Main.Serving(os.Getpid()) // fails only if the main process has exited, and then this process exits too
 		n.fleet.TakePeers(ctx, n.config().Gossip, seeds)
 	})
 	var closedAtServers bool

@@ -19,7 +19,7 @@ func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 		bucket      string
 		user, route int
 	}
-	var known sync.Map // cached timeouts by place; most clients have the same ones
+	var known sync.Map // cached timeouts by bucket, user rule and route; most clients share them
 	return func(who session.Client) *session.Timeouts {
 		at := place{who.Bucket, r.MatchAccount(who.User, who.UserAlias), r.MatchRoute(configs.Login{
 			ServerName: routing.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,

@@ -98,8 +98,9 @@ func backendMatch(c *configs.Config) backend.Match {
 	}
 }
 
-// minIdleLogin returns the login for min_idle connections, if the bucket has its own credentials. Its
-// options apply until a client logs in with the same credentials and supplies its own.
+// minIdleLogin returns the login for min_idle connections, if the bucket has its own credentials. The
+// login's options are used until a client logs in with the same credentials; then that client's
+// options are used.
 func minIdleLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
 	if !b.HasLogin() || b.MinIdle == 0 {
 		return nil
@@ -111,7 +112,8 @@ func minIdleLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Log
 	return l
 }
 
-// bucketLogin is a login with the bucket's credentials. keytab is nil if they are a password.
+// bucketLogin returns a login with the bucket's credentials. keytab is nil if the bucket uses
+// a password.
 func bucketLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
 	if keytab != nil {
 		b.Username = keytab.String()
@@ -162,5 +164,6 @@ func loginMapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set)
 	return m
 }
 
-// preloginVersion is the version in PRELOGIN responses, which precede routing: SQL Server 2022.
+// preloginVersion is SQL Server 2022, the version that PRELOGIN responses report. They are sent
+// before the client is routed to a server.
 var preloginVersion = tds.ProductVersion{Major: 16, Build: 1000}

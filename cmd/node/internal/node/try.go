@@ -19,7 +19,8 @@ type Trial struct {
 	LoggedIn bool
 	// Unreachable has an error for each of the bucket's other servers that did not answer.
 	Unreachable []error
-	// ResetFailure is why the server has failed the reset check, which needs a login.
+	// ResetFailure is why the server failed the reset check. The check runs only if
+	// the bucket has credentials.
 	ResetFailure string
 
 	server serverIdentity

@@ -42,7 +42,7 @@ func serverSPN(ctx context.Context, t *backend.Target, address string) (string, 
 		defer w.Close()
 		return kerberos.SPN(host, w.RemoteAddr().(*net.TCPAddr).Port), nil
 	}
-	host, port, _ := net.SplitHostPort(address) // the configuration is valid
+	host, port, _ := net.SplitHostPort(address) // cannot fail: the configuration was validated
 	n, err := strconv.Atoi(port)
 	return kerberos.SPN(host, n), err
 }

@@ -37,7 +37,7 @@ func delayedCloseRelay(t *testing.T, server net.Addr, after time.Duration) *net.
 				continue
 			}
 			wg.Go(func() {
-				_, _ = io.Copy(s, c) // ends with the client
+				_, _ = io.Copy(s, c) // returns when the client disconnects
 				testwait.Pause(t.Context(), after)
 				_ = s.(*net.TCPConn).CloseWrite()
 			})
@@ -51,8 +51,8 @@ func delayedCloseRelay(t *testing.T, server net.Addr, after time.Duration) *net.
 	return l.Addr().(*net.TCPAddr)
 }
 
-// A closed connection keeps its slot for as long as the server still has it, because the limit
-// applies to the server's count.
+// A closed connection keeps its slot until the server has closed its end too, because the
+// limit applies to the server's count.
 func TestSlotOfAConnectionThatTheServerStillHas(t *testing.T) {
 	t.Parallel()
 	const late = 2500 * time.Millisecond

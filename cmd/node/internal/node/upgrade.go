@@ -14,9 +14,11 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
 
-// This file is the old process's side of an upgrade, and takeover.go the new one's.
+// This file is the old process's side of an upgrade. takeover.go is the new
+// process's side.
 
-// The steps of an upgrade, in order. The old process asks for all but the last.
+// The steps of an upgrade, in order. The old process initiates every step
+// except the last.
 const (
 	stepPrepare  = "prepare"  // start and join the ledger, but accept nothing; carries an upgradeOffer
 	stepActivate = "activate" // accept clients; carries the runtimeState
@@ -44,7 +46,7 @@ type upgradeState struct {
 	next    func(context.Context, *Node) error // see Options.Next
 	running sync.Mutex                         // held during Upgrade
 	done    chan struct{}                      // closed when Upgrade has succeeded
-	ctx     context.Context                    // ends with CancelUpgrades
+	ctx     context.Context                    // cancelled by CancelUpgrades
 	cancel  context.CancelFunc
 	reloads atomic.Uint64 // reloads begun since the new process was started
 
@@ -103,7 +105,8 @@ func (n *Node) awaitPrevious(ctx context.Context) error {
 	return n.fleet.AwaitSettled(ctx)
 }
 
-// Upgrading is closed when this process must make way for the new version.
+// Upgrading returns a channel that is closed when this process must hand over
+// to the new version.
 func (n *Node) Upgrading() <-chan struct{} { return n.upgrade.done }
 
 // CancelUpgrades aborts a running upgrade, unless it is too late, and prevents further ones. It
@@ -139,7 +142,8 @@ func (n *Node) CopySockets() (*sockets.Sockets, error) {
 }
 
 // HandOver makes a new process serve the node's ports. This process stops accepting only after the
-// new one has begun, so after an error it serves as before, and the new one has been killed.
+// new one has started to accept. On an error, the new process is killed and this one keeps
+// serving.
 func (n *Node) HandOver(ctx context.Context, next *handover.Successor) error {
 	cfg := n.config()
 	err := next.Step(ctx, stepPrepare, upgradeOffer{n.fleet.Offer(cfg, next.Link), n.Layout(), n.sessions.System.LastID(), n.runtimeState()})
@@ -169,9 +173,9 @@ func requestStep(l *handover.Link, name string, request any) error {
 	return l.Step(ctx, name, request)
 }
 
-// Retire drains this process after HandOver. reload makes the new process reload its configuration.
-// If the new process crashes, the node has crashed: this process ends immediately, so that the
-// service manager can restart the node.
+// Retire drains this process after HandOver. The reload function makes the new process reload its
+// configuration. If the new process crashes, the node has crashed: this process ends immediately,
+// so that the service manager can restart the node.
 func (n *Node) Retire(next *handover.Successor, reload func()) error {
 	var (
 		crashed  atomic.Bool

@@ -48,7 +48,7 @@ func TestUsersHaveTheirBounds(t *testing.T) {
 		t.Errorf("another user has to wait for the first: %v", err)
 	}
 
-	// Clients that log in from now on are counted.
+	// The new limit counts only the clients that log in after the reload.
 	fewer := *c
 	fewer.Users = []configs.UserRule{{User: "app", MaxClients: 1}}
 	n.ReloadWith(t, &fewer)
@@ -105,7 +105,7 @@ func TestStormsHaveTheirBounds(t *testing.T) {
 	}
 }
 
-// wantNumbers looks for the numbers of errors in the text and the fields of err.
+// wantNumbers checks that the error numbers appear in the text or the fields of err.
 func wantNumbers(t *testing.T, err error, numbers ...int32) {
 	t.Helper()
 	got := nodetest.SQLErrors(err)
@@ -120,8 +120,8 @@ func wantNumbers(t *testing.T, err error, numbers ...int32) {
 	}
 }
 
-// Few of a flood of wrong passwords reach the server, and clients with the right password are still
-// served.
+// In a flood of logins with wrong passwords, only a few reach the server, and clients with the
+// right password are still served.
 func TestWrongPasswordsAreHeldOff(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins(), LoginDelay: 5 * time.Millisecond})
@@ -173,8 +173,8 @@ func TestWrongPasswordsAreHeldOff(t *testing.T) {
 	}
 }
 
-// An application with a wrong password does not block one with the same user's right password, even
-// if both have the same address and neither has logged in yet.
+// An application with a wrong password does not lock out another that has the right password for
+// the same user, even if both have the same address and neither has logged in yet.
 func TestWrongPasswordKeepsNobodyOut(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins()})

@@ -14,8 +14,9 @@ import (
 // vacateTimeout bounds the wait for this node's connections to be closed.
 const vacateTimeout = 2 * time.Second
 
-// Vacate has all nodes close their idle connections in a database of a bucket's server, "" for all
-// databases. It returns when they have, or after a timeout.
+// Vacate makes all nodes close their idle connections to a database on a bucket's server, or to
+// every database if database is "". It returns when the connections are closed, or after a
+// timeout.
 func (n *Node) Vacate(id, database string) { vacateFleet(n, id, fleet.Vacancy{Database: database}) }
 
 // vacateFleet is Vacate for a database or a login. It fills in the server's address.

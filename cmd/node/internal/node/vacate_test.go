@@ -19,7 +19,8 @@ func inDatabase(t *testing.T, via *net.TCPAddr, database, wanted string) int {
 	return nodetest.One[int](t, db, fmt.Sprintf("SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE database_id = DB_ID('%s')", database)+notReached(wanted))
 }
 
-// notReached is a statement that would execute text if its condition were true.
+// notReached returns an IF statement that contains the given SQL but never
+// executes it.
 func notReached(text string) string {
 	return " IF 1 = 0 EXEC('" + strings.ReplaceAll(text, "'", "''") + "')"
 }

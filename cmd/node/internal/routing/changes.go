@@ -15,16 +15,17 @@ import (
 // Changes is the effect of a new table on the names that the old one knows: listed databases, names
 // in the directory, and routes.
 type Changes struct {
-	Moved int // names that reach another server
-	// FallBack counts the moved names that no setting reassigns: their own setting was removed, and a more
-	// general one applies. An incomplete file has the same effect, so an operator must confirm them.
+	Moved int // number of names that are routed to a different server
+	// FallBack counts the moved names that were not explicitly reassigned: their own rule was removed, so
+	// a more general rule applies. An incomplete file has the same effect, so an operator must confirm
+	// them.
 	FallBack int
 	examples []string
 }
 
 const maxExamples = 3
 
-// precedence has the steps of routing, from the most specific.
+// precedence lists the routing steps, most specific first.
 var precedence = []configs.RoutedBy{configs.ByRoute, configs.ByDirectory, configs.ByDatabaseList, configs.ByServerName, configs.ByDefaultBucket, configs.ByOnlyBucket}
 
 // Compare returns the effect of replacing old with next. A refused login does not count as moved.
@@ -66,8 +67,9 @@ func Compare(old, next *Table) Changes {
 	return c.Changes
 }
 
-// affectedNames yields the names of old's directory that next may route differently. A moving tenant
-// waits for the reload, so the usual one, which changes only entries, does not resolve every name.
+// affectedNames yields the names of old's directory that next may route differently. A tenant move
+// waits for the reload, so in the usual case, where only directory entries change, unchanged names
+// are skipped.
 func affectedNames(old, next *Table) iter.Seq2[string, string] {
 	a, b := old.Router.Config(), next.Router.Config()
 	if next.Directory != nil && a.Directory.Key == b.Directory.Key && maps.Equal(old.servers, next.servers) && reflect.DeepEqual(a.Routes, b.Routes) {
@@ -113,8 +115,9 @@ func (c *comparison) count(l configs.Login, from, to Destination) bool {
 	return true
 }
 
-// Check returns an error if names fall back and the operator has not confirmed their number. The
-// number keeps a confirmation from covering names that the operator has not seen.
+// Check returns an error if names fall back to a more general rule and the operator has not
+// confirmed their number. The number keeps a confirmation from covering names that the operator
+// has not seen.
 func (c Changes) Check(confirmed int) error {
 	if c.FallBack == 0 || c.FallBack == confirmed {
 		return nil

@@ -25,14 +25,15 @@ type Options struct {
 	WithCredential func(context.Context) context.Context
 }
 
-// Live holds the table in force, and rereads the directory. It is safe for concurrent use.
+// Live holds the current routing table, and rereads the directory. It is safe for
+// concurrent use.
 type Live struct {
 	o             Options
 	table         atomic.Pointer[Table]
 	startupRouter *configs.Router // router for the configuration at startup
 
-	// updating is held from a read until its result is in force, so that a slow read never replaces
-	// the result of a later one.
+	// updating is locked from the start of a directory read until its result is in effect, so that
+	// a slow read never replaces the result of a later one.
 	updating     sync.Mutex
 	reloaded     chan struct{} // wakes the refresh loop
 	rereader     *directory.Rereader
@@ -56,7 +57,7 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	return l, nil
 }
 
-// Table returns the table in force.
+// Table returns the current routing table.
 func (l *Live) Table() *Table { return l.table.Load() }
 
 // Lock excludes other updates, for an operator's command. It cancels a directory read that logins
@@ -81,7 +82,7 @@ func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 		return nil, err
 	case state == nil || state.Err == nil:
 	case old == nil:
-		return nil, state.Err // a copy from an earlier run is for startup only
+		return nil, state.Err // a saved copy from an earlier run may be used only at startup
 	case state.MissingBucket(c) != "":
 		return nil, fmt.Errorf("%w; the last good mapping still uses bucket %s", state.Err, state.MissingBucket(c))
 	case slices.ContainsFunc(configs.Compare(l.Table().Router.Config(), c).Changed, func(c configs.BucketChange) bool { return c.Databases }):
@@ -91,7 +92,8 @@ func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 	return NewTable(c, state), nil
 }
 
-// Commit puts a prepared table in force. The caller must Publish before it releases the lock.
+// Commit makes a prepared table the current one. The caller must Publish before it releases
+// the lock.
 func (l *Live) Commit(t *Table) {
 	t.Directory.Commit(l.Table().Directory, l.o.Log)
 	l.table.Store(t)
@@ -101,7 +103,7 @@ func (l *Live) Commit(t *Table) {
 	}
 }
 
-// Publish completes r with the table in force, and gives it to the sessions.
+// Publish fills in r from the current table, and passes r to the sessions.
 func (l *Live) Publish(r session.Routing) {
 	t := l.Table()
 	r.Route = func(login *tds.Login7) string { return t.Resolve(Login(login)).Bucket }
@@ -168,8 +170,9 @@ func (l *Live) refresh(ctx context.Context) {
 	l.readDirectory(ctx)
 }
 
-// ConfirmRemovals lets names that the directory lacks go to another server, and returns how many
-// there were. It reads the source first, because this node may not have seen the removal yet.
+// ConfirmRemovals allows names that are missing from the directory to be routed to another
+// server, and returns their number. It reads the source first, because this node may not have
+// seen the removal yet.
 func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (int, error) {
 	l.Lock()
 	defer l.Unlock()

@@ -1,7 +1,7 @@
 // Package routing determines which server a login reaches. A Table is a snapshot of the routing,
 // and Live keeps a node's table current. The rules and their precedence are in [configs.Router];
-// package directory adds those of the tenant directory. A new condition of a route also belongs in
-// changes.go and in the digest of package agreement.
+// package directory adds those of the tenant directory. A new route condition must also be added
+// to changes.go and to the digest of package agreement.
 package routing
 
 import (
@@ -60,7 +60,7 @@ func ServerHost(s string) string {
 	return s
 }
 
-// WithName returns l with the field that a directory looks up set to name.
+// WithName returns a copy of l in which the field that key selects is set to name.
 func WithName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {
 	switch key {
 	case configs.DirectoryByUser:

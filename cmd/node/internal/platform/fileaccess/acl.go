@@ -97,7 +97,7 @@ func (a acl) public(rights uint32) (groups []string) {
 	return groups
 }
 
-// allowsService reports whether a service gets any of the rights, by itself or through its groups.
+// allowsService reports whether a service gets any of the rights, directly or through its groups.
 func (a acl) allowsService(rights uint32, sid string) bool {
 	return a.allows(rights, sid, sidEveryone, sidAuthenticated, sidUsers)
 }
@@ -107,8 +107,9 @@ func isTrusted(sid string, others []string) bool {
 	return sid == sidSystem || sid == sidAdministrators || sid == sidTrustedInstaller || slices.Contains(others, sid)
 }
 
-// untrustedWriters returns the SIDs that can change the object, or what is later created in it.
-// Entries that deny access are ignored, because they need not cover every member of a group.
+// untrustedWriters returns the SIDs that can change the object, or files that are later created
+// in it. Entries that deny access are ignored, because they need not cover every member of a
+// group.
 func (a acl) untrustedWriters(trusted []string) (sids []string) {
 	for _, e := range a.entries {
 		standsForOwner := e.sid == sidCreatorOwner || e.sid == sidOwnerRights
@@ -120,7 +121,7 @@ func (a acl) untrustedWriters(trusted []string) (sids []string) {
 }
 
 // checkOwner returns an error with the remedy unless the owner is trusted. An owner can always
-// change the ACL. name translates a SID.
+// change the ACL. The name function converts a SID to an account name.
 func (a acl) checkOwner(path string, trusted []string, name func(string) string) error {
 	if isTrusted(a.owner, trusted) {
 		return nil
@@ -147,8 +148,8 @@ func names(sids []string, name func(string) string) string {
 	return strings.Join(all, ", ")
 }
 
-// revocation returns the commands that take all access from sids. The first turns inherited entries
-// into the object's own, because only those can be removed.
+// revocation returns the commands that revoke all access from sids. The first command converts
+// inherited entries to explicit ones, because inherited entries cannot be removed.
 func revocation(path string, sids []string) string {
 	return fmt.Sprintf(`run icacls "%[1]s" /inheritance:d and then icacls "%[1]s" /remove:g *%[2]s`, path, strings.Join(sids, " *"))
 }

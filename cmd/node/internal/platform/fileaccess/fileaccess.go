@@ -8,7 +8,7 @@ import "errors"
 type Readers int
 
 const (
-	// Anyone is every account that the directory admits.
+	// Anyone is every account that has access to the directory.
 	Anyone Readers = iota
 	// Owner is the current user.
 	Owner

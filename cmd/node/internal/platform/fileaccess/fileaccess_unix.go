@@ -54,7 +54,8 @@ func OpenTrusted(path string, anyOwner bool) (*os.File, error) {
 	return nil, errUntrusted
 }
 
-// Exposed returns the remedy if every local account can read a file, and otherwise "".
+// Exposed returns instructions for restricting a file that every local account can
+// read. For other files it returns "".
 func Exposed(path string) (remedy string) {
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
 		return "run chmod o-r on it"

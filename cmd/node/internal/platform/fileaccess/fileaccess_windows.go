@@ -38,7 +38,7 @@ func MakeDir(dir string) (settings, secrets Readers, err error) {
 	return Anyone, Owner, makeDir(dir, privateSDDL(true, entry{sid: user, rights: fullAccess}))
 }
 
-// makeDir creates a directory that has its permissions from the start.
+// makeDir creates a directory and sets its permissions atomically.
 func makeDir(dir, sddl string) error {
 	name, badName := windows.UTF16PtrFromString(dir)
 	sa, err := attributes(sddl)
@@ -84,8 +84,9 @@ func open(path string, access uint32, sa *windows.SecurityAttributes, dispositio
 	return os.NewFile(uintptr(h), path), nil
 }
 
-// OpenTrusted opens a regular file for reading, without following a link. Unless anyOwner is set,
-// the file must belong to the current user or to Administrators, who own what an elevated process creates.
+// OpenTrusted opens a regular file for reading, without following a link. Unless anyOwner is set, the file
+// must belong to the current user or to Administrators (the owner of files that an elevated process
+// creates).
 func OpenTrusted(path string, anyOwner bool) (*os.File, error) {
 	f, err := open(path, windows.GENERIC_READ, nil, windows.OPEN_EXISTING)
 	if err != nil {
@@ -108,7 +109,8 @@ func hasTrustedOwner(f *os.File) bool {
 	return err == nil && unknown == nil && isTrusted(a.owner, []string{user})
 }
 
-// Exposed returns the remedy if every local account can read a file, and otherwise "".
+// Exposed returns instructions for restricting a file that every local account can
+// read. For other files it returns "".
 func Exposed(path string) (remedy string) {
 	if absolute, err := filepath.Abs(path); err == nil && path != "" { // the user may run the remedy in another directory
 		path = absolute

@@ -35,7 +35,7 @@ func CheckOwner(dir string) error {
 
 // ServiceDir is the directory of a Windows service.
 type ServiceDir struct {
-	Path    string // absolute
+	Path    string // absolute path
 	Service string
 }
 

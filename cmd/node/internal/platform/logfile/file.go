@@ -32,7 +32,8 @@ func newFile(path string, maxSize int64, keep int) file {
 	return file{path: path, maxSize: maxSize, keep: keep, rename: os.Rename}
 }
 
-// write appends p. If the file cannot be rotated, it grows to twice its limit.
+// write appends p. If the file cannot be rotated, it may grow to twice its size
+// limit.
 func (l *file) write(p []byte) (int, error) {
 	if err := l.open(); err != nil {
 		return 0, err
@@ -80,7 +81,8 @@ func (l *file) close() {
 	}
 }
 
-// rotate moves the content of the closed file to a new part, and removes the oldest parts.
+// rotate moves the content of the closed file to a new rotated copy, and removes the
+// oldest copies.
 func (l *file) rotate() error {
 	dir, extension := filepath.Dir(l.path), filepath.Ext(l.path)
 	prefix := strings.TrimSuffix(filepath.Base(l.path), extension) + "-"

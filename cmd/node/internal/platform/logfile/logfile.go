@@ -27,8 +27,8 @@ type Writer struct {
 }
 
 // Open returns a writer that appends to path. At maxSize bytes, it moves the content to a file with
-// the time in its name, and keeps the newest of those. It calls report when writing starts to fail,
-// and with the number of lost lines when it works again.
+// the time in its name, and keeps only the newest of these rotated files. It calls report when
+// writing starts to fail, and with the number of lost lines when it works again.
 func Open(path string, maxSize int64, keep int, report func(problem string)) *Writer {
 	w := &Writer{file: newFile(path, maxSize, keep), report: report, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go w.run()

@@ -29,7 +29,8 @@ func (s *Sockets) Exec(path string, args []string) error {
 	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, args, env))
 }
 
-// keep makes the socket survive exec, and returns its entry for keptVariable.
+// keep makes the socket survive exec, and returns its entry for the environment
+// variable keptVariable.
 func (one socket) keep() (word string, err error) {
 	raw, err := one.file.SyscallConn()
 	if err != nil {

@@ -24,7 +24,7 @@ func (s *Sockets) Copy() (*Sockets, error) {
 }
 
 // Descriptors returns the sockets for sending to another process, and for each whether systemd
-// holds it too. They stay valid until Close.
+// holds it too. The descriptors stay valid until Close.
 func (s *Sockets) Descriptors() (fds []int, systemd []bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

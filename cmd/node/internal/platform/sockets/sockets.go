@@ -138,8 +138,8 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	return &listener{l.(*net.TCPListener), lc.KeepAliveConfig}, nil
 }
 
-// covers reports whether a socket bound to the address have satisfies the configured host. It does
-// not resolve host names.
+// covers reports whether a socket that is bound to the given IP address matches the configured
+// host. It does not resolve host names.
 func covers(have net.IP, host string) bool {
 	want := net.ParseIP(host)
 	switch {
@@ -177,7 +177,7 @@ func (s *Sockets) Leave(l net.Listener) error {
 		return fmt.Errorf("%s cannot be handed over", l.Addr())
 	}
 	if slices.ContainsFunc(s.inherited, func(one socket) bool { return one.addr.Port == addr.Port }) {
-		return nil // its file is already kept
+		return nil // the socket's file is already kept open
 	}
 	f, err := duplicate(conn)
 	if err != nil {
@@ -210,7 +210,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if l.keepAlive.Enable {
-		_ = c.SetKeepAliveConfig(l.keepAlive) // it fails if the client has gone, which the first read shows
+		_ = c.SetKeepAliveConfig(l.keepAlive) // fails only if the client has disconnected; the first read reports that
 	}
 	return c, nil
 }

@@ -23,7 +23,7 @@ func inheritedSocket(t *testing.T) (address, word string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	fd, err := unix.Dup(int(f.Fd())) // Inherited closes it
+	fd, err := unix.Dup(int(f.Fd())) // the Inherited function closes this descriptor
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,8 @@ func TestClientsWaitForTheNextProgram(t *testing.T) {
 	_ = l.Close()
 }
 
-// systemd keeps its sockets, so their ports can be served again without being opened.
+// systemd keeps its sockets open, so a node can listen on them again without binding
+// the ports.
 func TestSocketOfSystemd(t *testing.T) {
 	address, word := inheritedSocket(t)
 	t.Setenv(keptVariable, word+"s")

@@ -86,7 +86,8 @@ func (i *Installed) Start(ctx context.Context) (wasRunning bool, err error) {
 }
 
 // Stop drains the node unless the service is stopped, and waits until its process has ended, so
-// that the binary can be replaced. It calls draining if there is anything to wait for.
+// that the binary can be replaced. It calls the draining callback if there is anything to wait
+// for.
 func (i *Installed) Stop(ctx context.Context, draining func()) (wasRunning bool, err error) {
 	status, err := i.handle.Query()
 	if err != nil || status.State == svc.Stopped {

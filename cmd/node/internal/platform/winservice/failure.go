@@ -14,7 +14,7 @@ func (s Service) recordFailure(failure error) (text string) {
 	if errors.Is(failure, fs.ErrPermission) {
 		text += fmt.Sprintf("\nthe service runs as %s; to let it read the configured files, run sluice service install again", s.Account())
 	}
-	_ = os.WriteFile(s.errorFile(), []byte(text+"\n"), 0o600) // the event log has it too
+	_ = os.WriteFile(s.errorFile(), []byte(text+"\n"), 0o600) // the error is also in the event log
 	return text
 }
 

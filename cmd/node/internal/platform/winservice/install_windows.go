@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 )
 
-// minPreshutdown is the least time that Windows waits for the service when it shuts down. It leaves
-// room to raise shutdown_timeout later, and costs nothing, because the service limits its own stop.
+// minPreshutdown is the minimum time that Windows waits for the service at system shutdown. It
+// leaves room to raise shutdown_timeout later, and costs nothing, because the service limits its
+// own shutdown time.
 const minPreshutdown = 3 * time.Minute
 
 // Install registers the service to run program. It returns the settings that the service manager
@@ -46,7 +47,7 @@ func (i *Installed) Configure(drainTime time.Duration) (warnings []string, err e
 		return windows.ChangeServiceConfig2(i.handle.Handle, level, (*byte)(unsafe.Pointer(&value)))
 	}
 	var restarts []mgr.RecoveryAction
-	for _, delay := range []time.Duration{time.Second, 5 * time.Second, 15 * time.Second} { // the last one repeats
+	for _, delay := range []time.Duration{time.Second, 5 * time.Second, 15 * time.Second} { // the last delay repeats
 		restarts = append(restarts, mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: delay})
 	}
 	for _, setting := range []struct {

@@ -46,9 +46,10 @@ const (
 	closeTime = 30 * time.Second
 )
 
-// supervise runs serve, which calls serving when its node accepts clients, and drains when ctx ends.
-// stopped is true if a shutdown was requested: Windows must then not restart the service, whatever
-// the error. If the shutdown takes too long, supervise returns without waiting for serve.
+// supervise runs the serve function, which must call its serving callback once the node accepts
+// clients, and drain when ctx ends. stopped is true if a shutdown was requested: Windows must then
+// not restart the service, whatever the error. If the shutdown takes too long, supervise returns
+// without waiting for serve.
 func supervise(serve func(ctx context.Context, serving func(Node)) error, requests <-chan request, report func(progress)) (stopped bool, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/logfile"
 )
 
-// Program runs a node until ctx ends, and then drains it. It calls serving when the node accepts
-// clients.
+// Program runs a node until ctx ends, and then drains it. It calls the serving callback when the
+// node accepts clients.
 type Program func(ctx context.Context, log io.Writer, serving func(Node)) error
 
 // Event IDs in the Application log.

@@ -12,7 +12,7 @@ import (
 // Service is an instance of the Windows service.
 type Service struct {
 	Name string
-	Dir  string // absolute; it contains the configuration
+	Dir  string // absolute path of the configuration directory
 }
 
 // StateDir returns the default of limits.state_dir.
@@ -24,10 +24,11 @@ func (s Service) LogDir() string { return filepath.Join(s.Dir, "logs") }
 // LogFile returns the path of the node's log.
 func (s Service) LogFile() string { return filepath.Join(s.LogDir(), "sluice.log") }
 
-// crashFile receives the Go runtime's report of a panic.
+// crashFile returns the path of the file for the Go runtime's report of a panic.
 func (s Service) crashFile() string { return filepath.Join(s.LogDir(), "crash.log") }
 
-// errorFile has the error that last ended the service. The service manager keeps only a number.
+// errorFile returns the path of the file with the error that last ended the service. The
+// service manager keeps only a number.
 func (s Service) errorFile() string { return filepath.Join(s.LogDir(), "last-error.txt") }
 
 // Account returns the virtual account that the service runs as.

@@ -13,7 +13,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// headLines is how far into a file its header may be.
+// headLines is the number of lines at the start of a file that are searched for
+// its header.
 const headLines = 50
 
 // null is how SSMS and sqlcmd write NULL.
@@ -24,7 +25,8 @@ var (
 	dashes = regexp.MustCompile(`^-+$`)
 	// trailer matches a whole line with the row count or the completion time.
 	trailer = regexp.MustCompile(`^(\([^()]*\d+[^()]*(\(\pL+\)[^()]*)*\)|Completion time: .*|[^:]+[:：] ?\d{4}-\d\d-\d\dT\d\d:\S+)$`)
-	// contextChange matches the message of USE, which quotes a database in a sentence.
+	// contextChange matches the message that USE prints: a sentence with a quoted
+	// database name.
 	contextChange = regexp.MustCompile(`^\pL.* ['"«].+['"»].*[.。]$`)
 )
 
@@ -155,8 +157,9 @@ func (p *csvParser) isFiller(cells []string) bool {
 		len(cells) == 1 && trailer.MatchString(cells[0]) || slices.Equal(cells, p.header)
 }
 
-// checkLastLine rejects a last line without a line break if its last value could be the
-// beginning of another: a file that was cut off in "b12" must not send the tenant to b1.
+// checkLastLine rejects a last line without a line break if its last value could be a
+// prefix of another value: a file that was cut off in "b12" must not send the tenant to
+// b1.
 func (p *csvParser) checkLastLine() error {
 	if p.spaced != nil {
 		return p.errorf(p.lastLine, "the file may be truncated; end the line with a line break")

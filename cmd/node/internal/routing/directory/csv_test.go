@@ -98,7 +98,8 @@ func TestNamesWithSpacesInAlignedText(t *testing.T) {
 	}
 }
 
-// These files were read correctly before ambiguous columns became an error.
+// These files must still load: they were read correctly before ambiguous
+// columns became an error.
 func TestOtherColumnsThatAreNotAmbiguous(t *testing.T) {
 	for text, warnings := range map[string]int{
 		"Name,DatabaseServer,db_size,Bucket\na,s1,1,b1\nb,s2,2,b2\n": 0,

@@ -28,7 +28,7 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, errors.Unwrap(err) // the caller names the file
+		return nil, errors.Unwrap(err) // the caller adds the file name
 	}
 	defer f.Close()
 	before, err := f.Stat()
@@ -52,7 +52,7 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	return m, parseErr
 }
 
-// settle waits until a file's last change is settleTime ago.
+// settle waits until the file's modification time is at least settleTime in the past.
 func settle(ctx context.Context, file os.FileInfo) error {
 	select {
 	case <-time.After(min(settleTime, settleTime-time.Since(file.ModTime()))):
@@ -71,7 +71,7 @@ func sameVersion(a, b os.FileInfo) bool {
 }
 
 // Outdated reports whether the source may have changed since the latest read. That is always true
-// of a query. A changed file is given time to settle.
+// of a query. A changed file is first given time to be completely written.
 func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
 	if s == nil || d.File == "" {
 		return s != nil

@@ -28,7 +28,7 @@ var (
 )
 
 // detectLayout finds the layout from the first lines of a file. The data begins after a header,
-// or at the first line that names a bucket. Lines before a header are taken for a title.
+// or at the first line that names a bucket. Lines before a header are treated as a title.
 func detectLayout(lines []string, key configs.DirectoryKey, isBucket func(string) bool) (layout, error) {
 	l, candidates := layout{columns: columns{0, 1}}, delimiters
 	for i, line := range lines {
@@ -64,8 +64,8 @@ func detectLayout(lines []string, key configs.DirectoryKey, isBucket func(string
 	return l, nil
 }
 
-// skipMessages returns the index of the first line, starting at from, that is neither blank nor the
-// message of a USE.
+// skipMessages returns the index of the first line, at or after lines[from], that is neither blank
+// nor the message that USE prints.
 func skipMessages(lines []string, from int) int {
 	for from < len(lines) && (trim(lines[from]) == "" || contextChange.MatchString(trim(lines[from]))) {
 		from++

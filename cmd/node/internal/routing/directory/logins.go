@@ -2,8 +2,8 @@ package directory
 
 import "sluice.internal/sluice.git/configs"
 
-// Logins decides which logins wait for the source to be read again, under one configuration and
-// one mapping.
+// Logins decides which logins wait for the directory's source to be read again, under one
+// configuration and one mapping.
 type Logins struct {
 	Router   *configs.Router
 	Mapping  *Mapping
@@ -16,7 +16,7 @@ type Logins struct {
 func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {
-	case c.RefreshInterval == 0, // the operator chooses when the source takes effect
+	case c.RefreshInterval == 0, // only the operator triggers a read
 		decision.By == configs.ByRoute,
 		decision.By == configs.ByDirectory && decision.Bucket != "",
 		decision.By == configs.ByDatabaseList && c.Key == configs.DirectoryByDatabase:

@@ -23,7 +23,8 @@ import (
 const (
 	maxEntries    = 1_000_000
 	maxNameLength = 128 // characters of a name in LOGIN7 (MS-TDS 2.2.6.4)
-	// smallRemoval is how many names a read may always remove.
+	// smallRemoval is how many names may disappear in one read, regardless of the
+	// percentage limit.
 	smallRemoval = 5
 )
 
@@ -31,10 +32,11 @@ var errEmpty = errors.New("no entries")
 
 // Mapping is the content of a directory. It is immutable once it has been read.
 type Mapping struct {
-	entries map[string]entry // by folded name
+	entries map[string]entry // keyed by case-folded name
 	buckets []string         // bucket ids; the first is "", for unassigned names
 	counts  []int            // names per bucket
-	// missing has the last bucket of names that the source lacks, by folded name; see KeepMissing.
+	// missing maps each case-folded name that has disappeared from the source to its last bucket;
+	// see KeepMissing.
 	missing map[string]string
 
 	// Columns says which columns of the source were read. It is "" for a saved copy.
@@ -57,7 +59,8 @@ func (m *Mapping) Lookup(name string) (bucket string, found bool) {
 
 func keyOf(name string) string { return configs.FoldName(compose(name)) }
 
-// display returns a folded name for people to read. Folding leaves some letters in upper case.
+// display formats a case-folded name for messages. Case folding alone leaves some letters in
+// upper case.
 func display(key string) string {
 	if lower := strings.ToLower(key); configs.FoldName(lower) == key {
 		return lower
@@ -65,7 +68,7 @@ func display(key string) string {
 	return key
 }
 
-// firstNames returns the first few of some folded names, in order.
+// firstNames returns the first few of the given case-folded names, in sorted order.
 func firstNames(keys iter.Seq[string]) (first []string) {
 	const few = 3
 	for key := range keys {
@@ -77,7 +80,7 @@ func firstNames(keys iter.Seq[string]) (first []string) {
 	return first
 }
 
-// examples quotes the first few of some folded names.
+// examples quotes the first few of the given case-folded names, for a message.
 func examples(keys iter.Seq[string]) string {
 	names := firstNames(keys)
 	for i, key := range names {
@@ -108,7 +111,8 @@ func (m *Mapping) Count(bucket string) int {
 	return 0
 }
 
-// ChangedIn is like All, but omits the names that next lists with the same bucket.
+// ChangedIn is like All, but omits the names that have the same bucket in the next
+// mapping.
 func (m *Mapping) ChangedIn(next *Mapping) iter.Seq2[string, string] {
 	return func(yield func(name, bucket string) bool) {
 		for name, bucket := range m.All {
@@ -164,7 +168,7 @@ func (m *Mapping) missingBucket(ids []string) string {
 type builder struct {
 	m    *Mapping
 	ids  map[string]int32 // index into m.buckets, by folded id
-	unit string           // "line" or "row"
+	unit string           // "line" or "row", for error messages
 }
 
 func newBuilder(bucketIDs []string, unit string) *builder {
@@ -200,7 +204,7 @@ func (b *builder) add(line int, name, bucket string) error {
 	case len(b.m.entries) == maxEntries:
 		return b.errorf(line, "too many names: the limit is %d", maxEntries)
 	}
-	b.m.entries[strings.Clone(key)] = entry{at, int32(line)} // key may be part of a long record
+	b.m.entries[strings.Clone(key)] = entry{at, int32(line)} // cloned, so that key does not keep a long record in memory
 	b.m.counts[at]++
 	return nil
 }
@@ -223,7 +227,8 @@ func (b *builder) finish() (*Mapping, error) {
 	return b.m, nil
 }
 
-// compose joins letters with their combining accents, which some programs write apart (NFD).
+// compose joins letters with their combining accents, which some programs store as separate
+// characters (NFD).
 func compose(name string) string { return norm.NFC.String(name) }
 
 // trim removes the padding of char columns, and invisible characters that come with copied text.

@@ -14,7 +14,8 @@ func releasedConfig(t *testing.T) *configs.Config {
 	return c
 }
 
-// Release 0.3.1 wrote the copy, and chose its name. Never regenerate it.
+// Release 0.3.1 wrote the saved copy in testdata and chose its file name. Never
+// regenerate the file.
 func TestReleasedCopyStartsANode(t *testing.T) {
 	c := releasedConfig(t)
 	// A node accepts only a copy that its own user owns, and the checkout may belong to another user.
@@ -47,7 +48,8 @@ func TestReleasedCopyProtectsItsNames(t *testing.T) {
 	expectMissing(t, advance(t, s, c, "t0,b1\nclosed,\n").Mapping, "müller gmbh", "shop")
 }
 
-// These releases wrote version 2, with an unconfirmed removal. Never regenerate the files.
+// Earlier releases wrote these saved copies in format version 2, with an unconfirmed
+// removal. Never regenerate the files.
 func TestReleasedCopyKeepsItsRemovals(t *testing.T) {
 	for _, release := range []string{"0.4.0", "0.5.0"} {
 		c := releasedConfig(t)

@@ -11,13 +11,14 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// A source that lacks a name does not show whether the name was removed or the source is incomplete.
+// A name may be missing from the source because it was removed, or because the source is incomplete.
 // So a removal alone never sends a name to another server: an operator must confirm it.
 
-// KeepMissing returns the names that keep their last bucket although the source lacks them.
-// previous has every name in force before the read with its bucket, including those kept earlier.
-// listed reports whether the source has a name now. reroutes reports whether a name would go to
-// another server than that of a bucket if the directory did not have it.
+// KeepMissing returns the names that keep their last bucket although the source lacks them. The
+// previous sequence yields each name and bucket in effect before the read, including names kept
+// earlier. The listed function reports whether the source has a name now. The reroutes function
+// reports whether a name, without its directory entry, would reach a server other than the given
+// bucket's.
 func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bool, reroutes func(name, bucket string) bool) map[string]string {
 	kept := map[string]string{}
 	for name, bucket := range previous {
@@ -42,7 +43,7 @@ func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	}
 }
 
-// All yields the folded names in force, with their buckets.
+// All yields the case-folded names that are in effect, with their buckets.
 func (m *Mapping) All(yield func(name, bucket string) bool) {
 	for name, e := range m.entries {
 		if !yield(name, m.buckets[e.bucket]) {
@@ -88,8 +89,9 @@ func (m *Mapping) MissingWarning() string {
 		len(m.missing), examples(maps.Keys(m.missing)))
 }
 
-// Confirmation is an operator's consent to remove Name or, without a Name, all missing names if
-// their number equals Count. The count keeps it from covering names that the operator has not seen.
+// Confirmation is an operator's consent to a removal. It covers Name if that is set, or else all
+// missing names, provided that their number equals Count. The count keeps it from covering names
+// that the operator has not seen.
 type Confirmation struct {
 	Name  string
 	Count int
@@ -98,8 +100,8 @@ type Confirmation struct {
 // ErrNone means that no directory is configured.
 var ErrNone = errors.New("no directory is configured")
 
-// Confirm returns the state in which the confirmed names have lost their last bucket. A name that
-// has already lost it is no error, so that a command for the fleet can be repeated.
+// Confirm returns a state without the missing names whose removal c confirms. A name that is
+// already removed is not an error, so that a fleet-wide command can be repeated.
 func (s *State) Confirm(c Confirmation) (*State, error) {
 	switch {
 	case s == nil:

@@ -7,21 +7,22 @@ import (
 )
 
 const (
-	// maxWait is how long a login waits for a read, and maxWaiting how many logins may wait at once.
-	// A waiting login counts as a client, so only part of a flood of unknown names may wait.
+	// maxWait is how long a login waits for a directory read, and maxWaiting how many logins may
+	// wait at once. A waiting login counts as a client, so only part of a flood of unknown names may
+	// wait.
 	maxWait    = 3 * time.Second
 	maxWaiting = 256
 	// A read is followed by a pause of pauseFactor times its duration, within these limits.
 	pauseFactor = 4
 	minPause    = time.Second
-	failedPause = 5 * time.Second // the minimum after a failure
+	failedPause = 5 * time.Second // minimum pause after a failed read
 	maxPause    = 30 * time.Second
 )
 
 // Rereader reads the source for logins with unknown names. A login waits for a read that begins
 // after it has arrived, and shares that read with all others. No method but Run does I/O.
 type Rereader struct {
-	requested chan struct{} // has a value while next is set and Run has not noticed
+	requested chan struct{} // signals Run that a read has been requested
 
 	mu           sync.Mutex
 	next         chan struct{} // closed after the next read; nil: none is requested
@@ -38,9 +39,9 @@ func pauseAfter(took time.Duration) time.Duration {
 	return min(max(pauseFactor*took, minPause), maxPause)
 }
 
-// Request asks for a read. It returns a function that waits for it and must be called, or nil if
-// waiting is pointless because the read would end too late. If hurry is set, it also returns nil if
-// the read cannot begin now.
+// Request asks for a directory read. It returns a wait function, which the caller must call, or nil
+// if the read would finish too late to wait for. If hurry is set, it also returns nil if the read
+// cannot begin now.
 func (r *Rereader) Request(hurry bool) (wait func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,8 +71,9 @@ func (r *Rereader) Request(hurry bool) (wait func()) {
 	}
 }
 
-// Run serves requests until ctx ends. outdated is a cheap test of whether a read could bring
-// anything new, and is not rate-limited. read returns once its result is in force.
+// Run serves requests until ctx ends. The outdated function cheaply tests whether the source
+// may have changed, and is not rate-limited. The read function must return only once its
+// result is in effect.
 func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() error) {
 	for {
 		select {

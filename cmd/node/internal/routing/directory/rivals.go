@@ -16,12 +16,12 @@ var rivalEndings = map[configs.DirectoryKey][]string{
 }
 
 // A rival is a second candidate for the name column, such as CatalogName when the chosen column has
-// a generic title such as TenantName. Its values decide whether the source is ambiguous: it is not
-// if they equal the names, or if they repeat and so do not identify a tenant.
+// a generic title such as TenantName. The source is ambiguous unless the rival's values equal the
+// names, or contain duplicates and so cannot identify a tenant.
 type rival struct {
 	column        int
 	title, chosen string
-	names         map[string]string // folded names, by the rival's folded value; nil once a value has repeated
+	names         map[string]string // this column's value to the row's name, both case-folded; nil after a duplicate value
 	difference    string            // the first name and value that differ; "" if there are none
 }
 
@@ -55,7 +55,8 @@ func (r *rival) recordValue(name, value string) {
 	}
 }
 
-// checkAmbiguity returns an error if the source is ambiguous, and otherwise adds a warning about each rival.
+// checkAmbiguity returns an error if the source is ambiguous, and otherwise adds a warning about each
+// alternative name column.
 func (all rivals) checkAmbiguity(m *Mapping, key configs.DirectoryKey) error {
 	for _, r := range all {
 		if r.names != nil && r.difference != "" {

@@ -11,16 +11,18 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// A node without a saved copy, such as a new pod, cannot tell which names its source has lost. So a
-// fleet shares a copy. The copy may be outdated, so it never overrides or replaces the source.
+// A node without a saved copy, such as a new pod, cannot tell which names have disappeared from its
+// source. So a fleet shares a copy. The copy may be outdated, so it never overrides or replaces the
+// source.
 
-// Bounds of the shared copy, which must not delay the ledger in the same Redis.
+// Size limits of the shared copy, so that transferring it does not delay ledger
+// calls to the same Redis.
 const (
 	maxSharedNames = 250_000
 	maxSharedBytes = 256 << 20 // after decompression
 )
 
-// Export returns the names in force for Inherit.
+// Export encodes the names that are in effect, for another node to load with Inherit.
 func (s *State) Export() ([]byte, error) {
 	if s.Mapping.Len()+s.Mapping.Missing() > maxSharedNames {
 		return nil, fmt.Errorf("the directory has more than %d names", maxSharedNames)

@@ -40,7 +40,7 @@ func CheckStart(ctx context.Context, c *configs.Config) error {
 }
 
 // Preview returns the mapping that a reload would put in force, or the error that it would report.
-// The node's saved copy stands for the node's mapping, and is not changed.
+// The node's saved copy is used as the current mapping, and is not modified.
 func Preview(ctx context.Context, c *configs.Config) (*Mapping, error) {
 	m, err := Read(ctx, c)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // By default, sqlcmd and SSMS separate columns by a space and pad them to the width of the dashes
-// below the header. sqlcmd -W omits the padding, and -h-1 the header and the dashes.
+// below the header. sqlcmd -W omits the padding, and sqlcmd -h-1 omits the header and the dashes.
 
 var ruler = regexp.MustCompile(`^-+( -+)+ *$`)
 

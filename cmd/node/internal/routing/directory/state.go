@@ -26,11 +26,11 @@ type State struct {
 	Err          error     // why the latest read failed; nil if it succeeded
 	SaveErr      error     // why Mapping has no saved copy
 	Source       string    // name of the source, for messages
-	changes      Changes   // made by the latest read
+	changes      Changes   // changes made by the latest read
 	key          configs.DirectoryKey
 	id, saved    string      // fingerprint of the source, and path of the copy
 	file         os.FileInfo // the source file's state before the latest read; nil without a file
-	savedCopyErr error       // why the saved copy was of no use at startup; nil also if there is none
+	savedCopyErr error       // why the saved copy was unusable at startup; nil if it was usable or absent
 	unsaved      bool
 	first        bool // no earlier mapping was known at the latest read
 }
@@ -57,7 +57,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	m, err := Read(ctx, c)
 	if err == nil {
 		previous := next.Mapping
-		if previous == nil && s != nil && s.key == d.Key { // another source for the same names
+		if previous == nil && s != nil && s.key == d.Key { // the source changed, but has the same kind of names
 			previous = s.Mapping
 		}
 		if err = next.accept(m, previous, c); err != nil {
@@ -73,8 +73,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	return nil, err
 }
 
-// accept makes m the last good mapping, unless it removes too many names. It keeps the missing
-// names of previous, which may be nil.
+// accept makes m the last good mapping, unless it removes too many names. It retains the
+// missing names from the previous mapping, which may be nil.
 func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	s.first = previous == nil
 	changes := Changes{Added: m.Len()}
@@ -95,11 +95,11 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	return nil
 }
 
-// Commit saves the mapping and logs what changed since previous. Call it before the mapping is
-// used, so that a restart never falls back to an older one.
+// Commit saves the mapping and logs what changed since the previous state. Call it before the
+// mapping is used, so that a restart never falls back to an older one.
 func (s *State) Commit(previous *State, log *slog.Logger) {
 	if previous != nil && (s == nil || s.saved != previous.saved) {
-		_ = os.Remove(previous.saved) // nothing keeps it current any more
+		_ = os.Remove(previous.saved) // the old saved copy would no longer be updated
 	}
 	if s == nil {
 		return

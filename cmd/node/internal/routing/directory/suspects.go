@@ -13,7 +13,8 @@ var (
 	misdecoded = regexp.MustCompile(`Ã[\x{a0}-\x{bf}]`)
 )
 
-// suspects are kinds of folded names that are valid, but that no login is likely to have.
+// suspects are the kinds of case-folded names that are valid but probably mistakes,
+// because no login is likely to use them.
 var suspects = []struct {
 	matches func(name string) bool
 	problem string

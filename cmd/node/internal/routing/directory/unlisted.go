@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// generationSize bounds Unlisted, which has two generations of names.
+	// generationSize is the maximum number of names in each of Unlisted's two
+	// generations.
 	generationSize = 1 << 18
-	// commonNames is how many new names within the period below make unlisted names count as common.
+	// commonNames is how many new names within commonWindow make unlisted names count as common.
 	commonNames  = 5
 	commonWindow = time.Minute
 )

@@ -20,7 +20,8 @@ import (
 )
 
 // This file logs the directory query in with the node's keytab. The driver cannot verify a server
-// that sends its AP-REP in the login response, so Sluice logs in and gives it the open connection.
+// that sends its AP-REP in the login response, so Sluice logs in and passes the open connection to
+// the driver.
 
 var errNoKeytab = errors.New("directory.connection_string has Integrated Security, which needs kerberos.keytab_file")
 
@@ -30,8 +31,9 @@ func UsesKeytab(c msdsn.Config) bool {
 	return c.User == "" && slices.Contains([]string{"true", "yes", "sspi"}, asked)
 }
 
-// windowsLogin returns a logged-in connection for a driver with the returned settings. It uses the
-// credential in ctx, with which a running node shares its tickets, or else reads the keytab.
+// windowsLogin returns a logged-in connection, and the settings with which the driver must use it.
+// It uses the credential in ctx, with which a running node shares its tickets, or else reads the
+// keytab.
 func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config) (*loggedIn, msdsn.Config, error) {
 	if credential.FromContext(ctx) == nil {
 		set, err := keytabs.Load(c, nil)
@@ -56,7 +58,7 @@ func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config)
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Net.Close() }) // as closingDialer does
 	return newLoggedIn(conn, l), msdsn.Config{
-		Host: "127.0.0.1", Port: 1433, Protocols: []string{"tcp"}, // never dialed; a name would be resolved
+		Host: "127.0.0.1", Port: 1433, Protocols: []string{"tcp"}, // never dialed; an IP address avoids a DNS lookup
 		Encryption: msdsn.EncryptionDisabled, PacketSize: uint16(conn.Answer.PacketSize), DisableRetry: true,
 	}, nil
 }

@@ -125,7 +125,8 @@ var carriers = []carrier{
 	asRPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}), asRPC(tds.RPCHeader{Name: "app1.dbo.run_batch"}),
 }
 
-// owningClient sets state that identifies it, and looks for state of others.
+// owningClient sets state that identifies it, and checks that it never sees
+// another client's state.
 type owningClient struct {
 	side
 	owner      int

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// blanked is a response without the parts that must differ between two servers: transaction
-// descriptors, handles, generated names and session recovery data.
+// blanked is a response with the parts masked that always differ between two servers:
+// transaction descriptors, handles, generated names and session recovery data.
 type blanked struct {
 	b                []byte
 	spans            [][2]int // the blanked byte ranges
@@ -149,12 +149,13 @@ func (f *lossFinder) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// upToLoss removes what the node or a failing server has appended to a response.
+// upToLoss removes the bytes that the node or a failing server has appended to a
+// response.
 func upToLoss(payload []byte, v tds.Version) []byte {
 	f := lossFinder{v, -1}
 	w := tds.Walker{Handler: &f}
 	w.Reset(v)
-	_ = w.Walk(payload) // it may be truncated anywhere
+	_ = w.Walk(payload) // the payload may be truncated anywhere
 	if f.at >= 0 {
 		payload = payload[:f.at]
 	}

@@ -82,7 +82,7 @@ func (p *player) abandonBulk() error {
 		if err := p.bulkRows(tds.StatusIgnore); err != nil {
 			return err
 		}
-		return p.renew() // a server that got the rows has counted them
+		return p.renew() // resynchronize: a server that received the rows has counted them
 	case 1:
 		return p.idleAttention()
 	}

@@ -86,7 +86,7 @@ type day struct {
 	// Restrictions that the current event places on clients.
 	archiveDown, reportLocked bool
 	closedShop                string
-	workers                   int // how many clients work
+	workers                   int // number of active clients
 }
 
 func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
@@ -142,7 +142,7 @@ func (d *day) config() *configs.Config {
 }
 
 // work lets the clients run a few tasks each, concurrently, and waits for them. The
-// actions run meanwhile, so they must not affect any response.
+// given actions run at the same time, so they must not affect any response.
 func (d *day) work(actions ...func()) {
 	d.note("clients work")
 	var first atomic.Pointer[error]
@@ -176,7 +176,8 @@ func (d *day) disconnect(databases ...string) {
 	}
 }
 
-// awaitNoPins waits until no client keeps a connection. On a fresh node, no task pins.
+// awaitNoPins waits until no client keeps a connection. On a fresh node, no task
+// causes a pin.
 func (d *day) awaitNoPins() {
 	d.note("clients are idle")
 	deadline, released := time.Now().Add(*flagDayTimeout), false

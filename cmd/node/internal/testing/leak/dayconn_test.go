@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// route is how a connection reaches the server behind the node.
+// route is the path to the pooled server: through the node, or bypassing it.
 type route string
 
 const (

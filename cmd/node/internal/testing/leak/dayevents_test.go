@@ -74,7 +74,8 @@ func (d *day) announce(via route, database string) {
 	nodetest.Rows(d.t, d.node.Console(d.t, configs.RoleAdmin), "REREAD DATABASE "+database)
 }
 
-// workDisturbed lets the clients work, often with a second event that makes the node read code.
+// workDisturbed runs the clients' tasks, often with a second event that makes the node read
+// code.
 func (d *day) workDisturbed() {
 	switch d.r.IntN(4) {
 	case 0:
@@ -108,8 +109,8 @@ func (d *day) toggleBucketLogin() {
 	d.work(d.reload)
 }
 
-// withoutArchive makes the archive unavailable while clients call a procedure that names it in
-// a branch that they do not take.
+// withoutArchive makes the archive database unavailable while clients call a procedure that
+// refers to it only in a branch that never runs.
 func (d *day) withoutArchive(via route, remove, restore string) {
 	d.archiveDown = true
 	d.work(func() { d.admin(via, remove) })
@@ -118,8 +119,8 @@ func (d *day) withoutArchive(via route, remove, restore string) {
 	d.archiveDown = false
 }
 
-// stage makes the database staging and the backup 'staged': a database's first backup with
-// another version of a procedure.
+// stage creates the database "staging" and its backup "staged". They contain the given
+// database's initial backup, with a new version of one procedure.
 func (d *day) stage(database, procedure string) {
 	d.admin(bypass, "RESTORE DATABASE staging FROM DISK = '"+database+"' WITH REPLACE", "USE staging",
 		versioned(procedure, d.nextVersion()), "USE master; BACKUP DATABASE staging TO DISK = 'staged' WITH INIT")
@@ -183,8 +184,8 @@ func (d *day) changeAppPassword() {
 	d.disconnect(shops...)
 }
 
-// changeReaderPassword leaves the node with an outdated password and no connection of the
-// bucket's login, until a reload.
+// changeReaderPassword changes the password of the bucket's login, and kills that login's
+// connections. The node has the old password until a reload.
 func (d *day) changeReaderPassword() {
 	password := d.changePassword("reader")
 	db := nodetest.Conn(d.t, nodetest.DSN(d.servers[0].Addr(), "master"))
@@ -203,8 +204,9 @@ func (d *day) changeReaderPassword() {
 	d.reload()
 }
 
-// workPinned lets the clients work while no login can read the code. Callers are then rightly
-// pinned, so only as many clients work as there are connections for them.
+// workPinned runs client tasks while no login can read the stored code. Clients that call the
+// code are then pinned, as intended, so the number of active clients is limited to the
+// available connections.
 func (d *day) workPinned(connections int) {
 	d.totals.exceptions.add(exceptUnreadable)
 	if d.r.IntN(2) == 0 {
@@ -215,7 +217,7 @@ func (d *day) workPinned(connections int) {
 	d.workers = len(d.clients)
 }
 
-// denyDefinitions takes VIEW DEFINITION from a login for a while.
+// denyDefinitions revokes VIEW DEFINITION from a login for a while.
 func (d *day) denyDefinitions() {
 	via, shop, login := d.route(), pickRandom(d.r, shops...), "app"
 	if d.executeOnly || d.bucketLogin && d.r.IntN(2) == 0 {

@@ -26,7 +26,7 @@ var (
 	dayExceptions    = []string{exceptReread, exceptNewPassword, exceptUnreadable}
 )
 
-// counters count by name. They are safe for concurrent use.
+// counters is a set of named counters. It is safe for concurrent use.
 type counters struct {
 	mu     sync.Mutex
 	counts map[string]int

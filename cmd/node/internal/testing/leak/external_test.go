@@ -21,7 +21,7 @@ import (
 // external reports whether the oracle runs on servers that the test does not start.
 func external() bool { return *flagExternal || *flagServer != "" }
 
-// needsEmbedded skips a test that an external server cannot serve.
+// needsEmbedded skips a test that cannot run on an external server.
 func needsEmbedded(t *testing.T, why string) {
 	t.Helper()
 	if external() {

@@ -41,7 +41,8 @@ func (f *findings) neverSucceeded() (list []string) {
 	return list
 }
 
-// continueAfter records a difference and starts the player over, because its sides may have diverged.
+// continueAfter records a difference and restarts the player, because its pooled and direct sessions
+// may have diverged.
 func (p *player) continueAfter(difference error) error {
 	h := &p.run.locked
 	h.mu.Lock()

@@ -22,7 +22,7 @@ func (p *player) dropAndRecover() error {
 	if s.recovery == nil {
 		return nil
 	}
-	if p.r.IntN(2) == 0 { // so that there is more state to recover
+	if p.r.IntN(2) == 0 { // sometimes, add more state to recover
 		if err := p.set(); err != nil {
 			return err
 		}

@@ -255,7 +255,7 @@ func (p *player) idleAttention() error {
 	return err
 }
 
-// withdrawRequest withdraws a request with the IGNORE bit in its last packet.
+// withdrawRequest aborts a request by setting the IGNORE bit in its last packet.
 func (p *player) withdrawRequest() error {
 	_, err := p.ask(ask{what: "ignored", nodeResponds: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
 	return err

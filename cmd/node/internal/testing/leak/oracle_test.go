@@ -41,7 +41,7 @@ type trial struct {
 	faults                   int64    // average number of responses between faults; 0: no faults
 	restartInterval          int64    // number of responses between node replacements; 0: none
 	server                   *url.URL // one running server for both sides; nil if there are two
-	oneWriter                bool     // that server allows only one writing transaction at a time
+	oneWriter                bool     // the shared server allows only one writing transaction at a time
 
 	legacy          bool             // all clients use TDS 7.1
 	acrossDatabases bool             // with pool.share_databases, and clients in both databases
@@ -52,7 +52,7 @@ type trial struct {
 	users             []account
 	ops               []op
 	places            []*place        // one per node
-	bucket            configs.Bucket  // the same on all nodes
+	bucket            configs.Bucket  // bucket configuration, the same on all nodes
 	directAddrs       []string        // addresses of the servers for direct connections
 	pooledServer      *sandbox.Server // the server behind the nodes; nil if it is external
 	faultRestarts     atomic.Int64    // player restarts caused by a fault
@@ -66,7 +66,7 @@ type trial struct {
 
 	exceptions counters
 	findings   findings
-	continues  bool // a difference does not end the run
+	continues  bool // the run continues after a difference
 
 	recovered, unrecoverable atomic.Int64 // sessions that were recovered, and that were unrecoverable
 	replaced                 int          // number of nodes replaced

@@ -12,9 +12,10 @@ type ownedState struct {
 	name string
 	// set returns a batch that leaves the state in the session.
 	set func(owner int) string
-	// show is a batch that returns the state as one text column. An empty row means no state.
+	// show is a batch that selects the state as one text column. An empty row means no state.
 	show string
-	// value is what show returns for the owner's state; nil means the owner's number.
+	// value returns the text that the show batch selects for the owner's state. If it
+	// is nil, that text is the owner's number.
 	value func(owner int) string
 	// reported means that isolation depends on the server's SESSIONSTATE tokens.
 	reported bool

@@ -32,7 +32,7 @@ type player struct {
 	sides      [2]side // the connection through the node, and the direct one
 	login      tds.Login7
 	placeIndex int   // index of its node in trial.places
-	node       int32 // generation of the node at that index
+	node       int32 // which of the successive nodes at that index it connected to
 
 	tableGeneration int        // part of the table names; incremented when their contents become unknown
 	handles         [][2]int32 // handles of prepared statements, on each side
@@ -114,7 +114,7 @@ func newPlayer(x *trial, who int) *player {
 	return p
 }
 
-// play runs the program.
+// play runs the player's random sequence of steps.
 func (p *player) play() error {
 	if err := p.begin(); err != nil && !errors.Is(err, errConnectionLost) {
 		return err
@@ -173,8 +173,8 @@ func (p *player) begin() error {
 // outlives its row.
 func (p *player) renew() error {
 	const text = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN"
-	// Direct side first: a transaction that is open only there must not wait for a backend, whose
-	// holder may be waiting for that transaction.
+	// Run on the direct connection first. If a transaction is open only there, the player must
+	// not wait for a backend: the client that has the backend may be blocked by that transaction.
 	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
 	if _, err := p.sides[1].send(&a, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
@@ -272,7 +272,7 @@ func (s *side) connect(login tds.Login7) error {
 	return nil
 }
 
-// ask is a request, to be sent on both sides.
+// ask is a request, to be sent both through the node and directly.
 type ask struct {
 	what         string
 	send         func(c *tdstest.Client, side int) error
@@ -317,7 +317,7 @@ func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 	return both, err
 }
 
-// note keeps the last requests for the report of a difference.
+// note records a request in the recent history that is shown when responses differ.
 func (p *player) note(what string) {
 	if len(p.recent) >= 20 {
 		p.recent = append(p.recent[:0], p.recent[1:]...)

@@ -71,8 +71,8 @@ func (p *player) runReferenceEntry() error {
 	}
 	e := pickRandom(p.r, entries...)
 	p.step += " (" + e.entry + ")"
-	// Each client has locks of its own: which client gets a shared one differs
-	// between the two servers.
+	// Give each client its own lock names, because the two servers could grant a
+	// contested lock to different clients.
 	for _, text := range []*string{&e.sample, &e.observe, &e.undo} {
 		*text = strings.ReplaceAll(*text, "'r'", fmt.Sprintf("'r of %v%s'", p.who, p.run.tag))
 	}

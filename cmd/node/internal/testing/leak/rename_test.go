@@ -13,8 +13,8 @@ import (
 )
 
 // renamingRelay returns the address of an unencrypted relay to server. It replaces each key
-// of names by its value in requests, and the reverse in responses. Both must have the same
-// length, so that no length in a message changes.
+// of the names map by its value in requests, and the reverse in responses. A key and its
+// value must have the same length, so that no length in a message changes.
 func renamingRelay(t *testing.T, server string, names map[string]string) string {
 	t.Helper()
 	var there, back []string
@@ -56,8 +56,8 @@ func renamingRelay(t *testing.T, server string, names map[string]string) string 
 	return l.Addr().String()
 }
 
-// rename copies messages until either connection fails. It keeps their packet boundaries,
-// and also forwards a message that breaks off.
+// rename copies messages, replacing names in them, until either connection fails. It
+// keeps their packet boundaries, and also forwards a truncated message.
 func rename(to io.Writer, from io.Reader, names *strings.Replacer) {
 	for {
 		headers, payload, readErr := readPackets(from)

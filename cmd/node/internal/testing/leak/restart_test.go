@@ -29,7 +29,8 @@ func (a *place) start(f *nodetest.Fleet, x *trial) {
 	a.nodes.Add(1)
 }
 
-// connectToNode connects the player to the node at index to, or to the next node that is not shutting down.
+// connectToNode connects the player to the node at the given index, or to the next node that is not
+// shutting down.
 func (p *player) connectToNode(to int) error {
 	for i := to; ; i++ {
 		p.placeIndex = i % len(p.run.places)

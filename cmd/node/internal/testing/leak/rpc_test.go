@@ -19,7 +19,8 @@ func nullParam(status byte) []byte {
 	return append(h.Append(nil), 0)
 }
 
-// longText encodes a text parameter that is longer than a node buffers.
+// longText encodes a text parameter that is longer than the part of a request
+// that a node buffers.
 func longText(s string) []byte {
 	h := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: tds.Max, Collation: [5]byte{9, 4, 0xD0, 0, 0x34}}}
 	u := tds.AppendUTF16(nil, s)
@@ -115,7 +116,8 @@ func (p *player) prepexec() error {
 	return p.keep(both, err)
 }
 
-// prepexecAgain prepares and runs a statement in the place of another one.
+// prepexecAgain prepares and runs a statement that replaces an earlier prepared
+// statement.
 func (p *player) prepexecAgain() error {
 	h, ok := p.takeHandle()
 	if !ok {
@@ -131,7 +133,7 @@ func (p *player) prepexecAgain() error {
 }
 
 // forgetUnbound discards the prepared handles before a request that may change the database or the options
-// that they are bound to. Running one afterwards causes error 586, where the node may return 8179.
+// that they are bound to. Running one afterwards causes error 586, whereas the node may return 8179.
 func (p *player) forgetUnbound(request string) {
 	for _, change := range []string{"USE ", "ANSI_NULLS", "QUOTED_IDENTIFIER"} {
 		if strings.Contains(request, change) {
@@ -159,7 +161,7 @@ func (p *player) execute() error {
 	return err
 }
 
-// executeText runs a prepared statement by a batch.
+// executeText runs a prepared statement from a SQL batch.
 func (p *player) executeText() error {
 	if len(p.handles) == 0 {
 		return nil

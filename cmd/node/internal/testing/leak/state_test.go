@@ -103,8 +103,9 @@ func installStoredCode(t *testing.T, addr string, login tds.Login7) {
 	_ = s.client.Close()
 }
 
-// insertNone inserts no row and queries the identity value. Through the node it may be the client's
-// last, none after a session recovery, or an error: never another client's.
+// insertNone inserts no row and queries the identity value. Through the node, the result may be the
+// client's last value, no value after a session recovery, or an error. It must never be another
+// client's value.
 func (p *player) insertNone() error {
 	if err := p.batch("INSERT app1.dbo.%s (v) SELECT 1 WHERE 1 = 0", p.table()); err != nil {
 		return err

@@ -46,7 +46,7 @@ func Open(t *testing.T, dsn string) *sql.DB {
 	return db
 }
 
-// Conn returns one connection, with a handle of its own.
+// Conn returns one connection, with its own sql.DB.
 func Conn(t *testing.T, dsn string) *sql.Conn {
 	t.Helper()
 	c, err := Open(t, dsn).Conn(t.Context())

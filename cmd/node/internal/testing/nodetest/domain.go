@@ -22,7 +22,7 @@ const Sales = 2001
 // sensitive, and so cannot be delegated.
 type Domain struct {
 	*kerberostest.Realm
-	// Kerberos has the keytab of the account "node".
+	// Kerberos is the configuration with the keytab of the account "node".
 	Kerberos configs.Kerberos
 }
 

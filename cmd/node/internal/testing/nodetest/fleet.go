@@ -49,7 +49,7 @@ const (
 )
 
 // NewFleet returns a fleet without nodes. It has the default slot timeout, so that a busy machine
-// fences no node. Heartbeats and loans are shorter, because tests wait for them.
+// does not cause nodes to fence. Heartbeats and loans are shorter, because tests wait for them.
 func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 	t.Helper()
 	f := &Fleet{
@@ -108,8 +108,8 @@ func (f *Fleet) StartAll(names ...string) {
 	f.Granting()
 }
 
-// Granting waits until the nodes are one fleet and may get slots. Until then a node does not
-// survive an outage of Redis.
+// Granting waits until the nodes have formed one fleet and can be granted slots. Until then
+// a node does not survive an outage of Redis.
 func (f *Fleet) Granting() {
 	f.t.Helper()
 	Eventually(f.t, "all nodes are in the fleet and may get slots", func() bool {
@@ -212,7 +212,7 @@ func SessionsOf(t *testing.T, l *redisledger.Ledger, name string) map[limits.Ses
 // Traffic is a set of clients that repeatedly connect to a node.
 type Traffic struct {
 	Served, Failed atomic.Int64
-	Hot            atomic.Int64 // the node for clients that are not assigned to one
+	Hot            atomic.Int64 // index of the node used by clients that have no fixed node
 
 	t     *testing.T
 	fleet *Fleet
@@ -222,8 +222,8 @@ type Traffic struct {
 // Traffic returns clients that each send a batch whenever they have connected.
 func (f *Fleet) Traffic(batch string) *Traffic { return &Traffic{t: f.t, fleet: f, batch: batch} }
 
-// Run adds clients until stop is called, which waits for them. They use the node with the given
-// index, or Hot if it is -1.
+// Run starts clients, which run until stop is called; stop waits for them to finish. They use
+// the node with the given index, or Hot if it is -1.
 func (l *Traffic) Run(clients, node int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// busyFleet starts two nodes in transaction pooling, with one bucket of 5 connections and one that
-// the first node has paused.
+// busyFleet starts two nodes in transaction pooling, with one bucket of 5 connections and a second
+// bucket that the first node has paused.
 func busyFleet(t *testing.T) *Fleet {
 	t.Helper()
 	r := NewFleet(t, 5)
@@ -29,7 +29,7 @@ func busyFleet(t *testing.T) *Fleet {
 	return r
 }
 
-// Occupied returns the first node of a busy fleet, with clients that run, wait, and are pinned.
+// Occupied returns the first node of a busy fleet, with running, waiting and pinned clients.
 func Occupied(t *testing.T) *Node {
 	t.Helper()
 	n := busyFleet(t).Nodes[0]
