@@ -13,12 +13,13 @@ type Access struct {
 	HealthAddr string // host:port on which the node serves /health
 	DebugAddr  string // host:port on which the node serves /debug
 	Token      Secret // admin.token
-	TokenFrom  string // the file or variable that has Token
-	TokenErr   error  // why the token may be missing
+	TokenFrom  string // the file or environment variable that Token came from
+	TokenErr   error  // the error, if any, that may have prevented reading Token
 }
 
-// LoadAccess reads only the keys of Access, so that a node stays reachable while the rest of its
-// configuration is invalid. It fails if the addresses cannot be determined.
+// LoadAccess reads only the configuration keys that Access needs, so that a node stays reachable
+// while the rest of its configuration is invalid. It fails if the addresses cannot be
+// determined.
 func LoadAccess(src Sources) (Access, error) {
 	ps := problems{lenient: true}
 	env, envErr := readEnvironment(src.EnvFile, nativeEnvDialect())

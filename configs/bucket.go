@@ -50,23 +50,23 @@ type EffectiveBucket struct {
 	Databases     []string // the values of the keys database and databases, in that order
 	Username      string
 	Password      Secret
-	KeytabFile    string // instead of Password; Username is then the principal, or empty
+	KeytabFile    string // used instead of Password; Username is then the principal, or empty
 
 	MaxConnections     int           // backend connections open at a time, idle ones included
 	ReserveConnections int           // the part of MaxConnections that is used only while no request completes
 	MinIdle            int           // idle backends kept ready, at most MaxConnections
-	MaxIdleTime        time.Duration // > 0
+	MaxIdleTime        time.Duration // always positive
 	MaxLifetime        time.Duration // 0: no limit
-	ConnectionTimeout  time.Duration // connect and login together, > 0
+	ConnectionTimeout  time.Duration // covers connect and login together; always positive
 	QueueTimeout       time.Duration // 0: a request may not wait
 	LoginWait          time.Duration // maximum wait of a client during login, > 0
 	MaxQueueSize       int           // 0: no limit
 	LoginRate          int           // logins per second; 0: no limit
-	BackendTLS         BackendTLS    // ServerName is set
-	Pooling            PoolingMode   // unless the client's route overrides it
-	Pins               Pins          // unless the client's route overrides them
+	BackendTLS         BackendTLS    // its ServerName is always filled in
+	Pooling            PoolingMode   // the client's route can override this mode
+	Pins               Pins          // the client's route can override these settings
 
-	Timeouts ClientTimeouts // unless the client's route or user overrides them
+	Timeouts ClientTimeouts // the client's route or user can override these timeouts
 }
 
 // defaultConnectionTimeout bounds connect plus login of one backend.
@@ -134,7 +134,8 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 	return e
 }
 
-// EffectiveBuckets returns every bucket as Effective does, in their order.
+// EffectiveBuckets returns every bucket with its inherited values, in
+// configuration order.
 func (c *Config) EffectiveBuckets() []EffectiveBucket {
 	all := make([]EffectiveBucket, len(c.Buckets))
 	for i, b := range c.Buckets {

@@ -138,8 +138,9 @@ func readCertificateFile(path string) ([]byte, error) {
 	return pemText(data), err
 }
 
-// pemText converts PEM or Base64 from the encodings of Windows, and leaves DER as it is. The PEM decoder
-// would silently skip a block after a byte order mark, which concatenated files have in the middle too.
+// pemText converts PEM or Base64 text from Windows encodings to UTF-8, and leaves DER as it is. The PEM
+// decoder would silently skip a block after a byte order mark, and in concatenated files such marks also
+// occur in the middle.
 func pemText(data []byte) []byte {
 	if text, err := fromUTF16(data); err == nil {
 		data = text

@@ -5,10 +5,10 @@ import "time"
 // Config is the whole configuration of a node. A Config from [Load] is valid
 // and is not changed afterwards; a reload makes a new one (see [Compare]).
 //
-// The struct tags are the single source of the keys: mapstructure gives the
-// name, usage the help text of the flag, live means that a reload applies the
-// key without a restart, and default describes a default that is worked out at
-// start.
+// The struct tags are the only definition of the keys: "mapstructure" is the
+// name, "usage" is the flag's help text, "live" means that a reload applies the
+// key without a restart, and "default" describes a default that is computed at
+// startup.
 type Config struct {
 	Proxy           Proxy         `mapstructure:"proxy"`
 	TLS             TLS           `mapstructure:"tls"`
@@ -40,7 +40,7 @@ type Config struct {
 	Warnings []string
 
 	origins        origins
-	leftoverBucket bool // the only bucket is left over from removals; see Follow
+	leftoverBucket bool // the only bucket is the last one left after others were removed; see Follow
 }
 
 // PoolingMode is how long a client keeps its backend connection.
@@ -111,7 +111,7 @@ type User struct {
 	User                string   `mapstructure:"user"`
 	Password            Secret   `mapstructure:"password"`
 	PasswordFile        string   `mapstructure:"password_file"`
-	Principal           string   `mapstructure:"principal"`    // instead of User and Password
+	Principal           string   `mapstructure:"principal"`    // Kerberos principal; used instead of User and Password
 	Group               string   `mapstructure:"group"`        // a group's SID, also instead of User and Password
 	BackendUser         string   `mapstructure:"backend_user"` // empty: the bucket's username and password
 	BackendPassword     Secret   `mapstructure:"backend_password"`
@@ -166,8 +166,8 @@ type Pool struct {
 	AskTransactions AskTransactions `mapstructure:"ask_transactions" live:"true" usage:"which servers are queried for @@TRANCOUNT in transaction pooling: auto, always or never"`
 }
 
-// Procedures is how transaction pooling treats code that it does not see:
-// stored procedures and dynamic SQL.
+// Procedures is how transaction pooling treats code whose text is not visible
+// in the request: stored procedures and dynamic SQL.
 type Procedures string
 
 // The values of Procedures.

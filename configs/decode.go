@@ -13,7 +13,7 @@ import (
 )
 
 // decode overwrites c with the values in m. It adds invalid values and unknown keys to ps, with
-// their locations in from.
+// the source location of each.
 func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	keys := schema()
 	unknownKeys(m, "", keys, from, ps)
@@ -42,7 +42,7 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		key := joinPath(path, name)
 		known, ok := lookup(keys, key)
-		if !ok || strings.Contains(name, "[") { // brackets are only the reference's notation for lists
+		if !ok || strings.Contains(name, "[") { // brackets appear in documented key paths, never in a real key
 			// Omit the value, because the misspelled key may hold a password.
 			place, _ := from.find(key)
 			p := problemAt(place, key)

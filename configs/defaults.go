@@ -21,7 +21,7 @@ func base() *Config {
 			ListenPort:          defaultTDSPort,
 			IdleTimeout:         time.Minute,
 			QueueTimeout:        defaultQueueTimeout,
-			MaxQueueSize:        10000, // the first requests of all tenants of a bucket may come at once
+			MaxQueueSize:        10000, // all tenants of a bucket may send their first request at once
 			Pooling:             PoolingSession,
 			MARSMemory:          defaultMemoryBudget,
 			HealthCheckInterval: 15 * time.Second,

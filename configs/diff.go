@@ -10,7 +10,7 @@ import (
 // Diff lists the changes between two configurations, for a reload.
 type Diff struct {
 	Added   []EffectiveBucket
-	Removed []EffectiveBucket // with their old settings
+	Removed []EffectiveBucket // removed buckets, with their old settings
 	Changed []BucketChange
 
 	// Live lists the changed keys outside buckets that a reload applies. Restart lists those that keep
@@ -29,8 +29,8 @@ type BucketChange struct {
 	TLS       bool // backend_tls: open backends keep their old TLS settings
 	Databases bool // the listed databases
 	Limit     bool // max_connections
-	Pooling   bool // pooling or pins: for clients that log in from now on
-	Timing    bool // timeouts, ages, min_idle, queue size: apply from their next use
+	Pooling   bool // pooling or pins: affects only new logins
+	Timing    bool // timeouts, lifetimes, min_idle or queue size: take effect when next used
 }
 
 // LimitOnly reports whether nothing but max_connections changed.
@@ -42,8 +42,8 @@ func (c BucketChange) LimitOnly() bool {
 // must be replaced once their clients are done.
 func (c BucketChange) Reconnect() bool { return c.Address || c.Login || c.TLS }
 
-// Compare returns the differences between old and now. It compares the effective values of buckets,
-// so a changed default appears in every bucket that inherits it.
+// Compare returns the differences between the old and the new configuration. It compares the
+// effective values of buckets, so a changed default appears in every bucket that inherits it.
 func Compare(old, now *Config) Diff {
 	var d Diff
 	before, after := old.byID(), now.byID()
@@ -106,7 +106,7 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 }
 
 // Running returns the configuration in effect after a reload to c. Keys that need a restart keep
-// their values from before, so the next reload reports them again unless they were reverted.
+// their previous values, so the next reload reports them again unless they were reverted.
 func (c *Config) Running(before *Config) *Config {
 	now := *c
 	keepFixed(reflect.ValueOf(before).Elem(), reflect.ValueOf(&now).Elem())
@@ -134,7 +134,8 @@ func keepFixed(before, now reflect.Value) {
 	}
 }
 
-// compareKeys walks two values of the same group.
+// compareKeys records the keys that differ between the old and new values of a
+// configuration group.
 func (d *Diff) compareKeys(old, now reflect.Value, prefix string, live bool) {
 	after := fieldsOf(now)
 	for i, f := range fieldsOf(old) {
@@ -148,7 +149,7 @@ func (d *Diff) compareKeys(old, now reflect.Value, prefix string, live bool) {
 		case a.Kind() == reflect.Struct:
 			d.compareKeys(a, b, prefix+name+".", applies)
 		case reflect.DeepEqual(a.Interface(), b.Interface()):
-		case a.Kind() == reflect.Slice && a.Len() == 0 && b.Len() == 0: // nil or empty
+		case a.Kind() == reflect.Slice && a.Len() == 0 && b.Len() == 0: // nil and empty slices are equal
 		case applies:
 			d.Live = append(d.Live, prefix+name)
 		default:

@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/viper"
 )
 
-// envPrefix begins the name of every environment variable that is read.
+// envPrefix is the prefix of every environment variable that sets a
+// configuration key.
 const envPrefix = "SLUICE_"
 
 // envName returns the variable of a key: SLUICE_PROXY_LISTEN_PORT for
@@ -24,7 +25,8 @@ func envWord(s string) string {
 	return notEnvLetters.ReplaceAllString(strings.ToUpper(s), "_")
 }
 
-// envFileSuffix ends the name of a variable that names a file with the value.
+// envFileSuffix is the suffix of variables whose value is the path of a file
+// that contains the setting.
 const envFileSuffix = "_FILE"
 
 // envValue returns the value of the variable name, or the content of the file in name_FILE. source
@@ -75,7 +77,7 @@ func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bo
 		if err := v.BindEnv(append([]string{k.Path}, bound...)...); err != nil {
 			return nil, nil, fmt.Errorf("binding %s: %w", bound[0], err)
 		}
-		for _, name := range slices.Backward(bound) { // the first one wins
+		for _, name := range slices.Backward(bound) { // backward, so that the first name takes precedence
 			names[name] = true
 			text, source := envValue(env, name, names, k.Path, ps)
 			if source == "" {
@@ -93,9 +95,10 @@ func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bo
 	return names, given, nil
 }
 
-// listEnv puts variables of list entries, as in SLUICE_BUCKETS_<ID>_PASSWORD,
-// SLUICE_AUTH_USERS_<USER>_PASSWORD and SLUICE_ADMIN_USERS_<USER>_PASSWORD, into the lists of m,
-// whose entries viper cannot address. It adds their names to names and their origins to given.
+// listEnv applies the variables for list entries to the lists in m, because viper cannot address
+// list entries. Examples are SLUICE_BUCKETS_<ID>_PASSWORD, SLUICE_AUTH_USERS_<USER>_PASSWORD and
+// SLUICE_ADMIN_USERS_<USER>_PASSWORD. It records the variables in the names map, and their
+// origins in the "given" map.
 func listEnv(m map[string]any, env environment, names map[string]bool, given origins, ps *problems) {
 	auth, _ := m["auth"].(map[string]any)
 	admin, _ := m["admin"].(map[string]any)

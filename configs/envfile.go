@@ -173,7 +173,7 @@ func cutEnvValue(s string, d envDialect) (value, rest string) {
 		}
 		s = s[min(len(s), 1):]
 	}
-	end := len(b) // without trailing spaces
+	end := len(b) // length of the value without trailing spaces
 	for ; s != "" && s[0] != '\n' && s[0] != '\r'; s = s[1:] {
 		escaped := escapes && s[0] == '\\' && len(s) > 1
 		if escaped {

@@ -16,7 +16,9 @@ func (c *Config) checkFiles(ps *problems) {
 		p.Value, p.Want, p.Err = path, want+": "+err.Error(), err
 		ps.add(p)
 	}
-	if c.TLS.CertFile != "" && c.TLS.CertPassword != mask { // mask means an unreadable password file, which is already reported
+	// The password equals mask if its file was unreadable, which has already been
+	// reported.
+	if c.TLS.CertFile != "" && c.TLS.CertPassword != mask {
 		if _, p := c.TLS.loadCertificate(); p != nil {
 			from, _ := c.origins.find(p.Key)
 			p.Source, p.Line = from.source, from.line

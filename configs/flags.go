@@ -32,7 +32,7 @@ func (f *flagText) Set(given string) error { f.text = given; return nil }
 // flagKind returns the type name that a flag's help text shows. It avoids pflag's own type names,
 // which would make viper convert the text.
 func flagKind(t reflect.Type) string {
-	if t.Kind() == reflect.Pointer { // unset differs from the zero value
+	if t.Kind() == reflect.Pointer { // a pointer distinguishes unset from the zero value
 		t = t.Elem()
 	}
 	switch {

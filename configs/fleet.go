@@ -2,8 +2,8 @@ package configs
 
 import "time"
 
-// Redis is the connection to the ledger of the fleet: a single server (Addr),
-// one that Sentinels watch (Addrs, MasterName) or a Redis Cluster (Addrs,
+// Redis is the connection to the ledger of the fleet: a single server (Addr), a
+// server monitored by Sentinel (Addrs, MasterName) or a Redis Cluster (Addrs,
 // Cluster).
 type Redis struct {
 	Addr             string   `mapstructure:"addr" usage:"host:port of Redis (empty: standalone node, unless redis.addrs is set)"`
@@ -41,7 +41,8 @@ func (r Redis) Seeds() []string {
 }
 
 // Fleet reports whether the node shares its limits with others through the ledger in Redis.
-// Otherwise each limit applies to this node only, and neither gossip nor limits is used.
+// Otherwise each limit applies to this node only, and the gossip and limits settings are
+// unused.
 func (c *Config) Fleet() bool { return len(c.Redis.Seeds()) > 0 }
 
 // GossipPreset names a set of timings for the gossip protocol.

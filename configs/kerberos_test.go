@@ -13,7 +13,7 @@ func TestKerberosSettings(t *testing.T) {
 	}
 	for i, tt := range []struct {
 		change func(*Config)
-		want   string // in the error or the warnings; "": neither mentions Kerberos
+		want   string // expected text in the error or warnings; "": neither may mention Kerberos
 	}{
 		{func(c *Config) { c.Kerberos.KDCs = []string{"dc1", "dc2:88", "::1", "[::1]:88"} }, ""},
 		{func(c *Config) { c.Kerberos.KDCs = []string{"dc1:0"} }, "kerberos.kdcs[0]"},

@@ -12,9 +12,9 @@ type Key struct {
 	// Path is the name with its groups, as in "proxy.listen_port"; the entries
 	// of a list are written as in "buckets[].host".
 	Path    string
-	Default string // as text; empty when there is none
+	Default string // default value as text; empty if there is none
 	Usage   string // one line of help; empty for the entries of lists
-	Secret  bool   // never printed, and no flag
+	Secret  bool   // the value is never printed, and the key has no flag
 	Live    bool   // a reload applies a change without a restart
 
 	typ reflect.Type

@@ -14,8 +14,8 @@ import (
 // Sources are where the configuration comes from, in rising priority: the
 // defaults, Files in their order, the environment, Flags.
 type Sources struct {
-	Files []string       // YAML files; a key of a later one wins, lists are replaced as a whole
-	Flags *pflag.FlagSet // parsed, from RegisterFlags; nil for none
+	Files []string       // YAML files; later files override earlier keys, and replace whole lists
+	Flags *pflag.FlagSet // flags from RegisterFlags, already parsed; may be nil
 	// Lenient accepts values that look like copy-and-paste errors with a warning, so that a node that
 	// runs with such a value can restart.
 	Lenient bool
@@ -40,7 +40,7 @@ func Load(src Sources) (*Config, error) {
 	c, err := loadWith(readFiles(src.Files, &ps), env, src.Flags, &ps)
 	if err != nil && src.Lenient && !errors.Is(err, errTooLarge) {
 		src.Lenient = false
-		return Load(src) // a value that was only warned about may be the cause
+		return Load(src) // retry strictly: a value that only caused a warning may be the cause
 	}
 	return c, err
 }
@@ -59,7 +59,7 @@ func readFiles(paths []string, ps *problems) (files []file) {
 }
 
 type file struct {
-	name string // as errors show it
+	name string // file name for error messages
 	data []byte
 }
 

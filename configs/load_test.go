@@ -84,7 +84,7 @@ func TestExamplesLoad(t *testing.T) {
 			t.Fatalf("%v: %v", names, err)
 		}
 		for _, w := range c.Warnings {
-			unset := len(names) == 1 && strings.Contains(w, "tls.mode is not set") // proxy.yaml sets it
+			unset := len(names) == 1 && strings.Contains(w, "tls.mode is not set") // proxy.yaml sets tls.mode
 			if !unset && !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !strings.HasPrefix(w, "admin.token is not set") {
 				t.Errorf("%v: warning %q", names, w)
 			}
@@ -335,7 +335,8 @@ func TestValuesThatAreNotSet(t *testing.T) {
 	}
 }
 
-// An explicit pool.match_host_name turns detection off, and a dump keeps the difference.
+// An explicit pool.match_host_name turns off the detection of HOST_NAME() calls, and a
+// dump preserves whether the key was set.
 func TestDetectsHostName(t *testing.T) {
 	for pool, want := range map[string]bool{"{}": true, "{match_host_name: false}": false, "{match_host_name: true}": false} {
 		c := mustParse(t, "pool: "+pool+"\nbuckets: [{id: b1, host: db1, max_connections: 1}]\n")
@@ -345,7 +346,7 @@ func TestDetectsHostName(t *testing.T) {
 	}
 }
 
-// load is Load for texts, without an environment file.
+// load is like Load, but takes file contents and reads no environment file.
 func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
 	return loadWith(files, environment{}, flags, ps)
 }

@@ -31,7 +31,7 @@ var (
 		"temp_table", "global_temp", "cursor", "app_lock", "xml_document", "trace_flag", "identity_insert", "open_key", "ole_object",
 		"prepared_statement", "unseen_code", "server_state", "rand_seed", "spid",
 	}
-	// RaisableReasons can be made to pin.
+	// RaisableReasons do not pin by default, but pins.raise can make them pin.
 	RaisableReasons = []string{"set_option", "prepared_statement", "unseen_code"}
 	// FixedReasons maps the reasons that cannot be silenced to an explanation.
 	FixedReasons = map[string]string{

@@ -8,13 +8,14 @@ import (
 	"strings"
 )
 
-// ErrInvalid matches every error of Load and Validate in errors.Is.
+// ErrInvalid is wrapped by every error from Load and Validate; test for it with
+// errors.Is.
 var ErrInvalid = errors.New("invalid configuration")
 
 // Problem is one mistake in the configuration.
 type Problem struct {
 	Source string // "proxy.yaml", "SLUICE_LOG_LEVEL", "--log.level"; empty for a default
-	Line   int    // in a file; 0 when there is none
+	Line   int    // line number in the file; 0 if there is none
 	Key    string // "buckets[3].max_connections"; empty when the problem concerns a whole file
 	Value  string // as given, secrets masked; empty when it is missing or must not be shown
 	Want   string // describes a valid value
@@ -76,7 +77,7 @@ type problems struct {
 
 	fileUnreadable bool     // a file is unreadable, and may contain the missing keys
 	lenient        bool     // see Sources
-	warnings       []string // problems tolerated because of lenient
+	warnings       []string // problems that lenient mode tolerated
 }
 
 // problemAt returns a problem located at an origin.

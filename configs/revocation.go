@@ -12,7 +12,7 @@ import (
 )
 
 // Revocations holds the client certificates that their CAs have revoked.
-type Revocations struct{ byCA map[string]*revoked } // by CA
+type Revocations struct{ byCA map[string]*revoked } // keyed by authorityKey
 
 type revoked struct {
 	serials    map[string]bool
@@ -31,7 +31,7 @@ var (
 	errListOf      = errors.New("a revocation list is not signed by any CA in tls.client_ca_file")
 )
 
-// LoadRevocations reads the revocation lists at path, for the CAs in the file authorities.
+// LoadRevocations reads the revocation lists at path, for the CAs in the given CA file.
 func LoadRevocations(path, authorities string) (*Revocations, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

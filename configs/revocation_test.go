@@ -33,7 +33,7 @@ func newCA(t testing.TB, name string, by tls.Certificate) ca {
 	return ca{c.Leaf, c}
 }
 
-// revokes returns the authority's list, as DER.
+// revokes returns the CA's revocation list for the given serial numbers, in DER.
 func (a ca) revokes(t testing.TB, till time.Time, more []pkix.Extension, serials ...int64) []byte {
 	t.Helper()
 	der, err := testcert.Revoke(x509.RevocationList{NextUpdate: till, ExtraExtensions: more}, a.signs, serials...)

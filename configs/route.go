@@ -17,8 +17,9 @@ type Login struct {
 	UserAlias string
 }
 
-// appliesToAlias reports whether a pattern is also compared with an alias. It must have a backslash,
-// or a rule for the SQL logins corp* would apply to every account of the domain CORP.
+// appliesToAlias reports whether a pattern is also compared with an alias. Only a pattern with a
+// backslash is; otherwise a rule for the SQL logins corp* would apply to every account of the domain
+// CORP.
 func appliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
 
 // RouteLogin returns the bucket for l, ignoring the tenant directory. It indexes the
@@ -37,8 +38,9 @@ func (c *Config) onlyBucketTakesAll() bool {
 	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.usesLists() && !c.Directory.Enabled()
 }
 
-// Follow prepares c to replace old in a reload. If removals leave a single bucket, it does not get
-// the removed buckets' logins, because its server may have a database of the same name.
+// Follow prepares c to replace the old configuration in a reload. If removals leave a single
+// bucket, that bucket does not get the removed buckets' logins, because its server may have a
+// database of the same name.
 func (c *Config) Follow(old *Config) {
 	if c == old {
 		return
@@ -75,8 +77,8 @@ func matchOrUnset(pattern, s string) bool {
 	return pattern == "" || matchPattern([]rune(normalizePattern(pattern)), []rune(normalizePattern(s)))
 }
 
-// matchPattern matches * and ? in time proportional to len(pattern)*len(s):
-// only the last star seen is ever tried again.
+// matchPattern matches * and ? in time proportional to len(pattern)*len(s): it
+// backtracks only to the last star.
 func matchPattern(pattern, s []rune) bool {
 	p, i := 0, 0
 	star, retry := -1, 0

@@ -21,7 +21,7 @@ routes:
 	tests := []struct {
 		name, yaml string
 		login      Login
-		want       string // empty: no route
+		want       string // expected bucket; empty: no route
 	}{
 		{"database", three, Login{Database: "app1"}, "b1"},
 		{"database in other case", three, Login{Database: "aPP2"}, "b2"},

@@ -11,9 +11,9 @@ import (
 // on the number of databases, routes or users. It is immutable and safe for concurrent use.
 type Router struct {
 	c       *Config
-	ids     map[string]string // bucket ids, by folded id
-	listed  map[string]int32  // index into c.Buckets or inSeveral, by folded database name
-	listing []string          // ids of the buckets that get logins by their database lists
+	ids     map[string]string // configured bucket ids, keyed by their case-folded form
+	listed  map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveral
+	listing []string          // ids of the buckets whose database lists are used for routing
 	routes  *ruleIndex
 	users   *ruleIndex
 	tenants *ruleIndex
@@ -177,7 +177,8 @@ func (x *ruleIndex) firstForAccount(name, alias string) int {
 // MatchAccount is MatchUser for a user who may have an alias; see [Login].
 func (r *Router) MatchAccount(name, alias string) int { return r.users.firstForAccount(name, alias) }
 
-// MatchUser returns the index of the first entry of users that matches name, or -1.
+// MatchUser returns the index of the first entry of the users list that matches
+// name, or -1.
 func (r *Router) MatchUser(name string) int { return r.users.first(nil, name) }
 
 // TenantTerms returns the weight and the connection limit of a tenant.

@@ -95,7 +95,8 @@ func TestIndexAgreesWithScan(t *testing.T) {
 	}
 }
 
-// A login is compared with few routes, whichever condition distinguishes them.
+// The index compares a login with only a few routes, whichever field the routes
+// differ in.
 func TestRoutesAreFiledSelectively(t *testing.T) {
 	c := &Config{}
 	for i := range 1000 {

@@ -6,13 +6,14 @@ import (
 )
 
 // ruleIndex finds the first of a list of rules that matches a login, without trying each
-// rule. A rule has one pattern per field. It is filed under its most selective pattern, so
-// only rules whose patterns all begin with a wildcard are tried for every login.
+// rule. A rule has one pattern per field. Each rule is indexed by its most selective
+// pattern, so only rules whose patterns all begin with a wildcard are tried for every
+// login.
 type ruleIndex struct {
 	fields   int
 	patterns [][]rune // normalized, one per rule and field; nil matches anything
 	rules    map[ruleKey][]int
-	prefixes [][]int // per field, the lengths of the prefixes in rules
+	prefixes [][]int // for each field, the prefix lengths that occur as keys of the rules map
 }
 
 // ruleKey is a whole name, or the part of a pattern before its first wildcard.

@@ -31,7 +31,7 @@ func (s Secret) Format(f fmt.State, verb rune) {
 	if verb == 'q' || (verb == 'v' && f.Flag('#')) {
 		text = `"` + text + `"`
 	}
-	// A fmt.State reports no useful error: fmt drops it.
+	// Ignore the error: package fmt discards write errors anyway.
 	_, _ = io.WriteString(f, text)
 }
 

@@ -17,7 +17,8 @@ func secretFile(t *testing.T, text string) string {
 	return path
 }
 
-// Every secret can be in a file, by its key and by its environment variable.
+// Every secret can be read from a file, named by either a key or an environment
+// variable.
 func TestEverySecretFromFile(t *testing.T) {
 	keys := map[string]bool{}
 	for _, k := range Keys() {

@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Limits of one configuration file. They are checked before the work that they bound. Values are
-// counted with aliases expanded, so that aliases of aliases cannot fill the memory.
+// Limits of one configuration file. Each is checked before the processing step that it protects.
+// Values are counted with aliases expanded, so that aliases of aliases cannot fill the memory.
 const (
 	maxFileSize = 32 << 20
 	maxValues   = 1_000_000
@@ -33,7 +33,7 @@ var (
 	errDepth    = fmt.Errorf("too deep: the limit is %d levels, with aliases expanded", maxDepth)
 )
 
-// readConfigFile reads a file up to the first byte beyond maxFileSize.
+// readConfigFile reads at most maxFileSize+1 bytes of a file.
 func readConfigFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -54,7 +54,8 @@ func checkTextSize(data []byte) error {
 	return nil
 }
 
-// checkTreeSize adds the values at and below n to count, and fails at the first limit.
+// checkTreeSize adds the number of values in the tree n to *count, and fails as soon
+// as a limit is exceeded.
 func checkTreeSize(n *yaml.Node, depth int, count *int) error {
 	switch *count++; {
 	case *count > maxValues:

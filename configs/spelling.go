@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// renamed maps the older name of a key to the one it has now.
+// renamed maps a key's old name to its current name.
 var renamed = map[string]string{"proxy.pinning_mode": "proxy.pooling"}
 
 // nest converts dotted keys in m, such as "proxy.listen_port: 1433", to nested form. Viper reads

@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// Unless combine_routes is set, the first route switches off routing by buckets[].databases. This file
-// finds the listed databases that are stranded as a result: their logins no longer reach their bucket.
+// Unless combine_routes is set, configuring any route switches off routing by buckets[].databases.
+// This file finds the listed databases that are stranded as a result: their logins no longer reach
+// their bucket.
 
 const combineFix = "set combine_routes: true to use the lists after the routes, or combine_routes: false if this is intended"
 
 func (c *Config) ignoresListsByDefault() bool { return !c.usesLists() && c.CombineRoutes == nil }
 
 // stranded describes the listed databases whose logins do not reach the bucket that lists them,
-// and match no route. Only logins for which counts is true are reported.
+// and match no route. Only logins for which the counts function returns true are reported.
 func (r *Router) stranded(counts func(Login) bool) (description string, found bool) {
 	c := r.c
 	if !c.ignoresListsByDefault() {
@@ -47,8 +48,8 @@ func (r *Router) stranded(counts func(Login) bool) (description string, found bo
 	return fmt.Sprintf("routes switch off routing by buckets[].databases, so logins to %s %s unless a route matches them: %s", list, fate, combineFix), total > 0
 }
 
-// CheckReload returns an [*Error] if a reload to c would strand databases that old routes by
-// their bucket's list.
+// CheckReload returns an [*Error] if a reload to c would stop logins from reaching the
+// bucket that lists their database, although the old router sends them there.
 func (c *Config) CheckReload(old *Router) error {
 	if !c.ignoresListsByDefault() {
 		return nil

@@ -47,8 +47,8 @@ func decodeText(data []byte) ([]byte, error) {
 
 const notUTF8 = "has a character that is not in UTF-8: save the file as UTF-8, not as ANSI"
 
-// utf8Text is decodeText, and rejects ANSI text. A file does not name its code page, and a wrong
-// guess would change a password.
+// utf8Text is like decodeText, but rejects ANSI text. A file does not name its code page, and a
+// wrong guess would change a password.
 func utf8Text(data []byte) ([]byte, error) {
 	data, err := decodeText(data)
 	if err != nil || utf8.Valid(data) {

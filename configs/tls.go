@@ -7,9 +7,9 @@ type TLSMode string
 
 // The client-side TLS modes. MS-TDS 2.2.6.5 names the PRELOGIN responses.
 const (
-	TLSOff      TLSMode = "off"      // answered with NOT_SUP; TDS 8.0 is refused as well
-	TLSOptional TLSMode = "optional" // as the client requests, but at least the login
-	TLSOn       TLSMode = "on"       // if the client supports TLS; otherwise unencrypted
+	TLSOff      TLSMode = "off"      // PRELOGIN responds with NOT_SUP; TDS 8.0 is refused too
+	TLSOptional TLSMode = "optional" // encrypts the login, and the rest if the client requests it
+	TLSOn       TLSMode = "on"       // encrypts if the client supports TLS; otherwise unencrypted
 	TLSRequired TLSMode = "required" // a client without TLS is refused
 )
 
@@ -29,8 +29,8 @@ type TLS struct {
 	ClientCRLFile string   `mapstructure:"client_crl_file" live:"true" usage:"file with the revocation lists (CRLs) of the CAs in tls.client_ca_file (empty: revocation is not checked)"`
 }
 
-// MinTLSVersion returns MinVersion as a constant of crypto/tls, and TLS 1.2 for
-// a text that names no version.
+// MinTLSVersion returns MinVersion as a crypto/tls constant, or TLS 1.2 if
+// MinVersion is not a known version.
 func (t TLS) MinTLSVersion() uint16 {
 	if v, ok := tlsVersion(t.MinVersion); ok {
 		return v
@@ -38,8 +38,8 @@ func (t TLS) MinTLSVersion() uint16 {
 	return tls.VersionTLS12
 }
 
-// MinTLSVersion returns MinVersion as a constant of crypto/tls, and TLS 1.2 for
-// a text that names no version.
+// MinTLSVersion returns MinVersion as a crypto/tls constant, or TLS 1.2 if
+// MinVersion is not a known version.
 func (t BackendTLS) MinTLSVersion() uint16 { return TLS{MinVersion: t.MinVersion}.MinTLSVersion() }
 
 // modeSupportsVersion reports whether the mode is compatible with the minimum version. TDS 7.4 and earlier do not
@@ -71,7 +71,7 @@ const (
 	BackendTLSLogin      BackendTLSMode = "login"       // encrypts only the login
 	BackendTLSRequired   BackendTLSMode = "required"    // encrypts everything, without verifying the certificate
 	BackendTLSVerifyFull BackendTLSMode = "verify-full" // encrypts everything, and verifies the certificate and name
-	BackendTLSStrict     BackendTLSMode = "strict"      // TDS 8.0: TLS first, verified
+	BackendTLSStrict     BackendTLSMode = "strict"      // TDS 8.0: TLS precedes PRELOGIN; verifies the certificate
 )
 
 // Verifies reports whether the mode checks the server's certificate.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// UserRule is an entry of users: the settings for clients with a matching login name. The logins in
-// auth.users, which the node authenticates itself, have the type [User].
+// UserRule is an entry of the users list: the settings for clients with a matching login name. The
+// logins in auth.users, which the node authenticates itself, have the type [User].
 type UserRule struct {
 	User            string   `mapstructure:"user"`              // a pattern, as in Route
 	Buckets         []string `mapstructure:"buckets"`           // empty: every bucket
@@ -18,7 +18,8 @@ type UserRule struct {
 	Timeouts        `mapstructure:",squash"`
 }
 
-// MatchUser returns the index of the first entry of users that matches name, or -1.
+// MatchUser returns the index of the first entry of the users list that matches
+// name, or -1.
 func (c *Config) MatchUser(name string) int {
 	for i, u := range c.Users {
 		if matchOrUnset(u.User, name) {

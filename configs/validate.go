@@ -184,7 +184,8 @@ func (v *checker) encryption() {
 
 const tlsVersions = "must be 1.0, 1.1, 1.2 or 1.3"
 
-// backendTLS checks the group t at key. whole is t with its inherited values.
+// backendTLS validates the settings t, found under the given key. The parameter
+// "whole" is t with inherited values filled in.
 func (v *checker) backendTLS(key string, t, whole BackendTLS) {
 	if t == whole || t.Mode != "" {
 		oneOf(v, key+".mode", t.Mode, BackendTLSOff, BackendTLSLogin, BackendTLSRequired, BackendTLSVerifyFull, BackendTLSStrict)

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// minHoldTime leaves room for three reports to the ledger a second apart.
+// minHoldTime is the minimum slot timeout. It allows three heartbeats to the
+// ledger, one second apart.
 const minHoldTime = 3 * time.Second
 
 func (v *checker) fleet() {
@@ -107,7 +108,7 @@ func (v *checker) limits() {
 	heartbeat := v.c.Redis.HeartbeatInterval
 	v.positive("redis.heartbeat_interval", heartbeat)
 	v.positive("limits.loan_time", l.LoanTime)
-	if third := l.HoldTime / 3; l.HoldTime >= minHoldTime { // otherwise the valid range is unknown
+	if third := l.HoldTime / 3; l.HoldTime >= minHoldTime { // the valid range depends on a valid hold_time
 		want := "must be at most a third of limits.hold_time: " + formatDuration(third)
 		v.require(heartbeat <= third, "redis.heartbeat_interval", heartbeat, want)
 		v.require(l.LoanTime <= third, "limits.loan_time", l.LoanTime, want)

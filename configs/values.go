@@ -10,7 +10,7 @@ import (
 type Value struct {
 	Key, Value string
 	From       string // the value's source, or "default"
-	Live       bool   // a reload applies a change
+	Live       bool   // the key can be changed by a reload
 }
 
 // Values returns every key that has a value, in declaration order. Keys in lists appear once per

@@ -57,7 +57,7 @@ func (c *Config) findWarnings() []string {
 	return slices.Concat(w, c.bucketWarnings(), router.sharedDatabaseWarnings())
 }
 
-// abridge bounds a list of warnings of one kind.
+// abridge truncates a list of warnings of one kind.
 func abridge(warnings []string) []string {
 	if more := len(warnings) - longList; more > 0 {
 		return append(warnings[:longList:longList], fmt.Sprintf("%d more warnings like the previous one are not shown", more))

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// shortLoan is too short a loan time: a borrowed slot must be released more than a second before
-// the loan expires, and be renewed before that.
+// shortLoan is the threshold for warning about a short loan time: a borrowed slot must be
+// released more than a second before the loan expires, and be renewed before that.
 const shortLoan = 2 * time.Second
 
 // fleetWarnings returns warnings about redis, gossip and limits.

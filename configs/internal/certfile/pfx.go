@@ -18,7 +18,7 @@ import (
 const (
 	maxPFXSize    = 1 << 20
 	maxIterations = 2_000_000
-	maxDepth      = 24 // nesting of DER values; no iteration count is nested this deep
+	maxDepth      = 24 // maximum DER nesting searched; iteration counts are never this deep
 )
 
 // ErrPassword means that the password does not open a .pfx file.
@@ -58,7 +58,7 @@ func DecodePFX(data []byte, password string) (tls.Certificate, error) {
 		return none, errSize
 	}
 	data = decodeIfBase64(data)
-	var file asn1.RawValue // without any padding that follows it
+	var file asn1.RawValue // the DER value, without trailing padding
 	switch _, err := asn1.Unmarshal(data, &file); {
 	case bytes.HasPrefix(data, []byte{0x30, 0x80}):
 		return none, errBER
@@ -110,9 +110,9 @@ func explain(err error) error {
 const oidData = "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01"
 
 // tooManyIterations finds key derivations that would take too long, because the library neither
-// limits nor interrupts them. The parameters of each have a salt followed by the count. inData
-// says that an octet string in der contains more DER. A key inside an encrypted part is not
-// visible; Windows, OpenSSL and Java do not put it there.
+// limits nor interrupts them. Each derivation's parameters are a salt followed by the iteration
+// count. inData says that an octet string in der contains more DER. A key inside an encrypted
+// part is not visible; Windows, OpenSSL and Java do not put it there.
 func tooManyIterations(der []byte, inData bool, depth int) bool {
 	if depth > maxDepth {
 		return false
