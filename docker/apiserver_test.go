@@ -222,8 +222,8 @@ func testKustomizeOverRelease(t *testing.T, c *cluster) {
 	}
 }
 
-// The API server accepts what each set of values renders. It lacks the Prometheus
-// Operator's types, which the strict decoding covers.
+// The API server accepts the objects that the chart renders from each values file. It
+// lacks the Prometheus Operator's types, which the strict decoding test covers.
 func testChartObjects(t *testing.T, c *cluster) {
 	const namespace = "rendered"
 	var all strings.Builder
@@ -295,7 +295,7 @@ func testChartUpgrades(t *testing.T, c *cluster) {
 	pods(`5, "readyReplicas": 4`)
 	refused(unsafe, "only 4 of 5 pods are ready")
 	pods(`5, "updatedReplicas": 1, "currentRevision": "old", "updateRevision": "new"`)
-	must("sluice", unsafe...) // repairs a failed rollout
+	must("sluice", unsafe...) // allowed, because the upgrade repairs a failed rollout
 	pods(`5, "readyReplicas": 5, "currentRevision": "new"`)
 	must("sluice", unsafe...)
 }

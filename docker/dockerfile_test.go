@@ -141,7 +141,7 @@ func copySources(t *testing.T) (list []string) {
 }
 
 // The build has every source that it needs, and none of the secrets, with either
-// builder of Docker.
+// of Docker's builders.
 func TestBuildContext(t *testing.T) {
 	sources := copySources(t)
 	inLayers := func(rules, name string) bool {
@@ -246,7 +246,7 @@ func TestProgramOfTheImage(t *testing.T) {
 		t.Errorf("version says %q, %v", out, err)
 	}
 	if runtime.GOOS != "linux" {
-		return // unlike the image's binary, this platform's is not an ELF file
+		return // on this platform, the binary is not an ELF file
 	}
 	f, err := elf.Open(sluice(t))
 	if err != nil {

@@ -27,7 +27,8 @@ func checkGenerated(t *testing.T, file, text string) {
 	}
 }
 
-// A chart can read only its own files, so it has copies of what it needs.
+// A chart can read only its own files, so it has copies of the shared files
+// that it needs.
 func TestGeneratedChartFiles(t *testing.T) {
 	version := strings.TrimSpace(string(read(t, "../cmd/node/internal/cli/command/VERSION")))
 	checkGenerated(t, chart+"/Chart.yaml",

@@ -58,7 +58,8 @@ func valueSets(t *testing.T) []string {
 	return append(files, tempFile(t, "manual.yaml", example(t, manual, "image:")+example(t, manual, "service:")))
 }
 
-// example returns the first YAML block of a page that begins with start, without its indentation.
+// example returns the first YAML block of a page that has the given prefix, without its
+// indentation.
 func example(t *testing.T, page, start string) string {
 	t.Helper()
 	m := regexp.MustCompile("(?s)```yaml\n( *)(" + start + ".*?\n) *```").FindStringSubmatch(string(read(t, page)))

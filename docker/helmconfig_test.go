@@ -50,7 +50,8 @@ func loadRelease(t *testing.T, all []manifest) *configs.Config {
 	return loadFiles(t, "", paths...)
 }
 
-// loadFiles reads configuration files with the secrets of secret.env.example and more variables.
+// loadFiles reads configuration files with the secrets of secret.env.example and the additional
+// variables in env.
 func loadFiles(t *testing.T, env string, files ...string) *configs.Config {
 	t.Helper()
 	for name := range envExample(t, "kubernetes/secret.env.example") {

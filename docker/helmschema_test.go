@@ -25,7 +25,7 @@ func configRules() map[string]object {
 		versions = `1\.0|1\.1|1\.2|1\.3`
 		inherit  = "|" // also allows the empty string
 		hostPort = `(\[.*\]|[^:]*):[-+]?[0-9]+`
-		exact    = 1<<53 - 1 // as in helm/schema.yaml
+		exact    = 1<<53 - 1 // largest exact integer, as in helm/schema.yaml
 	)
 	return map[string]object{
 		"proxy.pooling":                     words(pooling),
@@ -62,7 +62,8 @@ func configRules() map[string]object {
 	}
 }
 
-// problemWith returns Sluice's description of a valid value, or "" if it accepts this one.
+// problemWith returns Sluice's error text for a key with the given value, or "" if the
+// value is valid.
 func problemWith(t *testing.T, file, key string, value any) string {
 	t.Helper()
 	config := object{
@@ -111,7 +112,7 @@ func ruleOf(schema object, key string) object {
 	return rule
 }
 
-// Each key that takes one of several words has exactly the words that Sluice accepts.
+// For each enumerated key, the schema allows exactly the values that Sluice accepts.
 func TestSchemaHasSluicesWords(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "proxy.yaml")
@@ -182,7 +183,8 @@ func TestSchemaAgreesOnAddresses(t *testing.T) {
 	}
 }
 
-// The manual's preflight passes valid values, and finds a mistake that the schema cannot.
+// The preflight check in the manual accepts valid values, and finds a mistake that the
+// schema cannot.
 func TestProgramChecksChartValues(t *testing.T) {
 	t.Parallel()
 	script := regexp.MustCompile("(?s)```\n(dir=.*?)```").FindStringSubmatch(string(read(t, manual)))

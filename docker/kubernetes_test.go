@@ -180,7 +180,7 @@ func TestKubernetesKinds(t *testing.T) {
 	}
 }
 
-// Everything that selects pods selects those of the StatefulSet.
+// Every pod selector matches the StatefulSet's pods.
 func TestKubernetesSelectors(t *testing.T) {
 	_, all := kustomized(t)
 	checkSelectors(t, append(all, manifests(t, "monitoring.yaml")...))
@@ -226,7 +226,8 @@ func checkSelectors(t *testing.T, all []manifest) {
 	one(t, all, "Service", set.Spec.ServiceName)
 }
 
-// The alerts find the nodes by their job, in the stack and in Kubernetes.
+// The alerts find the nodes by their job label, in the Compose stack and in
+// Kubernetes.
 func TestJob(t *testing.T) {
 	job := one(t, manifests(t, "monitoring.yaml"), "PodMonitor", "sluice").Spec.Endpoints[0].label("job")
 	asked := regexp.MustCompile(`job="([^"]*)"`).FindAllSubmatch(read(t, "prometheus/alerts.yml"), -1)

@@ -57,7 +57,7 @@ func newRig(t *testing.T) *rig {
 func (r *rig) addr(service, port string) string { return net.JoinHostPort(r.hosts[service], port) }
 
 // localizeFile copies a file of the stack, with host names replaced by addresses. It also applies the
-// pairs in replace, each of which must match.
+// given old and new replacement pairs, each of which must match.
 func (r *rig) localizeFile(file string, replace ...string) string {
 	r.t.Helper()
 	text := string(read(r.t, file))
@@ -113,7 +113,7 @@ func (p *process) end(with syscall.Signal) {
 	<-p.ended
 }
 
-// eventually waits until the function missing returns nil.
+// eventually waits until the given check returns nil.
 func (r *rig) eventually(what string, within time.Duration, missing func() error) {
 	r.t.Helper()
 	var err error
@@ -158,8 +158,8 @@ func (r *rig) startRedis() {
 	r.awaitListening("redis", "6379")
 }
 
-// startNode starts a node with the files and the environment of the stack, and
-// with more variables.
+// startNode starts a node with the files and the environment of the stack, plus
+// any additional variables.
 func (r *rig) startNode(n int, more ...string) *process {
 	r.t.Helper()
 	name := fmt.Sprintf("node-%d", n)

@@ -165,7 +165,7 @@ func TestProgramsOfTheStack(t *testing.T) {
 		r.startSQL(n)
 		r.prepare(n)
 	}
-	r.startNode(1, "SLUICE_LIMITS_BOOTSTRAP=true") // saves the wait for hold_time
+	r.startNode(1, "SLUICE_LIMITS_BOOTSTRAP=true") // skips the initial wait for hold_time
 	r.startNode(2)
 	r.startNode(3)
 	for n := 1; n <= 3; n++ {

@@ -1,6 +1,6 @@
 // Command strict reads Kubernetes manifests into the types of Kubernetes itself and
-// fails where one has a key that its type lacks, or a value of another type. It is
-// a module of its own, so that nothing else depends on those types.
+// fails if a manifest has a key that its type lacks, or a value of another type. It
+// is a module of its own, so that nothing else depends on those types.
 package main
 
 import (
