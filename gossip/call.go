@@ -11,8 +11,8 @@ import (
 
 // Limits of calls.
 const (
-	MaxRequest = 1 << 20  // bytes
-	MaxReply   = 16 << 20 // bytes
+	MaxRequest = 1 << 20  // maximum request size, in bytes
+	MaxReply   = 16 << 20 // maximum reply size, in bytes
 	// MaxCallTime is the longest time that a call may run.
 	MaxCallTime = 15 * time.Minute
 
@@ -23,7 +23,7 @@ const (
 // Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
 // uses a dedicated connection, so it never delays a message. After an error, the peer
 // may still have executed the request. The peer's version must support calls: an older
-// one would mistake the connection for a link.
+// one would treat the connection as a persistent message link.
 func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, error) {
 	if len(request) > MaxRequest {
 		return nil, fmt.Errorf("request of %d bytes, limit %d: %w", len(request), MaxRequest, ErrTooLarge)
@@ -86,7 +86,7 @@ func (l *Links) serveCall(from string, conn net.Conn) {
 	})
 	reply := l.cfg.Answer(ctx, from, request)
 	if len(reply) <= MaxReply && conn.SetWriteDeadline(time.Now().Add(replyTimeout)) == nil {
-		_ = writeBody(conn, reply) // the caller reports a missing reply
+		_ = writeBody(conn, reply) // if this fails, the calling peer reports the missing reply
 	}
 }
 

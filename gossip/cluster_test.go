@@ -19,8 +19,8 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	// The library does not wait for its goroutines, and a bubble's clock stops
-	// with the test.
+	// memberlist does not wait for its goroutines, and synctest's clock stops when
+	// the test ends, so give them time to exit.
 	t.Cleanup(func() { advance(time.Minute) })
 	n := gossiptest.New()
 	n.SetDelay(200*time.Microsecond, 300*time.Microsecond)
@@ -190,7 +190,7 @@ func TestOrder(t *testing.T) {
 				t.Errorf("age %v", age)
 			}
 		}
-		// A member that joins now gets the true age too.
+		// A member that joins now also gets the value's correct age.
 		late := c.start(9)
 		testwait.Within(t, 20*time.Second, "value at the newcomer", func() bool { v, _ := value(late, "node-0#1", "k"); return v == "49" })
 		if _, age := value(late, "node-0#1", "k"); age < 55*time.Second {
@@ -205,7 +205,7 @@ func TestPartition(t *testing.T) {
 		all := c.startAll(6)
 		c.converge(6, all...)
 		publish(all[0], "k", "before")
-		// The second side has no seed member.
+		// The second side of the partition has no seed member.
 		c.net.Partition([]string{ip(0), ip(1), ip(2)}, []string{ip(3), ip(4), ip(5)})
 		c.converge(3, all...)
 		if s := stateOf(all[0], "node-4#1"); s != Failed {

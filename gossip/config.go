@@ -155,8 +155,8 @@ func (p Preset) settings() (*memberlist.Config, timings, error) {
 	switch p {
 	case LAN, "":
 		c := memberlist.DefaultLANConfig()
-		// Half of memberlist's interval doubles the bandwidth for values, to at most 42
-		// kB/s.
+		// Halving memberlist's default interval doubles the bandwidth for values, to at
+		// most 42 kB/s.
 		c.GossipInterval = 100 * time.Millisecond
 		return c, near, nil
 	case Local:

@@ -30,7 +30,7 @@ func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
 // NotifyMsg merges the values in a packet.
 func (d delegate) NotifyMsg(b []byte) { d.g.mergeValues(b, true) }
 
-// GetBroadcasts fills the rest of a packet.
+// GetBroadcasts returns queued values that fit in the remaining space of a packet.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	g := d.g
 	b := g.queue.take(limit-overhead, g.transmits(), g.cfg.Protocol, time.Now())

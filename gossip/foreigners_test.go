@@ -143,8 +143,8 @@ func TestJoinByName(t *testing.T) {
 	})
 }
 
-// The problem for a missing member clears as soon as it joins on its own, not only at
-// the next join attempt.
+// The problem reported for a missing member clears as soon as it joins on its own,
+// not only at the next join attempt.
 func TestMissingMemberComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

@@ -39,7 +39,8 @@ type Gossip struct {
 	// leaveMu is held during Leave, so that Close waits for it.
 	leaveMu      sync.Mutex
 	left, closed atomic.Bool
-	// compareAgain means that the member list has changed since the last compare.
+	// compareAgain means that the member list has changed since it was last
+	// checked for duplicate names and mismatched settings.
 	compareAgain atomic.Bool
 }
 
@@ -203,8 +204,9 @@ func (g *Gossip) Publish(key string, value []byte) error {
 }
 
 // Each calls f for every known value of another member. A key's version increases by
-// one with each Publish. age is the time since then, excluding time in transit. f must
-// not modify value. Values remain for a minute after their member has left or failed.
+// one with each Publish. The age is the time since that Publish, excluding time in
+// transit. f must not modify value. Values remain for a minute after their member has
+// left or failed.
 func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age time.Duration)) {
 	var buf []keyedEntry
 	for _, o := range g.store.list() {
@@ -251,9 +253,9 @@ func (g *Gossip) Stats() Stats {
 
 // extraTransmits is added to memberlist's retransmit count. With that count alone, a
 // value misses a member (until the next exchange of full state) once in 130 times with
-// 3 members, and once in 5,000 with 16. With the addition, it does so at most once in
-// 30,000 times. This costs nothing under load, because values with fewer transmissions
-// go first.
+// 3 members, and once in 5,000 with 16. With the addition, a miss occurs at most once
+// in 30,000 times. This costs nothing under load, because values with fewer
+// transmissions go first.
 const extraTransmits = 4
 
 // transmits returns how many times each member sends a value.

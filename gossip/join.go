@@ -57,8 +57,8 @@ func (g *Gossip) Join(addrs ...string) {
 	}
 }
 
-// joinMissing runs one round. failing holds the addresses that failed earlier, so that
-// their JoinFailed problems can be cleared.
+// joinMissing runs one round of join attempts. The failing map holds the addresses
+// that failed earlier, so that their JoinFailed problems can be cleared.
 func (g *Gossip) joinMissing(failing map[string]bool) {
 	wanted, failed := g.resolve()
 	live := g.members.liveAddrs()

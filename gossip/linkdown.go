@@ -21,7 +21,7 @@ func (p *peer) unreachable(now time.Time) string {
 }
 
 // noteUnreachable reports peers that gossip considers alive but whose link is down.
-// Nothing else would reveal that until the link is needed.
+// Nothing else would reveal the failure until the link is needed.
 func (l *Links) noteUnreachable(now time.Time) {
 	var down []Problem
 	l.mu.Lock()

@@ -27,7 +27,7 @@ type LinkConfig struct {
 	// and must not block.
 	Resolve func(id string) (addr string, ok bool)
 	// Alive reports whether a failed link to the peer should be reported as a problem. If
-	// it is nil, every failed link is. It must not block.
+	// it is nil, every failed link is reported. It must not block.
 	Alive func(id string) bool
 	// Handle receives a message, and may keep msg. Calls are sequential for one peer and
 	// concurrent across peers. It runs on the link's reader goroutine, and must neither
@@ -204,11 +204,11 @@ func (l *Links) peer(id string) (*peer, error) {
 // PeerStats holds the link statistics of one peer.
 type PeerStats struct {
 	ID string
-	// Connected means that the outbound connection is up, and Inbound that the peer's
-	// connection to us is.
+	// Connected means that the outbound connection is up. Inbound means that the
+	// peer's connection to this process is up.
 	Connected, Inbound       bool
 	Queued                   int
-	Sent, Received           uint64 // messages written to the connection, and passed to Handle
+	Sent, Received           uint64 // counts of messages written, and of messages passed to Handle
 	Dropped                  uint64 // messages dropped: queue full, too old, or a failed write
 	BytesSent, BytesReceived uint64 // message payload only
 	LastError                string

@@ -263,7 +263,7 @@ func TestLinkFull(t *testing.T) {
 }
 
 // A live member whose link is down is reported for as long as that lasts, even if
-// nothing needs the link yet. A dead member is not.
+// nothing needs the link yet. A dead member's link is not reported.
 func TestLinkThatNeverComesAbout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLinkRig(t)

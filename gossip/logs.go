@@ -68,7 +68,8 @@ func (w *logAdapter) Write(p []byte) (int, error) {
 		}
 	}
 	if kind, text, ok := classifyLine(line); ok {
-		// A line about our own join attempt has no subject; joinMissing reports those.
+		// A line about our own join attempt names no remote node or host; joinMissing
+		// reports failed joins.
 		if subject := subjectOf(kind, line); subject != "" || kind == Overloaded {
 			w.note(kind, subject, strings.TrimSpace(subject+" "+text))
 		}
@@ -84,7 +85,7 @@ func (w *logAdapter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// levelOf lowers memberlist's log levels. What it calls an error is a packet that could
+// levelOf lowers memberlist's log levels. It logs an error for any packet that could
 // not be sent or read, which the protocol tolerates.
 func levelOf(name string) slog.Level {
 	switch name {

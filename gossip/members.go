@@ -34,8 +34,8 @@ type Member struct {
 	// Addr is the gossip host:port. In Info.PeerAddr, a missing host has been filled in.
 	Addr   string
 	Info   Info
-	Joined time.Time // when this process first heard of it
-	Since  time.Time // when its state last changed
+	Joined time.Time // when this process discovered the member
+	Since  time.Time // when the member's state last changed
 }
 
 // goneRetention is how long a member that left or failed stays listed, with its values.
@@ -70,7 +70,7 @@ func newMembers(self Member) *members {
 	return t
 }
 
-// setState requires t.mu.
+// setState changes a member's state. The caller must hold t.mu.
 func (t *members) setState(m *Member, s State, now time.Time) {
 	if s == Alive {
 		t.live.Add(1)
@@ -107,7 +107,7 @@ func nodeAddr(n *memberlist.Node) string {
 }
 
 // markAlive records a live member, and reports whether it was not alive before. Like
-// failed, it runs under memberlist's lock.
+// markFailed, it runs under memberlist's lock.
 func (t *members) markAlive(n *memberlist.Node, m meta, now time.Time) (fresh bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -186,7 +186,7 @@ func (t *members) sweep(now time.Time) (gone []string) {
 	return gone
 }
 
-// list returns copies, self first, then by ID.
+// list returns copies of all members: this one first, then the others sorted by ID.
 func (t *members) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -21,8 +21,8 @@ type peer struct {
 	queue    *outbox
 	lastUsed atomic.Value // time.Time of the last message in either direction
 
-	// stop ends the sending goroutine, and is nil if there is none. in is the peer's
-	// inbound connection. Links.mu guards both.
+	// stop ends the sending goroutine, and is nil if there is none. The field "in"
+	// is the peer's inbound connection. Links.mu guards both.
 	stop context.CancelFunc
 	in   *inbound
 
@@ -39,7 +39,8 @@ type peer struct {
 // errGone ends the goroutine of a peer that Resolve no longer knows.
 var errGone = fmt.Errorf("address is no longer known: %w", ErrUnknownPeer)
 
-// enqueue requires Links.mu, so that nothing is queued while the peer is being retired.
+// enqueue queues a message. The caller must hold Links.mu, so that nothing is queued
+// while the peer is being retired.
 func (p *peer) enqueue(msg []byte, now time.Time) error {
 	if !p.queue.push(outgoing{msg, now}) {
 		p.dropped.Add(1)
@@ -69,7 +70,7 @@ func (p *peer) fail(err error) {
 	p.links.noteMismatch(p.id, err)
 }
 
-// stats is called with Links.mu held.
+// stats returns the peer's statistics. The caller must hold Links.mu.
 func (p *peer) stats() PeerStats {
 	s := PeerStats{
 		ID: p.id, Connected: p.connected.Load(), Inbound: p.in != nil, Queued: p.queue.len(),

@@ -54,7 +54,7 @@ type problemKey struct {
 type problemSet struct {
 	mu       sync.Mutex
 	m        map[problemKey]*Problem
-	unlogged []Problem // not yet logged
+	unlogged []Problem // problems that have not been logged yet
 }
 
 func newProblemSet() *problemSet { return &problemSet{m: map[problemKey]*Problem{}} }
@@ -85,8 +85,8 @@ func (b *problemSet) noteLocked(kind Kind, subject, text string, now time.Time) 
 }
 
 // takeUnlogged returns the problems that are new since the last call, for the caller to
-// log. note does not log them, because its caller may hold a lock that must not wait
-// for logging.
+// log. The note method does not log them, because its caller may hold a lock that must
+// not wait for logging.
 func (b *problemSet) takeUnlogged() []Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,7 +101,7 @@ func (b *problemSet) clear(kind Kind, subject string) {
 	delete(b.m, problemKey{kind, subject})
 }
 
-// replace replaces all problems of the given kinds with those in present.
+// replace replaces all problems of the given kinds with the given list.
 func (b *problemSet) replace(kinds []Kind, present []Problem, now time.Time) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

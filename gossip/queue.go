@@ -113,7 +113,8 @@ func (q *queue) has(id, key string) bool {
 const maxSkip = 32
 
 // take returns a message of at most limit bytes, or nil if no queued value fits. Each
-// value in it moves up one tier, and is removed after it has been sent transmits times.
+// value in it moves up one tier, and is removed once it reaches the given number of
+// transmits.
 func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -136,7 +137,7 @@ func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 			}
 			switch {
 			case t >= transmits:
-				q.remove(el) // the cluster has shrunk meanwhile
+				q.remove(el) // sent often enough, because the cluster has shrunk
 			case cost > room:
 				skips++
 			default:

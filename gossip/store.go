@@ -22,7 +22,8 @@ type origin struct {
 	since time.Time
 }
 
-// maxNonMembers is the number of origins at which values from non-members are refused.
+// maxNonMembers limits the store: once it has values from this many writers, it
+// accepts a new writer only if that is a known member.
 const maxNonMembers = 256
 
 // store holds the values of all members. Its lock is held for only one member's values

@@ -106,7 +106,7 @@ func TestLinkGarbage(t *testing.T) {
 				defer c.Close()
 				_, _ = c.Write(tt.sent)
 				began := time.Now()
-				_, _ = io.Copy(io.Discard, c) // until it is closed
+				_, _ = io.Copy(io.Discard, c) // returns when the connection is closed
 				if d := time.Since(began); d > idleTimeout {
 					t.Errorf("closed after %v", d)
 				}

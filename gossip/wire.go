@@ -20,8 +20,8 @@ const (
 	maxAge  = 24 * time.Hour
 )
 
-// reader decodes fields from untrusted bytes. After the first error, bad stays set and
-// all further fields are empty.
+// reader decodes fields from untrusted bytes. After the first error, the bad flag
+// stays set and all further fields are empty.
 type reader struct {
 	b   []byte
 	bad bool

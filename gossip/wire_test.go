@@ -22,7 +22,7 @@ func TestMeta(t *testing.T) {
 	if got, err := decodeMeta(b[:2+7], 4); err != nil || got.protocol != 3 || got.name != "node-1" {
 		t.Errorf("%+v %v", got, err)
 	}
-	older := len(b) - len("\x01s") // an older version ends here
+	older := len(b) - len("\x01s") // length of the metadata that an older version sends
 	for i := range b {
 		got, err := decodeMeta(b[:i], 3)
 		if (err == nil) != (i == older) {
@@ -46,7 +46,7 @@ func FuzzMeta(f *testing.F) {
 		}
 		again, err := m.encode()
 		if err != nil {
-			return // exceeds the size that may be sent
+			return // the metadata is too large to send
 		}
 		if m2, err := decodeMeta(again, 1); err != nil || m2 != m {
 			t.Errorf("%+v became %+v: %v", m, m2, err)

@@ -151,7 +151,8 @@ type conn struct {
 	once          sync.Once
 }
 
-// newConns is called with the network's lock held.
+// newConns returns both ends of a new connection. The caller must hold the
+// network's lock.
 func newConns(from, to *Host, local, remote net.Addr) (ours, theirs *conn) {
 	n := from.net
 	there, back := newStream(n.pathOf(from.ip, to.ip), from), newStream(n.pathOf(to.ip, from.ip), to)

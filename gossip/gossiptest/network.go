@@ -131,7 +131,8 @@ func (n *Network) isCut(r route) bool {
 	return n.cut[r] || n.isolated[r.from] || n.isolated[r.to]
 }
 
-// pathOf is called with the lock held.
+// pathOf returns the state of the route between two hosts. The caller must hold
+// the network's lock.
 func (n *Network) pathOf(from, to string) *path {
 	r := route{from, to}
 	p := n.paths[r]
