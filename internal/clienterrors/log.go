@@ -20,7 +20,8 @@ const (
 	Threshold = 10
 )
 
-// Source is a cause in a bucket. Bucket is empty for clients that were not routed.
+// Source identifies a cause of errors and the bucket in which they occur. Bucket
+// is empty for clients that were not routed.
 type Source struct{ Cause, Bucket string }
 
 // Key identifies the errors that share an Entry.
@@ -40,11 +41,12 @@ type Entry struct {
 	Recent int
 }
 
-// Log is safe for concurrent use. The zero value is empty.
+// Log records the errors of a node's clients. It is safe for concurrent use.
+// The zero value is empty.
 type Log struct {
 	mu      sync.Mutex
 	entries map[string]*simplelru.LRU[Key, Entry] // by cause
-	recent  map[Source]window                     // an empty cause counts successful logins
+	recent  map[Source]window                     // last minute's counts; an empty Cause counts successful logins
 }
 
 // Add records an error. The message must contain no credentials and nothing from a request.
@@ -54,7 +56,7 @@ func (l *Log) Add(now time.Time, k Key, message string) {
 	defer l.mu.Unlock()
 	l.count(now, k.Source)
 	if l.entries[k.Cause] == nil {
-		l.entries[k.Cause], _ = simplelru.NewLRU[Key, Entry](maxEntriesPerCause, nil) // the size is valid
+		l.entries[k.Cause], _ = simplelru.NewLRU[Key, Entry](maxEntriesPerCause, nil) // fails only for an invalid size
 	}
 	e, _ := l.entries[k.Cause].Peek(k)
 	l.entries[k.Cause].Add(k, Entry{Key: k, Message: message, First: cmp.Or(e.First, now), Last: now, Count: e.Count + 1})

@@ -12,7 +12,7 @@ var start = time.Unix(1_700_000_000, 0)
 func TestWhichErrorsAreAProblem(t *testing.T) {
 	for _, tc := range []struct {
 		source         Source
-		errors, logins int // the logins go to bucket b1
+		errors, logins int // number of errors, and of successful logins to bucket b1
 		want           bool
 	}{
 		{Source{"login_refused", "b1"}, Threshold - 1, 0, false},

@@ -16,7 +16,7 @@ const (
 	expiry = 30 * time.Second
 )
 
-// Client identifies the subject of a Line.
+// Client identifies the client that a Line is about.
 type Client struct {
 	ID                                                    uint64
 	Bucket, Database, User, UserAlias, App, Host, Address string
@@ -48,7 +48,7 @@ type buffer struct {
 	matches func(*Line) bool
 	expires *time.Timer
 
-	mu    sync.Mutex // guards batch under the Hub's read lock
+	mu    sync.Mutex // guards batch, because writers hold only the Hub's read lock
 	batch Batch
 }
 
@@ -56,7 +56,7 @@ type buffer struct {
 type Batch struct {
 	Started bool // the fetch has started the trace
 	Lines   []Line
-	Lost    int // number of lines dropped after Lines
+	Lost    int // number of later lines dropped because the buffer was full
 }
 
 // On reports whether any trace is running. Callers check it before they build a Line.

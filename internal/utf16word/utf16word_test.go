@@ -29,9 +29,9 @@ func TestMatch(t *testing.T) {
 		{encode("usa"), "use", false, false},
 		{encode("use")[:5], "use", false, false},
 		{encode("user")[:7], "use", false, true},
-		{encode("u\u0173e"), "use", false, false},   // its low byte is 's'
+		{encode("u\u0173e"), "use", false, false},   // the low byte of U+0173 is 's'
 		{encode("\u212Aey"), "key", false, false},   // Unicode folds the Kelvin sign to 'k'
-		{encode("\u00C3\u00A9"), "é", false, false}, // the word's UTF-8 bytes
+		{encode("\u00C3\u00A9"), "é", false, false}, // Latin-1 characters equal to the word's UTF-8 bytes
 	} {
 		if got := Equal(c.text, c.word); got != c.equal {
 			t.Errorf("Equal(%q, %q) = %v", c.text, c.word, got)

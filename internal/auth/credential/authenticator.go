@@ -50,7 +50,7 @@ type Authenticator interface {
 // Client is a client that has sent its LOGIN7.
 type Client struct {
 	Login *tds.Login7 // read-only, and without a user name
-	Conn  net.Conn    // has the login timeout as its deadline
+	Conn  net.Conn    // its deadline is the login timeout
 	// TLS is nil unless the whole connection is encrypted.
 	TLS *tls.ConnectionState
 	// Destination returns where the login would be routed if it had no user name.
@@ -60,8 +60,8 @@ type Client struct {
 // Destination is a bucket whose server can be asked for a challenge.
 type Destination struct {
 	Bucket, Server string
-	// Probe begins a login with c, within the bucket's limits. c must end it with ErrProbed, for which
-	// Probe returns nil.
+	// Probe starts a server login with credential c, within the bucket's limits. The credential must
+	// abort the login with ErrProbed; Probe then returns nil.
 	Probe func(ctx context.Context, c Credential) error
 }
 

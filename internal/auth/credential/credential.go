@@ -25,9 +25,9 @@ type Credential interface {
 	Expires() time.Time
 	// Federated reports whether PRELOGIN must announce federated authentication.
 	Federated() bool
-	// Begin completes l for one connection. l is a shallow copy, so its slices must be replaced,
-	// not modified. Begin runs on the dialing goroutine, and may block until ctx ends. The Exchange
-	// is nil if the server's response needs no processing.
+	// Begin fills in the LOGIN7 for one connection. The argument l is a shallow copy, so its slices
+	// must be replaced, not modified. Begin runs on the dialing goroutine, and may block until ctx
+	// ends. The Exchange is nil if the server's response needs no processing.
 	Begin(ctx context.Context, to Server, l *tds.Login7) (Exchange, error)
 }
 
@@ -71,7 +71,7 @@ func Expired(c Credential, now time.Time) bool {
 const maxMargin = time.Minute
 
 // RetireAt returns when to retire a connection whose credential expires at a given time. The margin
-// shrinks for a credential that is about to expire, or each request would need a login.
+// shrinks for a credential that is about to expire; otherwise each request would need a login.
 func RetireAt(opened, expires time.Time) time.Time {
 	return expires.Add(-min(maxMargin, max(expires.Sub(opened), 0)/4))
 }

@@ -14,9 +14,10 @@ import (
 // Digest identifies a credential without revealing it.
 type Digest = [32]byte
 
-// Holder stands for one identity at one bucket. Its address is part of the pool key, so the identity
-// shares connections with no other, and with no SQL login of the same name. It holds the credential
-// that opens connections for the identity's connected clients. It is safe for concurrent use.
+// Holder stands for one identity at one bucket. The pointer to it is part of the pool key, so the
+// identity shares connections with no other identity, and with no SQL login of the same name. It
+// holds the credential that opens connections for the identity's connected clients. It is safe for
+// concurrent use.
 type Holder struct {
 	identity Identity
 	// Connections counts the identity's open connections in transaction pooling.
@@ -101,8 +102,8 @@ type Holders struct {
 
 type holderKey struct{ bucket, name, key string }
 
-// Of returns the Holder of an identity at a bucket. Buckets do not share Holders, so that what one
-// server accepts has no effect on the logins to another.
+// Of returns the Holder of an identity at a bucket. Buckets do not share Holders, so that a
+// credential that one server accepts does not affect logins to another server.
 func (hs *Holders) Of(bucket string, id Identity) *Holder {
 	key := holderKey{bucket, id.Name, id.Key}
 	hs.mu.Lock()
@@ -122,7 +123,7 @@ func (hs *Holders) Of(bucket string, id Identity) *Holder {
 func (hs *Holders) drop(key holderKey) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	if hs.live[key].Value() == nil { // else the identity has a new Holder
+	if hs.live[key].Value() == nil { // if it is not nil, the identity already has a new Holder
 		delete(hs.live, key)
 	}
 }

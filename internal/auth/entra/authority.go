@@ -11,7 +11,7 @@ import (
 )
 
 // authorityValidFor is the cache lifetime. It bounds how long a change of a server's
-// tenant goes unnoticed.
+// Entra ID tenant goes unnoticed.
 const authorityValidFor = 10 * time.Minute
 
 // authorities caches the FEDAUTHINFO of each bucket's server, which names the tenant that issues its
@@ -53,7 +53,7 @@ func (as *authorities) infoFor(ctx context.Context, to credential.Destination, w
 // probe is a credential.Credential that ends its login at the server's FEDAUTHINFO.
 type probe struct {
 	workflow byte
-	info     []byte // may be read once the login has ended
+	info     []byte // the server's FEDAUTHINFO; read it only after the login has ended
 }
 
 func (*probe) Expires() time.Time { return time.Time{} }

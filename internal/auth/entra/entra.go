@@ -69,7 +69,8 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 	return l, nil
 }
 
-// askForToken tells the client where to obtain a token, and returns its reply without the outer length.
+// askForToken tells the client where to obtain a token, and returns the client's reply without its
+// outer length prefix.
 func (a *Authenticator) askForToken(ctx context.Context, c *credential.Client, workflow []byte) ([]byte, error) {
 	if len(workflow) != 1 {
 		return nil, errMalformed

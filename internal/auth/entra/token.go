@@ -35,8 +35,8 @@ var errNotFederated error = &credential.Error{Kind: credential.Rejected, Text: "
 
 func (*token) Challenge(tds.Token, []byte) ([]byte, error) { return nil, errNotFederated }
 
-// Accepted requires the acknowledgment, because a server ignores features that it does not know. It
-// would then not have verified the token.
+// Accepted requires the server to acknowledge the FEDAUTH feature. A server ignores features that
+// it does not know, and would then not have verified the token.
 func (*token) Accepted(features []tds.Feature) error {
 	if !slices.ContainsFunc(features, isFedAuth) {
 		return errNotFederated

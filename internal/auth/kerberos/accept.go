@@ -23,14 +23,14 @@ const maxSkew = 5 * time.Minute
 type Client struct {
 	Name    string   // user@REALM
 	Alias   string   // DOMAIN\user, from the PAC; empty without one
-	SID     string   // empty if the ticket has no groups
+	SID     string   // the user's SID; empty if the ticket has no groups
 	Groups  []string // sorted SIDs
-	Key     string   // equal for tickets of the same user with the same groups
+	Key     string   // identity key; equal for tickets of the same user with the same groups
 	Expires time.Time
 
 	principal   principal
 	forwardable bool
-	evidence    messages.Ticket // still encrypted
+	evidence    messages.Ticket // the user's encrypted ticket, presented to the KDC for delegation
 }
 
 // Delegable returns an error if no KDC would delegate the client's ticket.
@@ -162,7 +162,8 @@ func foreignTicket(k *Keytab, t messages.Ticket) error {
 	return e
 }
 
-// encryptedOnly drops the field for the decrypted part, which the library reads from the wire and writes to it.
+// encryptedOnly returns t without its decrypted part, because gokrb5 would otherwise read that field from the
+// wire and write it back.
 func encryptedOnly(t messages.Ticket) messages.Ticket {
 	t.DecryptedEncPart = messages.EncTicketPart{}
 	t.EncPart.Cipher = bytes.Clone(t.EncPart.Cipher) // the copy lets the rest of the token be freed

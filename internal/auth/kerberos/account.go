@@ -22,7 +22,8 @@ const (
 type Options struct {
 	Keytab *Keytab
 	KDCs   []string // host or host:port; empty: the realm's SRV records
-	// ReverifyAfter is how long tickets for servers are reused. A KDC issues none for a disabled account.
+	// ReverifyAfter is how long tickets for servers are reused. A KDC issues no new ticket for a disabled
+	// account.
 	ReverifyAfter time.Duration
 	Network       Network // nil means the system's network
 }
@@ -30,11 +31,11 @@ type Options struct {
 // Account obtains and caches tickets with a keytab. It is safe for concurrent use, and has no goroutine.
 type Account struct {
 	settings  atomic.Pointer[settings]
-	lastStamp atomic.Int64 // Unix microseconds
+	lastStamp atomic.Int64 // last authenticator timestamp, in Unix microseconds
 
 	mu         sync.Mutex
 	lastPeriod uint64
-	periods    *simplelru.LRU[string, *period] // by identity
+	periods    *simplelru.LRU[string, *period] // current approval period of each identity
 	tickets    *simplelru.LRU[ticketKey, *cachedTicket]
 }
 
@@ -82,7 +83,8 @@ func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
 // SPN returns the service principal name of the SQL Server instance at a host and port.
 func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
 
-// period returns the current period of user, or of the account itself if user is nil.
+// period returns the user's current KDC approval period, or of the account itself if
+// user is nil.
 func (a *Account) period(user *Client) *period {
 	s, now := a.settings.Load(), time.Now()
 	identity := s.Keytab.Principal()
@@ -100,9 +102,9 @@ func (a *Account) period(user *Client) *period {
 	return p
 }
 
-// refuseDuringOutage returns an error if a login in p needs a KDC, and none is reachable.
-// The login would otherwise wait for the KDC while it occupies a slot, and an open
-// connection may have been closed to free that slot.
+// refuseDuringOutage returns an error if a login during period p needs a KDC, and none is
+// reachable. The login would otherwise wait for the KDC while it occupies a slot, and an
+// open connection may have been closed to free that slot.
 func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
 	s := a.settings.Load()
 	if p.approved.Load() || !s.kdcs.failing.Load() {
@@ -160,8 +162,8 @@ func (a *Account) stamp() time.Time {
 	}
 }
 
-// withKDCTimeout allows half of ctx's remaining time, so that the KDC, and not the server, is
-// reported as the cause.
+// withKDCTimeout limits a KDC request to half of ctx's remaining time, so that a timeout is
+// attributed to the KDC and not to SQL Server.
 func withKDCTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	wait := maxKDCWait
 	if deadline, ok := ctx.Deadline(); ok {

@@ -65,14 +65,16 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		Credential: initiator{a.Account, user},
 	}
 	if !a.Mapped {
-		// Each period needs a server login, and so a delegation in that period. Otherwise the ages of the
-		// cached ticket and of the cached login would add up.
+		// A Proof that changes with each approval period forces a new server login, and so a new
+		// delegation, in that period. Otherwise the lifetimes of the cached ticket and the cached login
+		// would add up.
 		login.Proof = strconv.FormatUint(p.id, 10)
 	}
 	return login, nil
 }
 
-// decline returns nil if the login is to be relayed.
+// decline handles a login that was not accepted. It returns nil if the login
+// should be relayed to the server.
 func (a *Authenticator) decline(ctx context.Context, l *tds.Login7, why error) error {
 	if err := a.diagnose(ctx, l, why); err != nil {
 		return toCredentialError(err)

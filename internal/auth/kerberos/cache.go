@@ -13,7 +13,8 @@ import (
 const (
 	// retryAfter is how long a failure is cached, so that a burst of logins causes one request.
 	retryAfter = time.Second
-	// retryKeyAfter applies to a rejected key instead, because each attempt counts toward a lockout.
+	// retryKeyAfter replaces retryAfter if the KDC rejected the key, because each attempt counts
+	// toward a lockout.
 	retryKeyAfter = 5 * time.Minute
 	// confirmTimeout is how long a ticket stays in use although no server has confirmed it. A server
 	// cannot decrypt a ticket that predates a change of its account.
@@ -38,8 +39,9 @@ func newCachedTicket(granting bool) *cachedTicket {
 	return &cachedTicket{isTGT: granting, sem: make(chan struct{}, 1)}
 }
 
-// get returns the ticket if it is younger than maxAge, and otherwise calls request, which presents
-// the ticket of user, if any. A refusal is shared only with callers that have the same ticket.
+// get returns the ticket if it is younger than maxAge, and otherwise calls the request function,
+// which presents the user's ticket, if any. A refusal is shared only with callers that have the
+// same ticket.
 func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
 	select {
 	case c.sem <- struct{}{}:

@@ -38,7 +38,8 @@ func decrypt(data types.EncryptedData, key types.EncryptionKey, usage uint32, un
 	return decode(unmarshal, plain)
 }
 
-// hasFlag is false for a flag beyond the end of the string, where the library's function panics.
+// hasFlag reports whether a flag is set. For a flag beyond the end of the bit string it returns
+// false, whereas gokrb5's function panics.
 func hasFlag(flags asn1.BitString, flag int) bool { return flags.At(flag) == 1 }
 
 // principal is a name in a realm.

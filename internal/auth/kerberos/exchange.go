@@ -22,7 +22,7 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 )
 
-// From MS-SFU 2.2.3 and 2.2.5.
+// Constants for constrained delegation, from MS-SFU 2.2.3 and 2.2.5.
 const (
 	optionCNameInAdditionalTicket = 14
 	paPACOptions                  = 167
@@ -119,7 +119,8 @@ func logInWith(ctx context.Context, to *kdcs, k *Keytab, key types.EncryptionKey
 }
 
 // requestTicket obtains a ticket for spn (RFC 4120 3.3). With a user, it is a constrained delegation
-// (MS-SFU 3.1.5.2.1), and the user's ticket is the evidence. Sluice never uses protocol transition.
+// (MS-SFU 3.1.5.2.1), and the user's ticket is sent as proof that the user has authenticated. Sluice
+// never uses protocol transition.
 func requestTicket(ctx context.Context, to *kdcs, tgt *ticket, spn string, user *Client, stamp time.Time) (*ticket, error) {
 	body := requestBody(to.realm, strings.Split(spn, "/")...)
 	client := tgt.client
@@ -152,7 +153,7 @@ func requestTicket(ctx context.Context, to *kdcs, tgt *ticket, spn string, user 
 		return nil, err
 	}
 	t, err := parseTicketReply(raw, tgt.sessionKey, &body, client)
-	// A KDC can issue a ticket that outlasts the evidence.
+	// A KDC can issue a ticket that expires later than the user's own ticket.
 	if err == nil && user != nil && user.Expires.Before(t.expires) {
 		t.expires = user.Expires
 	}
@@ -186,7 +187,7 @@ func signRequest(tgt *ticket, body *messages.KDCReqBody, stamp time.Time) ([]byt
 	return tgt.apReq(types.Checksum{CksumType: e.GetHashID(), Checksum: sum}, stamp, keyusage.TGS_REQ_PA_TGS_REQ_AP_REQ_AUTHENTICATOR, bits())
 }
 
-// apReq presents the ticket with a new authenticator.
+// apReq builds an AP-REQ from the ticket and a new authenticator.
 func (t *ticket) apReq(sum types.Checksum, stamp time.Time, usage uint32, options asn1.BitString) ([]byte, error) {
 	auth := types.Authenticator{
 		AVNO: iana.PVNO, CRealm: t.client.realm, CName: t.client.name, Cksum: sum,

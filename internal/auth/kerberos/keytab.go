@@ -31,8 +31,9 @@ type key struct {
 	version uint32
 }
 
-// LoadKeytab reads the keys of the account name from a file. If name is empty, the file must have
-// only one principal, or only one that is not an SPN. A name without a realm matches any realm.
+// LoadKeytab reads the keys of the named account from a file. If name is empty, the file must
+// have only one principal, or only one that is not an SPN. A name without a realm matches any
+// realm.
 func LoadKeytab(path, name string) (*Keytab, error) {
 	f, err := os.Open(path)
 	if err != nil {

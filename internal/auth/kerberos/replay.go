@@ -12,8 +12,8 @@ const replayCapacity = 1 << 18
 
 // replayCache admits each authenticator at most once.
 //
-// When it removes an entry, it raises the client's floor to the entry's timestamp, and it admits
-// only later timestamps. A full cache therefore neither admits a replay nor stops new logins.
+// When it evicts an entry, that entry's timestamp becomes the client's floor: only later
+// timestamps are admitted. A full cache therefore neither admits a replay nor stops new logins.
 type replayCache struct {
 	capacity int
 	seed     maphash.Seed
@@ -21,7 +21,7 @@ type replayCache struct {
 	mu     sync.Mutex
 	seen   map[[16]byte]struct{}
 	queue  []replayEntry // in order of arrival
-	floors [4096]int64   // by the hash of the client's name
+	floors [4096]int64   // timestamp floors, indexed by a hash of the client's name
 }
 
 type replayEntry struct {

@@ -25,7 +25,7 @@ func TestProgramSamba(t *testing.T) {
 	r.AllowDelegation(t, "node", sql1SPN)
 	k, err := LoadKeytab(r.Keytab(t, "node"), "")
 	wantCause(t, err, "")
-	options := Options{Keytab: k, KDCs: []string{r.KDC}} // no ticket is reused
+	options := Options{Keytab: k, KDCs: []string{r.KDC}} // without ReverifyAfter, no ticket is reused
 	node, acceptor := NewAccount(options), NewAcceptor()
 	server := realmtest.Verifier{Realm: r, Keytab: r.Keytab(t, "sql1"), RequireBinding: true}
 

@@ -1,5 +1,6 @@
-// Package catalogconn runs catalog queries on connections that it leases from a bucket's governor.
-// A connection is reset before the first query if a client has used it, and again after the last.
+// Package catalogconn runs catalog queries on connections that it leases from a bucket's governor
+// (its pool manager). A connection is reset before the first query if a client has used it, and
+// again after the last.
 package catalogconn
 
 import (
@@ -21,7 +22,7 @@ import (
 // from those of clients with the same login.
 const AppName = "Sluice catalog reader"
 
-// Login is a storedcode.Login that leases from a governor.
+// Login is a storedcode.Login that leases connections from a bucket's governor.
 type Login interface {
 	storedcode.Login
 	// Key returns the pool key of the connection that Connect tries first.
@@ -60,7 +61,8 @@ func (b *BucketLogin) Connect(ctx context.Context, database string) (storedcode.
 	return Lease(ctx, b.Governor, &bucket.Request{Key: key, Digest: b.Digest, Login: &login})
 }
 
-// Lease returns the connection for a request. It ranks ahead of the requests of clients.
+// Lease returns the connection for a request. The request has priority over client
+// requests.
 func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedcode.Conn, error) {
 	for {
 		c, err := acquire(ctx, governor, r)
@@ -73,13 +75,13 @@ func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedc
 		if err := c.backend.Clean(ctx); err == nil {
 			return c, nil
 		}
-		c.broken = true // the loop ends, because the bucket has a finite number of broken connections
+		c.broken = true // retrying terminates, because each attempt discards one broken connection
 		c.Release()
 		r = &bucket.Request{Key: r.Key, Digest: r.Digest, Login: r.Login, Trusted: r.Trusted, HostName: r.HostName, LoginDatabase: r.LoginDatabase, DefaultDatabase: r.DefaultDatabase}
 	}
 }
 
-// holder is the actor in whose name a lease is held. When it stops, the governor takes
+// holder is the actor that owns a connection lease. When it stops, the governor takes
 // back its leases and pending requests.
 type holder struct{}
 
@@ -105,7 +107,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			}
 			return nil
 		},
-		Died: func(*bucket.Lease) {}, // the next query fails
+		Died: func(*bucket.Lease) {}, // nothing to do: the next query fails
 	})
 	if err == nil {
 		select {
@@ -123,8 +125,8 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 }
 
 // classify wraps a login rejection in the matching storedcode error. The server's first
-// error is the cause: 18456 also follows 4060. stored means that the request relied on a
-// login that the bucket keeps for clients.
+// error is the cause: 18456 also follows 4060. The stored flag means that the request
+// relied on a login that the bucket keeps for clients.
 func classify(err error, stored bool) error {
 	var refused *backend.LoginError
 	var unavailable *refusal.Error // the server or the database is temporarily unavailable

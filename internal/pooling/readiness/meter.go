@@ -47,7 +47,7 @@ func (u *Use) Add(o Use) {
 // is ready for concurrent use.
 type Meter struct {
 	mu      sync.Mutex
-	use     Use // P99 is not set here
+	use     Use // the measurement so far, without P99
 	levels  levels
 	counter uint64 // Sample.Requests of the last sample
 }
@@ -61,7 +61,7 @@ func (m *Meter) Record(s Sample) {
 	}
 	n := int64(s.Requests - m.counter)
 	if m.counter = s.Requests; n > 0 {
-		s.Demand = max(s.Demand, 1) // the requests have run between two samples
+		s.Demand = max(s.Demand, 1) // the requests ran between two samples, and needed a connection
 		m.use.Requests += n
 		m.levels.add(s.Demand, n)
 	}

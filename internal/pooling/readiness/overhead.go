@@ -9,7 +9,7 @@ import (
 type Cost struct {
 	Took     time.Duration // from the request to the end of its response
 	Checkout bool          // the request would have to acquire a connection
-	Setup    bool          // with Checkout: settings or a deferred BEGIN would be sent first
+	Setup    bool          // after the checkout, settings or a deferred BEGIN would be sent first
 	Queries  int           // follow-up queries, to save values or to read session state back
 }
 
@@ -58,10 +58,10 @@ func (o *Overhead) add(other Overhead) {
 // overhead collects an Overhead. Observe mode sends no queries, so it estimates a trivial request's
 // duration from the fastest recent request. The estimate tracks the load of the server and the network.
 type overhead struct {
-	sum        Overhead // RoundTrip and PeakBusy are not set here
+	sum        Overhead // running totals, without RoundTrip and PeakBusy
 	recent     [32]time.Duration
 	completed  int
-	roundTrips float64 // seconds: the sum of one estimate for each answered request
+	roundTrips float64 // sum of the round-trip estimates of all completed requests, in seconds
 	busy       gauge
 	busySince  time.Time // when sum.BusySeconds was last updated
 }
@@ -75,7 +75,7 @@ func (o *overhead) count(c Cost) {
 	o.sum.Queries += int64(c.Queries)
 }
 
-// addBusy changes the number of clients whose need is Busy.
+// addBusy changes the number of clients in the Busy state.
 func (o *overhead) addBusy(n int) {
 	now := time.Now()
 	o.sum.BusySeconds += float64(o.busy.now) * now.Sub(o.busySince).Seconds()

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// pools tracks the need of each group of clients that can share connections. Names are kept only
-// as hashes. Groups beyond maxPools count as one.
+// pools tracks the connection demand of each group of clients that can share connections. Names
+// are kept only as hashes. Groups beyond maxPools count as one.
 type pools struct {
 	seed      maphash.Seed
 	byLogin   map[uint64]*gauge

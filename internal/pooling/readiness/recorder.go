@@ -36,11 +36,12 @@ const (
 	Pinned             // it would hold one for session state, or because its login cannot be pooled
 )
 
-// Cause is one occurrence of a finding.
+// Cause is one occurrence of a Finding, such as a statement that would pin its
+// client.
 type Cause struct {
-	Reason    string // from a fixed set
+	Reason    string // one of a fixed set of reason names
 	Object    string // a temporary table, procedure or option; may be empty
-	Statement string // without literals; may be empty
+	Statement string // statement text without literals; may be empty
 	Pins      bool
 }
 
@@ -57,7 +58,7 @@ type period struct {
 	since    time.Time
 	total    usage
 	apps     map[string]*app
-	other    *app // the applications beyond MaxApps
+	other    *app // shared entry for all applications beyond MaxApps
 	pools    pools
 	examples int
 	levels   levels
@@ -66,7 +67,7 @@ type period struct {
 
 type gauge struct{ now, peak int }
 
-// add reports whether the gauge has reached a new peak.
+// add changes the gauge by n, and reports whether it has reached a new peak.
 func (g *gauge) add(n int) bool {
 	if g.now += n; g.now <= g.peak {
 		return false
@@ -81,7 +82,7 @@ type usage struct {
 	peakAt                            time.Time
 }
 
-// move changes the need of one client.
+// move updates the gauges when one client changes from one Need to another.
 func (u *usage) move(from, to Need) {
 	step := func(least Need) int { return oneIf(to >= least) - oneIf(from >= least) }
 	if u.needed.add(step(Busy)) {
@@ -115,7 +116,7 @@ type Client struct {
 	pool      *gauge
 	need      Need
 	causes    []Cause  // the causes that currently apply
-	counted   []string // reasons for which the period has counted this client
+	counted   []string // reasons for which this client was already counted in this period
 	wasPinned bool
 	closed    bool
 }
@@ -209,8 +210,8 @@ func (c *Client) Request(runs bool) {
 // Answered records the cost of a request whose response has ended.
 func (c *Client) Answered(cost Cost) { c.update(func() { c.period.overhead.count(cost) }) }
 
-// Set records the client's need, and the causes that apply now. It keeps the slice. A cause is
-// counted once for as long as it lasts.
+// Set records whether the client needs a connection, and the causes that apply now. It keeps
+// the slice. A cause is counted once for as long as it lasts.
 func (c *Client) Set(need Need, causes []Cause) { c.update(func() { c.set(need, causes) }) }
 
 func (c *Client) set(need Need, causes []Cause) {

@@ -11,7 +11,7 @@ type Snapshot struct {
 	Since time.Time `json:"since,omitzero"` // zero: no client was observed
 	Usage
 	// NeededP99 is how many connections would have served 99% of the requests without a wait. One
-	// stall of the server raises Needed, but not this.
+	// stall of the server raises Needed, but not NeededP99.
 	NeededP99 int      `json:"needed_p99"`
 	Pools     Pools    `json:"pools"`
 	Overhead  Overhead `json:"overhead"`
@@ -26,7 +26,8 @@ type Usage struct {
 	// Needed is the largest number of connections that transaction pooling would have used at
 	// the same time, without the Overhead.
 	Needed int `json:"needed"`
-	// NeededAtMost is Needed if every procedure that was not analyzed pins its callers.
+	// NeededAtMost is the value that Needed would have if every procedure that was not
+	// analyzed pins its callers.
 	NeededAtMost int       `json:"needed_at_most"`
 	NeededAt     time.Time `json:"needed_at,omitzero"`
 
@@ -60,7 +61,7 @@ type Finding struct {
 	Pins     bool      `json:"pins"`
 	Clients  int64     `json:"clients"`
 	Examples []Example `json:"examples,omitempty"`
-	Remedy   string    `json:"remedy,omitempty"` // set by the report
+	Remedy   string    `json:"remedy,omitempty"` // advice, filled in when the report is built
 }
 
 // Example is a statement that caused a finding.
@@ -70,7 +71,8 @@ type Example struct {
 	Count     int64  `json:"count"`
 }
 
-// Reasons of findings that do not pin. The others are those of pins and of unpooled logins.
+// Reasons for findings that do not pin a client. All other findings use a pin reason, or
+// the reason why a login cannot be pooled.
 const (
 	ReasonUnread       = "unread_procedure" // no login was available to read the procedure
 	ReasonHostName     = "host_name"

@@ -25,11 +25,13 @@ type Failure struct {
 }
 
 const (
-	// In one window, a kind of failure is logged once for each of a few databases.
+	// Within one rate limit window, each kind of failure is logged once per
+	// database, for at most maxDatabases databases.
 	window         = time.Minute
 	expectedWindow = 24 * time.Hour
 	maxDatabases   = 3
-	// maxKinds bounds the kinds that are limited separately. Further ones share a limit per purpose.
+	// maxKinds is how many kinds of failure get their own log rate limit. Further kinds share one
+	// limit per Purpose.
 	maxKinds = 256
 )
 
@@ -56,7 +58,7 @@ type Failures struct {
 	limits map[kind]*limit
 }
 
-// NewFailures returns Failures that call count for each failure.
+// NewFailures returns Failures that call the count function for each failure.
 func NewFailures(log *slog.Logger, count func(Purpose)) *Failures {
 	return &Failures{log: log, count: count, limits: map[kind]*limit{}}
 }
@@ -125,8 +127,8 @@ func (fs *Failures) limit(k kind, now time.Time) *limit {
 	return fs.limits[k]
 }
 
-// quotingErrors quote a value in their message: failed conversions, overflows,
-// truncations and session context keys.
+// quotingErrors are the server errors whose message quotes a value: failed
+// conversions, overflows, truncations and session context keys.
 var quotingErrors = []int32{220, 232, 244, 245, 248, 2628, 15664, 15665, 15666}
 
 // syntaxClass is the severity of syntax errors, which quote a part of the batch.

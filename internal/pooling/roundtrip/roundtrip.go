@@ -34,8 +34,8 @@ type Counters struct {
 	series [purposes][2]atomic.Pointer[Counter]
 }
 
-// NewCounters returns Counters whose series come from create, which must return the same series
-// for the same arguments.
+// NewCounters returns Counters whose series come from the create function, which must return
+// the same series for the same arguments.
 func NewCounters(create func(p Purpose, waited bool) Counter) *Counters {
 	return &Counters{create: create}
 }

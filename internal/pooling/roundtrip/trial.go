@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A trial sends the requests of one Kind with the node's own code, outside a node, and checks the
-// responses. Each Sender has a function Try for that.
+// A trial tests one Kind of request against a server: it sends the request with the node's own
+// code, without a running node, and checks the response. Each Sender's package has a Try function
+// for this.
 
 // ErrNoTrial means that a sender has no trial for a kind.
 var ErrNoTrial = errors.New("this kind of query has no trial")
@@ -43,6 +44,6 @@ var transientErrors = []int32{
 
 // Transient reports whether a server's error is about its current condition, not about the request.
 func Transient(e *tds.ServerError) bool {
-	const resources = 17 // from this severity on, the cause is not in the request
+	const resources = 17 // errors of this severity or higher are not caused by the request
 	return e.Class >= resources || slices.Contains(transientErrors, e.Number)
 }

@@ -14,8 +14,8 @@ import (
 // DefaultCacheBytes is the limit of a Cache without MaxBytes.
 const DefaultCacheBytes = 256 << 20
 
-// Cache stores the data of one or more libraries, up to a limit in bytes. The zero value is ready
-// for concurrent use.
+// Cache stores the code summaries and related data of one or more Library values, up to a limit
+// in bytes. The zero value is ready for concurrent use.
 type Cache struct {
 	// MaxBytes is the limit; 0 means DefaultCacheBytes. It must not change after first use.
 	MaxBytes int
@@ -23,7 +23,7 @@ type Cache struct {
 	mu         sync.Mutex   // may be taken under a library's lock; it also guards the code sets
 	partitions []*partition // the non-empty partitions
 	sets       map[codeKey]*codeSet
-	setBytes   int // the part of bytes that the code sets use
+	setBytes   int // memory used by the code sets; included in the bytes field
 	saltText   string
 
 	bytes     atomic.Int64
@@ -34,20 +34,22 @@ type Cache struct {
 
 // partition is one library's part of a Cache. Each has its own lock, so that buckets do not wait for each other.
 type partition struct {
-	mu       sync.Mutex // also guards the library, where it is called "the lock"
+	mu       sync.Mutex // also serves as the library's lock
 	cache    *Cache
 	lru      list.List           // holds *slot, most recently used first
-	interned []*statement.Module // interned summaries, shared by all entries with an equal one
+	interned []*statement.Module // deduplicated summaries; entries with equal summaries share one
 	oldest   atomic.Uint64       // last use of the next value to evict; 0: there is none
 }
 
-// cached is a view, a catalog or an entry.
+// cached is a value in the cache: a View, a catalog or an entry.
 type cached interface {
-	// evict removes the value from its owner and from the cache. The lock is held.
+	// evict removes the value from its owner and from the cache. The caller holds
+	// the library's lock.
 	evict()
 }
 
-// slot is the place of a value in the cache. The zero value is not cached.
+// slot is a value's position in the cache's LRU list. The zero slot means that
+// the value is not cached.
 type slot struct {
 	element *list.Element
 	value   cached
@@ -170,10 +172,12 @@ func (c *Cache) leastRecent(except []*partition) (found *partition) {
 	return found
 }
 
-// maxInterned bounds the shared summaries, which differ in a few effect bits only.
+// maxInterned limits the number of deduplicated summaries. They differ only in a
+// few effect bits.
 const maxInterned = 64
 
-// intern returns a summary equal to m, and the bytes that keeping it adds.
+// intern returns a summary equal to m, shared if possible, and the additional
+// bytes needed to store it.
 func (p *partition) intern(m *statement.Module) (_ *statement.Module, size int) {
 	if !m.Harmless() {
 		return m, m.Size()

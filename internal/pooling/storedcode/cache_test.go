@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// The cache stays within its limit, keeps what is in use, and frees what it evicts even though
-// clients still point to it.
+// The cache stays within its limit, keeps the values in use, and frees evicted values even
+// though clients still point to them.
 func TestEviction(t *testing.T) {
 	simulate(t, func(r *rig) {
 		cache := &Cache{MaxBytes: 32 << 10}
@@ -37,7 +37,8 @@ func TestEviction(t *testing.T) {
 	}, proc("hot", opensKey))
 }
 
-// One database that is larger than the cache loses single procedures, not all at once.
+// If one database's code exceeds the cache, its procedures are evicted individually,
+// not all at once.
 func TestEvictionWithinADatabase(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.lib.Cache = &Cache{MaxBytes: 16 << 10}
@@ -66,7 +67,8 @@ func TestCacheSmallerThanACatalog(t *testing.T) {
 	})
 }
 
-// The keys that requests build without allocating must equal the keys of the lookups.
+// Cache keys built on the allocation-free request path must equal those from
+// lookup.key.
 func TestKeys(t *testing.T) {
 	for _, ref := range []statement.Reference{{Name: "p"}, {Schema: "s", Name: "pé😀"}, {Triggers: true, Schema: statement.AnyName, Name: "t"}} {
 		for _, home := range []string{"", "app"} {
@@ -87,8 +89,8 @@ func TestKeys(t *testing.T) {
 	})
 }
 
-// fill reads procedures for tenants that have 30 views and a login each, and their own database or
-// else their own schema. It returns how much the heap has grown, in MB.
+// fill reads procedures for tenants that each have 30 views, a login, and either their own
+// database or their own schema. It returns how much the heap has grown, in MB.
 func fill(r *rig, tenants, procedures int, databases bool) float64 {
 	var clients []*client
 	var refs []statement.Reference

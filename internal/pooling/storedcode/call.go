@@ -10,11 +10,11 @@ import (
 type Call struct {
 	Ref statement.Reference
 	// Hidden is the summary that applies while some of the code cannot be read. It is nil if the code
-	// is unread: no attempt to read it has had a result.
+	// has not been analyzed yet, because no attempt to read it has produced a result.
 	Hidden *statement.Module
 
 	view  *View
-	event uint64 // the last change event before the code ran
+	event uint64 // number of the last code change event before the call
 }
 
 // Repeats reports whether two calls have run the same code.
@@ -29,10 +29,12 @@ func (c Call) request(how priority) progress {
 	return c.view.request([]statement.Reference{c.Ref}, c.event, how)
 }
 
-// maxHidden bounds the calls of hidden code that one request records for a later recheck.
+// maxHidden bounds the calls of hidden (unreadable) code that one request records for a
+// later recheck.
 const maxHidden = 256
 
-// noteHidden records that the request which is being analyzed runs hidden code.
+// noteHidden records that the request which is being analyzed calls code whose
+// definition cannot be read.
 func (k *Client) noteHidden(c Call) {
 	if k.hidden == nil {
 		k.hidden = new([]Call)
@@ -42,7 +44,8 @@ func (k *Client) noteHidden(c Call) {
 	}
 }
 
-// Ran records a request that has run, and returns its calls of unread and hidden code.
+// Ran records a request that has run, and returns its calls to stored code that has
+// not been analyzed yet or cannot be read.
 func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 	if k.view == nil {
 		return nil
@@ -70,7 +73,8 @@ func (k *Client) Summary(c Call) (m *statement.Module, hidden bool) {
 	return c.view.summary(c.Ref.Triggers, objectName(c.Ref), c.event)
 }
 
-// Defined announces that a call has turned out to run DDL.
+// Defined announces a code change in the call's database, after the called code
+// was found to run DDL.
 func (k *Client) Defined(c Call) {
 	c.view.lib.ChangedByClient(c.view.forDatabase(c.Ref.Database).place.Database)
 }

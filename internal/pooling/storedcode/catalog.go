@@ -11,7 +11,7 @@ import (
 )
 
 // catalogKey identifies a catalog. A shared catalog's key has only the Database. The private
-// catalog of a login that cannot read all definitions uses the full Place.
+// catalog of a login that cannot read all definitions uses all fields of Place.
 type catalogKey Place
 
 func (k catalogKey) private() bool { return k.User != "" }
@@ -22,44 +22,49 @@ type catalog struct {
 	lib *Library
 	key catalogKey
 
-	// These fields are written under the lock, and read by requests without it.
-	names           atomic.Pointer[names] // nil until the first check has succeeded
-	version         atomic.Uint64         // changes when entries are dropped or names change
-	changedAt       atomic.Uint64         // the last change event that affects the catalog
-	checkedEvent    atomic.Uint64         // the last event before the latest successful check began
-	expired         atomic.Bool           // routine checks had stopped, and none has been attempted since
-	overdue         atomic.Bool           // like expired, but so recent that requests which cannot wait use the entries
-	searchDue       atomic.Bool           // the code has changed since the last successful search began
-	expectsDatabase atomic.Bool           // one of its databases is unavailable, and may return at any moment
-	searching       atomic.Bool           // requests wait for the search
-	used            atomic.Bool           // used since the last routine check; never set on an evicted catalog
+	// These fields are written under the library's lock, and read by requests
+	// without it.
+	names        atomic.Pointer[names] // nil until the first check for code changes has succeeded
+	version      atomic.Uint64         // changes when entries are dropped or names change
+	changedAt    atomic.Uint64         // the last change event that affects the catalog
+	checkedEvent atomic.Uint64         // number of the last change event that a successful check covers
+	expired      atomic.Bool           // periodic change checks had stopped, and none was attempted since
+	// overdue means that a check is late. Unless expired is also set, requests
+	// that cannot wait still use the entries.
+	overdue         atomic.Bool
+	searchDue       atomic.Bool // the code changed after the last successful search (search.go) began
+	expectsDatabase atomic.Bool // a database that the code uses is unavailable, but may return soon
+	searching       atomic.Bool // a search is pending, and requests wait for it
+	used            atomic.Bool // used since the last routine check; never set on an evicted catalog
 
-	// The rest is guarded by the lock.
+	// The rest is guarded by the library's lock.
 	slot       slot
 	evicted    bool
 	entries    map[string]*entry // by lookup.key; they take precedence over shared summaries
 	shared     membership
-	databases  map[string]*database // the entries' source databases; "" is the catalog's own
-	subscribed []string             // its keys in Library.affected
+	databases  map[string]*database // databases that the entries come from; "" is the catalog's own
+	subscribed []string             // keys under which Library.affected lists this catalog
 	recheck    time.Time            // when provisional entries expire; zero: there are none
 	found      findings             // result of the last successful search
-	prefetch   prefetchState        // when to fetch popular names; reset when the code changes
-	slowSearch bool                 // the last search took too long for requests to wait for the next
+	prefetch   prefetchState        // when to prefetch names used in other databases; reset by a code change
+	slowSearch bool                 // the last search was slow, so requests do not wait for the next one
 
-	wanted       map[want]struct{} // references for the next run of the read task
-	checkDue     bool              // the next run also makes a routine check
-	wantsAll     bool              // the next run also reads the code in advance (room.go)
-	readAllAt    uint64            // the version at which the code was last read in advance
+	wanted       map[want]struct{} // references that the read task looks up on its next run
+	checkDue     bool              // the read task's next run also checks for code changes
+	wantsAll     bool              // the read task's next run also preloads the code (room.go)
+	readAllAt    uint64            // catalog version at which the code was last preloaded
 	read, search task
 	readers      readerChoice
 	turn         turn
 	problem      *Problem // why some of the code cannot be read
 }
 
-// names holds the results of a check and a search, in the forms that the analyzer takes.
+// names holds the object names found by the last change check and definition search, in
+// the form that the analyzer uses.
 type names struct {
 	current *statement.Names
-	// unverified replaces current after a change: any table may have triggers then.
+	// unverified is used instead of the current field after a code change, when any
+	// table may have triggers.
 	unverified     *statement.Names
 	severalSchemas bool // several schemas contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
@@ -79,11 +84,13 @@ func newCatalog(l *Library, k catalogKey) *catalog {
 	return c
 }
 
-// validAt reports whether a request that began after an event has no check to wait for.
+// validAt reports whether a request that began after the given change event can use the
+// catalog without waiting for a check.
 func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.overdue.Load() }
 
-// usableAt reports whether a request that began after an event may rely on the catalog. Later events
-// are concurrent with the request: if it had to see those too, frequent DDL would keep it waiting.
+// usableAt reports whether a request that began after the given change event may rely on the
+// catalog. Later events are concurrent with the request: if it had to see those too, frequent DDL
+// would keep it waiting.
 func (c *catalog) usableAt(event uint64) bool {
 	return c.names.Load() != nil && !c.expired.Load() && c.checkedEvent.Load() >= min(c.changedAt.Load(), event)
 }
@@ -111,7 +118,8 @@ func (c *catalog) retryNow() {
 	}
 }
 
-// forget is like changed, but also discards everything that the catalog has cached.
+// forget is like recordChange, but also discards everything that the catalog has
+// cached.
 func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
 	c.recordChange(event)
@@ -148,7 +156,7 @@ func everything(*entry) bool      { return true }
 func provisionalOnly(*entry) bool { return false }
 
 // unconfirmed reports whether code that is recorded as missing may exist again: its database is
-// expected back, and no successful check has begun since event.
+// expected back, and no successful check has begun since the given change event.
 func (c *catalog) unconfirmed(event uint64) bool {
 	return c.expectsDatabase.Load() && c.checkedEvent.Load() <= event
 }
@@ -164,10 +172,10 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 	c.version.Store(c.lib.cache().versions.Add(1))
 }
 
-// updateSize records the catalog's size, which makes it more recently used than its entries, and
-// evicts what no longer fits.
+// updateSize records the catalog's size, and evicts values that no longer fit. It also marks the
+// catalog as more recently used than its entries.
 func (c *catalog) updateSize() {
-	const mapsBytes = 600 // two maps of one group each
+	const mapsBytes = 600 // overhead of two small Go maps, with one slot group each
 	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.found.size()
 	for name, d := range c.databases {
 		size += slotBytes + len(name) + len(d.stamp)
@@ -192,10 +200,10 @@ type entry struct {
 	catalog  *catalog
 	key      string
 	module   *statement.Module // nil: the lookup failed
-	analysis *analysis         // kept for a code set, if the entry was read before the search
+	analysis *analysis         // kept for sharing in a codeSet, if the entry was read before the search
 	retryAt  int64             // when to retry a failed lookup, in Unix nanoseconds
-	// provisional means that the result depends on something that no stamp reflects, such as
-	// a missing permission.
+	// provisional means that the result depends on something that checks for code changes
+	// cannot detect, such as a missing permission.
 	provisional bool
 	failures    uint8
 }
@@ -208,7 +216,8 @@ func (e *entry) evict() {
 	}
 }
 
-// get returns the summary for a key, nil if it is not known. It takes the lock.
+// get returns the summary for a key, nil if it is not known. It takes the
+// library's lock.
 func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional bool) {
 	c.lib.acquire()
 	defer c.lib.part.mu.Unlock()
@@ -223,15 +232,17 @@ func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional
 	return m, a, false
 }
 
-// lacks reports whether a lookup is neither known nor backing off after a failure.
+// lacks reports whether a lookup needs a query: its result is not cached, and it
+// is not backing off after a failure.
 func (c *catalog) lacks(l lookup, now time.Time) bool {
 	key := l.key()
 	e := c.entries[key]
 	return c.shared.get(c.lib.cache(), []byte(key)) == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
 }
 
-// store keeps the results of a reading that began at the given catalog version. A node without
-// a summary has failed, and backs off. It takes the lock.
+// store caches the results of a read that began at the given catalog version. A call graph
+// node without a summary is recorded as a failure, and retried after a backoff. It takes the
+// library's lock.
 func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	defer c.lib.lock()()
 	if c.version.Load() != version || c.evicted {
@@ -281,8 +292,9 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	c.updateSize()
 }
 
-// searchedAt reports whether a search has found all login values that the code used as of event.
-// Otherwise a request needs a connection with its client's own values.
+// searchedAt reports whether a search of the definitions has found all login values (such as the
+// host name) that the code used as of the given change event. If not, a request needs a
+// connection with its client's own values.
 func (c *catalog) searchedAt(event uint64) bool {
 	return c.usableAt(event) && !c.searchDue.Load()
 }

@@ -30,23 +30,24 @@ func (s *ChangeSet) Add(database string) {
 	}
 }
 
-// Announce calls changed for each database.
+// Announce calls the given function for each database in the set.
 func (s ChangeSet) Announce(changed func(database string)) {
 	for _, database := range s {
 		changed(database)
 	}
 }
 
-// Abandon is like Announce, for work whose end Sluice will not see. It repeats the announcement
-// when the server has had time to roll back.
+// Abandon is like Announce, for a request or transaction whose completion Sluice will not
+// observe. It repeats the announcement when the server has had time to roll back.
 func (s ChangeSet) Abandon(changed func(database string)) {
 	s.Announce(changed)
 	time.AfterFunc(rollbackTime, func() { s.Announce(changed) })
 }
 
-// ddl announces the DDL of one Client: after each request, and again when the transaction ends.
+// ddl reports one Client's DDL as a code change: after each request, and again when the
+// transaction ends.
 type ddl struct {
-	pending *pendingDDL // nil for most clients
+	pending *pendingDDL // nil unless the client has pending DDL
 }
 
 // pendingDDL is DDL that is uncommitted, or that other nodes may not know of yet.
@@ -56,7 +57,7 @@ type pendingDDL struct {
 	defines     bool // the changes include code, so other sessions may see different definitions
 }
 
-// record announces the changes of a request that has run in a view.
+// record announces the code changes made by a request that ran in the given View.
 func (d *ddl) record(in *View, v *statement.Verdict) {
 	for _, name := range v.ChangedDatabases() {
 		if d.pending == nil {
@@ -95,7 +96,8 @@ func (d *ddl) TransactionEnded(open bool) {
 	d.Concluded(open)
 }
 
-// Concluded is called after each response that has not ended a transaction.
+// Concluded is called after each response that has not ended a transaction. If
+// no transaction is open, it clears the uncommitted changes.
 func (d *ddl) Concluded(open bool) {
 	if p := d.pending; p != nil && !open {
 		p.uncommitted, p.defines = nil, false

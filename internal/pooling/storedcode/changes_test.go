@@ -73,7 +73,8 @@ func TestOwnUncommittedCode(t *testing.T) {
 	}, proc("p", "RETURN"), object{kind: "FN", schema: "dbo", name: "f"})
 }
 
-// A request needs only the changes before it began, so continuous DDL does not keep it waiting.
+// A request must see only the changes made before it began, so continuous DDL does not keep it
+// waiting.
 func TestStormOfDDL(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.set(faults{takes: func(q query) time.Duration {
@@ -94,7 +95,8 @@ func TestStormOfDDL(t *testing.T) {
 	}, proc("p", opensKey))
 }
 
-// A definition that was read before a change does not serve a request after it.
+// A definition that was read before a change is not used for a request that
+// begins after the change.
 func TestChangeDuringARead(t *testing.T) {
 	for name, announce := range map[string]func(*Library){
 		"event":  func(l *Library) { l.Changed("db") },
@@ -116,7 +118,8 @@ func TestChangeDuringARead(t *testing.T) {
 	}
 }
 
-// A stamp that is marked as new, or has no date, does not prove that nothing has changed.
+// An unchanged stamp (the fingerprint of a database's code) does not rule out a change if
+// it is marked as recent or has no date.
 func TestStampsThatProveNothing(t *testing.T) {
 	for _, stamp := range []string{"s1 1 2026-01-01 new", "s1 1 "} {
 		simulate(t, func(r *rig) {
@@ -221,7 +224,8 @@ func TestPausedDatabasesAreNotChecked(t *testing.T) {
 	})
 }
 
-// Checks skip a database that must be free of connections, although it has idle clients.
+// Change checks skip a database that was vacated for exclusive access, even if it has
+// idle clients.
 func TestVacatedDatabasesAreNotChecked(t *testing.T) {
 	for database, others := range map[string]int{"DB": 60, AnyDatabase: 0} {
 		simulate(t, func(r *rig) {

@@ -15,8 +15,8 @@ type status uint8
 const (
 	readable     status = iota
 	nonexistent         // there is no such database
-	offline             // nobody can open it, for example during a restore
-	inaccessible        // the login cannot open it
+	offline             // no login can open the database, for example during a restore
+	inaccessible        // this login cannot open the database
 	noCatalog           // the server does not support the catalog queries
 )
 
@@ -30,25 +30,27 @@ type database struct {
 	hasTriggers    bool
 	singleUser     bool // the database is offline to all but one session
 	severalSchemas bool // more than one schema contains code
-	staleDates     bool // see rowStaleDates
+	staleDates     bool // ALTER does not update an object's date; see rowStaleDates
 	names          *statement.Names
-	namesHash      uint64 // identifies the names
+	namesHash      uint64 // hash of the object names
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
 func (d *database) gone() bool { return d != nil && (d.status == nonexistent || d.status == offline) }
 
-// renameGracePeriod is how long a database that does not exist is expected back, as during a swap of names.
-// Some code names an optional database that never exists, and must not cause extra checks forever.
+// renameGracePeriod is how long a missing database is expected to reappear, as when two databases swap
+// names. Some code names an optional database that never exists, and must not cause extra checks forever.
 const renameGracePeriod = time.Minute
 
-// mayReturn reports whether a database that is gone may return at any moment.
+// mayReturn reports whether an offline or missing database may become available
+// at any moment.
 func (d *database) mayReturn() bool {
 	return d.status == offline || d.status == nonexistent && time.Since(d.missingSince) < renameGracePeriod
 }
 
-// comparable reports whether an equal stamp proves that no code has changed. It does not if the
-// server keeps no dates, or if an object could change again within the resolution of its date.
+// comparable reports whether an unchanged stamp (fingerprint of the code) proves that no code
+// has changed. It does not if the server keeps no dates, or if an object could change again
+// within the resolution of its date.
 func (d *database) comparable() bool {
 	undated := strings.HasSuffix(d.stamp, " ") && !strings.HasPrefix(d.stamp, "0 ")
 	return !undated && !strings.HasSuffix(d.stamp, recentMark)
@@ -69,8 +71,9 @@ func (d *database) outdatedCopy() *database {
 // errUnavailable means that a database cannot be opened. That may be temporary.
 var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
 
-// check returns the state of a database, or old itself if nothing has changed. old may be nil. If
-// likelyChanged is true, it reads the names at once, instead of comparing only the stamp first.
+// check queries the state of a database. If nothing has changed, it returns the old state itself,
+// which the caller may pass as nil. If likelyChanged is true, it reads the object names at once,
+// instead of first comparing only the stamp (fingerprint of the code).
 func check(ask queryFunc, name string, old *database, likelyChanged bool) (*database, error) {
 	withNames := old == nil || likelyChanged || old.status != readable || !old.comparable()
 	d, err := readStamp(ask, name, withNames)
@@ -149,11 +152,11 @@ func addTextStamp(ask queryFunc, name, stamp string) (string, error) {
 	}
 }
 
-// errIncomplete is the error for a result that lacks the row which proves that its query has run.
+// errIncomplete means that a result lacks the marker row that proves the query ran.
 var errIncomplete = fmt.Errorf("%w: it lacks a row", ErrNoResult)
 
-// diagnose returns the state of a database whose stamp query was refused with cause, if the
-// refusal is not temporary. Otherwise it returns an error.
+// diagnose returns the state of a database whose stamp query failed with the given error,
+// if the failure is not temporary. Otherwise it returns an error.
 func diagnose(ask queryFunc, name string, old *database, cause error) (*database, error) {
 	d := &database{names: statement.NewNames(nil, nil).Partial(), status: inaccessible}
 	if hasNumber(cause, errorOtherDatabase) {

@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// MaxWait is how long after its start a shared lookup may still delay requests.
+// MaxWait is the longest time that requests wait for a shared lookup, counted
+// from the start of the lookup.
 const MaxWait = 2 * time.Second
 
 // Client gives one client's requests access to stored code, and implements statement.Code. It
@@ -17,14 +18,15 @@ type Client struct {
 	event    uint64 // the last change event before the current request
 	version  uint64 // the catalog's version when the current request was analyzed
 	counted  bool   // the client is included in view.clients
-	occupies bool   // see Occupy
+	occupies bool   // the client counts as keeping its connection; see Occupy
 	ddl
 	holder *holder // nil unless the client keeps its connection until code is read
-	hidden *[]Call // hidden code that the current request runs; usually nil
+	hidden *[]Call // the current request's calls to unreadable code; usually nil
 }
 
-// Begin prepares the analysis of a request. With a login, the client is counted in the Place's
-// view until it leaves. In observe mode, the caller passes neither a login nor a user.
+// Begin prepares the analysis of a request. If login is not nil, the client counts as a user
+// of the Place's View until it leaves. In observe mode, the caller passes neither a login nor
+// a user.
 func (k *Client) Begin(l *Library, at Place, login Login) {
 	if k.view == nil || k.view.lib != l || k.view.place != at {
 		k.leave()
@@ -98,13 +100,14 @@ func (k *Client) Names() *statement.Names {
 	return k.view.names(k.event)
 }
 
-// Event returns the number of the last change event that the request must see.
+// Event returns the number of the last code change event that the request must see.
 func (k *Client) Event() uint64 { return k.event }
 
-// Rewind resets the event that Begin recorded, so that the request need not see later changes.
+// Rewind replaces the change event number that Begin recorded with an earlier one, so that the
+// request need not see later changes.
 func (k *Client) Rewind(event uint64) { k.event = event }
 
-// Version changes whenever a request must be analyzed again.
+// Version returns a number that changes whenever a request must be analyzed again.
 func (k *Client) Version() uint64 { return k.version + k.event }
 
 // Valid reports whether the database has been checked since its last change.
@@ -137,7 +140,7 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	return l
 }
 
-// depends reports whether stored code matters to a request.
+// depends reports whether a request's analysis depends on stored code.
 func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
 	mayRun := transacts || v.NamesObjects() || v.Effects&(statement.Writes|statement.Unseen) != 0
 	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
@@ -146,10 +149,13 @@ func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
 // Doubt lists the information that a request's verdict may lack, because a lookup or a
 // search is late or not permitted.
 type Doubt struct {
-	Unread     bool                  // the request runs stored code that has not been analyzed yet
-	Unsearched bool                  // the login values used by the code in its databases are unknown
-	Hidden     bool                  // the request may fire a trigger that cannot be read
-	Used       statement.LoginValues // values used by code that the verdict omits; for unread code, by any code in its database
+	Unread     bool // the request runs stored code that has not been analyzed yet
+	Unsearched bool // it is unknown which login values the databases' code uses
+	Hidden     bool // the request may fire a trigger that cannot be read
+	// Used has the login values (such as the host name) used by code that the
+	// verdict omits. For code that has not been analyzed yet, it has the values
+	// used by any code in that database.
+	Used statement.LoginValues
 }
 
 // Doubt returns the information that verdict v may lack. The arguments are as for Request.
@@ -185,7 +191,7 @@ type Lookup struct {
 	pending progress
 }
 
-// advance starts the next stage, and reports whether there is one.
+// advance starts the lookup's next stage. It returns false if no work remains.
 func (l *Lookup) advance() bool {
 	l.pending = l.view.request(l.refs, l.event, requested).or(l.view.searchProgress())
 	return l.pending.done != nil

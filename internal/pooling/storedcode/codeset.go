@@ -25,9 +25,9 @@ func (a *analysis) size() int {
 	return int(unsafe.Sizeof(*a)) + len(a.schema) + len(a.name) + 8*len(a.callees) + a.module.Size()
 }
 
-// A codeSet has the summaries of all databases with equal code, in any bucket. It accepts only analyses
-// whose definitions are those of its manifest, so a database that changes while it is read cannot
-// affect the others. It is cached as long as one of their catalogs is. Cache.mu guards it.
+// A codeSet holds the summaries shared by all databases with identical code, in any bucket. It accepts
+// only analyses of the definitions in its manifest, so a database that changes while it is read cannot
+// affect the others. It stays cached as long as any catalog uses it. Cache.mu guards it.
 type codeSet struct {
 	key      codeKey
 	manifest *manifest
@@ -79,15 +79,15 @@ func (s *codeSet) validAnalyses(roots []*analysis) map[*analysis]bool {
 	return valid
 }
 
-// Code sets are not evicted by themselves. So that they leave room for catalogs, a new one is created only
+// Code sets are not evicted individually. So that they leave room for catalogs, a new one is created only
 // while they take less than 1/newSetsDivisor of the cache, and they grow only up to 1/allSetsDivisor.
 const (
 	newSetsDivisor = 4
 	allSetsDivisor = 2
 )
 
-// adopt adds the valid analyses among offered to a set, and returns those that the set now covers. mu
-// must be held, as for growSet and newSet.
+// adopt adds the valid analyses from the offered list to a code set, and returns those that the set
+// now covers. mu must be held, as for growSet and newSet.
 func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
 	valid := s.validAnalyses(offered)
 	for a := range valid {
@@ -109,7 +109,8 @@ func (c *Cache) growSet(s *codeSet, bytes int) {
 	c.bytes.Add(int64(bytes))
 }
 
-// newSet caches a new set. It inherits those analyses of similar sets that their differences do not affect.
+// newSet caches a new code set. From similar sets, it copies the analyses that are not affected by the
+// differences in code.
 func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, similar ...*codeSet) *codeSet {
 	s := &codeSet{key: key, manifest: m, tables: tables, analyses: map[string]*analysis{}}
 	if c.sets == nil {
@@ -137,15 +138,15 @@ func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manife
 	if full || !worthListing(key.digest) {
 		return nil
 	}
-	m, _ := readManifest(ask, database, c.salt()) // the worker reports a failure, and the catalog keeps its own entries
+	m, _ := readManifest(ask, database, c.salt()) // the worker reports any error; the code is then not shared
 	return m
 }
 
-// membership is a catalog's reference to a codeSet. The lock guards it.
+// membership is a catalog's reference to a codeSet. The library's lock guards it.
 type membership struct {
-	set *codeSet // nil: there is none
-	// current is false from a change until the next search, which reuses the set's analyses
-	// of unchanged code.
+	set *codeSet // nil if the catalog shares no code
+	// current is false after a code change, until the next search of the definitions. That
+	// search reuses the set's analyses of unchanged code.
 	current bool
 }
 
@@ -190,7 +191,8 @@ func (m *membership) move(c *Cache, to *codeSet) {
 }
 
 // share attaches a catalog that has just been searched to the code set for m, or to none if m is
-// nil. The entries that the catalog has read meanwhile move to the set. The lock is held.
+// nil. The entries that the catalog has read meanwhile move to the set. The caller holds the
+// library's lock.
 func (c *catalog) share(m *manifest) {
 	cache, own := c.lib.cache(), *c.databases[""]
 	if m == nil {
@@ -220,7 +222,8 @@ func (c *catalog) share(m *manifest) {
 	c.releaseEntries(adopted)
 }
 
-// releaseEntries drops the entries that a set has adopted, and the analyses of the others.
+// releaseEntries drops the catalog's entries that have moved to a code set. The remaining
+// entries lose only their analysis field.
 func (c *catalog) releaseEntries(adopted map[*analysis]bool) {
 	for _, e := range c.entries {
 		if adopted[e.analysis] {

@@ -93,7 +93,8 @@ func TestSearchWithoutDigestOrManifest(t *testing.T) {
 	}
 }
 
-// Whatever code databases have shared, each gets the same summaries as from a library of its own.
+// Sharing code between databases never changes a summary: each database gets the same ones as
+// from a separate Library.
 func TestSharedSummariesEqualSeparateOnes(t *testing.T) {
 	for seed := range shortOr(5, 30) {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))

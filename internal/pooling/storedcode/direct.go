@@ -2,10 +2,10 @@ package storedcode
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// These methods serve callers that wait for the catalog however long it takes.
+// These methods are for callers that wait for catalog reads without a timeout.
 
-// Lend sets the login that reads the code of the client's Place. Attempts that began without
-// that login end first, and their failures cause no backoff.
+// Lend sets the login that reads the code of the client's Place. It first waits for read
+// attempts that began without that login; their failures cause no backoff.
 func (k *Client) Lend(login Login) {
 	v := k.view
 	unlock := v.lib.lock()

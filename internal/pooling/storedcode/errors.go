@@ -17,7 +17,7 @@ var (
 )
 
 // ErrLoginGone means that a client's login can no longer connect, usually because its clients have
-// disconnected. That is not a problem to report: the next client brings its own.
+// disconnected. That is not a problem to report: the next client supplies its own login.
 var ErrLoginGone = errors.New("the client's login is no longer stored")
 
 // ErrPermission means that a login can open a database, but cannot read all of its definitions.

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// In a random graph of procedures and triggers, with cycles, code pins for exactly the
-// state that it can reach, in whatever order the graph is first visited.
+// In a random graph of procedures and triggers, with cycles, a call pins its client
+// for exactly the session state that reachable code leaves, in whatever order the
+// graph is first visited.
 func TestRandomCallGraphs(t *testing.T) {
 	t.Parallel()
 	states := []struct{ text, reason string }{
@@ -69,7 +70,8 @@ func TestRandomCallGraphs(t *testing.T) {
 	}
 }
 
-// One member of a cycle closes what another opens: the order of calls is not known.
+// If one procedure in a cycle opens a key and another closes it, the caller is
+// pinned, because the order of the calls is unknown.
 func TestCycleThatOpensAndCloses(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(r *rig) {
@@ -78,7 +80,8 @@ func TestCycleThatOpensAndCloses(t *testing.T) {
 	})
 }
 
-// A graph is fetched level by level, and a dense cycle costs no more than a sparse one.
+// A call graph is fetched level by level, and a dense cycle costs no more than a sparse
+// one.
 func TestRoundTrips(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(r *rig) {

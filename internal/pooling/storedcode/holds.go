@@ -29,10 +29,10 @@ type holder struct {
 	view        *View
 	calls       []Call
 	databases   []string // the databases that contain the called code
-	unread      bool     // false if all called code is hidden, which may be permanent
+	unread      bool     // some called code is not analyzed yet; false if it is all unreadable, perhaps permanently
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
-	wake        func()          // nil until the client's request has run
+	wake        func()          // wakes the client; nil until its request has run
 }
 
 // set adds or updates a holder. mu is held.
@@ -61,8 +61,8 @@ func (h *holders) remove(member *holder) {
 	}
 }
 
-// recountUnread stops counting the holders whose code has been read. A holder that is running a long
-// request has not noticed that yet.
+// recountUnread removes clients whose code has since been read from the count of unread-code pins. A
+// client that is running a long request has not noticed the read yet.
 func (h *holders) recountUnread() {
 	calls := map[*holder][]Call{}
 	h.mu.Lock()
@@ -84,7 +84,7 @@ func (h *holders) recountUnread() {
 	}
 }
 
-// attemptEnded wakes the holders whose read attempt has ended.
+// attemptEnded wakes the pinned clients for whose code a read attempt has ended.
 func (h *holders) attemptEnded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,16 +102,18 @@ func (h *holder) wakeIfDone() {
 	}
 }
 
-// Pressure is how much of a pool is taken by clients that have run unread code, or are about to.
+// Pressure is how much of a pool is taken by clients that have run stored code that has not been
+// analyzed yet, or are about to run it.
 type Pressure struct {
 	Pool     int // pool size, in connections
-	Holds    int // clients that have run unread code, or are about to
-	Database int // the part of Holds that uses the caller's database
+	Holds    int // clients that have, or are about to get, an unread-code pin
+	Database int // number of those clients that use the caller's database
 	Backlog  int // lookups that wait for a worker
 }
 
-// Admit asks a rule whether a request may run. If it may and has unread code, its client counts as
-// a holder until the next Follow.
+// Admit calls the rule function to decide whether a request may run. If an admitted request calls
+// code that has not been analyzed yet, its client counts as having an unread-code pin until the
+// next Follow.
 func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pressure) bool) bool {
 	unread := len(refs) > 0
 	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
@@ -136,9 +138,10 @@ func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pres
 	return admitted
 }
 
-// Follow starts reading the called code, and makes the client a holder until Unfollow. It reports
-// whether an attempt is in progress. wake is called when the attempt ends, and when a Loan is urgent.
-// wake must not block. The caller repeats Follow until it knows all the code.
+// Follow starts reading the called code, and records that the client keeps its connection until
+// Unfollow. It reports whether a read attempt is in progress. The wake function, which must not
+// block, is called when the attempt ends and when a Loan is urgent. The caller repeats Follow until
+// all the code is known.
 func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	next := holder{view: k.view, calls: calls, wake: wake}
 	observes := k.view.place.User == ""
@@ -175,7 +178,8 @@ func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 	})
 }
 
-// Unfollow records that the client is not a holder.
+// Unfollow records that the client no longer keeps its connection while waiting
+// for code to be read.
 func (k *Client) Unfollow() {
 	if k.holder != nil {
 		k.holder.view.lib.holders.remove(k.holder)
@@ -183,7 +187,8 @@ func (k *Client) Unfollow() {
 	}
 }
 
-// Exhausted reports whether all connections have unread-code pins, so that only a Loan can read the code.
+// Exhausted reports whether all connections have unread-code pins, so that the code can be read only on a
+// client's connection (see Loan).
 func (l *Library) Exhausted() bool {
 	size, _ := l.pool()
 	return int(l.holders.unread.Load()) >= max(size, 1)

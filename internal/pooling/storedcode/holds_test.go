@@ -13,8 +13,8 @@ import (
 
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
 
-// hold follows the client's calls for some time, as an idle session does, and reports whether all were
-// read. It runs loans on the connection own, unless that is nil.
+// hold calls Follow for up to the given time, as an idle session does, and reports whether all the
+// called code was read. It runs Loan queries on the given connection, unless that is nil.
 func (k *client) hold(limit time.Duration, own Conn) bool {
 	woken, end := time.NewTimer(0), time.Now().Add(limit)
 	for {
@@ -81,7 +81,8 @@ func TestEveryEndOfAHoldReleasesIt(t *testing.T) {
 	}
 }
 
-// starved is a login that gets no connection. Without an error, it waits in the queue.
+// starved is a login that gets no connection. If err is nil, Connect waits in the
+// queue.
 type starved struct {
 	Login
 	err error
@@ -130,7 +131,8 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 	}
 }
 
-// A holder that cannot read the code keeps its pin, and the code is not marked as hidden for the bucket.
+// A pinned client whose login cannot read the code keeps its pin, and the code is not marked as hidden
+// for the bucket.
 func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.lib.Pool = func() (int, int) { return 1, 1 }

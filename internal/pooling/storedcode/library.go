@@ -19,7 +19,8 @@ type Library struct {
 	Cache *Cache
 	// Pool returns how many connections this node may have to the bucket, and how many are in use.
 	Pool func() (size, inUse int)
-	// Budget returns how many routine checks per second this node may make.
+	// Budget returns how many routine checks for code changes per second this node
+	// may make.
 	Budget func() float64
 	// Paused reports whether routine checks must skip a database.
 	Paused func(database string) bool
@@ -27,11 +28,13 @@ type Library struct {
 	Announce func(database string)
 	// AwaitAnnounced returns once other nodes have received all announcements, or after a short time.
 	AwaitAnnounced func()
-	// Queried is called for each query. awaited means that a request has asked for it.
+	// Queried is called for each query. The awaited flag means that a client request
+	// needs the result.
 	Queried func(awaited bool)
 	// Failed is called for each query or login that fails.
 	Failed func(Problem)
-	// Hidden is called once for each place with a procedure that cannot be read.
+	// Hidden is called once for each Place (login and database) with a procedure
+	// that cannot be read.
 	Hidden func(p Place, procedure string)
 
 	own       Cache
@@ -53,10 +56,10 @@ type Library struct {
 	work      background
 }
 
-// Place is a database as one login sees it. Names may mean other objects to another login, and not
-// every login may read definitions.
+// Place is a database as one login sees it. The same name may resolve to different objects for
+// different logins, and not every login may read definitions.
 type Place struct {
-	User, Home string // the login's name and its own database
+	User, Home string // the login's name, and the database that it logs in to
 	Database   string
 }
 
@@ -78,7 +81,7 @@ func (l *Library) lock() (unlock func()) {
 
 func (l *Library) acquire() {
 	l.part.mu.Lock()
-	l.part.cache = l.cache() // a Library has no constructor
+	l.part.cache = l.cache() // initialized here, because Library has no constructor
 }
 
 // defaultPoolSize is assumed if Library.Pool is nil.
@@ -91,7 +94,8 @@ func (l *Library) pool() (size, inUse int) {
 	return l.Pool()
 }
 
-// view returns the view of a place. The lock is held.
+// view returns the View for a login and database. The caller holds the
+// library's lock.
 func (l *Library) view(p Place) *View {
 	v := l.views[p]
 	if v == nil {
@@ -105,7 +109,8 @@ func (l *Library) view(p Place) *View {
 	return v
 }
 
-// catalog returns the catalog with a key, which is empty if it was not cached. The lock is held.
+// catalog returns the catalog for a key, and creates an empty one if none is cached. The caller
+// holds the library's lock.
 func (l *Library) catalog(k catalogKey) *catalog {
 	c := l.catalogs[k]
 	if c == nil {
@@ -120,8 +125,8 @@ func (l *Library) catalog(k catalogKey) *catalog {
 	return c
 }
 
-// Changed records that a database's code may have changed. Later requests do not rely on what was
-// read before, until a check has confirmed it.
+// Changed records that a database's code may have changed. Later requests do not rely on cached
+// summaries until a check has confirmed them.
 func (l *Library) Changed(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
@@ -158,7 +163,8 @@ func (l *Library) Vacate(database string) {
 	})
 }
 
-// each calls f for the catalogs that contain code of a database. The lock is held.
+// each calls f for the catalogs that contain code of a database. The caller holds
+// the library's lock.
 func (l *Library) each(database string, f func(*catalog)) {
 	if database != AnyDatabase {
 		for _, c := range l.affected[strings.ToLower(database)] {
@@ -247,7 +253,8 @@ func (l *Library) Close() {
 	l.Clear()
 }
 
-// background tracks the library's goroutines. The lock guards all fields except running.
+// background tracks the library's goroutines. The library's lock guards all fields
+// except running.
 type background struct {
 	ctx     context.Context
 	cancel  context.CancelFunc

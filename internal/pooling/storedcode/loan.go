@@ -9,14 +9,16 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// loanAfter is how long a worker waits for a connection of the pool before a holder may run its query.
+// loanAfter is how long a worker waits for a pooled connection before a pinned client may run the
+// query for it.
 const loanAfter = 500 * time.Millisecond
 
-// errStarved ends a worker's wait for a connection, so that it goes on to a query that a holder can run.
+// errStarved ends a worker's wait for a connection, so that the worker moves on to a query that a pinned
+// client can run for it.
 var errStarved = errors.New("all connections are in use")
 
-// Loan is a query of a worker that has no connection. A holder with the same login can run it in its
-// own session.
+// Loan is a catalog query for which a worker has no connection. A client that is pinned until code
+// is read (a holder) can run the query in its own session, if it has the same login.
 type Loan struct {
 	Kind    roundtrip.Kind
 	Query   string // the query text, to be passed to Batch
@@ -25,7 +27,7 @@ type Loan struct {
 	view       *View // the view whose login must run the query; nil: the bucket's login
 	database   string
 	due        time.Time
-	noFallback bool // the worker cannot fall back to a holder's login
+	noFallback bool // the worker cannot fall back to a pinned client's login
 	cancelWait context.CancelFunc
 	done       chan struct{}
 	rows       []string
@@ -38,8 +40,8 @@ func (l *Loan) Return(rows []string, err error) {
 	close(l.done)
 }
 
-// awaitedBy reports whether a holder waits for the query. No holder waits for a search,
-// which may take minutes.
+// awaitedBy reports whether the pinned client h is waiting for the query. Pinned
+// clients never wait for a search of all definitions, which may take minutes.
 func (l *Loan) awaitedBy(h *holder) bool {
 	return l.Kind != roundtrip.CatalogSearch && slices.Contains(h.databases, l.database)
 }
@@ -48,7 +50,8 @@ func (l *Loan) runnableBy(h *holder) bool {
 	return l.awaitedBy(h) && l.view != nil && l.view.place.User == h.view.place.User && l.view.place.Home == h.view.place.Home
 }
 
-// post makes a loan available to holders, and reports whether any of them could take it.
+// post offers a worker's query to the pinned clients, and reports whether any of them
+// could run it.
 func (h *holders) post(l *Loan) (fits bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -62,7 +65,8 @@ func (h *holders) post(l *Loan) (fits bool) {
 	return fits
 }
 
-// withdraw removes a loan. It returns false if a holder has taken it.
+// withdraw removes a query that post has offered. It returns false if a client
+// has already taken it.
 func (h *holders) withdraw(l *Loan) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,8 +85,9 @@ func (h *holders) take(matches func(*Loan) bool) *Loan {
 	return l
 }
 
-// TakeLoan returns a query that the holder must run and Return, or nil. If the holder's lookup is
-// stuck behind a query that it cannot run, that query fails instead.
+// TakeLoan returns a worker's query, or nil. The client must run it on its own connection and
+// call Return. If the client's lookup is blocked by a query that the client cannot run, TakeLoan
+// fails that query instead.
 func (k *Client) TakeLoan() *Loan {
 	if k.holder == nil {
 		return nil
@@ -99,7 +104,7 @@ func (k *Client) TakeLoan() *Loan {
 	own := func(l *Loan) bool { return l.awaitedBy(k.holder) }
 	queued := k.holder.attemptDone != nil && len(h.loans) >= maxWorkers(size) && !slices.ContainsFunc(h.loans, own)
 	inTheWay := func(l *Loan) bool {
-		another := slices.ContainsFunc(h.all, l.runnableBy) // another holder can run the query, and gets time to take it
+		another := slices.ContainsFunc(h.all, l.runnableBy) // another pinned client can run the query; give it time
 		return due(l) && !another && (own(l) && !l.noFallback || queued && !slices.ContainsFunc(h.all, l.awaitedBy))
 	}
 	if l := h.take(inTheWay); l != nil {
@@ -108,7 +113,8 @@ func (k *Client) TakeLoan() *Loan {
 	return nil
 }
 
-// LoanDue reports whether TakeLoan may find something to do.
+// LoanDue reports whether a worker's query is waiting, so that the client
+// should call TakeLoan.
 func (k *Client) LoanDue() bool {
 	if k.holder == nil {
 		return false

@@ -29,7 +29,8 @@ type lookup struct {
 	name     string
 }
 
-// newLookup resolves a reference of code whose default schema is home, "" if unknown.
+// newLookup returns the lookup for a reference. The parameter "home" is the referring
+// code's default schema, or "" if that is unknown.
 func newLookup(ref statement.Reference, home string) lookup {
 	l := lookup{triggers: ref.Triggers, scope: inSchema, database: ref.Database, schema: ref.Schema, name: ref.Name}
 	switch {
@@ -41,7 +42,7 @@ func newLookup(ref statement.Reference, home string) lookup {
 	return l
 }
 
-// appendKey appends the key of a lookup in the cache, except for the name.
+// appendKey appends the lookup's cache key, without the object name.
 func (l *lookup) appendKey(b []byte) []byte {
 	kind := byte('p')
 	if l.triggers {
@@ -53,7 +54,7 @@ func (l *lookup) appendKey(b []byte) []byte {
 
 func (l *lookup) key() string { return string(l.appendKey(nil)) + l.name }
 
-// databaseOfKey returns the database of the lookup with a key.
+// databaseOfKey extracts the database name from a lookup's cache key.
 func databaseOfKey(key string) string { return key[2:strings.IndexByte(key, 0)] }
 
 // appendKeyOf appends newLookup(...).key() for a name of the catalog's own database,
@@ -101,7 +102,8 @@ func (l *lookup) mayBeSystemCode() bool {
 	return prefix == "sp_" || prefix == "xp_" || strings.EqualFold(l.schema, "sys")
 }
 
-// systemScope returns the scope of a lookup that is not in the database's own objects, and else 0.
+// systemScope returns the lookup's scope if it searches outside the database's own objects, and
+// otherwise 0.
 func (l *lookup) systemScope() scope {
 	if l.scope == inSystemCode || l.scope == inMaster {
 		return l.scope
@@ -110,7 +112,8 @@ func (l *lookup) systemScope() scope {
 }
 
 // inManifest reports whether the manifest of the catalog's own database determines the lookup's result.
-// Only the server knows which names its collation equates with one that is not ASCII.
+// That is never so for a non-ASCII name, because only the server knows which names its collation treats
+// as equal to it.
 func (l *lookup) inManifest() bool {
 	return l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
 }

@@ -18,7 +18,7 @@ import (
 // A manifest lists every definition that a lookup can find in a database, with a hash of its text. It
 // has no IDs, dates or constraint names, so it is equal for databases with equal code. It is immutable.
 type manifest struct {
-	digest  string          // as digestSelect computes it
+	digest  string          // hash of the manifest, equal to the one that digestSelect computes
 	objects []manifestEntry // ordered by name
 	// matching is a hash of the inputs to name matching other than ASCII case: the collation, and
 	// the other names that it may treat as equal.
@@ -29,11 +29,12 @@ type manifest struct {
 // which a lookup finds it.
 type manifestEntry struct {
 	name, schema    uint64
-	content         uint64 // a contentHash
-	called, written bool   // found by a procedure lookup, and by a table lookup, respectively
+	content         uint64 // hash of the definition, from contentHash
+	called, written bool   // whether a procedure lookup (called) or a table lookup (written) finds it
 }
 
-// maxListed is the size of the largest manifest, which keeps a typical response within MaxResponse.
+// maxListed is the maximum number of definitions in a manifest. It keeps a typical response within
+// MaxResponse.
 const maxListed = 20_000
 
 var hashSeed = maphash.MakeSeed()
@@ -79,13 +80,14 @@ func (m *manifest) content(l lookup) (sum uint64) {
 	return sum
 }
 
-// hashesLongText is false before SQL Server 2016, where HASHBYTES fails beyond 8,000 bytes. Azure's
-// editions report version 12.
+// hashesLongText is a SQL condition that is false before SQL Server 2016, where HASHBYTES fails
+// beyond 8,000 bytes. Azure's editions report version 12.
 const hashesLongText = "CAST(SERVERPROPERTY(N'ProductMajorVersion') AS int) >= 13 OR CAST(SERVERPROPERTY(N'EngineEdition') AS int) >= 5"
 
-// manifestQuery returns a rowCollation, and a rowListed for each row that a definitionsQuery can have.
-// Its fields are separated by NCHAR(1): the type, the schema and name by which a lookup finds it, the
-// definition's schema, and the SHA-256 hash of the text, if that is available.
+// manifestQuery returns a query that yields one rowCollation row, and one rowListed row for each
+// definition that a definitionsQuery can find. The fields of a rowListed row are separated by
+// NCHAR(1): the type, the schema and name by which a lookup finds it, the definition's schema, and the
+// SHA-256 hash of the text, if that is available.
 func manifestQuery(database string) request {
 	sys := bracket(database) + ".sys."
 	row := func(kind, schema, name, text string) string {
@@ -107,8 +109,9 @@ func manifestQuery(database string) request {
 	return request{roundtrip.CatalogSearch, text}
 }
 
-// digestSelect returns a rowDigest: the number of a manifest's rows, and the sum of their hashes. Without
-// a random salt, a tenant could write code that has the digest of another's.
+// digestSelect returns a SELECT that yields a rowDigest row: the number of a manifest's rows, and the sum
+// of their hashes. Without a random salt, a tenant could write code with the same digest as another
+// tenant's code.
 func digestSelect(database, salt string) string {
 	hash := "CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + literal(salt) + ", line)), 1, 8) AS bigint)"
 	return "SELECT CONCAT(N'z', COUNT(1), N' ', SUM(CAST(" + hash + " AS decimal(38, 0)))) FROM (" + manifestQuery(database).text + ") manifest"

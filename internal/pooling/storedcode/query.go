@@ -30,7 +30,7 @@ const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCO
 
 func scoped(sql string) string { return "EXEC sp_executesql " + literal(sql) }
 
-// request is a query with its kind.
+// request is the text and the kind of a catalog query.
 type request struct {
 	kind roundtrip.Kind
 	text string
@@ -39,15 +39,15 @@ type request struct {
 // Every query returns at least one row, so that an empty result is never mistaken for a
 // valid one. The first character of a row gives its type.
 const (
-	rowStamp        = 's' // a stamp that changes with any stored code
-	rowCascadeStamp = 'c' // a stamp of the names of tables whose changes cascade
+	rowStamp        = 's' // a fingerprint (stamp) that changes whenever any stored code does
+	rowCascadeStamp = 'c' // a fingerprint of the names of tables whose changes cascade
 	rowStaleDates   = 'x' // ALTER does not change an object's date
-	rowTextStamp    = 'y' // a stamp that changes with the text of any definition
+	rowTextStamp    = 'y' // a fingerprint of the text of all definitions
 	rowSchemas      = 'm' // several schemas contain code
-	rowTable        = 't' // a table with triggers or a sessionDefault, or a view or synonym
+	rowTable        = 't' // a table with triggers or a session-dependent default, or a view or synonym
 	rowTriggers     = 'g' // the database has triggers
-	rowNoPermission = 'n' // the login of a search lacks VIEW DEFINITION
-	rowProcedure    = 'p' // a procedure in an inventory
+	rowNoPermission = 'n' // the login that runs the search lacks VIEW DEFINITION
+	rowProcedure    = 'p' // a procedure listed by inventoryQuery
 	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
 	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
 	rowCascade      = 'f' // a table whose changes cascade
@@ -66,7 +66,7 @@ const (
 // views, foreign keys, which cascade, and column defaults.
 const codeTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT', 'F', 'D')"
 
-// binary lets columns of different collations be combined.
+// binary is a COLLATE clause that lets columns of different collations be combined.
 const binary = " COLLATE Latin1_General_BIN2"
 
 const (
@@ -160,12 +160,12 @@ type listing uint8
 const (
 	noTables    listing = iota
 	exactTables         // tables where a write may run code; this reads the text of column defaults
-	moreTables          // also all other tables with a default; reads no definition, so no migration blocks it
+	moreTables          // exactTables plus all tables with a default; reads no definition, so migrations cannot block it
 )
 
-// stampSelects asks for a value that changes with any of the code, and for a listing of
-// tables. It reads no definitions of modules. sys is the qualified schema of the
-// catalog views; filter is added to each WHERE clause.
+// stampSelects returns SELECTs for a fingerprint of all stored code (the stamp), and
+// for a list of tables. They read no module definitions. sys is the qualified schema of
+// the catalog views; filter is added to each WHERE clause.
 func stampSelects(database, sys, filter string, tables listing) string {
 	const recent = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
 	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
@@ -198,7 +198,8 @@ func stampQuery(database string, tables listing) request {
 	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", tables)}
 }
 
-// textStampQuery completes a stamp that has a rowStaleDates. It reads all definitions.
+// textStampQuery fingerprints the text of all definitions. It supplements the stamp on
+// servers where ALTER does not update an object's date (rowStaleDates).
 func textStampQuery(database string) request {
 	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
 	return request{roundtrip.CatalogTextStamp, text}
@@ -260,15 +261,15 @@ var loginValuesSelect = sync.OnceValues(func() (from, where string) {
 // definition is the text of one object.
 type definition struct {
 	kind   string // type in sys.objects, or FK for a table that a change cascades to
-	shown  bool   // the text is known
+	shown  bool   // the server returned the text
 	schema string
 	text   string
 }
 
-// definitionsQuery asks for up to maxBatch lookups in one database. A row is the type in two
-// characters, whether the text is shown, the schema, NCHAR(1), and the text. With several lookups,
-// NCHAR(2) and the index of each lookup that the object matches follow the schema: only the server
-// can compare names in its collation.
+// definitionsQuery asks for up to maxBatch lookups in one database. Each row consists of the
+// two-character object type, a flag for whether the text is visible, the schema, NCHAR(1), and the
+// text. With several lookups, the schema is followed by NCHAR(2) and the index of each matching
+// lookup, because only the server can compare names in its collation.
 func definitionsQuery(database string, batch []*node) request {
 	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch}
 	kind := roundtrip.CatalogDefinitions
@@ -296,7 +297,7 @@ type definitionSelects struct {
 }
 
 // match returns SQL for the indexes of the lookups that a row matches, and the row filter.
-// object and schema are the aliases of the views that have the names.
+// The arguments are the aliases of the catalog views with the object and schema names.
 func (q definitionSelects) match(object, schema string) (indexes, where string) {
 	var names, conditions []string
 	seeks := true

@@ -15,7 +15,8 @@ func (e *emulator) asker(executeOnly bool) queryFunc {
 	return func(q request) ([]string, error) { return run(Batch(q.text)) }
 }
 
-// The objects are dated in virtual time, except for one that is dated in real time, which is far later.
+// The objects get their dates from virtual time, except for the procedure "future", whose real date is
+// far later.
 func TestStampOnTheEmulator(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t, "CREATE PROC future AS RETURN", "CREATE SCHEMA s")

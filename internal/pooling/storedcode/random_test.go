@@ -14,7 +14,7 @@ import (
 )
 
 // Under random changes, failures and evictions, a request never gets a summary that is older than the
-// last event before it began, and everything settles once the failures end.
+// last change event before the request began, and everything settles once the failures end.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(shortOr(10, 150)) {
@@ -22,14 +22,14 @@ func TestRandomSchedules(t *testing.T) {
 	}
 }
 
-// schedule has databases with a procedure p, whose version shows in the name of the table that it
-// leaves behind. Their procedure caller runs p of the next database.
+// schedule is one random test run. Each of its databases has a procedure "p", which leaves behind
+// a table named after its version, and a procedure "caller", which runs "p" in the next database.
 type schedule struct {
 	*rig
 	seed      uint64
 	names     []string
 	bucket    bool
-	announced []int // the version of each database at its last event; guarded by the server's lock
+	announced []int // each database's code version at its last change event; guarded by the server's lock
 }
 
 func newSchedule(r *rig, seed uint64) *schedule {

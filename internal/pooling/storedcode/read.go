@@ -10,14 +10,15 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// The budget of one reading. Code whose call graph exceeds it pins its callers.
+// Limits on one read of a call graph. Code whose call graph exceeds them pins
+// its callers.
 const (
 	maxModules = 8192     // number of names and definitions
 	maxBytes   = 16 << 20 // total size of the definitions, as UTF-8
 	maxQueries = 256
 	maxBatch   = 32 // names in one query
-	// maxReadings bounds the readings for one request. Names that exceed the budget
-	// together are read one at a time.
+	// maxReadings limits the number of call graph reads for one request. Names that
+	// exceed the budget together are read one at a time.
 	maxReadings = 16
 )
 
@@ -28,23 +29,24 @@ var nothing, missing = statement.Nothing(), statement.Missing()
 type node struct {
 	lookup
 	module      *statement.Module // nil until the node is summarized, or if that fails
-	provisional bool              // see entry
-	cached      bool              // module comes from the catalog
+	provisional bool              // see entry.provisional
+	cached      bool              // the summary (module) came from the catalog's cache
 	fetched     bool
 	failed      bool      // a query for the node has failed
-	alone       bool      // the node needs a query of its own
-	optional    bool      // prefetched: dropped unless its first query finds it
-	exists      bool      // its query has found a definition
-	analysis    *analysis // nil if the summary depends on more than a manifest lists
+	alone       bool      // fetch this node in a separate query, not in a batch
+	optional    bool      // only prefetched; dropped if the first query does not find it
+	exists      bool      // a query has found a definition for this node
+	analysis    *analysis // shareable result; nil if the summary depends on code outside the manifest
 
-	leafSummary        *statement.Module // summary of its definitions that call nothing; nil: there are none
+	leafSummary        *statement.Module // summary of the node's definitions that call no other code; nil if none
 	callingDefinitions []definition      // definitions to analyze again once their callees are summarized
 	aliases            []*node           // the nodes that this name resolves to
 	edges              []*node           // all nodes that this one depends on
 	visit
 }
 
-// reading fetches the call graph below some lookups, and summarizes it.
+// reading is one read of a call graph: it fetches all code that is reachable
+// from some lookups, and summarizes it.
 type reading struct {
 	source    source
 	nodes     map[lookup]*node
@@ -56,8 +58,8 @@ type reading struct {
 	modules, bytes, queries int
 }
 
-// read resolves and caches the needed lookups, and the optional ones that share their first query.
-// hidden says why a procedure could not be read, if there was one.
+// read resolves and caches the needed lookups, and any optional ones that fit into the first
+// query. If a procedure could not be read, the result "hidden" gives the reason.
 func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	size := maxBatch
 	for range maxReadings {
@@ -147,7 +149,8 @@ func (g *reading) node(l lookup) *node {
 	return n
 }
 
-// nextBatch takes the oldest pending node, and others that one query can ask for with it.
+// nextBatch dequeues the oldest pending node, and any others that can be fetched in the
+// same query.
 func (g *reading) nextBatch() (batch []*node) {
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
@@ -187,7 +190,8 @@ func (g *reading) databaseName(n *node) string {
 	return cmp.Or(n.database, g.source.catalog.key.Database)
 }
 
-// fetch asks for the definitions of a batch, and finds what they call.
+// fetch queries the definitions of a batch of nodes, and finds the code that
+// they call.
 func (g *reading) fetch(batch []*node) error {
 	d, err := g.database(batch[0].database)
 	if err != nil {
@@ -230,7 +234,7 @@ func (g *reading) fetch(batch []*node) error {
 				return err
 			}
 		}
-		if n.exists && n.scope == inMaster { // read it as master's code, which checks then cover
+		if n.exists && n.scope == inMaster { // read it from master, so that master is checked for changes
 			n.alias(g.node(lookup{scope: inSchema, database: "master", schema: "dbo", name: n.name}))
 			found[i] = nil
 		}
@@ -246,7 +250,7 @@ func (g *reading) fetch(batch []*node) error {
 }
 
 // retry handles a batch whose query was refused with err, or has returned malformed rows. One of the
-// objects may be locked, or they may be too long together, so each is asked for alone.
+// objects may be locked, or they may be too long together, so each is fetched in a separate query.
 func (g *reading) retry(batch []*node, err error) {
 	if slices.ContainsFunc(batch, func(n *node) bool { return n.optional }) {
 		c := g.source.catalog
@@ -301,7 +305,7 @@ func (g *reading) handleAbsent(n *node) error {
 	next := n.lookup
 	switch inSys := strings.EqualFold(n.schema, "sys"); {
 	case n.scope == inMaster:
-		n.provisional = true // master is not checked
+		n.provisional = true // master is not checked for changes
 	case n.scope == inSystemCode && inSys:
 		n.leafSummary = missing // every login sees the system's procedures
 		return nil
@@ -341,7 +345,8 @@ func (g *reading) handleAbsent(n *node) error {
 
 func (n *node) alias(to *node) { n.aliases, n.edges = append(n.aliases, to), append(n.edges, to) }
 
-// remedies is the advice appended to the name of a pin for a procedure that another login could read.
+// remedies is advice that is appended to a pin's description if another login could read the
+// procedure.
 const remedies = "; set the bucket's username, GRANT VIEW DEFINITION, or list it in pool.stateless_procedures"
 
 // unreadable is the summary of a procedure whose text the server does not show.
@@ -362,7 +367,7 @@ func (g *reading) add(n *node, d definition) {
 	switch {
 	case d.kind == "FN", d.kind == "FS": // functions cannot change session state
 		m = nothing
-	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // those that change session state are known by name
+	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // extended procedures that change state are known by name
 		m = nothing
 	case n.triggers && !d.shown:
 		m, n.provisional = statement.Trusted(), true

@@ -70,7 +70,7 @@ func TestMatchName(t *testing.T) {
 	}
 }
 
-// One locked procedure leaves only its own callers unread.
+// A locked procedure prevents the analysis of only the code that calls it.
 func TestFailureInABatch(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.set(faults{fails: func(q query) error {
@@ -89,8 +89,8 @@ func TestResponseTooLong(t *testing.T) {
 	}, proc("huge", "RETURN"), proc("small", "RETURN"))
 }
 
-// A server without the catalog views pins clients that call procedures, not those that
-// write, and is asked again.
+// On a server without the catalog views, procedure calls pin their clients but writes
+// do not, and the catalog queries are retried later.
 func TestServersWithoutCatalog(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.set(faults{fails: func(query) error { return serverError(207) }})
@@ -124,7 +124,8 @@ func TestSystemNames(t *testing.T) {
 	}
 }
 
-// A user's procedure in master calls master's procedures, and changes with master.
+// A user procedure in master resolves its calls in master, and is read again when
+// master changes.
 func TestProceduresInMaster(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.create("master", proc("sp_ours", "EXEC helper"), proc("helper", opensKey))
@@ -155,8 +156,8 @@ func TestSchemaPerTenant(t *testing.T) {
 	})
 }
 
-// A default schema is asked for only where it matters, and a change of it is noticed, also after
-// the view was evicted.
+// A login's default schema is queried only if it affects name resolution. A change of it is
+// detected, even after the View was evicted.
 func TestDefaultSchemaChanges(t *testing.T) {
 	simulate(t, func(r *rig) {
 		a := &account{server: r.server, name: "app", schema: "a"}
@@ -201,7 +202,8 @@ func TestPopularNames(t *testing.T) {
 	}, proc("a", "RETURN"), proc("b", "RETURN"), proc("c", "RETURN"), trigger("t", "RETURN"))
 }
 
-// A locked procedure that only other tenants use fails one query, not the first of every lookup.
+// A locked procedure that only other tenants use makes one prefetch query fail, not the first
+// query of every later lookup.
 func TestLockedPopularName(t *testing.T) {
 	objects := []object{proc("popular", "RETURN"), proc("a", "RETURN"), proc("b", "RETURN"), proc("c", opensKey)}
 	simulate(t, func(r *rig) {

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// A catalog is read with the bucket's login if that can read all definitions, and else with a client's
-// login that can. A client whose login cannot gets a private catalog of the code that it can see.
+// A catalog is read with a login that can read all definitions: preferably the bucket's, or else a
+// client's. A client without such a login gets a private catalog of the code that it can see.
 
 const (
-	// Pauses after rejected credentials are long, because each attempt counts towards the lockout
-	// of the account.
+	// The backoff after rejected credentials is long, because each attempt counts towards the
+	// lockout of the account.
 	firstLockout, maxLockout = 5 * time.Minute, time.Hour
 	// permissionCacheTTL is how long a missing permission is cached.
 	permissionCacheTTL = time.Minute
@@ -22,25 +22,27 @@ const (
 	directLoginDuration = 15 * time.Minute
 )
 
-// reader is one way to read a database.
+// reader is a login with which a database's code can be read, and how that
+// login connects.
 type reader struct {
 	login    Login
 	bucket   *bucketLogin // nil for a client's login
 	database string       // the database that the bucket's login logs in to; "": its default
 	view     *View        // the client's view; nil for the bucket's login
-	partial  bool         // the result counts even if the login cannot read all definitions
+	partial  bool         // accept the result even if the login cannot read all definitions
 }
 
-// readerChoice records which logins can read a catalog. The lock guards it.
+// readerChoice records which logins can read a catalog. The library's lock guards it.
 type readerChoice struct {
 	user         *View     // the view that used the catalog last, preferring views with a login
 	proven       *View     // the view whose login read all definitions last time
 	byBucket     bool      // the last successful reader was the bucket's login
-	refusedUntil time.Time // the bucket's login is skipped until then: it could not read an available database
-	directUntil  time.Time // log in directly until then: three-part names fail, as on Azure SQL Database
+	refusedUntil time.Time // skip the bucket's login until this time; it could not read an available database
+	directUntil  time.Time // log in to the database itself until this time; three-part names fail, as on Azure SQL
 }
 
-// candidates returns the bucket's and the clients' readers of a catalog, best first.
+// candidates returns the ways to read a catalog with the bucket's login and with
+// clients' logins, best first.
 func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 	defer c.lib.lock()()
 	choice := &c.readers
@@ -61,7 +63,8 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 }
 
 // awaitsBucketLogin reports whether the server rejects the bucket's login, while the code that it
-// has read is still valid. A login that sees less must not replace that code. The lock is held.
+// has read is still valid. That code must not be replaced by the results of a login with fewer
+// permissions. The caller holds the library's lock.
 func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 	b := c.lib.login.Load()
 	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.checkedEvent.Load() >= c.changedAt.Load()
@@ -87,7 +90,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 				limited = append(limited, r)
 			case errors.Is(err, ErrPermission):
 				w.fail(r, c.key.Database, err)
-			case errors.Is(err, errStarved) && len(limited) == 0: // a holder may read the code with its own login
+			case errors.Is(err, errStarved) && len(limited) == 0: // a pinned client may read the code with its own login
 				bucket = nil
 			case isLoginRejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
 			case transient(err):
@@ -172,13 +175,13 @@ func (c *catalog) assignPrivateCatalogs(limited []reader, bucketRefused bool) {
 // bucketLogin is the bucket's own login, with protection against the lockout of its account.
 type bucketLogin struct {
 	Login
-	attemptSem chan struct{} // allows one login at a time while accepted is false
+	attemptSem chan struct{} // serializes login attempts until the server has accepted one
 
 	mu          sync.Mutex
 	accepted    bool      // the server accepted the last attempt
-	lockedUntil time.Time // no attempts until then, because the credentials were rejected
+	lockedUntil time.Time // no login attempts before this time, because the credentials were rejected
 	lockouts    int
-	directUntil time.Time // until then, logins must name a database, as a contained user's do
+	directUntil time.Time // until this time, logins must name a database, as for a contained user
 }
 
 func newBucketLogin(l Login) *bucketLogin {

@@ -192,7 +192,8 @@ func TestLastGoodAnalysisDuringAnOutage(t *testing.T) {
 	}
 }
 
-// Whichever steps a temporary failure affects, code is either unread or analyzed correctly.
+// Whichever steps a temporary failure affects, code is either left unanalyzed or analyzed
+// correctly.
 func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 	t.Parallel()
 	check := func(r *rig, name string, bucket, leaves bool, f faults) {

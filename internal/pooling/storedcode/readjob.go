@@ -49,7 +49,8 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	return err
 }
 
-// update checks the catalog if that is due or necessary, and reads the wanted code.
+// update checks the catalog for changes if that is due or necessary, and reads the
+// code that clients have requested.
 func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, err error) {
 	c := s.catalog
 	if checkDue || !c.validAt(c.lib.events.Load()) {
@@ -60,8 +61,8 @@ func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, 
 	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.codeToPreload()...)))
 }
 
-// lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share
-// their query.
+// lookupsFor returns the requested lookups that are not cached yet, and names popular in other
+// databases that the same query may prefetch.
 func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 	defer c.lib.lock()()
 	now := time.Now()
@@ -109,7 +110,8 @@ func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (sear
 	return !c.evicted && c.searchDue.Load() && (err == nil || c.searching.Load())
 }
 
-// source is a catalog with the reader that fills it during one attempt.
+// source pairs a catalog with the login (reader) that reads its code during one
+// attempt.
 type source struct {
 	catalog *catalog
 	reader  reader
@@ -123,7 +125,8 @@ func (s source) needsPermission(database string) bool {
 	return !s.reader.partial && (database == "" || s.reader.bucket == nil)
 }
 
-// check wraps the package-level check, for a database that the catalog needs.
+// check wraps the package-level check function, for a database that the catalog
+// needs.
 func (s source) check(name string, old *database, likelyChanged bool) (*database, error) {
 	earlier := s.worker.problem
 	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, likelyChanged)
@@ -153,14 +156,14 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 }
 
 // refresh checks whether any of the catalog's code has changed, and drops the entries if so. Entries of
-// databases that are gone stay, because their code may return at any moment. After a failure the catalog
-// keeps its contents. needed means that a lookup follows.
+// databases that are offline or missing are kept, because their code may return at any moment. After a
+// failure the catalog keeps its contents. The needed flag means that a lookup follows.
 func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()
 	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
 	if c.expectsDatabase.Load() {
-		event = c.lib.events.Add(1) // a new event orders the check after the requests that wait for it
+		event = c.lib.events.Add(1) // a new event number, so that this check covers all waiting requests
 	}
 	spent := s.worker.queryTime
 	announced := c.checkedEvent.Load() < c.changedAt.Load()
@@ -233,8 +236,9 @@ func (s source) refresh(needed bool) error {
 // Every check covers all of them.
 const maxDatabases = 32
 
-// database returns the state of a database that the catalog's code uses, and makes checks cover it
-// from now on. It returns tooManyDatabases if the catalog already has maxDatabases.
+// database returns the state of a database that the catalog's code uses, and includes that
+// database in future checks for changes. It returns tooManyDatabases if the catalog already has
+// maxDatabases.
 func (s source) database(name string) (*database, error) {
 	c := s.catalog
 	unlock := c.lib.lock()
@@ -244,7 +248,7 @@ func (s source) database(name string) (*database, error) {
 		with.names = c.names.Load().current
 		d = &with
 	} else if d == nil && !full && !c.evicted {
-		c.subscribe(name) // before the check, so that no change is missed
+		c.subscribe(name) // subscribe before the check, so that no change is missed
 	}
 	unlock()
 	switch {
@@ -281,14 +285,15 @@ func (s source) database(name string) (*database, error) {
 // tend to run the same application, so these are fetched for a database before its clients use them.
 type popular struct{ lookups []lookup }
 
-// prefetchState says when a catalog asks for popular names.
+// prefetchState says when a catalog prefetches the names recently read in other
+// databases.
 type prefetchState uint8
 
 const (
-	prefetchWithLookups prefetchState = iota // fetch them in queries that are needed anyway
-	prefetchDue                              // fetch them in the next read, even if no name is needed
-	// prefetchOff follows a failed query with popular names. One of them may be locked, and would
-	// delay every later lookup too.
+	prefetchWithLookups prefetchState = iota // add popular names to queries that are needed anyway
+	prefetchDue                              // fetch popular names in the next read, even if no name is needed
+	// prefetchOff is set after a query with popular names has failed. One of those objects may be
+	// locked, and would delay every later lookup too.
 	prefetchOff
 )
 

@@ -8,17 +8,19 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Any transaction may call unread code. If all connections did, and no client could read
-// the code on its own connection, none would ever be released. So the client with a
-// pool's last connection waits before it begins such a transaction, and yields the
-// connection to lookups meanwhile. If no other transaction ends, the transaction begins
-// only once no client has unread code, and its database has been read in advance.
+// Any transaction may call stored code that has not been analyzed yet, which pins its
+// client. If that happened on every connection, and no client could read the code on its
+// own connection, no connection would ever be released. So the client with a pool's last
+// connection waits before it begins such a transaction, and meanwhile yields the
+// connection to lookups. If no other transaction ends, it begins only once no client has
+// an unread-code pin and its database's code has been preloaded.
 
 // roomWait is how long the client with the last connection waits for another transaction
 // to end. The other transactions may be waiting for this one.
 const roomWait = time.Second
 
-// room counts the connections that clients cannot release at will.
+// room counts the connections that clients must keep, as in a transaction, so
+// that one can be left free for lookups.
 type room struct {
 	taken   atomic.Int32
 	waived  atomic.Bool // a wait has timed out, and no connection has become free since
@@ -82,11 +84,13 @@ func (k *Client) Vacate() {
 	r.notify()
 }
 
-// maxYields bounds how often a request yields its connection to lookups that no holder waits for.
+// maxYields bounds how often a request yields its connection to lookups that no pinned client
+// waits for.
 const maxYields = 3
 
-// AwaitRoom waits until the client occupies its connection, or stop is signaled. It returns true if the
-// request must release the connection and queue again. yields is how often it has done so.
+// AwaitRoom waits until the client may keep its connection (see Occupy), or stop is signaled. It
+// returns true if the request must release the connection and queue again. The parameter "yields" is
+// how often the request has already done so.
 func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 	lib := k.view.lib
 	timeout := time.NewTimer(roomWait)
@@ -138,10 +142,10 @@ type access struct {
 }
 
 // ReadsAlone reports whether the client's own login can read the code that it may call. If that is
-// not known, ask runs a query in the client's session.
+// not known, the ask function runs a query in the client's session.
 func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	v := k.view
-	if !v.lib.HasLogin() { // no other login could do better
+	if !v.lib.HasLogin() { // without a bucket login, no other login could read more
 		return true
 	}
 	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionCacheTTL && a.event >= v.current.Load().changedAt.Load() {

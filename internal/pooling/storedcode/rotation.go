@@ -5,27 +5,31 @@ import (
 	"time"
 )
 
-// Changes that bypass Sluice are found by routine checks. The databases in use take turns, at a rate
-// that covers all of them in targetDelay, but at least once a second and never above the budget.
+// Changes that bypass Sluice are found by routine checks. The databases in use are checked
+// round-robin. The rate covers all of them within targetDelay, but is at least one check per second
+// and never exceeds Library.Budget.
 
 const (
 	// DefaultBudget is the number of routine checks per second if Library.Budget is nil.
 	DefaultBudget = 10
 	minInterval   = time.Second // minimum time between two checks of one database
 	targetDelay   = 30 * time.Second
-	// firstUseGrace is how long the request that waits for a first check is given to finish.
+	// firstUseGrace is the time allowed for the request that triggered a catalog's first
+	// check to finish; see discountFirstUse.
 	firstUseGrace = 500 * time.Millisecond
-	// checkPauseFactor times a check's duration is the minimum interval until the next, up to targetDelay.
+	// checkPauseFactor sets the minimum interval after a check, as a multiple of the check's duration. The
+	// interval is capped at targetDelay.
 	checkPauseFactor = 20
 	// schemaIntervalFactor is the factor by which default schemas are checked less often than catalogs.
 	schemaIntervalFactor = 60
 )
 
-// turn is the place of a catalog or a view in the rotation. The lock guards it.
+// turn is the position of a catalog or a view in the round-robin queue of
+// routine checks. The library's lock guards it.
 type turn struct {
-	list      *list.List // nil: not in the rotation, so not checked
+	list      *list.List // the queue that contains it; nil if it gets no routine checks
 	element   *list.Element
-	last      time.Time // time of the last turn, or the start of a later check
+	last      time.Time // when it was last due for a check, or when a later check began
 	confirmed time.Time // when the last successful check began
 	notBefore time.Time
 }
@@ -42,7 +46,7 @@ func (t *turn) recordCheck(begun time.Time, took time.Duration) {
 }
 
 // rotation lists the catalogs and views that get routine checks, least recently checked
-// first. The lock guards it.
+// first. The library's lock guards it.
 type rotation struct {
 	catalogs, views list.List
 	timer           *time.Timer // nil while both lists are empty
@@ -61,7 +65,7 @@ func (r *rotation) stop() {
 	}
 }
 
-// checkRate returns the number of turns per second.
+// checkRate returns the number of routine checks per second.
 func (l *Library) checkRate() float64 {
 	return l.rateFor(l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaIntervalFactor)
 }
@@ -74,7 +78,8 @@ func (l *Library) rateFor(members int) float64 {
 	return min(max(float64(members)/targetDelay.Seconds(), 1/minInterval.Seconds()), budget)
 }
 
-// checkDelay returns how long a round takes at the current rate, or longer if checks lag behind.
+// checkDelay returns how long it takes to check every catalog in use once at the current rate,
+// or longer if checks lag behind.
 func (l *Library) checkDelay() time.Duration {
 	first, rate := l.rotation.catalogs.Front(), l.checkRate()
 	if first == nil || rate <= 0 {
@@ -88,7 +93,8 @@ func (l *Library) checkDelay() time.Duration {
 }
 
 // scheduleChecks schedules routine checks for a catalog that is in use. If its checks had stopped for
-// longer than a round of all catalogs would take, requests wait for a check first. The lock is held.
+// longer than a round of all catalogs would take, requests wait for a check first. The caller holds
+// the library's lock.
 func (l *Library) scheduleChecks(c *catalog) {
 	t := &c.turn
 	if t.listed() || c.names.Load() == nil {
@@ -109,13 +115,15 @@ func (l *Library) scheduleChecks(c *catalog) {
 	l.startRotation()
 }
 
-// discountFirstUse keeps the requests that have caused a catalog's first check from causing a second.
+// discountFirstUse prevents the requests that triggered a catalog's first check from counting as
+// further use, which would trigger a second check.
 func (c *catalog) discountFirstUse() {
 	c.turn.notBefore = c.turn.notBefore.Add(firstUseGrace)
 	time.AfterFunc(firstUseGrace, func() { c.used.Store(false) })
 }
 
-// scheduleSchemaChecks schedules routine checks of a view's default schema. The lock is held.
+// scheduleSchemaChecks schedules routine checks of a view's default schema. The caller holds
+// the library's lock.
 func (l *Library) scheduleSchemaChecks(v *View) {
 	l.rotation.remove(&v.turn)
 	v.turn.last, v.turn.list = time.Now(), &l.rotation.views
@@ -129,7 +137,7 @@ func (l *Library) startRotation() {
 	}
 }
 
-// rotate gives the next member its turn.
+// rotate starts the routine check of the next catalog or view.
 func (l *Library) rotate() {
 	defer l.lock()()
 	r, rate := &l.rotation, l.checkRate()
@@ -147,7 +155,8 @@ func (l *Library) rotate() {
 	}
 }
 
-// takeTurn offers a turn to the member that has waited longest, and reports whether it was used.
+// takeTurn offers a routine check to the catalog or view that has waited longest, and reports
+// whether the turn was used.
 func (l *Library) takeTurn(now time.Time) bool {
 	var c *catalog
 	var waited time.Duration
@@ -163,7 +172,8 @@ func (l *Library) takeTurn(now time.Time) bool {
 	return c == nil || l.runCatalogTurn(c, now)
 }
 
-// runCatalogTurn checks a catalog that was used since its last turn. Idle clients do not count.
+// runCatalogTurn checks a catalog for changes if it was used since its last turn. Idle clients
+// do not count as use.
 func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	t := &c.turn
 	t.list.MoveToBack(t.element)
@@ -178,7 +188,8 @@ func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	return l.submit(&c.read, routine).done != nil
 }
 
-// connected reports whether the catalog's last user still has clients. The lock is held.
+// connected reports whether the View that last used the catalog still has clients. The
+// caller holds the library's lock.
 func (c *catalog) connected() bool {
 	user := c.readers.user
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c

@@ -19,22 +19,22 @@ func backoff(first time.Duration, failures int, most time.Duration) time.Duratio
 	return min(first<<min(failures, maxDoublings), most)
 }
 
-// priority says who depends on a task.
+// priority is a task's urgency, which depends on who waits for it.
 type priority uint8
 
 const (
-	routine   priority = iota // nobody waits
+	routine   priority = iota // no client waits for the task
 	requested                 // a request may wait, or has run without the result
 	blocking                  // a client can neither continue nor release its connection
 )
 
-// job is the work of a task. It runs without the lock.
+// job is the work of a task. It runs without the library's lock.
 type job interface {
 	run(ctx context.Context, w *worker) error
 }
 
-// task is a job that is queued or running at most once, however many clients ask for it. The lock
-// guards it.
+// task is a job that is queued or running at most once, however many clients ask for it. The
+// library's lock guards it.
 type task struct {
 	job  job
 	slow bool // the job is expected to take long
@@ -77,15 +77,17 @@ func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1
 // usualBacklog is the queue length above which each further task allows two more workers.
 const usualBacklog = 32
 
-// workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without connections,
-// so workers may use the idle connections, up to three quarters of the pool. The lock is held.
+// workerLimit returns maxWorkers, unless a node with a cold cache has a backlog. Clients then wait
+// without connections, so workers may use the idle connections, up to three quarters of the pool. The
+// caller holds the library's lock.
 func (l *Library) workerLimit() (workers, poolSize int) {
 	s := &l.scheduler
 	size, inUse := l.pool()
 	return max(maxWorkers(size), min(2*(s.queued()-usualBacklog), s.workers+size-inUse-size/16-1, size*3/4)), size
 }
 
-// submit schedules a task, unless it is backing off. The lock is held.
+// submit schedules a task, unless it is backing off. The caller holds the
+// library's lock.
 func (l *Library) submit(t *task, p priority) progress {
 	now := time.Now()
 	if l.work.stopped || t.done == nil && now.Before(t.retryAt) {
@@ -153,7 +155,8 @@ func (s *scheduler) queued() (n int) {
 }
 
 // next starts the next task for a worker, given the results of workerLimit. It returns nil if the
-// worker must exit. With several workers, a third serve the slow lane first, so that it keeps up.
+// worker must exit. With several workers, one third of them serve the queue of slow tasks first,
+// so that it is not starved.
 func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
 	if s.workers > s.allowed(workers, poolSize) || s.runnable(workers) == 0 {
 		s.workers--
@@ -172,7 +175,8 @@ func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
 	return t, slow
 }
 
-// finish ends the attempt that next has started. The lock is held.
+// finish ends the attempt that scheduler.next has started. The caller holds the
+// library's lock.
 func (l *Library) finish(t *task, slow bool, err error) {
 	s := &l.scheduler
 	if s.busy--; slow {

@@ -92,8 +92,8 @@ func TestMaxWait(t *testing.T) {
 	}, proc("p", opensKey))
 }
 
-// The faulty databases have clients and DDL all the time. Once the fault of each has been
-// detected, a healthy database is read without delay.
+// Some databases are faulty, and constantly receive requests and DDL. Once the fault of
+// each has been detected, a healthy database is read without delay.
 func TestTroubleDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	bad := func(q query) bool { return strings.HasPrefix(q.database, "bad") }

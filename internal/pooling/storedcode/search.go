@@ -15,11 +15,14 @@ import (
 // finds those. It runs once after each change, concurrently with the lookups.
 
 const (
-	// maxUseQueries bounds the search for objects that depend on the backend through others.
+	// maxUseQueries limits the queries that search for objects which depend on the backend
+	// indirectly, through other objects.
 	maxUseQueries = 16
-	// quickSearch is the longest search that requests wait for when it is repeated.
+	// quickSearch is the time limit for a quick search. Requests wait for a
+	// repeated search only if the previous one was quick.
 	quickSearch = 250 * time.Millisecond
-	// searchPauseFactor times a slow search's duration is the pause before it is repeated.
+	// searchPauseFactor sets the pause before a slow search is repeated, as a multiple of
+	// its duration.
 	searchPauseFactor = 10
 )
 
@@ -27,9 +30,10 @@ const (
 // analyzer decides what they mean.
 func backendWords() []string { return append([]string{"@@spid"}, statement.LoginValueCalls...) }
 
-// findings are the result of a search.
+// findings are the result of searching a database's definitions for
+// dependencies on the backend.
 type findings struct {
-	uses  map[string]statement.BackendUse // by the name of a function, view, synonym or table
+	uses  map[string]statement.BackendUse // backend dependencies, by name of function, view, synonym or table
 	login statement.LoginValues           // the login values that any definition mentions
 	// denied means that definitions may be hidden from the login.
 	denied bool
@@ -46,7 +50,7 @@ func (f findings) addTo(names *statement.Names) *statement.Names {
 func (f findings) size() int { return 80 * len(f.uses) }
 
 // search finds the objects whose results depend on the backend, directly or through each other.
-// first is its first query. After an error it returns what it has found until then.
+// It starts with the given query. After an error it returns the findings so far.
 func search(ask queryFunc, database string, first request) (f findings, err error) {
 	var pending []string
 	names := statement.NewNames(nil, nil)
@@ -75,7 +79,8 @@ func searchWithDigest(ask queryFunc, database string, first request, salt string
 	return f, err
 }
 
-// recordRows records the rows of a search query, and returns the uses that are new.
+// recordRows records the rows of a search query, and returns the newly found
+// dependencies on the backend.
 func (f *findings) recordRows(rows []string, names *statement.Names) map[string]statement.BackendUse {
 	found := map[string]statement.BackendUse{}
 	for _, row := range rows {
@@ -107,7 +112,7 @@ func (f *findings) recordRows(rows []string, names *statement.Names) map[string]
 	return found
 }
 
-// startSearch submits the search if it is due. The lock is held.
+// startSearch submits the search if it is due. The caller holds the library's lock.
 func (c *catalog) startSearch() {
 	if !c.searchDue.Load() || c.lib.submit(&c.search, routine).done == nil {
 		c.searching.Store(false)
@@ -167,7 +172,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 		return err
 	}
 	if current {
-		defer c.searchDue.Store(false) // after the findings are published
+		defer c.searchDue.Store(false) // deferred, so that the findings are published first
 	}
 	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
 		c.found = found

@@ -46,8 +46,8 @@ type server struct {
 	stamps    map[string]int
 	faults    faults
 	digests   bool           // the server computes digests, so equal code is shared
-	asked     map[string]int // queries by kind, and by kind and database
-	logins    []string       // attempts, as user/database
+	asked     map[string]int // query counts, keyed by kind and also by kind and database
+	logins    []string       // login attempts, as user/database
 	open      int
 	peak      int // peak number of open connections
 }
@@ -122,7 +122,7 @@ func serverError(number int32) error { return &tds.ServerError{Number: number, C
 type account struct {
 	server       *server
 	name, schema string
-	home         string   // the database of its connections, except for the bucket's login
+	home         string   // the database that it logs in to; unused for the bucket's login
 	blind        []string // databases in which it lacks VIEW DEFINITION
 	closed       []string // databases that it cannot open
 	denied       string   // an object that a DENY hides from it
@@ -199,7 +199,8 @@ func parseQuery(sql string) query {
 	return q
 }
 
-// Query uses the state at its start, so a slow response may be out of date.
+// Query responds with the server's state at the start of the query, so a slow
+// response may be out of date.
 func (c *connection) Query(ctx context.Context, sql string) (rows []string, err error) {
 	s, q := c.server, parseQuery(sql)
 	var takes time.Duration
@@ -298,7 +299,8 @@ func stampRows(objects map[string][]object, stamp int, sees, names bool) []strin
 	return rows
 }
 
-// definitionRows returns the rows of the selects for one kind of lookup, given the first of them.
+// definitionRows returns the rows of the selects for one kind of lookup, given the SQL of the
+// first select.
 func definitionRows(objects map[string][]object, sql string, triggers, sees bool) (rows []string) {
 	indexes := strings.Split(sql, "CONCAT(NCHAR(2), ")[1:]
 	for i, text := range strings.Split(sql[strings.LastIndex(sql, " AND (")+len(" AND ("):], " OR ") {

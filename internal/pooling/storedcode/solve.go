@@ -15,7 +15,7 @@ const maxPasses = 6
 
 // visit is the state of a node in Tarjan's algorithm.
 type visit struct {
-	index, low int // 0: not visited
+	index, low int // discovery index and low link; 0: not visited
 	onStack    bool
 }
 
@@ -58,8 +58,9 @@ func (g *reading) solve(roots []*node) (solved []*node) {
 	return solved
 }
 
-// summarize gives the members of a component their summary. It reports false if the
-// component depends on a lookup that has failed or was not reached.
+// summarize computes the summary of the nodes in one strongly connected component
+// of the call graph. It returns false if they depend on a lookup that has failed or
+// was not reached.
 func (g *reading) summarize(component []*node) bool {
 	cyclic, provisional := false, false
 	for _, n := range component {
@@ -84,7 +85,9 @@ func (g *reading) summarize(component []*node) bool {
 	return true
 }
 
-// completeAnalyses links the analyses of a summarized component, or drops them if any part cannot be shared.
+// completeAnalyses prepares a strongly connected component of the call graph for sharing between databases:
+// it stores each node's summary and callees in the node's analysis. If any node or callee cannot be shared,
+// it drops the component's analyses.
 func completeAnalyses(component []*node) {
 	unlisted := func(n *node) bool { return n.analysis == nil || n.provisional || len(n.module.Unread()) > 0 }
 	local := slices.ContainsFunc(component, func(n *node) bool { return unlisted(n) || slices.ContainsFunc(n.edges, unlisted) })
@@ -100,7 +103,8 @@ func completeAnalyses(component []*node) {
 	}
 }
 
-// fixedPoint returns one summary for all members of a cycle: each can reach every other.
+// fixedPoint returns one summary for all members of a cycle, because each can reach
+// every other.
 func (g *reading) fixedPoint(cycle []*node) *statement.Module {
 	m := nothing
 	for range maxPasses {
@@ -136,7 +140,8 @@ func (g *reading) evaluate(n *node) *statement.Module {
 	return cmp.Or(m, nothing)
 }
 
-// either is the summary of a name that may mean a or b. a may be nil.
+// either combines the summaries of two objects that one name may resolve to.
+// The first may be nil.
 func either(a, b *statement.Module) *statement.Module {
 	if a == nil {
 		return b
@@ -144,10 +149,11 @@ func either(a, b *statement.Module) *statement.Module {
 	return statement.Join(a, b)
 }
 
-// analyze summarizes one definition, and takes the summaries of its callees from callee.
+// analyze summarizes one definition. The callee function supplies the summaries of the
+// code that it calls.
 func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
 	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, g.databases[n.database].names, callee}
-	if d.kind == "SN" { // its base object is resolved with the caller's default schema
+	if d.kind == "SN" { // a synonym's base object is resolved with the caller's default schema
 		code.schema = ""
 	}
 	j := statement.Judge{Code: code}
@@ -179,7 +185,7 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 		ref.Database = c.node.database
 	case c.own:
 		ref.Database, home = "", ""
-		c.node.analysis = nil // in another database, the same text means other code
+		c.node.analysis = nil // not shareable: in another database, the same text refers to different code
 	default:
 		home = ""
 	}

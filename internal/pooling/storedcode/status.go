@@ -12,7 +12,7 @@ type Problem struct {
 	Database, User string
 	Err            error
 	At             time.Time
-	ByBucket       bool // User is the bucket's own login
+	ByBucket       bool // true if the User field names the bucket's own login
 	// Expected marks a refusal that is normal for some servers and logins, and for which
 	// there is a fallback query.
 	Expected bool
@@ -56,8 +56,9 @@ func (l *Library) Status() Status {
 // problemRetention is how long the problem of a catalog is reported after its clients have left.
 const problemRetention = time.Minute
 
-// Problems returns the current problem of each catalog that has one, ordered by database. Nothing
-// would end the problem of a database that is no longer used, such as a dropped one, so it expires.
+// Problems returns the current problem of each catalog that has one, ordered by database. The
+// problem of a database that is no longer used, such as a dropped one, expires, because no later
+// read would clear it.
 func (l *Library) Problems() (all []Problem) {
 	unlock := l.lock()
 	for _, c := range l.catalogs {

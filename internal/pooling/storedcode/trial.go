@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// absentName is looked up in trials. It does not matter if it exists after all.
+	// absentName is a procedure name that Try looks up. It is not expected to
+	// exist, but does no harm if it does.
 	absentName = "sp_sluice_verify_absent"
 	// maxSamples is how many of a database's own objects a trial looks up.
 	maxSamples = 4
@@ -104,7 +105,7 @@ func (t trial) search() error {
 	if err != nil && transient(err) {
 		return err
 	}
-	if _, stale := findTaggedRow(rows, rowStaleDates); stale || err != nil { // another trial reports a refusal
+	if _, stale := findTaggedRow(rows, rowStaleDates); stale || err != nil { // the stamp query's own trial reports err
 		return t.expect(q, rowLogin, "0", "1")
 	}
 	q.text += unionAll + digestSelect(t.database, absentName) // digestSelect includes the manifestQuery
@@ -125,7 +126,7 @@ func (t trial) definitions() error {
 	}
 	absent := len(lookups)
 	rows, err := t.ask(inventoryQuery(t.database, maxSamples))
-	if err != nil && transient(err) { // another trial reports a refusal
+	if err != nil && transient(err) { // the inventory query's own trial reports permanent errors
 		return err
 	}
 	for _, ref := range parseInventory(rows) {

@@ -10,19 +10,20 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// View is the stored code of one Place. It holds no definitions: it knows which catalog serves the
-// login, and the login's default schema. A view stays usable after it was evicted.
+// View is the stored code of one database as one login sees it (a Place). It holds no definitions:
+// it knows which catalog serves the login, and the login's default schema. A view stays usable
+// after it was evicted.
 type View struct {
 	lib   *Library
 	place Place
 
-	current        atomic.Pointer[catalog] // never nil
+	current        atomic.Pointer[catalog] // the catalog that serves this view; never nil
 	schema         atomic.Pointer[string]  // default schema; nil until queried; "" if the server reported none
-	clients        atomic.Int32            // number of clients whose last request ran in this place
-	access         atomic.Pointer[access]  // see Client.ReadsAlone
+	clients        atomic.Int32            // number of clients whose last request used this view
+	access         atomic.Pointer[access]  // cached result of Client.ReadsAlone
 	hiddenReported atomic.Bool             // Library.Hidden was called
 
-	// The rest is guarded by the lock.
+	// The rest is guarded by the library's lock.
 	slot      slot
 	login     Login // a recent client's login; nil if all clients were in observe mode
 	private   bool  // no login available to the view can read all definitions
@@ -50,7 +51,8 @@ func (v *View) evict() {
 	delete(v.lib.views, v.place)
 }
 
-// forget drops the login's cached permissions and default schema. The lock is held.
+// forget drops the login's cached permissions and default schema. The caller holds
+// the library's lock.
 func (v *View) forget() {
 	v.private = false
 	v.schema.Store(nil)
@@ -61,7 +63,8 @@ func (v *View) forget() {
 	}
 }
 
-// attach returns the catalog that serves the login now. The lock is held.
+// attach returns the catalog that serves the login now. The caller holds the
+// library's lock.
 func (v *View) attach() *catalog {
 	key := catalogKey{Database: v.place.Database}
 	if v.private {
@@ -76,7 +79,8 @@ func (v *View) attach() *catalog {
 }
 
 // use records that a request depends on the view, and returns its catalog. A non-nil login means that
-// the request runs in the view's database, which may therefore be available again. The lock is held.
+// the request runs in the view's database, which may therefore be available again. The caller holds
+// the library's lock.
 func (v *View) use(login Login) *catalog {
 	if login != nil {
 		v.login = login
@@ -97,7 +101,7 @@ func (v *View) use(login Login) *catalog {
 }
 
 // forDatabase returns the login's view of a database, and records its use; "" means v itself. For any
-// other database, it takes the lock.
+// other database, it takes the library's lock.
 func (v *View) forDatabase(database string) *View {
 	if database == "" || database == v.place.Database {
 		return v
@@ -128,10 +132,11 @@ func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 	return "", n.gone
 }
 
-// names returns the names for a request that began after an event.
+// names returns the object names that the analyzer needs for a request that
+// began after the given change event.
 func (v *View) names(event uint64) *statement.Names {
 	c := v.current.Load()
-	valid := c.usableAt(event) // read first: a check publishes its names before it marks the catalog usable
+	valid := c.usableAt(event) // load this first: a check publishes the names before it marks the catalog usable
 	switch n := c.names.Load(); {
 	case n == nil:
 		return nil
@@ -148,8 +153,9 @@ func (v *View) gone() bool {
 	return n != nil && n.gone
 }
 
-// summary returns a summary for a request that began after an event, nil if there is none. hidden means
-// that it pins for a reason that may end, such as a missing permission.
+// summary returns an object's summary for a request that began after the given change event, or nil if
+// there is none. The hidden flag means that the summary pins for a possibly temporary reason, such as a
+// missing permission.
 func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (m *statement.Module, hidden bool) {
 	if len(name.Database) > 0 {
 		v = v.forDatabase(tds.DecodeUTF16(name.Database))
@@ -170,7 +176,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	var room [160]byte
-	doubtful := c.unconfirmed(event) // read first: a check drops entries before it marks the catalog confirmed
+	doubtful := c.unconfirmed(event) // load this first: a check drops entries before it marks the catalog confirmed
 	m, _, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
 	if doubtful && m != nil && m.CallsMissing() {
 		return nil, false
@@ -183,8 +189,9 @@ func (v *View) known(ref statement.Reference, event uint64) *statement.Module {
 	return m
 }
 
-// resolve returns the lookup that a reference needs, if any. Where that depends on the default
-// schema, it returns the task that asks for it instead. The lock is held.
+// resolve returns the lookup that a reference needs, if any. If the lookup depends on an
+// unknown default schema, it instead returns the task that queries the schema. The caller
+// holds the library's lock.
 func (v *View) resolve(c *catalog, ref statement.Reference, now time.Time) (l lookup, needed bool, first *task) {
 	n := c.names.Load()
 	if n == nil || ref.Triggers && !n.current.Has(utf16Of(ref.Name)) {
@@ -212,13 +219,13 @@ func (p progress) or(other progress) progress {
 	return other
 }
 
-// maxWanted bounds the references that wait for a catalog's next reading. Callers ask again for
+// maxWanted bounds the references that wait for a catalog's next read. Callers ask again for
 // any that are dropped.
 const maxWanted = 1024
 
-// request starts the work for a request that began after event: a check of the database, and the
-// lookups of refs. It returns one part of that work that is in progress. If there is none, every
-// result is cached or backing off after a failure.
+// request starts the work for a request that began after the given change event: a check of the
+// database, and the lookups of refs. It returns one part of that work that is in progress. If
+// there is none, every result is cached or backing off after a failure.
 func (v *View) request(refs []statement.Reference, event uint64, how priority) (p progress) {
 	byView := map[*View][]statement.Reference{v: nil}
 	for _, ref := range refs {
@@ -236,7 +243,7 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	c, now := v.use(nil), time.Now()
 	valid := c.validAt(event)
 	reads := !valid
-	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // check now, without waiting for the rotation
+	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // do not wait for the next routine check
 		c.checkDue = true
 		v.lib.submit(&c.read, routine)
 	}

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// Login opens connections for catalog queries. Each counts towards the bucket's limit, and is in
-// the state of a new session.
+// Login opens connections for catalog queries. Each connection counts towards the bucket's
+// limit, and is in the state of a new session.
 type Login interface {
 	// User returns the login's name.
 	User() string
-	// Connect returns a connection. A client's login ignores database. The bucket's login logs
-	// in to it, or with "" to its default database; if the server rejects that, the error
-	// wraps ErrCredentials or ErrDatabase.
+	// Connect returns a connection. A client's login ignores the database argument. The
+	// bucket's login logs in to that database, or to its default database if the argument is
+	// "". If the server rejects the login, the error wraps ErrCredentials or ErrDatabase.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
 // Conn is a connection of a Login.
 type Conn interface {
-	// Query runs the Batch of a query that selects one column of text. If the server refuses it,
-	// the error wraps a *tds.ServerError, ErrNoResult or ErrTooLong.
+	// Query wraps a query with Batch and runs it. The query must select one text column. If the
+	// server refuses it, the error wraps a *tds.ServerError, ErrNoResult or ErrTooLong.
 	Query(ctx context.Context, query string) (rows []string, err error)
 	// Serves reports whether the connection is still usable, and equivalent to the one that
 	// Connect would return.
@@ -29,12 +29,13 @@ type Conn interface {
 }
 
 const (
-	// queryTimeout ends a lookup, a check or the wait for a connection. No query waits long for a
-	// lock, so this is for servers that hang.
+	// queryTimeout limits a lookup, a check or the wait for a connection. No query waits long for
+	// a lock, so this is for servers that hang.
 	queryTimeout = 5 * time.Second
-	// retryTimeout ends the queries of a task that has timed out before, since its server may only be slow.
+	// retryTimeout limits the queries of a task that has timed out before, since its server may only be
+	// slow.
 	retryTimeout = 20 * time.Second
-	// searchTimeout ends a search of all definitions.
+	// searchTimeout limits a search of all definitions.
 	searchTimeout = 5 * time.Minute
 	// maxLease is how long a busy worker keeps a connection, so that the bucket can retire it.
 	maxLease = time.Second
@@ -48,12 +49,12 @@ type worker struct {
 	lib        *Library
 	conn       Conn
 	leased     time.Time
-	awaited    bool          // a request has asked for the current task
+	awaited    bool          // a client request needs the current task's result
 	timeout    time.Duration // query timeout of the current task
 	followUp   func()        // submits a task that follows the current one, under the lock; may be nil
 	problem    *Problem      // the current task's latest failure
-	starved    bool          // a holder ended the worker's last wait for a connection
-	borrowed   bool          // a holder has run a query of the current task
+	starved    bool          // a pinned client ended the last wait for a connection; see TakeLoan
+	borrowed   bool          // a query of the current task ran on a pinned client's connection
 	queryTime  time.Duration // total query time of all tasks
 	queryCount int           // total number of queries of all tasks
 }
@@ -91,7 +92,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// withConnection calls f with a connection of a reader. database is the one that f reads.
+// withConnection calls f with a connection that uses the reader's login. The database
+// argument names the database that f reads.
 func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
 	return f(func(query request) ([]string, error) {
 		rows, err := w.ask(ctx, r, database, query)
@@ -128,8 +130,8 @@ func (w *worker) ask(ctx context.Context, r reader, database string, query reque
 	return w.conn.Query(ctx, query.text)
 }
 
-// connectOrBorrow waits for a connection. If a holder takes the loan first, it sets w.starved and
-// waits for the loan's result.
+// connectOrBorrow waits for a connection. If a pinned client takes over the query (the loan)
+// first, it sets w.starved and waits for the loan's result.
 func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
 	ctx, loan.cancelWait = context.WithTimeout(ctx, queryTimeout)
 	loan.done = make(chan struct{})
@@ -144,7 +146,7 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err
 		w.conn, err = r.login.Connect(ctx, "")
 	}
 	w.leased = time.Now()
-	if err != nil && fits { // wait for a holder, whose session works even if its password no longer does
+	if err != nil && fits { // wait for a pinned client, whose session works even if its password no longer does
 		select {
 		case <-ctx.Done():
 		case <-time.After(2 * loanAfter):

@@ -72,8 +72,8 @@ func (r *Realm) RemoveFromGroup(t testing.TB, account, group string) {
 	r.apply(t, change(group, "delete", "member", dn(account)))
 }
 
-// ChangeKey gives a service new keys, which outdates its keytabs. Login no longer
-// works for that account.
+// ChangeKey gives a service new keys, which invalidates its keytabs. Realm.Login
+// no longer works for that account.
 func (r *Realm) ChangeKey(t testing.TB, account, password string) {
 	t.Helper()
 	r.apply(t, fmt.Sprintf("dn: %s\nchangetype: modify\nreplace: unicodePwd\nunicodePwd:: %s\n", dn(account), encodePassword(password)))

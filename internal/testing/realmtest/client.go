@@ -29,8 +29,9 @@ type TokenOptions struct {
 	SPNEGO  bool   // wrap the token, as SqlClient does
 	Mutual  bool   // ask for an AP-REP, as JDBC does
 	Binding []byte // application data of the channel binding; see Binding
-	// Lifetime, in whole seconds, limits the service ticket if none is cached. A short
-	// ticket-granting ticket would not do: Samba refuses one in its last two minutes.
+	// Lifetime, in whole seconds, limits the validity of a newly requested service
+	// ticket. A short-lived ticket-granting ticket cannot be used instead: Samba
+	// refuses one in its last two minutes.
 	Lifetime time.Duration
 }
 

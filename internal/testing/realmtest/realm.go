@@ -27,7 +27,7 @@ const (
 	Password = "Test-0nly-password"
 
 	kdcPort = "38088"
-	python  = "/usr/bin/python3" // Debian's, which has the modules of python3-* packages
+	python  = "/usr/bin/python3" // Debian's interpreter, which finds the modules of python3-* packages
 )
 
 // Realm is a running realm. Its methods are safe for concurrent use, and fail the

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Other tests rely on the realm's refusals, so this one shows that they happen.
+// Other tests rely on the realm to reject invalid requests, so this test checks
+// that it does.
 func TestProgramsOfTheRealm(t *testing.T) {
 	const spn = "MSSQLSvc/localhost:1433"
 	r := Start(t)

@@ -12,13 +12,16 @@ import (
 // Release is a version that later ones must stay compatible with (docs/reference/formats.md).
 type Release struct {
 	Version, Commit string
-	// Handover is the version of its in-place upgrade; 0: it has none.
+	// Handover is the version of the release's in-place upgrade protocol, or 0 if
+	// it has none.
 	Handover int
-	// Calls means that it answers calls between nodes, and so has FLEET commands and pauses.
+	// Calls means that the release answers calls between nodes, and so has FLEET commands
+	// and pauses.
 	Calls bool
-	// SameSlots means that it has the slot protocol of the release before it.
+	// SameSlots means that the release has the same slot protocol as the previous one.
 	SameSlots bool
-	// ClosesByLogin means that it obeys a request to close the idle connections of a login.
+	// ClosesByLogin means that the release obeys a request to close the idle connections of
+	// a login.
 	ClosesByLogin bool
 }
 

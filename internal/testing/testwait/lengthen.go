@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Lengthen is for a test of a real timeout that must not expire before the test is ready for it.
-// attempt returns an error if it did not reach that point. If the timeout may be the cause,
-// because the attempt took at least as long, the attempt is repeated with twice the timeout.
+// Lengthen helps to test a real timeout that must not expire during the test's setup. The
+// attempt function returns an error if its setup did not finish. If the attempt took at least as
+// long as the timeout, which may thus be the cause, it is repeated with twice the timeout.
 func Lengthen(t testing.TB, timeout time.Duration, attempt func(timeout time.Duration) error) {
 	t.Helper()
 	for ; ; timeout *= 2 {

@@ -53,7 +53,7 @@ func hashBinding(data string) []byte {
 }
 
 // Token returns a client's token, even for a disabled user, who may have a cached ticket.
-// confirms reports whether a reply contains the right AP-REP.
+// The confirms function reports whether a reply contains the right AP-REP.
 func (r *Realm) Token(l Login) (token []byte, confirms func(reply []byte) bool) {
 	user, service := r.account(l.User), r.account(l.SPN)
 	part := newTicket(&user, &service, time.Now())

@@ -37,7 +37,7 @@ type Account struct {
 	SPNs        []string
 	DelegatesTo []string
 	RID         uint32   // 0: its tickets have no PAC
-	Groups      []uint32 // RIDs
+	Groups      []uint32 // RIDs of the account's groups
 	Disabled    bool
 	Sensitive   bool
 
