@@ -53,10 +53,10 @@ func (p *pool) allot() *allotment {
 	return a
 }
 
-// grant returns how many free slots s gets. First it gets up to its fair share. If no
-// other session lacks slots, it also gets a reserve, up to an equal part of the limit,
-// and then up to ahead more. That last batch shrinks with the number of free slots, so
-// that the last slots are granted one at a time.
+// grant returns how many free slots session s gets. First it gets up to its fair
+// share. If no other session lacks slots, it also gets a reserve, up to an equal part
+// of the limit, and then an advance batch of at most "ahead" slots. That batch shrinks
+// with the number of free slots, so that the last slots are granted one at a time.
 func (a *allotment) grant(s Session, ahead int) int {
 	if a.free <= 0 {
 		return 0
@@ -76,8 +76,8 @@ func (a *allotment) grant(s Session, ahead int) int {
 }
 
 // slotsToReturn returns how many slots s should return as they become free: its part of the
-// deficit. The deficit is what other sessions lack, plus any excess over a lowered
-// limit.
+// deficit. The deficit is the number of slots that other sessions lack, plus any excess
+// over a lowered limit.
 func (a *allotment) slotsToReturn(s Session) int {
 	mine := max(a.held[s]-a.fair[s], 0)
 	deficit := a.unmet - a.free
@@ -93,8 +93,8 @@ func ceil(a, b int) int { return (a + b - 1) / b }
 const maxPeers = 3
 
 // shareFor returns the bucket's state for s. If s has returned slots, Peers lists the
-// sessions below their fair share. Otherwise, if s lacks slots, it lists those above
-// theirs.
+// sessions below their fair share. Otherwise, if s lacks slots, it lists the sessions
+// above their fair share.
 func (p *pool) shareFor(s Session, a *allotment, returned bool) Share {
 	out := Share{Held: a.held[s], Owe: a.slotsToReturn(s), Limit: p.limit, Free: a.free, Unmet: a.unmet, Conflict: p.conflict()}
 	gap := func(x Session) int { return a.held[x] - a.fair[x] } // the largest gap sorts first

@@ -48,7 +48,7 @@ func TestGrant(t *testing.T) {
 		limit int
 		wants map[Session]want
 		ahead int
-		get   int // slots granted to a
+		get   int // slots granted to session "a"
 	}{
 		"alone: everything is stock":         {10, map[Session]want{"a": {demand: 1}}, 0, 10},
 		"its fair share":                     {12, map[Session]want{"a": {demand: 9}, "b": {held: 6, demand: 9}}, 0, 6},

@@ -57,7 +57,8 @@ func (n *Node) handleAnswer(a Answer) {
 	}
 }
 
-// isStaleAnswer reports whether a answers a call other than the one in flight (R4).
+// isStaleAnswer reports whether the response belongs to a call other than the one
+// in flight (R4).
 func (n *Node) isStaleAnswer(a Answer) bool {
 	return a.Call != n.ledger.call && !n.disabledRules.has(RuleReplyMatch)
 }
@@ -81,8 +82,8 @@ func (n *Node) startRecovery(r Reply) {
 	l.recover.Open = n.p.Bootstrap && n.phase == outside && r.Status == Empty
 }
 
-// recoverFrom prepares a Recover to an epoch after have, for the store that replied
-// last.
+// recoverFrom prepares a Recover call that moves the ledger beyond the given epoch.
+// It is addressed to the store that replied last.
 func (n *Node) recoverFrom(have Epoch) {
 	n.ledger.recover = &Recover{
 		Have: have, Memory: n.phase == inside && n.members.complete, Replid: n.ledger.replid, Tag: n.tag(), Config: n.p.Fingerprint(),
@@ -289,8 +290,8 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	n.applyShares(r.Buckets, true)
 }
 
-// ownLoan converts a borrowed loan that the ledger has moved to this session. The same
-// reply counts its slots in Held.
+// ownLoan turns borrowed slots into owned ones, after the ledger has transferred the
+// loan to this session. The same reply counts its slots in Held.
 func (n *Node) ownLoan(id string) {
 	for _, b := range n.buckets {
 		if slots := b.loans.convertToOwned(id); slots > 0 {
@@ -301,7 +302,7 @@ func (n *Node) ownLoan(id string) {
 }
 
 // applyShares applies the bucket states of a reply, and sends a Nudge to the peers that they
-// list. If held is true, each Held replaces the number of owned slots.
+// list. If the held flag is set, each Share.Held replaces the number of owned slots.
 func (n *Node) applyShares(all map[string]Share, held bool) {
 	hints := map[Process][]string{}
 	for _, name := range sorted(all) {
@@ -319,9 +320,9 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			b.owned = sh.Held
 		}
 		b.limit, b.recalled = sh.Limit, sh.Owe
-		// The ledger checks for agreement only when limits are declared, and the last session
-		// that disagreed may have ended since, so declare again. The exception is a limit that
-		// was in effect before, because it has been replaced on purpose.
+		// Declare the limit again: the ledger checks whether all sessions agree only on a
+		// Declare, and the last session that disagreed may have ended since. The exception is
+		// a limit that was in effect before, because it has been replaced on purpose.
 		if mine := n.configured.limits[name]; mine == sh.Limit.Max {
 			b.applied = mine
 		} else if sh.Conflict && mine > 0 && mine != b.applied {

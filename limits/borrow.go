@@ -12,12 +12,12 @@ type borrowedLoan struct {
 	n     int
 	until time.Duration
 	from  Process
-	// session is the session that this node gave the lender. The ledger may have moved
-	// the loan to that session, so the loan must not outlive it.
+	// session is this node's session, as named in the loan request. The ledger may
+	// have moved the loan to that session, so the loan must not outlive it.
 	session Session
 	try     int
-	sent    map[int]time.Duration // send time of each unanswered refresh, by try
-	next    time.Duration         // when to refresh
+	sent    map[int]time.Duration // send time of each unanswered extension request, by attempt number
+	next    time.Duration         // when to ask the lender for an extension
 	idle    time.Duration         // when the loan became unneeded; 0 while it is needed
 }
 
@@ -26,7 +26,7 @@ type pendingBorrow struct {
 	loan string
 	from Process
 	sent time.Duration
-	// session is the session given to the lender; see borrowedLoan.session.
+	// session is this node's session, as named in the request; see borrowedLoan.session.
 	session Session
 }
 
@@ -43,7 +43,8 @@ const (
 	idleLoanHeartbeats = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks one peer for the missing slots (lack), unless a request is already pending.
+// borrow asks one peer for the given number of missing slots, unless a request is already
+// pending.
 func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	if l.borrowing != nil {
 		return
@@ -128,8 +129,8 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	}
 }
 
-// acceptLoan starts using the loan that w requested. It returns the loan if the reply is too
-// late or the session has changed.
+// acceptLoan starts using the loan that w requested. It gives the loan back to the lender if
+// the reply is too late or the session has changed.
 func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionState) {
 	until := l.loanEnd(w.sent, m.For, at.now)
 	switch {
@@ -169,10 +170,10 @@ func (l *loans) usableUntil(at sessionState) time.Duration {
 	return until
 }
 
-// returnIdle returns loans that have been unneeded for idleLoanHeartbeats heartbeats. room is the
-// number of unneeded slots, and spare how many of those the governor has released. The
-// result is the number of slots that the governor must release before more loans can be
-// returned.
+// returnIdle gives back loans that have been unneeded for idleLoanHeartbeats heartbeats. The
+// parameter "room" is the number of unneeded slots, and "spare" is how many of those the governor
+// has released. The result is the number of slots that the governor must release before more
+// loans can be returned.
 func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]
@@ -212,7 +213,7 @@ func (l *loans) returnEnded() {
 	clear(l.ended)
 }
 
-// returnAll returns every loan. All connections must be closed.
+// returnAll gives every loan back to its lender. All connections must be closed.
 func (l *loans) returnAll() {
 	for _, id := range sorted(l.borrowedLoans) {
 		l.emit(Send{l.borrowedLoans[id].from, Return{id, 0}})

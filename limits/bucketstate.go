@@ -7,14 +7,14 @@ type bucketState struct {
 	name     string
 	limit    Limit
 	conflict string // describes a mismatch with other nodes' max_connections; empty if none
-	applied  int    // this node's configured max_connections, as last seen in effect
+	applied  int    // this node's configured max_connections when it last matched the ledger's limit
 
-	owned    int // the ledger's count, minus slots returned since
-	disputed int // owned slots that another session may own too; returned, never used
+	owned    int // slots owned according to the ledger, minus those returned since
+	disputed int // owned slots that another session may own too; they are given back, never used
 	loans    *loans
 
-	// version, target and forced describe the last Entitle. commit is an upper bound on
-	// the connections that the governor has open or may open.
+	// version, target and forced describe the last Entitle. committed is an upper bound
+	// on the connections that the governor has open or may open.
 	version   uint64
 	target    int
 	forced    bool
@@ -38,7 +38,8 @@ func (b *bucketState) entitled() int { return b.kept() - b.disputed + b.loans.bo
 // kept returns the number of owned slots that are not lent.
 func (b *bucketState) kept() int { return b.owned - b.loans.lentSlots() }
 
-// spare returns the number of slots that the governor has released.
+// spare returns the number of usable slots that the bucket's governor (its pool
+// manager) has released.
 func (b *bucketState) spare() int { return b.entitled() - b.committed }
 
 // need returns the number of slots that would serve all current requests.

@@ -12,7 +12,7 @@ type ledgerView struct {
 	next        time.Duration // earliest time for the next call
 	failures    int
 	lastReplyAt time.Duration // time of the last reply; 0 if there has been none
-	lost        bool          // NoteLost was emitted, and no reply has arrived since
+	lost        bool          // the ledger was reported unreachable (NoteLost), and has not replied since
 
 	greeted          bool
 	open             bool
@@ -28,7 +28,7 @@ type ledgerView struct {
 
 const (
 	syncGap  = 5 * time.Millisecond   // minimum interval between Syncs
-	slowCall = 300 * time.Millisecond // a call that takes longer makes the node borrow instead
+	slowCall = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
 	retryMin = 20 * time.Millisecond
 	busyTick = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
 )
@@ -210,8 +210,8 @@ func (n *Node) paced(op Op) Op {
 // rotation limits the unchanged buckets that a periodic Sync includes.
 const rotation = 32
 
-// newSync builds the next Sync. The slots that it returns are deducted now, before it
-// is sent (R4).
+// newSync builds the next Sync. The slots that the Sync gives back to the ledger are
+// deducted now, before it is sent (R4).
 func (n *Node) newSync() *Sync {
 	l := &n.ledger
 	n.seq++
@@ -256,7 +256,7 @@ func (n *Node) syncItem(b *bucketState) Item {
 	return i
 }
 
-// deductReturned deducts returned slots from owned before the ledger is told (R4).
+// deductReturned deducts returned slots from b.owned before the ledger is told (R4).
 func (n *Node) deductReturned(b *bucketState, slots int) {
 	if !n.disabledRules.has(RuleReturn) {
 		b.owned -= slots

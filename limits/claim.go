@@ -25,9 +25,9 @@ func (n *Node) claim(b *bucketState) int { return max(n.requestClaim(b), n.keyCl
 
 // keyClaim returns the slots that the node claims to keep a connection for each pool key.
 // Requests on any node come first, and the nodes divide the other slots max-min fairly.
-// Another node's need is only a sample, so twice that amount is left for it.
+// Another node's need is only a sample, so twice that amount is reserved for that node.
 func (n *Node) keyClaim(b *bucketState) int {
-	if b.use.Keys <= 1 { // a single key replaces no connections
+	if b.use.Keys <= 1 { // with one pool key, no connection is closed to make room for another
 		return 0
 	}
 	return sort.Search(min(b.use.Keys, b.limit.Max), func(below int) bool {

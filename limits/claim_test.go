@@ -6,7 +6,7 @@ import (
 )
 
 // Claims are proportional to each node's tenants, and add up to the limit when demand
-// exceeds it. Pool keys claim only what no request needs.
+// exceeds it. Pool keys claim only slots that no request needs.
 func TestClaimsGoByTenantsAndKeys(t *testing.T) {
 	for _, c := range []struct {
 		what  string

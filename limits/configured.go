@@ -2,13 +2,13 @@ package limits
 
 import "time"
 
-// configuredLimits holds this node's configured max_connections, and tracks what the ledger
-// has yet to receive.
+// configuredLimits holds this node's configured max_connections, and tracks the changes
+// that the ledger has yet to receive.
 //
 // An operator's change applies only to the buckets that were edited, not to others in
 // the same file: another node may have received a newer value for those.
 type configuredLimits struct {
-	limits     Counts          // negative for a bucket that this node no longer serves
+	limits     Counts          // limit per bucket; negative if this node no longer serves the bucket
 	all        bool            // every limit must be declared to the ledger, not only the changed ones
 	changed    map[string]bool // buckets with an operator's change that the ledger has not acknowledged
 	declareSeq uint64          // sequence number of the last Declare

@@ -2,8 +2,9 @@ package limits
 
 import "testing"
 
-// TestDirected covers the rules whose violations random schedules take too long to
-// find. Each schedule must be safe with its rule and unsafe without it.
+// TestDirected covers the protocol rules whose violations random simulation takes
+// too long to find. Each hand-written scenario (schedule) must be safe with its
+// rule enabled, and unsafe with it disabled.
 func TestDirected(t *testing.T) {
 	for r, harm := range directed {
 		t.Run(r.String(), func(t *testing.T) {
@@ -101,9 +102,9 @@ func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 	return e
 }
 
-// lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is delayed. The ledger
-// loses its data. a cannot reach it, and is booked (credited from witness reports) with
-// the 2 slots that it still has. Then the call arrives.
+// lateReturnAfterRecovery: session A returns 2 of 4 slots, and the call is delayed. The
+// ledger loses its data. A cannot reach it, and is booked (credited from witness
+// reports) with the 2 slots that it still has. Then the call arrives.
 func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
@@ -113,7 +114,8 @@ func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	return l.buckets[bucketB].heldBy(a1) < 2
 }
 
-// grantToUnknown: b gets slots before a knows of b. The ledger then loses its data, and a rebuilds it.
+// grantToUnknown: session B gets slots before session A knows of B. The ledger then loses its data,
+// and A rebuilds it.
 func grantToUnknown(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	members, e, version := l.members(), l.epoch, l.version
@@ -137,7 +139,8 @@ func recoveryWithoutMemory(t *testing.T, off ruleSet) bool {
 	return l.open
 }
 
-// lateJoin: an old Join of a arrives while the ledger waits for a's Reassert.
+// lateJoin: a session's old Join arrives while the ledger waits for that
+// session's Reassert.
 func lateJoin(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, b1, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: l.members()})
@@ -146,8 +149,8 @@ func lateJoin(t *testing.T, off ruleSet) bool {
 	return l.open
 }
 
-// reapOfAnotherEpoch: a was silent in the old epoch, and has reached the same renewal count in the new
-// one.
+// reapOfAnotherEpoch: a session was silent in the old epoch, and has reached the same renewal count in
+// the new one.
 func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	old := l.epoch
@@ -157,7 +160,7 @@ func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// lateReap: session a was renewed after another node had observed its silence.
+// lateReap: a session was renewed after another node had observed its silence.
 func lateReap(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	seen := l.sessions[a1].renewals
@@ -177,8 +180,8 @@ func consentOfForgetful(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// reapOfBooked: a is booked and kept alive by its witnesses, but the ledger does not
-// know which witnesses they are.
+// reapOfBooked: a session is known only from witness reports (booked), and its
+// witnesses keep it alive, but the ledger does not know which witnesses they are.
 func reapOfBooked(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch})
@@ -187,8 +190,8 @@ func reapOfBooked(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// listThatWasLost: the reply to a's Reassert, with c in the member list, is lost. Then
-// c gets slots, and a rebuilds the next ledger without c.
+// listThatWasLost: the reply to session A's Reassert, which lists session C as a
+// member, is lost. Then C gets slots, and A rebuilds the next ledger without C.
 func listThatWasLost(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})
@@ -207,7 +210,8 @@ func lateDeclare(t *testing.T, off ruleSet) bool {
 	return l.buckets[bucketB].limit.Max != 2
 }
 
-// reapWithoutConsent: a is silent in the ledger, and no witness was asked.
+// reapWithoutConsent: a session has stopped renewing in the ledger, and no
+// witness was asked.
 func reapWithoutConsent(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l.Do(Sync{Epoch: l.epoch, Session: a1, Seq: l.sessions[a1].seq + 1, Pins: map[string]string{"w1": "1", "w2": "1", "w3": "1"}}, "r1")
@@ -215,7 +219,8 @@ func reapWithoutConsent(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// storeSetBack: a gave b two slots. The store then rolls that back, and keeps its replication ID.
+// storeSetBack: one session gave two slots to another. The store then rolls that back, and keeps
+// its replication ID.
 func storeSetBack(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1, b1)
 	do(t, l, b1, Item{Bucket: bucketB, Demand: 4})

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// slowAnswer: the right to the slots must count from when the node sent the call, not from the reply.
+// slowAnswer: the slot timeout must count from when the node sent the call, not from the reply.
 func slowAnswer(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
@@ -60,8 +60,8 @@ func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 	return w.report(AskReport{}, 2*time.Second).Promises[a1].Owned[bucketB] < 4
 }
 
-// promiseOfForgetful: a restarted witness consents to deaths as if it had promised nothing, until the
-// ledger knows its new boot ID.
+// promiseOfForgetful: a restarted witness consents to declaring sessions dead as if it had promised
+// nothing, until the ledger knows its new boot ID.
 func promiseOfForgetful(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	r.n.heartbeats.setPins(map[string]string{"w": "w#1"}, r.n.p)
@@ -76,8 +76,8 @@ func reportOfForgetful(_ *testing.T, off ruleSet) bool {
 	return testWitness(off).report(AskReport{Missing: []Session{a1}}, 5*time.Second).Old
 }
 
-// unknownAfterReport: b reaches the witness again after the witness has reported no
-// sessions.
+// unknownAfterReport: a session reaches the witness again after the witness has
+// reported no sessions.
 func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.report(AskReport{Epoch: Epoch{2, "t"}}, 20*time.Second)
@@ -85,7 +85,8 @@ func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 	return ok && !ack.Dead
 }
 
-// missingButPromised: b does not report to the recovering ledger, but a witness has its heartbeat.
+// missingButPromised: a session does not report to the recovering ledger, but a witness has its
+// heartbeat.
 func missingButPromised(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	e := r.n.epoch
@@ -117,8 +118,8 @@ func loanNearTheEnd(t *testing.T, off ruleSet) bool {
 	return false
 }
 
-// slowLoan: the lender counts from when it answered, so the borrower must count
-// from when it asked.
+// slowLoan: the lender counts the loan's duration from when it replied, so the
+// borrower must count from when it asked.
 func slowLoan(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
@@ -140,7 +141,8 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 	return l.until > asked+2*time.Second
 }
 
-// observedInAnotherEpoch: b has reached the same renewal count in the new epoch as in the old one.
+// observedInAnotherEpoch: a session has reached the same renewal count in the new epoch as in the
+// old one.
 func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	list := func(e Epoch) {
@@ -152,7 +154,8 @@ func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	return r.n.watching.silent(r.n.watching.seen[b1])
 }
 
-// lateConsent: a consent arrives for an earlier request, and b was renewed since.
+// lateConsent: a witness's consent to declare a session dead arrives for an
+// earlier request, and the session has renewed since.
 func lateConsent(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
@@ -167,16 +170,16 @@ func lateConsent(t *testing.T, off ruleSet) bool {
 	return reaps
 }
 
-// consentWithinPromise: the witness has a's heartbeat, although the requesting node has not heard from
-// a.
+// consentWithinPromise: the witness has a session's heartbeat, although the node that asks for consent
+// has not heard from that session.
 func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), 0)
 	return w.consent(a1, 5*time.Second).Given
 }
 
-// loanAfterFence: the session that was given to the lender ends. The loan may have been moved to that
-// session, and is then freed with it.
+// loanAfterFence: the borrower's session, named in the loan request, ends. The loan may have been
+// moved to that session, and is then freed with it.
 func loanAfterFence(t *testing.T, off ruleSet) bool {
 	r, _ := borrowed(t, off)
 	r.now = r.n.fenceAt()

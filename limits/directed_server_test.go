@@ -28,7 +28,7 @@ func (o outage) tooMany(hosts ...int) bool {
 }
 
 // closedUnheard: a node closes connections whose slots others need, and the server
-// misses the closes.
+// does not notice that they are closed.
 func closedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
@@ -36,7 +36,7 @@ func closedUnheard(t *testing.T, off ruleSet) bool {
 }
 
 // diedUnheard: a process dies, its guard can tell the ledger immediately, and the
-// server misses the closes.
+// server does not notice that its connections are closed.
 func diedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
@@ -45,7 +45,7 @@ func diedUnheard(t *testing.T, off ruleSet) bool {
 }
 
 // cutOff: a node loses the fleet, and later the server. It closes its connections in time, but the
-// server misses the closes.
+// server does not notice.
 func cutOff(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.isolate(0)

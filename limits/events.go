@@ -22,9 +22,9 @@ type Received struct {
 	Msg  Msg
 }
 
-// Usage is a governor's report. Version identifies the last [Entitle] that it has
-// processed. From this report on, the governor has at most max(Slots of that Entitle,
-// Open) connections open.
+// Usage is a report from a bucket's governor (its pool manager). Version identifies
+// the last [Entitle] that it has processed. From this report on, the governor has at
+// most max(Slots of that Entitle, Open) connections open.
 type Usage struct {
 	Bucket  string
 	Version uint64
@@ -32,8 +32,8 @@ type Usage struct {
 	InUse   int // open connections that are leased or being opened for a request
 	Waiting int // requests in the queue
 	Age     time.Duration
-	Tenants int // see Need
-	Keys    int // see Need
+	Tenants int // total weight of active tenants; see Need.Tenants
+	Keys    int // number of pool keys in regular use; see Need.Keys
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend
@@ -60,7 +60,8 @@ type Quit struct{}
 
 // Witnessing turns the node's witness off or on, so that only one of a node's two
 // processes is the witness during an upgrade. A witness that is turned on starts empty,
-// as after a restart. A process that has made promises must not turn it on again.
+// as after a restart. A process whose witness has acknowledged heartbeats must not turn
+// the witness on again.
 type Witnessing struct{ On bool }
 
 func (Witnessing) event() {}

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// heartbeats tracks a session's heartbeats and the witnesses' promises.
+// heartbeats tracks a session's heartbeats and the witnesses' acknowledgments,
+// which are promises not to declare the session dead.
 type heartbeats struct {
 	seq   uint64
 	next  time.Duration
-	until time.Duration            // when the right to slots backed by a quorum of pinned witnesses expires
+	until time.Duration            // when the slots expire, based on a quorum of the witnesses in pins
 	sent  map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
 	acked map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
 	boots map[string]string        // by witness: the boot ID that it reported last
-	pins  map[string]string        // by witness: the boot ID recorded in the ledger; only its promises count
+	pins  map[string]string        // by witness: the boot ID in the ledger; other boots' promises do not count
 	fresh map[Process]time.Duration
 }
 
@@ -25,8 +26,9 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// updateExpiry recomputes the field until: the slot timeout, less the clock margin, after
-// the latest send time that a quorum of pinned witnesses has acknowledged.
+// updateExpiry recomputes b.until. It takes the send time of the latest heartbeat
+// acknowledged by a quorum of the witnesses in b.pins, and adds the slot timeout minus a
+// margin for clock drift.
 func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0
 	q := p.Quorum()
@@ -62,8 +64,8 @@ func (n *Node) heartbeat() {
 }
 
 // handleHeartbeatAck records a witness's promise. The promise counts from when the heartbeat was
-// sent, and only if it comes from the pinned boot ID, because a restarted witness has
-// forgotten its earlier promises.
+// sent, and only if it comes from the boot ID recorded in the ledger, because a restarted
+// witness has forgotten its earlier promises.
 func (n *Node) handleHeartbeatAck(from Process, m HeartbeatAck) {
 	if m.Config != "" {
 		n.noteConflict("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
@@ -86,8 +88,8 @@ func (n *Node) handleHeartbeatAck(from Process, m HeartbeatAck) {
 	}
 }
 
-// isValidPromise reports whether an acknowledgment is a valid promise: it comes from the pinned boot ID
-// (R7).
+// isValidPromise reports whether an acknowledgment is a valid promise: it has the witness's boot ID as
+// recorded in the ledger (R7).
 func (b *heartbeats) isValidPromise(m HeartbeatAck, off ruleSet) bool {
 	pin := b.pins[m.Witness]
 	return pin == m.Boot || pin != "" && off.has(RuleHeartbeatPin)

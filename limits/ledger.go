@@ -11,7 +11,7 @@ type Ledger struct {
 	replid   string // the store's replication ID when the epoch began; "" while empty
 	epoch    Epoch
 	open     bool
-	complete bool // during recovery: known includes every session that owns slots
+	complete bool // during recovery: the known map includes every session that owns slots
 	version  uint64
 	config   string
 	sessions map[Session]*account
@@ -24,14 +24,14 @@ type Ledger struct {
 // account is the ledger's record of a session.
 type account struct {
 	seq         uint64
-	reply       Reply // the reply to call seq, repeated on a retry
+	reply       Reply // reply to the call numbered seq, sent again on a retry
 	renewals    uint64
 	ack         uint64 // latest version of the member list that the session has acknowledged
 	joined      uint64 // version of the first member list that includes the session
 	lastDeclare uint64 // sequence number of the last applied Declare
 	eligible    bool   // every session has acknowledged a list that includes this one (R13)
 	booked      bool
-	forgets     bool // Forgets of the last Sync
+	forgets     bool // value of Sync.Forgets in the session's last Sync
 	pins        map[string]string
 	moved       []string // loans moved to the session, to report in its next Sync reply
 }
@@ -217,7 +217,8 @@ func (l *Ledger) rolledBack(a *account, op Sync) bool {
 }
 
 // markEligible sets a.eligible once every session has acknowledged a member list that
-// includes a. Any of them can then name a in a recovery, so a may own slots (R13).
+// includes this account's session. Any of them can then report the session during a
+// recovery, so it may own slots (R13).
 func (l *Ledger) markEligible(a *account) {
 	if a.eligible {
 		return

@@ -17,10 +17,10 @@ type lentLoan struct {
 type lentState int
 
 const (
-	lentOut        lentState = iota // counted in owned; not usable here until the loan expires
-	lentMoving                      // the ledger has been asked to move it to the borrower
-	lentMoved                       // moved, so not in owned; the borrower may not know until the loan expires
-	lentMaybeMoved                  // counted in owned, but a lost ledger may have moved it; never used here
+	lentOut        lentState = iota // still counted as owned, but not usable here until the loan expires
+	lentMoving                      // the ledger has been asked to transfer the slots to the borrower
+	lentMoved                       // transferred, so no longer owned; the borrower may not know until the loan expires
+	lentMaybeMoved                  // counted as owned but never used here: a lost ledger may have transferred it
 )
 
 // loanRequest is a loan request that waits for the governor to release slots.
@@ -30,7 +30,7 @@ type loanRequest struct {
 	end  time.Duration
 }
 
-const releaseTimeout = 300 * time.Millisecond // how long a lender waits for its governor
+const releaseTimeout = 300 * time.Millisecond // how long a lender waits for its governor to release slots
 
 // requestedSlots returns the number of slots in waiting loan requests.
 func (l *loans) requestedSlots() int {
@@ -79,8 +79,8 @@ func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 	l.emit(Send{from, Lend{m.Loan, m.Try, x.n, d}})
 }
 
-// lend answers waiting loan requests from the spare slots, which are owned and released
-// by the governor.
+// lend answers waiting loan requests from the spare slots: those that this node owns
+// and that its governor has released.
 func (l *loans) lend(spare int, at sessionState) {
 	for len(l.loanRequests) > 0 {
 		a := l.loanRequests[0]
@@ -121,8 +121,8 @@ func (l *loans) loanTime(at sessionState) time.Duration {
 
 // lentFor returns the time until which the lender must not use slots lent for d. A
 // silent borrower may have vanished, in which case the server keeps its connections
-// until the keep-alive timeout. A live borrower returns the loan earlier, once they are
-// closed.
+// until the keep-alive timeout. A live borrower returns the loan earlier, once its
+// connections are closed.
 func (l *loans) lentFor(d, now time.Duration) time.Duration {
 	until := now + plusDrift(d)
 	if !l.off.has(RuleLoanServer) {
@@ -160,7 +160,8 @@ func (l *loans) handleReturn(m Return) {
 	}
 }
 
-// move marks and returns the loans that the ledger should move to their borrowers.
+// move marks and returns the loans whose slots the ledger should transfer to the
+// borrowers.
 func (l *loans) move(now time.Duration) (moves []Move) {
 	for _, id := range sorted(l.lent) {
 		if x := l.lent[id]; x.state == lentOut && x.session != "" && x.n > 0 && now < x.until {
@@ -186,10 +187,10 @@ func (l *loans) settleMoves(moved []string) {
 	}
 }
 
-// handleLedgerLoss is called when the epoch changes. The old ledger may have completed a
-// move, which the borrower may then reassert. Or it may not have, and the borrower uses
-// the loan until it expires. The result is the number of slots that count as owned
-// again.
+// handleLedgerLoss is called when the epoch changes. The old ledger may have transferred
+// a loan to its borrower, which may then report the slots as its own. Or it may not
+// have, and the borrower uses the loan until it expires. The result is the number of
+// slots that count as owned again.
 func (l *loans) handleLedgerLoss() int {
 	again := l.moved()
 	for _, x := range l.lent {

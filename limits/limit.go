@@ -36,8 +36,8 @@ func (l *Ledger) isNewer(a *account, op Declare) bool {
 	return op.No > a.lastDeclare || l.disabledRules.has(RuleDeclareOrder)
 }
 
-// removeUnusedBuckets removes the given buckets that no session serves or owns slots of. A
-// recovering ledger cannot know that, and removes none.
+// removeUnusedBuckets removes each of the given buckets if no session serves it or owns
+// any of its slots. A recovering ledger cannot know that, and removes none.
 //
 // When a removed bucket is added again, its limit's version restarts at 1. So a bucket
 // stays while any session could report its old limit to a later epoch, where that limit

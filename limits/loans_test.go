@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// lend makes the node of r lend one slot to b as loan x.
+// lend makes the rig's node lend one slot to peer "b", with the loan ID "x".
 func lend(t *testing.T, r *rig, to Session) Lend {
 	t.Helper()
 	r.use(0, 0)

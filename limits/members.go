@@ -6,7 +6,7 @@ import "slices"
 type members struct {
 	version  uint64 // the ledger's version of the list
 	sessions []Session
-	complete bool // sessions includes every owner of slots
+	complete bool // the list includes every session that owns slots
 }
 
 // updateFrom stores the member list of a reply. A recovering ledger's list is incomplete, so

@@ -20,15 +20,15 @@ type Heartbeat struct {
 	Owned   Counts  `json:"own"`
 }
 
-// HeartbeatAck is a witness's promise not to consent to the session's death while the
-// session's right to its slots lasts. With Dead, it is a refusal.
+// HeartbeatAck is a witness's promise not to consent to declaring the session dead
+// before its slot timeout expires. If Dead is set, the witness refuses to promise.
 type HeartbeatAck struct {
 	Session Session `json:"session"`
 	Witness string  `json:"witness"`
 	Seq     uint64  `json:"seq"`
 	Boot    string  `json:"boot"`
 	Dead    bool    `json:"dead,omitempty"`
-	Config  string  `json:"config,omitempty"` // the witness's fingerprint, set only if it differs
+	Config  string  `json:"config,omitempty"` // the witness's configuration fingerprint, if it differs
 	Ledger  bool    `json:"ledger,omitempty"` // the witness can reach the ledger
 }
 
@@ -70,8 +70,8 @@ type Promise struct {
 	Owned Counts `json:"own"`
 }
 
-// Borrow requests a loan of N slots. With Again, it requests an extension, and N is the
-// number of slots still wanted.
+// Borrow requests a loan of N slots. If Again is set, it requests an extension, and N
+// is the number of slots still wanted.
 type Borrow struct {
 	Loan    string  `json:"loan"`
 	Try     int     `json:"try"`
@@ -79,13 +79,15 @@ type Borrow struct {
 	N       int     `json:"n"`
 	Session Session `json:"session,omitempty"` // the borrower's session, if it has one
 	Again   bool    `json:"again,omitempty"`
-	// Epoch, sent with Again, is the borrower's current epoch, in which the loan has not
-	// been moved to the borrower. Older versions do not send it.
+	// Epoch is set in extension requests. It is the borrower's current epoch, and
+	// confirms that the loan was not transferred to the borrower in that epoch. Older
+	// versions do not send it.
 	Epoch *Epoch `json:"epoch,omitempty"`
 }
 
-// Lend answers Borrow with N slots for the duration For, which the borrower counts from
-// when it sent that Try. N is 0 for a refusal.
+// Lend is the response to Borrow. N is the number of slots lent, or 0 for a refusal.
+// For is the loan's duration, counted from when the borrower sent the attempt that Try
+// identifies.
 type Lend struct {
 	Loan string        `json:"loan"`
 	Try  int           `json:"try"`
@@ -93,7 +95,8 @@ type Lend struct {
 	For  time.Duration `json:"for"`
 }
 
-// Return reports that only Left slots of a loan remain in use.
+// Return gives borrowed slots back to the lender. Left is the number of the
+// loan's slots that remain in use.
 type Return struct {
 	Loan string `json:"loan"`
 	Left int    `json:"left"`

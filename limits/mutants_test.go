@@ -13,8 +13,9 @@ import (
 
 var simFind = flag.Int("sim.find", 0, "search this many schedules for each rule's mutant, from -sim.first")
 
-// caught holds, for each rule, the first schedule in which the fleet exceeds a limit
-// without that rule. Rules that no random schedule catches are in [directed].
+// caught holds, for each rule, the seed of the first random schedule in which the
+// fleet exceeds a limit without that rule. Rules that no random schedule catches are
+// in [directed].
 var caught = map[Rule]uint64{
 	RuleReplid: 1, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
 }
@@ -71,8 +72,9 @@ func findMutants(t *testing.T) {
 	}
 }
 
-// TestOneSwitch checks that each rule is decided in one function, or a mutant would
-// disable only part of it, and that this function decides nothing else.
+// TestOneSwitch checks that each rule is enforced in exactly one function, and that
+// this function enforces no other rule. Otherwise a mutation test would disable
+// only part of a rule.
 func TestOneSwitch(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {

@@ -38,7 +38,7 @@ type Node struct {
 
 	buckets       map[string]*bucketState
 	names         []string // the keys of buckets, sorted
-	rotationStart int      // index in names at which the next heartbeat's rotation starts
+	rotationStart int      // index in names of the first unchanged bucket in the next periodic Sync
 	lending       *lending
 
 	peers    []Process
@@ -66,8 +66,9 @@ type formerSession struct {
 	lent    time.Duration // peers may use its slots until this time
 }
 
-// NewNode returns a node that has not joined the ledger. tag must return a new random
-// string on each call. now must come from the same clock as in later calls.
+// NewNode returns a node that has not joined the ledger. The tag function must return
+// a new random string on each call. The time must come from the same clock as in
+// later calls.
 func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node {
 	n := &Node{
 		p: p, self: self, tag: tag, now: now, configured: configuredLimits{changed: map[string]bool{}}, buckets: map[string]*bucketState{},
@@ -93,11 +94,11 @@ func (n *Node) newSession() {
 	n.effects = append(n.effects, Began{n.session})
 }
 
-// Step applies an event that happened at now. The caller must execute the effects in
-// order before the next call.
+// Step applies an event that happened at the given time. The caller must execute the
+// effects in order before the next call.
 func (n *Node) Step(now time.Duration, e Event) []Effect {
 	n.now = max(now, n.now)
-	// Check expiry first: a process that was paused must not act on a right that has
+	// Check expiry first: a process that was paused must not use slots that have
 	// expired meanwhile.
 	n.fenceIfDue()
 	switch e := e.(type) {
@@ -145,7 +146,7 @@ func (n *Node) note(k NoteKind, format string, args ...any) {
 }
 
 // conflictRetention is how long a conflict is remembered after it was last seen.
-const conflictRetention = 10 // heartbeats
+const conflictRetention = 10 // measured in heartbeats
 
 // noteConflict records a configuration conflict. It emits a Note only if the conflict
 // is not already remembered.
@@ -158,7 +159,7 @@ func (n *Node) noteConflict(format string, args ...any) {
 }
 
 // rightExpiresAt returns when the session's right to its slots expires. Until then, the ledger
-// or a quorum of pinned witnesses prevents it from being declared dead.
+// or a quorum of its registered witnesses prevents the session from being declared dead.
 func (n *Node) rightExpiresAt() time.Duration {
 	return max(n.renewedUntil, n.heartbeats.until)
 }

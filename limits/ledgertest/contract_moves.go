@@ -60,8 +60,8 @@ var moving = []scenario{
 	}},
 }
 
-// recovered creates an open ledger in a second epoch, in which a has reasserted two
-// slots and the booked sessions are known only from witness reports.
+// recovered creates an open ledger in a second epoch, in which session "a" has
+// reasserted two slots and the booked sessions are known only from witness reports.
 func (s *scene) recovered(own limits.Counts, booked ...limits.Session) {
 	s.Helper()
 	s.beginWith(10, append([]limits.Session{a}, booked...)...)

@@ -139,7 +139,7 @@ var ending = []scenario{
 		s.beginWith(10, a, b)
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
 		op := limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2, Consents: map[string]limits.Consent{"w1": {Boot: "new", Old: true}, "w9": {Boot: "x", Old: true}}}
-		s.twice(op, limits.Refused) // b never pinned w9
+		s.twice(op, limits.Refused) // session b never registered witness w9
 		op.Consents["w2"] = limits.Consent{Boot: "new", Old: true}
 		s.twice(op, limits.OK)
 	}},

@@ -10,7 +10,7 @@ func TestMemoryKeepsTheContract(t *testing.T) {
 	Run(t, func(*testing.T) Store { return NewMemory() })
 }
 
-// The walk must reach every status, or it would prove little.
+// The random walk must produce every reply status, or it would prove little.
 func TestWalkComesEverywhere(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it tests the random walk, not a ledger")

@@ -36,8 +36,8 @@ type scene struct {
 	seq   map[limits.Session]uint64 // sequence number of each session's last Sync or Reassert
 }
 
-// do executes op and checks its status. Unless that is OK, the ledger must be
-// unchanged.
+// do executes op and checks its status. Unless the status is limits.OK, the
+// ledger must be unchanged.
 func (s *scene) do(op limits.Op, want limits.Status) limits.Reply {
 	s.Helper()
 	before := ""

@@ -30,8 +30,8 @@ type Content int
 
 // The contents a restarted store may have.
 const (
-	Kept  Content = iota // everything
-	Empty                // nothing
+	Kept  Content = iota // all data survives
+	Empty                // no data survives
 	Saved                // the last snapshot, or nothing if there is none
 )
 
