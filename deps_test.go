@@ -29,7 +29,8 @@ var (
 	sessionIO       = append([]string{"actors/session/internal/client", "actors/session/internal/login", "actors/session/internal/relay"}, sessionServices...)
 )
 
-// rules are stricter than the layers of the architecture page.
+// rules are import restrictions that go beyond the layers in
+// docs/dev/architecture.md.
 var rules = []rule{
 	{folder: "tds", only: []string{"tds"}, stdOnly: true},
 	{folder: "actors/actor", only: []string{"actors/actor"}, stdOnly: true},
