@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// expect runs a batch whose events must contain want, and no error unless want is one.
+// expect runs a batch and checks that its output contains want. Errors are allowed only
+// if want is an error.
 func expect(t *testing.T, s *Session, sql, want string) {
 	t.Helper()
 	got := run(t, s, sql)

@@ -48,7 +48,8 @@ func (x *xorSum) WindowValue(*sqlite.FunctionContext) (driver.Value, error) {
 
 func (x *xorSum) Final(*sqlite.FunctionContext) {}
 
-// onlyOne is onlyone(run, value), the value of a subquery that must return at most one row.
+// onlyOne implements the SQLite aggregate onlyone(run, value). It returns the value of a
+// subquery that must have at most one row.
 type onlyOne struct {
 	eng  *Engine
 	v    driver.Value
@@ -90,8 +91,8 @@ func (spec *querySpec) atMostOne(sc *scope) bool {
 	return len(spec.from) == 0 || sc.grouped && len(spec.group) == 0
 }
 
-// percentile is percentile(fraction, continuous, number, value): the value at that fraction of the
-// rows, ordered by number, or an interpolation between two values.
+// percentile implements the SQLite function percentile(fraction, continuous, number, value): the
+// value at that fraction of the rows, ordered by number, or an interpolation between two values.
 type percentile struct {
 	at         float64
 	continuous bool

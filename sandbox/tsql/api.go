@@ -1,6 +1,6 @@
-// Package tsql runs the everyday part of T-SQL on SQLite. It knows nothing of
-// packets or sockets: a TDS server feeds batches and parameters in and turns
-// the events of a Sink into tokens.
+// Package tsql runs the commonly used subset of T-SQL on SQLite. It knows nothing of
+// packets or sockets: a TDS server feeds batches and parameters in and turns the events
+// of a Sink into tokens.
 package tsql
 
 import (
@@ -24,7 +24,7 @@ type Column struct {
 
 // BaseColumn is where a column of a result comes from.
 type BaseColumn struct {
-	Schema, Table string // empty: no table
+	Schema, Table string // empty if the column does not come from a table
 	Name          string
 	Key           bool
 	Hidden        bool // not in the select list
@@ -58,7 +58,7 @@ type GUID [16]byte
 // Param is a parameter of sp_executesql, of a prepared statement or of a
 // procedure call.
 type Param struct {
-	Name   string // with its @; empty when positional
+	Name   string // includes the leading @; empty for a positional parameter
 	Type   tds.TypeInfo
 	Value  Value
 	Output bool
@@ -82,7 +82,7 @@ type EnvKind byte
 const (
 	EnvDatabase  EnvKind = 1
 	EnvLanguage  EnvKind = 2
-	EnvCollation EnvKind = 7 // always changes to the server's only collation
+	EnvCollation EnvKind = 7 // the new value is always the server's only collation
 	EnvBegin     EnvKind = 8
 	EnvCommit    EnvKind = 9
 	EnvRollback  EnvKind = 10
@@ -99,7 +99,7 @@ type EnvChange struct {
 // Done ends a statement.
 type Done struct {
 	CurCmd   uint16 // 0xC1 SELECT, 0xC3 INSERT, 0xC4 DELETE, 0xC5 UPDATE, 0xD4 BEGIN, 0xD5 COMMIT, 0xD2 ROLLBACK, 0xBE SET, 0xE0 EXECUTE, 0xFD none
-	Count    uint64 // set under NOCOUNT too
+	Count    uint64 // row count; set even under NOCOUNT
 	HasCount bool   // false under NOCOUNT and for statements without a count
 	Failed   bool
 	NoCount  bool // NOCOUNT is on
@@ -116,7 +116,7 @@ type Sink interface {
 	Message(Message)
 	EnvChange(EnvChange)
 	ReturnStatus(int32)
-	// ReturnValue is an output parameter of a procedure or of sp_executesql.
+	// ReturnValue reports an output parameter of a procedure or of sp_executesql.
 	ReturnValue(ordinal int, p Param)
 }
 
@@ -157,14 +157,14 @@ type LoginOptions struct {
 //	func (s *Session) BulkInsert(ctx context.Context, stmt string, cols []Column, next func() ([]Value, error)) (int64, error)
 //	func (s *Session) Transaction() uint64         // open descriptor, 0 if none
 //
-// A cancelled context ends Run and Execute within 100 ms with ctx.Err(), the
-// transaction left open (XACT_ABORT OFF) as SQL Server does on attention.
+// A cancelled context ends Run and Execute within 100 ms with ctx.Err(). With
+// XACT_ABORT OFF the transaction stays open, as on SQL Server after an attention.
 //
-// Run sends at least one Done. EXEC of a procedure in a batch sends ReturnStatus and then a Done
-// with CurCmd 0xE0. Execute sends a Done for each statement inside, then ReturnStatus and the
-// ReturnValues; the end of the call is its return. An error that ends a call has no Done of its
-// own. Begin, Commit, Rollback and Save send their EnvChange and one Done. Invalid data in
-// BulkInsert, or an unknown database in NewSession, returns an *Error.
+// Run sends at least one Done. EXEC of a procedure in a batch sends ReturnStatus and then a
+// Done with CurCmd 0xE0. Execute sends a Done for each statement inside, then ReturnStatus
+// and the ReturnValues; no event marks the end of the call. An error that ends a call has no
+// Done of its own. Begin, Commit, Rollback and Save send their EnvChange and one Done.
+// Invalid data in BulkInsert, or an unknown database in NewSession, returns an *Error.
 var (
 	_ func(*Session, context.Context, string, Sink) error          = (*Session).Run
 	_ func(*Session, context.Context, string, []Param, Sink) error = (*Session).Execute

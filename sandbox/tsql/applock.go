@@ -22,15 +22,15 @@ type appLock struct {
 	count int
 }
 
-// lockConflicts are the modes that exclude each other.
+// lockConflicts maps each lock mode to the modes that conflict with it.
 var lockConflicts = map[string]string{
 	"SHARED": "EXCLUSIVE INTENTEXCLUSIVE", "UPDATE": "UPDATE EXCLUSIVE INTENTEXCLUSIVE",
 	"INTENTSHARED": "EXCLUSIVE", "INTENTEXCLUSIVE": "SHARED UPDATE EXCLUSIVE",
 	"EXCLUSIVE": "SHARED UPDATE INTENTSHARED INTENTEXCLUSIVE EXCLUSIVE",
 }
 
-// acquire takes a lock; the result is that of sp_getapplock: 0 at once, 1 after
-// waiting, -1 time-out.
+// acquire takes a lock, and returns the code of sp_getapplock: 0 if granted
+// immediately, 1 if granted after waiting, -1 on a timeout.
 func (l *appLocks) acquire(ctx context.Context, s *Session, key, mode, owner string, timeout time.Duration) (int64, error) {
 	var expired <-chan time.Time
 	if timeout >= 0 {
@@ -101,7 +101,7 @@ func (l *appLocks) mode(s *Session, key, owner string) string {
 
 var lockNames = map[string]string{"SHARED": "Shared", "UPDATE": "Update", "INTENTSHARED": "IntentShared", "INTENTEXCLUSIVE": "IntentExclusive", "EXCLUSIVE": "Exclusive"}
 
-// release releases a lock once; false if the session does not hold it.
+// release undoes one acquisition of a lock. It returns false if the session does not hold it.
 func (l *appLocks) release(s *Session, key, owner string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -67,11 +67,11 @@ type (
 		t     typ
 		style expr
 		try   bool
-		parse bool // PARSE, TRY_PARSE
+		parse bool // true for PARSE and TRY_PARSE
 		using expr // the culture argument of PARSE
 	}
 	funcExpr struct {
-		name     string   // upper case, dbo. kept for user functions
+		name     string   // in upper case; user functions keep their schema prefix
 		written  []string // the name's parts as written
 		args     []expr
 		distinct bool
@@ -128,8 +128,8 @@ type querySpec struct {
 	from     []tableRef
 	where    expr
 	group    []expr
-	absent   []expr      // if not nil: expressions that only other grouping sets use; NULL here
-	sets     groupClause // replaces group if there are several grouping sets
+	absent   []expr      // expressions that only other grouping sets group by, and that are NULL in this set
+	sets     groupClause // used instead of the group field if there are several grouping sets
 	having   expr
 }
 
@@ -142,9 +142,9 @@ type topClause struct {
 type selectItem struct {
 	e        expr
 	alias    string
-	assign   string // @v = e
+	assign   string // the variable in SELECT @v = e
 	assignOp string // =, +=, ...
-	text     string // normalised source, to match GROUP BY
+	text     string // normalised source text, for comparison with GROUP BY expressions
 }
 
 type tableName struct {
@@ -168,11 +168,11 @@ type joinTable struct {
 	kind  string // INNER, LEFT, RIGHT, FULL, CROSS
 	l, r  tableRef
 	on    expr
-	apply bool // the right side may use columns of the left one
+	apply bool // APPLY: the right side may use columns of the left side
 }
 type funcTable struct {
-	of    tableName // as written
-	name  string    // upper case
+	of    tableName // the function's name as written
+	name  string    // the function's name in upper case
 	args  []expr
 	alias string
 	cols  []string
@@ -213,7 +213,7 @@ type (
 	}
 	setClause struct {
 		col      string
-		variable string // @v = col = e
+		variable string // the variable in SET @v = col = e
 		op       string
 		e        expr
 	}
@@ -254,10 +254,10 @@ type (
 	}
 	setOptStmt struct {
 		stmtPos
-		names []string // upper case
+		names []string // option names in upper case
 		value string   // upper case
 		e     expr
-		table *tableName // IDENTITY_INSERT
+		table *tableName // the table of SET IDENTITY_INSERT
 	}
 	blockStmt struct {
 		stmtPos
@@ -319,14 +319,14 @@ type (
 		stmtPos
 		verb string // BEGIN, COMMIT, ROLLBACK, SAVE
 		name string
-		v    string // a variable holding the name
+		v    string // the variable that holds the transaction's name
 	}
 	execStmt struct {
 		stmtPos
 		proc   tableName
-		procV  string // EXEC @name
-		text   expr   // EXEC ('text')
-		result string // EXEC @r = proc
+		procV  string // the variable in EXEC @name
+		text   expr   // the argument of EXEC ('text')
+		result string // the variable in EXEC @r = proc
 		args   []execArg
 	}
 	execArg struct {

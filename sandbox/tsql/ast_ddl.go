@@ -13,7 +13,7 @@ type (
 	columnDef struct {
 		name         string
 		t            typ
-		alias        int64 // the ID of its alias type, if any
+		alias        int64 // the ID of the column's alias type, if any
 		typeSet      bool
 		notNull      bool
 		nullSet      bool
@@ -54,10 +54,10 @@ type (
 		alter        *columnDef
 		unchecked    bool              // WITH NOCHECK: existing rows may violate new constraints
 		enforce      *constraintSwitch // CHECK and NOCHECK CONSTRAINT
-		nop          bool              // SET, REBUILD
+		nop          bool              // true for SET and REBUILD
 	}
 	constraintSwitch struct {
-		names []string // nil: ALL
+		names []string // constraint names; nil means ALL
 		on    bool
 		check bool // WITH CHECK: validate existing rows too
 	}
@@ -116,7 +116,7 @@ type (
 	procParam struct {
 		name   string
 		t      typ
-		table  *tableName // a table type, instead of t
+		table  *tableName // the name of a table type; if set, t is unused
 		deflt  expr
 		output bool
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// backupStmt is BACKUP DATABASE or RESTORE DATABASE. A backup is an unlisted copy
-// of the database that lasts until the engine is closed; no file is written.
+// backupStmt is BACKUP DATABASE or RESTORE DATABASE. A backup is a copy of the database,
+// outside the catalog, that lasts until the engine is closed; no file is written.
 type backupStmt struct {
 	stmtPos
 	name, device        string
@@ -103,7 +103,7 @@ func (r *runner) restoreDatabase(x *backupStmt) error {
 	return r.dropRows(old)
 }
 
-// copyDatabase returns an unlisted copy of a database, with its own rows.
+// copyDatabase copies a database and its rows, without adding the copy to the catalog.
 func (r *runner) copyDatabase(d *database, name string) (next *database, err error) {
 	c := r.s.eng.cat
 	err = r.s.write(r.ctx, true, func(st *store) error {
@@ -133,8 +133,8 @@ func (r *runner) copyDatabase(d *database, name string) (next *database, err err
 	return next, err
 }
 
-// copyDefinitions returns an unlisted copy of a database whose tables share their rows with the
-// original. Objects keep their IDs and dates.
+// copyDefinitions copies a database's definitions, without adding the copy to the catalog.
+// Its tables share their rows with the original, and objects keep their IDs and dates.
 func (c *catalog) copyDefinitions(d *database, name string) *database {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

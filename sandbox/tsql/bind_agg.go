@@ -77,7 +77,7 @@ func countType(name string) typ {
 	return tInt
 }
 
-// overSQL is the OVER clause, with a leading blank.
+// overSQL returns the SQLite text of an OVER clause, with a leading space.
 func (c *compiler) overSQL(o *overClause, sc *scope) (string, error) {
 	if o == nil {
 		return "", nil

@@ -112,7 +112,7 @@ func (c *compiler) namedSQL(x *namedTable, sc *scope) (string, error) {
 	return "", errNoObject(name.full())
 }
 
-// full is the name as the statement wrote it.
+// full returns the multi-part name as written in the statement.
 func (n tableName) full() string {
 	parts := []string{}
 	for _, p := range []string{n.server, n.db, n.schema, n.name} {
@@ -348,8 +348,8 @@ func hasAggregate(e expr) bool {
 	return calls(e, func(x *funcExpr) bool { return aggregateNames[x.name] && x.over == nil })
 }
 
-// calls reports whether an expression calls a function for which meant returns true,
-// outside of subqueries.
+// calls reports whether an expression, excluding its subqueries, calls a function that
+// matches the predicate.
 func calls(e expr, meant func(*funcExpr) bool) bool {
 	any := func(list ...expr) bool {
 		for _, x := range list {

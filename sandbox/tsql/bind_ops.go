@@ -124,14 +124,14 @@ func implicitOK(from, to typ) error {
 	return nil
 }
 
-// compare is the predicate "l op r".
+// compare binds the predicate "l op r".
 func (c *compiler) compare(op string, l, r *bexpr) (*bexpr, error) {
 	if l.t.isNull() || r.t.isNull() {
 		return compose(tBool, []*bexpr{l, r}, func(*ectx) (Value, error) { return nil, nil }), nil
 	}
 	t := commonType(l.t, r.t)
 	if t.isString() && !t.isMax() {
-		t.size = maxSize // never cut or pad
+		t.size = maxSize // so that neither operand is truncated or padded
 		if t.kind == kChar {
 			t.kind = kVarChar
 		} else if t.kind == kNChar {

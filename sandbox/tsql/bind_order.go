@@ -72,7 +72,7 @@ func (c *compiler) orderSQL(spec *querySpec, sel *selectStmt, sc *scope, q *quer
 	return " ORDER BY " + strings.Join(terms, ","), nil
 }
 
-// limitSQL is the LIMIT of TOP or of OFFSET and FETCH.
+// limitSQL translates TOP, or OFFSET and FETCH, to a SQLite LIMIT clause.
 func (c *compiler) limitSQL(top *topClause, sel *selectStmt, sc *scope) (string, error) {
 	number := func(e expr) (string, error) {
 		b, err := c.bindValue(e, sc)

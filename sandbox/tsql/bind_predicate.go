@@ -16,7 +16,7 @@ func (c *compiler) bindLogic(x *logicExpr, sc *scope) (*bexpr, error) {
 	return c.logic(x.and, l, r), nil
 }
 
-// logic is three-valued AND or OR.
+// logic combines two predicates with three-valued AND or OR.
 func (c *compiler) logic(and bool, l, r *bexpr) *bexpr {
 	e := compose(tBool, []*bexpr{l, r}, func(x *ectx) (Value, error) {
 		a, err := l.eval(x)

@@ -11,7 +11,7 @@ type query struct {
 	cols     []outCol
 	limited  bool // has ORDER BY or LIMIT of its own
 	hasLimit bool
-	nofrom   bool // no FROM, WHERE, ...: only a select list
+	nofrom   bool // the query is only a select list, without FROM or other clauses
 	raw      []*leaf
 	single   bool // returns at most one row
 }
@@ -24,11 +24,11 @@ type outCol struct {
 	e        *bexpr
 	assign   string
 	op       string
-	version  bool        // a rowversion
+	version  bool        // the column is a rowversion
 	base     *BaseColumn // set only under SET NO_BROWSETABLE ON
 }
 
-// colNames is "c1,c2,...".
+// colNames returns "c1,c2,..." for n columns.
 func colNames(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -40,7 +40,7 @@ func colNames(n int) string {
 	return b.String()
 }
 
-// selectSQL binds a query inside the scope parent.
+// selectSQL binds a query within an enclosing scope.
 func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*query, error) {
 	if sel.into != nil {
 		return nil, abortf(156, "Incorrect syntax near the keyword 'INTO'.").class(15)
@@ -51,8 +51,8 @@ func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*quer
 	return c.querySQL(sel, parent, exists, false)
 }
 
-// querySQL is like selectSQL. With raw, the query returns the leaves of the select
-// items as its columns, so that Go can evaluate the items.
+// querySQL is like selectSQL. If raw is set, the query returns the inputs of the select
+// items (see leaf) as its columns, so that Go can evaluate the items.
 func (c *compiler) querySQL(sel *selectStmt, parent *scope, exists, raw bool) (*query, error) {
 	if sel.as != nil {
 		return c.formattedSQL(sel, parent)
@@ -314,7 +314,7 @@ func (c *compiler) bindItems(spec *querySpec, sc *scope, q *query) error {
 	return nil
 }
 
-// rawItems replaces the columns of q by the leaves of all its select items.
+// rawItems replaces the columns of q with the inputs of its select items (see leaf).
 func (c *compiler) rawItems(q *query) {
 	for _, col := range q.cols {
 		q.raw = appendLeaves(q.raw, col.e.leaves)

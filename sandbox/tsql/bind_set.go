@@ -76,7 +76,7 @@ func errSetColumns() error {
 	return abortf(205, "All queries combined using a UNION, INTERSECT or EXCEPT operator must have an equal number of expressions in their target lists.")
 }
 
-// mentions reports whether a query reads from the unqualified name.
+// mentions reports whether a query reads from a table with the given unqualified name.
 func mentions(q queryExpr, name string) bool {
 	switch x := q.(type) {
 	case *setOp:
@@ -119,7 +119,7 @@ func (c *compiler) operandSQL(q queryExpr, sc *scope) (*query, error) {
 	return out, nil
 }
 
-// retype converts the columns of q to types.
+// retype converts the columns of q to the given types.
 func (c *compiler) retype(q *query, types []typ) (*query, error) {
 	same := true
 	for i, t := range types {

@@ -31,7 +31,8 @@ type database struct {
 	schemas    map[string]int
 	objects    map[string]any // *table, *view, *proc or *trigger, by objectKey
 
-	// viewDefinition is true after GRANT and false after DENY or REVOKE, by lower-case login name.
+	// viewDefinition records the VIEW DEFINITION permission by lower-case login name: true
+	// after GRANT, false after DENY or REVOKE.
 	viewDefinition map[string]bool
 }
 
@@ -41,7 +42,7 @@ type table struct {
 	db       *database
 	schema   string
 	name     string
-	store    string // its name in SQLite
+	store    string // the table's name in SQLite
 	session  bool   // lives in the session's temp database
 	readOnly bool   // a table-valued parameter
 	dates
@@ -55,7 +56,7 @@ type table struct {
 
 type column struct {
 	name      string
-	sql       string // its name in SQLite
+	sql       string // the column's name in SQLite
 	t         typ
 	nullable  bool
 	identity  bool
@@ -64,8 +65,8 @@ type column struct {
 	defltText string
 	computed  expr
 	compText  string
-	version   bool  // rowversion
-	alias     int64 // id of the aliasType, if it has one
+	version   bool  // the column is a rowversion
+	alias     int64 // the ID of the column's alias type, if any
 }
 
 // index is a primary key, a unique constraint or an index.
@@ -103,13 +104,15 @@ type foreignKey struct {
 	enforcement
 }
 
-// identity generates identity values; a rollback does not return them.
+// identity generates identity values; a rollback does not make them available again.
 type identity struct {
 	mu        sync.Mutex
 	seed, inc int64
 	last      int64
 	used      bool
-	base      *big.Int // a seed too large for bigint, which the other fields are relative to; table variables only
+	// base is added to the other fields' values if the seed is too large for bigint. Only
+	// table variables support that.
+	base *big.Int
 }
 
 // nextAs returns the next value converted to the column's type.
@@ -263,8 +266,8 @@ func (c *catalog) get(d *database, schema, name string) any {
 	return d.objects[objectKey(schema, name)]
 }
 
-// put sets or, with nil, removes an object and returns an undo function. It sets the object's
-// modify_date, so o must not be shared yet.
+// put stores an object, or removes it if o is nil, and returns an undo function. It
+// sets the object's modify_date, so o must not be shared yet.
 func (c *catalog) put(d *database, schema, name string, o any) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -409,7 +412,7 @@ func (s *Session) lookup(f *frame, n tableName) (*table, *view, error) {
 	return nil, nil, nil
 }
 
-// database is the named database or the current one.
+// database returns the named database, or the current one if name is empty.
 func (s *Session) database(name string) *database {
 	if name == "" {
 		return s.db

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// storeClass groups the types whose stored values SQLite compares as T-SQL
-// does. The empty class is never compared by SQLite.
+// storeClass returns the storage class of t. SQLite compares stored values of one class
+// as T-SQL does. "" means that SQLite must not compare values of t.
 func storeClass(t typ) string {
 	switch {
 	case t.kind == kBool || t.isInt():

@@ -12,7 +12,7 @@ type ectx struct {
 	ctx  context.Context
 	s    *Session
 	f    *frame
-	leaf []Value // current values of the statement's leaves, by slot
+	leaf []Value // values that SQLite supplied for the current row, indexed by leaf.slot
 	now  time.Time
 }
 
@@ -39,8 +39,8 @@ type bexpr struct {
 	literal  bool // a literal or the negative of one
 	name     string
 	identity bool
-	version  bool // a rowversion
-	node     bool // an element returned by nodes(), at which paths start
+	version  bool // the value is a rowversion
+	node     bool // the value is an XML element from nodes(); paths are relative to it
 	json     bool // JSON text, which FOR JSON embeds without escaping
 }
 
@@ -59,7 +59,7 @@ type compiler struct {
 	params  []*bexpr
 	prefix  []string // common table expressions of the whole statement
 	nalias  int
-	tables  []*table // tables read
+	tables  []*table // the tables that the statement reads
 	catalog []CatalogRead
 	// virtual is set if a virtual table is read, for which SQLite takes a snapshot of all tables.
 	virtual bool
@@ -75,7 +75,7 @@ func (c *compiler) alias() string {
 	return "t" + strconv.Itoa(c.nalias)
 }
 
-// newLeaf is an expression that SQLite computes as sql.
+// newLeaf returns an expression that SQLite computes from the given SQL text.
 func (c *compiler) newLeaf(sql string, t typ, nullable bool) *bexpr {
 	l := &leaf{slot: c.nleaf, sql: sql, t: t, col: -1}
 	c.nleaf++
@@ -89,8 +89,8 @@ func constant(v Value, t typ) *bexpr {
 	return &bexpr{t: t, nullable: v == nil, literal: true, eval: func(*ectx) (Value, error) { return v, nil }}
 }
 
-// compose is an expression over args. The server treats nearly all such expressions as nullable,
-// regardless of their operands.
+// compose returns an expression that eval computes from args. SQL Server treats nearly
+// all such expressions as nullable, regardless of their operands.
 func compose(t typ, args []*bexpr, eval evalFn) *bexpr {
 	e := &bexpr{t: t, eval: eval, nullable: true}
 	for _, a := range args {
@@ -154,7 +154,7 @@ func (c *compiler) sqlOf(e *bexpr) string {
 	return b.String()
 }
 
-// collated is sqlOf with the collation that strings are compared by.
+// collated is like sqlOf, but adds the collation for string comparisons.
 func (c *compiler) collated(e *bexpr) string {
 	s := c.sqlOf(e)
 	if e.t.isString() {
@@ -181,8 +181,8 @@ type scol struct {
 	t        typ
 	nullable bool
 	identity bool
-	version  bool // a rowversion
-	node     bool // an element returned by nodes()
+	version  bool // the column is a rowversion
+	node     bool // the column is an XML element from nodes()
 	sql      string
 	index    int
 }
@@ -220,7 +220,7 @@ func (sc *scope) cte(name string) *cteInfo {
 	return nil
 }
 
-// find looks a column up in the scope and those around it.
+// find looks up a column in this scope and the enclosing ones.
 func (sc *scope) find(parts []string) (*scol, *source, *scope, error) {
 	name := strings.ToLower(parts[len(parts)-1])
 	qualifier := parts[:len(parts)-1]

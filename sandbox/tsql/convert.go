@@ -18,8 +18,8 @@ type convOpts struct {
 	dateFormat string // mdy, dmy, ymd, ...
 }
 
-// convert turns v of type from into type to, as CAST does: strings that are
-// too long are cut, numbers that are too big are an error.
+// convert converts v between two types as CAST does: strings that are too long are
+// truncated, and numbers that are too large are an error.
 func convert(v Value, from, to typ, o convOpts) (Value, error) {
 	if v == nil || from == to && !to.isFixedString() {
 		return v, nil

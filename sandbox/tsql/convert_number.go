@@ -73,7 +73,7 @@ func toNumeric(v Value, from, to typ) (Value, error) {
 	return f, nil
 }
 
-// truth is the bit that a number converts to.
+// truth converts a number to a bit value.
 func truth(v Value) bool {
 	switch x := v.(type) {
 	case bool:
@@ -110,7 +110,7 @@ func toInt(v Value) (int64, bool) {
 	return 0, false
 }
 
-// intRange checks the limits of an integer type.
+// intRange returns n, or an overflow error if n does not fit the target integer type.
 func intRange(n int64, from, to typ) (Value, error) {
 	ok := true
 	switch to.kind {

@@ -68,8 +68,8 @@ func (c *culture) day(d time.Weekday) string {
 	return c.days[d]
 }
 
-// neutral converts text from this culture to a neutral format: without the day of the week, with
-// English months, or with a decimal point.
+// neutral converts text from this culture's format to a neutral one. Numbers get a
+// decimal point; dates get English month names and lose the day of the week.
 func (c *culture) neutral(s string, to typ) string {
 	if to.isNumeric() {
 		s = strings.Map(func(r rune) rune {

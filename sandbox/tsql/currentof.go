@@ -8,7 +8,7 @@ type currentOf struct {
 	global bool
 }
 
-// valueExpr is a value that the server puts into a statement itself.
+// valueExpr is a constant that the engine inserts into a parsed statement.
 type valueExpr struct {
 	v Value
 	t typ

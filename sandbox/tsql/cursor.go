@@ -68,8 +68,8 @@ func (c *cursor) size() int {
 	return len(c.rows)
 }
 
-// move finds the rows that a fetch selects and makes them current. adjusted means that the server
-// went to the first row instead of before it.
+// move finds the rows that a fetch selects and makes them current. adjusted means that
+// the fetch would have started before the first row, and started at that row instead.
 func (c *cursor) move(how, at, n int) (adjusted bool) {
 	start := c.first
 	size := c.size()
@@ -147,7 +147,7 @@ func (r *runner) openCursor(sql string, params []procParam, args []procArg, scro
 	return c, err
 }
 
-// keepRows runs work and keeps the rows of its result.
+// keepRows calls work and stores the rows of its result in c.
 func (r *runner) keepRows(c *cursor, work func() error) error {
 	outer, done := r.sink, r.anyDone
 	rows := &cursorRows{captureSink: captureSink{Sink: outer}}
@@ -162,7 +162,7 @@ func (r *runner) keepRows(c *cursor, work func() error) error {
 	return err
 }
 
-// cursorRows keeps the first result of a procedure or query.
+// cursorRows is a sink that stores the first result set of a procedure or query.
 type cursorRows struct {
 	captureSink
 	cols []Column
@@ -178,7 +178,7 @@ func (c *cursorRows) Columns(cols []Column) error {
 // keyedTable is the table that a query reads row by row, if it has a primary key.
 func (r *runner) keyedTable(sel *selectStmt) *table {
 	spec, ok := sel.body.(*querySpec)
-	ofMany := func(it selectItem) bool { // the item depends on several rows
+	ofMany := func(it selectItem) bool { // true if the item uses an aggregate or window function
 		return calls(it.e, func(f *funcExpr) bool { return aggregateNames[f.name] || f.over != nil })
 	}
 	if !ok || len(sel.ctes) > 0 || sel.offset != nil || spec.distinct || spec.group != nil || spec.sets != nil || spec.top != nil && spec.top.ties || spec.having != nil || len(spec.from) != 1 {
@@ -319,7 +319,7 @@ func (r *runner) sendCursor(c *cursor) error {
 	return nil
 }
 
-// missingRow stands for a row that was deleted since the cursor was opened.
+// missingRow returns a placeholder for a row that was deleted since the cursor was opened.
 func missingRow(cols []Column) []Value {
 	row := make([]Value, len(cols))
 	for i, col := range cols {

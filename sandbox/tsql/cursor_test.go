@@ -146,7 +146,7 @@ func TestKeysetCursorSeesChanges(t *testing.T) {
 	if r := c.run("SELECT s FROM t WHERE id = 9"); r.rows[0][0] != "through the cursor" {
 		t.Errorf("after the update it is %v", r.rows)
 	}
-	const position = 0x20 // the driver asks for both when an application reads a value
+	const position = 0x20 // the driver combines this flag with cursorRefresh to read a value
 	if r, _ := c.call("sp_cursor", cursor, cursorRefresh|position, 1); len(r.rows) != 1 || r.rows[0][1] != "through the cursor" {
 		t.Errorf("read again, the row is %v", r.rows)
 	}

@@ -29,7 +29,7 @@ func fromTicks(n int64) time.Time {
 	return time.Unix((days-719162)*86400+rest/ticksPerSecond, rest%ticksPerSecond*100).UTC()
 }
 
-// timeOfDay is t on 0001-01-01.
+// timeOfDay returns the clock time of t, with the date 0001-01-01.
 func timeOfDay(t time.Time) time.Time {
 	h, m, s := t.Clock()
 	return time.Date(1, 1, 1, h, m, s, t.Nanosecond(), time.UTC)
@@ -46,7 +46,7 @@ var (
 	baseDate         = minSmallDateTime
 )
 
-// fitTime rounds t to the precision of type to. from is used in the error message.
+// fitTime rounds t to the precision of the target type. The source type is for error messages.
 func fitTime(t time.Time, from, to typ) (Value, error) {
 	switch to.kind {
 	case kDate:

@@ -149,7 +149,7 @@ func year(s string, n int) int {
 	return n
 }
 
-// century completes a two-digit year with the cut-off 2049.
+// century expands a two-digit year to one between 1950 and 2049.
 func century(y int) int {
 	if y < 50 {
 		return 2000 + y

@@ -26,8 +26,8 @@ func (d *database) checkOnline() error {
 	return nil
 }
 
-// closeDatabase puts an unused database into a state that keeps sessions out. With
-// evict, it ends the other sessions. If it returns false, the state is unchanged.
+// closeDatabase puts an unused database into a state that keeps sessions out. If evict
+// is set, it ends the other sessions. If it returns false, the state is unchanged.
 func (r *runner) closeDatabase(d *database, state int64, evict bool) bool {
 	e := r.s.eng
 	evict = evict && e.opts.Kill != nil
@@ -105,8 +105,8 @@ func (r *runner) renameDatabase(d *database, name string) error {
 	return nil
 }
 
-// replaceDB gives next the place and ID of old. It fails if another session has dropped old or
-// taken the name.
+// replaceDB replaces a database with a new one that gets the same ID. It fails if
+// another session has dropped the old database or taken the new name.
 func (c *catalog) replaceDB(old, next *database) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

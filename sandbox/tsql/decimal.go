@@ -98,7 +98,7 @@ func (d Decimal) rescale(scale uint8) *big.Int {
 	return n
 }
 
-// truncate returns the unscaled digits of d at a smaller scale, cut off.
+// truncate returns the unscaled digits of d at a smaller scale, without rounding.
 func (d Decimal) truncate(scale uint8) *big.Int {
 	if scale >= d.Scale {
 		return d.rescale(scale)

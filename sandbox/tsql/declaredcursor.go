@@ -26,9 +26,9 @@ type cursorStmt struct {
 	stmtPos
 	verb   string
 	name   string
-	global bool     // local cursors are ignored
-	how    int      // FETCH: fetchNext and so on
-	n      expr     // FETCH ABSOLUTE or RELATIVE
+	global bool     // GLOBAL was given, so local cursors are not searched
+	how    int      // the FETCH direction, such as fetchNext
+	n      expr     // the row number of FETCH ABSOLUTE or RELATIVE
 	into   []string // FETCH INTO variables; nil: send the row to the client
 }
 
@@ -36,7 +36,7 @@ func (p *parser) startsCursor() bool {
 	return p.cur().kind != tokVar && (p.peek(1).upper == "CURSOR" || p.peek(1).upper == "INSENSITIVE" || p.peek(1).upper == "SCROLL")
 }
 
-// declareCursor parses what follows DECLARE.
+// declareCursor parses a cursor declaration, after the keyword DECLARE.
 func (p *parser) declareCursor(at stmtPos) (stmt, error) {
 	name, err := p.ident()
 	if err != nil {

@@ -66,7 +66,7 @@ type Engine struct {
 	dir     string
 	dsn     string
 	writer  chan struct{} // write lock: contains a token while no session is writing
-	runs    sync.Map      // int64 -> *execution
+	runs    sync.Map      // running statements: execution ID (int64) -> *execution
 	nextRun atomic.Int64
 	nextTx  atomic.Uint64
 	version atomic.Uint64 // rowversion counter
@@ -85,11 +85,11 @@ type Engine struct {
 	procs    map[string]builtinProc
 	funcs    map[string]scalarFunc
 	specials map[string]specialFunc
-	library  func() (*library, error) // loaded when a name is not found in these maps
+	library  func() (*library, error) // built-in objects written in T-SQL; loaded when the maps above lack a name
 
 	mu       sync.Mutex
 	sessions map[*Session]struct{}
-	keep     driver.Conn // keeps the store open
+	keep     driver.Conn // an idle connection that keeps the SQLite database open
 }
 
 // New makes an engine with empty databases.
@@ -198,10 +198,10 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	}
 	s.opts = initialOptions(o)
 	s.top = &frame{s: s}
-	s.publish(false) // before other sessions can list it
+	s.publish(false) // fill in the session's row before other sessions can list it
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := d.checkOnline(); err != nil { // closeDatabase may have missed this session
+	if err := d.checkOnline(); err != nil { // a concurrent closeDatabase cannot have seen this session
 		return nil, exportError(err)
 	}
 	e.sessions[s] = struct{}{}
@@ -217,7 +217,8 @@ type execution struct {
 	err error
 }
 
-// evalSite is the SQLite function x(run, site, leaves...).
+// evalSite implements the SQLite function x(run, site, leaves...), through which SQLite
+// evaluates an expression in Go.
 func (e *Engine) evalSite(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
 	ex, n, err := e.run(args)
 	if err != nil {

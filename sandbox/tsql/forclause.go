@@ -15,7 +15,8 @@ type forClause struct {
 	nest       nesting
 }
 
-// forClause parses what follows FOR and its kind; nil for FOR BROWSE, which changes nothing here.
+// forClause parses the options of FOR JSON or FOR XML. It returns nil for FOR BROWSE,
+// which has no effect here.
 func (p *parser) forClause(kind string) (*forClause, error) {
 	if kind == "BROWSE" {
 		return nil, nil
@@ -71,8 +72,8 @@ const (
 	xmlColumn  = "XML_F52E2B61-18A1-11d1-B105-00805F49916B"
 )
 
-// formattedSQL binds a query with FOR JSON or FOR XML. It returns the text in one
-// row, or none if the query has none.
+// formattedSQL binds a query with FOR JSON or FOR XML. It returns the text in one row,
+// or no row if the query's result is empty.
 func (c *compiler) formattedSQL(sel *selectStmt, parent *scope) (*query, error) {
 	plain := *sel
 	plain.as = nil
@@ -138,7 +139,8 @@ func onlyTable(body queryExpr) (string, error) {
 	return "", errUnsupported("AUTO with several tables")
 }
 
-// node is a value or, for names like a.b, an object that holds others.
+// node is an item of FOR JSON or FOR XML output: a value or, for column names like a.b,
+// an object with child nodes.
 type node struct {
 	name     string
 	value    Value

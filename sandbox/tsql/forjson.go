@@ -72,7 +72,7 @@ func (f *forClause) writeObject(b *strings.Builder, list []*node) error {
 	return nil
 }
 
-// jsonText is a value of a column in JSON.
+// jsonText formats a column's value as JSON.
 func jsonText(v Value, col *outCol) (string, error) {
 	switch x := v.(type) {
 	case nil:

@@ -13,7 +13,8 @@ type nesting struct {
 	levels []int    // nesting level of each column
 }
 
-// nesting returns the zero value if a column comes from a source other than a table.
+// nesting assigns q's columns to nesting levels for FOR JSON AUTO. It returns the zero
+// value if a column comes from a source other than a table.
 func (c *compiler) nesting(q *query) (n nesting) {
 	var seen []*source
 	for _, col := range q.cols {

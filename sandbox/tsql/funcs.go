@@ -12,7 +12,7 @@ type scalarFunc struct {
 	// (unconverted), n nvarchar(max), i int, b bigint, f float, and a any type (unconverted).
 	args        string
 	typ         func(args []*bexpr) typ
-	acceptsNull bool // accepts NULL arguments; otherwise one makes the result NULL
+	acceptsNull bool // if false, any NULL argument makes the result NULL
 	neverNull   bool // the result is never NULL
 	volatile    bool // a different value for every row
 	eval        func(x *ectx, v []Value, t []typ) (Value, error)

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// checksum is CHECKSUM or BINARY_CHECKSUM, which differ in how they fold text. The
-// values are not those of SQL Server.
+// checksum implements CHECKSUM and BINARY_CHECKSUM, which differ in how they normalize
+// text. The values are not those of SQL Server.
 func checksum(fold func(string) string) func(*ectx, []Value, []typ) (Value, error) {
 	return func(_ *ectx, v []Value, t []typ) (Value, error) {
 		var all []byte
 		for i, x := range v {
 			s, err := toText(x, t[i], convOpts{})
-			if at, ok := x.(time.Time); ok { // the default style has no seconds
+			if at, ok := x.(time.Time); ok { // the default CONVERT style would drop the seconds
 				s = at.Format(time.RFC3339Nano)
 			} else if x == nil || err != nil {
 				s = "\x00"

@@ -188,7 +188,7 @@ func addUnits(t time.Time, n int64, unit time.Duration) time.Time {
 	return t.AddDate(0, 0, int(n/perDay)).Add(time.Duration(n%perDay) * unit)
 }
 
-// dateDiff counts the boundaries of a part between two times.
+// dateDiff implements DATEDIFF: it counts the date part boundaries between two times.
 func dateDiff(part string, a, b time.Time) int64 {
 	a, b = a.UTC(), b.UTC()
 	months := func(t time.Time) int64 { return int64(t.Year())*12 + int64(t.Month()) - 1 }

@@ -90,7 +90,7 @@ func (c *culture) formatNumber(n float64, f string) string {
 	return strings.Replace(strconv.FormatFloat(n, 'g', -1, 64), ".", c.point, 1)
 }
 
-// grouped puts the separators of a culture into the digits of a number.
+// grouped inserts the culture's separators into a formatted number.
 func (c *culture) grouped(s string) string {
 	whole, fraction, _ := strings.Cut(s, ".")
 	for k := len(whole) - 3; k > 0; k -= 3 {
@@ -102,8 +102,8 @@ func (c *culture) grouped(s string) string {
 	return whole
 }
 
-// custom prints a number by placeholders: 0 is a digit, # an optional digit, a comma between them
-// groups the digits, anything else is literal.
+// custom formats a number with a custom .NET pattern: 0 is a digit, # an optional
+// digit, a comma between them groups the digits, anything else is literal.
 func (c *culture) custom(n float64, f string) string {
 	if parts := strings.Split(f, ";"); len(parts) > 1 { // sections for negative numbers and for zero
 		switch {

@@ -127,7 +127,7 @@ func mathFuncs(m map[string]scalarFunc) {
 	}}
 }
 
-// round is ROUND at a number of digits, which may be negative.
+// round implements ROUND. digits may be negative.
 func round(v Value, digits int, cut bool, t typ) (Value, error) {
 	if f, ok := v.(float64); ok {
 		p := math.Pow(10, float64(digits))

@@ -20,7 +20,7 @@ func jsonStrings(list []string) string {
 	return string(b)
 }
 
-// subString is SUBSTRING in the units of t.
+// subString implements SUBSTRING, counting in the length units of type t.
 func subString(s string, start, length int, t typ) string {
 	if start < 1 {
 		length += start - 1
@@ -33,7 +33,8 @@ func subString(s string, start, length int, t typ) string {
 	return cutString(rest, length, t)
 }
 
-// charIndex returns the position of a in s, searching from start and ignoring case.
+// charIndex returns the position of a substring in s, ignoring case. The search begins at
+// position start.
 func charIndex(a, s string, start int) int64 {
 	ra, rs := []rune(strings.ToLower(a)), []rune(strings.ToLower(s))
 	if len(ra) == 0 {
@@ -246,7 +247,7 @@ func stringFuncs(m map[string]scalarFunc) {
 			return int64(1), nil
 		}
 		if s, ok := v[0].(string); ok {
-			if len(s) == 1 && strings.Contains(`+-.,\`+"\t\n\v\f\r", s) { // as in SQL Server
+			if len(s) == 1 && strings.Contains(`+-.,\`+"\t\n\v\f\r", s) { // SQL Server counts these characters as numeric
 				return int64(1), nil
 			}
 			if _, err := parseNumber(s, t[0], tFloat); err == nil && strings.TrimSpace(s) != "" {

@@ -66,7 +66,7 @@ var globals = map[string]global{
 	"REMSERVER":        {tSysName, func(*Session) Value { return nil }},
 }
 
-// optionNames are the SET options in the bits of @@OPTIONS.
+// optionNames maps the bits of @@OPTIONS to the names of SET options.
 var optionNames = map[int64]string{
 	2: "IMPLICIT_TRANSACTIONS", 4: "CURSOR_CLOSE_ON_COMMIT", 8: "ANSI_WARNINGS", 16: "ANSI_PADDING", 32: "ANSI_NULLS", 64: "ARITHABORT", 128: "ARITHIGNORE",
 	256: "QUOTED_IDENTIFIER", 512: "NOCOUNT", 1024: "ANSI_NULL_DFLT_ON", 2048: "ANSI_NULL_DFLT_OFF", 4096: "CONCAT_NULL_YIELDS_NULL", 8192: "NUMERIC_ROUNDABORT", 16384: "XACT_ABORT",
@@ -295,7 +295,7 @@ func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-// bindRand binds RAND, one value per statement, or a fixed one for a seed.
+// bindRand binds RAND, which gives one value per statement, or a fixed value for a given seed.
 func bindRand(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err := argCount(x, 0, 1); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ type returnsClause struct {
 	value    typ
 	query    *selectStmt      // RETURN (SELECT ...)
 	variable string           // name of the table variable that the body fills
-	rows     *createTableStmt // that table's definition
+	rows     *createTableStmt // the definition of the table variable
 }
 
 func (f *function) kind() (code, desc string) {

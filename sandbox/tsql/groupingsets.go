@@ -43,7 +43,7 @@ func (p *parser) cross(a, b groupClause) (groupClause, error) {
 	return out, nil
 }
 
-// groupItem parses an element of the list, which stands for one set or several.
+// groupItem parses one GROUP BY element, which expands to one or more grouping sets.
 func (p *parser) groupItem() (groupClause, error) {
 	open := p.peek(1).text == "("
 	switch {
@@ -80,7 +80,7 @@ func (p *parser) groupItem() (groupClause, error) {
 	return groupClause{part}, err
 }
 
-// groupPart parses an expression, or several in parentheses that go together.
+// groupPart parses an expression, or a parenthesized list that is grouped as a unit.
 func (p *parser) groupPart() ([]expr, error) {
 	if p.isOp("(") && p.peek(1).text == ")" {
 		p.i += 2

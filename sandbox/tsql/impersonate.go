@@ -9,12 +9,12 @@ type principal struct {
 // asStmt is EXECUTE AS, SETUSER or REVERT.
 type asStmt struct {
 	stmtPos
-	who  principal // has no name for CALLER, or when reverting
+	who  principal // the new principal; its name is empty for CALLER and when reverting
 	back bool
-	all  bool // SETUSER reverts all levels
+	all  bool // revert all levels of impersonation, as SETUSER does
 }
 
-// executeAs parses what follows EXECUTE AS.
+// executeAs parses the rest of EXECUTE AS.
 func (p *parser) executeAs(at stmtPos) (stmt, error) {
 	s := &asStmt{stmtPos: at}
 	p.advance()

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The JSON functions use SQLite's, with SQL Server's results and errors. SQLite returns fragments
-// without whitespace between tokens.
+// The JSON functions are built on those of SQLite, but give SQL Server's results and
+// errors. SQLite returns fragments without whitespace between tokens.
 
 func jsonFuncs(m map[string]scalarFunc) {
 	ask := func(sql string) func(*ectx, []Value, []typ) (Value, error) {

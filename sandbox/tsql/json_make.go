@@ -39,7 +39,7 @@ func (p *parser) jsonConstructor() (expr, error) {
 		}
 		f.args = append(f.args, value)
 	}
-	f.distinct = absent // the field is reused, because no function needs both flags
+	f.distinct = absent // in these functions, the distinct field stores ABSENT ON NULL
 	return f, p.expectOp(")")
 }
 

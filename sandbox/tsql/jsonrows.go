@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Rows that are in no table are passed to SQLite as JSON, one array per row. They come from system
-// views, functions and correlated queries. Binary values and numbers become text, because JSON
-// lacks the former and would round the latter.
+// Rows that are in no table are passed to SQLite as JSON, one array per row. They come
+// from system views, functions and correlated queries. Binary values and numbers become
+// text, because JSON has no binary type and would round numbers.
 
 // fromJSON returns SQLite code that converts the JSON value text to type t.
 func fromJSON(t typ, text string) string {
@@ -96,7 +96,7 @@ func (c *compiler) addRows(sc *scope, alias, text string, cols []scol) string {
 	return sql
 }
 
-// queryRows is the text that computes the rows of a query as JSON.
+// queryRows returns SQLite code that computes the rows of a query as JSON.
 func queryRows(q *query) string {
 	parts := make([]string, len(q.cols))
 	for i, col := range q.cols {
@@ -104,7 +104,7 @@ func queryRows(q *query) string {
 	}
 	limit := ""
 	if !q.hasLimit {
-		limit = " LIMIT -1" // or SQLite might drop the order
+		limit = " LIMIT -1" // without a LIMIT, SQLite might ignore the ORDER BY
 	}
 	return "(SELECT json_group_array(json_array(" + strings.Join(parts, ",") + ")) FROM (" + q.sql + limit + "))"
 }

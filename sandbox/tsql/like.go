@@ -87,7 +87,7 @@ func (p likePart) one(r rune) bool {
 	return p.not
 }
 
-// match runs in time proportional to the product of the lengths.
+// match reports whether s matches, in time proportional to len(s) times the pattern's length.
 func (m *likeMatcher) match(s string) bool {
 	rs := []rune(s)
 	i, p := 0, 0

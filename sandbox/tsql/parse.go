@@ -13,12 +13,13 @@ type parser struct {
 	toks  []token
 	i     int
 	depth int
-	vars  map[string]bool // declared variables; nil: not checked
+	// vars are the declared variables, including a procedure's parameters. If it is nil,
+	// declarations are not checked.
+	vars map[string]bool
 	// tables are the declared table variables, which procedures take as arguments.
 	tables map[string]bool
 	named  []*overClause              // the current query's OVER clauses that name a window
 	types  func(tableName) *aliasType // looks up alias types; nil: none
-	// In a procedure's body, variables must be declared; its parameters count as declared.
 }
 
 // parseBatch parses a batch. vars are the variables that exist already.
@@ -124,7 +125,7 @@ func (p *parser) expectWord(words ...string) error {
 	return nil
 }
 
-// unexpected is the syntax error at the current token.
+// unexpected returns a syntax error at the current token.
 func (p *parser) unexpected() error {
 	t := p.cur()
 	if t.kind == tokEOF && p.i > 0 {
@@ -166,7 +167,7 @@ func (p *parser) anyIdent() (string, error) {
 	return "", p.unexpected()
 }
 
-// commaList reads one item or more with commas between them.
+// commaList parses one or more comma-separated items.
 func commaList[T any](p *parser, item func() (T, error)) ([]T, error) {
 	var list []T
 	for {

@@ -29,7 +29,7 @@ func (p *parser) odbcCall() (stmt, error) {
 	return s, p.expectOp("}")
 }
 
-// execCall parses what follows EXEC: [@r =] procedure args, or ('text').
+// execCall parses the rest of EXEC: [@r =] procedure args, or ('text').
 func (p *parser) execCall(at stmtPos) (stmt, error) {
 	s := &execStmt{stmtPos: at}
 	if p.op("(") {

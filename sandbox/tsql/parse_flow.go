@@ -66,7 +66,7 @@ func (p *parser) ifStatement() (stmt, error) {
 	return s, nil
 }
 
-// bodyStatement parses the statement that IF, ELSE and WHILE govern.
+// bodyStatement parses the body of IF, ELSE or WHILE.
 func (p *parser) bodyStatement() (stmt, error) {
 	for p.op(";") {
 	}

@@ -48,9 +48,9 @@ func (p *parser) parenthesis() (expr, error) {
 	return e, p.expectOp(")")
 }
 
-// opensQuery reports that the current parenthesis encloses a query. Of "((SELECT 1) + 2)" and
-// "((SELECT 1) UNION SELECT 2)" only the second does; looking at what follows the inner pair
-// decides this without parsing twice.
+// opensQuery reports whether the current parenthesis encloses a query: true for
+// "((SELECT 1) UNION SELECT 2)", false for "((SELECT 1) + 2)". It checks the token
+// after the inner parentheses, to avoid parsing twice.
 func (p *parser) opensQuery() bool {
 	if !p.isOp("(") || !p.startsSelect(1) {
 		return false

@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// statement parses one statement; nil stands for an empty one.
+// statement parses one statement. It returns nil for an empty statement.
 func (p *parser) statement() (stmt, error) {
 	if err := p.enter(); err != nil {
 		return nil, err

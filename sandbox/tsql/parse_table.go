@@ -45,7 +45,7 @@ func (p *parser) tableBody(s *createTableStmt) error {
 	if err := p.expectOp(")"); err != nil {
 		return err
 	}
-	// ON filegroup, TEXTIMAGE_ON filegroup, WITH (options)
+	// Skip ON filegroup, TEXTIMAGE_ON filegroup and WITH (options).
 	for p.is("ON") || p.is("TEXTIMAGE_ON") {
 		p.advance()
 		if _, err := p.anyIdent(); err != nil {
@@ -161,7 +161,7 @@ func (p *parser) signedInt() (int64, error) {
 	return n, nil
 }
 
-// seed parses an identity seed. It is returned in wide if bigint cannot hold it.
+// seed parses an identity seed. A seed too large for bigint is returned as a big.Int.
 func (p *parser) seed() (n int64, wide *big.Int, err error) {
 	sign := ""
 	if p.op("-") {

@@ -15,8 +15,8 @@ var typeWords = map[string]kind{
 	"SYSNAME": kNVarChar, "SQL_VARIANT": kNVarChar, "ROWVERSION": kBinary, "TIMESTAMP": kBinary,
 }
 
-// dataType parses a type; size is the length where none is given: 1 in
-// declarations, 30 in CAST and CONVERT.
+// dataType parses a type; size is the default length: 1 in declarations, 30 in CAST and
+// CONVERT.
 func (p *parser) dataType(size int) (typ, error) {
 	line := p.line()
 	if a := p.aliasOf(); a != nil {
@@ -26,7 +26,7 @@ func (p *parser) dataType(size int) (typ, error) {
 	if err != nil {
 		return typ{}, err
 	}
-	for p.op(".") { // sys.int, dbo.mytype
+	for p.op(".") { // a qualified name, such as sys.int or dbo.mytype
 		if name, err = p.anyIdent(); err != nil {
 			return typ{}, err
 		}

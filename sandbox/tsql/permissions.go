@@ -99,8 +99,8 @@ type viewDefinitionStmt struct {
 	granted bool
 }
 
-// viewDefinition parses a viewDefinitionStmt for one login. After any other form, the parser is
-// still within the statement.
+// viewDefinition parses a viewDefinitionStmt for one login. For any other form it
+// returns false, and leaves the rest of the statement unparsed.
 func (p *parser) viewDefinition(at stmtPos) (stmt, bool) {
 	granted := p.advance().upper == "GRANT"
 	if !p.word("VIEW", "DEFINITION", "TO") && !p.word("VIEW", "DEFINITION", "FROM") {

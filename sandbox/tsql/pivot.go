@@ -2,8 +2,8 @@ package tsql
 
 import "strings"
 
-// pivotTable is source PIVOT (f(value) FOR column IN ([a], [b])) AS alias, or with
-// UNPIVOT (value FOR column IN (a, b)) the reverse.
+// pivotTable is "source PIVOT (f(value) FOR column IN ([a], [b])) AS alias", or "source
+// UNPIVOT (value FOR column IN (a, b)) AS alias".
 type pivotTable struct {
 	source tableRef
 	f      *funcExpr // nil for UNPIVOT
@@ -57,7 +57,7 @@ func (p *parser) pivot(source tableRef) (tableRef, error) {
 	return t, err
 }
 
-// pivotSQL binds a pivotTable as the query that it stands for.
+// pivotSQL binds a pivotTable by rewriting it as an equivalent query.
 func (c *compiler) pivotSQL(x *pivotTable, sc *scope) (string, error) {
 	probe := &scope{parent: sc.parent}
 	if _, err := c.s.newCompiler(c.f).refSQL(x.source, probe); err != nil {
@@ -76,7 +76,7 @@ func (c *compiler) pivotSQL(x *pivotTable, sc *scope) (string, error) {
 	return c.derivedSQL(&derivedTable{sel: &selectStmt{body: spec}, alias: x.alias}, sc)
 }
 
-// otherColumns returns the source's columns except those named in used. Every name in used must exist.
+// otherColumns returns the source's columns except the given ones, which must all exist.
 func (x *pivotTable) otherColumns(sc *scope, used []string) ([]expr, error) {
 	left := map[string]bool{}
 	for _, name := range used {

@@ -28,7 +28,7 @@ type principalStmt struct {
 	login            loginOptions
 }
 
-// principalStatement parses what follows CREATE, ALTER or DROP.
+// principalStatement parses a principalStmt, after the keyword CREATE, ALTER or DROP.
 func (p *parser) principalStatement(at stmtPos, verb string) (stmt, error) {
 	s := &principalStmt{stmtPos: at, verb: verb, kind: p.advance().upper}
 	if s.kind == "SERVER" {
@@ -134,7 +134,7 @@ func (r *runner) principal(x *principalStmt) error {
 		if findAccount(*list, x.member) < 0 && !strings.EqualFold(x.member, r.s.login.User) {
 			return absent("add", "principal", x.member)
 		}
-		if at < 0 { // a fixed role
+		if at < 0 { // a fixed role gets an entry when its first member is added
 			*list = append(*list, &account{name: strings.ToLower(x.name), role: true})
 			at = len(*list) - 1
 		}

@@ -59,7 +59,7 @@ func propertyProcs() map[string]builtinProc {
 	return map[string]builtinProc{"sp_addextendedproperty": change(add), "sp_updateextendedproperty": change(update), "sp_dropextendedproperty": change(drop)}
 }
 
-// levelName joins the levels that are given into schema.table.column.
+// levelName joins the @levelNname arguments of a procedure into schema.table.column.
 func levelName(levels []procArg) string {
 	var parts []string
 	for i := 1; i < len(levels); i += 2 {
@@ -73,7 +73,7 @@ func levelName(levels []procArg) string {
 	return strings.Join(parts, ".")
 }
 
-// locate finds the object that the levels name. No levels means the database itself.
+// locate finds the object that the @levelNname arguments name, or the database if there are none.
 func (r *runner) locate(p *property, levels []procArg) bool {
 	schema, object, part := str(levels[1].val), str(levels[3].val), str(levels[5].val)
 	switch {

@@ -14,7 +14,7 @@ type runner struct {
 	tryDepth     int // depth of enclosing TRY blocks
 	nested       int // depth of procedures and dynamic batches
 	callerDepth  int // in a function's body: the nesting depth of its callers
-	calls        int // depth of EXEC statements and of the RPC
+	calls        int // nesting depth of EXEC statements; an RPC counts as one level
 	triggerDepth int // nesting depth of triggers
 	rpc          bool
 	anyDone      bool
@@ -57,7 +57,7 @@ func (r *runner) batch(sql string, vars []string) error {
 	return err
 }
 
-// block runs statements in order, with GOTO inside the block.
+// block runs statements in order, and follows a GOTO to a label in the same block.
 func (r *runner) block(list []stmt) (flow, error) {
 	for i := 0; i < len(list); i++ {
 		fl, err := r.statement(list[i])
@@ -154,7 +154,7 @@ func (r *runner) handleError(err error, cmd uint16) error {
 	return nil
 }
 
-// writes reports whether a statement's failure is followed by INFO 3621.
+// writes reports whether a statement may modify data, so that INFO 3621 follows its failure.
 func writes(st stmt) bool {
 	switch x := st.(type) {
 	case *queryStmt:
@@ -168,7 +168,7 @@ func writes(st stmt) bool {
 // rollsBack marks the errors that end the batch and roll back its transaction.
 var rollsBack = map[int32]bool{241: true, 242: true, 244: false, 245: true, 235: true, 8114: true, 8169: true, 295: true, 3960: true, 1205: true, 9812: true, 529: true}
 
-// report sends an ERROR or INFO, and the INFO that a statement was terminated.
+// report sends an ERROR or INFO, followed by "statement terminated" if the error requires it.
 func (r *runner) report(se *sqlError) {
 	r.message(se)
 	if se.terminated {

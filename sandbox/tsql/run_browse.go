@@ -61,7 +61,7 @@ func (r *runner) missingKeys(from []tableRef, c *compiler, q *query) (items []se
 	return items
 }
 
-// plain reports whether an output column is an unchanged value from SQLite.
+// plain reports whether an output column comes directly from SQLite, with no computation in Go.
 func (o outCol) plain() bool {
 	return o.e != nil && len(o.e.leaves) == 1 && o.e.sql == o.e.leaves[0].sql
 }

@@ -75,7 +75,7 @@ type change struct {
 	vals  []Value
 }
 
-// find runs the query of an UPDATE or DELETE.
+// find returns the rows that an UPDATE or DELETE affects.
 func (r *runner) find(c *compiler, sc *scope, src *source, with, from string, where expr, top *topClause, exprs []*bexpr) ([]change, error) {
 	id := src.sql + ".rowid"
 	if src.table.store == "" {

@@ -51,7 +51,7 @@ func (r *runner) enforce(st *store, n *table, x *constraintSwitch) error {
 	return r.redefine(st, n)
 }
 
-// redefine gives a SQLite table the foreign keys that n has. SQLite cannot alter them, and
+// redefine gives a SQLite table the foreign keys of the definition n. SQLite cannot alter them, and
 // replacing the table would cascade to the rows of tables that refer to it. So its definition is
 // changed where it is stored, as SQLite's documentation of ALTER TABLE describes.
 func (r *runner) redefine(st *store, n *table) error {

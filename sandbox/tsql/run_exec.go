@@ -7,7 +7,7 @@ import (
 
 // procArg is an argument of a procedure call, from EXEC or from an RPC.
 type procArg struct {
-	name   string // with @; empty if positional
+	name   string // includes the leading @; empty for a positional argument
 	t      typ
 	val    Value
 	output bool
@@ -176,7 +176,7 @@ func (r *runner) findProc(n tableName) (*proc, error) {
 	return p, nil
 }
 
-// scoped runs work in a new frame: procedure or dynamic batch.
+// scoped calls work in a new frame, for a procedure or a dynamic batch.
 func (r *runner) scoped(f *frame, work func() error) error {
 	if r.nested >= maxNesting {
 		return abortf(217, "Maximum stored procedure, function, trigger, or view nesting level exceeded (limit 32).")
@@ -203,8 +203,8 @@ func (r *runner) scoped(f *frame, work func() error) error {
 	return err
 }
 
-// restoreOptions brings back the SET options at the end of a scope; the
-// isolation level, too, ends with the procedure that set it.
+// restoreOptions restores the SET options, including the isolation level, at the end of
+// a scope.
 func restoreOptions(o, old *options) {
 	*o = *old
 }

@@ -85,7 +85,7 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 	return r.finishDML(out, cmdInsert, n)
 }
 
-// insertColumns resolves the column list: the indexes of the columns given.
+// insertColumns returns the table's column indexes for an INSERT's column list.
 func (r *runner) insertColumns(x *insertStmt, t *table) ([]int, error) {
 	var cols []int
 	on := r.s.opts.identityID == t.id
@@ -143,8 +143,8 @@ func errIdentityGiven(t *table) error {
 	return errf(8101, "An explicit value for the identity column in table '%s' can only be specified when a column list is used and IDENTITY_INSERT is ON.", t.name)
 }
 
-// width returns the number of columns in VALUES or a select list, or 0 if that
-// needs binding.
+// width returns the number of columns in VALUES or a select list, or 0 if the number is
+// unknown before binding.
 func (s *selectStmt) width() int {
 	switch x := s.body.(type) {
 	case *valuesExpr:
@@ -210,7 +210,7 @@ func countColumns(have, want int, listed, values bool) error {
 	return abortf(121, "The select list for the INSERT statement contains more items than the insert list. The number of SELECT values must match the number of INSERT columns.").class(15)
 }
 
-// literalRows evaluates VALUES rows without SQLite; done is false if one has a
+// literalRows evaluates VALUES rows without SQLite; done is false if a row has a
 // subquery. Each value is converted from its own type directly to the column's.
 func (r *runner) literalRows(c *compiler, v *valuesExpr, cols []int, t *table, listed bool) (rows [][]Value, types []typ, done bool, err error) {
 	x := r.s.newECtx(r.ctx, r.f)

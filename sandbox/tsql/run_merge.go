@@ -13,7 +13,7 @@ type mergeState struct {
 	out     *outputRows
 	clauses []*boundClause
 	done    map[int64]bool
-	changed map[string]*changedRows // by verb
+	changed map[string]*changedRows // keyed by INSERT, UPDATE or DELETE
 	n       int64
 }
 
@@ -87,7 +87,7 @@ func (r *runner) mergeInto(t *table, x *mergeStmt) error {
 	return r.finishDML(m.out, cmdMerge, m.n)
 }
 
-// join binds the statement and computes its rows. With missing, it returns the
+// join binds the statement and computes its rows. If missing is set, it returns the
 // target rows that have no match in the source.
 func (m *mergeState) join(missing bool) ([]mergedRow, error) {
 	wanted := !missing

@@ -9,12 +9,12 @@ type outputRows struct {
 	cols []int
 	old  map[*leaf]int
 	new  map[*leaf]int
-	more map[*leaf]int // the extra columns of MERGE
+	more map[*leaf]int // for MERGE: columns other than those of inserted and deleted
 	rows [][]Value
 }
 
-// bindOutput binds an OUTPUT clause; nil if there is none. The columns of more can be referenced in
-// addition to those of the table.
+// bindOutput binds an OUTPUT clause, or returns nil if there is none. The clause may
+// refer to the table's columns and to those of any additional sources.
 func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*source) (*outputRows, error) {
 	if o == nil {
 		return nil, nil
@@ -29,7 +29,7 @@ func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*sou
 	}
 	own := len(sc.sources)
 	if verb == "MERGE" {
-		nullCols(sc.sources) // a row may lack inserted or deleted
+		nullCols(sc.sources) // a MERGE row may have no inserted or no deleted values
 	}
 	for _, s := range more {
 		c.addSource(sc, s.alias, s.name, "", s.cols, nil)
@@ -41,7 +41,7 @@ func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*sou
 	for _, col := range out.q.cols {
 		for _, l := range col.e.leaves {
 			found := false
-			before := 0 // number of columns in the earlier sources of more
+			before := 0 // number of columns in the preceding additional sources
 			for at, src := range sc.sources {
 				for i := range src.cols {
 					if src.cols[i].sql != l.sql {

@@ -234,7 +234,7 @@ func (r *runner) declare(x *declareStmt) error {
 		}
 		lv := &localVar{t: v.t}
 		if old := r.f.vars[v.name]; old != nil && v.init == nil {
-			continue // a DECLARE inside a loop runs once
+			continue // repeating a DECLARE in a loop keeps the variable's value
 		}
 		r.f.vars[v.name] = lv
 		if v.init != nil {

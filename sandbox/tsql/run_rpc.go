@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Execute runs a procedure for an RPC: output parameters are reported by their
-// position in params. The last Done belongs to the last statement inside; the
-// end of the call is Execute's return.
+// Execute runs a procedure for an RPC: output parameters are reported by their position
+// in params. The last Done belongs to the procedure's last statement; no event marks
+// the end of the call.
 func (s *Session) Execute(ctx context.Context, name string, params []Param, sink Sink) error {
 	return s.request(ctx, sink, func(r *runner) error {
 		r.f = &frame{s: s, vars: map[string]*localVar{}}

@@ -11,9 +11,9 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// rowWriter inserts and updates rows of one table: conversion to the columns'
-// types, defaults, identity, NULL and CHECK rules happen here, keys and foreign
-// keys in SQLite.
+// rowWriter inserts and updates rows of one table. It applies type conversions,
+// defaults, identity values, and NULL and CHECK rules. SQLite enforces keys and foreign
+// keys.
 type rowWriter struct {
 	mayIgnore bool // IGNORE_DUP_KEY applies; false for MERGE
 
@@ -194,8 +194,8 @@ func (w *rowWriter) finish(row []Value) error {
 	return nil
 }
 
-// insert writes a row that has a value for every column, already of its type,
-// and returns its rowid.
+// insert writes a complete row, whose values already have the columns' types, and
+// returns its rowid.
 func (w *rowWriter) insert(row []Value) (int64, error) {
 	if err := w.prepare(); err != nil {
 		return 0, err
@@ -226,7 +226,7 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 	return id, nil
 }
 
-// update writes new values of some columns to the row with a rowid.
+// update writes the given columns of the row that rowid identifies.
 func (w *rowWriter) update(rowid int64, row []Value, cols []int) error {
 	if err := w.prepare(); err != nil {
 		return err
@@ -252,8 +252,8 @@ func (w *rowWriter) update(rowid int64, row []Value, cols []int) error {
 	return nil
 }
 
-// written are the columns that an update of cols writes: computed ones and row
-// versions too.
+// written returns the columns that an update writes: cols, plus computed and rowversion
+// columns.
 func (w *rowWriter) written(cols []int) []int {
 	out := append([]int(nil), cols...)
 	for i, c := range w.t.cols {

@@ -72,11 +72,11 @@ var definitionViews = wordSet("SQL_MODULES ALL_SQL_MODULES DEFAULT_CONSTRAINTS")
 type definitionSource struct {
 	view     sysRows
 	db       *database
-	releases uint64 // Engine.schemaReleases before the rows were generated
+	releases uint64 // the value of Engine.schemaReleases before the rows were generated
 }
 
-// lockedDefinition makes reading a definition wait for its object's lock. Only the
-// rows for which a query evaluates the column wait.
+// lockedDefinition makes reading a definition wait for its object's lock. A query waits
+// only for the rows in which it evaluates the column.
 func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
 	column := func(name string) int {
 		return slices.IndexFunc(src.cols, func(col scol) bool { return col.name == name })

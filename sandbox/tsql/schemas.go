@@ -10,7 +10,7 @@ type transferStmt struct {
 	isType bool
 }
 
-// alterSchema parses what follows ALTER SCHEMA.
+// alterSchema parses the rest of ALTER SCHEMA.
 func (p *parser) alterSchema(at stmtPos) (stmt, error) {
 	s := &transferStmt{stmtPos: at}
 	var err error

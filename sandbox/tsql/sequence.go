@@ -33,7 +33,7 @@ type (
 	nextValueExpr struct{ name tableName }
 )
 
-// createSequence parses what follows CREATE or ALTER SEQUENCE.
+// createSequence parses the rest of CREATE or ALTER SEQUENCE.
 func (p *parser) createSequence(at stmtPos, alter bool) (stmt, error) {
 	s := &createSequenceStmt{stmtPos: at, alter: alter, t: tBigInt}
 	var err error
@@ -165,7 +165,7 @@ func (i *identity) restart(at *int64) {
 	}
 }
 
-// bindNextValue binds NEXT VALUE FOR; each row has a number of its own.
+// bindNextValue binds NEXT VALUE FOR; each row gets a new value.
 func (c *compiler) bindNextValue(x *nextValueExpr) (*bexpr, error) {
 	d := c.s.database(x.name.db)
 	if d == nil {

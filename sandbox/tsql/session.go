@@ -68,7 +68,7 @@ type frame struct {
 	scopeID   Value                      // SCOPE_IDENTITY
 	cursors   map[string]*declaredCursor // local cursors
 	status    int64
-	failure   int32 // number of the last error reported here
+	failure   int32 // number of the last error reported in this frame
 	isProc    bool
 	isDynamic bool
 	trigger   *firing   // set in a trigger's body
@@ -126,7 +126,7 @@ func (s *Session) Close() {
 	s.eng.locks.releaseSession(s)
 	s.dropGlobals()
 	if s.store != nil {
-		_ = s.store.close() // nothing is left to save
+		_ = s.store.close() // an error is harmless, because there is no unsaved data
 		s.store = nil
 	}
 	s.Unlist()
@@ -175,7 +175,7 @@ func (s *Session) Run(ctx context.Context, sql string, sink Sink) error {
 	})
 }
 
-// request wraps the work of one request.
+// request calls work with a new runner, and does the setup and cleanup that every request needs.
 func (s *Session) request(ctx context.Context, sink Sink, work func(r *runner) error) error {
 	s.publish(true)
 	defer s.publish(false)
@@ -196,7 +196,7 @@ func (s *Session) request(ctx context.Context, sink Sink, work func(r *runner) e
 	}
 	s.caught = nil
 	if len(s.temps) > 0 {
-		s.dropTemps(1) // table variables
+		s.dropTemps(1) // drop the batch's table variables
 	}
 	if err == nil && !r.rpc && (aborted || !r.anyDone) {
 		r.done(Done{CurCmd: cmdNone, Failed: aborted})
@@ -252,7 +252,7 @@ func exportError(err error) error {
 
 // options are the SET options of a session.
 type options struct {
-	flags       map[string]bool // by option name; shared until changed
+	flags       map[string]bool // keyed by option name; the map is shared, and copied on write
 	isolation   byte
 	textSize    int64
 	rowCount    int64

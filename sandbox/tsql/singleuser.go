@@ -13,8 +13,8 @@ type accessStmt struct {
 	evict  bool // WITH ROLLBACK IMMEDIATE or AFTER
 }
 
-// alterDatabase parses what follows ALTER DATABASE. Options other than the name, the state and
-// the user access are ignored.
+// alterDatabase parses the rest of ALTER DATABASE. Options other than the name, the
+// state and the user access are ignored.
 func (p *parser) alterDatabase(at stmtPos) (stmt, error) {
 	s := &accessStmt{stmtPos: at}
 	var err error

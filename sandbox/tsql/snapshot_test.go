@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A transaction that has written temporary tables can write others after it has read a source that
-// is not a table, whatever another session has written meanwhile.
+// A transaction writes a temporary table and then reads a non-table source, such as a system
+// view. It can still write ordinary tables, even if another session has written meanwhile.
 func TestNoSnapshotOfSystemViews(t *testing.T) {
 	for _, read := range []string{
 		"SELECT key_name FROM sys.openkeys", "SELECT name FROM sys.tables", "SELECT TABLE_NAME FROM INFORMATION_SCHEMA.TABLES",

@@ -31,8 +31,8 @@ var stateFlags = map[string]uint32{
 	"ANSI_NULLS": 0x4000000, "ANSI_WARNINGS": 0x10000000,
 }
 
-// States returns the session's state in parts, ordered by ID. Handles of prepared
-// statements are not reported, as drivers forget theirs with the connection.
+// States returns the session's state in parts, ordered by ID. Handles of prepared statements
+// are not reported, because drivers discard them when the connection is lost.
 func (s *Session) States() []State {
 	le := binary.LittleEndian
 	o := &s.opts

@@ -17,7 +17,8 @@ import (
 type store struct {
 	c     driver.Conn
 	stmts map[string]driver.Stmt
-	// running marks the stmts in progress, during which a function's body may run others.
+	// running marks the statements in progress. There may be several, because a statement
+	// may call a function that runs other statements.
 	running map[string]bool
 }
 
@@ -141,7 +142,7 @@ func (s *Session) newECtx(ctx context.Context, f *frame) *ectx {
 	return &ectx{ctx: ctx, s: s, f: f, now: time.Now().UTC()}
 }
 
-// runQuery executes q and calls row for every row, with values in their stored form.
+// runQuery executes q and calls the callback for every row, with values in their stored form.
 func (s *Session) runQuery(ctx context.Context, c *compiler, q *query, n int, row func(ex *execution, vals []driver.Value) error) error {
 	if err := s.beforeRead(ctx, c.tables, c.virtual); err != nil {
 		return err

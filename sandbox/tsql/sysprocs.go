@@ -88,7 +88,7 @@ func executeSQL(r *runner, args []procArg) (int64, error) {
 	if !args[0].t.isString() && args[0].val != nil {
 		return 0, errf(214, "Procedure expects parameter '@statement' of type 'ntext/nchar/nvarchar'.").state(2)
 	}
-	if r.calledByRPC() && len(params) == 0 { // USE outlasts such a call; TypeORM depends on it
+	if r.calledByRPC() && len(params) == 0 { // in this case a USE persists after the call; TypeORM depends on that
 		return r.runDynamic(str(args[0].val), nil, rest)
 	}
 	return r.dynamic(str(args[0].val), params, rest)

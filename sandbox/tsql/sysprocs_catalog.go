@@ -41,7 +41,7 @@ func dataTypeInfo(r *runner, args []procArg) (int64, error) {
 	return 0, r.result(cols, rows)
 }
 
-// pattern is a LIKE filter where NULL and % mean all.
+// pattern returns a LIKE filter for a catalog procedure's argument. NULL and % match everything.
 func pattern(v Value) *likeMatcher {
 	s, ok := v.(string)
 	if !ok {

@@ -193,8 +193,8 @@ const (
 	cursorRefresh = 8
 )
 
-// cursorChange is sp_cursor @cursor, @optype, @rownum, @table, values..., where
-// a value has the name of its column.
+// cursorChange is sp_cursor @cursor, @optype, @rownum, @table, values..., where each
+// value parameter is named after its column.
 func cursorChange(r *runner, args []procArg) (int64, error) {
 	c, err := r.cursor(args)
 	if err != nil {

@@ -11,7 +11,7 @@ func rename(r *runner, args []procArg) (int64, error) {
 		return 1, errf(15225, "No item by the name of '%s' could be found in the current database '%s', given that @itemtype was input as '%s'.", str(a[0].val), r.s.db.name, kind)
 	}
 	part := ""
-	if kind == "COLUMN" || kind == "INDEX" { // schema.table.part
+	if kind == "COLUMN" || kind == "INDEX" { // the name is schema.table.column or schema.table.index
 		part, n = n.name, tableName{schema: n.db, name: n.schema}
 	}
 	db := r.s.db
@@ -39,8 +39,8 @@ func rename(r *runner, args []procArg) (int64, error) {
 	return 0, nil
 }
 
-// renamedObject returns a copy of o with a new name for o or, if part is given, for that column or
-// index. It returns nil if that is not possible.
+// renamedObject returns a renamed copy of o. If part is not empty, it renames that
+// column or index instead. It returns nil if the rename is not possible.
 func renamedObject(o any, kind, part, to string) (renamed any, schema string) {
 	switch x := o.(type) {
 	case *table:

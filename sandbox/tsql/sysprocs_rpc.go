@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// odbcReturn matches the prefix of CALL with which the application requests the
-// return status; the status is sent in its own token, not in a parameter.
+// odbcReturn matches the "{? =" prefix of an ODBC call, which requests the return
+// status. The status is sent in its own token, not in a parameter.
 var odbcReturn = regexp.MustCompile(`^\s*\{\s*\?\s*=\s*`)
 
 // prepExecRPC is sp_prepexecrpc @handle OUT, N'p', values..., with which ODBC calls

@@ -14,8 +14,9 @@ type sysRows struct {
 	more *series
 }
 
-// series makes SQLite generate filler rows. Each row for which where is true is followed by
-// another, in which next replaces the columns at the given positions; c1 is the first column.
+// series makes SQLite generate filler rows. While the condition series.where holds for a
+// row, a copy follows in which the expressions in series.next replace the columns at
+// their positions. Expressions refer to the columns as c1, c2 and so on.
 type series struct {
 	where string
 	next  map[int]string

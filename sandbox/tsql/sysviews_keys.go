@@ -8,7 +8,7 @@ import (
 // A constraint's object ID is derived from its table's ID.
 const (
 	constraintIDs = 1000
-	foreignFrom   = 500 // offset within a table's range, after its keys
+	foreignFrom   = 500 // offset of foreign key IDs in a table's ID range; key IDs come before them
 	checksFrom    = 750
 )
 
@@ -250,7 +250,7 @@ func schemaRoutines(s *Session) (rows [][]Value) {
 func spFKeys(r *runner, args []procArg) (int64, error) {
 	a := arrangeArgs(args, 6, "@pktable_name", "@pktable_owner", "@pktable_qualifier", "@fktable_name", "@fktable_owner", "@fktable_qualifier")
 	is := func(v Value, name string) bool { return v == nil || str(v) == "" || strings.EqualFold(str(v), name) }
-	rule := func(action string) int64 { // ODBC's codes
+	rule := func(action string) int64 { // converts a referential action to its ODBC code
 		return map[string]int64{"CASCADE": 0, "SET NULL": 2, "SET DEFAULT": 4}[action]
 	}
 	var rows [][]Value

@@ -65,7 +65,7 @@ func serverViews() map[string]sysRows {
 }
 
 type principalRow struct {
-	name  string // "" is the login of the session
+	name  string // "" stands for the session's login
 	id    int64
 	kind  string
 	desc  string
@@ -95,7 +95,8 @@ var serverSettings = []serverSetting{
 	{16390, "xp_cmdshell", 0, 1, true},
 }
 
-// partitionRows has a partition for each table without a clustered index and for each index.
+// partitionRows returns a partition row for each table without a clustered index and for
+// each index.
 func partitionRows(s *Session) (rows [][]Value) {
 	s.eachPartition(func(t *table, index, count int64) {
 		id := t.id<<16 | index

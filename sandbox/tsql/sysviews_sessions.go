@@ -93,8 +93,8 @@ func (e *Engine) textOf(v Value) Value {
 	return nil
 }
 
-// sessionTable binds the functions that return the text of a session, or of a handle,
-// as a row.
+// sessionTable binds the table-valued functions that return the SQL text for a session
+// or a handle.
 func (c *compiler) sessionTable(x *funcTable, args []*bexpr, sc *scope) (string, bool) {
 	var cols []scol
 	var row func(e *Engine, v Value) []Value

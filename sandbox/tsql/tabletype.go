@@ -24,7 +24,7 @@ type createTypeStmt struct {
 	def  *createTableStmt
 }
 
-// createType parses what follows CREATE TYPE.
+// createType parses the rest of CREATE TYPE.
 func (p *parser) createType(at stmtPos) (stmt, error) {
 	n, err := p.tableName()
 	if err != nil {
@@ -63,7 +63,7 @@ func (p *parser) typeOrTable() (t typ, table *tableName, err error) {
 	return t, &n, nil
 }
 
-// param parses what follows the name of a parameter.
+// param parses a parameter declaration, after its name.
 func (p *parser) param(name string) (procParam, error) {
 	prm := procParam{name: name}
 	p.word("AS")

@@ -6,8 +6,8 @@ import "strings"
 // from one table. It then changes the table, joined to the query by rowid.
 
 const (
-	rowColumn = "\x00row"  // a table's rowid, which no statement can name
-	baseAlias = "\x00base" // the table that is changed, which only qualified names refer to
+	rowColumn = "\x00row"  // column name for a table's rowid, which no statement can spell
+	baseAlias = "\x00base" // alias of the table that is changed; only qualified names refer to it
 )
 
 // updatableQuery is the query of a view or CTE through which a statement changes rows.

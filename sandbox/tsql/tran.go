@@ -16,7 +16,7 @@ type transaction struct {
 	name   string
 	doomed bool // can only be rolled back
 	begun  bool // SQLite's transaction is open
-	writer bool // the transaction holds the engine's writer token
+	writer bool // the transaction holds the engine's write lock
 	undo   []func()
 	saves  []savepoint
 	next   int
@@ -24,11 +24,11 @@ type transaction struct {
 
 type savepoint struct {
 	name string
-	sql  string // empty: SQLite's transaction had not begun
+	sql  string // the savepoint's name in SQLite; empty if SQLite's transaction had not begun
 	undo int
 }
 
-// lockWriter waits for the right to write, as long as LOCK_TIMEOUT allows.
+// lockWriter waits for the engine's write lock, as long as LOCK_TIMEOUT allows.
 func (s *Session) lockWriter(ctx context.Context) error {
 	if s.tran.writer {
 		return nil
@@ -76,8 +76,8 @@ func (s *Session) beginStore(ctx context.Context, shared bool) error {
 			return err
 		}
 		if s.tran.begun {
-			// Upgrade: the transaction has touched only temporary tables, or has read under
-			// SNAPSHOT and its snapshot may be outdated.
+			// Upgrade to a write transaction. So far it has touched only temporary tables, or
+			// has read under SNAPSHOT and its snapshot may be outdated.
 			if _, err := st.exec(ctx, "UPDATE main.writer SET n=n"); err != nil {
 				s.unlockWriter()
 				return s.storeError(ctx, err)
@@ -134,7 +134,8 @@ func (s *Session) beforeRead(ctx context.Context, tables []*table, virtual bool)
 	case s.opts.isolation == 3 || s.opts.isolation == 4:
 		return s.beginStore(ctx, true)
 	case s.tran.begun && s.opts.isolation != 5:
-		// Temporary tables were written; reading now would freeze a snapshot.
+		// Only temporary tables were written so far. Take the write lock first, because a read
+		// would fix a snapshot that could become outdated.
 		return s.beginStore(ctx, true)
 	case s.opts.isolation == 5:
 		return s.beginStore(ctx, false)
@@ -154,12 +155,12 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	if err != nil {
 		return err
 	}
-	within := s.tran.begun // inside a transaction, or inside the statement that called a function
+	within := s.tran.begun // true in a transaction, or in a function that a statement has called
 	if err := s.beginStore(ctx, shared); err != nil {
 		return err
 	}
 	if s.tran.count == 0 && !within {
-		defer func() { // after an error or a panic; a commit leaves nothing to undo
+		defer func() { // undoes the changes after an error or a panic; does nothing after a commit
 			s.revert(0)
 			_ = s.endStore(false)
 		}()
@@ -175,7 +176,7 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	}
 	if err := fn(st); err != nil {
 		s.revert(mark)
-		_ = st.control("ROLLBACK TO stmt") // err is the one to report
+		_ = st.control("ROLLBACK TO stmt") // the statement's own error is reported instead
 		_ = st.control("RELEASE stmt")
 		return err
 	}
@@ -285,8 +286,8 @@ func (s *Session) rollbackTo(name string, sink Sink) error {
 		if sp.sql != "" {
 			return s.store.control("ROLLBACK TO " + sp.sql)
 		}
-		// Nothing had been written when the savepoint was made. Ending SQLite's
-		// transaction also releases the writer token.
+		// Nothing had been written when the savepoint was made. Ending SQLite's transaction
+		// also releases the write lock.
 		return s.endStore(false)
 	}
 	if strings.EqualFold(s.tran.name, name) {
@@ -342,7 +343,7 @@ func (s *Session) Save(name string, sink Sink) error {
 	})
 }
 
-// dropTemps drops the session's temporary tables of a nesting level and above.
+// dropTemps drops the session's temporary tables at the given nesting level or deeper.
 func (s *Session) dropTemps(level int) {
 	keep := s.temps[:0]
 	for _, t := range s.temps {
@@ -351,9 +352,9 @@ func (s *Session) dropTemps(level int) {
 			continue
 		}
 		if s.store != nil {
-			err := s.store.control("DROP TABLE IF EXISTS " + t.t.store) // gone already after a rollback
+			err := s.store.control("DROP TABLE IF EXISTS " + t.t.store) // a rollback may have dropped the table already
 			if err != nil && len(s.store.running) > 0 && level > 1 {
-				t.level = 1 // a statement still reads it, so drop it when the batch ends
+				t.level = 1 // a statement is still reading the table, so drop it when the batch ends
 				keep = append(keep, t)
 			}
 		}

@@ -8,8 +8,8 @@ import (
 // An INSTEAD OF trigger receives the rows that the statement would have changed, and the statement
 // itself changes nothing. Unlike a table, a view may need such a trigger to be updatable.
 
-// insteadOfTrigger is the trigger that runs in place of verb on t; nil if there is none, or
-// if the trigger itself is changing t.
+// insteadOfTrigger is the trigger that runs in place of an INSERT, UPDATE or DELETE on
+// t; nil if there is none, or if the trigger itself is changing t.
 func (r *runner) insteadOfTrigger(t *table, verb string) *trigger {
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.instead && !g.disabled && slices.Contains(g.verbs, verb) && !slices.Contains(r.s.insteadOfTriggers, g.id) {
@@ -95,8 +95,8 @@ type enableStmt struct {
 	on    tableName
 }
 
-// enableTrigger parses what follows ENABLE or DISABLE; in ALTER TABLE the table is
-// known.
+// enableTrigger parses the rest of ENABLE or DISABLE TRIGGER. table is set within ALTER
+// TABLE.
 func (p *parser) enableTrigger(at stmtPos, table *tableName) (stmt, error) {
 	s := &enableStmt{stmtPos: at, off: p.advance().upper == "DISABLE"}
 	if err := p.expectWord("TRIGGER"); err != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// changedRows are the rows that a statement changed, for the triggers of its
-// table. A nil one collects nothing.
+// changedRows are the rows that a statement changed, for the triggers of its table. A
+// nil *changedRows collects nothing.
 type changedRows struct {
 	before, after [][]Value
 	set           []int // columns that an UPDATE set
@@ -34,8 +34,8 @@ func (c *changedRows) add(before, after []Value) {
 	}
 }
 
-// withTriggers runs a statement that changes t. It and the triggers are one
-// transaction, the client's if there is one.
+// withTriggers runs a statement that changes t. The statement and its triggers run in
+// one transaction, which is the client's if it has one open.
 func (r *runner) withTriggers(t *table, statement func() error) error {
 	s := r.s
 	if s.tran.count > 0 || len(s.eng.cat.triggers(t)) == 0 {
@@ -60,7 +60,7 @@ type hiddenTranSink struct{ Sink }
 
 func (hiddenTranSink) EnvChange(EnvChange) {}
 
-// fire runs the triggers of a table after a statement that has changed count rows.
+// fire runs the triggers of a table after a statement that has changed the given number of rows.
 func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) error {
 	if rows == nil {
 		return nil
@@ -136,7 +136,8 @@ type firing struct {
 	rows *changedRows
 }
 
-// bindUpdated binds UPDATE(column), which reports in a trigger whether the statement has set it.
+// bindUpdated binds UPDATE(column), which reports in a trigger whether the statement has
+// set the column.
 func bindUpdated(c *compiler, x *funcExpr, _ *scope) (*bexpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err

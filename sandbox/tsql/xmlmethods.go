@@ -13,7 +13,7 @@ type methodExpr struct {
 	t    typ
 }
 
-var xmlMethods = []string{"value", "exist", "query", "nodes", "modify"} // lower case only
+var xmlMethods = []string{"value", "exist", "query", "nodes", "modify"} // the names are case-sensitive
 
 // startsMethod reports whether a dot and an xml method follow.
 func (p *parser) startsMethod(ahead int) bool {
@@ -100,8 +100,8 @@ func (c *compiler) bindMethod(x *methodExpr, sc *scope) (*bexpr, error) {
 	}), nil
 }
 
-// nodesOf evaluates a path from the document root or, if nodes() returned the
-// text, from its element.
+// nodesOf evaluates a path in an XML text. It starts at the document root or, if the
+// text came from nodes(), at the text's top element.
 func nodesOf(text string, node bool, path xmlPath) ([]*xmlNode, error) {
 	root, err := parseXML(text)
 	if err != nil {
@@ -113,7 +113,7 @@ func nodesOf(text string, node bool, path xmlPath) ([]*xmlNode, error) {
 	return path.find(root)
 }
 
-// nodesTable parses x.nodes(path) AS t(c) after the x.
+// nodesTable parses "x.nodes(path) AS t(c)", where x has already been parsed.
 func (p *parser) nodesTable(of expr) (tableRef, error) {
 	p.advance()
 	p.advance()
