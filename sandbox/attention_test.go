@@ -31,7 +31,7 @@ func TestAttentionRunning(t *testing.T) {
 		c.sendBatch("wait", 0)
 		waitFor(t, "the request runs", func() bool { return s.Stats().Requests == 2*round+1 })
 		c.attention()
-		// The response comes first, in a message of its own.
+		// The response precedes the attention acknowledgement, in a separate message.
 		if got := sprint(c.readResponse()); got != "[done(fd 002 fd 0)]" {
 			t.Errorf("response %s", got)
 		}

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ready logs in for as long as the benchmark lasts and returns the packets of
-// a request.
+// ready returns a client that stays logged in for the whole benchmark, and a request's
+// packets.
 func ready(b *testing.B, s *Server, encrypted bool) (*client, []byte) {
 	b.Helper()
 	c := dial(b, s)

@@ -60,7 +60,7 @@ func (s *session) handleWithdrawnBulk(attention bool) error {
 }
 
 func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, error) {
-	if s.streams != nil { // other streams may have to run before the client continues
+	if s.streams != nil { // buffer the whole load, because the client may wait for another MARS stream
 		if err := r.readAll(); err != nil {
 			return 0, err
 		}
@@ -76,7 +76,7 @@ func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, 
 	return s.engine.BulkInsert(ctx, stmt, cols, func() ([]tsql.Value, error) {
 		row, err := r.row()
 		if errors.Is(err, io.EOF) {
-			s.in.watch.arm() // no more input is due: from now on an attention may come
+			s.in.watch.arm() // all rows have been read, so watch for an attention
 		}
 		return row, err
 	})
@@ -86,7 +86,7 @@ func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, 
 type bulkReader struct {
 	in         *packetReader
 	version    tds.Version
-	encryption byte // same as session.encryption
+	encryption byte // negotiated version of column encryption; 0: none
 
 	last      tds.Header // header of the last packet read
 	attention bool       // an attention arrived in the middle of the message
@@ -99,8 +99,8 @@ type bulkReader struct {
 
 func (r *bulkReader) discarded() bool { return r.last.EOM() && r.last.Status&tds.StatusIgnore != 0 }
 
-// readMore reads packets until the undecoded data has doubled, so that the total cost of retrying after
-// each call is linear.
+// readMore reads packets until the undecoded data has doubled, so that decoding it
+// again after each call takes linear time in total.
 func (r *bulkReader) readMore() error {
 	if r.at > 0 {
 		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
@@ -211,7 +211,7 @@ func (r *bulkReader) columns() (cols []tsql.Column, err error) {
 	return cols, err
 }
 
-// row reads the next row, into a slice that it reuses; io.EOF after the last.
+// row reads the next row into a reused slice. It returns io.EOF after the last row.
 func (r *bulkReader) row() ([]tsql.Value, error) {
 	if r.done || r.at == len(r.buf) && r.last.EOM() {
 		return nil, io.EOF

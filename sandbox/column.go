@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// fixedSizes are the widths of the types without a length, which an engine
-// need not fill in.
+// fixedSizes are the widths of the fixed-length types, whose size an engine may leave
+// unset.
 var fixedSizes = map[tds.TypeID]int{
 	tds.TypeInt1: 1, tds.TypeBit: 1, tds.TypeInt2: 2, tds.TypeInt4: 4, tds.TypeInt8: 8, tds.TypeDateTim4: 4,
 	tds.TypeDateTime: 8, tds.TypeFlt4: 4, tds.TypeFlt8: 8, tds.TypeMoney: 8, tds.TypeMoney4: 4,

@@ -27,7 +27,7 @@ type conn struct {
 	tlsState *tls.ConnectionState // nil if not even the login is encrypted
 }
 
-// fault looks up a fault that this connection has.
+// fault returns the injected fault of kind k, if one applies to this connection.
 func (c *conn) fault(k FaultKind) (Fault, bool) { return c.srv.faults.find(c.faults, k) }
 
 // abort closes the connection even if it is in use. It updates the counts first: otherwise a client

@@ -35,7 +35,7 @@ func unscaled(d tsql.Decimal, scale byte) (*big.Int, error) {
 	return n, nil
 }
 
-// appendDecimal appends sign and digits of d at a scale, size bytes in all.
+// appendDecimal appends the sign and digits of d at the given scale, in exactly size bytes.
 func appendDecimal(dst []byte, d tsql.Decimal, scale byte, size int) ([]byte, error) {
 	sign := byte(1)
 	if size == 9 || size == 5 {
@@ -64,7 +64,7 @@ func appendDecimal(dst []byte, d tsql.Decimal, scale byte, size int) ([]byte, er
 	return append(append(dst, sign), digits[:size-1]...), nil
 }
 
-// decodeDecimal reads sign and digits.
+// decodeDecimal decodes a decimal's sign byte and digits.
 func decodeDecimal(b []byte, scale byte) (tsql.Decimal, error) {
 	if len(b) < 2 || len(b) > 1+maxDecimalBytes {
 		return tsql.Decimal{}, fmt.Errorf("%w: decimal of %d bytes", errProtocol, len(b))
@@ -78,7 +78,7 @@ func decodeDecimal(b []byte, scale byte) (tsql.Decimal, error) {
 	return tsql.Decimal{Unscaled: s, Scale: scale}, nil
 }
 
-// toMoney converts the values that a money column may be given.
+// toMoney converts any value that a money column accepts to units of 1/10,000.
 func toMoney(v tsql.Value) (int64, error) {
 	const moneyScale = 4
 	switch v := v.(type) {
@@ -99,7 +99,7 @@ func toMoney(v tsql.Value) (int64, error) {
 	return 0, mismatch("money", v)
 }
 
-// toDecimal converts the values that a decimal column may be given.
+// toDecimal converts any value that a decimal column accepts to a Decimal.
 func toDecimal(v tsql.Value) (tsql.Decimal, error) {
 	switch v := v.(type) {
 	case tsql.Decimal:
@@ -112,7 +112,7 @@ func toDecimal(v tsql.Value) (tsql.Decimal, error) {
 	return tsql.Decimal{}, mismatch("decimal", v)
 }
 
-// precisionOf is the number of digits of d, at least its scale and 1.
+// precisionOf returns the number of digits of d, but no less than its scale or 1.
 func precisionOf(d tsql.Decimal) byte {
 	return byte(max(len(strings.TrimPrefix(d.Unscaled, "-")), int(d.Scale), 1))
 }

@@ -67,7 +67,7 @@ func TestEngineSession(t *testing.T) {
 		t.Errorf("@@SERVERNAME %q", got)
 	}
 	exec(t, db, "USE app")
-	// The driver resets the connection with its next use.
+	// The driver resets the connection when it reuses it.
 	if got := scalar[string](t, db, "SELECT DB_NAME()"); got != "other" {
 		t.Errorf("database after reset %q", got)
 	}
@@ -224,7 +224,7 @@ func TestEngineCancel(t *testing.T) {
 	s := start(t, Options{})
 	db := open(t, s, "sa", "")
 	db.SetMaxOpenConns(1)
-	// The driver discards connections whose deadline has passed, so cancel.
+	// Cancel explicitly, because the driver discards a connection after a deadline.
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	done := make(chan error, 1)

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// tsqlEngine is the engine of package tsql as an Engine.
+// tsqlEngine adapts tsql.Engine to the Engine interface.
 type tsqlEngine struct{ *tsql.Engine }
 
 func newEngine(o Options, kill func(spid int)) (Engine, error) {

@@ -57,7 +57,7 @@ func (c *conn) authenticateToken(a *loginResponder, r *packetReader, feature []b
 // info returns the FEDAUTHINFO token (MS-TDS 2.2.7.12).
 func (e *Entra) info() []byte {
 	const optionSize = 9
-	le, values := binary.LittleEndian, []string{e.Authority, entraResource} // their ids are 1 and 2
+	le, values := binary.LittleEndian, []string{e.Authority, entraResource} // FEDAUTHINFO options 1 and 2
 	body, data := le.AppendUint32(nil, uint32(len(values))), []byte(nil)
 	for i, v := range values {
 		start := len(data)

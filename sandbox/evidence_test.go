@@ -162,7 +162,7 @@ func TestIdentityValues(t *testing.T) {
 	c := connect(t, evidenceServer(t), tds.Login7{})
 	const read = " SELECT CAST(@@IDENTITY AS varchar(40))"
 	for _, step := range []struct{ sql, want string }{
-		{"INSERT t VALUES (1)" + read, "[100]"}, // its trigger inserts into a table without identity
+		{"INSERT t VALUES (1)" + read, "[100]"}, // the table's trigger inserts into a table without an identity column
 		{"INSERT k VALUES (2)" + read, "[<nil>]"},
 		{"DECLARE @i TABLE (n numeric(38, 0) IDENTITY(-99999999999999999999999, 2)) INSERT @i DEFAULT VALUES INSERT @i DEFAULT VALUES" + read, "[-99999999999999999999997]"},
 		{"CREATE TABLE wide (n numeric(38, 0) IDENTITY(100000000000000000000, 1))", "ERR:40517"},

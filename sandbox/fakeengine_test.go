@@ -18,7 +18,7 @@ var (
 	nvType  = tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000, Collation: latin1}
 )
 
-// fakeEngine answers a handful of fixed batches.
+// fakeEngine responds to a handful of fixed batches.
 type fakeEngine struct {
 	mu     sync.Mutex
 	log    []string

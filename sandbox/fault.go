@@ -15,7 +15,7 @@ type FaultKind int
 const (
 	// RefuseConnect resets connections as soon as they are accepted.
 	RefuseConnect FaultKind = iota + 1
-	// StallLogin never answers LOGIN7.
+	// StallLogin never responds to LOGIN7.
 	StallLogin
 	// StallResponse reads requests and attentions, but never responds.
 	StallResponse
@@ -25,10 +25,10 @@ const (
 	// LateAnswer waits Fault.Delay before a request is run; an attention ends
 	// the wait.
 	LateAnswer
-	// Garbage answers a request with bytes that are not a TDS packet and closes.
+	// Garbage responds with bytes that are not a TDS packet, and closes the connection.
 	Garbage
-	// GarbageTokens answers a request with a well-formed packet of unknown
-	// tokens and closes.
+	// GarbageTokens responds with a well-formed packet of unknown tokens, and closes the
+	// connection.
 	GarbageTokens
 	// DieMidRow resets the connection in the middle of the first row sent.
 	DieMidRow
@@ -67,9 +67,8 @@ func ParseFaultKind(s string) (FaultKind, error) {
 // Fault makes connections misbehave.
 type Fault struct {
 	Kind FaultKind
-	// Connections is how many of the next accepted connections have the fault,
-	// for as long as they live. 0 means all, those already open included,
-	// until ClearFaults.
+	// Connections is the number of new connections that get the fault, each for its whole
+	// life. 0 means all connections, including open ones, until ClearFaults.
 	Connections int
 	Bytes       int           // for CutMidRow: bytes sent before the cut
 	Delay       time.Duration // for LateAnswer: the wait before each request

@@ -18,7 +18,7 @@ const (
 )
 
 // features returns the acknowledgements of the requested features that the server supports. A
-// client disconnects if it receives one that it did not request.
+// client disconnects if it receives one for a feature that it did not request.
 func (a *loginResponder) features() []tds.Feature {
 	if !a.version.AtLeast(tds.V74) {
 		return nil
@@ -55,7 +55,7 @@ func (a *loginResponder) encryption() byte {
 	return 0
 }
 
-// skipEnclave returns what follows the enclave package at the start of b.
+// skipEnclave returns the bytes after the enclave package at the start of b.
 func skipEnclave(b []byte) ([]byte, error) {
 	if len(b) < 2 {
 		return nil, fmt.Errorf("enclave package: %w", tds.ErrShort)
@@ -91,7 +91,7 @@ func (s *session) appendColumns(dst []byte, cols []tds.Column) []byte {
 	if s.encryption == 0 || len(cols) == 0 {
 		return dst
 	}
-	const at = 3 // after the token and the number of columns
+	const at = 3 // offset after the token byte and the column count
 	dst = append(dst, 0, 0)
 	copy(dst[from+at+2:], dst[from+at:len(dst)-2])
 	dst[from+at], dst[from+at+1] = 0, 0

@@ -39,7 +39,7 @@ func (c *conn) handshake() (*tds.Login7, *packetReader, error) {
 		return nil, nil, err
 	}
 	c.stream, c.encrypted, c.mars = client.Conn, client.Encrypted, client.MARS
-	src := client.Login // continues with the bytes after the first packet
+	src := client.Login // this reader also supplies the bytes after the first packet
 	if c.encrypted {
 		src = &recordRules{src: src}
 	}

@@ -37,8 +37,8 @@ func (l *Link) Late(n int) time.Duration {
 	return max(late, 0)
 }
 
-// linkedConn is a connection over a link. A close is not delayed: the server's connection counter
-// (witness) counts the clients that have closed, not those whose last packet has arrived.
+// linkedConn is a connection over a Link. A close is not delayed: the server stops counting a
+// connection as soon as its client closes it, even if data is still in transit.
 type linkedConn struct {
 	*net.TCPConn
 	link *Link

@@ -16,7 +16,7 @@ import (
 // errNoSession means that a login was refused or redirected, so no session follows.
 var errNoSession = errors.New("sandbox: login refused or routed elsewhere")
 
-// authenticator is an Engine with logins of its own, those of CREATE LOGIN.
+// authenticator is an Engine that authenticates the logins made by CREATE LOGIN.
 type authenticator interface {
 	Authenticate(user, password string, newPassword *string) (database string, ok bool)
 }
@@ -27,8 +27,8 @@ type loginStore struct {
 	byUser map[string]Login // by lower-case name
 }
 
-// check returns the login of a user with the right password. With newPassword
-// set it also changes the password.
+// check verifies a user's password and returns the login. If newPassword is not nil, it
+// also changes the password.
 func (ls *loginStore) check(user, password string, newPassword *string) (Login, bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -43,7 +43,7 @@ func (ls *loginStore) check(user, password string, newPassword *string) (Login, 
 	return l, true
 }
 
-// login answers LOGIN7 with a session or an error.
+// login handles a LOGIN7, and returns the new session or an error.
 func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 	if _, ok := c.fault(StallLogin); ok {
 		return nil, c.stall(r)

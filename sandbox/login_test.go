@@ -115,7 +115,7 @@ type protection int
 
 const (
 	protectNothing protection = iota
-	protectLogin              // the first packet of LOGIN7 only
+	protectLogin              // only the first packet of LOGIN7 is encrypted
 	protectAll
 	protectFails // the two sides' settings are incompatible
 )
@@ -155,8 +155,8 @@ func TestEncryptionNegotiation(t *testing.T) {
 			case protectNothing:
 				c.login(l)
 			case protectLogin:
-				// A LOGIN7 of several packets: the first in TLS, the rest and all that follows
-				// unencrypted.
+				// Make the LOGIN7 span several packets. Only the first uses TLS; all later traffic
+				// is plaintext.
 				l.Features = []tds.Feature{{ID: tds.FeatureUserAgent, Data: make([]byte, 6000)}}
 				packets := tds.AppendMessage(nil, tds.PacketLogin7, 0, 0, c.size, l.Append(nil))
 				tc := c.wrapTLS()
@@ -233,7 +233,7 @@ func TestMaxConnections(t *testing.T) {
 	var got []EventKind
 	for _, e := range s.Events() {
 		sessions = max(sessions, e.Sessions)
-		if e.Kind != EventClose && e.Kind != EventLogout { // their order depends on which side notices first
+		if e.Kind != EventClose && e.Kind != EventLogout { // the order of these two events depends on which side notices first
 			got = append(got, e.Kind)
 		}
 	}

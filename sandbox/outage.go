@@ -40,7 +40,7 @@ func (s *Server) Vanish() error {
 	return nil
 }
 
-// silence closes a connection without the client's knowledge. The caller holds s.mu.
+// silence closes a connection without sending the client a FIN or RST. The caller holds s.mu.
 func (s *Server) silence(c *conn) {
 	// An error means that the connection is already closed.
 	if socket, err := holdSilently(c.raw); err == nil {
@@ -107,7 +107,7 @@ func (s *Server) Hang() (wake func(), err error) {
 	}), nil
 }
 
-// hang is the state of Hang.
+// hang records whether Server.Hang is in effect.
 type hang struct {
 	over atomic.Pointer[chan struct{}] // closed when the hang ends; nil while the server is not hung
 }

@@ -23,7 +23,7 @@ type packetReader struct {
 	packets         *tds.PacketReader
 	packetSize      int  // largest packet allowed, header included
 	exact           bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
-	shortPacketSize int  // size of a packet that was too short, which only an attention may follow; otherwise 0
+	shortPacketSize int  // size of the last packet if it was too short (only an attention may follow); otherwise 0
 	watch           *watch
 	body            []byte // assembled message of several packets
 }
@@ -34,7 +34,7 @@ func newPacketReader(src io.Reader) *packetReader {
 	return r
 }
 
-// bufferSize is one byte more than a packet, as recordRules requires.
+// bufferSize returns the read buffer size: one byte more than a packet, as recordRules requires.
 func bufferSize(packetSize int) int { return packetSize + 1 }
 
 // applyNegotiated applies the settings that were negotiated at login.
@@ -92,7 +92,7 @@ func (r *packetReader) readMessage(limit int) (message, error) {
 }
 
 // readRest completes the message whose first packet is h and p. An attention in the
-// middle of a message replaces it.
+// middle of a message is returned instead of the message.
 func (r *packetReader) readRest(h tds.Header, p []byte, limit int) (message, error) {
 	m := message{typ: h.Type, status: h.Status, payload: p}
 	if h.EOM() {

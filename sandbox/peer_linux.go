@@ -42,8 +42,8 @@ func (p *peerWatch) add(c net.Conn, number uint32) error {
 	return errors.Join(err, added)
 }
 
-// closed calls gone for every connection whose client has closed it since the
-// last call, or has reset it.
+// closed calls the callback for every connection that its client has closed or reset
+// since the last call.
 func (p *peerWatch) closed(gone func(number uint32)) {
 	var events [64]unix.EpollEvent
 	for {

@@ -17,14 +17,14 @@ type stateReporter interface {
 	Restore(database, language string, states map[byte][]byte) bool
 }
 
-// recovery is the session state that has been reported to a client. The zero value is for a client
-// that did not request session recovery.
+// recovery tracks the session state that has been reported to a client. The zero value
+// is for a client that did not request session recovery.
 type recovery struct {
 	reporter stateReporter
 	login    map[byte]tsql.State // the state after the login
 	reported map[byte]tsql.State
 	seq      uint32
-	// cancelled marks the next report as that of a cancelled request.
+	// cancelled means that the next state report belongs to a cancelled request.
 	cancelled bool
 
 	database, language string // from the client's recovery data
@@ -42,9 +42,9 @@ func cancelState(cancelled bool) tsql.State {
 	return s
 }
 
-// begin marks the state after the login as reported, and returns it as the data of the feature
-// acknowledgement. from is the client's recovery data, if any; ok is false if it cannot be
-// restored.
+// begin returns the session's state after the login, encoded for the feature
+// acknowledgement, and marks it as reported. The argument is the client's recovery
+// data, if any; ok is false if that data cannot be restored.
 func (r *recovery) begin(from []byte) (ack []byte, ok bool) {
 	if r.reporter == nil {
 		return nil, len(from) == 0

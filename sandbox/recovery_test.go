@@ -41,7 +41,7 @@ func TestSessionRecovery(t *testing.T) {
 		{"SELECT 1", ""},
 		{"SET NOCOUNT ON SET LOCK_TIMEOUT 5", "0 5"},
 		{"SET NOCOUNT ON", ""},
-		{"BEGIN TRAN SET DATEFIRST 3", "!8"}, // one token has one status
+		{"BEGIN TRAN SET DATEFIRST 3", "!8"}, // a token cannot mix recoverable and unrecoverable states
 		{"SELECT 1", "2"},
 		{"COMMIT", "8"},
 		{"CREATE TABLE #t (a int)", "!8"},

@@ -79,7 +79,7 @@ func (s *session) checkTransaction(h tds.AllHeaders) bool {
 	case h.Transaction == open:
 		return true
 	case ended != 0 && h.Transaction == ended:
-		return true // SqlClient's pool still sends the transaction that this request's reset ended
+		return true // SqlClient's pool sends the old descriptor in the request that resets the session
 	case h.Transaction == 0:
 		s.sink.Message(tsql.Message{Number: 3989, State: 1, Class: 16, Line: 1, Text: "New request is not allowed to start because it should come with valid transaction descriptor."})
 	default:

@@ -56,7 +56,7 @@ func (w *responseWriter) value(t *tds.TypeInfo, v tsql.Value) (err error) {
 	if w.buf, err = appendValue(w.buf, t, v); err != nil || !t.PLP() || v == nil {
 		return err
 	}
-	const head = 8 + 4 // the value's length and that of its only chunk
+	const head = 8 + 4 // size of the length fields of the value and of its only chunk
 	room := w.packetSize - tds.HeaderSize
 	left := room - (from-tds.HeaderSize)%room
 	if n := len(w.buf) - from; n <= left || n == head {
@@ -102,7 +102,7 @@ func (w *responseWriter) finish() error {
 	return w.err
 }
 
-// send writes one packet, whose first bytes are room for the header.
+// send writes one packet. The first bytes of p are reserved for its header.
 func (w *responseWriter) send(p []byte, status tds.Status) {
 	if w.err != nil {
 		return
@@ -122,7 +122,7 @@ func (w *responseWriter) send(p []byte, status tds.Status) {
 // resets the connection.
 func (w *responseWriter) dieMidRow(from int) error {
 	half := from + (len(w.buf)-from)/2
-	// The packet's length includes the whole row.
+	// The header's length includes the whole row, although only half of it is sent.
 	full := tds.Header{Type: tds.PacketReply, Length: min(len(w.buf), w.packetSize), SPID: w.spid, PacketID: w.id}
 	full.Append(w.buf[:0])
 	_, _ = w.c.stream.Write(w.buf[:min(half, w.packetSize)])

@@ -44,7 +44,7 @@ func (s *Server) appendPartner(b []byte) []byte {
 	return b
 }
 
-// checkRole refuses a login to a database that the server's role does not offer.
+// checkRole refuses a login to a database that is unavailable in the server's role.
 func (a *loginResponder) checkRole() error {
 	database := a.login.Database
 	if tsql.IsSystemDatabase(database) {
@@ -60,8 +60,8 @@ func (a *loginResponder) checkRole() error {
 	return nil
 }
 
-// replicaSPIDs separates the session ids of a replica from those of its source,
-// because their common engine identifies sessions by id.
+// replicaSPIDs is the offset between the session IDs of a replica and those of its
+// primary. They must differ, because the shared engine identifies sessions by ID.
 const replicaSPIDs = 500
 
 // sharedEngine wraps an engine that another server owns, so its Close does nothing.

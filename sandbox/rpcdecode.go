@@ -14,8 +14,8 @@ type rpcCall struct {
 	params []tsql.Param
 }
 
-// rpcDecoder decodes RPC requests. It keeps its slices from one request to the
-// next: what decode returns is valid until it is called again.
+// rpcDecoder decodes RPC requests. It keeps its slices from one request to the next:
+// the result of decode is valid until the next call.
 type rpcDecoder struct {
 	calls  []rpcCall
 	params []tsql.Param
@@ -48,7 +48,7 @@ func (d *rpcDecoder) decode(b []byte, v tds.Version, enclaves bool) ([]rpcCall, 
 			}
 		}
 		if len(b) > 0 {
-			b = b[1:] // the separator; one at the end is allowed
+			b = b[1:] // skip the separator, which may also follow the last call
 		}
 		// A later append may reallocate params, but this subslice stays valid.
 		d.calls = append(d.calls, rpcCall{h.Proc(), d.params[first:len(d.params):len(d.params)]})

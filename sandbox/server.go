@@ -56,7 +56,7 @@ type Server struct {
 	sessions map[int]*session // by SPID
 	ln       net.Listener
 	outage   func(*conn) // ends a connection that is accepted during a Crash or Vanish
-	silenced []io.Closer // the sockets of connections that have vanished
+	silenced []io.Closer // sockets that Vanish keeps open, so that they send no FIN
 }
 
 // Start listens and serves until Close.

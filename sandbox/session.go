@@ -61,12 +61,12 @@ func (s *session) close() {
 		listed.Unlist()
 	}
 	s.conn.abort()
-	s.conn.srv.witness.closed(s.conn.seen) // closing the engine session may be slow
+	s.conn.srv.witness.closed(s.conn.seen) // update the counts now, because closing the engine session may be slow
 	s.in.watch.disarm()
 	s.in.watch.collect()
 	s.cancel(errGone)
 	s.engine.Close()
-	s.conn.srv.removeSession(s.spid) // otherwise two sessions could have the same ID
+	s.conn.srv.removeSession(s.spid) // free the ID last, or two engine sessions could share it
 }
 
 // handleInput handles input that arrives while a request runs.

@@ -24,9 +24,9 @@ type sink struct {
 	convert    bool          // the client's version lacks one of the column types
 	rows       int           // rows in this response
 
-	rpc            bool // statements end with DONEINPROC
+	rpc            bool // the request is an RPC, so statements end with DONEINPROC
 	pendingDone    tds.Done
-	hasPendingDone bool // a DONE is pending, until it is known whether more tokens follow
+	hasPendingDone bool // a DONE is held back until it is known whether more tokens follow
 	failed         bool // an error has been sent since the last DONE
 	result         bool // a result set has begun since the last DONE
 	errors         int
@@ -160,7 +160,7 @@ func (k *sink) Done(d tsql.Done) {
 		k.pendingDone.Status |= tds.DoneError
 	}
 	k.failed, k.result = false, false
-	_ = k.out.flush() // finish reports the error
+	_ = k.out.flush() // responseWriter.finish reports any error
 }
 
 // appendStatus sends the return status, if there is one.
@@ -184,7 +184,7 @@ func (k *sink) Message(m tsql.Message) {
 		Server: k.ses.conn.srv.opts.ServerName, Proc: m.Proc, Line: uint32(max(m.Line, 0)),
 	}
 	k.out.buf = e.Append(k.out.buf, k.ses.version)
-	_ = k.out.flush()                       // finish reports the error
+	_ = k.out.flush()                       // responseWriter.finish reports any error
 	if m.Class >= 20 && m.Number == 50000 { // a fatal RAISERROR
 		text := fmt.Sprintf("Process ID %d has raised user error %d, severity %d. SQL Server is terminating this process.", k.ses.spid, m.Number, m.Class)
 		k.Message(tsql.Message{Number: 2745, Class: 16, State: 2, Text: text, Proc: m.Proc, Line: m.Line})

@@ -13,10 +13,10 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// A login with MARS has several streams of requests and one engine session: its transaction,
-// temporary tables and settings belong to all of them. Requests run one at a time, each to
-// completion. SQL Server interleaves some, which no client can rely on: its batches also start with
-// the state of the last completed batch.
+// A login with MARS has several streams of requests and one engine session: its
+// transaction, temporary tables and settings belong to all of them. Requests run one at
+// a time, each to completion. SQL Server interleaves some requests, but no client can
+// rely on that: there, too, a batch starts with the state of the last completed batch.
 
 // maxStreams is how many streams a login may have open.
 const maxStreams = 1024
@@ -140,7 +140,7 @@ func (s *session) leave() {
 	}
 }
 
-// kill ends the login: at once if no stream has a request running.
+// kill ends the MARS connection, immediately if no stream has a request running.
 func (m *streams) kill(c *conn) {
 	busy := false
 	m.each(func(s *session) {

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// multiplexed logs in with MARS and returns a function that opens streams. All share the
-// transaction that the client is in.
+// multiplexed logs in with MARS and returns a function that opens streams. All streams
+// share the client's transaction.
 func multiplexed(t *testing.T, s *Server, e tds.Encryption) (login *client, open func() *client) {
 	t.Helper()
 	c := dial(t, s)
@@ -39,7 +39,7 @@ func multiplexed(t *testing.T, s *Server, e tds.Encryption) (login *client, open
 	}
 }
 
-// value is the only value of a response.
+// value returns the single value in a response.
 func value(t *testing.T, ts []token) tsql.Value {
 	t.Helper()
 	for _, tk := range ts {

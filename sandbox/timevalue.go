@@ -28,7 +28,7 @@ func splitWallTime(t time.Time) (day int64, ns int64) {
 	return day, sec*1e9 + int64(t.Nanosecond())
 }
 
-// joinWallTime is the inverse of wall, in UTC.
+// joinWallTime is the inverse of splitWallTime, in UTC.
 func joinWallTime(day, ns int64) time.Time {
 	return time.Unix(day*secondsPerDay, ns).UTC()
 }

@@ -38,9 +38,9 @@ func (r *valueReader) fail(err error) {
 	}
 }
 
-// value reads a value of type t; row means that it is in a row and not in a request, where TEXT,
-// NTEXT and IMAGE are encoded differently. The type returned is t, or the base type of a
-// sql_variant.
+// value reads a value of type t; row is true for a value in a row and false for a
+// parameter, because the two encode TEXT, NTEXT and IMAGE differently. The type
+// returned is t, or the base type of a sql_variant.
 func (r *valueReader) value(t tds.TypeInfo, row bool) (tds.TypeInfo, tsql.Value) {
 	switch t.ID {
 	case tds.TypeNull:
@@ -109,7 +109,7 @@ func (r *valueReader) plp() (b []byte, null bool) {
 		}
 		chunk := r.take(n)
 		if first {
-			b = chunk // capacity is clipped: a second append copies
+			b = chunk // the capacity is clipped, so appending another chunk makes a copy
 			continue
 		}
 		b = append(b, chunk...)

@@ -30,7 +30,7 @@ const (
 // when it needs the next packet.
 type watch struct {
 	word   atomic.Uint64
-	seen   uint64 // word at the previous tick; only the watchdog uses it
+	seen   uint64 // the value of watch.word at the previous tick; only the watchdog uses it
 	result chan watchResult
 	read   func() (tds.Header, []byte, error)
 	notice func(watchResult)
@@ -43,8 +43,8 @@ type watchResult struct {
 	err     error
 }
 
-// newWatch returns a watch that passes each read result to notice, on a separate
-// goroutine, before collect returns that result.
+// newWatch returns a watch that passes each read result to the notice callback, on a
+// separate goroutine, before collect returns that result.
 func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
 	return &watch{result: make(chan watchResult, 1), read: r.read, notice: notice, dog: dog}
 }
@@ -65,7 +65,7 @@ func (w *watch) disarm() {
 	}
 }
 
-// collect waits for the packet of a watch that fired; ok is false if it did not fire.
+// collect waits for the packet that the watch is reading; ok is false if it started no read.
 func (w *watch) collect() (p watchResult, ok bool) {
 	v := w.word.Load()
 	if v&watchMask != watchFired {

@@ -59,7 +59,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("collected %+v, %v", p, ok)
 		}
 
-		// A read outlives its request: the next packet is the next request.
+		// A read that is still pending when its request ends returns the next request's packet.
 		w.arm()
 		<-time.After(3 * watchTick)
 		synctest.Wait()

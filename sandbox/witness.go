@@ -37,7 +37,7 @@ type Stats struct {
 	Connections      int // TCP connections open, from accept to close
 	PeakConnections  int
 	TotalConnections int
-	Sessions         int // logged in
+	Sessions         int // sessions that are logged in
 	PeakSessions     int
 	TotalLogins      int
 	FailedLogins     int // wrong password, unknown database and the like
@@ -60,11 +60,11 @@ type witness struct {
 	peers  *peerWatch // nil once the server is closed
 	stats  Stats
 	open   map[uint32]*connRecord
-	events []Event // ring buffer of the latest events, at most keep
+	events []Event // ring buffer of the latest events, up to Options.KeepEvents
 	oldest int
 }
 
-// connRecord is the witness's record of one TCP connection.
+// connRecord describes one TCP connection that the server counts.
 type connRecord struct {
 	id       uint32
 	gone     bool // no longer counted: closed by us or by the client
@@ -105,7 +105,7 @@ func (w *witness) connected(conn net.Conn) *connRecord {
 	}
 	w.open[c.id] = c
 	w.stats.Connections++
-	w.sweep() // includes this connection: its client may have closed it before the accept
+	w.sweep() // also checks this connection, which its client may have closed before the accept
 	w.stats.PeakConnections = max(w.stats.PeakConnections, w.stats.Connections)
 	w.record(EventConnect, c)
 	return c

@@ -8,7 +8,7 @@ import (
 // gate blocks all reads and writes while the server is paused. The zero value is open.
 type gate struct {
 	mu   sync.Mutex
-	shut chan struct{} // nil: open; closed when the gate opens
+	shut chan struct{} // nil while the gate is open; otherwise a channel that is closed when it opens
 }
 
 func (g *gate) close() {

@@ -16,5 +16,5 @@
 //   - the text of Lua's own errors (indexing nil, syntax), and the error line for "return redis.call(...)";
 //   - a time limit for scripts, which does not exist.
 //
-// INFO, CONFIG and SCRIPT answer at once inside MULTI instead of being queued.
+// INFO, CONFIG and SCRIPT reply immediately inside MULTI instead of being queued.
 package redisd

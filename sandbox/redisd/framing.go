@@ -2,8 +2,8 @@ package redisd
 
 import "errors"
 
-// Limits on what a client may send. Redis itself accepts 512 MiB and 2^20 arguments; miniredis
-// allocates what the client announces.
+// Limits on a client's commands. Redis itself accepts 512 MiB and 2^20 arguments, but
+// miniredis allocates whatever size the client announces.
 const (
 	maxArgs = 1 << 20
 	maxArg  = 64 << 20 // bytes
@@ -19,7 +19,7 @@ type framing struct {
 	args int // remaining arguments of the current command
 	body int // remaining bytes of the current argument, including CR LF
 	line [maxLine]byte
-	n    int // bytes in line
+	n    int // number of bytes used in the line buffer
 }
 
 // check validates the next bytes of the stream.

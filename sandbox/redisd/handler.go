@@ -45,8 +45,8 @@ func (h *handler) handle(c *server.Peer, cmd string, args ...string) bool {
 	return true
 }
 
-// info returns the sections asked for, all when none is named. Unknown ones are
-// empty, as with Redis.
+// info returns the named INFO sections, or all if none is named. Unknown sections are
+// empty, as in Redis.
 func (h *handler) info(names []string) string {
 	id, clients := h.s.ReplID(), strconv.Itoa(h.s.clients())
 	sections := []struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// start returns a server that ends with the test.
+// start starts a server, and closes it when the test ends.
 func start(t testing.TB) *Server {
 	t.Helper()
 	s, err := Start("127.0.0.1:0")
@@ -21,7 +21,7 @@ func start(t testing.TB) *Server {
 	return s
 }
 
-// client returns a client without retries that ends with the test.
+// client returns a client that never retries, and closes it when the test ends.
 func client(t testing.TB, addr string) *redis.Client {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialTimeout: time.Second, ReadTimeout: 5 * time.Second, PoolSize: 4})

@@ -16,8 +16,8 @@ var prelude string
 // Redis would.
 type wrapping struct{ before string }
 
-// newWrapping joins the prelude to one line, so that the lines of a script keep
-// their numbers in messages.
+// newWrapping joins the prelude into one line, so that the lines of a script keep their
+// numbers in messages.
 func newWrapping() wrapping {
 	var b strings.Builder
 	for line := range strings.Lines(prelude) {
@@ -40,7 +40,8 @@ func shaOf(script string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// eval replaces the script by the wrapped one, which passes through the handler again.
+// eval wraps the script and dispatches the command again. It leaves an already wrapped
+// script to miniredis.
 func (h *handler) eval(c *server.Peer, cmd string, args []string) bool {
 	if len(args) < 2 || h.wrap.has(args[0]) {
 		return false

@@ -21,7 +21,7 @@ type Server struct {
 	addr        string     // host:port, fixed at the first start
 	shut        bool
 	data        *miniredis.Miniredis // nil if no data is kept
-	l           net.Listener         // nil: stopped
+	l           net.Listener         // nil while the server is stopped
 	done        chan struct{}        // closed when the accept loop has ended
 
 	gate gate
@@ -32,8 +32,8 @@ type Server struct {
 	scripts map[string]string // by SHA-1 in lower case
 }
 
-// Start starts an empty server on addr, host:port; port 0 takes a free one,
-// which a restart keeps. The caller must Close it.
+// Start starts an empty server on addr (host:port). Port 0 selects a free port, which
+// stays the same across restarts. The caller must Close the server.
 func Start(addr string) (*Server, error) {
 	s := &Server{addr: addr, conns: map[*conn]struct{}{}}
 	s.lifecycleMu.Lock()
@@ -64,9 +64,9 @@ func (s *Server) Stop(keep bool) {
 	s.stop(keep)
 }
 
-// Restart starts the server again on its port, with a new replication id and without the scripts,
-// and stops it first if it runs. After a Stop that dropped the data there is none to keep. Restart
-// also ends a pause.
+// Restart stops the server if it is running, and starts it on the same port with a new
+// replication id and an empty script cache. keep preserves the data, unless an earlier
+// Stop dropped it. Restart also ends a pause.
 func (s *Server) Restart(keep bool) error {
 	s.lifecycleMu.Lock()
 	defer s.lifecycleMu.Unlock()
@@ -117,8 +117,8 @@ func (s *Server) start() error {
 	if s.data == nil {
 		s.data = miniredis.NewMiniRedis()
 	}
-	// The first Dial starts miniredis without a listener of its own: the
-	// connections it gets must pass the gate.
+	// The first Dial starts miniredis without its own listener, so that all its
+	// connections go through the pause gate.
 	c, err := s.data.Dial()
 	if err != nil {
 		l.Close()
@@ -145,7 +145,7 @@ func (s *Server) stop(keep bool) {
 		s.l = nil
 		s.closeConns()
 		s.data.Close() // waits for running commands
-		// Closing cancelled the context, to end blocking commands.
+		// Close cancelled the context to end blocking commands, so create a new one.
 		s.data.Ctx, s.data.CtxCancel = context.WithCancel(context.Background())
 	}
 	if !keep && s.data != nil {
@@ -177,8 +177,8 @@ func (s *Server) removeConn(c *conn) {
 	delete(s.conns, c)
 }
 
-// closeConns closes every connection, those that wait at the gate too: miniredis can
-// only be closed once none of them holds its lock.
+// closeConns closes every connection, including those blocked by a pause. miniredis
+// cannot be closed while a connection holds its lock.
 func (s *Server) closeConns() {
 	s.mu.Lock()
 	open := make([]*conn, 0, len(s.conns))

@@ -24,7 +24,8 @@ func replID(t *testing.T, c *redis.Client) string {
 	return id
 }
 
-// eventually waits until ok returns true. On a timeout, it fails the test with the text in what.
+// eventually waits until ok returns true. On a timeout, it fails the test with the given
+// description.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
