@@ -28,7 +28,7 @@ func TestJoinTwiceInARecovery(t *testing.T) {
 	r.up = false
 	r.wait(3 * time.Second)
 	r.now += 20 * time.Second
-	r.step(Tick{}) // fenced: a new session
+	r.step(Tick{}) // the node fences itself and starts a new session
 	r.use(0, 0)
 	if r.n.session != "a#1/2" || r.n.phase != outside {
 		t.Fatalf("session %s is %s", r.n.session, r.n.phase)
@@ -51,7 +51,7 @@ func TestLostReply(t *testing.T) {
 	r.other(b1)
 	r.wait(2 * time.Second)
 	r.syncOf(b1, Item{Bucket: bucketB, Demand: 4})
-	r.wait(2 * time.Second) // a must return 2 slots
+	r.wait(2 * time.Second) // node a must now return 2 slots
 	r.up = false
 	r.use(2, 0)
 	r.wait(20 * time.Millisecond)
@@ -248,7 +248,7 @@ func TestOtherConfiguration(t *testing.T) {
 }
 
 // An operator changes max_connections on one node at a time. Each node reports the
-// current state, not an earlier one.
+// current conflict of limits, not an earlier one.
 func TestConflictOfLimits(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	conflicts := func(want ...string) {
@@ -280,7 +280,8 @@ func TestConflictOfLimits(t *testing.T) {
 	}
 }
 
-// In a rolling restart, the last node with the old limit can leave after the last new one has joined.
+// In a rolling restart, the last node with the old limit can leave after the last node
+// with the new limit has joined.
 func TestLimitAppliesWhenTheLastOtherValueIsGone(t *testing.T) {
 	for _, limit := range []int{2, 6} {
 		r := joined(t, 0, rigParams(), 4)
@@ -362,7 +363,7 @@ func TestChangeCountsForItsBucketAlone(t *testing.T) {
 }
 
 // Bootstrap applies only at startup. A node that finds the ledger missing after a fence
-// waits like any other, because its peers may hold slots.
+// waits as it would without Bootstrap, because its peers may hold slots.
 func TestBootstrapIsForTheFirstLook(t *testing.T) {
 	p := rigParams()
 	r := joined(t, 0, p, 4)

@@ -6,9 +6,9 @@ type Op interface{ op() }
 // Hello asks for the ledger's epoch and state.
 type Hello struct{}
 
-// Join opens a session that owns nothing, in the epoch that a Hello returned (R14). A
-// recovering ledger refuses it if it is waiting for that session, because a delayed
-// Join must not replace an owner's Reassert.
+// Join opens a session that owns no slots, in the epoch that a Hello returned (R14). A
+// recovering ledger refuses the Join of a session that it is waiting for, because a
+// delayed Join must not take the place of that session's Reassert.
 type Join struct {
 	Epoch    Epoch   `json:"epoch"`
 	Session  Session `json:"session"`
@@ -23,10 +23,10 @@ type Sync struct {
 	Session Session           `json:"session"`
 	Seq     uint64            `json:"seq"`
 	Ack     uint64            `json:"ack"`  // version of the member list that the node has
-	Pins    map[string]string `json:"pins"` // boot IDs of the witnesses whose promises the node will count
+	Pins    map[string]string `json:"pins"` // boot IDs of the witnesses that the node relies on
 	Items   []Item            `json:"items"`
-	// Forgets means that the node will not restore the limit of a bucket that it neither
-	// serves nor owns slots of. Nodes of the first release do restore it.
+	// Forgets means that the node will not restore the limit of a bucket that it does not serve
+	// and in which it owns no slots. Nodes of the first release do restore such a limit.
 	Forgets bool `json:"forgets"`
 }
 
@@ -36,7 +36,7 @@ type Item struct {
 	Bucket string `json:"b"`
 	Return int    `json:"ret,omitempty"`
 	Demand int    `json:"dem,omitempty"` // connections in use plus waiting requests; see Node.claim
-	Age    int64  `json:"age,omitempty"` // wait of the oldest queued request, in milliseconds
+	Age    int64  `json:"age,omitempty"` // how long the oldest queued request has waited, in milliseconds
 	Ahead  int    `json:"ahead,omitempty"`
 	Moves  []Move `json:"moves,omitempty"`
 }
@@ -59,14 +59,14 @@ type Reassert struct {
 	Declared Counts            `json:"declared"`
 	Limits   map[string]Limit  `json:"limits"` // the last limits received from the ledger
 	Memory   bool              `json:"memory"`
-	Members  []Session         `json:"members"` // includes every owner if Memory is set (R13)
+	Members  []Session         `json:"members"` // if Memory is set, includes every session that owns slots (R13)
 }
 
 // Recover begins a new epoch if the ledger is empty, if its store's replication ID has
-// changed, or if it is behind Have.
+// changed, or if it is behind the epoch in the Have field.
 type Recover struct {
 	Have    Epoch            `json:"have"`
-	Memory  bool             `json:"memory"` // Members includes every owner of slots
+	Memory  bool             `json:"memory"` // true if Members includes every session that owns slots
 	Replid  string           `json:"replid"` // replication ID of the intended store
 	Tag     string           `json:"tag"`    // tag of the new epoch
 	Config  string           `json:"config"`
@@ -96,7 +96,7 @@ type Reap struct {
 	Session  Session            `json:"session"`
 	Renewals uint64             `json:"renewals"` // the renewal count observed throughout the silence
 	Quorum   int                `json:"quorum"`
-	Consents map[string]Consent `json:"consents"` // by witness
+	Consents map[string]Consent `json:"consents"` // keyed by witness name
 }
 
 // Leave ends a session that is proven to have no open connections and no lent slots.
@@ -104,13 +104,13 @@ type Leave struct {
 	Session Session `json:"session"`
 }
 
-// Declare reports a node's configured max_connections. With Change, an operator has
-// just edited the values, and they take effect immediately. Otherwise a value takes
+// Declare reports a node's configured max_connections. If Change is set, an operator
+// has just edited the values, and they take effect immediately. Otherwise a value takes
 // effect when all sessions agree on it.
 type Declare struct {
 	Epoch    Epoch   `json:"epoch"`
 	Session  Session `json:"session"`
-	No       uint64  `json:"no"` // increases with each Declare; an outdated one is ignored
+	No       uint64  `json:"no"` // sequence number; an outdated Declare is ignored
 	Declared Counts  `json:"declared"`
 	Change   bool    `json:"change"`
 }
@@ -152,8 +152,8 @@ const (
 	WrongType   Status = "WRONGTYPE"
 )
 
-// Reply answers any op. Replid, Epoch, Open and Version are always set unless the
-// ledger is empty.
+// Reply is the ledger's response to any op. Replid, Epoch, Open and Version are always
+// set unless the ledger is empty.
 type Reply struct {
 	Status   Status            `json:"status"`
 	Replid   string            `json:"replid"`
@@ -176,8 +176,8 @@ type Share struct {
 	Limit    Limit     `json:"limit"`
 	Free     int       `json:"free,omitempty"`
 	Unmet    int       `json:"unmet,omitempty"`    // total shortfall of the sessions below their fair share
-	Peers    []Session `json:"peers,omitempty"`    // sessions to send a Nudge: those with excess slots, or those waiting for returned ones
-	Moved    []string  `json:"moved,omitempty"`    // loans of this Sync's Moves that were moved
+	Peers    []Session `json:"peers,omitempty"`    // sessions that should get a Nudge: they have excess slots, or are waiting for returned slots
+	Moved    []string  `json:"moved,omitempty"`    // the loans in this Sync's Moves whose slots now belong to the borrower
 	Conflict bool      `json:"conflict,omitempty"` // sessions declare different limits
 }
 
@@ -187,5 +187,5 @@ type State struct {
 	Booked   bool              `json:"booked,omitempty"` // known only from witness reports; see Close
 	Pins     map[string]string `json:"pins,omitempty"`
 	Held     Counts            `json:"held,omitempty"`
-	Clear    bool              `json:"clear,omitempty"` // may get grants (R13)
+	Clear    bool              `json:"clear,omitempty"` // the session may be granted slots (R13)
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// outage is a fault-free fleet of three with 30 slots and default timings, whose clients release
-// connections continuously.
+// outage is a fault-free fleet of three nodes with 30 slots and default timings, whose
+// clients release connections continuously.
 type outage struct {
 	*world
 	t *testing.T
@@ -39,7 +39,7 @@ func (o outage) run(d time.Duration) {
 	}
 }
 
-// demands moves all demand to hosts.
+// demands moves all demand to the given hosts.
 func (o outage) demands(hosts ...int) {
 	for i, h := range o.hosts {
 		n := 0
@@ -62,7 +62,7 @@ func (o outage) inUse(hosts ...int) int {
 	return n
 }
 
-// until runs until the hosts use n connections, and fails the test if that takes longer than within.
+// until runs the simulation until the hosts use n connections. It fails the test on a timeout.
 func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Helper()
 	start := o.now
@@ -76,7 +76,8 @@ func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Logf("%s: %d of 30 slots in use after %s", what, n, (o.now - start).Round(10*time.Millisecond))
 }
 
-// uses checks the fraction of the slots that the hosts use during d.
+// uses runs the simulation for d, and fails the test if the hosts use less than the given
+// fraction of the slots on average.
 func (o outage) uses(d time.Duration, what string, least float64, hosts ...int) {
 	o.t.Helper()
 	sum, n := 0, 0

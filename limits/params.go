@@ -16,7 +16,7 @@ type Params struct {
 	// Heartbeat is the interval between periodic Syncs, and between heartbeats to the
 	// witnesses. It must not exceed a third of Hold.
 	Heartbeat time.Duration
-	// Loan is the longest loan of a slot without a refresh (D).
+	// Loan is how long a slot may be lent to another node without a refresh (D).
 	Loan time.Duration
 	// Closing is the longest time that a governor takes to close a connection; 0 means 1
 	// second. Hold and Loan must be well above it.
@@ -25,7 +25,7 @@ type Params struct {
 	// min-replicas-max-lag, or 0 without replicas.
 	Lag time.Duration
 	// KeepAlive is how long a server keeps a connection to an unreachable peer (K). The
-	// slots of a silent process are not reused before it has passed.
+	// slots of a silent process are not reused before this time has passed.
 	KeepAlive time.Duration
 	// Witnesses are the instance IDs of the witnesses: 0, 1, 3 or 5 of them.
 	Witnesses []string
@@ -41,9 +41,9 @@ const clockTolerance = 100
 func plusDrift(d time.Duration) time.Duration  { return d + d/clockTolerance }
 func minusDrift(d time.Duration) time.Duration { return d - d/clockTolerance }
 
-// silenceTimeout returns how long a session must be silent before others may use its slots
-// (S). By then its right has expired, it has closed its connections, and servers that
-// missed the closes have timed them out (R10).
+// silenceTimeout returns how long a session must be silent before others may use its
+// slots (S). By then its right to the slots has expired, it has closed its connections,
+// and servers that missed the closes have timed them out (R10).
 func (p Params) silenceTimeout(off ruleSet) time.Duration {
 	if off.has(RuleSilentServer) {
 		return plusDrift(p.Hold)
@@ -51,9 +51,10 @@ func (p Params) silenceTimeout(off ruleSet) time.Duration {
 	return plusDrift(p.Hold) + p.KeepAlive
 }
 
-// recoveryWait returns how long a recovery waits for sessions that may own slots
-// (R12b). If none is missing, as in a new fleet, no known session could have lost the
-// fleet first and a server later, so the longer of T and K suffices.
+// recoveryWait returns how long a recovery waits for sessions that may own slots (R12b).
+// That is normally the slot timeout plus the keep-alive, because a session may lose
+// contact with the fleet first and with a server later. If no known session is missing,
+// as in a new fleet, the longer of the two suffices.
 func (p Params) recoveryWait(missing []Session, off ruleSet) time.Duration {
 	if len(missing) == 0 {
 		return plusDrift(max(p.Hold, p.KeepAlive))
@@ -61,8 +62,8 @@ func (p Params) recoveryWait(missing []Session, off ruleSet) time.Duration {
 	return p.silenceTimeout(off)
 }
 
-// Guard returns how long before its right expires a node starts closing connections
-// (G). It must leave time for a full close, because one in progress cannot be sped up.
+// Guard returns the guard time (G): a node starts closing connections this long before its right to
+// its slots expires. It must cover a full close, because a close in progress cannot be sped up.
 func (p Params) Guard() time.Duration {
 	closing := p.Closing
 	if closing == 0 {

@@ -15,7 +15,7 @@ func (l *Ledger) reap(op Reap, replid string) Reply {
 	return l.reply(OK, replid)
 }
 
-// The functions below are the conditions of R10.
+// The functions below are the conditions for declaring a session dead (R10 in DESIGN.md).
 
 func (l *Ledger) ofOtherEpoch(op Reap) bool {
 	return op.Epoch != l.epoch && !l.disabledRules.has(RuleReapEpoch)
@@ -54,12 +54,12 @@ func (a *account) deathAgreed(op Reap, off ruleSet) bool {
 }
 
 // onlyReported reports whether the session is known only from witness reports, in which
-// case its pinned witnesses are unknown.
+// case the ledger does not know which witnesses it relies on.
 func (a *account) onlyReported(off ruleSet) bool { return a.booked && !off.has(RuleBooked) }
 
 // acceptsConsent reports whether c comes from a witness that the session relies on. If
-// the witness has restarted since it was pinned, its consent counts once it is Old: by
-// then all promises of the earlier process have expired.
+// the witness has restarted since its boot ID was recorded, its consent counts only if
+// c.Old is set: by then all promises of the earlier process have expired.
 func (a *account) acceptsConsent(witness string, c Consent, off ruleSet) bool {
 	boot, pinned := a.pins[witness]
 	return pinned && (boot == c.Boot || c.Old) || off.has(RulePins)

@@ -18,7 +18,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	case l.open && !a.booked:
 		return l.reply(Stale, replid)
 	}
-	if l.open { // this is a booked session, so the witnesses' report is an upper bound
+	if l.open { // a session known only from witness reports may own no more than they reported
 		for b, n := range op.Owned {
 			if n > l.buckets[b].heldBy(op.Session) {
 				return l.reply(NoSession, replid)
@@ -58,8 +58,8 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	return r
 }
 
-// listSent does nothing unless a test disables the rule: a member list counts as known
-// only when a Sync acknowledges it (R13).
+// listSent marks the member list as acknowledged, but only if a test disables
+// RuleListAck. Normally a session must acknowledge the list in a Sync (R13).
 func (l *Ledger) listSent(a *account) {
 	if l.disabledRules.has(RuleListAck) {
 		a.ack = l.version

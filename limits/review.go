@@ -28,8 +28,8 @@ func (n *Node) mayBorrow(b *bucketState) bool {
 	return b.use.Waiting > 0 && !n.quit && n.phase != fencing && !n.ledger.canGrant(n)
 }
 
-// surplusAfter is the number of heartbeats for which a node keeps slots that it
-// does not need and that are more than an equal share.
+// surplusAfter is the number of heartbeats for which a node keeps unneeded slots above
+// an equal share of the limit.
 const surplusAfter = 3
 
 // updateSurplus recomputes b.surplus.
@@ -50,8 +50,8 @@ func (n *Node) updateSurplus(b *bucketState) {
 	}
 }
 
-// updateEntitlement sends the governor a new entitlement if it has changed. retire is the number
-// of borrowed slots to free for return.
+// updateEntitlement tells the governor how many slots it may use, if that has changed. retire
+// is the number of borrowed slots that it must free so that they can be returned.
 func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	entitled := b.entitled()
 	want := max(entitled-max(b.recalled, b.surplus)-retire-b.loans.requestedSlots(), 0)
@@ -68,7 +68,7 @@ func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	n.emit(Entitle{b.name, b.version, want, force})
 }
 
-// applyUsage applies a governor's report.
+// applyUsage applies a governor's report of its slot usage.
 func (n *Node) applyUsage(u Usage) {
 	b := n.buckets[u.Bucket]
 	if b == nil || n.quit {

@@ -52,7 +52,7 @@ func joined(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	return r
 }
 
-// without disables rules.
+// without disables the given protocol rules.
 func (n *Node) without(off ruleSet) {
 	n.disabledRules, n.lending.off, n.watching.off = off, off, off
 	if n.witness != nil {
@@ -87,7 +87,7 @@ func (r *rig) step(e Event) {
 	}
 }
 
-// wait lets time pass, with ticks.
+// wait advances the clock by d, and sends the node ticks meanwhile.
 func (r *rig) wait(d time.Duration) {
 	r.t.Helper()
 	for end := r.now + d; r.now < end; {
@@ -96,7 +96,7 @@ func (r *rig) wait(d time.Duration) {
 	}
 }
 
-// use reports the usage of a governor that has applied the last Entitle.
+// use sends the node a usage report, as from a governor that has applied the last Entitle.
 func (r *rig) use(inUse, waiting int) {
 	r.t.Helper()
 	e := r.slots[bucketB]

@@ -29,9 +29,9 @@ func (w *world) check(s *server, by *proc) {
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: %s has %d connections, may have %d, the last by %s", w.now.Seconds(), bucket, open, w.bound[bucket], by.node.session))
 }
 
-// lowerDrainedBounds lowers the bound of a bucket with a lowered limit once no excess is possible:
-// the ledger knows the limit and has granted no more, and sessions outside the ledger
-// hold nothing.
+// lowerDrainedBounds starts checking a bucket against its lowered limit once no excess
+// is possible: the ledger knows the limit and has granted no more, and sessions outside
+// the ledger hold no slots.
 func (w *world) lowerDrainedBounds() {
 	l := w.store.ledger
 	for b, n := range w.limit {
@@ -68,10 +68,10 @@ func (h *host) real(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
 
-// checkSlotCount checks a node's own slot count after a step. A node that has closed
-// everything and is quitting may already have left without knowing it, and a delayed
-// Join may then have created an empty session with the same name. That session needs to
-// own only the slots that others have borrowed.
+// checkSlotCount checks that a node counts no more slots than the ledger records for
+// it. A node that has closed everything and is quitting may already have left without
+// knowing it, and a delayed Join may then have created an empty session with the same
+// name. That session needs to own only the slots that others have borrowed.
 func (p *proc) checkSlotCount() {
 	w, n := p.h.w, p.node
 	l := w.store.ledger
@@ -206,7 +206,7 @@ func (w *world) report(seed uint64) string {
 	return fmt.Sprintf("seed %d:\n%s\n%s", seed, strings.Join(log, "\n"), strings.Join(w.violations[:min(len(w.violations), 5)], "\n"))
 }
 
-// used counts the slots that sessions hold of a bucket.
+// used returns how many of the bucket's slots the sessions hold.
 func (p *pool) used() int {
 	n := 0
 	for _, s := range p.shares {

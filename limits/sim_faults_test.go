@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// chaos drives a world with faults drawn from its seed.
+// chaos injects random faults, which the world's seed determines.
 func (w *world) chaos(until time.Duration, pauses bool) {
 	if w.now >= until {
 		return
@@ -206,8 +206,8 @@ func (w *world) setStoreBack() {
 	}
 }
 
-// allDetectRollback reports whether the next Sync of each process with a session in old would reveal that old
-// has lost data.
+// allDetectRollback reports whether every process with a session in the old ledger
+// would detect a rollback to that ledger in its next Sync.
 func (w *world) allDetectRollback(old *Ledger) bool {
 	for _, h := range w.hosts {
 		if h.proc == nil || !h.proc.alive {
@@ -225,8 +225,8 @@ func (w *world) allDetectRollback(old *Ledger) bool {
 	return true
 }
 
-// failover replaces the master with a lagging replica. Some hosts keep using the old master, for less
-// than the lag.
+// failover replaces the master with a lagging replica. Some hosts keep using the old
+// master, for less than Params.Lag.
 func (w *world) failover() {
 	if !w.store.up {
 		return
@@ -237,8 +237,8 @@ func (w *world) failover() {
 	w.store = &store{up: true, replid: w.tag(), ledger: snap.clone(), snapshots: w.store.snapshots}
 }
 
-// resize changes a bucket's limit by an operator's edit on h, which the other hosts then get one at a
-// time.
+// resize changes a bucket's limit as an operator does: first on h, then on the other
+// hosts one at a time.
 func (w *world) resize(h *host) {
 	b := sorted(w.limit)[w.rnd.IntN(len(w.limit))]
 	n := 1 + w.rnd.IntN(2*w.size)
@@ -275,7 +275,7 @@ func (w *world) turnover() {
 	w.after(100*time.Millisecond, w.turnover)
 }
 
-// changeDemand changes the demand: one hot host, equal demand, or low demand.
+// changeDemand picks a new load pattern: one busy host, equal demand, or low demand.
 func (w *world) changeDemand() {
 	if w.calm {
 		return

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// gov is a simulated governor. It opens connections for waiting clients, keeps them idle afterwards,
-// and closes them when its entitlement requires.
+// gov is a simulated governor. It opens connections for waiting clients, keeps them
+// idle afterwards, and closes them when it has too few slots.
 type gov struct {
 	p      *proc
 	bucket string
@@ -14,7 +14,7 @@ type gov struct {
 	inbox, outbox time.Duration // delivery time of the latest message in each direction
 	version       uint64
 	slots         int
-	open          int     // includes idle connections, and closes that the server has not acknowledged
+	open          int     // open connections, including idle ones and those whose close is unacknowledged
 	conns         []*conn // the open connections that are not being closed
 	inUse         int
 	closing       int
@@ -36,7 +36,8 @@ func (g *gov) entitle(e Entitle) {
 	g.report(true)
 }
 
-// shrink closes idle connections beyond the entitlement, and with force also those in use.
+// shrink closes idle connections that exceed the governor's slots. If force is set, it
+// also closes connections in use.
 func (g *gov) shrink(force bool) {
 	for g.open-g.closing > g.slots && (g.open-g.closing > g.inUse || force) {
 		if g.open-g.closing == g.inUse {
@@ -92,7 +93,7 @@ func (g *gov) end(c *conn) {
 	g.p.later(wait, look)
 }
 
-// waits reports whether a slot is to wait for a server that may still have the
+// waits reports whether a slot must stay taken because the server may still have its
 // connection (R2).
 func (w *world) waits(mayHave bool) bool { return mayHave && !w.off.has(RuleServerEnd) }
 

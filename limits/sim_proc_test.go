@@ -49,7 +49,7 @@ func (p *proc) ticking() {
 	p.later(d, p.ticking)
 }
 
-// gossip delivers the peers and their spare slots to the process, with some delay.
+// gossip sends the process its list of peers and their lendable slots, with some delay.
 func (p *proc) gossip() {
 	w := p.h.w
 	var peers []Process
@@ -175,9 +175,9 @@ func (h *host) vanish() {
 	}
 }
 
-// crash ends the process; the system closes its connections. With guard, its
-// death is reported to the ledger when no loan of its slots can be in use any
-// more, and no server can have a connection of it.
+// crash ends the process; the operating system closes its connections. If guard is set,
+// the crash is reported to the ledger once its lent slots can no longer be in use, and
+// no server can still have any of its connections.
 func (h *host) crash(guard bool) {
 	p := h.proc
 	if p == nil || !p.alive {

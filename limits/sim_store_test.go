@@ -38,8 +38,8 @@ func (l *Ledger) clone() *Ledger {
 	return &c
 }
 
-// callLedger delivers a call to the store, and the reply. The op may be executed without a reply, and
-// may be executed again later.
+// callLedger delivers a call to the store, and the reply to the node. The op may be
+// executed without a reply, and may be executed again later.
 func (p *proc) callLedger(c CallLedger) {
 	w := p.h.w
 	done := false

@@ -45,19 +45,21 @@ type world struct {
 	pace   time.Duration
 	kinds  []int
 
-	p       Params
-	limit   map[string]int // max_connections of the buckets
-	bound   map[string]int // the enforced bound for each bucket; above a lowered limit until the excess has drained
+	p     Params
+	limit map[string]int // max_connections of the buckets
+	// bound is the connection count that each bucket is checked against. After a limit is
+	// lowered, it stays higher until the excess connections have closed.
+	bound   map[string]int
 	hosts   []*host
 	servers map[string]*server
 	// keepAlive is how long servers keep the connections of a silent host.
 	keepAlive time.Duration
 	store     *store
-	old       *store // a replaced master that still answers
+	old       *store // a replaced master that still responds
 	oldTill   time.Duration
-	cut       map[[2]int]bool // one-way cuts between hosts
-	noStore   map[int]bool    // hosts cut from the store
-	slowTo    time.Duration   // the store is slow until then
+	cut       map[[2]int]bool // one-way network partitions between hosts
+	noStore   map[int]bool    // hosts that cannot reach the store
+	slowTo    time.Duration   // the store is slow until this time
 	loss      float64
 	calm      bool
 	first     bool // stop at the first violation
@@ -65,7 +67,7 @@ type world struct {
 
 	log        []string // the injected faults, for the failure report
 	violations []string
-	paused     time.Duration // violations before this may be due to a stopped process
+	paused     time.Duration // violations before this time may be due to a paused process
 	excused    int
 	tags       uint64
 	steps      map[string]int
@@ -100,7 +102,7 @@ type proc struct {
 	h      *host
 	node   *Node
 	alive  bool
-	frozen time.Duration // the process is paused until then
+	frozen time.Duration // the process is paused until this time
 	// clockPause is the length of a pause during which the process's clock stops too.
 	clockPause time.Duration
 	govs       map[string]*gov
@@ -112,7 +114,7 @@ func (h *host) clock() time.Duration { return h.base + time.Duration(float64(h.w
 
 // simSetup configures a world.
 type simSetup struct {
-	hosts, buckets, limit int // limit of each bucket
+	hosts, buckets, limit int // numbers of hosts and buckets, and the limit of each bucket
 	witnesses             int
 	pace                  time.Duration // maximum time between two faults
 	kinds                 []int         // the kinds of faults to inject (see chaos); empty means all

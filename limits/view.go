@@ -11,14 +11,14 @@ type View struct {
 	Session   Session       `json:"session"`
 	Phase     string        `json:"phase"` // outside, inside, fencing, gone
 	Epoch     string        `json:"epoch"`
-	ValidFor  time.Duration `json:"valid_for_ns"`      // time until the right to the slots expires
+	ValidFor  time.Duration `json:"valid_for_ns"`      // time until the node's slots expire
 	Ledger    string        `json:"ledger"`            // open, recovering, unreachable, unknown
 	HeardAgo  time.Duration `json:"ledger_heard_ns"`   // time since the ledger's last reply; -1 if there has been none
 	Settled   bool          `json:"settled"`           // this session has been eligible for grants at least once
 	Granting  bool          `json:"granting"`          // the ledger may grant this session slots
 	Members   int           `json:"members"`           // number of sessions in the member list
 	Sessions  []Session     `json:"sessions"`          // the member list
-	Witnesses int           `json:"witnesses_heard"`   // pinned witnesses that promised within the slot timeout
+	Witnesses int           `json:"witnesses_heard"`   // witnesses that the session relies on and that responded within the slot timeout
 	Quorum    int           `json:"witnesses_quorum"`  // number of witnesses in a majority
 	Witness   bool          `json:"witness,omitempty"` // this node is a witness
 	NameTaken bool          `json:"name_taken,omitempty"`
@@ -40,12 +40,12 @@ type BucketView struct {
 	Waiting  int           `json:"waiting"`
 	Oldest   time.Duration `json:"oldest_wait_ns"`
 	Spare    int           `json:"spare"`             // slots available for lending
-	Tenants  int           `json:"tenants,omitempty"` // see Need
-	Keys     int           `json:"keys,omitempty"`    // see Need
+	Tenants  int           `json:"tenants,omitempty"` // see Need.Tenants
+	Keys     int           `json:"keys,omitempty"`    // see Need.Keys
 	Conflict bool          `json:"conflict,omitempty"`
 }
 
-// View returns the node's state at now.
+// View returns the node's state at the given time.
 func (n *Node) View(now time.Duration) View {
 	v := View{
 		Session: n.session, Phase: n.phase.String(), Epoch: n.epoch.String(), ValidFor: max(n.rightExpiresAt()-now, 0), HeardAgo: -1,

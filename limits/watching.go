@@ -7,22 +7,22 @@ import (
 )
 
 // failureDetector finds dead sessions, and finishes a recovery in which some sessions
-// do not report. Any node may run one. A finding takes effect only with the witnesses'
-// consent, and only if the session has not been renewed since.
+// do not report. Any node may run one. A session is declared dead only with the
+// witnesses' consent, and only if the session has not been renewed since.
 type failureDetector struct {
 	p     Params
 	off   ruleSet
 	every time.Duration // interval between List calls
 
 	next   time.Duration
-	epoch  Epoch // the epoch of the observations in seen; renewal counts restart in each epoch
+	epoch  Epoch // the epoch that the seen map belongs to; renewal counts restart in each epoch
 	seen   map[Session]observation
 	order  []Session // the keys of seen, sorted
 	reap   []Session // sessions for which to attempt a Reap
 	listed Reply
 
 	recoveryEpoch Epoch         // epoch of the recovery in progress; zero if there is none
-	since         time.Duration // when this node first saw that recovery
+	since         time.Duration // when this node first saw the recovery in progress
 	closing       *closeAttempt
 }
 
@@ -39,7 +39,7 @@ func newFailureDetector(p Params, witness bool) failureDetector {
 type observation struct {
 	renewals       uint64
 	since          time.Duration // when this renewal count was first seen
-	last           time.Duration // when it was last seen
+	last           time.Duration // when this renewal count was last seen
 	state          State
 	asked          time.Duration
 	consents       map[string]Consent
@@ -76,8 +76,8 @@ func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
 	return w.since > 0 && w.recoveryEpoch == at.epoch && at.now-w.since > wait
 }
 
-// op returns the next ledger call that monitors other sessions, or nil if none is due.
-// A Recover has only Have set: the epoch that the new one must exceed.
+// op returns the next ledger call that monitors other sessions, or nil if none is due. If the
+// call is a Recover, only its Have field is set, to the epoch that the new one must exceed.
 func (w *failureDetector) op(at sessionState) Op {
 	if w.mayClose(nil, at) {
 		if op := w.nextClose(at); op != nil {
@@ -135,8 +135,8 @@ func (w *failureDetector) silent(g observation) bool {
 	return g.last-g.since > w.p.silenceTimeout(w.off)
 }
 
-// consentCounts reports whether a consent to the session's death is usable. It is not
-// if it answers an earlier request and the session has been renewed since.
+// consentCounts reports whether a consent to the session's death is usable. A consent is
+// outdated if it responds to an earlier request and the session has been renewed since.
 func (w *failureDetector) consentCounts(g observation) bool {
 	return w.silent(g) || w.off.has(RuleObservedSilent)
 }

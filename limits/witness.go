@@ -16,7 +16,7 @@ type Witness struct {
 	config   string
 	promises map[Session]promise
 	dead     map[Session]time.Duration // sessions that the witness treats as dead, and since when
-	reported Epoch                     // epoch of the last recovery that it reported to
+	reported Epoch                     // epoch of the last recovery for which the witness sent a report
 	latest   uint64                    // the highest epoch number seen
 
 	off ruleSet
@@ -79,8 +79,8 @@ func (w *Witness) wasMissedByRecovery(e Epoch) bool {
 	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.off.has(RuleReportAll)
 }
 
-// hasRunFor reports whether the witness has run for longer than d, the duration of a promise,
-// so that all promises of an earlier process with its name have expired.
+// hasRunFor reports whether the witness has run for longer than d, the duration of a
+// promise. If so, all promises of an earlier process with its name have expired.
 func (w *Witness) hasRunFor(now, d time.Duration) bool {
 	return now-w.since > d || w.off.has(RuleReportOld)
 }
@@ -96,7 +96,7 @@ func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
 	return out
 }
 
-// hasPromiseTo reports whether a promise to s holds (R9).
+// hasPromiseTo reports whether the witness is still bound by a promise not to declare s dead (R9).
 func (w *Witness) hasPromiseTo(s Session, now time.Duration) bool {
 	p, promised := w.promises[s]
 	return promised && now <= p.until && !w.off.has(RulePromise)
@@ -107,8 +107,8 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 	w.dead[s] = now
 }
 
-// report returns all promises that still hold. If the witness has run for longer than a
-// promise lasts, it also marks the missing sessions without a promise as dead.
+// report returns all promises that are still valid. If the witness has run for longer
+// than a promise lasts, it also marks the missing sessions without a promise as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
 	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {

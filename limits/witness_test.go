@@ -75,8 +75,8 @@ func TestWitnessReport(t *testing.T) {
 		e    Epoch
 		dead bool
 	}{
-		"missing":    {five, true},           // the report asked for it, and it had no promise
-		"unknown":    {five, true},           // not asked for, but it should have sent a heartbeat by then
+		"missing":    {five, true},           // listed as missing in the request, and has no promise
+		"unknown":    {five, true},           // not listed, but should have sent a heartbeat before the report
 		"twin":       {Epoch{6, "z"}, true},  // belongs to another ledger with the same epoch number
 		"new":        {six, false},           // joined after the report
 		"alive":      {five, false},          // has a promise

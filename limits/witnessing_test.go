@@ -2,9 +2,9 @@ package limits
 
 import "testing"
 
-// The new process of an upgrade sends no witness replies while the old one is the
-// witness. Its consent replaces the old one's only after it has been the witness for
-// longer than a promise lasts.
+// During an upgrade, the new process sends no witness replies while the old one is the
+// witness. The new process may consent in place of the old one only after it has been
+// the witness for longer than a promise lasts.
 func TestWitnessTurnedOn(t *testing.T) {
 	p := rigParams("a")
 	r := joined(t, 0, p, 4)

@@ -47,7 +47,7 @@ func Key(cluster string) string { return "sluice:{" + cluster + "}:ledger" }
 
 const defaultPool = 4
 
-// check returns all validation errors of c.
+// check validates c and returns all errors that it finds.
 func (c Config) check() error {
 	var errs []error
 	if len(c.Addrs) == 0 {
@@ -75,9 +75,9 @@ func (c Config) check() error {
 	return errors.Join(errs...)
 }
 
-// topologyEvery is how often a Redis Cluster client reloads the slot map, and so stops
-// calling a failed master. The library's default of one minute would leave the fleet
-// without its ledger for that long.
+// topologyEvery is how often a Redis Cluster client reloads the slot map, so that it
+// stops calling a failed master. The library's default of one minute would leave the
+// fleet without its ledger for that long.
 const topologyEvery = 2 * time.Second
 
 // client returns a client for the Redis deployment that c describes. It calls login for

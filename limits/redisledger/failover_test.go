@@ -30,7 +30,7 @@ func newVirtualAddress(t *testing.T, to string) *virtualAddress {
 	return v
 }
 
-// follow makes replica follow master, and waits until it has the ledger.
+// follow makes one server a replica of the other, and waits until the ledger is replicated.
 func follow(t *testing.T, replica, master *server) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master.addr)

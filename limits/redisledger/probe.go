@@ -165,7 +165,7 @@ func (p *prober) replicas() (string, error) {
 	return fmt.Sprintf("Redis has %s replicas, and min-replicas-to-write is 0: after a failover the old master may continue to grant slots; set it to 1 or more", n), err
 }
 
-// field returns a value of INFO, "" if this server does not show it.
+// field returns the named field of INFO's output, or "" if the server omits it.
 func field(info, name string) string {
 	m := regexp.MustCompile(`(?m)^` + name + `:(.*?)\r?$`).FindStringSubmatch(info)
 	if m == nil {

@@ -81,7 +81,7 @@ func TestUserWithFewRights(t *testing.T) {
 }
 
 // A database other than 0 and a cluster each need the extra permissions in the package
-// comment. With them, the server denies no command.
+// comment. With those permissions, the server denies no command.
 func TestRightsForDatabasesAndClusters(t *testing.T) {
 	cluster := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
 	if err := cluster.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
@@ -233,7 +233,8 @@ func TestCluster(t *testing.T) {
 	expectEmptyLedger(t, Config{Addrs: []string{s.addr}, Cluster: true, Key: Key("f")})
 }
 
-// After a failover the ledger is found on the new master, and is distrusted.
+// After a failover the ledger is found on the new master, and is treated as having
+// possibly lost data.
 func TestSentinelFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a failover takes seconds")
@@ -277,7 +278,7 @@ func sentinelOf(t *testing.T, master string) string {
 	return addr
 }
 
-// A restarted Redis is distrusted even if it kept all its data.
+// A restarted Redis is treated as having possibly lost data, even if it kept all its data.
 func TestRedisRestartedWithItsData(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")

@@ -86,8 +86,8 @@ func freeAddr(t testing.TB) string {
 	return l.Addr().String()
 }
 
-// launch runs program until stop is called or the test ends, and waits
-// until it answers.
+// launch runs program until stop is called or the test ends, and waits until it
+// responds.
 func launch(t testing.TB, program, addr string, args ...string) (stop func()) {
 	t.Helper()
 	_, port, err := net.SplitHostPort(addr)
@@ -219,7 +219,7 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// walk runs random walks, and fewer of them with -short or the race detector.
+// walk runs random sequences of ops, and fewer of them with -short or the race detector.
 func walk(t *testing.T, s *server, walks, steps int) {
 	t.Helper()
 	if testing.Short() || raceEnabled {
