@@ -64,7 +64,7 @@ func compare(oldDir, newDir string) (incompatible, compatible []string, err erro
 	if err != nil {
 		return nil, nil, fmt.Errorf("loading %s: %w", newDir, err)
 	}
-	if before.Path != after.Path { // the library compares paths relative to the module
+	if before.Path != after.Path { // the library would miss this change, because it compares relative paths
 		return []string{fmt.Sprintf("module path: changed from %s to %s", before.Path, after.Path)}, nil, nil
 	}
 	for _, m := range []*apidiff.Module{before, after} {
@@ -124,10 +124,10 @@ func isInternal(p *types.Package) bool {
 	return p != nil && slices.Contains(strings.Split(p.Path(), "/"), "internal")
 }
 
-// adoptAliasedTypes makes every internal type that m exports through an alias look
-// as if it were declared under the alias's name. Importers cannot tell the
-// difference, and the library then compares the type's fields and methods. Only
-// names that exist in the baseline count, so that a new alias changes nothing.
+// adoptAliasedTypes makes every internal type that m exports through an alias appear as
+// if it were declared under the alias's name. Importers cannot tell the difference, and
+// the library then compares the type's fields and methods. Only names that exist in the
+// baseline count, so that a new alias changes nothing.
 func adoptAliasedTypes(m, baseline *apidiff.Module) {
 	scopes := map[string]*types.Scope{}
 	for _, p := range baseline.Packages {

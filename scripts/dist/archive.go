@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// entry is a file of an archive. It has neither the owner nor the time of its source.
+// entry is a file in an archive. The source file's owner and time are not recorded.
 type entry struct {
 	source, name string
 	mode         fs.FileMode
@@ -34,7 +34,7 @@ func (r release) archive(t target, binary, name string) (err error) {
 	return write(f, name, r.entries(t, binary), r.time)
 }
 
-// entries lists the binary, the manual, the examples, and the system's own files.
+// entries lists the binary, the manual, the examples, and the files specific to the target system.
 func (r release) entries(t target, binary string) []entry {
 	units := []string{"docker/systemd/sluice.service", "docker/systemd/sluice.socket"}
 	shared := []string{"sluice.1", "sluice.bash", "_sluice", "sluice.fish"}
@@ -91,7 +91,7 @@ func writeZip(to io.Writer, folder string, entries []entry, modified time.Time) 
 		if err != nil {
 			return err
 		}
-		// The format stores local time, which must not depend on the build machine.
+		// ZIP stores local time, which must not depend on the build machine.
 		h := zip.FileHeader{Name: folder + "/" + e.name, Method: zip.Deflate, Modified: modified.UTC()}
 		h.SetMode(e.mode)
 		file, err := w.CreateHeader(&h)

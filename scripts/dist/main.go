@@ -20,12 +20,13 @@ import (
 	"time"
 )
 
-// release describes the build of one version: root is the repository, and to is the output folder.
+// release describes the build of one version, from the repository (root) into an output
+// folder (to).
 type release struct {
 	root, to, work string
 	version        string
 	time           time.Time   // modification time of every packaged file
-	manual         [][2]string // see stageManual
+	manual         [][2]string // the manual's files, as pairs of staged path and packaged name
 	sbom           bool        // whether to write bills of materials
 }
 

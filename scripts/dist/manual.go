@@ -20,9 +20,9 @@ func isForOperators(name string) bool {
 		(strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "docker/")) && !strings.HasPrefix(name, "docs/dev/") && path.Ext(name) != ".go"
 }
 
-// stageManual copies the manual and the files that it links to into the work folder. It returns
-// pairs of a copy and its name in the manual. A link to anything else becomes text that names the
-// file, so that every link that remains can be followed.
+// stageManual copies the manual and the files that it links to into the work folder. It
+// returns the path of each copy with its name in the manual. A link to anything else
+// becomes text that names the file, so that every link that remains can be followed.
 func (r release) stageManual() (files [][2]string, err error) {
 	root, names := os.DirFS(r.root), []string{"LICENSE", "README.md", "CHANGELOG.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/reference/*.md"} {
@@ -41,7 +41,7 @@ func (r release) stageManual() (files [][2]string, err error) {
 		}
 		return true
 	}
-	for i := 0; i < len(names); i++ { // include appends to names
+	for i := 0; i < len(names); i++ { // names grows during the loop
 		name := names[i]
 		data, err := fs.ReadFile(root, name)
 		if err != nil {

@@ -25,7 +25,7 @@ func (r release) packageInfo(binary, arch, format string) (*nfpm.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	// nfpm itself replaces variables in some places only.
+	// Expand the variables here, because nfpm expands them only in some fields.
 	config, err := nfpm.Parse(strings.NewReader(os.Expand(string(text), func(name string) string { return values[name] })))
 	if err != nil {
 		return nil, err

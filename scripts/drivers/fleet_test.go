@@ -36,7 +36,7 @@ var fleetDrivers = []driver{
 }
 
 const (
-	// lap is the maximum run time of a driver's clients, whose cases time out after five minutes.
+	// lap limits one run of a driver's clients, because driver cases time out after five minutes.
 	lap = 3 * time.Minute
 	// fleetClients is how many busy clients a driver has, and how many idle ones.
 	fleetClients = 5
@@ -47,7 +47,7 @@ const (
 
 // Applications do not notice a rolling restart of their fleet.
 func TestProgramRestartsReachNoApplication(t *testing.T) {
-	t.Parallel() // waits most of the time
+	t.Parallel() // the test spends most of its time waiting
 	judgeFleet(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
 		if suite == "jdbc" { // allow for connections that were never idle while their node drained
 			crossed += fleetClients * f.forcedDrains
@@ -85,9 +85,10 @@ func TestProgramKilledNodesCostRequestsUnderWay(t *testing.T) {
 	})
 }
 
-// judgeFleet stops each node with a signal. It fails if a driver that recovers has more errors on
-// busy clients than most allows, or any on idle ones. crossed is how many requests may have raced
-// with the close of their connection.
+// judgeFleet stops each node with a signal, and checks the drivers that can recover a
+// connection. Their idle clients must see no errors, and their busy clients no more than
+// the callback returns. Its argument crossed is the number of requests that may have
+// raced with the close of their connection.
 func judgeFleet(t *testing.T, end syscall.Signal, most func(f *fleet, suite string, crossed int) int) {
 	t.Helper()
 	rounds := fleetRounds(t)
@@ -120,19 +121,20 @@ func fleetRounds(t *testing.T) int {
 	return n
 }
 
-// run restarts all nodes rounds times. crossed is how many requests of a driver's busy clients may
-// have been in flight when their connection closed. It grows with this machine's scheduling delay.
+// run restarts all nodes once in each round. crossed is how many requests of a driver's
+// busy clients may have been in flight when their connection closed. It grows with this
+// machine's scheduling delay.
 func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, crossed int) {
 	f.t.Helper()
 	told = map[string]*counts{}
-	ends := float64(2 * rounds * fleetClients) // clients that leave a node may move to the next node to restart
+	ends := float64(2 * rounds * fleetClients) // a client may move to the node that restarts next, and be disconnected twice
 	late := schedulingDelay(f.t.Context(), func() {
 		for left := rounds; left > 0; {
 			left -= f.runLap(told, left, end)
 		}
 	})
 	const each = 200 * time.Millisecond                        // a busy client's request interval
-	crossed = rounds + int(ends*3*float64(late)/float64(each)) // allow one per round by chance
+	crossed = rounds + int(ends*3*float64(late)/float64(each)) // also allow one chance race in each round
 	f.t.Logf("this machine wakes sleepers %v late", late.Round(10*time.Microsecond))
 	return told, crossed
 }
@@ -261,8 +263,8 @@ func missing(programs []string) string {
 	return ""
 }
 
-// runLap runs the clients of all drivers during up to rounds rolling restarts, which stop nodes with
-// the signal end. It returns the number of rounds completed.
+// runLap runs the clients of all drivers during at most the given number of rolling restarts,
+// which stop nodes with the given signal. It returns the number of rounds completed.
 func (f *fleet) runLap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
 	f.t.Helper()
 	folder := f.t.TempDir()

@@ -38,8 +38,8 @@ func (s *site) withNewTickets(t *testing.T, account string) user {
 	return u
 }
 
-// withShortTicket returns an account with a short-lived ticket for the site's node. The
-// ticket expires between the two times. On a slow machine, it may do so before it is used.
+// withShortTicket returns an account with a short-lived ticket for the site's node. The ticket
+// expires between the two returned times. On a slow machine, it may expire before it is used.
 func (s *site) withShortTicket(t *testing.T, account string, lifetime time.Duration) (u user, validUntil, expiredBy time.Time, err error) {
 	t.Helper()
 	u = user{account, s.Login(t, account)}
@@ -61,7 +61,7 @@ func (s *site) connect(u user) (client, error) {
 	})
 }
 
-// connectWith logs in with the token that a function makes for the TLS connection.
+// connectWith logs in with the token that the callback creates from the TLS channel binding.
 func (s *site) connectWith(token func(binding []byte) ([]byte, error)) (client, error) {
 	raw, err := tdstest.Dial(s.Addr(s.Ports.TDS))
 	if err != nil {
@@ -107,7 +107,7 @@ func (c client) logIn(token func(binding []byte) ([]byte, error)) error {
 
 func (c client) close() {
 	if c.Client != nil {
-		_ = c.Close() // the node may have disconnected it
+		_ = c.Close() // the node may already have closed the connection
 	}
 }
 
@@ -151,8 +151,8 @@ func wantRefusal(t *testing.T, what string, err error, text string) {
 	}
 }
 
-// whileValid calls attempt with ever longer lifetimes for its tickets, until it returns
-// while they are still valid.
+// whileValid retries attempt with increasing ticket lifetimes, until an attempt
+// finishes before its tickets expire.
 func whileValid(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
 	t.Helper()
 	for ; lifetime < hangTimeout; lifetime *= 2 {

@@ -41,7 +41,8 @@ func (d driver) require(t *testing.T) {
 	}
 }
 
-// run runs the cases with a prefix. The suite requires a user name, but login/kerberos ignores it.
+// run runs the cases whose names have the given prefix. The suite requires a user name,
+// but login/kerberos ignores it.
 func (d driver) run(t *testing.T, port int, prefix string, env ...string) string {
 	t.Helper()
 	out, err := d.output(t, nodeHost, port, env, prefix)
@@ -69,7 +70,8 @@ func buildDrivers(t *testing.T) {
 	}
 }
 
-// runDrivers checks that each driver's requests run as its user, and calls after for each.
+// runDrivers checks that each driver's requests run as its user, and runs the callback
+// after each driver.
 func (s *site) runDrivers(t *testing.T, after func(t *testing.T, serverLogins int)) {
 	for _, d := range drivers {
 		t.Run(d.suite, func(t *testing.T) {

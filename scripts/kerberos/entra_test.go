@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Each Entra ID keyword sends the same kind of login through a node as directly. No driver looks
-// for a token, because the server rejects the LOGIN7 instead of naming a tenant.
+// Each Entra ID keyword sends the same kind of login through a node as directly. No driver
+// requests a token, because the server rejects the LOGIN7 instead of naming an Entra tenant.
 func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 	requireOnlyLoopback(t)
 	ports := d.nextPorts(t)
@@ -67,7 +67,7 @@ func requireOnlyLoopback(t *testing.T) {
 	}
 }
 
-// rejectLogins starts a server that answers each LOGIN7 with an error that names its kind.
+// rejectLogins starts a server that rejects each LOGIN7 with an error that names the kind of login.
 func rejectLogins(t *testing.T, port int, offersEntra bool) {
 	h := tds.ServerHandshake{
 		Product: tds.ProductVersion{Major: 16}, Offer: tds.OfferRequired, Budget: 1 << 16, FedAuth: func() bool { return offersEntra },

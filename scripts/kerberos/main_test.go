@@ -15,7 +15,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// binaryVariable has the path of the binary in the process that runs in the namespace.
+// binaryVariable names the environment variable that passes the binary's path to the test
+// process in the namespace.
 const binaryVariable = "KERBEROS_TEST_BINARY"
 
 const (
@@ -70,8 +71,8 @@ func TestProgramWithKerberos(t *testing.T) {
 	}
 }
 
-// runInNamespace builds what may need downloads, and then runs this test again with
-// only a loopback interface, because drivers look up names whatever krb5.conf says.
+// runInNamespace first runs the builds, which may need downloads. It then runs this test again with
+// only a loopback interface, because drivers look up host names regardless of krb5.conf.
 func runInNamespace(t *testing.T) {
 	realmtest.Require(t)
 	dir := t.TempDir()

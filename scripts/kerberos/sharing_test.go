@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// clientsPerAccount is half of the clients that share a site's 10 connections.
+// clientsPerAccount is the number of clients of each of two accounts, which share 10 connections.
 const clientsPerAccount = 100
 
-// clientGroup is the clients of one account. In transaction pooling they stay connected. In
-// session pooling only successive clients share, so they disconnect after each round.
+// clientGroup is the clients of one account. In transaction pooling they stay connected. In session
+// pooling a connection is reused only after its client leaves, so they disconnect after each round.
 type clientGroup struct {
 	user
 	site    *site
@@ -84,7 +84,7 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 	whileValid(t, 15*time.Second, func(lifetime time.Duration) (time.Time, error) {
 		renewing.disconnectAll()
 		lapsing.disconnectAll()
-		renewed, other := s.newUser(t), s.newUser(t) // the node remembers the tickets of an earlier attempt
+		renewed, other := s.newUser(t), s.newUser(t) // use new accounts, because the node remembers earlier tickets
 		first, validUntil, _, err1 := s.withShortTicket(t, renewed.account, lifetime)
 		second, _, expiredBy, err2 := s.withShortTicket(t, other.account, lifetime)
 		renewing.user, lapsing.user, expired = first, second, expiredBy
@@ -95,7 +95,7 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 	testwait.Pause(t.Context(), time.Until(expired))
 
 	if lapsing.stay {
-		// The expired account's clients stay connected until it has no connection left.
+		// The expired account's clients stay connected until the account has no server connection left.
 		s.primary.KillAll()
 		for _, c := range lapsing.clients {
 			_ = c.Conn().SetDeadline(time.Now().Add(hangTimeout))
@@ -153,7 +153,7 @@ func testKDCOutage(t *testing.T, d *domain, mode string) {
 	}
 
 	d.StopKDC()
-	defer d.StartKDC(t) // for the next scenario, if this one fails
+	defer d.StartKDC(t) // restarts the KDC for the next scenario, even if this one fails
 	testwait.Pause(t.Context(), reverifyAfter)
 	const cause = "no KDC of SLUICE.TEST is reachable"
 	for range 10 { // more failures than it takes to open a circuit breaker

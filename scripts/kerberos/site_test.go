@@ -111,7 +111,7 @@ func (d *domain) newSite(t *testing.T, ports sitePorts, requireBinding bool) *si
 		"id": "b", "host": serverHost, "port": ports.primary, "databases": []string{database}, "max_connections": 10,
 		"failover_hosts": []string{fmt.Sprintf("%s:%d", serverHost, ports.replica)}, "connection_timeout": "3m",
 	}}
-	// No timeout expires on a slow machine, and no connection is closed for being idle.
+	// Keep timeouts from expiring on a slow machine, and idle connections from being closed.
 	s.Settings.Add(rig.Settings{
 		"proxy.login_timeout": "3m", "proxy.login_wait": "3m", "proxy.queue_timeout": "3m", "pool.clean_timeout": "3m",
 		"proxy.idle_timeout": "1h", "proxy.health_check_interval": "0s", "pool.dead_server_timeout": "0s",

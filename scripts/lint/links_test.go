@@ -49,7 +49,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// hasHeading reports whether a heading has that id, by the rules of GitHub.
+// hasHeading reports whether a file has a heading for which GitHub generates the given anchor.
 func hasHeading(t *testing.T, path, id string) bool {
 	t.Helper()
 	text, err := os.ReadFile(path)

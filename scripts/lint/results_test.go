@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// failureMark matches how the rigs report a failure outside a column of verdicts.
-// The last two alternatives are from the summary of scripts/chaos.
+// failureMark matches the failure markers in published results, other than in a table's
+// verdict column. The last two alternatives are from the summary of scripts/chaos.
 var failureMark = regexp.MustCompile(`\b(FAIL|FAILED|BROKE)\b|"passed": *false|, [1-9]\d* violations,|, [1-9]\d* runs that broke`)
 
 // acceptedVerdicts are the only values that a column of verdicts may contain. A missed speed goal is not

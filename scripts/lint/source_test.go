@@ -167,8 +167,8 @@ func TestReturnsDoNotDependOnOrder(t *testing.T) {
 	}
 }
 
-// aliasedResults returns the variables among results whose address another result
-// hands to a call.
+// aliasedResults returns the variables that a return statement both returns and passes
+// by address to a call.
 func aliasedResults(results []ast.Expr) (names []string) {
 	for _, result := range results {
 		variable := root(result)
@@ -184,7 +184,7 @@ func aliasedResults(results []ast.Expr) (names []string) {
 	return names
 }
 
-// root is the variable that an expression such as a.b.c begins with, "" for others.
+// root returns the variable that an expression such as a.b.c begins with, or "" if there is none.
 func root(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -252,10 +252,10 @@ func TestRealSleepsAreFound(t *testing.T) {
 	}
 }
 
-// realSleeps returns the statements of one package that only wait for a timer and
-// are not evidently in a bubble. Evidently in a bubble are the arguments of
-// synctest.Test and of functions that call it, and helpers that call synctest.Wait,
-// which panics anywhere else.
+// realSleeps returns the statements of one package that only wait for a timer, unless
+// they are known to run in a synctest bubble. That is known for the arguments of
+// synctest.Test and of functions that call it, and for helpers that call synctest.Wait,
+// which panics outside a bubble.
 func realSleeps(sources []*ast.File) (found []token.Pos) {
 	var funcs []*ast.FuncDecl
 	startsBubble := map[string]bool{"synctest.Test": true}
@@ -293,7 +293,7 @@ func realSleeps(sources []*ast.File) (found []token.Pos) {
 	return found
 }
 
-// calls reports whether there is a call of the named function below n.
+// calls reports whether the syntax tree n contains a call of the named function.
 func calls(n ast.Node, name string) bool {
 	for n := range ast.Preorder(n) {
 		if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == name {

@@ -17,7 +17,7 @@ type Line struct {
 	Points []Point
 }
 
-// Mark is a moment that is drawn as a vertical line.
+// Mark is a point in time that is drawn as a vertical line.
 type Mark struct {
 	X    float64
 	Text string
@@ -147,7 +147,7 @@ func Thin(points []Point, most int) []Point {
 	return kept
 }
 
-// step is a round distance that divides a range into four to ten parts.
+// step returns a round tick interval that divides an axis into four to ten parts.
 func step(largest float64) float64 {
 	s := math.Pow(10, math.Floor(math.Log10(largest)))
 	for _, part := range []float64{1, 0.5, 0.2, 0.1} {

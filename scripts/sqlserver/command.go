@@ -56,8 +56,8 @@ func withLimit(ctx context.Context, limit time.Duration) (context.Context, conte
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 }
 
-// poll calls attempt every second until it is done. After the end of ctx, the error has the
-// cause and the last attempt's error.
+// poll calls attempt every second until it is done. If ctx ends first, the error
+// includes its cause and the last attempt's error.
 func poll(ctx context.Context, attempt func() (done bool, err error)) error {
 	var last error
 	for {

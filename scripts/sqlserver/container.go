@@ -14,7 +14,7 @@ import (
 
 const (
 	queryLimit  = time.Minute
-	changeLimit = 3 * time.Minute // time to create or remove the container
+	changeLimit = 3 * time.Minute // timeout for creating or removing the container
 	pullLimit   = 30 * time.Minute
 
 	minMemoryMB = 2000 // with less, SQL Server refuses to start
@@ -32,7 +32,7 @@ func checkDocker(ctx context.Context) (string, error) {
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &info)
 	}
-	if err == nil && info.ServerVersion == "" { // some versions exit with 0 without an engine
+	if err == nil && info.ServerVersion == "" { // some Docker versions exit with 0 although no engine is running
 		err = errors.New("no engine responded\n" + strings.Join(info.ServerErrors, "\n"))
 	}
 	switch {
@@ -95,7 +95,8 @@ func (c *container) create(ctx context.Context) (err error) {
 	if _, err := c.compose(pullLimit, "pull", "--quiet").output(ctx); err != nil {
 		return fmt.Errorf("cannot download the image: %w", err)
 	}
-	// After an interrupted request, the engine could create the container after its removal.
+	// Do not interrupt this command: Docker could still create the container after the
+	// cleanup has run.
 	ctx = context.WithoutCancel(ctx)
 	if _, err := c.compose(changeLimit, "up", "--detach").output(ctx); err != nil {
 		return fmt.Errorf("cannot start the container: %w", err)

@@ -24,7 +24,8 @@ func (e *excerpt) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String cuts only between words, so it never leaves a part of a password that redact would miss.
+// String returns the excerpt. It cuts only between words, so it never leaves a partial
+// password that redact would miss.
 func (e *excerpt) String() string {
 	if e.total == len(e.head)+len(e.tail) {
 		return strings.TrimRight(string(e.head)+string(e.tail), "\n")

@@ -36,14 +36,14 @@ func main() {
 	path := flag.String("report", time.Now().Format("bin/sqlserver-20060102-150405.md"), "file to write")
 	flag.Parse()
 
-	// The signals stay caught, so that a second Ctrl-C cannot interrupt the removal.
+	// The signals stay caught, so that a second Ctrl-C cannot interrupt the container's removal.
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
-	// In `make sqlserver | tee log`, Ctrl-C ends the reader first.
+	// Survive a broken pipe: in `make sqlserver | tee log`, Ctrl-C ends tee first.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	if err := r.prepare(ctx, *path); err != nil {

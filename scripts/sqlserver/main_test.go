@@ -90,7 +90,7 @@ func newTrial(t *testing.T, env ...string) *trial {
 // scriptGo replaces the go command. Its builds fail, and `go test` runs the script.
 func (x *trial) scriptGo(script string) {
 	x.Helper()
-	// bash reads the file: executing a file just written can fail while other tests fork.
+	// Pass the script to bash, because executing a newly written file can fail while other tests fork.
 	if err := x.docker.write("go.sh", `[ "$1" = test ] || { echo scripted compiler error >&2; exit 1; }`+"\n"+script); err != nil {
 		x.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func (x *trial) wait(status int) {
 	}
 }
 
-// finish waits for the command, and checks what must hold after every run that began.
+// finish waits for the command, and checks the invariants of every run that has started.
 func (x *trial) finish(status int, inReport ...string) {
 	x.Helper()
 	x.wait(status)
@@ -201,7 +201,7 @@ func TestFailedRemovalNamesTheCommand(t *testing.T) {
 	contains(t, x.output.String(), "docker compose --project-name "+project+" down --volumes")
 }
 
-// The reader of the output ends too, as tee does on Ctrl-C.
+// A signal removes the container even if the reader of the output exits too, as tee does on Ctrl-C.
 func TestSignalsRemoveTheContainer(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -230,7 +230,7 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 
 	t.Run("every step", func(t *testing.T) {
 		need(t, "/usr/bin/python3")
-		// The oracle's variants have their own tests, and take most of its time.
+		// Skip the leak oracle's variants, which take most of its time and have their own tests.
 		x := newTrial(t, emulator, "STATEMENTS=50", "CASES=login/second tran/api-isolation-snapshot",
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled")
 		x.start()
@@ -269,7 +269,7 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 	})
 }
 
-// Compose itself resolves the files, without an engine.
+// The real Docker Compose resolves the configuration files, which needs no Docker engine.
 func TestProgramComposeIsolatesTheServer(t *testing.T) {
 	c := newContainer()
 	config := c.compose(queryLimit, "config", "--format", "json")

@@ -23,7 +23,7 @@ type report struct {
 	Results     []result
 }
 
-// names lists the steps with a status.
+// names lists the steps that have the given status.
 func (r *report) names(s status) (names []string) {
 	for _, res := range r.Results {
 		if res.Status == s {

@@ -36,7 +36,7 @@ func (r *result) attach(title, text string) {
 	}
 }
 
-// failure has the error's first line as its summary, and the other lines as an attachment.
+// failure returns a failed result. The error's first line is its summary, and the rest is attached.
 func failure(err error) result {
 	summary, output, _ := strings.Cut(err.Error(), "\n")
 	res := result{Status: failed, Summary: summary}
@@ -72,7 +72,7 @@ func verifyResult(document []byte, text string, err error) result {
 			res.Status = passed
 		}
 	}
-	// Passed checks also record how the server behaves.
+	// Attach the passed checks too, because they record how the server behaves.
 	var checks excerpt
 	for _, c := range v.Checks {
 		fmt.Fprintln(&checks, strings.TrimSuffix(fmt.Sprintf("%-7s %s: %s", c.Status, c.ID, c.Detail), ": "))

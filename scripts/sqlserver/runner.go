@@ -72,8 +72,8 @@ func (r *runner) do(ctx context.Context, s step) status {
 	return res.Status
 }
 
-// stillRunning records a failure if the container has stopped. If Docker cannot tell,
-// the tests go on.
+// stillRunning records a failure if the container has stopped. If Docker cannot report
+// its state, the tests continue.
 func (r *runner) stillRunning(ctx context.Context) bool {
 	i, err := r.container.inspect(ctx)
 	if err != nil || i.exit() == nil {

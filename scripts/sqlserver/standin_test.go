@@ -13,12 +13,12 @@ import (
 	"syscall"
 )
 
-// standIn is a program named docker that has no engine behind it. It rejects every command
-// line that it does not expect, and its container is a process of sluice sandbox.
-// It keeps its state in files.
+// standIn is a fake docker command. It rejects every command line that it does not
+// expect, and its container is a process of sluice sandbox. It keeps its state in
+// files.
 type standIn struct {
 	dir      string
-	sluice   string // the binary; without it, the container never becomes healthy
+	sluice   string // path of the sluice binary; if empty, the container never becomes healthy
 	scenario string
 }
 
@@ -86,7 +86,7 @@ func (d standIn) state() string {
 	return `{"Running":true,"Health":{"Status":"healthy"}}`
 }
 
-// up applies the image's rules for its variables, and starts the emulator.
+// up validates the environment variables as the SQL Server image does, and starts the emulator.
 func (d standIn) up() error {
 	password, classes := os.Getenv("MSSQL_SA_PASSWORD"), 0
 	for _, class := range []string{"[A-Z]", "[a-z]", "[0-9]", "[^A-Za-z0-9]"} {
@@ -100,7 +100,7 @@ func (d standIn) up() error {
 	if d.sluice == "" {
 		return nil
 	}
-	// A new SQL Server has no user database. The emulator needs one.
+	// The emulator needs a user database, although a new SQL Server has none.
 	cmd := exec.Command(d.sluice, "sandbox", "--listen", "127.0.0.1:0", "--password", password, "--databases", "unused")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	out, err := cmd.StdoutPipe()

@@ -72,8 +72,8 @@ func (r *testRun) find(name string) *test {
 	return nil
 }
 
-// judge returns the result of a run that exists for the named test. It is passed only if
-// that test passed, no other failed, and the command succeeded.
+// judge returns the result of a run whose purpose is the named test. The run passes
+// only if that test passed, no other failed, and the command succeeded.
 func (r *testRun) judge(name string) result {
 	res := result{Status: failed}
 	var failures []string

@@ -32,7 +32,7 @@ func testDemo(t *testing.T, m *machine) {
 	if got := c.number(t, "SELECT SUM(n) FROM t"); got != 42 {
 		t.Errorf("the sum is %d", got)
 	}
-	check(t, demo.End(syscall.SIGINT, hangTimeout)) // Wine turns it into Ctrl-C
+	check(t, demo.End(syscall.SIGINT, hangTimeout)) // Wine turns SIGINT into Ctrl-C
 	check(t, demo.Wait())
 }
 

@@ -14,7 +14,7 @@ func testInstallPage(t *testing.T, m *machine) {
 	s := m.newSite(t, `C:\ProgramData\Sluice`)
 	t.Cleanup(func() { logOnFailure(t, s.file("logs/sluice.log")) })
 	check(t, os.WriteFile(filepath.Join(m.native(home), "connections.txt"), []byte(connectionString(s.server)+"\r\n"), 0o600))
-	// What the reader does or sees after each of these commands, in this order.
+	// The page's commands in order, each with the action or check that follows it.
 	steps := []struct {
 		command string
 		after   func(output string)
@@ -31,7 +31,7 @@ func testInstallPage(t *testing.T, m *machine) {
 			}
 			token, err := os.Stat(s.file("admin.token"))
 			check(t, err)
-			if token.Mode()&0o007 != 0 { // Wine maps the ACL to the mode
+			if token.Mode()&0o007 != 0 { // Wine maps the Windows ACL to Unix permission bits
 				t.Errorf("admin.token has the mode %v", token.Mode())
 			}
 		}},

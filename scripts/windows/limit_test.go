@@ -24,11 +24,11 @@ const (
 type load struct {
 	*site
 	clients []*client
-	// observer reads the server's data on a replica, so that it is not in the server's counts.
+	// observer reads the server's data on a replica, so that its connection is not counted.
 	observer *client
 }
 
-// Each step frees the server's connections in another way, while clients wait for them.
+// Each step frees the server's connections in a different way, while clients wait for them.
 func testConnectionLimit(t *testing.T, m *machine) {
 	l := &load{site: m.configuredSite(t, "limit")}
 	l.observer = connect(t, dsn(startServer(t, sandbox.Options{ReplicaOf: l.server}).Addr().String(), nil))
@@ -82,8 +82,8 @@ func testConnectionLimit(t *testing.T, m *machine) {
 
 func failed(err error) bool { return err != nil }
 
-// interrupt occupies every server connection with an endless request, queues all other
-// clients, and calls end. The endless requests must fail as expected, and the others succeed.
+// interrupt occupies every server connection with an endless request, queues all other clients, and
+// calls the end callback. The endless requests must fail as expected, and the others succeed.
 func (l *load) interrupt(t *testing.T, end func(blockers []*client, cancel func()), expected func(error) bool) {
 	l.observer.exec(t, "DELETE running")
 	var blockers []*client
@@ -107,8 +107,8 @@ func (l *load) interrupt(t *testing.T, end func(blockers []*client, cancel func(
 	awaitOrders()
 }
 
-// queueOrders starts a transaction on each client, and returns when all are queued.
-// await checks that each one committed once.
+// queueOrders starts a transaction on each client, and returns when all are queued. The
+// returned function checks that each transaction committed exactly once.
 func (l *load) queueOrders(t *testing.T) (await func()) {
 	l.observer.exec(t, "DELETE orders")
 	results := make(chan error, clients)

@@ -131,7 +131,7 @@ func (s *site) ready() bool {
 	return ok
 }
 
-// awaitMetric waits until a metric of the bucket has a value.
+// awaitMetric waits until a metric of the bucket has the wanted value.
 func (s *site) awaitMetric(t *testing.T, name string, want int) {
 	t.Helper()
 	testwait.Within(t, hangTimeout, fmt.Sprint(name, " is ", want), func() bool {

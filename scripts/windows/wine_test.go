@@ -26,8 +26,8 @@ EXPORTS
 ProcessPrng = advapi32.SystemFunction036
 `
 
-// registry replaces Wine's 10 seconds for a service to respond, which a busy machine
-// can exceed. The service manager reads the value only when it starts.
+// registry raises Wine's 10-second timeout for a service to respond, which a busy
+// machine can exceed. The service manager reads the value only when it starts.
 const registry = `WINE REGISTRY Version 2
 
 #arch=win64
@@ -53,7 +53,7 @@ func requireWine(t *testing.T) {
 	}
 }
 
-// bootWine begins to create a prefix. Wine stops its services when its last program
+// bootWine starts creating a Wine prefix. Wine stops its services when its last program
 // exits, so an idle shell runs until the test ends or its process is killed.
 func bootWine(t *testing.T) *wine {
 	w := &wine{dir: t.TempDir()}
@@ -97,14 +97,14 @@ func (w *wine) awaitBoot(t *testing.T) {
 
 func (w *wine) prefix() string { return filepath.Join(w.dir, "prefix") }
 
-// native translates a path on drive C.
+// native translates a path on drive C to a path on the host.
 func (w *wine) native(path string) string {
 	return filepath.Join(w.prefix(), "drive_c", strings.ReplaceAll(strings.TrimPrefix(path, `C:\`), `\`, "/"))
 }
 
-// command returns a command line that gives Wine nothing of the user's environment,
-// such as the display and the home directory. Without the disabled libraries, Wine
-// downloads neither Mono nor Gecko, and starts no debugger after a crash.
+// command returns a command line that hides the user's environment, such as the display
+// and the home directory, from Wine. It also disables libraries, so that Wine downloads
+// neither Mono nor Gecko, and starts no debugger after a crash.
 func (w *wine) command(argv ...string) []string {
 	return slices.Concat([]string{
 		"env", "--ignore-environment", "--chdir=" + w.prefix(), "PATH=" + os.Getenv("PATH"), "HOME=" + w.dir, "TMPDIR=" + w.dir, "LANG=C.UTF-8",
@@ -124,7 +124,7 @@ func (w *wine) run(t *testing.T, program string, args ...string) (output string,
 func (w *wine) try(ctx context.Context, program string, args ...string) (output string, status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*hangTimeout)
 	defer cancel()
-	// A pipe would stay open if Wine started a background process with it.
+	// Use a file, because a pipe would stay open if a background process of Wine inherited it.
 	out, err := os.CreateTemp(w.dir, "output")
 	if err != nil {
 		return "", 0, err

@@ -5,9 +5,9 @@
 //
 //	capture -to 127.0.0.1:1433 -dir out
 //
-// Files are named CONNECTION-SEQUENCE-SIDE-TYPE.bin. Only unencrypted traffic
-// can be taken apart; once a direction carries TLS, it is forwarded unrecorded.
-// The program runs until it is interrupted.
+// Files are named CONNECTION-SEQUENCE-SIDE-TYPE.bin. Only unencrypted traffic can be
+// split into messages; once a direction carries TLS, it is forwarded unrecorded. The
+// program runs until it is interrupted.
 package main
 
 import (
@@ -87,7 +87,7 @@ func listenLoopback(ctx context.Context, address string) (net.Listener, error) {
 	return lc.Listen(ctx, "tcp", address)
 }
 
-// relay forwards one connection both ways and records it. It owns client.
+// relay forwards one connection both ways and records it. It closes the client connection.
 func relay(ctx context.Context, client net.Conn, to string, l limits, dir string, n int) error {
 	defer client.Close() //nolint:errcheck // nothing is pending when relay ends
 	var d net.Dialer

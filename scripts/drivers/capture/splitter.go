@@ -50,7 +50,7 @@ type splitter struct {
 	save       func(message) error
 
 	header  []byte // header of the packet that is being read
-	left    int    // payload bytes of that packet not yet read
+	left    int    // unread payload bytes of the current packet
 	current []byte // the message so far
 	packets int    // number of packets in the message so far
 	off     bool   // the stream is no longer TDS, so recording has stopped

@@ -18,7 +18,7 @@ func bulkCases() []testCase {
 	}
 }
 
-// bulkTable gives f an empty table of a few types and drops it afterwards.
+// bulkTable calls f with an empty table with columns of several types, and then drops the table.
 func bulkTable(ctx context.Context, e endpoint, f func(c *sql.Conn, table string) (string, error)) (string, error) {
 	table := prefix + "_bulk"
 	return withConn(ctx, e.dsn(nil), func(c *sql.Conn) (string, error) {
@@ -39,7 +39,7 @@ func bulkTable(ctx context.Context, e endpoint, f func(c *sql.Conn, table string
 	})
 }
 
-// copyRows bulk-loads n rows whose keys start at first; every third row is NULLs.
+// copyRows bulk-loads n rows with consecutive keys; every third row contains NULLs.
 func copyRows(ctx context.Context, tx *sql.Tx, table string, first, n int) (int64, error) {
 	stmt, err := tx.PrepareContext(ctx, mssql.CopyIn(table, mssql.BulkOptions{}, "id", "s", "f", "b", "d", "t", "l"))
 	if err != nil {

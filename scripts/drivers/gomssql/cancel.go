@@ -32,8 +32,8 @@ const (
 
 // cancelWait runs a long query, cancels it and fails if that takes too long.
 func cancelWait(ctx context.Context, c *sql.Conn) error {
-	// The driver keeps its connection after a cancel, not after a deadline, which it
-	// treats as a network error.
+	// Cancel explicitly: the driver treats a deadline as a network error, and drops the
+	// connection.
 	short, stop := context.WithCancel(ctx)
 	defer stop()
 	timer := time.AfterFunc(cancelAfter, stop)

@@ -20,8 +20,8 @@ type endpoint struct {
 	// database (behind a proxy: another server). Empty when there is none.
 	user2, password2, database2 string
 
-	modes      []string // encryption modes to log in with; the first one serves all other cases
-	serverCert string   // PEM file of the certificate the server shows; needed by strict
+	modes      []string // encryption modes that the login cases test; all other cases use the first
+	serverCert string   // PEM file of the server's certificate; required for strict mode
 	lacks      []string // capabilities that the endpoint does not have
 }
 
@@ -68,7 +68,7 @@ func driverEncrypt(mode string) string {
 	return mode
 }
 
-// dsn builds the driver's connection string; change alters its parameters.
+// dsn builds the driver's connection string; the callback can modify its parameters.
 func (e endpoint) dsn(change func(u *url.URL, q url.Values)) string {
 	u := &url.URL{
 		Scheme: "sqlserver",
@@ -89,8 +89,8 @@ func (e endpoint) dsn(change func(u *url.URL, q url.Values)) string {
 	return u.String()
 }
 
-// setMode sets the parameters of an encryption mode. Strict mode always validates, so it compares
-// the server's certificate with the file.
+// setMode sets the parameters of an encryption mode. Strict mode always validates, so
+// it compares the server's certificate with e.serverCert.
 func (e endpoint) setMode(q url.Values, mode string) {
 	q.Del("servercertificate")
 	q.Del("TrustServerCertificate")

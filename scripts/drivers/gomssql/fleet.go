@@ -16,7 +16,7 @@ import (
 // fleetCases run clients while nodes restart; see TDS_FLEET in ../README.md.
 func fleetCases() []testCase { return []testCase{{name: "fleet/clients", run: fleetClients}} }
 
-const fleetSize = 5 // clients of each kind
+const fleetSize = 5 // number of busy clients, and of idle ones
 
 func busyPause() time.Duration {
 	return min(2*time.Second, time.Duration(rand.ExpFloat64()*float64(200*time.Millisecond)))

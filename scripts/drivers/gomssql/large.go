@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// largeCases move more than a packet in one direction or the other.
+// largeCases send requests or receive responses that span many packets.
 func largeCases() []testCase {
 	return []testCase{
 		{name: "results/large-20000-rows", run: largeResult},

@@ -1,5 +1,5 @@
-// Command gomssql runs the driver cases with go-mssqldb against a TDS endpoint
-// and prints one line for each: its name, a tab, and what was seen.
+// Command gomssql runs the driver cases with go-mssqldb against a TDS endpoint and
+// prints one line for each: its name, a tab, and its result.
 //
 // The endpoint comes from the TDS_* variables described in ../README.md;
 // arguments, if any, are prefixes of the names of the cases to run.

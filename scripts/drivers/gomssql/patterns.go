@@ -10,9 +10,9 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 )
 
-// patternCases run common application patterns on the driver's default pool, each with its own
-// client; see ../README.md. The results only confirm completion: the node's metrics are what
-// matters.
+// patternCases run common application patterns on the driver's default pool, each with
+// its own client; see ../README.md. The results only confirm completion: the cases
+// exist to produce metrics on the node.
 func patternCases() []testCase {
 	table := prefix + "_pattern"
 	pattern := func(name string, needs []string, turn func(ctx context.Context, db *sql.DB, i int) error) testCase {

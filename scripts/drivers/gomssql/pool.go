@@ -47,7 +47,8 @@ func stateLeaks(e endpoint) []stateLeak {
 		{name: "language", needs: []string{"language"}, set: []string{"SET LANGUAGE German"}, detectQuery: "SELECT @@LANGUAGE AS v"},
 		{
 			name: "app-lock", needs: []string{"applock"}, set: []string{"EXEC sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session'"},
-			// 0 means granted immediately, and 1 after waiting for the other session. Both are correct.
+			// sp_getapplock returns 0 if granted immediately, and 1 after waiting for the other
+			// session. Both are correct.
 			detectQuery: "DECLARE @r int EXEC @r = sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 10000 SELECT CASE WHEN @r >= 0 THEN 1 ELSE 0 END AS r EXEC sp_releaseapplock @Resource = '" + prefix + "', @LockOwner = 'Session'",
 		},
 		{name: "error-state", set: []string{"SELECT 1/0"}, detectQuery: "SELECT @@ERROR AS v"},
@@ -75,7 +76,7 @@ func poolCases(e endpoint) []testCase {
 	)
 }
 
-// leakTest sets the state on one session and returns what the next one sees.
+// leakTest sets the state on one session and returns the result of the detection query on the next.
 func leakTest(ctx context.Context, e endpoint, s stateLeak, pooled bool) (string, error) {
 	db, err := sql.Open("sqlserver", e.dsn(nil))
 	if err != nil {

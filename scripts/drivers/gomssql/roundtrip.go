@@ -63,7 +63,7 @@ func nullsOfEachType(ctx context.Context, e endpoint) (string, error) {
 	})
 }
 
-// echoLarge sends a value of many packets and compares what comes back.
+// echoLarge sends a value of many packets and checks that it returns unchanged.
 func echoLarge(ctx context.Context, e endpoint, v any) (string, error) {
 	return withConn(ctx, e.dsn(nil), func(c *sql.Conn) (string, error) {
 		got, err := scalar(ctx, c, "SELECT @p1 AS v", v)

@@ -28,8 +28,8 @@ func transactionCases() []testCase {
 	return cases
 }
 
-// inTransaction runs f in a transaction over a one-row table and then shows
-// what the table and the connection look like.
+// inTransaction runs f in a transaction over a one-row table and then reports the state
+// of the table and the connection.
 func inTransaction(ctx context.Context, e endpoint, opts *sql.TxOptions, f func(tx *sql.Tx) (string, error)) (string, error) {
 	return withConn(ctx, e.dsn(nil), func(c *sql.Conn) (string, error) {
 		if _, err := c.ExecContext(ctx, "CREATE TABLE #t (a int NOT NULL)"); err != nil {

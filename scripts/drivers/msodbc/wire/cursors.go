@@ -12,11 +12,11 @@ const (
 	scrollDynamic    = 0x2
 	scrollStatic     = 0x8
 	withParameters   = 0x1000
-	readOnly         = 0x2001 // statements other than queries may run without a cursor
+	readOnly         = 0x2001 // includes the flag that lets non-queries run without a cursor
 	optimistic       = 0x2004
 	fetchNext        = 0x2
 	fetchLast        = 0x8
-	refreshPositions = 0x28 // sp_cursor, for SQLGetData
+	refreshPositions = 0x28 // the sp_cursor operation that SQLGetData sends
 	noMetadata       = 0x2  // RPC option; the columns are known from the open call
 )
 

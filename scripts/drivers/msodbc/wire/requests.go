@@ -57,8 +57,8 @@ func transactions() (string, error) {
 	})
 }
 
-// idle keeps many clients connected after they have committed. With fewer connections than clients,
-// that succeeds only if none keeps a connection.
+// idle keeps many clients connected after they have committed. With fewer server
+// connections than clients, that succeeds only if no client keeps one.
 func idle() (string, error) {
 	n := 20
 	if v, err := strconv.Atoi(os.Getenv("TDS_IDLE_CLIENTS")); err == nil {
@@ -128,7 +128,7 @@ func abortUnfinished(s *session) (string, error) {
 	if _, err := s.Conn().Write(m[:tds.DefaultPacketSize]); err != nil {
 		return "", err
 	}
-	// An empty last packet that says to ignore the message.
+	// Send an empty last packet with the IGNORE bit.
 	if _, err := s.Conn().Write(tds.Header{Type: tds.PacketSQLBatch, Status: tds.StatusEOM | tds.StatusIgnore, Length: tds.HeaderSize}.Append(nil)); err != nil {
 		return "", err
 	}

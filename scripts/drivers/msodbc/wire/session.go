@@ -65,7 +65,7 @@ func connect(autocommit bool) (*session, error) {
 	return s, nil
 }
 
-// withSession runs work on a session of its own.
+// withSession calls work with a new session.
 func withSession(autocommit bool, work func(s *session) (string, error)) (string, error) {
 	s, err := connect(autocommit)
 	if err != nil {
@@ -141,7 +141,7 @@ func (p param) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(append(b, 4), uint32(p.n))
 }
 
-// readResponse reads a response and renders what an application sees of it.
+// readResponse reads a response and renders the parts that an application sees.
 func (s *session) readResponse() (string, error) {
 	r, err := s.Read()
 	if err != nil {
