@@ -125,7 +125,7 @@ func (c captured) check(t *testing.T, want string) {
 	}
 }
 
-// version is the TDS version of the login that the message came after.
+// version returns the TDS version of the connection on which the message was captured.
 func (c captured) version() Version {
 	switch {
 	case strings.Contains(c.name, "tds71"):

@@ -14,21 +14,22 @@ type ClientHandshake struct {
 	Encryption Encryption
 	Strict     bool        // TLS comes first (TDS 8.0)
 	TLS        *tls.Config // nil: the client has no TLS
-	Budget     int         // bytes that the server may send during a TLS handshake in PRELOGIN packets
+	Budget     int         // maximum bytes that the server may send during a TLS handshake in PRELOGIN packets
 	Product    ProductVersion
 	FedAuth    bool // tells the server that the client can do federated authentication
 	MARS       bool // requests MARS, which the server may decline
-	// LoopMark is sent as THREADID, which servers use only for debugging (MS-TDS 2.2.6.5). Greet
-	// returns ErrLoop if the server is a ServerHandshake with the same mark. 0 is no mark.
+	// LoopMark lets a proxy detect that it has connected to itself. It is sent as THREADID,
+	// which servers use only for debugging (MS-TDS 2.2.6.5). Greet returns ErrLoop if the
+	// server is a ServerHandshake with the same mark. 0 is no mark.
 	LoopMark uint32
 }
 
-// Greeted is a connection on which a login can be sent.
+// Greeted is a connection that has completed the handshake and is ready for LOGIN7.
 type Greeted struct {
 	Conn   net.Conn // the connection for all further reads and writes
 	Server PreLogin // the server's PRELOGIN response
 
-	plain net.Conn // connection to use after the first login packet; nil unless TLS ends there
+	plain net.Conn // with login-only encryption, the connection to use after the first login packet; otherwise nil
 }
 
 // Greet sends PRELOGIN and starts the negotiated encryption. With
@@ -113,7 +114,7 @@ func (h *ClientHandshake) encrypt(g *Greeted) error {
 // StartTLS runs a TLS handshake in PRELOGIN packets.
 func (h *ClientHandshake) StartTLS(conn net.Conn) (*PacketConn, error) {
 	cfg := h.config()
-	cfg.MaxVersion = tls.VersionTLS12 // see HandshakeConn
+	cfg.MaxVersion = tls.VersionTLS12 // TLS 1.3 cannot be used in PRELOGIN packets; see HandshakeConn
 	shim := NewClientHandshakeConn(conn, h.Budget)
 	sec := tls.Client(shim, cfg)
 	if err := sec.Handshake(); err != nil {

@@ -19,8 +19,8 @@ const (
 	ColKey           uint16 = 0x4000
 )
 
-// noMetadata is the column count of a COLMETADATA that describes nothing: its
-// rows have the columns of an earlier one.
+// noMetadata is the column count of a COLMETADATA that omits its columns. The rows that
+// follow use the columns of an earlier COLMETADATA.
 const noMetadata = 0xFFFF
 
 // Column describes one column of a result set or of a bulk load.
@@ -72,10 +72,10 @@ func (c *Column) append(dst []byte, v Version) []byte {
 	return appendBVarchar(dst, c.Name)
 }
 
-// DecodeColMetadata reads the COLMETADATA whose body is at the start of b, as
-// NextToken or a bulk load message gives it after the type byte, and returns its
-// size in bytes. No columns are returned where the token announces no metadata.
-// It reads the layout without column encryption. To follow rows use a Walker.
+// DecodeColMetadata reads the body of a COLMETADATA token (after the type byte) at the
+// start of b, and returns its columns and its size in bytes. The body may come from
+// NextToken or a bulk load. A token that announces no metadata has no columns. Column
+// encryption is not supported. To follow rows, use a Walker.
 func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	c := cursor{b: b}
 	count := int(c.u16())
@@ -99,9 +99,9 @@ func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	return cols, len(b) - len(c.b), nil
 }
 
-// plainColumns is DecodeColMetadata for a server that may have acknowledged
-// column encryption: the columns then follow a table of keys, which is empty
-// where none of them is encrypted.
+// plainColumns is DecodeColMetadata for a server that may have acknowledged column
+// encryption: the columns then follow a table of keys, which is empty if no column is
+// encrypted.
 func plainColumns(b []byte, v Version, encryption bool) (cols []Column, n int, err error) {
 	if !encryption || len(b) < 2 || binary.LittleEndian.Uint16(b) == noMetadata {
 		return DecodeColMetadata(b, v)

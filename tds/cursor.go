@@ -2,10 +2,10 @@ package tds
 
 import "encoding/binary"
 
-// cursor reads little-endian fields off a slice. After the first read past the
-// end every further read returns zero, err stays ErrShort and missing says how
-// many bytes that first read lacked. It allocates only the strings that it
-// returns, and nothing if skipText is set.
+// cursor reads little-endian fields off a slice. After the first read past the end
+// every further read returns zero, c.err stays ErrShort, and c.missing is the number of
+// bytes that the failed read lacked. It allocates only the strings that it returns, and
+// nothing if skipText is set.
 type cursor struct {
 	b        []byte
 	err      error

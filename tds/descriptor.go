@@ -6,7 +6,7 @@ import "encoding/binary"
 // the start of b. It returns false if the block has none. The caller must have
 // decoded the block first.
 func SetTransaction(b []byte, descriptor uint64) bool {
-	const entry = 4 + 2 // length and type, before the descriptor
+	const entry = 4 + 2 // size of the length and type fields that precede the descriptor
 	if len(b) < 4 {
 		return false
 	}

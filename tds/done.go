@@ -41,7 +41,7 @@ type Done struct {
 	Kind   Token
 	Status DoneStatus
 	CurCmd uint16
-	Count  uint64 // rows; 32 bits before TDS 7.2; valid with DoneCount
+	Count  uint64 // row count, valid if DoneCount is set; 32 bits before TDS 7.2
 }
 
 // MaxDone is the size of the longest DONE token in bytes, with its type byte.
@@ -84,11 +84,10 @@ func DecodeDone(kind Token, body []byte, v Version) (Done, error) {
 	return d, nil
 }
 
-// FinalDone reads the token that ends a response message, given the last bytes
-// of the message's payload. Every message a server sends after login ends in a
-// DONE or DONEPROC (MS-TDS 2.2.7.6), so its place is known from the end
-// without walking what comes before. ok is false if the bytes do not end with such a
-// token.
+// FinalDone reads the token that ends a response message, given the last bytes of the
+// message's payload. Every message a server sends after login ends in a DONE or
+// DONEPROC (MS-TDS 2.2.7.6), so the token can be found without parsing the earlier
+// ones. ok is false if the bytes do not end with such a token.
 func FinalDone(tail []byte, v Version) (d Done, ok bool) {
 	n := 1 + doneSize(v)
 	if len(tail) < n {

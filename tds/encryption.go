@@ -11,9 +11,9 @@ type Offer int
 // Encryption policies, from least to most strict.
 const (
 	OfferNone     Offer = iota // nothing is encrypted
-	OfferOptional              // the login, and the rest if the client asks: SQL Server without Force Encryption
-	OfferFull                  // everything, for each client that can encrypt
-	OfferRequired              // everything, or the client is refused: SQL Server with Force Encryption
+	OfferOptional              // encrypts the login, and the rest on request, like SQL Server without Force Encryption
+	OfferFull                  // encrypts everything for clients that support encryption
+	OfferRequired              // encrypts everything or refuses the client, like SQL Server with Force Encryption
 )
 
 // AnswerEncryption returns a server's response to a client's ENCRYPTION value
@@ -75,8 +75,9 @@ func (r *RecordConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// FirstPacketReader reads a message whose first packet alone is encrypted, as a
-// LOGIN7 is after EncryptOff: that packet comes from secure, the rest from plain.
+// FirstPacketReader reads a message of which only the first packet is encrypted, such as
+// a LOGIN7 after EncryptOff. It reads that packet from the TLS connection, and the rest
+// from the plaintext one.
 type FirstPacketReader struct {
 	secure, plain io.Reader
 	header        [HeaderSize]byte

@@ -2,8 +2,8 @@ package tds
 
 import "testing"
 
-// MS-TDS 3.3.5.1, the table of the ENCRYPTION option, and OfferFull, which never
-// agrees to login-only encryption.
+// Responses follow the ENCRYPTION table of MS-TDS 3.3.5.1. OfferFull never agrees to
+// login-only encryption.
 func TestAnswerEncryption(t *testing.T) {
 	const off, on, not, req = EncryptOff, EncryptOn, EncryptNotSupported, EncryptRequired
 	type answer struct {
@@ -12,7 +12,7 @@ func TestAnswerEncryption(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		client Encryption
-		want   [4]answer // by Offer
+		want   [4]answer // indexed by Offer
 	}{
 		//        none          optional     full         required
 		{off, [...]answer{{not, true}, {off, true}, {req, true}, {req, true}}},
@@ -22,7 +22,7 @@ func TestAnswerEncryption(t *testing.T) {
 		{EncryptClientCert | off, [...]answer{{not, true}, {off, true}, {req, true}, {req, true}}},
 		{EncryptClientCert | on, [...]answer{{not, false}, {on, true}, {on, true}, {on, true}}},
 		{EncryptClientCert | req, [...]answer{{not, false}, {on, true}, {on, true}, {on, true}}},
-		{4, [...]answer{{not, true}, {not, true}, {not, true}, {req, false}}}, // undefined, sent before TDS 8.0 logins
+		{4, [...]answer{{not, true}, {not, true}, {not, true}, {req, false}}}, // an undefined value that is sent before TDS 8.0 logins
 		{0x20, [...]answer{{not, true}, {not, true}, {not, true}, {req, false}}},
 	} {
 		for o, want := range tc.want {

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// TestFirstPacketAlone reads a login whose first packet is in TLS and whose
-// rest follows in clear, in the same segment.
+// TestFirstPacketAlone reads a login whose first packet is in TLS and whose other
+// packets follow in plaintext, in the same TCP segment.
 func TestFirstPacketAlone(t *testing.T) {
 	payload := bytes.Repeat([]byte("login"), 2000)
 	msg := tds.AppendMessage(nil, tds.PacketLogin7, 0, 0, tds.DefaultPacketSize, payload)
@@ -55,7 +55,7 @@ func TestFirstPacketAlone(t *testing.T) {
 	}
 }
 
-// gather buffers writes while on is set.
+// gather is a connection that buffers writes while its on field is true.
 type gather struct {
 	net.Conn
 	on bool

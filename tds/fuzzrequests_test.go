@@ -59,7 +59,7 @@ func FuzzRPC(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_, _ = walkRPC(t, b[a.Size:], v) // any error will do: it must not crash or hang
+		_, _ = walkRPC(t, b[a.Size:], v) // errors are acceptable; only a panic or a hang fails the test
 	})
 }
 

@@ -32,8 +32,8 @@ const (
 )
 
 const (
-	login7Fixed71 = 86 // up to and including AtchDBFile
-	login7Fixed72 = 94 // with ChangePassword and cbSSPILong
+	login7Fixed71 = 86 // size of the fixed part in TDS 7.1, up to and including AtchDBFile
+	login7Fixed72 = 94 // size from TDS 7.2 on, which adds ChangePassword and cbSSPILong
 	// maxLoginText bounds each text field, in UTF-16 units, except AtchDBFile.
 	maxLoginText   = 128
 	maxLoginDBFile = 260
@@ -107,7 +107,7 @@ func (l *Login7) Integrated() bool { return l.OptionFlags2&LoginIntegratedSecuri
 // ReadOnly reports whether the client declared read-only intent.
 func (l *Login7) ReadOnly() bool { return l.TypeFlags&LoginReadOnlyIntent != 0 }
 
-// Feature returns the data of feature id and whether the client asked for it.
+// Feature returns the data of the given feature, and whether the client asked for it.
 func (l *Login7) Feature(id FeatureID) ([]byte, bool) {
 	for _, f := range l.Features {
 		if f.ID == id {
@@ -168,7 +168,8 @@ func DecodeLogin7(b []byte) (Login7, error) {
 		}
 	}
 	l.SSPI = append([]byte(nil), d.bytes("SSPI", int(le.Uint16(b[78:])), sspi)...)
-	// tedious sets the flag for every version and leaves the field empty below 7.4.
+	// The tedious driver sets the extension flag in every TDS version, but leaves the field
+	// empty before 7.4.
 	if l.OptionFlags3&LoginExtension != 0 && l.Version.AtLeast(V72) && le.Uint16(b[58:]) > 0 {
 		if ext := d.bytes("Extension", int(le.Uint16(b[56:])), int(le.Uint16(b[58:]))); d.err == nil {
 			if len(ext) < 4 {
@@ -183,7 +184,8 @@ func DecodeLogin7(b []byte) (Login7, error) {
 			if l.Features, n, err = decodeFeatures(b[off:]); err != nil {
 				return l, fmt.Errorf("login7: %w", err)
 			}
-			// SSPI and FeatureExt are both copied, and each could span the whole message.
+			// Reject overlapping SSPI and FeatureExt data: both are copied, and each could span
+			// the whole message.
 			if len(l.SSPI)+n > len(b)-login7Fixed71 {
 				return l, errors.New("login7: SSPI and FeatureExt overlap")
 			}

@@ -23,7 +23,7 @@ func sampleLogin() Login7 {
 	}
 }
 
-// MS-TDS 2.2.6.4.
+// A LOGIN7 (MS-TDS 2.2.6.4) survives encoding and decoding.
 func TestLogin7RoundTrip(t *testing.T) {
 	long := sampleLogin()
 	long.Features, long.OptionFlags3 = nil, 0
@@ -45,7 +45,7 @@ func TestLogin7RoundTrip(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.6.4: offsets of the fixed part, and the example password 4.2.
+// The fixed part has the offsets of MS-TDS 2.2.6.4, and passwords are obfuscated as in example 4.2.
 func TestLogin7Layout(t *testing.T) {
 	l := sampleLogin()
 	b := l.Append(nil)
@@ -159,7 +159,7 @@ func TestLogin7HidesSecrets(t *testing.T) {
 	}
 }
 
-// tedious sets fExtension for every TDS version, also where it sends no extension.
+// The tedious driver sets fExtension in every TDS version, even if it sends no extension.
 func TestLogin7ExtensionFlagWithoutExtension(t *testing.T) {
 	l := Login7{Version: V72, UserName: "sa"}
 	b := l.Append(nil)

@@ -58,8 +58,8 @@ const (
 	StatusResetSkipTran Status = 0x10 // RESETCONNECTIONSKIPTRAN
 )
 
-// Sizes in bytes (MS-TDS 2.2.3.1.3). Until the login has been answered both
-// sides use DefaultPacketSize.
+// Sizes in bytes (MS-TDS 2.2.3.1.3). Until the login response, both sides use
+// DefaultPacketSize.
 const (
 	HeaderSize        = 8
 	MinPacketSize     = 512
@@ -120,11 +120,11 @@ func (h Header) Append(dst []byte) []byte {
 		byte(h.SPID>>8), byte(h.SPID), h.PacketID, h.Window)
 }
 
-// AppendMessage appends payload as one message of packets of at most packetSize
-// bytes, the last one marked EOM. The status bits are set on every packet; EOM
-// is added where it belongs. Every packet but the last is exactly packetSize
-// long, as TDS 7.3 and later demand of clients (MS-TDS 2.2.3.1.4). packetSize is
-// clamped to the range that a header allows.
+// AppendMessage appends payload as one message of packets of at most packetSize bytes,
+// the last one marked EOM. The status bits are set on every packet; EOM is added to the
+// last. Every packet but the last is exactly packetSize long, as TDS 7.3 and later
+// demand of clients (MS-TDS 2.2.3.1.4). packetSize is clamped to the range that a
+// header allows.
 func AppendMessage(dst []byte, typ PacketType, status Status, spid uint16, packetSize int, payload []byte) []byte {
 	room := min(max(packetSize, HeaderSize+1), MaxPacketSize) - HeaderSize
 	dst = slices.Grow(dst, len(payload)+HeaderSize*max((len(payload)+room-1)/room, 1))
@@ -151,11 +151,11 @@ type Message struct {
 	Payload []byte
 }
 
-// ReadMessage reads one whole message, appending its payload to buf[:0]. It never
-// reads past the message's last byte. An attention in the middle of a request
-// replaces it, because the client has abandoned the request. A payload above limit
-// bytes ends in ErrMessageTooLong, and no buffer larger than limit is ever
-// allocated. Payload aliases buf while it fits buf's capacity.
+// ReadMessage reads one whole message, appending its payload to buf[:0]. It never reads
+// past the message's last byte. An attention in the middle of a request is returned
+// instead of it, because the client has abandoned the request. A payload above limit
+// bytes ends in ErrMessageTooLong, and no buffer larger than limit is ever allocated.
+// Payload aliases buf while it fits buf's capacity.
 func ReadMessage(r io.Reader, buf []byte, limit int) (Message, error) {
 	var (
 		hb [HeaderSize]byte

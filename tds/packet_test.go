@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 )
 
-// MS-TDS 2.2.3.1.
+// Packet headers are parsed as MS-TDS 2.2.3.1 specifies.
 func TestParseHeader(t *testing.T) {
 	b := []byte{0x04, 0x01, 0x12, 0x34, 0x00, 0x33, 0x05, 0x00}
 	h, err := ParseHeader(b)
@@ -79,7 +79,7 @@ func TestAppendMessageSplits(t *testing.T) {
 	}
 }
 
-// endless is a message that never ends, of packets of the given length.
+// endless is a reader that repeats one packet, so that its message never ends.
 type endless struct{ packet []byte }
 
 func (e endless) Read(b []byte) (int, error) {

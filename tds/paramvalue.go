@@ -8,7 +8,7 @@ import (
 // plpNull is the length of a NULL in PLP form.
 const plpNull = 0xFFFFFFFF_FFFFFFFF
 
-// tvp tokens (MS-TDS 2.2.5.5.5).
+// Tokens within a table-valued parameter (MS-TDS 2.2.5.5.5).
 const (
 	tvpEnd         = 0x00
 	tvpRow         = 0x01

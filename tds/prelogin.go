@@ -28,7 +28,7 @@ type Encryption byte
 
 // Encryption values (MS-TDS 2.2.6.5).
 const (
-	EncryptOff          Encryption = 0x00 // login only
+	EncryptOff          Encryption = 0x00 // only the login is encrypted
 	EncryptOn           Encryption = 0x01
 	EncryptNotSupported Encryption = 0x02
 	EncryptRequired     Encryption = 0x03
@@ -36,8 +36,8 @@ const (
 	EncryptClientCert Encryption = 0x80
 )
 
-// MaxPreLogin is the largest PRELOGIN payload accepted, in bytes: the payload of
-// one packet of the pre-login size.
+// MaxPreLogin is the largest PRELOGIN payload accepted, in bytes: the payload of one
+// packet of DefaultPacketSize.
 const MaxPreLogin = DefaultPacketSize - HeaderSize
 
 // ProductVersion is the VERSION option: the product version in a server's
@@ -51,11 +51,11 @@ type ProductVersion struct {
 // PreLogin is a PRELOGIN message of either direction. Present records which
 // options it contains.
 type PreLogin struct {
-	Present         [optCount]bool // by PreLoginOption
+	Present         [optCount]bool // indexed by PreLoginOption
 	Version         ProductVersion
 	Encryption      Encryption
 	Instance        []byte // client: NUL-terminated instance name; server: one byte, 0 for a match
-	ThreadID        uint32 // client only; a server's is empty
+	ThreadID        uint32 // set by clients; servers send the option empty
 	MARS            byte
 	TraceID         []byte // 36 bytes
 	FedAuthRequired byte
@@ -102,7 +102,7 @@ func DecodePreLogin(b []byte) (PreLogin, error) {
 		if n == 0 {
 			off = 0
 		}
-		// Duplicate options could all point at the same bytes, and each would copy them.
+		// Reject duplicate options: they could all point at the same bytes, and each would copy them.
 		if p.Has(id) {
 			return p, fmt.Errorf("tds: prelogin option %d comes twice", id)
 		}

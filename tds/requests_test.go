@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// MS-TDS 2.2.5.3.
+// ALL_HEADERS has the layout of MS-TDS 2.2.5.3.
 func TestAllHeadersLayout(t *testing.T) {
 	usual := cat(le32(22), le32(18), le16(2), le64(77), le32(1))
 	if got := AppendAllHeaders(nil, 77, V74); !bytes.Equal(got, usual) {
@@ -46,7 +46,7 @@ func TestAllHeadersLayout(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.6.7.
+// A SQLBatch has the layout of MS-TDS 2.2.6.7.
 func TestSQLBatchLayout(t *testing.T) {
 	for v, b := range map[Version][]byte{
 		V71: []byte("s\x00q\x00"),
@@ -140,9 +140,9 @@ func TestRPCHeaderHostile(t *testing.T) {
 	}
 }
 
-// paramValueSize returns the size in bytes of the RPC parameter value of type
-// t at the start of b, its length included. The cipher information that
-// follows the value of an encrypted parameter is not counted.
+// paramValueSize returns the size in bytes of the RPC parameter value of type t at the
+// start of b, including its length prefix. The cipher information that follows the
+// value of an encrypted parameter is not counted.
 func paramValueSize(t TypeInfo, b []byte) (int, error) {
 	c := cursor{b: b}
 	c.skipValue(&t, true)
@@ -152,7 +152,8 @@ func paramValueSize(t TypeInfo, b []byte) (int, error) {
 	return len(b) - len(c.b), nil
 }
 
-// MS-TDS 2.2.5.5.5: a table-valued parameter, its values and its NULL.
+// The size of a table-valued parameter (MS-TDS 2.2.5.5.5) is found both with rows and if
+// it is NULL.
 func TestParamValueSizeTVP(t *testing.T) {
 	typ := TypeInfo{ID: TypeTVP, Name: TypeName{Schema: "dbo", Type: "list"}}
 	column := func(flags int, ti TypeInfo) []byte { return cat(le32(0), le16(flags), ti.AppendRPC(nil), 0) }
@@ -211,7 +212,7 @@ func TestParamValueSize(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.6.9.
+// Transaction-manager requests have the layout of MS-TDS 2.2.6.9.
 func TestTransMgrLayout(t *testing.T) {
 	h := AppendAllHeaders(nil, 9, V74)
 	headers := AllHeaders{Transaction: 9, Outstanding: 1, Size: 22}
@@ -277,7 +278,7 @@ func TestTypeInfoRoundTrip(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.5.6, with hand-written encodings.
+// TYPE_INFO matches encodings written by hand from MS-TDS 2.2.5.6.
 func TestTypeInfoLayout(t *testing.T) {
 	for _, tc := range []struct {
 		t TypeInfo
@@ -300,7 +301,7 @@ func TestTypeInfoLayout(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.7.4.
+// COLMETADATA is encoded and decoded as MS-TDS 2.2.7.4 specifies.
 func TestColMetadata(t *testing.T) {
 	cols := allTypesColumns()
 	for _, v := range []Version{V71, V72, V74} {

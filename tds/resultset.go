@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// ResultKind is the type of a column of a result set that this process makes
-// itself. All are NULLable, and known to every client from TDS 7.1 on.
+// ResultKind is a column type for result sets that this process generates. All kinds
+// are nullable, and supported by every client from TDS 7.1 on.
 type ResultKind byte
 
 // Kinds of columns, and the Go types of their values; nil is NULL.
@@ -21,7 +21,7 @@ const (
 	ResultBit                     // BIT; bool
 )
 
-// maxResultText is the longest text of a row in UTF-16 units.
+// maxResultText is the maximum length of a text value, in UTF-16 units.
 const maxResultText = 4000
 
 // ResultColumn is a column of a result set that this process generates.

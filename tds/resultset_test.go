@@ -81,7 +81,7 @@ func TestResultRowThatDoesNotFit(t *testing.T) {
 	}
 }
 
-// Tools make a column as wide as it is declared, and must never get a longer text.
+// Client tools display a column at its declared width, so no value may exceed that width.
 func TestFitColumns(t *testing.T) {
 	for text, want := range map[string]int{"": 1, "ab": 2, "ä𝄞": 3, strings.Repeat("x", 5000): 4000} {
 		rows := [][]any{{text, int64(1), nil, nil}, {nil, nil, nil, nil}}

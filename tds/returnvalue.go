@@ -14,9 +14,9 @@ type ReturnValue struct {
 	UserType uint32
 	Flags    uint16
 	Type     TypeInfo
-	// Value is the value as on the wire, its length included. After decoding, it
-	// aliases the body from offset ValueAt to its end; it is empty where a Walker
-	// omitted a long value.
+	// Value is the value as on the wire, including its length prefix. After decoding, it
+	// aliases the body from offset ValueAt to its end; it is empty where a Walker omitted
+	// a long value.
 	Value   []byte
 	ValueAt int
 }

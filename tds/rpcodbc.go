@@ -113,7 +113,7 @@ func (c *callText) skipSpace() {
 	}
 }
 
-// accept skips white space, and then consumes ch if it is next. It reports whether it was.
+// accept skips white space, consumes ch if it is next, and reports whether it consumed ch.
 func (c *callText) accept(ch byte) bool {
 	c.skipSpace()
 	if c.char() != ch || ch == 0 {

@@ -9,13 +9,13 @@ const (
 	ParamEncrypted byte = 0x08
 )
 
-// maxParamName is the longest parameter name in UTF-16 units. A longer length
-// byte is a batch separator instead.
+// maxParamName is the longest parameter name in UTF-16 units. A length byte above this
+// value is a batch separator instead.
 const maxParamName = 128
 
 // ParamHeader holds the fields before the value of an RPC parameter.
 type ParamHeader struct {
-	Name   string // with its '@'; empty for a positional parameter
+	Name   string // includes the leading @; empty for a positional parameter
 	Status byte
 	Type   TypeInfo
 	Size   int // encoded size in bytes

@@ -2,8 +2,8 @@ package tds
 
 import "fmt"
 
-// RPCScan is the header of one RPC request as DecodeRPCHeader reads it, but with
-// the name left in the message: reading it allocates nothing.
+// RPCScan is like RPCHeader, but leaves the procedure's name undecoded, so that reading
+// it allocates nothing.
 type RPCScan struct {
 	ProcID    ProcID
 	Name      []byte // UTF-16LE, aliases the input; nil when ProcID is set
@@ -36,7 +36,7 @@ type ParamScan struct {
 	Name    []byte // UTF-16LE with its '@', aliases the input; empty for a positional parameter
 	Status  byte
 	Type    TypeInfo // Type.Name is not decoded
-	ValueAt int      // offset of the value, which begins with its length if it has one
+	ValueAt int      // offset of the value, including any length prefix
 	Size    int      // size of the whole parameter in bytes; 0 while its value is incomplete
 }
 

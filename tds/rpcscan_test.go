@@ -26,7 +26,7 @@ func TestScanParam(t *testing.T) {
 		for _, value := range tv.values {
 			size, err := paramValueSize(tv.typ, []byte(value))
 			if err != nil {
-				continue // a form that only responses have
+				continue // this encoding occurs only in responses
 			}
 			b := append(bytes.Clone(head), value[:size]...)
 			p, err := ScanParam(append(b, 1, 2, 3))
@@ -84,7 +84,7 @@ func TestTextParam(t *testing.T) {
 	}
 }
 
-// Gathering and the token's body together locate a token that spans packets.
+// Walker.Gathering and the token's body together locate a token that spans packets.
 func TestGathering(t *testing.T) {
 	rv := ReturnValue{Name: "@h", Status: 1, Type: TypeInfo{ID: TypeIntN, Size: 4}, Value: []byte{4, 1, 2, 3, 4}}.Append(nil, V74)
 	stream := Done{Kind: TokenDoneProc, CurCmd: CurCmdExecute}.Append(rv, V74)

@@ -11,13 +11,14 @@ type RPCStep byte
 
 // Steps of an RPCWalker. A step's slices are valid until the next step.
 const (
-	// RPCCall is the header of a call, in Call.
+	// RPCCall is the header of a call, which is in RPCWalker.Call.
 	RPCCall RPCStep = iota + 1
-	// RPCParam is a parameter: Param, whose offsets count from At, and Value as it
-	// was sent, with its length. If Param.Size is 0, only the header has been read,
-	// and the value follows in RPCPart steps.
+	// RPCParam is a parameter. RPCWalker.Param describes it, with offsets relative to
+	// RPCWalker.At, and RPCWalker.Value is its raw value with the length prefix. If Param.Size
+	// is 0, only the header has been read, and the value follows in RPCPart steps.
 	RPCParam
-	// RPCPart is a part of a streamed value, without length fields, in Value. It may be empty.
+	// RPCPart is a possibly empty part of a streamed value. RPCWalker.Value holds it without
+	// length fields.
 	RPCPart
 	// RPCSeparator follows a call, and precedes the next call or the end of the message.
 	RPCSeparator

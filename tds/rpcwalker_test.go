@@ -149,7 +149,8 @@ func TestRPCWalkerLost(t *testing.T) {
 	head := RPCHeader{ProcID: ProcExecute}.Append(AppendAllHeaders(nil, 0, V74))
 	// A table without columns, whose rows exceed the buffer limit.
 	table := append(ParamHeader{Type: TypeInfo{ID: TypeTVP}}.Append(bytes.Clone(head)), 0xFF, 0xFF, tvpEnd)
-	// A table with columns that have no type: a short request could have many millions of values.
+	// A table with untyped columns. Their values take no bytes, so a short request could
+	// hold many millions.
 	untyped := append(bytes.Clone(table[:len(table)-3]), 1, 0, 0, 0, 0, 0, 0, 0, byte(TypeNull), 0, tvpEnd, tvpRow, tvpEnd)
 	for name, b := range map[string][]byte{
 		"untyped":    untyped,
@@ -169,7 +170,8 @@ func TestRPCWalkerLost(t *testing.T) {
 	}
 }
 
-// A table may come in packets of any usual size. In tiny ones it would be parsed again too often.
+// A table-valued parameter is accepted in packets of any usual size, but not in tiny
+// ones, which would cause too much reparsing.
 func TestRPCWalkerTable(t *testing.T) {
 	b := ParamHeader{Type: TypeInfo{ID: TypeTVP}}.Append(RPCHeader{Name: "p"}.Append(AppendAllHeaders(nil, 0, V74)))
 	b = append(b, 1, 0, 0, 0, 0, 0, 0, 0, byte(TypeInt1), 0, tvpEnd)

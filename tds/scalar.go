@@ -122,7 +122,7 @@ func (c *cursor) scalar(t TypeInfo) (string, error) {
 			return "", fmt.Errorf("%w: an integer of %d bytes", ErrNotScalar, n)
 		}
 		value, null = c.take(n), n == 0
-	case t.ID == TypeNText, t.ID == TypeText: // nvarchar(max) before TDS 7.2; Babelfish, for joined rows
+	case t.ID == TypeNText, t.ID == TypeText: // sent for nvarchar(max) before TDS 7.2, and by Babelfish for joined rows
 		n := int(c.u8())
 		if null = n == 0; !null {
 			c.take(n + 8) // text pointer and timestamp

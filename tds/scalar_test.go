@@ -27,7 +27,7 @@ func TestScalarText(t *testing.T) {
 	tests := []struct {
 		name string
 		b    []byte
-		want string // "": ErrNotScalar
+		want string // "" means that ErrNotScalar is expected
 	}{
 		{"int", row(meta(TypeInfo{ID: TypeInt4, Size: 4}), 2, 1, 0, 0), "258"},
 		{"intn", row(meta(intN), 4, 0xFF, 0xFF, 0xFF, 0xFF), "-1"},

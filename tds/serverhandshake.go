@@ -27,7 +27,7 @@ type TLSError struct{ Err error }
 func (e *TLSError) Error() string { return "TLS handshake: " + e.Err.Error() }
 func (e *TLSError) Unwrap() error { return e.Err }
 
-// alpn is the name of TDS 8.0 in TLS (MS-TDS 2.1).
+// alpn is the ALPN protocol name of TDS 8.0 (MS-TDS 2.1).
 const alpn = "tds/8.0"
 
 // ServerTLS holds a server's configurations for the two ways in which TDS uses TLS.
@@ -40,8 +40,8 @@ type ServerTLS struct {
 // other options as TDS requires.
 func NewServerTLS(cfg *tls.Config) ServerTLS {
 	strict := cfg.Clone()
-	// Drivers expect a packet in one record, not in the small ones that Go
-	// begins a connection with.
+	// Drivers expect each packet in one TLS record, but by default Go starts with small
+	// records.
 	strict.DynamicRecordSizingDisabled = true
 	strict.NextProtos = []string{alpn}
 	wrapped := strict.Clone()
@@ -58,16 +58,17 @@ type ServerHandshake struct {
 	Product ProductVersion
 	Offer   Offer
 	TLS     ServerTLS
-	Budget  int  // bytes that a client may send during a TLS handshake
+	Budget  int  // maximum bytes that a client may send during a TLS handshake
 	Nonce   bool // whether a client that sends a nonce gets one
 	MARS    bool // whether a client that asks for MARS gets it
 	// LoopMark identifies a proxy's own connections; see ClientHandshake.LoopMark.
 	LoopMark uint32
 
-	// FedAuth is called for a client that supports federated authentication, and reports whether the
-	// server does too; nil: it does not. Some drivers send another kind of login otherwise.
+	// FedAuth reports whether the server supports federated authentication; nil means that
+	// it does not. It is called only for clients that support it. Without the server's
+	// support, some drivers send another kind of login.
 	FedAuth func() bool
-	// Shake runs a TLS handshake; nil is tls.Conn.Handshake.
+	// Shake runs a TLS handshake; nil means tls.Conn.Handshake.
 	Shake func(*tls.Conn) error
 }
 
@@ -123,7 +124,7 @@ func (h *ServerHandshake) GreetFrom(head [HeaderSize]byte, conn net.Conn) (Greet
 // recordTypeHandshake is the first byte of a TLS ClientHello.
 const recordTypeHandshake = 0x16
 
-// preLogin reads PRELOGIN from a connection, answers it, and encrypts as agreed.
+// preLogin reads PRELOGIN from a connection, responds, and starts the negotiated encryption.
 func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	m, err := ReadMessage(from, nil, MaxPreLogin)
 	if err != nil {
@@ -140,7 +141,7 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	if _, err := from.Write(AppendMessage(nil, PacketReply, 0, 0, DefaultPacketSize, answer.Append(nil))); err != nil {
 		return err
 	}
-	g.Login = g.Conn // the prefix has been read
+	g.Login = g.Conn // the bytes that were read ahead have been consumed
 	switch {
 	case !agreed:
 		return fmt.Errorf("%w: the client asked for %d, the answer was %d", ErrNoAgreement, g.Asked.Encryption, answer.Encryption)
@@ -159,14 +160,14 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	return nil
 }
 
-// preLoginResponse builds the response to a client's PRELOGIN. agreed is false if client and
-// server cannot agree on encryption. Drivers that are declined MARS work without
-// it, and refuse a second open result by themselves.
+// preLoginResponse builds the response to a client's PRELOGIN. agreed is false if
+// client and server cannot agree on encryption. If the server declines MARS, drivers
+// work without it, and refuse a second open result by themselves.
 func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
 	if h.LoopMark != 0 && asked.ThreadID == h.LoopMark {
-		answer.ThreadID, answer.FromServer = ^h.LoopMark, false // inverted, because another server might echo it
+		answer.ThreadID, answer.FromServer = ^h.LoopMark, false // invert the mark, because another server might echo THREADID
 	}
 	if asked.Has(OptFedAuthRequired) {
 		answer.Set(OptFedAuthRequired)
@@ -183,7 +184,7 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 		_, _ = rand.Read(answer.Nonce) // never fails
 	}
 	if strict {
-		// The option has no meaning inside TLS; some clients want their own value back.
+		// ENCRYPTION has no meaning in TDS 8.0, but some clients expect their own value back.
 		answer.Encryption = EncryptOn
 		if asked.Encryption == EncryptNotSupported {
 			answer.Encryption = asked.Encryption
@@ -198,7 +199,8 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 	return answer, agreed
 }
 
-// secure runs a TLS handshake over the connection below, which is shim or wraps it.
+// secure runs the server's TLS handshake over the given connection, which is shim or a
+// wrapper of it.
 func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Conn, cfg *tls.Config) error {
 	sec := tls.Server(below, cfg)
 	shake := h.Shake
@@ -227,8 +229,8 @@ func ReadLogin7(r io.Reader, buf []byte, limit int) (l Login7, err error) {
 	return l, err
 }
 
-// decodeMessage is separate so that its large frame is not on the stack while a slow client is
-// read. The runtime shrinks a stack only if less than a quarter of it is in use.
+// decodeMessage is a separate function so that its large stack frame is not in use while waiting
+// for a slow client. The runtime shrinks a stack only if less than a quarter of it is in use.
 func (l *Login7) decodeMessage(m *Message) (err error) {
 	if m.Type != PacketLogin7 {
 		return fmt.Errorf("%w: %v instead of LOGIN7", ErrProtocol, m.Type)

@@ -9,7 +9,7 @@ import (
 // session's state. A server sends it, right before the DONE that ends a
 // response, to clients that asked for FeatureSessionRecovery.
 type SessionState struct {
-	SeqNo       uint32 // sequence number on the connection; RecoveryOff ends the sequence
+	SeqNo       uint32 // sequence number on the connection, or RecoveryOff
 	Recoverable bool   // applies to all of States
 	States      []SessionStateValue
 }

@@ -32,7 +32,7 @@ func TestSessionState(t *testing.T) {
 			}
 			for n := range len(body) {
 				if n == 5 {
-					continue // a token without states
+					continue // 5 bytes are a valid token without states
 				}
 				if _, err := DecodeSessionState(body[:n]); err == nil && len(tt.s.States) < 2 {
 					t.Errorf("cut to %d bytes: no error", n)

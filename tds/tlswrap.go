@@ -19,8 +19,8 @@ var (
 	ErrHandshakePacket = errors.New("tds: packet in TLS handshake is of another type")
 )
 
-// closeFlushTimeout bounds how long Close may wait to send what is left of a
-// failed handshake, which is an alert of a few bytes.
+// closeFlushTimeout bounds how long Close may wait to send the short TLS alert of a
+// failed handshake.
 const closeFlushTimeout = time.Second
 
 // HandshakeConn carries a TLS handshake inside PRELOGIN packets (MS-TDS 2.2.6.5,
@@ -40,7 +40,7 @@ const closeFlushTimeout = time.Second
 // concurrent use as the underlying connection.
 type HandshakeConn struct {
 	conn     net.Conn
-	raw      bool // no packet framing; only the budget applies
+	raw      bool // no packet framing; only the read limit applies
 	server   bool
 	finished bool
 
@@ -49,36 +49,35 @@ type HandshakeConn struct {
 	nhead  int              // bytes of header read so far
 	left   int              // payload bytes of the current packet not yet read
 
-	// sendMu is held while out is written or sent, and while finished is set.
+	// sendMu is held while c.out is written or sent, and while c.finished is set.
 	sendMu sync.Mutex
 	out    []byte // packets not yet sent, headers in place but not filled in
-	packet int    // where the last packet of out begins
+	packet int    // offset of the last packet in c.out
 }
 
-// NewServerHandshakeConn wraps the server's side of a connection: the peer is a
-// client, and its packets must be PacketPreLogin. At most budget bytes, headers
-// included, are read before Finish; beyond them Read fails with
-// ErrHandshakeTooLong. crypto/tls would buffer handshake messages of up to 256
-// KiB from an unauthenticated peer.
+// NewServerHandshakeConn wraps the server's side of a connection: the peer is a client,
+// and its packets must be PacketPreLogin. budget limits the bytes read before Finish,
+// headers included; beyond it Read fails with ErrHandshakeTooLong. Without a limit,
+// crypto/tls would buffer handshake messages of up to 256 KiB from an unauthenticated
+// peer.
 func NewServerHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 	return &HandshakeConn{conn: conn, budget: budget, server: true}
 }
 
-// NewClientHandshakeConn wraps the client's side of a connection. Servers send
-// their part as PacketPreLogin or, older ones, as PacketReply.
+// NewClientHandshakeConn wraps the client's side of a connection. Servers send their
+// handshake in PacketPreLogin packets; older servers use PacketReply.
 func NewClientHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 	return &HandshakeConn{conn: conn, budget: budget}
 }
 
-// NewStrictHandshakeConn bounds a handshake that comes first on the connection
-// (TDS 8.0) and is not wrapped in packets. Only the budget applies.
+// NewStrictHandshakeConn wraps a connection for a TDS 8.0 handshake, which uses no
+// packets. It only limits the bytes read.
 func NewStrictHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 	return &HandshakeConn{conn: conn, budget: budget, raw: true}
 }
 
-// Finish ends the handshake: it sends the buffered writes and makes the
-// connection a pass-through. Payload of a packet that was begun but not read to
-// its end is still delivered first.
+// Finish ends the handshake: it sends the buffered writes and makes the connection a
+// pass-through. Read still returns the rest of a partly read packet first.
 func (c *HandshakeConn) Finish() error {
 	c.sendMu.Lock()
 	defer c.sendMu.Unlock()
@@ -197,9 +196,9 @@ func (c *HandshakeConn) readBudget(b []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the underlying connection. If the handshake failed, the alert
-// that says why is sent first. If another goroutine is sending, nothing is
-// added: the close ends its write.
+// Close closes the underlying connection. If the handshake failed, the alert that says
+// why is sent first. If another goroutine is sending, the alert is skipped, and the
+// close interrupts that write.
 func (c *HandshakeConn) Close() error {
 	if c.sendMu.TryLock() {
 		defer c.sendMu.Unlock()

@@ -51,10 +51,10 @@ var (
 // propagation cookie has some hundred bytes.
 const MaxEnvValue = 1 << 20
 
-// NextToken splits the first token off a complete token stream held in memory,
-// such as a login response. Body is what follows the type byte and the length
-// field, and aliases b; rest is what comes after the token. Tokens that carry
-// rows or values give ErrNeedsMetadata, a stream that ends early ErrShort.
+// NextToken splits the first token off a complete token stream held in memory, such as
+// a login response. body holds the bytes after the type byte and the length field, and
+// aliases b; rest holds the bytes after the token. The error is ErrNeedsMetadata for
+// tokens that carry rows or values, and ErrShort for a truncated stream.
 func NextToken(b []byte, v Version) (t Token, body, rest []byte, err error) {
 	if len(b) == 0 {
 		return 0, nil, nil, fmt.Errorf("token: %w", ErrShort)
@@ -70,10 +70,10 @@ func NextToken(b []byte, v Version) (t Token, body, rest []byte, err error) {
 	return t, b[1+head : 1+size], b[1+size:], nil
 }
 
-// tokenExtent returns the size of a token's length field and of all that follows
-// its type byte, length field included. b begins after the type byte. If b is
-// too short to determine the size, size exceeds len(b) and is the number of
-// bytes needed to continue. It allocates nothing.
+// tokenExtent returns the size of a token's length field (head), and the token's size
+// without its type byte (size). b begins after the type byte. If b is too short to
+// determine the size, size exceeds len(b) and is the number of bytes needed to
+// continue. It allocates nothing.
 func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	switch t {
 	case TokenDone, TokenDoneProc, TokenDoneInProc:
@@ -105,9 +105,9 @@ func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	return 0, 0, ErrUnknownToken // includes ALTMETADATA and ALTROW, which SQL Server 2012 and later never send
 }
 
-// envChangeExtent is tokenExtent of ENVCHANGE. The length field of type 15
-// (promote) is sent as 1; the value's own 32-bit length is the true one
-// (MS-TDS 2.2.7.9).
+// envChangeExtent is tokenExtent for an ENVCHANGE token. The length field of type 15
+// (promote) is sent as 1; the value's own 32-bit length is the true one (MS-TDS
+// 2.2.7.9).
 func envChangeExtent(b []byte) (head, size int, err error) {
 	if len(b) < 2 {
 		return 2, 2, nil

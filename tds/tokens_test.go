@@ -39,7 +39,7 @@ func TestDoneLayout(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.7.9.
+// ENVCHANGE has the layout of MS-TDS 2.2.7.9.
 func TestEnvChangeLayout(t *testing.T) {
 	desc := TransactionBytes(0x0102030405060708)
 	for _, tc := range []struct {
@@ -87,7 +87,7 @@ func equalEnv(a, b EnvChange) bool {
 	return same && reflect.DeepEqual(a, b)
 }
 
-// MS-TDS 2.2.7.10, 2.2.7.13.
+// ERROR and INFO have the layouts of MS-TDS 2.2.7.10 and 2.2.7.13.
 func TestServerErrorLayout(t *testing.T) {
 	e := ServerError{Number: 208, State: 1, Class: 16, Text: "x", Server: "s", Line: 7}
 	want := cat(0xAA, 0x13-2, 0, le32(208), 1, 16, 1, 0, "x\x00", 1, "s\x00", 0)
@@ -133,7 +133,7 @@ func TestLoginAckLayout(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.7.11.
+// FEATUREEXTACK has the layout of MS-TDS 2.2.7.11.
 func TestFeatureExtAckLayout(t *testing.T) {
 	a := FeatureExtAck{[]Feature{{FeatureUTF8Support, []byte{1}}, {FeatureAzureDNSCaching, nil}}}
 	b := cat(0xAE, 0x0A, 1, 0, 0, 0, 1, 0x0B, 0, 0, 0, 0, 0xFF)
@@ -202,7 +202,7 @@ func TestNextTokenRefuses(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.1.7, 3.3.5.9.
+// An attention and its acknowledgement have the layouts of MS-TDS 2.2.1.7 and 3.3.5.9.
 func TestAttentionLayout(t *testing.T) {
 	if got := AppendAttention(nil); !bytes.Equal(got, []byte{6, 1, 0, 8, 0, 0, 1, 0}) {
 		t.Errorf("attention is % x", got)

@@ -38,7 +38,7 @@ func DecodeTransMgr(b []byte, v Version) (TransMgr, error) {
 	}
 	c := cursor{b: b[h.Size:]}
 	t := TransMgr{Headers: h, Type: TransMgrType(c.u16())}
-	name := func() string { return DecodeUTF16(c.take(int(c.u8()))) } // B_VARBYTE
+	name := func() string { return DecodeUTF16(c.take(int(c.u8()))) } // a B_VARBYTE, whose length counts bytes
 	switch t.Type {
 	case TMBegin:
 		t.Isolation, t.Name = c.u8(), name()

@@ -34,7 +34,7 @@ func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
 	}
 	l, ok := layoutOf(t.ID)
 	if !ok || l.info == infoTVP && !rpcInput {
-		c.err = fmtTypeErr(t.ID, ErrUnknownType, false) // a walker reads only c.err
+		c.err = fmtTypeErr(t.ID, ErrUnknownType, false) // store the error, because a Walker checks only c.err
 		return c.err
 	}
 	t.Size = l.size
@@ -82,8 +82,8 @@ func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
 	return fmtTypeErr(t.ID, c.err, c.skipText)
 }
 
-// fmtTypeErr names the type in an error. A walker, which sees ErrShort whenever
-// metadata straddles packets, sets bare to get the error unwrapped.
+// fmtTypeErr adds the type ID to err, unless bare is set. A Walker sets it, because it
+// gets ErrShort whenever metadata spans packets.
 func fmtTypeErr(id TypeID, err error, bare bool) error {
 	if err == nil || bare {
 		return err

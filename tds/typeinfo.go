@@ -57,8 +57,8 @@ const (
 // wire it is 0xFFFF and the value is partially length-prefixed (PLP).
 const Max = 0xFFFF
 
-// TypeInfo is a TYPE_INFO (MS-TDS 2.2.5.6): what a reader needs in order to
-// step over, decode or encode a value of a column or parameter.
+// TypeInfo is a TYPE_INFO (MS-TDS 2.2.5.6): the information needed to skip, decode or
+// encode a value of a column or parameter.
 type TypeInfo struct {
 	ID        TypeID
 	Size      int      // maximum length in bytes; Max for PLP; the width for INTN, FLTN, ...; derived from the scale for TIME and DATETIME2
@@ -73,5 +73,5 @@ type TypeInfo struct {
 // schema and Type the schema collection; a collection-less XML has none.
 type TypeName struct {
 	Database, Schema, Type string
-	Assembly               string // UDT in results only
+	Assembly               string // set only for a UDT in a result set
 }

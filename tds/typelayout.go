@@ -15,7 +15,7 @@ const (
 	infoXML                     // schema present u8, names
 	infoUDT                     // maximum length u16 (results only), names
 	infoVector                  // maximum length u16, element type u8
-	infoTVP                     // names
+	infoTVP                     // the table type's multi-part name
 )
 
 // valueForm is the encoding of a value's length, which is all that is needed to
@@ -39,8 +39,8 @@ type typeLayout struct {
 	size  int       // size in bytes, for fixed-length types and DATE
 }
 
-// layoutOf returns the layout of a data type (MS-TDS 2.2.5.4); ok is false for
-// a byte that names none.
+// layoutOf returns the layout of a data type (MS-TDS 2.2.5.4); ok is false for an
+// unknown type.
 func layoutOf(id TypeID) (l typeLayout, ok bool) {
 	switch id {
 	case TypeNull:
@@ -103,7 +103,8 @@ func (t TypeInfo) form(rpcInput bool) valueForm {
 // 2.2.5.2.3): a 64-bit length and chunks.
 func (t TypeInfo) PLP() bool { return t.form(false) == valuePLP }
 
-// isLong reports whether a column of this type carries the name of its table.
+// isLong reports whether the type is TEXT, NTEXT or IMAGE, whose column metadata includes
+// a table name.
 func (t TypeInfo) isLong() bool { return t.ID == TypeText || t.ID == TypeNText || t.ID == TypeImage }
 
 // DecimalSize is the width in bytes of a DECIMALN of the given precision, sign

@@ -17,7 +17,7 @@ const (
 	V80  Version = 0x08000000 // TLS first; tokens as in V74
 )
 
-// rank orders versions; V80 is numerically the smallest of them.
+// rank returns a sort key for v, which is needed because V80 is numerically the smallest version.
 func (v Version) rank() uint32 {
 	if v == V80 {
 		return 0x80000000

@@ -12,13 +12,13 @@ var ErrLostSync = errors.New("tds: lost track of the token stream")
 // Handler receives the tokens that a Walker finds.
 type Handler interface {
 	// Token is called once for each token except ROW and NBCROW, in the order of the
-	// stream, when the token's last byte has been fed. Body is what follows the type
-	// byte and the length field, as the Decode functions expect, and is valid during
-	// the call only. For a RETURNVALUE whose value is longer than MaxReturnValue,
-	// the body ends before the value.
+	// stream, when the token's last byte has been fed. body holds the bytes after the type
+	// byte and the length field, as the Decode functions expect, and is valid during the
+	// call only. For a RETURNVALUE whose value is longer than MaxReturnValue, the body
+	// ends before the value.
 	//
-	// Where body lies wholly inside the payload being fed, at is its offset
-	// there and changing body changes the payload in place; otherwise at is -1
+	// If body lies wholly inside the current payload, the parameter at is its offset
+	// there, and changing body changes the payload in place. Otherwise the offset is -1
 	// and body is a copy. An error ends the walk.
 	Token(t Token, body []byte, at int) error
 }
@@ -40,12 +40,12 @@ const (
 // message call Walk with the payload of each packet in order, then
 // EndOfMessage.
 //
-// A token that straddles packets is gathered in a buffer of its own, of at most
-// MaxEnvValue bytes. Column rules take 8 bytes for each of at most 65,534
-// columns. Apart from the growth of these two nothing is allocated.
+// A token that spans packets is collected in a buffer of at most MaxEnvValue bytes.
+// Column metadata takes 8 bytes for each of at most 65,534 columns. A Walker allocates
+// only to grow these two buffers.
 //
-// The zero Walker is ready after Reset. The exported fields are set before
-// that. It must not be copied in use.
+// To use a zero Walker, set its exported fields and then call Reset. A Walker must not
+// be copied while in use.
 type Walker struct {
 	// Handler may be nil: the stream is then only checked.
 	Handler Handler
@@ -62,18 +62,18 @@ type Walker struct {
 	rows        uint64
 	payloadSize int // size of the payload being fed
 	total       int // size of the message so far
-	tokenAt     int // see Offset
+	tokenAt     int // offset of the current token in the message; see Offset
 
 	skip              uint64  // bytes of a value to skip before anything else
 	partialLength     [8]byte // start of a length field that straddles packets
 	partialLengthSize int
 
 	columns []columnRule // columns of the current result set
-	known   bool         // columns is valid
+	known   bool         // w.columns is valid
 	current []columnRule // rules for the row or value being skipped
-	column  int          // index into current
+	column  int          // index into w.current
 	phase   valuePhase
-	nulls   []byte // NBCROW: the bitmap
+	nulls   []byte // the NULL bitmap of an NBCROW
 	nbc     bool   // current row is an NBCROW
 	streak  streak
 
@@ -140,7 +140,7 @@ func (w *Walker) Walk(payload []byte) error {
 			if b = w.discard(b); w.skip > 0 {
 				return nil
 			}
-			// Continue the row even if b is empty: its remaining values may take no bytes.
+			// Continue an unfinished row even if b is empty: its remaining values may take no bytes.
 			if w.state != walkRow {
 				continue
 			}
@@ -187,8 +187,8 @@ func (w *Walker) begin(b []byte) []byte {
 	if w.token != TokenRow && w.token != TokenNBCRow {
 		w.state = walkGather
 		w.parse = tokenParse{}
-		// A type without a length of its own, such as an unknown one, must fail
-		// now, not with the next packet.
+		// Call gather even if b ends here, so that a token with no length, such as an unknown
+		// one, fails now and not with the next packet.
 		return w.gather(b[1:])
 	}
 	if !w.known {

@@ -87,8 +87,8 @@ func diffEvents(t *testing.T, got, want []event) {
 	}
 }
 
-// MS-TDS 2.2.4, 2.2.7: every token, every data type, whole and cut in two at
-// every offset and into pieces of every small size.
+// Every token and data type (MS-TDS 2.2.4, 2.2.7) is parsed whole, split in two at
+// every offset, and split into pieces of every small size.
 func TestWalkerEveryTokenEveryCut(t *testing.T) {
 	for _, v := range []Version{V71, V72, V74, V80} {
 		t.Run(v.String(), func(t *testing.T) {
@@ -134,7 +134,7 @@ func TestWalkerTruncated(t *testing.T) {
 	for cut := range stream {
 		_, err := walk(&w, V74, stream[:cut])
 		if err == nil {
-			ends++ // at a token's end
+			ends++ // the stream was cut at a token boundary
 			continue
 		}
 		if !errors.Is(err, ErrLostSync) || !errors.Is(err, ErrShort) {
@@ -272,7 +272,7 @@ func TestWalkerMetadataEndsWithMessage(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.7.4, 2.2.7.19 with FeatureColumnEncryption acknowledged.
+// COLMETADATA and RETURNVALUE are parsed with column encryption enabled (MS-TDS 2.2.7.4, 2.2.7.19).
 func TestWalkerColumnEncryption(t *testing.T) {
 	key := cat(le32(1), le32(2), le32(3), "mdversn8", 2,
 		le16(4), "ekey", 1, "K\x00", le16(2), "p\x00a\x00", 1, "R\x00",
@@ -308,7 +308,7 @@ func TestWalkerColumnEncryption(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.7.5.
+// The walker parses DATACLASSIFICATION tokens (MS-TDS 2.2.7.5).
 func TestWalkerDataClassification(t *testing.T) {
 	for _, rank := range []bool{false, true} {
 		var r []byte

@@ -89,8 +89,8 @@ func (c *cursor) skipKey() {
 	}
 }
 
-// skipCryptoMetadata steps over a CryptoMetaData after its ordinal, which a
-// RETURNVALUE lacks.
+// skipCryptoMetadata skips a CryptoMetaData structure, except for its leading ordinal,
+// which is absent in a RETURNVALUE.
 func (c *cursor) skipCryptoMetadata(v Version) {
 	c.userType(v)
 	_, _ = c.typeInfo(false) // type of the plaintext value; any error stays in c
@@ -112,8 +112,8 @@ const (
 	stageProperties
 )
 
-// classificationPart reads the next part of a DATACLASSIFICATION (MS-TDS
-// 2.2.7.5): labels, information types, and for each column the pairs of them.
+// classificationPart reads the next part of a DATACLASSIFICATION (MS-TDS 2.2.7.5):
+// labels, information types, and each column's pairs of label and information type.
 func (w *Walker) classificationPart(c *cursor) (last bool) {
 	p := &w.parse
 	switch p.stage {

@@ -1,18 +1,18 @@
 package tds
 
-// Stepping over a row is a chain of dependent loads: each length gives the
-// position of the next. In many results consecutive rows have the same layout,
-// which means the same token, bitmap and length fields. These are then at known
-// offsets, and comparing them with those of the first row takes loads that the
-// CPU can overlap. A row in which all are equal parses as the first row does.
+// Skipping a row is a chain of dependent memory loads: each length gives the position
+// of the next. In many results, consecutive rows have the same layout: the same token,
+// bitmap and length fields. Those fields are then at known offsets, so the CPU can load
+// them in parallel to compare them with the first row's. If they all match, the row
+// parses as the first row does.
 
 const (
-	// minStreak is how many rows must have had the size of their predecessor
-	// before layouts are compared.
+	// minStreak is how many consecutive rows must repeat a size before layouts are
+	// compared.
 	minStreak = 8
-	// maxStreak limits the streak, and with it the work that a mismatch wastes.
+	// maxStreak caps the count of equal-sized rows, which limits the work that a mismatch wastes.
 	maxStreak = 128
-	// lookAhead is how many rows are compared at a time for each row of the streak.
+	// lookAhead is multiplied by the streak's length to get the most rows compared at once.
 	lookAhead = 4
 )
 
@@ -33,8 +33,8 @@ func (s *streak) add(size int) bool {
 	return rows >= minStreak
 }
 
-// repeats returns how many whole rows follow the one at the start of b, which is
-// size bytes long, and have its layout. It may stop early.
+// repeats counts the complete rows that follow the first row of b and have the same
+// layout. size is the first row's length in bytes. The count may be too low.
 func (s *streak) repeats(cols []columnRule, b []byte, size int) int {
 	most := min(len(b)/size, lookAhead*int(s.rows))
 	if most < 2 {
@@ -48,8 +48,8 @@ func (s *streak) repeats(cols []columnRule, b []byte, size int) int {
 	return n - 1
 }
 
-// sameLayout cuts b, which is a multiple of size bytes, before the first row
-// that does not have the layout of the row at its start, which is size bytes long.
+// sameLayout truncates b before the first row whose layout differs from that of its
+// first row. size is that row's length in bytes, and len(b) must be a multiple of it.
 func sameLayout(cols []columnRule, b []byte, size int) []byte {
 	b = sameByte(b, 0, size)
 	at, nbc := 1, Token(b[0]) == TokenNBCRow
@@ -74,8 +74,8 @@ func sameLayout(cols []columnRule, b []byte, size int) []byte {
 	return b
 }
 
-// sameByte cuts b before the first row whose byte at offset at differs from
-// that of the first row. Unsigned offsets spare the loop its bounds checks.
+// sameByte truncates b before the first row that differs from its first row at the
+// given offset. Unsigned offsets let the compiler omit the loop's bounds checks.
 func sameByte(b []byte, at, size int) []byte {
 	want := b[at]
 	for i := uint(at + size); i < uint(len(b)); i += uint(size) {

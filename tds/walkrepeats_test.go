@@ -60,9 +60,9 @@ func walkOutcome(w *Walker) string {
 	return fmt.Sprintf("%d rows, at a token: %t, error: %v", w.Rows(), w.AtToken(), w.Err())
 }
 
-// checkAgainstBytes walks stream in pieces of the sizes that next returns, and
-// compares the outcome after each with that of a Walker that gets single bytes.
-// The latter never has a whole row, so it takes none of the fast paths.
+// checkAgainstBytes walks stream in pieces of the sizes that next returns, and compares
+// the outcome after each with that of a Walker that gets single bytes. That Walker
+// never has a whole row, so it takes none of the fast paths.
 func checkAgainstBytes(t *testing.T, stream []byte, next func() int) *Walker {
 	t.Helper()
 	var got, want recorder
@@ -72,7 +72,7 @@ func checkAgainstBytes(t *testing.T, stream []byte, next func() int) *Walker {
 	for at := 0; at < len(stream) && plain.Err() == nil; {
 		end := min(at+next(), len(stream))
 		got.payload = stream[at:end:end]
-		_ = fast.Walk(got.payload) // the outcome has the error
+		_ = fast.Walk(got.payload) // walkOutcome includes any error
 		for ; at < end; at++ {
 			want.payload = stream[at : at+1 : at+1]
 			_ = plain.Walk(want.payload)

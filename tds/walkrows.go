@@ -5,9 +5,9 @@ import (
 	"math/bits"
 )
 
-// skipRows steps over the rows at the start of b, of which there is at least
-// one, and returns what follows them. A row that continues in the next payload,
-// or has a value of a rare form, is finished by Walker.row.
+// skipRows steps over the rows at the start of b, of which there is at least one, and
+// returns the rest of b. A row that continues in the next payload, or has a value of a
+// rare form, is finished by Walker.row.
 func (w *Walker) skipRows(b []byte) []byte {
 	cols := w.columns
 	rows, at, i := 0, 0, 0
@@ -32,8 +32,8 @@ func (w *Walker) skipRows(b []byte) []byte {
 	return b[at:]
 }
 
-// unfinishedRow continues the row at the start of b with column i, whose value
-// is at offset at. That may be beyond the end of b.
+// unfinishedRow resumes the row at the start of b from column i. The given offset of
+// that column's value may be beyond the end of b.
 func (w *Walker) unfinishedRow(b []byte, at, i int) []byte {
 	w.token = Token(b[0])
 	w.current, w.column, w.state, w.nbc = w.columns, i, walkRow, w.token == TokenNBCRow
@@ -61,9 +61,9 @@ func bitmapSize(cols []columnRule) int { return (len(cols) + 7) >> 3 }
 
 func isNull(bitmap []byte, column int) bool { return bitmap[column>>3]&(1<<(column&7)) != 0 }
 
-// stepRow steps over the values of a ROW, the first of which is at offset at of
-// b. It stops at the first column whose length it cannot read from b, or after
-// the last, and returns that column and its offset, which may be beyond b.
+// stepRow steps over the values of a ROW, starting at b[at]. It stops at the first
+// column whose length it cannot read from b, or after the last, and returns that column
+// and its offset, which may be beyond b.
 func stepRow(cols []columnRule, b []byte, at int) (end, i int) {
 	for i = range cols {
 		switch cols[i].form {
@@ -89,8 +89,8 @@ func stepRow(cols []columnRule, b []byte, at int) (end, i int) {
 	return at, len(cols)
 }
 
-// stepNBCRow is stepRow for an NBCROW, whose bitmap is at offset at and marks
-// the NULLs, which are left out (MS-TDS 2.2.7.15).
+// stepNBCRow is stepRow for an NBCROW, whose bitmap starts at b[at] and marks the
+// omitted NULL values (MS-TDS 2.2.7.15).
 func stepNBCRow(cols []columnRule, b []byte, at int) (end, i int) {
 	nulls := b[at:]
 	if at += bitmapSize(cols); at > len(b) {
@@ -100,8 +100,8 @@ func stepNBCRow(cols []columnRule, b []byte, at int) (end, i int) {
 		if len(nulls) < first/8+8 {
 			return at, first
 		}
-		// Visiting only the columns that have a value avoids an unpredictable
-		// branch for each column. Bits beyond the last column are not the bitmap's.
+		// Visiting only the columns that have a value avoids an unpredictable branch for each
+		// column. Bits beyond the last column are not part of the bitmap.
 		present := ^binary.LittleEndian.Uint64(nulls[first/8:])
 		for ; present != 0; present &= present - 1 {
 			if i = first + bits.TrailingZeros64(present); i >= len(cols) {
@@ -134,8 +134,8 @@ func len16(b []byte) int {
 	return int(n)
 }
 
-// stepPLP steps over the PLP value (MS-TDS 2.2.5.2.3) at offset at of b. If the
-// value is incomplete or not PLP, it returns at and false.
+// stepPLP skips the PLP value (MS-TDS 2.2.5.2.3) that starts at b[at]. If the value is
+// incomplete or not PLP, it returns the unchanged offset and false.
 func stepPLP(form valueForm, b []byte, at int) (end int, ok bool) {
 	le := binary.LittleEndian
 	if form != valuePLP || len(b)-at < 8 {

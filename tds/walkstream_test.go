@@ -84,7 +84,7 @@ func allTypesColumns() (cols []Column) {
 	return cols
 }
 
-// allTypesRow is a ROW with the pick-th value of each column.
+// allTypesRow returns a ROW in which each column has its sample value with the given index.
 func allTypesRow(pick int) []byte {
 	row := []byte{byte(TokenRow)}
 	for _, tv := range walkValues {

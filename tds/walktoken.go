@@ -8,7 +8,7 @@ type tokenParse struct {
 	at    int // offset of the next part in the token's bytes
 	stage int // meaning depends on the token
 	left  int // parts left in this stage
-	sub   int // DATACLASSIFICATION: properties left of the current column
+	sub   int // DATACLASSIFICATION: remaining properties of the current column
 	long  bool
 }
 
@@ -55,8 +55,8 @@ func (w *Walker) gather(b []byte) []byte {
 	}
 }
 
-// deliver hands a whole token to the Handler and goes on to what follows it:
-// the next token, or the long value of a RETURNVALUE.
+// deliver passes a complete token to the Handler, and advances to the next token or to
+// the long value of a RETURNVALUE.
 func (w *Walker) deliver(body []byte, at int) {
 	w.state = walkToken
 	if w.parse.long {

@@ -25,12 +25,12 @@ type Mux struct {
 	sessions map[uint16]*Session // sessions in use at this end
 	opened   []*Session          // opened by the client, not accepted yet
 	arrived  sync.Cond           // uses mu; signaled when opened or err changes
-	next     uint16              // number of the next session that is opened here
+	next     uint16              // ID of the next session that this end opens
 	err      error               // why the connection ended
 }
 
-// New serves the sessions of a connection, at most limit at a time, and owns it from
-// then on. Each frame is sent in a single Write.
+// New takes ownership of conn and serves its sessions; limit is the maximum number open
+// at a time. Each frame is sent in a single Write.
 func New(conn net.Conn, side Side, limit int) *Mux {
 	m := &Mux{conn: conn, side: side, done: make(chan struct{}), state: State{MaxSessions: limit}, sessions: map[uint16]*Session{}}
 	m.arrived.L = &m.mu
@@ -196,7 +196,7 @@ func (m *Mux) forget(s *Session) {
 	}
 }
 
-// write sends a frame. It is called with sending held.
+// write sends a frame. The caller holds m.sending.
 func (m *Mux) write(h Header, packet []byte) error {
 	m.frame = append(h.Append(m.frame[:0]), packet...)
 	if _, err := m.conn.Write(m.frame); err != nil {

@@ -66,7 +66,7 @@ func TestSessionsEchoAtOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 20 {
 		c, s := open(t, client, server)
-		all.Go(func() { // the data spans many windows
+		all.Go(func() { // echoes the data, which is many times the flow-control window
 			if _, err := io.Copy(s, s); err != nil {
 				t.Error(err)
 			}

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Session is one session of a Mux, as a connection of its own. One goroutine may
-// read and another write at a time.
+// Session is one session of a Mux, as a connection of its own. One reader and one
+// writer may use it concurrently.
 type Session struct {
 	mux *Mux
 	id  uint16
@@ -126,7 +126,7 @@ func (s *Session) send(packet []byte) error {
 		for !m.state.Sendable(s.id, m.side) {
 			err := s.terminalError(&s.writeDeadline)
 			if err == nil && s.finished {
-				err = io.ErrClosedPipe // nobody will open the window any more
+				err = io.ErrClosedPipe // the peer will never reopen the flow-control window
 			}
 			if err != nil {
 				m.mu.Unlock()

@@ -20,8 +20,8 @@ func (s Side) Other() Side { return 1 - s }
 func (s Side) String() string { return [...]string{"client", "server"}[s] }
 
 const (
-	// Window is how many DATA frames each side may send before it hears from the
-	// other. It is not negotiated: all implementations use the same value.
+	// Window is how many DATA frames each side may send before the other acknowledges
+	// them. It is not negotiated: all implementations use the same value.
 	Window = 4
 	// ackAfter is the ACK threshold: an ACK is due when more than this many frames
 	// have been consumed since the window was last announced.
@@ -72,8 +72,8 @@ func (s *State) find(id uint16) (at int, ok bool) {
 	return slices.BinarySearchFunc(s.sessions, id, func(o session, id uint16) int { return cmp.Compare(o.id, id) })
 }
 
-// sidesOf returns both sides of a session, nil if it is not open. It is valid until the
-// next session begins or ends.
+// sidesOf returns both sides of a session, nil if it is not open. The pointer is valid
+// until the next session begins or ends.
 func (s *State) sidesOf(id uint16) *[2]half {
 	if at, ok := s.find(id); ok {
 		return &s.sessions[at].sides

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// Certificate returns a self-signed certificate for a test. It has extraNames
-// additional names, which make it larger: at about 30 bytes each, 200 of them
-// push a handshake flight past one packet.
+// Certificate returns a self-signed certificate for a test. extraNames is the number of
+// names added to make it larger: at about 30 bytes each, 200 of them push a handshake
+// flight past one packet.
 func Certificate(tb testing.TB, extraNames int) tls.Certificate {
 	tb.Helper()
 	var names []string

@@ -37,9 +37,9 @@ type Client struct {
 // ClientConfig holds the login settings for Connect.
 type ClientConfig struct {
 	Encryption tds.Encryption // PRELOGIN's ENCRYPTION
-	TLS        *tls.Config    // nil: a handshake fails
-	Strict     bool           // TLS first, TDS 8.0
-	Login      tds.Login7     // Version zero is 7.4, or 8.0 if Strict
+	TLS        *tls.Config    // if nil, any TLS handshake fails
+	Strict     bool           // start TLS before PRELOGIN, as in TDS 8.0
+	Login      tds.Login7     // a zero Version means 7.4, or 8.0 if Strict is set
 }
 
 // NewClient returns a client for a connection on which nothing has been sent yet.
@@ -200,7 +200,7 @@ func (c *Client) applyChanges(r Response) {
 	}
 }
 
-// Conn returns the connection that messages go over: TLS where that was agreed.
+// Conn returns the connection that carries the messages, which uses TLS if that was negotiated.
 func (c *Client) Conn() net.Conn {
 	if p, ok := c.conn.(*tds.PacketConn); ok {
 		return p.Conn

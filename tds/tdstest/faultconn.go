@@ -13,17 +13,17 @@ import (
 // so that the peer sees it too.
 type FaultConn struct {
 	net.Conn
-	// CutReadAfter and CutWriteAfter close the connection after that many bytes;
-	// negative is never.
+	// CutReadAfter and CutWriteAfter close the connection after that many bytes; a
+	// negative value disables the fault.
 	CutReadAfter, CutWriteAfter int
 	// Dribble reads and writes one byte at a time.
 	Dribble bool
 	// ReadGate and WriteGate block every Read or Write until they are closed; nil
 	// does not block.
 	ReadGate, WriteGate <-chan struct{}
-	// Alter is given every whole message written, its packet headers included,
-	// with its number from 0, and returns what is sent instead. Bytes that do
-	// not begin like a packet, such as TLS records, pass unaltered.
+	// Alter returns the bytes to send in place of each complete message that is written.
+	// It receives the message's index, from 0, and its bytes including packet headers.
+	// Bytes that do not begin like a packet, such as TLS records, pass unaltered.
 	Alter func(n int, message []byte) []byte
 
 	closeOnce sync.Once

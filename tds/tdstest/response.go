@@ -9,7 +9,7 @@ import (
 // Token is one token of a response, other than a row.
 type Token struct {
 	Kind tds.Token
-	Body []byte // what follows the type byte and the length field
+	Body []byte // the bytes after the type byte and the length field
 }
 
 // Response is one parsed message from a server.

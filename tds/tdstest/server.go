@@ -26,7 +26,7 @@ type Record struct {
 	Message tds.Message
 }
 
-// Server is a scripted server. It does nothing that its scripts do not say.
+// Server is a test server that does only what its scripts specify.
 type Server struct {
 	tb       testing.TB
 	listener net.Listener // nil for a server that only has pipes
@@ -36,7 +36,7 @@ type Server struct {
 	filter   atomic.Pointer[Filter]
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when records or ended grows
+	changed chan struct{} // closed and replaced when a message is recorded or a script ends
 	conns   map[net.Conn]struct{}
 	started int
 	ended   map[int]error // results of finished scripts, by connection number
@@ -149,7 +149,7 @@ func (s *Server) Open() int {
 	return len(s.conns)
 }
 
-// WaitReceived waits until at least n messages of the type have been received.
+// WaitReceived waits until at least n messages of the given type have been received.
 func (s *Server) WaitReceived(typ tds.PacketType, n int) {
 	s.waitFor(func() bool {
 		k := 0

@@ -54,7 +54,7 @@ func (c *ServerConn) Receive() (tds.Message, error) {
 	}
 }
 
-// Expect reads the next message, which must be of the type.
+// Expect reads the next message, which must be of the given type.
 func (c *ServerConn) Expect(typ tds.PacketType) (tds.Message, error) {
 	m, err := c.Receive()
 	if err == nil && m.Type != typ {
@@ -73,8 +73,8 @@ func (c *ServerConn) Reply(tokens []byte) error { return c.send(tds.PacketReply,
 type Handshake struct {
 	Encryption  tds.Encryption   // ENCRYPTION value of the PRELOGIN response
 	Certificate *tls.Certificate // nil: no TLS
-	TLS         *tls.Config      // instead of Certificate
-	Strict      bool             // TLS first
+	TLS         *tls.Config      // if set, used instead of Certificate
+	Strict      bool             // TLS starts before PRELOGIN, as in TDS 8.0
 }
 
 func (h Handshake) config() tds.ServerTLS {
@@ -84,8 +84,8 @@ func (h Handshake) config() tds.ServerTLS {
 	return tds.NewServerTLS(&tls.Config{Certificates: []tls.Certificate{*h.Certificate}})
 }
 
-// Begin answers PRELOGIN, runs TLS as agreed and reads LOGIN7. The login still
-// has to be answered: see LoginOK and LoginFail.
+// Begin responds to PRELOGIN, starts TLS if negotiated, and reads LOGIN7. A later step
+// must respond to the login: see LoginOK and LoginFail.
 func Begin(h Handshake) Step {
 	return func(c *ServerConn) error {
 		if h.Strict {
@@ -131,9 +131,9 @@ func (c *ServerConn) startTLS(cfg *tls.Config) error {
 	return shim.Finish()
 }
 
-// receiveLogin reads LOGIN7. With encryption of the login only, TLS ends after
-// it; a LOGIN7 of more than one packet, whose rest would be in clear, is not
-// understood then.
+// receiveLogin reads LOGIN7. With login-only encryption, it then switches to plaintext.
+// In that mode the LOGIN7 must fit in one packet, because later packets would not be
+// encrypted.
 func (c *ServerConn) receiveLogin() error {
 	m, err := c.Expect(tds.PacketLogin7)
 	if err != nil {

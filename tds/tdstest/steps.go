@@ -24,9 +24,9 @@ func LoginTokens(l tds.Login7) []byte {
 	return tds.EnvChange{Type: tds.EnvPacketSize, New: size, Old: size}.Append(b)
 }
 
-// LoginOK accepts the login; more are tokens to go before the final DONE.
-// Without any, session recovery is acknowledged to clients that ask for it, as
-// SQL Server does.
+// LoginOK accepts the login, and sends the given tokens before the final DONE. If none
+// are given, it acknowledges session recovery to clients that request it, as SQL Server
+// does.
 func LoginOK(more ...[]byte) Step {
 	return func(c *ServerConn) error {
 		b := LoginTokens(c.Login)
@@ -53,14 +53,14 @@ type Answer func(c *ServerConn, m tds.Message) []byte
 // DoneAnswer responds with only an empty DONE.
 func DoneAnswer(c *ServerConn, _ tds.Message) []byte { return tds.Done{}.Append(nil, c.Version) }
 
-// ErrorAnswer answers with an ERROR and a DONE.
+// ErrorAnswer responds with an ERROR and a DONE.
 func ErrorAnswer(e tds.ServerError) Answer {
 	return func(c *ServerConn, _ tds.Message) []byte {
 		return tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)
 	}
 }
 
-// IntRows answers with a result set of one int column.
+// IntRows responds with a result set of one int column.
 func IntRows(values ...int32) Answer {
 	return func(c *ServerConn, _ tds.Message) []byte {
 		b := tds.AppendColMetadata(nil, []tds.Column{{Name: "n", Type: tds.TypeInfo{ID: tds.TypeInt4, Size: 4}}}, c.Version)
@@ -71,9 +71,9 @@ func IntRows(values ...int32) Answer {
 	}
 }
 
-// Expect reads one request of the type and answers it. If the request has the
-// reset bit, the response begins by acknowledging the reset. A nil answer leaves
-// the request unanswered.
+// Expect reads one request of the given type and responds to it. If the request has the
+// reset bit, the response begins by acknowledging the reset. A nil answer leaves the
+// request unanswered.
 func Expect(typ tds.PacketType, answer Answer) Step {
 	return func(c *ServerConn) error {
 		m, err := c.Expect(typ)
@@ -93,9 +93,9 @@ func (c *ServerConn) answer(m tds.Message, answer Answer) error {
 	return c.Reply(append(b, answer(c, m)...))
 }
 
-// Serve answers requests by their type until the client closes. An attention is
-// acknowledged unless answers has an entry for it; any other type without an
-// entry is an error.
+// Serve responds to requests by their type until the client closes. An attention is
+// acknowledged unless the map has an entry for it; any other type without an entry is
+// an error.
 func Serve(answers map[tds.PacketType]Answer) Step {
 	return func(c *ServerConn) error {
 		for {
@@ -152,7 +152,7 @@ func WaitFor(ch <-chan struct{}) Step {
 	}
 }
 
-// Signal closes ch: the test may go on.
+// Signal closes ch, to tell the test that the script has reached this step.
 func Signal(ch chan<- struct{}) Step {
 	return func(*ServerConn) error {
 		close(ch)

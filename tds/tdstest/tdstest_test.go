@@ -22,7 +22,7 @@ func connect(t *testing.T, conn net.Conn, cfg ClientConfig) (*Client, error) {
 	return c, c.Connect(cfg)
 }
 
-// Every way to encrypt, over TCP and in memory, with a large certificate too.
+// Every encryption mode works over TCP and in memory, also with a large certificate.
 func TestHandshakes(t *testing.T) {
 	small, large := Certificate(t, 0), Certificate(t, 200)
 	for _, tc := range []struct {
@@ -101,7 +101,7 @@ func TestLoginFail(t *testing.T) {
 	}
 }
 
-// Transaction descriptors, resets, RPCs and the transaction manager.
+// Client and server handle transaction descriptors, resets, RPCs and transaction-manager requests.
 func TestRequests(t *testing.T) {
 	begin := func(c *ServerConn, _ tds.Message) []byte {
 		b := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(99)}.Append(nil)

@@ -9,7 +9,7 @@ import (
 const (
 	// maxMessage bounds the messages either side accepts, in bytes.
 	maxMessage = 16 << 20
-	// handshakeBudget bounds what is read during a TLS handshake, in bytes.
+	// handshakeBudget is the maximum number of bytes read during a TLS handshake.
 	handshakeBudget = 256 << 10
 )
 
@@ -17,7 +17,7 @@ const (
 // login only.
 type wire struct {
 	raw        net.Conn // the original connection
-	conn       net.Conn // raw or the TLS connection over it
+	conn       net.Conn // the original connection, or the TLS connection over it
 	packetSize int
 	spid       uint16
 }

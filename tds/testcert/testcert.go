@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// New returns a self-signed certificate (ECDSA P-256) for localhost, the
-// loopback addresses and names. It is valid now and for a year, and may sign
-// itself as a root; Leaf is set.
+// New returns a self-signed certificate (ECDSA P-256) for localhost, the loopback
+// addresses and the given names. It is valid now and for a year, and can serve as its
+// own root; Leaf is set.
 func New(names ...string) (tls.Certificate, error) {
 	names = append([]string{"localhost"}, names...)
 	return Sign(x509.Certificate{
@@ -32,9 +32,9 @@ func New(names ...string) (tls.Certificate, error) {
 	}, tls.Certificate{})
 }
 
-// Sign returns a certificate from the template form, signed with by, or self-signed if
-// by is the zero value. Unless the template sets them, the serial number is random and
-// the certificate is valid now and for a year.
+// Sign creates a certificate from a template, signed by the given issuer, or
+// self-signed if the issuer is the zero value. Unless the template sets them, the
+// serial number is random and the certificate is valid now and for a year.
 func Sign(form x509.Certificate, by tls.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -81,7 +81,8 @@ func sign(form x509.Certificate, key crypto.Signer, by tls.Certificate) (tls.Cer
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// Revoke returns a DER revocation list of the serial numbers, from the template form and signed with by.
+// Revoke creates a DER revocation list of the serial numbers from a template, signed by
+// the given issuer.
 func Revoke(form x509.RevocationList, by tls.Certificate, serials ...int64) ([]byte, error) {
 	form.Number = big.NewInt(1)
 	form.ThisUpdate = time.Now().Add(-time.Hour)
