@@ -96,7 +96,7 @@ var importers = map[string][]string{
 	"scripts":                             {"cmd/loadgen", "scripts"},
 }
 
-type listed struct {
+type listedPackage struct {
 	ImportPath string
 	Standard   bool
 	Imports    []string
@@ -104,7 +104,7 @@ type listed struct {
 }
 
 // packages lists our packages and everything they need, without tests.
-func packages(t *testing.T) map[string]listed {
+func packages(t *testing.T) map[string]listedPackage {
 	t.Helper()
 	out, err := exec.Command("go", "list", "-deps", "-json=ImportPath,Standard,Imports,Deps", "./...").Output()
 	if err != nil {
@@ -114,9 +114,9 @@ func packages(t *testing.T) map[string]listed {
 		}
 		t.Fatal(err)
 	}
-	all := map[string]listed{}
+	all := map[string]listedPackage{}
 	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listed
+		var p listedPackage
 		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
 			return all
 		} else if err != nil {
@@ -126,8 +126,8 @@ func packages(t *testing.T) map[string]listed {
 	}
 }
 
-// ours returns the folder of a package of this module.
-func ours(path string) (folder string, ok bool) {
+// moduleFolder returns the folder of a package of this module.
+func moduleFolder(path string) (folder string, ok bool) {
 	return strings.CutPrefix(path, module+"/")
 }
 
@@ -161,7 +161,7 @@ func TestDirectionOfDependence(t *testing.T) {
 	watchSources(t)
 	all := packages(t)
 	for path, p := range all {
-		folder, ok := ours(path)
+		folder, ok := moduleFolder(path)
 		if !ok {
 			continue
 		}
@@ -174,7 +174,7 @@ func TestDirectionOfDependence(t *testing.T) {
 			}
 		}
 		for _, dep := range p.Imports {
-			to, ok := ours(dep)
+			to, ok := moduleFolder(dep)
 			for root, allowed := range importers {
 				if ok && within(to, root) && !within(folder, allowed...) {
 					t.Errorf("%s imports %s: only %s may", folder, to, strings.Join(allowed, " and "))
@@ -186,7 +186,7 @@ func TestDirectionOfDependence(t *testing.T) {
 
 func (l rule) check(t *testing.T, folder, dep string, standard bool) {
 	t.Helper()
-	to, own := ours(dep)
+	to, own := moduleFolder(dep)
 	switch {
 	case !own && l.stdOnly && !standard:
 		t.Errorf("%s depends on %s: %s takes the standard library only", folder, dep, l.folder)
@@ -236,8 +236,8 @@ func TestLayers(t *testing.T) {
 	}
 	for path, p := range packages(t) {
 		for _, dep := range p.Imports {
-			from, _ := ours(path)
-			if to, ok := ours(dep); ok && depth(to) < depth(from) {
+			from, _ := moduleFolder(path)
+			if to, ok := moduleFolder(dep); ok && depth(to) < depth(from) {
 				t.Errorf("%s imports %s, which is in a higher layer", from, to)
 			}
 		}

@@ -31,7 +31,7 @@ func FuzzEnvFile(f *testing.F) {
 	})
 }
 
-func installed(t *testing.T, yaml, env string) Sources {
+func writeSources(t *testing.T, yaml, env string) Sources {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"proxy.yaml": yaml, "sluice.env": env, "token": "token-from-the-file\n"} {
@@ -44,7 +44,7 @@ func installed(t *testing.T, yaml, env string) Sources {
 
 func TestEnvFileIsBetweenFilesAndEnvironment(t *testing.T) {
 	t.Setenv("SLUICE_PROXY_METRICS_PORT", "3")
-	src := installed(t, "proxy: {listen_port: 1, metrics_port: 1}\ngossip: {join: [a]}\nbuckets: [{id: b-1, host: h, max_connections: 5, username: u}]",
+	src := writeSources(t, "proxy: {listen_port: 1, metrics_port: 1}\ngossip: {join: [a]}\nbuckets: [{id: b-1, host: h, max_connections: 5, username: u}]",
 		"SLUICE_PROXY_LISTEN_PORT=2\nSLUICE_PROXY_METRICS_PORT=2\nSLUICE_GOSSIP_JOIN=b,c\nSLUICE_BUCKETS_B_1_PASSWORD='p w'\nSLUICE_PROXY_LISTEN_PROT=2")
 	c, err := Load(src)
 	if err != nil {
@@ -56,14 +56,14 @@ func TestEnvFileIsBetweenFilesAndEnvironment(t *testing.T) {
 	if !strings.Contains(strings.Join(c.Warnings, "\n"), "SLUICE_PROXY_LISTEN_PROT is ignored") {
 		t.Errorf("warnings: %q", c.Warnings)
 	}
-	if _, err := Load(installed(t, oneBucket, "SLUICE_LOG_LEVEL=loud")); err == nil || !strings.Contains(err.Error(), "sluice.env") {
+	if _, err := Load(writeSources(t, oneBucket, "SLUICE_LOG_LEVEL=loud")); err == nil || !strings.Contains(err.Error(), "sluice.env") {
 		t.Errorf("an invalid value does not name its file: %v", err)
 	}
 }
 
 // systemd reads the file as root, so the service's user needs no read permission.
 func TestUnreadableEnvFileIsAWarning(t *testing.T) {
-	src := installed(t, oneBucket, "")
+	src := writeSources(t, oneBucket, "")
 	src.EnvFile = t.TempDir()
 	if c, err := Load(src); err != nil || !strings.Contains(strings.Join(c.Warnings, "\n"), src.EnvFile) {
 		t.Errorf("got %v, and no warning", err)
@@ -80,7 +80,7 @@ func TestAccessNeedsOnlyItsOwnKeys(t *testing.T) {
 		{yaml: "proxy: {health_check_port: x}\nadmin: {token: a}", err: "health_check_port"},
 		{yaml: "proxy: [", env: "SLUICE_ADMIN_TOKEN=b", err: "must be YAML"},
 	} {
-		a, err := LoadAccess(installed(t, c.yaml, c.env))
+		a, err := LoadAccess(writeSources(t, c.yaml, c.env))
 		if err == nil {
 			err = a.TokenErr
 		}

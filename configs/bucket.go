@@ -123,7 +123,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 		LoginRate:          or(b.LoginRate, c.Pool.LoginRate),
 		BackendTLS:         c.backendTLS(b),
 		Pooling:            c.Proxy.Pooling,
-		Pins:               b.Pins.or(Pins{}),
+		Pins:               b.Pins.inheritFrom(Pins{}),
 		Timeouts:           c.ClientTimeouts(-1, -1, b),
 	}
 	e.LoginWait = c.loginWait(e)
@@ -185,8 +185,8 @@ func (c *Config) backendTLS(b Bucket) BackendTLS {
 	return t
 }
 
-// listed yields the names in Database and Databases.
-func (b Bucket) listed(yield func(string) bool) {
+// listedDatabases yields the names in Database and Databases.
+func (b Bucket) listedDatabases(yield func(string) bool) {
 	if b.Database != "" && !yield(b.Database) {
 		return
 	}
@@ -201,7 +201,7 @@ func (b Bucket) listed(yield func(string) bool) {
 func databases(b Bucket) []string {
 	var names []string
 	seen := make(map[string]struct{}, len(b.Databases))
-	for name := range b.listed {
+	for name := range b.listedDatabases {
 		if seen[FoldName(name)] = struct{}{}; len(seen) > len(names) {
 			names = append(names, name)
 		}

@@ -14,8 +14,8 @@ import (
 
 const pfxPassword = "pä€密"
 
-// exported returns the content of a file that another program exported.
-func exported(t *testing.T, name string) string {
+// readExportedFile returns the content of a file that another program exported.
+func readExportedFile(t *testing.T, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("internal", "certfile", "testdata", name))
 	if err != nil {
@@ -40,7 +40,7 @@ func pemPair(t *testing.T) (der, cert, key string) {
 }
 
 func TestCertificateFormats(t *testing.T) {
-	pfx := secretFile(t, exported(t, "dotnet.pfx"))
+	pfx := secretFile(t, readExportedFile(t, "dotnet.pfx"))
 	der, cert, key := pemPair(t)
 	loads := func(keys string, chain int) {
 		t.Helper()
@@ -54,7 +54,7 @@ func TestCertificateFormats(t *testing.T) {
 	}
 	loads(fmt.Sprintf("cert_file: %q, cert_password: %s", pfx, pfxPassword), 3)
 	loads(fmt.Sprintf("cert_file: %q, cert_password_file: %q", pfx, secretFile(t, utf16Of(pfxPassword+"\r\n", false, true))), 3)
-	loads(fmt.Sprintf("cert_file: %q", secretFile(t, exported(t, "dotnet-null.pfx"))), 3)
+	loads(fmt.Sprintf("cert_file: %q", secretFile(t, readExportedFile(t, "dotnet-null.pfx"))), 3)
 	loads(fmt.Sprintf("cert_file: %q, key_file: %q", secretFile(t, der), secretFile(t, utf16Of(key, false, true))), 1)
 	loads(fmt.Sprintf("cert_file: %q, key_file: %q", secretFile(t, "\ufeff"+cert+"\ufeff"+cert), secretFile(t, "\ufeff"+key)), 2)
 	t.Setenv("SLUICE_TLS_CERT_PASSWORD", pfxPassword)
@@ -65,7 +65,7 @@ func TestCertificateMistakes(t *testing.T) {
 	t.Parallel()
 	_, certText, keyText := pemPair(t)
 	_, _, otherKey := pemPair(t)
-	pfx, cert, key := secretFile(t, exported(t, "openssl.pfx")), secretFile(t, certText), secretFile(t, keyText)
+	pfx, cert, key := secretFile(t, readExportedFile(t, "openssl.pfx")), secretFile(t, certText), secretFile(t, keyText)
 	for _, tc := range []struct {
 		given     TLS
 		key, want string
@@ -75,8 +75,8 @@ func TestCertificateMistakes(t *testing.T) {
 		{TLS{CertFile: pfx, CertPasswordFile: secretFile(t, "hunter2")}, "tls.cert_password_file =", "the password is wrong"},
 		{TLS{CertFile: pfx, CertPasswordFile: "missing"}, "tls.cert_password_file =", "contains only the secret"},
 		{TLS{CertFile: pfx, CertPassword: pfxPassword, KeyFile: key}, "tls.key_file =", "cannot be used with a .pfx file"},
-		{TLS{CertFile: secretFile(t, exported(t, "no-key.pfx")), CertPassword: "secret"}, "tls.cert_file =", "has no private key"},
-		{TLS{CertFile: secretFile(t, exported(t, "openssl.pfx")[:999])}, "tls.cert_file =", "truncated"},
+		{TLS{CertFile: secretFile(t, readExportedFile(t, "no-key.pfx")), CertPassword: "secret"}, "tls.cert_file =", "has no private key"},
+		{TLS{CertFile: secretFile(t, readExportedFile(t, "openssl.pfx")[:999])}, "tls.cert_file =", "truncated"},
 		{TLS{CertFile: secretFile(t, ""), CertPassword: "hunter2"}, "tls.cert_file =", "no certificate found"},
 		{TLS{CertPassword: "hunter2"}, "tls.cert_file:", "is required when tls.cert_password"},
 		{TLS{CertFile: cert}, "tls.key_file:", "is required when tls.cert_file is not a .pfx"},
@@ -97,7 +97,7 @@ func TestCertificateMistakes(t *testing.T) {
 
 func TestCAFilesOfWindows(t *testing.T) {
 	t.Parallel()
-	leaf, err := TLS{CertFile: secretFile(t, exported(t, "dotnet-null.pfx"))}.LoadCertificate()
+	leaf, err := TLS{CertFile: secretFile(t, readExportedFile(t, "dotnet-null.pfx"))}.LoadCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestCAFilesOfWindows(t *testing.T) {
 	_, other, _ := pemPair(t)
 	for name, data := range map[string]string{
 		"DER": string(der), "Base64": text, "UTF-8 with a mark": "\ufeff" + text, "UTF-16": utf16Of(text, false, true),
-		"concatenated": "\ufeff" + other + "\ufeff" + text, "ANSI comment": "Z\xfcrich\r\n" + text, "PKCS #7": exported(t, "cas.p7b"),
+		"concatenated": "\ufeff" + other + "\ufeff" + text, "ANSI comment": "Z\xfcrich\r\n" + text, "PKCS #7": readExportedFile(t, "cas.p7b"),
 	} {
 		pool, err := LoadCertPool(secretFile(t, data))
 		if err == nil {

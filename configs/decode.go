@@ -46,7 +46,7 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 			// Omit the value, because the misspelled key may hold a password.
 			place, _ := from.find(key)
 			p := problemAt(place, key)
-			if p.Want = "unknown key"; len(ps.list) < longList { // suggestions are slow, and later problems are not shown
+			if p.Want = "unknown key"; len(ps.list) < maxShownEntries { // suggestions are slow, and later problems are not shown
 				p.Want = unknownKey(keys, key)
 			}
 			if secret := secretOnLine(place, path, keys, from); secret != "" && place.text == "" {

@@ -8,13 +8,13 @@ import (
 
 // Defaults returns the default configuration. It has no buckets, so it is not valid yet.
 func Defaults() *Config {
-	c := base()
+	c := staticDefaults()
 	c.resolve()
 	return c
 }
 
-// base returns the defaults that depend on neither the machine nor other keys.
-func base() *Config {
+// staticDefaults returns the defaults that depend on neither the machine nor other keys.
+func staticDefaults() *Config {
 	return &Config{
 		Proxy: Proxy{
 			ListenAddr:          "0.0.0.0",

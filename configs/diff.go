@@ -109,7 +109,7 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 // their previous values, so the next reload reports them again unless they were reverted.
 func (c *Config) Running(before *Config) *Config {
 	now := *c
-	keepFixed(reflect.ValueOf(before).Elem(), reflect.ValueOf(&now).Elem())
+	keepRestartOnlyKeys(reflect.ValueOf(before).Elem(), reflect.ValueOf(&now).Elem())
 	now.Buckets = slices.Clone(c.Buckets)
 	for i, b := range now.Buckets {
 		for _, was := range before.Buckets {
@@ -121,13 +121,13 @@ func (c *Config) Running(before *Config) *Config {
 	return &now
 }
 
-func keepFixed(before, now reflect.Value) {
+func keepRestartOnlyKeys(before, now reflect.Value) {
 	old := fieldsOf(before)
 	for i, f := range fieldsOf(now) {
 		switch {
 		case f.Tag.Get("live") == "true":
 		case f.value.Kind() == reflect.Struct:
-			keepFixed(old[i].value, f.value)
+			keepRestartOnlyKeys(old[i].value, f.value)
 		default:
 			f.value.Set(old[i].value)
 		}

@@ -131,8 +131,8 @@ func table(heading string, keys []Key) string {
 		if k.Secret {
 			add(k.Path+"_file", row)
 		}
-		for _, old := range slices.Sorted(maps.Keys(renamed)) {
-			if renamed[old] == k.Path {
+		for _, old := range slices.Sorted(maps.Keys(renamedKeys)) {
+			if renamedKeys[old] == k.Path {
 				add(old, " | Former name of `"+k.Path+"`. Setting both to different values is an error.")
 			}
 		}

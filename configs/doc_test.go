@@ -50,7 +50,7 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 		}
 	}
 	for path := range rows {
-		if !known[path] && renamed[path] == "" {
+		if !known[path] && renamedKeys[path] == "" {
 			t.Errorf("the reference lists %s, which is not a key", path)
 		}
 	}

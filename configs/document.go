@@ -125,7 +125,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
 			// In a long list, skip the origins of valid names: they would take more memory than the list.
-			if i >= longList && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && describePastedText(item.Value) == "" && !b.hasEscape(item) {
+			if i >= maxShownEntries && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && describePastedText(item.Value) == "" && !b.hasEscape(item) {
 				list[i] = item.Value
 				continue
 			}

@@ -14,7 +14,7 @@ import (
 func (c *Config) Dump() string { return c.dump(math.MaxInt) }
 
 // ShortDump is like Dump, but shows only the first 100 entries of each list except buckets.
-func (c *Config) ShortDump() string { return c.dump(longList) }
+func (c *Config) ShortDump() string { return c.dump(maxShownEntries) }
 
 // shownEntryCount returns how many entries of the list at path are shown, if limit applies to it.
 func shownEntryCount(list reflect.Value, path string, limit int) int {
@@ -24,7 +24,7 @@ func shownEntryCount(list reflect.Value, path string, limit int) int {
 	return min(list.Len(), limit)
 }
 
-func notShown(count int) string { return fmt.Sprintf("(%d more)", count) }
+func omittedCountText(count int) string { return fmt.Sprintf("(%d more)", count) }
 
 func (c *Config) dump(limit int) string {
 	node := c.node(reflect.ValueOf(c).Elem(), "", limit)
@@ -50,7 +50,7 @@ func (c *Config) node(v reflect.Value, path string, limit int) *yaml.Node {
 			n.Content = append(n.Content, c.node(v.Index(i), indexPath(path, i), limit))
 		}
 		if more := v.Len() - len(n.Content); more > 0 {
-			n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: notShown(more)})
+			n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: omittedCountText(more)})
 		}
 		if v.Len() == 0 || v.Type() == stringsType {
 			n.Style = yaml.FlowStyle

@@ -69,7 +69,7 @@ func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bo
 			continue
 		}
 		bound := []string{envName(k.Path)}
-		for old, now := range renamed {
+		for old, now := range renamedKeys {
 			if now == k.Path {
 				bound = append(bound, envName(old))
 			}

@@ -45,7 +45,7 @@ func Keys() []Key {
 
 // schema returns every key, groups and lists of groups included.
 func schema() []Key {
-	return walkType(nil, reflect.ValueOf(base()).Elem(), "", false)
+	return walkType(nil, reflect.ValueOf(staticDefaults()).Elem(), "", false)
 }
 
 func (k Key) isGroup() bool {

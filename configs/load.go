@@ -99,7 +99,7 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 		nest(doc.root, "", keys)
 		renameOld(doc, ps)
 		// Also decode each file separately, to report errors that a later layer overrides.
-		decode(doc.root, base(), doc.origins, ps)
+		decode(doc.root, staticDefaults(), doc.origins, ps)
 		dropUnset(doc.root, "", doc.origins)
 		for _, k := range keys {
 			if list := k.Path; k.typ.Kind() == reflect.Slice && k.isGroup() && given.has(list) && doc.origins.has(list) {
@@ -124,7 +124,7 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 
 	merged := v.AllSettings()
 	listEnv(merged, env, names, given, ps)
-	c = base()
+	c = staticDefaults()
 	decode(merged, c, given, ps)
 	c.origins = given
 	return c, append(warnings, unknownEnv(env, names)...)

@@ -50,8 +50,8 @@ var (
 	}
 )
 
-// or returns p with its unset lists inherited from the argument.
-func (p *Pins) or(from Pins) Pins {
+// inheritFrom returns p with its unset lists inherited from the argument.
+func (p *Pins) inheritFrom(from Pins) Pins {
 	if p == nil {
 		return from
 	}
@@ -86,7 +86,7 @@ func (c *Config) RoutePooling(i int, b EffectiveBucket) (PoolingMode, Pins) {
 	if r.Pooling != "" {
 		mode = r.Pooling
 	}
-	return mode, r.Pins.or(b.Pins)
+	return mode, r.Pins.inheritFrom(b.Pins)
 }
 
 const matchHostNameKey = "pool.match_host_name"

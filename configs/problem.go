@@ -49,10 +49,10 @@ func (e *Error) Error() string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "invalid configuration, %d problems:", len(e.Problems))
-	for _, p := range e.Problems[:min(len(e.Problems), longList)] {
+	for _, p := range e.Problems[:min(len(e.Problems), maxShownEntries)] {
 		b.WriteString("\n  " + p.String())
 	}
-	if more := len(e.Problems) - longList; more > 0 {
+	if more := len(e.Problems) - maxShownEntries; more > 0 {
 		fmt.Fprintf(&b, "\n  and %d more", more)
 	}
 	return b.String()

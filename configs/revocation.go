@@ -12,9 +12,9 @@ import (
 )
 
 // Revocations holds the client certificates that their CAs have revoked.
-type Revocations struct{ byCA map[string]*revoked } // keyed by authorityKey
+type Revocations struct{ byCA map[string]*caRevocations } // keyed by authorityKey
 
-type revoked struct {
+type caRevocations struct {
 	serials    map[string]bool
 	from, till time.Time // period in which all of the CA's lists are valid; zero till: no expiry
 }
@@ -61,7 +61,7 @@ func parseRevocations(text []byte, cas []*x509.Certificate) (*Revocations, error
 	if len(lists) == 0 {
 		return nil, errNoList
 	}
-	r := &Revocations{byCA: map[string]*revoked{}}
+	r := &Revocations{byCA: map[string]*caRevocations{}}
 	for _, der := range lists {
 		l, err := x509.ParseRevocationList(der)
 		if err != nil {
@@ -123,7 +123,7 @@ func authorityKey(ca *x509.Certificate) string {
 func (r *Revocations) add(ca *x509.Certificate, l *x509.RevocationList) {
 	of := r.byCA[authorityKey(ca)]
 	if of == nil {
-		of = &revoked{serials: map[string]bool{}}
+		of = &caRevocations{serials: map[string]bool{}}
 		r.byCA[authorityKey(ca)] = of
 	}
 	if l.ThisUpdate.After(of.from) {

@@ -33,8 +33,8 @@ func newCA(t testing.TB, name string, by tls.Certificate) ca {
 	return ca{c.Leaf, c}
 }
 
-// revokes returns the CA's revocation list for the given serial numbers, in DER.
-func (a ca) revokes(t testing.TB, till time.Time, more []pkix.Extension, serials ...int64) []byte {
+// revocationList returns the CA's revocation list for the given serial numbers, in DER.
+func (a ca) revocationList(t testing.TB, till time.Time, more []pkix.Extension, serials ...int64) []byte {
 	t.Helper()
 	der, err := testcert.Revoke(x509.RevocationList{NextUpdate: till, ExtraExtensions: more}, a.signs, serials...)
 	if err != nil {
@@ -70,17 +70,17 @@ func TestRevocations(t *testing.T) {
 		chain []*x509.Certificate
 		want  error
 	}{
-		{what: "another certificate is revoked", text: inPEM("X509 CRL", root.revokes(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(8), root.Certificate}},
-		{what: "it is revoked", text: inPEM("X509 CRL", root.revokes(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "the second list has it", text: inPEM("X509 CRL", root.revokes(t, soon, nil), root.revokes(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "its authority is revoked", text: inPEM("X509 CRL", root.revokes(t, soon, nil, 99), below.revokes(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate, root.Certificate}, want: ErrRevoked},
-		{what: "no list of its authority", text: inPEM("X509 CRL", root.revokes(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate}, want: ErrNoCurrent},
-		{what: "DER", text: root.revokes(t, soon, nil, 7), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
-		{what: "an old list", text: root.revokes(t, time.Now().Add(-time.Second), nil), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrNoCurrent},
-		{what: "a list that says where it is found", text: root.revokes(t, soon, part(0x80)), chain: []*x509.Certificate{leaf(7), root.Certificate}},
-		{what: "a list of authorities only", text: root.revokes(t, soon, part(0x82)), load: errPartialList},
-		{what: "changes to a list", text: root.revokes(t, soon, []pkix.Extension{{Id: deltaIndicator, Critical: true, Value: []byte{2, 1, 1}}}), load: errPartialList},
-		{what: "a list of a stranger", text: stranger.revokes(t, soon, nil), load: errListOf},
+		{what: "another certificate is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(8), root.Certificate}},
+		{what: "it is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
+		{what: "the second list has it", text: inPEM("X509 CRL", root.revocationList(t, soon, nil), root.revocationList(t, soon, nil, 7)), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
+		{what: "its authority is revoked", text: inPEM("X509 CRL", root.revocationList(t, soon, nil, 99), below.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate, root.Certificate}, want: ErrRevoked},
+		{what: "no list of its authority", text: inPEM("X509 CRL", root.revocationList(t, soon, nil)), chain: []*x509.Certificate{leaf(7), below.Certificate}, want: ErrNoCurrent},
+		{what: "DER", text: root.revocationList(t, soon, nil, 7), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrRevoked},
+		{what: "an old list", text: root.revocationList(t, time.Now().Add(-time.Second), nil), chain: []*x509.Certificate{leaf(7), root.Certificate}, want: ErrNoCurrent},
+		{what: "a list that says where it is found", text: root.revocationList(t, soon, part(0x80)), chain: []*x509.Certificate{leaf(7), root.Certificate}},
+		{what: "a list of authorities only", text: root.revocationList(t, soon, part(0x82)), load: errPartialList},
+		{what: "changes to a list", text: root.revocationList(t, soon, []pkix.Extension{{Id: deltaIndicator, Critical: true, Value: []byte{2, 1, 1}}}), load: errPartialList},
+		{what: "a list of a stranger", text: stranger.revocationList(t, soon, nil), load: errListOf},
 		{what: "a certificate", text: inPEM("CERTIFICATE", root.Raw), load: errNoList},
 		{what: "nothing", load: errNoList},
 		{what: "noise", text: []byte("x"), load: errNoList},
@@ -107,7 +107,7 @@ func TestRevocations(t *testing.T) {
 // Any revocation file is either parsed or rejected.
 func FuzzRevocations(f *testing.F) {
 	root := newCA(f, "root", tls.Certificate{})
-	list := root.revokes(f, time.Now().Add(time.Hour), []pkix.Extension{{Id: issuingDistribution, Value: []byte{0x30, 3, 0x81, 1, 0xff}}}, 7)
+	list := root.revocationList(f, time.Now().Add(time.Hour), []pkix.Extension{{Id: issuingDistribution, Value: []byte{0x30, 3, 0x81, 1, 0xff}}}, 7)
 	f.Add(list)
 	f.Add(inPEM("X509 CRL", list, list))
 	f.Add([]byte("-----BEGIN X509 CRL-----\n-----END X509 CRL-----\n"))

@@ -10,19 +10,19 @@ import (
 // Router finds the bucket and the rules that apply to a login, in time that does not depend
 // on the number of databases, routes or users. It is immutable and safe for concurrent use.
 type Router struct {
-	c       *Config
-	ids     map[string]string // configured bucket ids, keyed by their case-folded form
-	listed  map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveral
-	listing []string          // ids of the buckets whose database lists are used for routing
-	routes  *ruleIndex
-	users   *ruleIndex
-	tenants *ruleIndex
+	c                *Config
+	ids              map[string]string // configured bucket ids, keyed by their case-folded form
+	bucketByDatabase map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveralBuckets
+	bucketsWithLists []string          // ids of the buckets whose database lists are used for routing
+	routes           *ruleIndex
+	users            *ruleIndex
+	tenants          *ruleIndex
 
 	usesLists bool
 }
 
-// inSeveral marks a database that more than one bucket lists.
-const inSeveral = -1
+// inSeveralBuckets marks a database that more than one bucket lists.
+const inSeveralBuckets = -1
 
 // NewRouter indexes c, which must not change afterwards.
 func NewRouter(c *Config) *Router {
@@ -31,19 +31,19 @@ func NewRouter(c *Config) *Router {
 	for _, b := range c.Buckets {
 		count += len(b.Databases)
 	}
-	r.listed = make(map[string]int32, count)
+	r.bucketByDatabase = make(map[string]int32, count)
 	for i, b := range c.Buckets {
 		r.ids[FoldName(b.ID)] = b.ID
-		before := len(r.listed)
-		for name := range b.listed {
+		before := len(r.bucketByDatabase)
+		for name := range b.listedDatabases {
 			key, at := FoldName(name), int32(i)
-			if other, taken := r.listed[key]; taken && other != at {
-				at = inSeveral
+			if other, taken := r.bucketByDatabase[key]; taken && other != at {
+				at = inSeveralBuckets
 			}
-			r.listed[key] = at
+			r.bucketByDatabase[key] = at
 		}
-		if len(r.listed) > before && r.usesLists {
-			r.listing = append(r.listing, b.ID)
+		if len(r.bucketByDatabase) > before && r.usesLists {
+			r.bucketsWithLists = append(r.bucketsWithLists, b.ID)
 		}
 	}
 	r.routes = newRuleIndex(len(c.Routes), 4, func(i, field int) string {
@@ -106,7 +106,7 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 func (r *Router) fallback(l Login) Decision {
 	c := r.c
 	if r.usesLists {
-		if i, ok := r.listed[FoldName(l.Database)]; ok && i != inSeveral {
+		if i, ok := r.bucketByDatabase[FoldName(l.Database)]; ok && i != inSeveralBuckets {
 			return Decision{Bucket: c.Buckets[i].ID, By: ByDatabaseList}
 		}
 		if id, ok := r.ids[FoldName(l.ServerName)]; ok {
@@ -128,9 +128,9 @@ func (r *Router) Fallbacks(name string) (buckets []string) {
 	var l Login
 	switch r.c.Directory.Key {
 	case DirectoryByUser:
-		buckets = slices.Clone(r.listing)
+		buckets = slices.Clone(r.bucketsWithLists)
 	case DirectoryByServerName:
-		buckets, l.ServerName = slices.Clone(r.listing), name
+		buckets, l.ServerName = slices.Clone(r.bucketsWithLists), name
 	default:
 		l.Database = name
 	}

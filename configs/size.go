@@ -19,9 +19,9 @@ const (
 	maxDepth    = 64
 )
 
-// longList is the length from which lists of names, entries, problems and warnings are abridged
+// maxShownEntries is the length from which lists of names, entries, problems and warnings are abridged
 // in output.
-const longList = 100
+const maxShownEntries = 100
 
 const useDirectory = "; put large numbers of tenants in directory.file"
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// renamed maps a key's old name to its current name.
-var renamed = map[string]string{"proxy.pinning_mode": "proxy.pooling"}
+// renamedKeys maps a key's old name to its current name.
+var renamedKeys = map[string]string{"proxy.pinning_mode": "proxy.pooling"}
 
 // nest converts dotted keys in m, such as "proxy.listen_port: 1433", to nested form. Viper reads
 // both forms, but lets dotted keys override later files, and ignores them in lists.
@@ -18,7 +18,7 @@ func nest(m map[string]any, path string, keys []Key) {
 			continue
 		}
 		key := joinPath(path, name)
-		if _, known := lookup(keys, key); !known && renamed[key] == "" {
+		if _, known := lookup(keys, key); !known && renamedKeys[key] == "" {
 			continue
 		}
 		inner, ok := m[group].(map[string]any)

@@ -13,9 +13,9 @@ const combineFix = "set combine_routes: true to use the lists after the routes, 
 
 func (c *Config) ignoresListsByDefault() bool { return !c.usesLists() && c.CombineRoutes == nil }
 
-// stranded describes the listed databases whose logins do not reach the bucket that lists them,
+// describeStranded describes the listed databases whose logins do not reach the bucket that lists them,
 // and match no route. Only logins for which the counts function returns true are reported.
-func (r *Router) stranded(counts func(Login) bool) (description string, found bool) {
+func (r *Router) describeStranded(counts func(Login) bool) (description string, found bool) {
 	c := r.c
 	if !c.ignoresListsByDefault() {
 		return "", false
@@ -26,7 +26,7 @@ func (r *Router) stranded(counts func(Login) bool) (description string, found bo
 	for _, b := range c.Buckets {
 		for _, name := range databases(b) {
 			l := Login{Database: name}
-			if r.listed[FoldName(name)] == inSeveral {
+			if r.bucketByDatabase[FoldName(name)] == inSeveralBuckets {
 				l.ServerName = b.ID
 			}
 			if d := r.Route(l, nil); d.By == ByRoute || d.Bucket == b.ID || !counts(l) {
@@ -54,7 +54,7 @@ func (c *Config) CheckReload(old *Router) error {
 	if !c.ignoresListsByDefault() {
 		return nil
 	}
-	description, found := NewRouter(c).stranded(func(l Login) bool {
+	description, found := NewRouter(c).describeStranded(func(l Login) bool {
 		by := old.Route(l, nil).By
 		return by == ByDatabaseList || by == ByServerName
 	})

@@ -68,7 +68,7 @@ func isStrangeSpace(r rune) bool {
 	return r == '\u00a0' || r >= '\u2000' && r <= '\u200b' || r == '\u202f' || r == '\u3000' || r == '\ufeff'
 }
 
-const opticalQuotes = "“”„‟‘’‚‛«»"
+const typographicQuotes = "“”„‟‘’‚‛«»"
 
 const backslashHint = `has a \ in double quotation marks, where it starts an escape sequence; use single quotation marks`
 
@@ -116,7 +116,7 @@ func describeForeignSyntax(text, message string) string {
 		return "has a full-width colon; replace it with :"
 	case isStrangeSpace(afterColon):
 		return "has a non-ASCII space character after the colon; replace it with a regular space"
-	case strings.ContainsRune(opticalQuotes, quote):
+	case strings.ContainsRune(typographicQuotes, quote):
 		return fmt.Sprintf(`has %c, which is not a quotation mark in YAML; replace it with "`, quote)
 	case escapeError.MatchString(message) && quotedBackslash.MatchString(text):
 		return backslashHint
@@ -155,7 +155,7 @@ func describePastedText(text string) string {
 	first, _ := utf8.DecodeRuneInString(text)
 	last, _ := utf8.DecodeLastRuneInString(text)
 	switch {
-	case strings.ContainsRune(opticalQuotes, first):
+	case strings.ContainsRune(typographicQuotes, first):
 		return fmt.Sprintf(`must be in straight quotation marks ("), not %c`, first)
 	case isStrangeSpace(first) || isStrangeSpace(last):
 		return "begins or ends with a non-ASCII space character; remove it"

@@ -18,8 +18,8 @@ type Timeouts struct {
 // ClientTimeouts are a client's effective timeouts; 0: no timeout.
 type ClientTimeouts struct{ IdleTransaction, ClientIdle, Query, Transaction, Session time.Duration }
 
-// or returns t with its unset timeouts inherited from the argument.
-func (t Timeouts) or(from ClientTimeouts) ClientTimeouts {
+// inheritFrom returns t with its unset timeouts inherited from the argument.
+func (t Timeouts) inheritFrom(from ClientTimeouts) ClientTimeouts {
 	return ClientTimeouts{
 		IdleTransaction: or(t.IdleTransactionTimeout, from.IdleTransaction),
 		ClientIdle:      or(t.ClientIdleTimeout, from.ClientIdle),
@@ -32,7 +32,7 @@ func (t Timeouts) or(from ClientTimeouts) ClientTimeouts {
 // ShortestTimeout returns the shortest timeout that is set for any client, or 0.
 func (c *Config) ShortestTimeout() (shortest time.Duration) {
 	add := func(t Timeouts, from ClientTimeouts) {
-		all := t.or(from)
+		all := t.inheritFrom(from)
 		for _, d := range []time.Duration{all.IdleTransaction, all.ClientIdle, all.Query, all.Transaction, all.Session} {
 			if d > 0 && (shortest == 0 || d < shortest) {
 				shortest = d
@@ -59,12 +59,12 @@ func (p Proxy) timeouts() ClientTimeouts {
 // ClientTimeouts returns the timeouts for clients of user i that route j sent to bucket b. An index
 // of -1 means that no user or no route matched.
 func (c *Config) ClientTimeouts(i, j int, b Bucket) ClientTimeouts {
-	t := b.Timeouts.or(c.Proxy.timeouts())
+	t := b.Timeouts.inheritFrom(c.Proxy.timeouts())
 	if j >= 0 {
-		t = c.Routes[j].Timeouts.or(t)
+		t = c.Routes[j].Timeouts.inheritFrom(t)
 	}
 	if i >= 0 {
-		t = c.Users[i].Timeouts.or(t)
+		t = c.Users[i].Timeouts.inheritFrom(t)
 	}
 	return t
 }

@@ -21,7 +21,7 @@ func (c *Config) Values() []Value {
 
 // ShortValues is like Values, but has only the first 100 entries of each list except buckets.
 func (c *Config) ShortValues() []Value {
-	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema(), longList)
+	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema(), maxShownEntries)
 }
 
 func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key, limit int) []Value {
@@ -41,9 +41,9 @@ func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key, l
 		if shown == v.Len() {
 			return all
 		}
-		v = reflect.ValueOf(notShown(v.Len() - shown))
+		v = reflect.ValueOf(omittedCountText(v.Len() - shown))
 	case v.Type() == stringsType && v.Len() > limit:
-		v = reflect.ValueOf(append(slices.Clone(v.Interface().([]string)[:limit]), notShown(v.Len()-limit)))
+		v = reflect.ValueOf(append(slices.Clone(v.Interface().([]string)[:limit]), omittedCountText(v.Len()-limit)))
 	}
 	k, _ := lookup(keys, path)
 	from := "default"

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// shortToken is the length under which an admin token is easy to guess.
-const shortToken = 16
+// minSafeTokenLength is the length under which an admin token is easy to guess.
+const minSafeTokenLength = 16
 
 // findWarnings returns warnings about a valid configuration that may not do what its
 // author thinks.
@@ -30,8 +30,8 @@ func (c *Config) findWarnings() []string {
 	w = append(w, c.tlsWarnings()...)
 	if t := c.Admin.Token; t == "" {
 		warn("admin.token is not set, so every account on this machine can run admin commands over HTTP; set admin.token_file, or create new configurations with sluice init --admin-token")
-	} else if len(t) < shortToken {
-		warn("admin.token is shorter than %d characters and easy to guess; use a longer one", shortToken)
+	} else if len(t) < minSafeTokenLength {
+		warn("admin.token is shorter than %d characters and easy to guess; use a longer one", minSafeTokenLength)
 	}
 	if c.Auth.Mode == AuthPassthrough && len(c.Auth.Users) > 0 {
 		warn("auth.users is not used: auth.mode is passthrough; set it to mapped, or remove the users")
@@ -47,7 +47,7 @@ func (c *Config) findWarnings() []string {
 		}
 	}
 	router := NewRouter(c)
-	if description, found := router.stranded(func(Login) bool { return true }); found {
+	if description, found := router.describeStranded(func(Login) bool { return true }); found {
 		w = append(w, description)
 	}
 	w = append(w, c.poolingWarnings()...)
@@ -59,8 +59,8 @@ func (c *Config) findWarnings() []string {
 
 // abridge truncates a list of warnings of one kind.
 func abridge(warnings []string) []string {
-	if more := len(warnings) - longList; more > 0 {
-		return append(warnings[:longList:longList], fmt.Sprintf("%d more warnings like the previous one are not shown", more))
+	if more := len(warnings) - maxShownEntries; more > 0 {
+		return append(warnings[:maxShownEntries:maxShownEntries], fmt.Sprintf("%d more warnings like the previous one are not shown", more))
 	}
 	return warnings
 }
@@ -98,8 +98,8 @@ func (r *Router) sharedDatabaseWarnings() []string {
 	}
 	buckets := map[string][]string{}
 	for _, b := range r.c.Buckets {
-		for name := range b.listed {
-			if r.listed[FoldName(name)] != inSeveral {
+		for name := range b.listedDatabases {
+			if r.bucketByDatabase[FoldName(name)] != inSeveralBuckets {
 				continue
 			}
 			if key := strings.ToLower(name); !slices.Contains(buckets[key], b.ID) {

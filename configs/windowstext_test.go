@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func savedAs(t *testing.T, name, data string) string {
+func saveTempFile(t *testing.T, name, data string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
@@ -23,12 +23,12 @@ func TestEnvFileOnWindows(t *testing.T) {
 	text := "A=C:\\new\\x\\\r\nb=\"\\\\host\\ü\\\"\r\nC='CORP\\tom'\r\n"
 	want := map[string]string{"A": `C:\new\x\`, "B": `\\host\ü\`, "C": `CORP\tom`}
 	for _, data := range []string{text, byteOrderMark + text, utf16Of(text, false, true), utf16Of(text, true, false)} {
-		if env, err := readEnvironment(savedAs(t, "sluice.env", data), windowsEnv); err != nil || !maps.Equal(env.fromFile, want) {
+		if env, err := readEnvironment(saveTempFile(t, "sluice.env", data), windowsEnv); err != nil || !maps.Equal(env.fromFile, want) {
 			t.Errorf("%q is read as %q, %v", data, env.fromFile, err)
 		}
 	}
 	for _, data := range []string{"A=p\xe4ss", text + utf16Of(text, false, false), utf16Of(text, false, true) + "D=12\r\n"} {
-		if _, err := readEnvironment(savedAs(t, "sluice.env", data), windowsEnv); !errors.Is(err, errEnvEncoding) {
+		if _, err := readEnvironment(saveTempFile(t, "sluice.env", data), windowsEnv); !errors.Is(err, errEnvEncoding) {
 			t.Errorf("%q: got %v", data, err)
 		}
 	}
@@ -36,7 +36,7 @@ func TestEnvFileOnWindows(t *testing.T) {
 
 func TestEnvFileThatSystemdMisreads(t *testing.T) {
 	t.Parallel()
-	if _, err := readEnvironment(savedAs(t, "sluice.env", utf16Of("A=1", false, true)), systemdEnv); !errors.Is(err, errSystemdUTF16) {
+	if _, err := readEnvironment(saveTempFile(t, "sluice.env", utf16Of("A=1", false, true)), systemdEnv); !errors.Is(err, errSystemdUTF16) {
 		t.Errorf("UTF-16: got %v", err)
 	}
 	for text, want := range map[string]string{
@@ -57,7 +57,7 @@ func TestEnvFileThatSystemdMisreads(t *testing.T) {
 
 func TestUndecodableEnvFileStopsANode(t *testing.T) {
 	t.Parallel()
-	src := installed(t, oneBucket, "A=1\r\n"+utf16Of("SLUICE_ADMIN_TOKEN=x\r\n", false, false))
+	src := writeSources(t, oneBucket, "A=1\r\n"+utf16Of("SLUICE_ADMIN_TOKEN=x\r\n", false, false))
 	src.Lenient = true
 	if _, err := Load(src); !errors.Is(err, errEnvEncoding) {
 		t.Errorf("got %v", err)
@@ -84,8 +84,8 @@ func TestBackslashInDoubleQuotes(t *testing.T) {
 
 func TestSecretFileInANSI(t *testing.T) {
 	t.Parallel()
-	secret := savedAs(t, "secret", "p\xe4ss\r\n")
-	file := savedAs(t, "a.yaml", "buckets: [{id: b, host: h, max_connections: 5, username: u, password_file: '"+secret+"'}]\n"+
+	secret := saveTempFile(t, "secret", "p\xe4ss\r\n")
+	file := saveTempFile(t, "a.yaml", "buckets: [{id: b, host: h, max_connections: 5, username: u, password_file: '"+secret+"'}]\n"+
 		"redis: {addr: 'r:1', password_file: '"+secret+"'}")
 	_, err := Load(Sources{Files: []string{file}})
 	wantProblem(t, err, file, "buckets[0].password_file", secret, notUTF8)
@@ -100,7 +100,7 @@ func TestSecretFileInANSI(t *testing.T) {
 
 func TestSecretFileWithTrailingSpace(t *testing.T) {
 	t.Parallel()
-	c := mustParse(t, oneBucket, "admin: {token_file: '"+savedAs(t, "token", "hunter2 \r\n")+"'}")
+	c := mustParse(t, oneBucket, "admin: {token_file: '"+saveTempFile(t, "token", "hunter2 \r\n")+"'}")
 	if c.Admin.Token != "hunter2 " || !hasWarning(c, "ends with a space") || hasWarning(c, "hunter2") {
 		t.Errorf("token %q, warnings %q", c.Admin.Token.Reveal(), c.Warnings)
 	}

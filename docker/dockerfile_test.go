@@ -87,9 +87,9 @@ func TestDockerfileShape(t *testing.T) {
 	}
 }
 
-// ignored reports whether the build context excludes a file: the last line of a .dockerignore that
+// isIgnored reports whether the build context excludes a file: the last line of a .dockerignore that
 // matches a path, or a folder above it, decides.
-func ignored(t *testing.T, file, name string) bool {
+func isIgnored(t *testing.T, file, name string) bool {
 	t.Helper()
 	out := false
 	for line := range strings.Lines(string(read(t, file))) {
@@ -145,7 +145,7 @@ func copySources(t *testing.T) (list []string) {
 func TestBuildContext(t *testing.T) {
 	sources := copySources(t)
 	inLayers := func(rules, name string) bool {
-		return !ignored(t, rules, name) && slices.ContainsFunc(sources, func(s string) bool { return matches(t, s, name) })
+		return !isIgnored(t, rules, name) && slices.ContainsFunc(sources, func(s string) bool { return matches(t, s, name) })
 	}
 	cmd := exec.Command("go", "list", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{$d := .Dir}}{{range .GoFiles}}{{$d}}/{{.}}\n{{end}}{{range .EmbedFiles}}{{$d}}/{{.}}\n{{end}}{{end}}{{end}}", "./cmd/node")
 	cmd.Dir = ".."
@@ -176,13 +176,13 @@ func TestBuildContext(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"configs/load_test.go", "tds/testdata/x", ".git/config", "bin/sluice"} {
-		if !ignored(t, "Dockerfile.dockerignore", name) {
+		if !isIgnored(t, "Dockerfile.dockerignore", name) {
 			t.Errorf("%s is sent to the builder", name)
 		}
 	}
 	// Users' own Dockerfiles may copy these files, so they must stay in the build context.
 	for _, name := range []string{"bin/sluice", "Makefile", ".git/HEAD", "configs/buckets.yaml", "configs/tls.pem"} {
-		if ignored(t, "../.dockerignore", name) {
+		if isIgnored(t, "../.dockerignore", name) {
 			t.Errorf("%s is kept from every Dockerfile", name)
 		}
 	}

@@ -50,7 +50,7 @@ func TestGeneratedChartFiles(t *testing.T) {
 	proxy := config["properties"].(object)["proxy"].(object)["properties"].(object)
 	proxy["pinning_mode"] = proxy["pooling"] // deprecated alias
 	schema["properties"].(object)["config"] = config
-	closeObjects(schema)
+	forbidUnknownProperties(schema)
 	checkGenerated(t, chart+"/values.schema.json", toJSON(t, schema))
 }
 
@@ -122,15 +122,15 @@ func schemaOf(t *testing.T, key string, typ reflect.Type) object {
 	return nil
 }
 
-// closeObjects makes every schema that lists properties reject all others.
-func closeObjects(schema object) {
+// forbidUnknownProperties makes every schema that lists properties reject all others.
+func forbidUnknownProperties(schema object) {
 	if items, ok := schema["items"].(object); ok {
-		closeObjects(items)
+		forbidUnknownProperties(items)
 	}
 	if properties, ok := schema["properties"].(object); ok {
 		schema["type"], schema["additionalProperties"] = "object", false
 		for _, p := range properties {
-			closeObjects(p.(object))
+			forbidUnknownProperties(p.(object))
 		}
 	}
 }

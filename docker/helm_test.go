@@ -43,7 +43,7 @@ func render(t *testing.T, release, namespace string, args ...string) string {
 	return out
 }
 
-func rendered(t *testing.T, release, namespace string, args ...string) []manifest {
+func renderManifests(t *testing.T, release, namespace string, args ...string) []manifest {
 	t.Helper()
 	return decodeAll[manifest](t, render(t, release, namespace, args...))
 }
@@ -174,7 +174,7 @@ func TestServicesAreInternalByDefault(t *testing.T) {
 		}
 	}
 	check(manifests(t, "service.yaml"))
-	check(rendered(t, "sluice", "sluice", "-f", minimal))
+	check(renderManifests(t, "sluice", "sluice", "-f", minimal))
 }
 
 // Releases share no object, pod or ledger, even if their names differ only at the end.
@@ -183,7 +183,7 @@ func TestChartSeparatesReleases(t *testing.T) {
 	long := strings.Repeat("n", 62)
 	seen := map[string]bool{}
 	for _, r := range [][2]string{{"sluice", "a"}, {"orders", "a"}, {"sluice-2", "a"}, {"sluice", "b"}, {"sluice-a", long}, {"sluice-b", long}} {
-		all, namespace := rendered(t, r[0], r[1], "-f", full), r[1]
+		all, namespace := renderManifests(t, r[0], r[1], "-f", full), r[1]
 		checkSelectors(t, all)
 		cfg := loadRelease(t, all)
 		set := one(t, all, "StatefulSet", "")
@@ -221,7 +221,7 @@ func TestChartSeparatesReleases(t *testing.T) {
 func TestChartRestartsOnlyForConfiguration(t *testing.T) {
 	t.Parallel()
 	state := func(set string) (pod, files string) {
-		all := rendered(t, "sluice", "sluice", "-f", minimal, "--set", set)
+		all := renderManifests(t, "sluice", "sluice", "-f", minimal, "--set", set)
 		return toJSON(t, one(t, all, "StatefulSet", "").Spec.Template), toJSON(t, one(t, all, "ConfigMap", "").Data)
 	}
 	pod, files := state("replicas=3")

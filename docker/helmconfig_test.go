@@ -93,7 +93,7 @@ func TestChartConfigurationLoads(t *testing.T) {
 	t.Parallel()
 	for _, values := range valueSets(t) {
 		t.Run(filepath.Base(values), func(t *testing.T) {
-			all := rendered(t, "sluice", "sluice", "-f", values)
+			all := renderManifests(t, "sluice", "sluice", "-f", values)
 			checkSelectors(t, all)
 			cfg, set := loadRelease(t, all), one(t, all, "StatefulSet", "")
 			if cfg.Fleet() != (set.Spec.Replicas > 1) || cfg.Limits.Guard || cfg.Limits.StateDir == "" {
@@ -113,7 +113,7 @@ func TestChartConfigurationLoads(t *testing.T) {
 func TestChartKeepsText(t *testing.T) {
 	t.Parallel()
 	const values = "helm/testdata/awkward.yaml"
-	got := loadRelease(t, rendered(t, "sluice", "sluice", "-f", values))
+	got := loadRelease(t, renderManifests(t, "sluice", "sluice", "-f", values))
 	_, text, _ := strings.Cut(string(read(t, values)), "\nconfig:\n")
 	want := loadFiles(t, "", tempFile(t, "direct.yaml", text))
 	have, compared := settings(got), 0
@@ -133,7 +133,7 @@ func TestChartKeepsText(t *testing.T) {
 // generated. They must give the same settings as the chart.
 func TestPlainConfigurationMatchesTheChart(t *testing.T) {
 	t.Parallel()
-	want := loadRelease(t, rendered(t, "sluice", "sluice", "-f", plainValues))
+	want := loadRelease(t, renderManifests(t, "sluice", "sluice", "-f", plainValues))
 	got := settings(loadFiles(t, "SLUICE_LIMITS_STATE_DIR="+want.Limits.StateDir+"\n", "kubernetes/proxy.yaml", "kubernetes/buckets.yaml"))
 	if len(got) != len(want.Values()) {
 		t.Errorf("docker/kubernetes has %d keys, the chart %d", len(got), len(want.Values()))

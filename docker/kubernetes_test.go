@@ -155,14 +155,14 @@ func one(t *testing.T, all []manifest, kind, name string) manifest {
 	return manifest{}
 }
 
-func kustomized(t *testing.T) (manifest, []manifest) {
+func loadKustomization(t *testing.T) (manifest, []manifest) {
 	t.Helper()
 	k := manifests(t, "kustomization.yaml")[0]
 	return k, manifests(t, k.Resources...)
 }
 
 func TestKubernetesKinds(t *testing.T) {
-	_, all := kustomized(t)
+	_, all := loadKustomization(t)
 	versions := map[string]string{
 		"Namespace": "v1", "Service": "v1", "StatefulSet": "apps/v1", "PodDisruptionBudget": "policy/v1",
 		"NetworkPolicy": "networking.k8s.io/v1", "PodMonitor": "monitoring.coreos.com/v1",
@@ -182,7 +182,7 @@ func TestKubernetesKinds(t *testing.T) {
 
 // Every pod selector matches the StatefulSet's pods.
 func TestKubernetesSelectors(t *testing.T) {
-	_, all := kustomized(t)
+	_, all := loadKustomization(t)
 	checkSelectors(t, append(all, manifests(t, "monitoring.yaml")...))
 }
 
@@ -243,7 +243,7 @@ func TestJob(t *testing.T) {
 
 // The pod's ports match the configuration, and every reference to a port names one that exists.
 func TestKubernetesPorts(t *testing.T) {
-	_, all := kustomized(t)
+	_, all := loadKustomization(t)
 	c := one(t, all, "StatefulSet", "sluice").Spec.Template.Spec.Containers[0]
 	d := configs.Defaults()
 	want := map[string]string{
@@ -291,7 +291,7 @@ func TestKubernetesPorts(t *testing.T) {
 
 // Volumes, configuration and secrets are where the node looks for them.
 func TestKubernetesVolumes(t *testing.T) {
-	k, all := kustomized(t)
+	k, all := loadKustomization(t)
 	spec := one(t, all, "StatefulSet", "sluice").Spec.Template.Spec
 	c := spec.Containers[0]
 	mounts := map[string]string{}
@@ -337,7 +337,7 @@ func TestKubernetesVolumes(t *testing.T) {
 
 // Every witness is an existing pod, listed under the name that its node uses.
 func TestKubernetesWitnesses(t *testing.T) {
-	_, all := kustomized(t)
+	_, all := loadKustomization(t)
 	set := one(t, all, "StatefulSet", "sluice")
 	var pods, hosts []string
 	for i := range set.Spec.Replicas {

@@ -11,7 +11,7 @@ import (
 func TestProgramReadsManifestsStrictly(t *testing.T) {
 	dir := t.TempDir()
 	mustRun(t, nil, "go", "build", "-C", "kubernetes/strict", "-o", dir+"/strict", ".")
-	k, all := kustomized(t)
+	k, all := loadKustomization(t)
 	var files []string
 	for _, f := range k.Resources {
 		files = append(files, "kubernetes/"+f)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func answering(f func(ctx context.Context, from string, request []byte) []byte) func(*LinkConfig) {
+func withCallHandler(f func(ctx context.Context, from string, request []byte) []byte) func(*LinkConfig) {
 	return func(c *LinkConfig) { c.Answer = f }
 }
 
@@ -18,7 +18,7 @@ func TestCallSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLinkRig(t)
 		a := r.listen("a", "10.0.0.1")
-		r.listen("b", "10.0.0.2", answering(func(_ context.Context, from string, request []byte) []byte {
+		r.listen("b", "10.0.0.2", withCallHandler(func(_ context.Context, from string, request []byte) []byte {
 			return append(bytes.Repeat(request, 3), from...)
 		}))
 		for _, size := range []int{0, 5, MaxRequest} {
@@ -43,7 +43,7 @@ func TestCallNeedsTheKey(t *testing.T) {
 			return func(c *LinkConfig) { c.SecretKey = bytes.Repeat([]byte{b}, 16) }
 		}
 		var callers []string
-		r.listen("b", "10.0.0.2", key(1), answering(func(_ context.Context, from string, _ []byte) []byte {
+		r.listen("b", "10.0.0.2", key(1), withCallHandler(func(_ context.Context, from string, _ []byte) []byte {
 			callers = append(callers, from)
 			return nil
 		}))
@@ -64,7 +64,7 @@ func TestPendingCallsAreBoundedAndDelayNoMessage(t *testing.T) {
 		r := newLinkRig(t)
 		a := r.listen("a", "10.0.0.1")
 		started, cancelled := make(chan struct{}), make(chan struct{})
-		b := r.listen("b", "10.0.0.2", answering(func(ctx context.Context, _ string, _ []byte) []byte {
+		b := r.listen("b", "10.0.0.2", withCallHandler(func(ctx context.Context, _ string, _ []byte) []byte {
 			started <- struct{}{}
 			<-ctx.Done()
 			cancelled <- struct{}{}

@@ -94,10 +94,10 @@ type Config struct {
 
 // timings holds the intervals that memberlist's presets do not cover.
 type timings struct {
-	// predecessor is how long a restarted process and its predecessor may both be listed
+	// predecessorGrace is how long a restarted process and its predecessor may both be listed
 	// before the name is reported as taken.
-	predecessor time.Duration
-	join        [2]time.Duration // minimum and maximum interval between join rounds
+	predecessorGrace time.Duration
+	join             [2]time.Duration // minimum and maximum interval between join rounds
 }
 
 func (c *Config) check() error {
@@ -151,7 +151,7 @@ func checkKey(key []byte) error {
 }
 
 func (p Preset) settings() (*memberlist.Config, timings, error) {
-	near := timings{predecessor: 30 * time.Second, join: [2]time.Duration{30 * time.Second, time.Minute}}
+	near := timings{predecessorGrace: 30 * time.Second, join: [2]time.Duration{30 * time.Second, time.Minute}}
 	switch p {
 	case LAN, "":
 		c := memberlist.DefaultLANConfig()
@@ -163,7 +163,7 @@ func (p Preset) settings() (*memberlist.Config, timings, error) {
 		return memberlist.DefaultLocalConfig(), near, nil
 	case WAN:
 		far := near
-		far.predecessor = 3 * time.Minute
+		far.predecessorGrace = 3 * time.Minute
 		return memberlist.DefaultWANConfig(), far, nil
 	}
 	return nil, timings{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", ErrConfig, string(p))

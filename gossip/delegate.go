@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// byeKey is the key that a member publishes when it leaves. memberlist's own callbacks
+// departureKey is the key that a member publishes when it leaves. memberlist's own callbacks
 // do not distinguish a departure from a failure.
-const byeKey = ""
+const departureKey = ""
 
 // delegate implements memberlist's callbacks. NotifyMsg and GetBroadcasts run on
 // goroutines that also answer probes, and the other Notify methods run under
@@ -33,7 +33,7 @@ func (d delegate) NotifyMsg(b []byte) { d.g.mergeValues(b, true) }
 // GetBroadcasts returns queued values that fit in the remaining space of a packet.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	g := d.g
-	b := g.queue.take(limit-overhead, g.transmits(), g.cfg.Protocol, time.Now())
+	b := g.queue.take(limit-overhead, g.transmitCount(), g.cfg.Protocol, time.Now())
 	if b == nil {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 			return
 		}
 		news = true
-		if k == byeKey {
+		if k == departureKey {
 			g.members.markDeparted(o.id, now)
 			g.compareAgain.Store(true)
 		}
@@ -160,7 +160,7 @@ func (g *Gossip) offerValues() {
 	if o == nil {
 		return
 	}
-	tier := max(0, g.transmits()-offerTimes)
+	tier := max(0, g.transmitCount()-offerTimes)
 	for _, e := range g.store.appendEntries(o, nil) {
 		g.queue.add(g.cfg.ID, e.key, e.entry, tier)
 	}

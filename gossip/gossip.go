@@ -216,7 +216,7 @@ func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age
 		buf = g.store.appendEntries(o, buf[:0])
 		now := time.Now()
 		for _, e := range buf {
-			if e.key != byeKey {
+			if e.key != departureKey {
 				f(o.id, e.key, e.version, e.value, max(now.Sub(e.at), 0))
 			}
 		}
@@ -258,8 +258,8 @@ func (g *Gossip) Stats() Stats {
 // transmissions go first.
 const extraTransmits = 4
 
-// transmits returns how many times each member sends a value.
-func (g *Gossip) transmits() int {
+// transmitCount returns how many times each member sends a value.
+func (g *Gossip) transmitCount() int {
 	return g.retransmitMult*int(math.Ceil(math.Log10(float64(g.members.live.Load()+1)))) + extraTransmits
 }
 
@@ -309,17 +309,17 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	e, err := g.store.put(g.cfg.ID, byeKey, nil, time.Now())
+	e, err := g.store.put(g.cfg.ID, departureKey, nil, time.Now())
 	if err != nil {
 		return err
 	}
-	g.queue.addFirst(g.cfg.ID, byeKey, e)
+	g.queue.addFirst(g.cfg.ID, departureKey, e)
 	// Use a short timeout: memberlist would keep waiting to send its own notice even after the last other
-	// member has left. That notice travels in the same packets as the byeKey value, ahead of it.
+	// member has left. That notice travels in the same packets as the departureKey value, ahead of it.
 	_ = g.list.Leave(leavePoll)
 	tick := time.NewTicker(leavePoll)
 	defer tick.Stop()
-	for g.queue.has(g.cfg.ID, byeKey) && g.members.live.Load() > 1 {
+	for g.queue.has(g.cfg.ID, departureKey) && g.members.live.Load() > 1 {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("gossip: leave: %w", ctx.Err())

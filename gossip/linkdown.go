@@ -9,9 +9,9 @@ import (
 // node takes a few seconds to start or stop.
 const downAfter = 10 * time.Second
 
-// unreachable returns the last error if the link has been down for downAfter. It
+// unreachableReason returns the last error if the link has been down for downAfter. It
 // returns "" otherwise, or if there was no recent attempt.
-func (p *peer) unreachable(now time.Time) string {
+func (p *peer) unreachableReason(now time.Time) string {
 	p.errMu.Lock()
 	defer p.errMu.Unlock()
 	if p.connected.Load() || p.downSince.IsZero() || now.Sub(p.errAt) > idlePeerRetention || now.Sub(p.downSince) < downAfter {
@@ -26,7 +26,7 @@ func (l *Links) noteUnreachable(now time.Time) {
 	var down []Problem
 	l.mu.Lock()
 	for id, p := range l.peers {
-		if why := p.unreachable(now); why != "" && (l.cfg.Alive == nil || l.cfg.Alive(id)) {
+		if why := p.unreachableReason(now); why != "" && (l.cfg.Alive == nil || l.cfg.Alive(id)) {
 			down = append(down, Problem{Kind: LinkDown, Subject: id, Text: fmt.Sprintf("no link to %s: %s", sanitize(id), sanitize(why))})
 		}
 	}

@@ -111,8 +111,8 @@ func withKey(k string) func(*LinkConfig) {
 	return func(c *LinkConfig) { c.SecretKey = []byte(k) }
 }
 
-// bubble runs a test in virtual time, once without a secret key and once with one.
-func bubble(t *testing.T, f func(*testing.T, *linkRig, func(*LinkConfig))) {
+// runWithAndWithoutKey runs a test in virtual time, once without a secret key and once with one.
+func runWithAndWithoutKey(t *testing.T, f func(*testing.T, *linkRig, func(*LinkConfig))) {
 	for _, key := range []string{"", string(testKey)} {
 		t.Run(fmt.Sprintf("key of %d bytes", len(key)), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { f(t, newLinkRig(t), withKey(key)) })
@@ -121,7 +121,7 @@ func bubble(t *testing.T, f func(*testing.T, *linkRig, func(*LinkConfig))) {
 }
 
 func TestLinkOrder(t *testing.T) {
-	bubble(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
+	runWithAndWithoutKey(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
 		r.net.SetDelay(time.Millisecond, 5*time.Millisecond)
 		a, b := r.listen("a", "10.0.0.1", key), r.listen("b", "10.0.0.2", key)
 		const count = 3000
@@ -167,7 +167,7 @@ func TestLinkOrder(t *testing.T) {
 }
 
 func TestLinkRestart(t *testing.T) {
-	bubble(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
+	runWithAndWithoutKey(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
 		a, b := r.listen("a", "10.0.0.1", key), r.listen("b", "10.0.0.2", key)
 		send(t, a, "b", "1")
 		testwait.Within(t, time.Second, "1", func() bool { return len(b.received()) == 1 })
@@ -195,7 +195,7 @@ func TestLinkRestart(t *testing.T) {
 // stale messages, and reconnects soon after the partition heals.
 func TestLinkCut(t *testing.T) {
 	for _, oneWay := range []bool{false, true} {
-		bubble(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
+		runWithAndWithoutKey(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
 			a, b := r.listen("a", "10.0.0.1", key), r.listen("b", "10.0.0.2", key)
 			send(t, a, "b", "1")
 			testwait.Within(t, time.Second, "1", func() bool { return len(b.received()) == 1 })

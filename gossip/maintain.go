@@ -39,7 +39,7 @@ func (g *Gossip) maintain() {
 		}
 		if g.compareAgain.Swap(false) || look {
 			now := time.Now()
-			woken = g.problems.replace(comparedKinds, compare(g.members.list(), g.timings.predecessor, now), now) || woken
+			woken = g.problems.replace(comparedKinds, findMemberProblems(g.members.list(), g.timings.predecessorGrace, now), now) || woken
 		}
 		for _, p := range g.problems.takeUnlogged() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)

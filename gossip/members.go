@@ -57,15 +57,15 @@ type members struct {
 	byID map[string]*Member
 	// departures records the members that announced their departure. memberlist's own
 	// notification may arrive before or after that.
-	departures map[string]time.Time
-	lost       map[string]time.Time // addresses of failed members
+	departures  map[string]time.Time
+	failedAddrs map[string]time.Time // addresses of failed members
 	// missing maps a failed member's name to the time of failure, until a member has that name again.
 	missing map[string]time.Time
 	live    atomic.Int32 // number of live members, including this one
 }
 
 func newMembers(self Member) *members {
-	t := &members{self: self, byID: map[string]*Member{}, departures: map[string]time.Time{}, lost: map[string]time.Time{}, missing: map[string]time.Time{}}
+	t := &members{self: self, byID: map[string]*Member{}, departures: map[string]time.Time{}, failedAddrs: map[string]time.Time{}, missing: map[string]time.Time{}}
 	t.live.Store(1)
 	return t
 }
@@ -121,7 +121,7 @@ func (t *members) markAlive(n *memberlist.Node, m meta, now time.Time) (fresh bo
 	}
 	e.Name, e.Addr, e.Info = m.name, nodeAddr(n), m.info
 	e.Info.PeerAddr = withHost(m.info.PeerAddr, n.Addr)
-	delete(t.lost, e.Addr)
+	delete(t.failedAddrs, e.Addr)
 	state := Alive
 	if _, said := t.departures[n.Name]; said {
 		state = Left
@@ -142,8 +142,8 @@ func (t *members) markFailed(n *memberlist.Node, now time.Time) {
 		return
 	}
 	t.setState(e, Failed, now)
-	if len(t.lost) < maxLost {
-		t.lost[e.Addr] = now
+	if len(t.failedAddrs) < maxLost {
+		t.failedAddrs[e.Addr] = now
 	}
 }
 
@@ -157,7 +157,7 @@ func (t *members) markDeparted(id string, now time.Time) {
 	t.departures[id] = now
 	if e := t.byID[id]; e != nil && e.State != Left {
 		t.setState(e, Left, now)
-		delete(t.lost, e.Addr)
+		delete(t.failedAddrs, e.Addr)
 	}
 }
 
@@ -177,9 +177,9 @@ func (t *members) sweep(now time.Time) (gone []string) {
 			delete(t.departures, id)
 		}
 	}
-	for addr, at := range t.lost {
+	for addr, at := range t.failedAddrs {
 		if now.Sub(at) >= lostRetryTime {
-			delete(t.lost, addr)
+			delete(t.failedAddrs, addr)
 		}
 	}
 	maps.DeleteFunc(t.missing, func(_ string, at time.Time) bool { return now.Sub(at) >= missingRetention })
@@ -220,8 +220,8 @@ func (t *members) known(id string) bool {
 func (t *members) lostAddrs() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := make([]string, 0, len(t.lost))
-	for a := range t.lost {
+	all := make([]string, 0, len(t.failedAddrs))
+	for a := range t.failedAddrs {
 		all = append(all, a)
 	}
 	slices.Sort(all)
@@ -275,9 +275,9 @@ func differingSettings(theirs, ours string) (a, b string) {
 	return strings.Join(as, " "), strings.Join(bs, " ")
 }
 
-// compare returns the problems evident from a member list: duplicate names, and
+// findMemberProblems returns the problems evident from a member list: duplicate names, and
 // settings that differ from this node's.
-func compare(all []Member, predecessor time.Duration, now time.Time) (found []Problem) {
+func findMemberProblems(all []Member, predecessor time.Duration, now time.Time) (found []Problem) {
 	self := all[0]
 	add := func(k Kind, subject string, text string) {
 		found = append(found, Problem{Kind: k, Subject: subject, Text: text})

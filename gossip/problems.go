@@ -38,11 +38,11 @@ type Problem struct {
 	Count   int       `json:"count"` // how often it was seen
 }
 
-// A problem expires when it has not been seen for forgetAfter. maxProblems limits the
+// A problem expires when it has not been seen for problemRetention. maxProblems limits the
 // memory that outsiders can consume.
 const (
-	forgetAfter = 3 * time.Minute
-	maxProblems = 256
+	problemRetention = 3 * time.Minute
+	maxProblems      = 256
 )
 
 type problemKey struct {
@@ -124,7 +124,7 @@ func (b *problemSet) sweep(now time.Time) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for k, p := range b.m {
-		if now.Sub(p.Last) >= forgetAfter {
+		if now.Sub(p.Last) >= problemRetention {
 			delete(b.m, k)
 			changed = true
 		}

@@ -58,7 +58,7 @@ func FuzzEntries(f *testing.F) {
 	now := time.Now()
 	b := appendGroup(appendHeader(nil, 1), "node-1#1", 2)
 	b = appendEntry(b, "key", entry{7, []byte("value"), now}, now)
-	b = appendEntry(b, byeKey, entry{8, nil, now.Add(-time.Hour)}, now)
+	b = appendEntry(b, departureKey, entry{8, nil, now.Add(-time.Hour)}, now)
 	f.Add(b)
 	f.Add(appendGroup(appendHeader(nil, 1), "x", 1<<40))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -166,7 +166,7 @@ func TestQueueReplace(t *testing.T) {
 	q.add("a", "k", entry{2, nil, now}, 0)
 	q.add("a", "k", entry{1, nil, now}, 0) // an older version
 	q.add("a", "l", entry{1, nil, now}, 3)
-	q.addFirst("a", byeKey, entry{1, nil, now})
+	q.addFirst("a", departureKey, entry{1, nil, now})
 	if got := contents(t, q.take(1300, 4, 1, now)); fmt.Sprint(got) != "[a  1 a k 2 a l 1]" {
 		t.Errorf("%v", got)
 	}
@@ -230,7 +230,7 @@ func TestBook(t *testing.T) {
 	if b.note(NotPeer, "1", "y", now.Add(time.Minute)) {
 		t.Error("new again")
 	}
-	b.sweep(now.Add(forgetAfter))
+	b.sweep(now.Add(problemRetention))
 	if p := b.list(); len(p) != 1 || p[0].Text != "y" || p[0].Count != 2 || !p[0].Since.Equal(now) {
 		t.Errorf("%+v", p)
 	}

@@ -16,7 +16,7 @@ func (n *Node) handleAnswer(a Answer) {
 	op, sent := l.op, l.sent
 	l.busy, l.op = false, nil
 	if d, declaring := op.(Declare); declaring && !d.Change && (a.Failed || a.Reply.Status != OK) {
-		n.configured.all = true
+		n.configured.declareAll = true
 	}
 	if a.Failed {
 		l.failures++
@@ -47,9 +47,9 @@ func (n *Node) handleAnswer(a Answer) {
 			n.noteConflict("the fleet is configured with %s, this node with %s", a.Reply.Config, n.p.Fingerprint())
 		}
 		l.next = n.now + n.p.Heartbeat
-		l.greeted = n.phase != outside
+		l.helloDone = n.phase != phaseNotJoined
 	default:
-		if n.phase == inside && n.disabledRules.differ(a.Reply.Epoch, n.epoch) {
+		if n.phase == phaseJoined && n.disabledRules.epochsDiffer(a.Reply.Epoch, n.epoch) {
 			n.handleOtherEpoch(op, a.Reply)
 			return
 		}
@@ -74,19 +74,19 @@ func (n *Node) startRecovery(r Reply) {
 		l.recoveryNeededAt = n.now
 	}
 	have := n.epoch
-	if n.phase == outside {
+	if n.phase == phaseNotJoined {
 		have = Epoch{}
 	}
 	n.recoverFrom(have)
 	l.recover.Replid = r.Replid
-	l.recover.Open = n.p.Bootstrap && n.phase == outside && r.Status == Empty
+	l.recover.Open = n.p.Bootstrap && n.phase == phaseNotJoined && r.Status == Empty
 }
 
 // recoverFrom prepares a Recover call that moves the ledger beyond the given epoch.
 // It is addressed to the store that replied last.
 func (n *Node) recoverFrom(have Epoch) {
 	n.ledger.recover = &Recover{
-		Have: have, Memory: n.phase == inside && n.members.complete, Replid: n.ledger.replid, Tag: n.tag(), Config: n.p.Fingerprint(),
+		Have: have, Memory: n.phase == phaseJoined && n.members.complete, Replid: n.ledger.replid, Tag: n.tag(), Config: n.p.Fingerprint(),
 		Members: n.members.sessions, Limits: n.limits(),
 	}
 }
@@ -132,7 +132,7 @@ func (n *Node) adopt(e Epoch) {
 	}
 	n.seq++
 	pins := map[string]string{}
-	for w, boot := range n.heartbeats.boots {
+	for w, boot := range n.heartbeats.reportedBootIDs {
 		pins[w] = boot
 	}
 	n.reassert = &Reassert{
@@ -145,18 +145,18 @@ func (n *Node) adopt(e Epoch) {
 // handleReply handles a reply from a usable ledger, according to the op that it answers.
 func (n *Node) handleReply(op Op, sent time.Duration, r Reply) {
 	l := &n.ledger
-	if !l.open && r.Open && n.phase == inside {
+	if !l.open && r.Open && n.phase == phaseJoined {
 		n.note(NoteOpen, "the ledger is open in epoch %s", r.Epoch)
 	}
 	l.open = r.Open
 	switch op := op.(type) {
 	case Hello:
-		n.epoch, l.greeted, l.recover, l.recoveryNeededAt = r.Epoch, true, nil, 0
+		n.epoch, l.helloDone, l.recover, l.recoveryNeededAt = r.Epoch, true, nil, 0
 	case Recover:
 		l.recover, l.recoveryNeededAt = nil, 0
 		switch {
-		case n.phase != inside:
-			n.epoch, l.greeted = r.Epoch, true
+		case n.phase != phaseJoined:
+			n.epoch, l.helloDone = r.Epoch, true
 		case r.Epoch != n.epoch:
 			n.adopt(r.Epoch)
 		}
@@ -225,12 +225,12 @@ func (n *Node) handleJoinReply(op Join, sent time.Duration, r Reply) {
 		n.ledger.next = n.now + n.p.Heartbeat/2
 		return
 	}
-	n.phase = inside
+	n.phase = phaseJoined
 	n.renew(sent)
 	n.members.updateFrom(r)
 	n.applyShares(r.Buckets, true)
 	n.ledger.nextSync, n.heartbeats.next = n.now, n.now
-	n.configured.all = !maps.Equal(op.Declared, n.configured.limits)
+	n.configured.declareAll = !maps.Equal(op.Declared, n.configured.limits)
 	n.note(NoteJoined, "session %s joined the ledger in epoch %s", n.session, r.Epoch)
 }
 
@@ -274,15 +274,15 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	}
 	n.sync = nil
 	l.syncEnded, l.eligible = n.now, r.Clear
-	if r.Clear && r.Open && !l.settled {
-		l.settled = true
+	if r.Clear && r.Open && !l.everEligible {
+		l.everEligible = true
 		n.note(NoteSettled, "the ledger is granting slots to session %s", n.session)
 	}
 	n.renew(sent)
 	n.heartbeats.setPins(op.Pins, n.p)
 	n.members.updateFrom(r)
 	for _, id := range r.Moved {
-		n.ownLoan(id)
+		n.takeOwnershipOfLoan(id)
 	}
 	for _, name := range n.names {
 		n.buckets[name].loans.settleMoves(r.Buckets[name].Moved)
@@ -290,9 +290,9 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	n.applyShares(r.Buckets, true)
 }
 
-// ownLoan turns borrowed slots into owned ones, after the ledger has transferred the
+// takeOwnershipOfLoan turns borrowed slots into owned ones, after the ledger has transferred the
 // loan to this session. The same reply counts its slots in Held.
-func (n *Node) ownLoan(id string) {
+func (n *Node) takeOwnershipOfLoan(id string) {
 	for _, b := range n.buckets {
 		if slots := b.loans.convertToOwned(id); slots > 0 {
 			b.owned += slots // provisional, until applyShares reads the bucket's Held
@@ -324,8 +324,8 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 		// Declare, and the last session that disagreed may have ended since. The exception is
 		// a limit that was in effect before, because it has been replaced on purpose.
 		if mine := n.configured.limits[name]; mine == sh.Limit.Max {
-			b.applied = mine
-		} else if sh.Conflict && mine > 0 && mine != b.applied {
+			b.appliedLimit = mine
+		} else if sh.Conflict && mine > 0 && mine != b.appliedLimit {
 			n.configured.repeat(n.now, n.p.Heartbeat)
 		}
 		n.compareLimits(b, sh)
@@ -362,7 +362,7 @@ func (n *Node) compareLimits(b *bucketState, sh Share) {
 func (n *Node) handleLeaveReply(op Leave) {
 	n.former = slices.DeleteFunc(n.former, func(f formerSession) bool { return f.session == op.Session })
 	if op.Session == n.session && n.quit {
-		n.phase = gone
+		n.phase = phaseLeft
 		n.emit(Left{})
 	}
 }

@@ -14,11 +14,11 @@ type borrowedLoan struct {
 	from  Process
 	// session is this node's session, as named in the loan request. The ledger may
 	// have moved the loan to that session, so the loan must not outlive it.
-	session Session
-	try     int
-	sent    map[int]time.Duration // send time of each unanswered extension request, by attempt number
-	next    time.Duration         // when to ask the lender for an extension
-	idle    time.Duration         // when the loan became unneeded; 0 while it is needed
+	session     Session
+	try         int
+	sent        map[int]time.Duration // send time of each unanswered extension request, by attempt number
+	nextRefresh time.Duration         // when to ask the lender for an extension
+	idleSince   time.Duration         // when the loan became unneeded; 0 while it is needed
 }
 
 // pendingBorrow is a pending request for a new loan.
@@ -49,7 +49,7 @@ func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	if l.borrowing != nil {
 		return
 	}
-	from, spare := l.lender(peers, at.now)
+	from, spare := l.pickLender(peers, at.now)
 	if from == "" {
 		return
 	}
@@ -62,9 +62,9 @@ func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: lack, Session: w.session}})
 }
 
-// lender picks the peer to ask among those not in backoff: the one that reports the
+// pickLender picks the peer to ask among those not in backoff: the one that reports the
 // most spare slots or, on a tie, whose backoff ended first.
-func (l *loans) lender(peers []Process, now time.Duration) (Process, int) {
+func (l *loans) pickLender(peers []Process, now time.Duration) (Process, int) {
 	var may []Process
 	for _, p := range peers {
 		if now >= l.refusals[p].until {
@@ -89,14 +89,14 @@ func (l *loans) recordRefusal(p Process, now time.Duration) {
 func (l *loans) refresh(at sessionState) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]
-		if at.now < x.next || x.n == 0 {
+		if at.now < x.nextRefresh || x.n == 0 {
 			continue
 		}
 		x.try++
 		x.sent[x.try] = at.now
-		x.next = at.now + l.p.Loan/4
+		x.nextRefresh = at.now + l.p.Loan/4
 		m := Borrow{Loan: id, Try: x.try, Bucket: l.bucket, N: x.n, Again: true}
-		if at.inside {
+		if at.joined {
 			x.session = at.session
 			epoch := at.epoch
 			m.Session, m.Epoch = at.session, &epoch
@@ -123,8 +123,8 @@ func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	}
 	// Only a loan that was never used may be returned here. The connections of an expired
 	// loan may still be closing.
-	if _, ok := l.givenUp[m.Loan]; ok && m.N > 0 {
-		delete(l.givenUp, m.Loan)
+	if _, ok := l.abandonedRequests[m.Loan]; ok && m.N > 0 {
+		delete(l.abandonedRequests, m.Loan)
 		l.emit(Send{from, Return{m.Loan, 0}})
 	}
 }
@@ -137,12 +137,12 @@ func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionSta
 	case m.N <= 0:
 		l.recordRefusal(from, at.now)
 		return
-	case until-l.p.Guard() <= at.now, w.session != at.owner() && l.off.endsWith(w.session):
+	case until-l.p.Guard() <= at.now, w.session != at.owner() && l.disabledRules.loanEndsWithSession(w.session):
 		l.emit(Send{from, Return{m.Loan, 0}})
 		return
 	}
 	delete(l.refusals, from)
-	l.borrowedLoans[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, next: w.sent + l.p.Loan/4}
+	l.borrowedLoans[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, nextRefresh: w.sent + l.p.Loan/4}
 	if s := l.spare[from]; s[l.bucket] > 0 {
 		s[l.bucket] = max(s[l.bucket]-m.N, 0)
 	}
@@ -151,7 +151,7 @@ func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionSta
 // loanEnd returns when a loan expires for the borrower. It counts from when the request
 // was sent, so that the loan expires here before it does at the lender (R16).
 func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
-	if l.off.has(RuleLoanSend) {
+	if l.disabledRules.has(RuleLoanSend) {
 		sent = now
 	}
 	return sent + minusDrift(d)
@@ -178,15 +178,15 @@ func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]
 		if room < x.n {
-			x.idle = 0
+			x.idleSince = 0
 			continue
 		}
 		room -= x.n
-		if x.idle == 0 {
-			x.idle = now
+		if x.idleSince == 0 {
+			x.idleSince = now
 		}
 		switch {
-		case now-x.idle < idleLoanHeartbeats*l.p.Heartbeat:
+		case now-x.idleSince < idleLoanHeartbeats*l.p.Heartbeat:
 		case spare < x.n:
 			retire += x.n
 		default:
@@ -225,7 +225,7 @@ func (l *loans) returnAll() {
 // convertToOwned removes a loan that the ledger has moved to this node, and returns its
 // number of slots. A reply from the lender that is still in transit will be ignored.
 func (l *loans) convertToOwned(id string) int {
-	delete(l.givenUp, id)
+	delete(l.abandonedRequests, id)
 	if l.borrowing != nil && l.borrowing.loan == id {
 		l.borrowing = nil
 	}
@@ -240,9 +240,9 @@ func (l *loans) convertToOwned(id string) int {
 
 // forgetAbandoned forgets abandoned requests that can no longer be answered.
 func (l *loans) forgetAbandoned(now time.Duration) {
-	for id, at := range l.givenUp {
+	for id, at := range l.abandonedRequests {
 		if now-at > 2*l.p.Loan {
-			delete(l.givenUp, id)
+			delete(l.abandonedRequests, id)
 		}
 	}
 }

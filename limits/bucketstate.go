@@ -4,10 +4,10 @@ import "time"
 
 // bucketState is a node's accounting of one bucket's slots.
 type bucketState struct {
-	name     string
-	limit    Limit
-	conflict string // describes a mismatch with other nodes' max_connections; empty if none
-	applied  int    // this node's configured max_connections when it last matched the ledger's limit
+	name         string
+	limit        Limit
+	conflict     string // describes a mismatch with other nodes' max_connections; empty if none
+	appliedLimit int    // this node's configured max_connections when it last matched the ledger's limit
 
 	owned    int // slots owned according to the ledger, minus those returned since
 	disputed int // owned slots that another session may own too; they are given back, never used
@@ -22,7 +22,7 @@ type bucketState struct {
 	use       Usage
 
 	recalled int // slots that the ledger has recalled
-	surplus  int // slots unneeded for surplusAfter heartbeats, or of a bucket no longer served
+	surplus  int // slots unneeded for surplusHeartbeats heartbeats, or of a bucket no longer served
 
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
@@ -33,10 +33,10 @@ type bucketState struct {
 }
 
 // entitled is how many connections may be open (R2).
-func (b *bucketState) entitled() int { return b.kept() - b.disputed + b.loans.borrowed() }
+func (b *bucketState) entitled() int { return b.unlentSlots() - b.disputed + b.loans.borrowed() }
 
-// kept returns the number of owned slots that are not lent.
-func (b *bucketState) kept() int { return b.owned - b.loans.lentSlots() }
+// unlentSlots returns the number of owned slots that are not lent.
+func (b *bucketState) unlentSlots() int { return b.owned - b.loans.lentSlots() }
 
 // spare returns the number of usable slots that the bucket's governor (its pool
 // manager) has released.

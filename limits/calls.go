@@ -14,10 +14,10 @@ type ledgerView struct {
 	lastReplyAt time.Duration // time of the last reply; 0 if there has been none
 	lost        bool          // the ledger was reported unreachable (NoteLost), and has not replied since
 
-	greeted          bool
+	helloDone        bool
 	open             bool
 	eligible         bool // the ledger may grant slots to this session (R13)
-	settled          bool // an open ledger has made this session eligible for grants at least once
+	everEligible     bool // an open ledger has made this session eligible for grants at least once
 	replid           string
 	recover          *Recover
 	recoveryNeededAt time.Duration // when the node first saw that the ledger needs recovery; 0 if it does not
@@ -27,19 +27,19 @@ type ledgerView struct {
 }
 
 const (
-	syncGap  = 5 * time.Millisecond   // minimum interval between Syncs
-	slowCall = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
-	retryMin = 20 * time.Millisecond
-	busyTick = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
+	minSyncInterval = 5 * time.Millisecond   // minimum interval between Syncs
+	slowCall        = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
+	retryMin        = 20 * time.Millisecond
+	busyTick        = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
 )
 
 // canGrant reports whether the ledger can be expected to grant slots now.
 func (l *ledgerView) canGrant(n *Node) bool {
-	return n.phase == inside && l.open && l.eligible && l.failures == 0 && (!l.busy || n.now-l.sent < slowCall)
+	return n.phase == phaseJoined && l.open && l.eligible && l.failures == 0 && (!l.busy || n.now-l.sent < slowCall)
 }
 
-// reached reports whether the last call succeeded, within the last two heartbeats.
-func (l *ledgerView) reached(n *Node) bool {
+// recentlyReached reports whether the last call succeeded, within the last two heartbeats.
+func (l *ledgerView) recentlyReached(n *Node) bool {
 	return l.lastReplyAt > 0 && l.failures == 0 && n.now-l.lastReplyAt < 2*n.p.Heartbeat
 }
 
@@ -50,15 +50,15 @@ func (n *Node) Wake() time.Duration {
 	if l.next > n.now {
 		at = min(at, l.next)
 	}
-	if n.phase == inside {
+	if n.phase == phaseJoined {
 		at = min(at, n.fenceAt())
 		if len(n.p.Witnesses) > 0 {
 			at = min(at, n.heartbeats.next)
 		}
 		if !l.busy && l.next <= n.now {
 			at = min(at, l.nextSync, n.watching.next)
-			if n.urgent() {
-				at = min(at, l.syncEnded+syncGap)
+			if n.needsUrgentSync() {
+				at = min(at, l.syncEnded+minSyncInterval)
 			}
 		}
 	}
@@ -77,13 +77,13 @@ func (n *Node) wakeFor(b *bucketState) time.Duration {
 		at = min(at, n.now+busyTick)
 	case l.busy:
 		at = min(at, l.sent+slowCall)
-	case b.need() > b.kept():
-		at = min(at, max(b.nextPoll, l.syncEnded+syncGap))
+	case b.need() > b.unlentSlots():
+		at = min(at, max(b.nextPoll, l.syncEnded+minSyncInterval))
 	}
 	return at
 }
 
-func (n *Node) urgent() bool {
+func (n *Node) needsUrgentSync() bool {
 	for _, b := range n.buckets {
 		if b.urgent || n.lacksSlots(b) || n.returnable(b) > 0 {
 			return true
@@ -95,7 +95,7 @@ func (n *Node) urgent() bool {
 // callLedgerIfDue makes the next call to the ledger if one is due.
 func (n *Node) callLedgerIfDue() {
 	l := &n.ledger
-	if l.busy || n.now < l.next || n.phase == gone {
+	if l.busy || n.now < l.next || n.phase == phaseLeft {
 		return
 	}
 	if op := n.nextOp(); op != nil {
@@ -133,18 +133,18 @@ func (n *Node) nextOp() Op {
 	switch {
 	case l.recover != nil:
 		if !l.recover.Memory && !l.recover.Open && n.now-l.recoveryNeededAt < 2*n.p.Heartbeat {
-			return n.paced(Hello{}) // let nodes with a complete member list recover first
+			return n.rateLimit(Hello{}) // let nodes with a complete member list recover first
 		}
 		return *l.recover
-	case n.phase == fencing:
+	case n.phase == phaseFencing:
 		return nil
-	case !l.greeted:
+	case !l.helloDone:
 		return Hello{}
-	case n.quit && n.phase == outside:
+	case n.quit && n.phase == phaseNotJoined:
 		return n.lastLeave()
-	case n.phase == outside && len(n.configured.limits) == 0:
+	case n.phase == phaseNotJoined && len(n.configured.limits) == 0:
 		return nil // no bucket is configured yet
-	case n.phase == outside:
+	case n.phase == phaseNotJoined:
 		return Join{n.epoch, n.session, n.p.Fingerprint(), n.configured.limits}
 	case n.reassert != nil:
 		return *n.reassert
@@ -152,7 +152,7 @@ func (n *Node) nextOp() Op {
 		return *n.sync
 	case n.quit && n.lentUntil() == 0 && len(n.former) == 0:
 		return Leave{n.session}
-	case n.now >= l.nextSync, n.urgent() && n.now >= l.syncEnded+syncGap, n.heartbeats.pinsOutdated() && n.now >= l.syncEnded+n.p.Heartbeat/4:
+	case n.now >= l.nextSync, n.needsUrgentSync() && n.now >= l.syncEnded+minSyncInterval, n.heartbeats.pinsOutdated() && n.now >= l.syncEnded+n.p.Heartbeat/4:
 		n.sync = n.newSync()
 		return *n.sync
 	case n.configured.pending() && !n.quit:
@@ -181,7 +181,7 @@ func (n *Node) nextMonitorOp() Op {
 // nextLeave returns a Leave for a former session whose loans have all expired, or nil.
 func (n *Node) nextLeave() Op {
 	for _, f := range n.former {
-		if n.now > f.lent {
+		if n.now > f.lentUntil {
 			return Leave{f.session}
 		}
 	}
@@ -194,21 +194,21 @@ func (n *Node) lastLeave() Op {
 	if len(n.former) > 0 {
 		return n.nextLeave()
 	}
-	n.phase = gone
+	n.phase = phaseLeft
 	n.emit(Left{})
 	return nil
 }
 
-// paced returns op, or nil if the ledger replied within the last quarter heartbeat.
-func (n *Node) paced(op Op) Op {
+// rateLimit returns op, or nil if the ledger replied within the last quarter heartbeat.
+func (n *Node) rateLimit(op Op) Op {
 	if n.now-n.ledger.lastReplyAt < n.p.Heartbeat/4 {
 		return nil
 	}
 	return op
 }
 
-// rotation limits the unchanged buckets that a periodic Sync includes.
-const rotation = 32
+// maxUnchangedPerSync limits the unchanged buckets that a periodic Sync includes.
+const maxUnchangedPerSync = 32
 
 // newSync builds the next Sync. The slots that the Sync gives back to the ledger are
 // deducted now, before it is sent (R4).
@@ -216,7 +216,7 @@ func (n *Node) newSync() *Sync {
 	l := &n.ledger
 	n.seq++
 	s := &Sync{Epoch: n.epoch, Session: n.session, Seq: n.seq, Ack: n.members.version, Pins: map[string]string{}, Forgets: true}
-	for w, boot := range n.heartbeats.boots {
+	for w, boot := range n.heartbeats.reportedBootIDs {
 		s.Pins[w] = boot
 	}
 	names := n.names
@@ -226,13 +226,13 @@ func (n *Node) newSync() *Sync {
 	}
 	for i, name := range names {
 		b := n.buckets[name]
-		turn := heartbeat && (len(names) <= rotation || (i-n.rotationStart+len(names))%len(names) < rotation)
+		turn := heartbeat && (len(names) <= maxUnchangedPerSync || (i-n.rotationStart+len(names))%len(names) < maxUnchangedPerSync)
 		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.recalled > 0 && heartbeat {
 			s.Items = append(s.Items, n.syncItem(b))
 		}
 	}
 	if heartbeat && len(names) > 0 {
-		n.rotationStart = (n.rotationStart + rotation) % len(names)
+		n.rotationStart = (n.rotationStart + maxUnchangedPerSync) % len(names)
 	}
 	return s
 }

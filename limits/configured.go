@@ -9,7 +9,7 @@ import "time"
 // the same file: another node may have received a newer value for those.
 type configuredLimits struct {
 	limits     Counts          // limit per bucket; negative if this node no longer serves the bucket
-	all        bool            // every limit must be declared to the ledger, not only the changed ones
+	declareAll bool            // every limit must be declared to the ledger, not only the changed ones
 	changed    map[string]bool // buckets with an operator's change that the ledger has not acknowledged
 	declareSeq uint64          // sequence number of the last Declare
 
@@ -18,7 +18,7 @@ type configuredLimits struct {
 
 // set applies a new configuration. buckets lists every bucket that the node knows.
 func (c *configuredLimits) set(e Configure, buckets []string) {
-	c.limits, c.all = e.Declared.clone(), true
+	c.limits, c.declareAll = e.Declared.clone(), true
 	for _, b := range buckets {
 		if _, served := c.limits[b]; !served {
 			c.limits[b] = -1
@@ -32,18 +32,18 @@ func (c *configuredLimits) set(e Configure, buckets []string) {
 // repeat declares the limits again, at most once per interval.
 func (c *configuredLimits) repeat(now, interval time.Duration) {
 	if now >= c.nextRepeat {
-		c.all, c.nextRepeat = true, now+interval
+		c.declareAll, c.nextRepeat = true, now+interval
 	}
 }
 
-func (c *configuredLimits) pending() bool { return c.all || len(c.changed) > 0 }
+func (c *configuredLimits) pending() bool { return c.declareAll || len(c.changed) > 0 }
 
 // declare returns the next Declare: first one with all limits, if that is due, and then
 // one with the changed limits.
 func (c *configuredLimits) declare(e Epoch, s Session) Declare {
 	c.declareSeq++
-	if c.all {
-		c.all = false
+	if c.declareAll {
+		c.declareAll = false
 		return Declare{e, s, c.declareSeq, c.limits, false}
 	}
 	changed := Counts{}

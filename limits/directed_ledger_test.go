@@ -74,14 +74,14 @@ func ledgerOf(t *testing.T, off ruleSet, limit int, sessions ...Session) *Ledger
 	}
 	for range 2 {
 		for _, s := range sessions {
-			do(t, l, s, Item{Bucket: bucketB})
+			doSync(t, l, s, Item{Bucket: bucketB})
 		}
 	}
 	return l
 }
 
-// do executes a Sync for s with its next sequence number.
-func do(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
+// doSync executes a Sync for s with its next sequence number.
+func doSync(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
 	t.Helper()
 	r := l.Do(Sync{Epoch: l.epoch, Session: s, Seq: l.sessions[s].seq + 1, Ack: l.version, Items: items}, l.replid)
 	if r.Status != OK {
@@ -90,8 +90,8 @@ func do(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
 	return r
 }
 
-// forget replaces l with an empty ledger, and starts its recovery with op.
-func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
+// wipeAndRecover replaces l with an empty ledger, and starts its recovery with op.
+func wipeAndRecover(t *testing.T, l *Ledger, op Recover) *Ledger {
 	t.Helper()
 	e := NewLedger()
 	e.disabledRules = l.disabledRules
@@ -108,7 +108,7 @@ func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
-	l = forget(t, l, Recover{Have: l.epoch, Limits: map[string]Limit{bucketB: {4, 1}}})
+	l = wipeAndRecover(t, l, Recover{Have: l.epoch, Limits: map[string]Limit{bucketB: {4, 1}}})
 	l.Do(Close{Epoch: l.epoch, Booked: map[Session]Counts{a1: countsOf(2)}}, "r2")
 	l.Do(late, "r2")
 	return l.buckets[bucketB].heldBy(a1) < 2
@@ -120,12 +120,12 @@ func grantToUnknown(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	members, e, version := l.members(), l.epoch, l.version
 	l.Do(Join{Epoch: e, Session: b1, Declared: countsOf(4)}, "r1")
-	do(t, l, b1, Item{Bucket: bucketB, Demand: 2})
+	doSync(t, l, b1, Item{Bucket: bucketB, Demand: 2})
 	l.Do(Sync{Epoch: e, Session: a1, Seq: l.sessions[a1].seq + 1, Ack: version, Items: []Item{{Bucket: bucketB, Return: 2}}}, "r1")
-	got := do(t, l, b1, Item{Bucket: bucketB, Demand: 2}).Buckets[bucketB].Held
-	l = forget(t, l, Recover{Have: e, Memory: true, Members: members})
+	got := doSync(t, l, b1, Item{Bucket: bucketB, Demand: 2}).Buckets[bucketB].Held
+	l = wipeAndRecover(t, l, Recover{Have: e, Memory: true, Members: members})
 	l.Do(Reassert{Epoch: l.epoch, Session: a1, Seq: 9, Owned: countsOf(2), Memory: true, Members: members, Limits: map[string]Limit{bucketB: {4, 1}}}, "r2")
-	do(t, l, a1, Item{Bucket: bucketB, Demand: 4})
+	doSync(t, l, a1, Item{Bucket: bucketB, Demand: 4})
 	return l.open && l.buckets[bucketB].heldBy(a1)+got > 4
 }
 
@@ -133,7 +133,7 @@ func grantToUnknown(t *testing.T, off ruleSet) bool {
 // session owns slots.
 func recoveryWithoutMemory(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
-	l = forget(t, l, Recover{})
+	l = wipeAndRecover(t, l, Recover{})
 	l.Do(Join{Epoch: l.epoch, Session: b1, Declared: countsOf(4)}, "r2")
 	l.Do(Reassert{Epoch: l.epoch, Session: c1, Seq: 1}, "r2")
 	return l.open
@@ -143,7 +143,7 @@ func recoveryWithoutMemory(t *testing.T, off ruleSet) bool {
 // session's Reassert.
 func lateJoin(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, b1, a1)
-	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: l.members()})
+	l = wipeAndRecover(t, l, Recover{Have: l.epoch, Memory: true, Members: l.members()})
 	l.Do(Join{Epoch: l.epoch, Session: a1}, "r2")
 	l.Do(Reassert{Epoch: l.epoch, Session: b1, Seq: 9, Memory: true}, "r2")
 	return l.open
@@ -154,7 +154,7 @@ func lateJoin(t *testing.T, off ruleSet) bool {
 func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	old := l.epoch
-	l = forget(t, l, Recover{Have: old, Memory: true, Members: l.members()})
+	l = wipeAndRecover(t, l, Recover{Have: old, Memory: true, Members: l.members()})
 	l.Do(Reassert{Epoch: l.epoch, Session: a1, Seq: 9, Memory: true}, "r2")
 	l.Do(Reap{Epoch: old, Session: a1, Renewals: l.sessions[a1].renewals}, "r2")
 	return l.sessions[a1] == nil
@@ -164,7 +164,7 @@ func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 func lateReap(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	seen := l.sessions[a1].renewals
-	do(t, l, a1)
+	doSync(t, l, a1)
 	l.Do(Reap{Epoch: l.epoch, Session: a1, Renewals: seen}, "r1")
 	return l.sessions[a1] == nil
 }
@@ -184,7 +184,7 @@ func consentOfForgetful(t *testing.T, off ruleSet) bool {
 // witnesses keep it alive, but the ledger does not know which witnesses they are.
 func reapOfBooked(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
-	l = forget(t, l, Recover{Have: l.epoch})
+	l = wipeAndRecover(t, l, Recover{Have: l.epoch})
 	l.Do(Close{Epoch: l.epoch, Booked: map[Session]Counts{a1: countsOf(4)}}, "r2")
 	l.Do(Reap{Epoch: l.epoch, Session: a1, Quorum: 2, Consents: map[string]Consent{"w3": {Boot: "1", Old: true}}}, "r2")
 	return l.sessions[a1] == nil
@@ -194,10 +194,10 @@ func reapOfBooked(t *testing.T, off ruleSet) bool {
 // member, is lost. Then C gets slots, and A rebuilds the next ledger without C.
 func listThatWasLost(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
-	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})
+	l = wipeAndRecover(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})
 	l.Do(Join{Epoch: l.epoch, Session: c1, Declared: countsOf(4)}, "r2")
 	l.Do(Reassert{Epoch: l.epoch, Session: a1, Seq: 9, Memory: true, Members: []Session{a1}}, "r2")
-	return l.open && do(t, l, c1, Item{Bucket: bucketB, Demand: 4}).Buckets[bucketB].Held > 0
+	return l.open && doSync(t, l, c1, Item{Bucket: bucketB, Demand: 4}).Buckets[bucketB].Held > 0
 }
 
 // lateDeclare: the limit was lowered, and an earlier Declare arrives again.
@@ -223,10 +223,10 @@ func reapWithoutConsent(t *testing.T, off ruleSet) bool {
 // its replication ID.
 func storeSetBack(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1, b1)
-	do(t, l, b1, Item{Bucket: bucketB, Demand: 4})
+	doSync(t, l, b1, Item{Bucket: bucketB, Demand: 4})
 	before, seq := l.clone(), l.sessions[a1].seq
-	do(t, l, a1, Item{Bucket: bucketB, Return: 2})
-	got := do(t, l, b1, Item{Bucket: bucketB, Demand: 4}).Buckets[bucketB].Held
+	doSync(t, l, a1, Item{Bucket: bucketB, Return: 2})
+	got := doSync(t, l, b1, Item{Bucket: bucketB, Demand: 4}).Buckets[bucketB].Held
 	r := before.Do(Sync{Epoch: l.epoch, Session: a1, Seq: seq + 2, Ack: l.version, Items: []Item{{Bucket: bucketB, Demand: 4}}}, "r1")
 	return r.Buckets[bucketB].Held+got > 4
 }

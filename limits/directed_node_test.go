@@ -7,39 +7,39 @@ import (
 
 // slowAnswer: the slot timeout must count from when the node sent the call, not from the reply.
 func slowAnswer(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams(), 4)
+	r := newJoinedRig(t, off, rigParams(), 4)
 	r.up = false
 	r.wait(2 * time.Second)
 	asked := r.now
-	if _, ok := r.waiting().(Sync); !ok {
-		t.Fatalf("no sync waits but %T", r.waiting())
+	if _, ok := r.pendingOp().(Sync); !ok {
+		t.Fatalf("no sync waits but %T", r.pendingOp())
 	}
 	sent := r.n.ledger.sent
 	r.now += 3 * time.Second
-	r.answer()
+	r.completeCall()
 	return asked < sent || r.n.rightExpiresAt() > sent+r.n.p.Hold
 }
 
 // answerToAnotherCall: a reply arrives for an earlier call, and the node has returned slots since.
 func answerToAnotherCall(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams(), 4)
-	r.other(b1)
+	r := newJoinedRig(t, off, rigParams(), 4)
+	r.addSession(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1, Item{Bucket: bucketB, Demand: 2})
+	r.syncSession(b1, Item{Bucket: bucketB, Demand: 2})
 	r.up = false
 	r.wait(2 * time.Second)
 	old := r.calls[len(r.calls)-1]
 	reply := r.l.Do(old.Op, r.replid)
 	for range 5 {
-		if s, ok := r.waiting().(Sync); ok && len(s.Items) > 0 && s.Items[0].Return == 2 {
+		if s, ok := r.pendingOp().(Sync); ok && len(s.Items) > 0 && s.Items[0].Return == 2 {
 			break
 		}
-		r.answer()
-		r.use(0, 0)
+		r.completeCall()
+		r.reportUsage(0, 0)
 		r.wait(50 * time.Millisecond)
 	}
 	if r.bucketState().owned != 2 {
-		t.Fatalf("the node does not return slots: %+v", r.waiting())
+		t.Fatalf("the node does not return slots: %+v", r.pendingOp())
 	}
 	r.step(Answer{Call: old.Call, Reply: reply})
 	return r.bucketState().owned > 2
@@ -63,9 +63,9 @@ func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 // promiseOfForgetful: a restarted witness consents to declaring sessions dead as if it had promised
 // nothing, until the ledger knows its new boot ID.
 func promiseOfForgetful(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams("w"), 4)
+	r := newJoinedRig(t, off, rigParams("w"), 4)
 	r.n.heartbeats.setPins(map[string]string{"w": "w#1"}, r.n.p)
-	r.n.heartbeats.boots["w"] = "w#1"
+	r.n.heartbeats.reportedBootIDs["w"] = "w#1"
 	r.n.heartbeats.sent[77] = r.now
 	r.up = false
 	r.step(Received{"w#2", HeartbeatAck{Session: r.n.session, Witness: "w", Seq: 77, Boot: "w#2"}})
@@ -88,12 +88,12 @@ func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 // missingButPromised: a session does not report to the recovering ledger, but a witness has its
 // heartbeat.
 func missingButPromised(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams("w"), 4)
+	r := newJoinedRig(t, off, rigParams("w"), 4)
 	e := r.n.epoch
 	r.n.watching.closing = &closeAttempt{epoch: e, listed: true, missing: []Session{b1}, reports: map[string]Report{
 		"w": {Epoch: e, Witness: "w", Old: true, Missing: []Session{b1}, Promises: map[Session]Promise{b1: {3, countsOf(2)}}},
 	}}
-	r.n.watching.recoveryEpoch, r.n.watching.since = e, r.now-time.Minute
+	r.n.watching.recoveryEpoch, r.n.watching.recoverySeenAt = e, r.now-time.Minute
 	op, ok := r.n.watching.nextClose(r.n.sessionState()).(Close)
 	if !ok {
 		t.Fatal("the recovery is not closed")
@@ -103,14 +103,14 @@ func missingButPromised(t *testing.T, off ruleSet) bool {
 
 // loanNearTheEnd: a loan must end before others may declare the lender dead.
 func loanNearTheEnd(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams(), 4)
+	r := newJoinedRig(t, off, rigParams(), 4)
 	r.up = false
 	r.now = r.n.fenceAt() - 600*time.Millisecond
 	r.step(Tick{})
-	r.use(0, 0)
+	r.reportUsage(0, 0)
 	r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1}})
-	r.use(0, 0)
-	for _, m := range messages[Lend](r) {
+	r.reportUsage(0, 0)
+	for _, m := range takeMessages[Lend](r) {
 		if m.N > 0 && r.now+m.For > r.n.fenceAt() {
 			return true
 		}
@@ -121,13 +121,13 @@ func loanNearTheEnd(t *testing.T, off ruleSet) bool {
 // slowLoan: the lender counts the loan's duration from when it replied, so the
 // borrower must count from when it asked.
 func slowLoan(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams(), 4)
+	r := newJoinedRig(t, off, rigParams(), 4)
 	r.up = false
 	r.step(Peers{[]Process{"b#1"}})
 	r.wait(2 * time.Second)
-	r.fail()
-	r.use(4, 1)
-	asks := messages[Borrow](r)
+	r.failCall()
+	r.reportUsage(4, 1)
+	asks := takeMessages[Borrow](r)
 	if len(asks) != 1 {
 		t.Fatalf("asked %d times for a loan", len(asks))
 	}
@@ -144,20 +144,20 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 // observedInAnotherEpoch: a session has reached the same renewal count in the new epoch as in the
 // old one.
 func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams(), 4)
+	r := newJoinedRig(t, off, rigParams(), 4)
 	list := func(e Epoch) {
 		r.n.watching.recordList(Reply{Epoch: e, Sessions: map[Session]State{b1: {Renewals: 7}}}, r.n.now)
 	}
 	list(Epoch{1, "t"})
 	r.n.now += 11 * time.Second
 	list(Epoch{2, "t"})
-	return r.n.watching.silent(r.n.watching.seen[b1])
+	return r.n.watching.isSilent(r.n.watching.seen[b1])
 }
 
 // lateConsent: a witness's consent to declare a session dead arrives for an
 // earlier request, and the session has renewed since.
 func lateConsent(t *testing.T, off ruleSet) bool {
-	r := joined(t, off, rigParams("w"), 4)
+	r := newJoinedRig(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
 		r.n.watching.recordList(Reply{Epoch: r.n.epoch, Sessions: map[Session]State{b1: {Renewals: renewals, Pins: map[string]string{"w": "w#1"}}}}, r.n.now)
 	}
@@ -181,7 +181,7 @@ func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 // loanAfterFence: the borrower's session, named in the loan request, ends. The loan may have been
 // moved to that session, and is then freed with it.
 func loanAfterFence(t *testing.T, off ruleSet) bool {
-	r, _ := borrowed(t, off)
+	r, _ := rigWithBorrowedSlot(t, off)
 	r.now = r.n.fenceAt()
 	r.bucketState().loans.borrowedLoans[sorted(r.bucketState().loans.borrowedLoans)[0]].until = r.now + time.Minute // the lender is healthy
 	r.step(Tick{})
@@ -194,14 +194,14 @@ func leaveWithLoans(t *testing.T, off ruleSet) bool {
 	o := newOutage(t, off)
 	o.store.up = false
 	o.world.run(o.now + 5*time.Second)
-	o.demands(1)
+	o.moveDemandTo(1)
 	o.world.run(o.now + 20*time.Second)
 	if o.inUse(1) < 29 {
 		t.Fatalf("only %d slots in use", o.inUse(1))
 	}
 	o.hosts[0].crash(true)
 	o.store.up = true
-	o.demands(1, 2)
+	o.moveDemandTo(1, 2)
 	o.world.run(o.now + 20*time.Second)
 	return len(o.violations) > 0
 }

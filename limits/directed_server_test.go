@@ -12,7 +12,7 @@ import (
 func fullServer(t *testing.T, off ruleSet) outage {
 	t.Helper()
 	o := newOutage(t, off)
-	o.demands(0)
+	o.moveDemandTo(0)
 	o.world.run(o.now + 5*time.Second)
 	if n := o.inUse(0); n < 29 {
 		t.Fatalf("only %d slots in use", n)
@@ -20,9 +20,9 @@ func fullServer(t *testing.T, off ruleSet) outage {
 	return o
 }
 
-// tooMany makes the hosts demand all slots for a minute, and reports whether the limit was exceeded.
-func (o outage) tooMany(hosts ...int) bool {
-	o.demands(hosts...)
+// exceedsLimit makes the hosts demand all slots for a minute, and reports whether the limit was exceeded.
+func (o outage) exceedsLimit(hosts ...int) bool {
+	o.moveDemandTo(hosts...)
 	o.world.run(o.now + time.Minute)
 	return len(o.violations) > 0
 }
@@ -32,7 +32,7 @@ func (o outage) tooMany(hosts ...int) bool {
 func closedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
-	return o.tooMany(1)
+	return o.exceedsLimit(1)
 }
 
 // diedUnheard: a process dies, its guard can tell the ledger immediately, and the
@@ -41,7 +41,7 @@ func diedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
 	o.hosts[0].crash(true)
-	return o.tooMany(1)
+	return o.exceedsLimit(1)
 }
 
 // cutOff: a node loses the fleet, and later the server. It closes its connections in time, but the
@@ -51,7 +51,7 @@ func cutOff(t *testing.T, off ruleSet) bool {
 	o.isolate(0)
 	o.world.run(o.now + 30*time.Second)
 	o.servers["b0"].silence(o.hosts[0], 2*time.Minute)
-	return o.tooMany(0, 1)
+	return o.exceedsLimit(0, 1)
 }
 
 // vanishedWithLoans: a node that borrowed slots during a ledger outage vanishes, and the lender reuses
@@ -60,11 +60,11 @@ func vanishedWithLoans(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.store.up = false
 	o.world.run(o.now + 5*time.Second)
-	o.demands(1)
+	o.moveDemandTo(1)
 	o.world.run(o.now + 5*time.Second)
 	if n := o.inUse(1); n < 29 {
 		t.Fatalf("only %d slots borrowed", n)
 	}
 	o.hosts[1].vanish()
-	return o.tooMany(0)
+	return o.exceedsLimit(0)
 }

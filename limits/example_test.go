@@ -14,10 +14,10 @@ func TestWorkedExample(t *testing.T) {
 	p := outageParams()
 	w := newWorld(1, simSetup{hosts: 3, buckets: 1, limit: 10, witnesses: 3, p: p}, 0)
 	w.calm, w.loss = true, 0
-	w.hosts[0].demand("b0", 6)
-	w.hosts[1].demand("b0", 4)
+	w.hosts[0].setDemand("b0", 6)
+	w.hosts[1].setDemand("b0", 4)
 	w.run(2 * time.Minute)
-	w.hosts[1].demand("b0", 10)
+	w.hosts[1].setDemand("b0", 10)
 	start := w.now
 	w.isolate(0)
 	w.after(40*time.Second, func() { w.servers["b0"].silence(w.hosts[0], time.Hour) })

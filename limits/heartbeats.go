@@ -9,19 +9,19 @@ import (
 // heartbeats tracks a session's heartbeats and the witnesses' acknowledgments,
 // which are promises not to declare the session dead.
 type heartbeats struct {
-	seq   uint64
-	next  time.Duration
-	until time.Duration            // when the slots expire, based on a quorum of the witnesses in pins
-	sent  map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
-	acked map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
-	boots map[string]string        // by witness: the boot ID that it reported last
-	pins  map[string]string        // by witness: the boot ID in the ledger; other boots' promises do not count
-	fresh map[Process]time.Duration
+	seq             uint64
+	next            time.Duration
+	until           time.Duration            // when the slots expire, based on a quorum of the witnesses in pins
+	sent            map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
+	acked           map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
+	reportedBootIDs map[string]string        // by witness: the boot ID that it reported last
+	pins            map[string]string        // by witness: the boot ID in the ledger; other boots' promises do not count
+	fresh           map[Process]time.Duration
 }
 
 func newHeartbeats() heartbeats {
 	return heartbeats{
-		sent: map[uint64]time.Duration{}, acked: map[string]time.Duration{}, boots: map[string]string{}, pins: map[string]string{},
+		sent: map[uint64]time.Duration{}, acked: map[string]time.Duration{}, reportedBootIDs: map[string]string{}, pins: map[string]string{},
 		fresh: map[Process]time.Duration{},
 	}
 }
@@ -47,7 +47,7 @@ func (b *heartbeats) updateExpiry(p Params) {
 // heartbeat sends a heartbeat to all witnesses when one is due, whether or not the
 // ledger is reachable (R7).
 func (n *Node) heartbeat() {
-	if n.phase != inside || n.now < n.heartbeats.next || len(n.p.Witnesses) == 0 {
+	if n.phase != phaseJoined || n.now < n.heartbeats.next || len(n.p.Witnesses) == 0 {
 		return
 	}
 	n.heartbeats.next = n.now + n.p.Heartbeat
@@ -81,7 +81,7 @@ func (n *Node) handleHeartbeatAck(from Process, m HeartbeatAck) {
 	if m.Dead {
 		return // this witness makes no more promises to the session
 	}
-	n.heartbeats.boots[m.Witness] = m.Boot
+	n.heartbeats.reportedBootIDs[m.Witness] = m.Boot
 	if n.heartbeats.isValidPromise(m, n.disabledRules) {
 		n.heartbeats.acked[m.Witness] = max(n.heartbeats.acked[m.Witness], sent)
 		n.heartbeats.updateExpiry(n.p)
@@ -97,7 +97,7 @@ func (b *heartbeats) isValidPromise(m HeartbeatAck, off ruleSet) bool {
 
 // pinsOutdated reports whether the boot IDs that witnesses reported differ from those in
 // the ledger.
-func (b *heartbeats) pinsOutdated() bool { return !maps.Equal(b.boots, b.pins) }
+func (b *heartbeats) pinsOutdated() bool { return !maps.Equal(b.reportedBootIDs, b.pins) }
 
 // setPins records the boot IDs that the ledger has accepted.
 func (b *heartbeats) setPins(pins map[string]string, p Params) {

@@ -11,12 +11,12 @@ import (
 func TestHiddenPause(t *testing.T) {
 	for _, pause := range []time.Duration{12 * time.Second, 60 * time.Second, 10 * time.Minute} {
 		o := newOutage(t, 0)
-		o.demands(0)
-		o.until(29, 5*time.Second, "before the pause", 0)
+		o.moveDemandTo(0)
+		o.runUntilInUse(29, 5*time.Second, "before the pause", 0)
 		h := o.hosts[0]
-		h.proc.frozen, h.proc.clockPause = o.now+pause, pause
+		h.proc.frozenUntil, h.proc.clockPause = o.now+pause, pause
 		o.after(pause, func() { h.lost += pause })
-		o.demands(0, 1)
+		o.moveDemandTo(0, 1)
 		o.paused = o.now + pause + time.Hour // violations from here on are measured, and do not fail the test
 		o.run(pause)
 		resumed, last := o.now, o.now

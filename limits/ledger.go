@@ -23,17 +23,17 @@ type Ledger struct {
 
 // account is the ledger's record of a session.
 type account struct {
-	seq         uint64
-	reply       Reply // reply to the call numbered seq, sent again on a retry
-	renewals    uint64
-	ack         uint64 // latest version of the member list that the session has acknowledged
-	joined      uint64 // version of the first member list that includes the session
-	lastDeclare uint64 // sequence number of the last applied Declare
-	eligible    bool   // every session has acknowledged a list that includes this one (R13)
-	booked      bool
-	forgets     bool // value of Sync.Forgets in the session's last Sync
-	pins        map[string]string
-	moved       []string // loans moved to the session, to report in its next Sync reply
+	seq           uint64
+	reply         Reply // reply to the call numbered seq, sent again on a retry
+	renewals      uint64
+	ack           uint64 // latest version of the member list that the session has acknowledged
+	joinedVersion uint64 // version of the first member list that includes the session
+	lastDeclare   uint64 // sequence number of the last applied Declare
+	eligible      bool   // every session has acknowledged a list that includes this one (R13)
+	booked        bool
+	forgets       bool // value of Sync.Forgets in the session's last Sync
+	pins          map[string]string
+	moved         []string // loans moved to the session, to report in its next Sync reply
 }
 
 // pool is the ledger's record of a bucket: its limit and each session's share.
@@ -128,7 +128,7 @@ func (l *Ledger) join(op Join, replid string) Reply {
 	a := l.sessions[op.Session]
 	if a == nil {
 		l.version++
-		a = &account{joined: l.version, ack: l.version}
+		a = &account{joinedVersion: l.version, ack: l.version}
 		l.sessions[op.Session] = a
 		if !l.open {
 			l.known[op.Session] = true
@@ -161,7 +161,7 @@ func (l *Ledger) shares(s Session, names []string) map[string]Share {
 }
 
 func (l *Ledger) sync(op Sync, replid string) Reply {
-	if l.disabledRules.differ(op.Epoch, l.epoch) {
+	if l.disabledRules.epochsDiffer(op.Epoch, l.epoch) {
 		return l.reply(OtherEpoch, replid)
 	}
 	a := l.sessions[op.Session]
@@ -224,15 +224,15 @@ func (l *Ledger) markEligible(a *account) {
 		return
 	}
 	for _, other := range l.sessions {
-		if other.ack < a.joined {
+		if other.ack < a.joinedVersion {
 			return
 		}
 	}
 	a.eligible = true
 }
 
-// mayHold reports whether a session may get slots (R13).
-func (l *Ledger) mayHold(a *account) bool { return a.eligible || l.disabledRules.has(RuleKnown) }
+// mayOwnSlots reports whether a session may get slots (R13).
+func (l *Ledger) mayOwnSlots(a *account) bool { return a.eligible || l.disabledRules.has(RuleKnown) }
 
 func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	mine := p.of(s)
@@ -241,7 +241,7 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	var moved []string
 	for _, m := range i.Moves {
 		to := l.sessions[m.To]
-		if to == nil || !l.mayHold(to) || m.To == s || m.N <= 0 || m.N > mine.held {
+		if to == nil || !l.mayOwnSlots(to) || m.To == s || m.N <= 0 || m.N > mine.held {
 			continue // not moved: it remains a loan
 		}
 		mine.held -= m.N
@@ -250,7 +250,7 @@ func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 		moved = append(moved, m.Loan)
 	}
 	al := p.allot()
-	if l.open && l.mayHold(a) && mine.declared >= 0 {
+	if l.open && l.mayOwnSlots(a) && mine.declared >= 0 {
 		mine.held += al.grant(s, i.Ahead)
 		al = p.allot()
 	}

@@ -64,10 +64,10 @@ func (l *loans) handleBorrow(from Process, m Borrow, spare int, at sessionState)
 // extend extends a loan, unless the ledger has or may have moved it to the borrower.
 func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 	d := l.loanTime(at)
-	if x.state == lentMaybeMoved && at.inside && m.Epoch != nil && *m.Epoch == at.epoch {
+	if x.state == lentMaybeMoved && at.joined && m.Epoch != nil && *m.Epoch == at.epoch {
 		x.state = lentOut // the borrower no longer accepts replies of the old epoch
 	}
-	if x.state == lentMoved || x.state == lentMaybeMoved || d <= 0 || !at.inside {
+	if x.state == lentMoved || x.state == lentMaybeMoved || d <= 0 || !at.joined {
 		l.emit(Send{from, Lend{Loan: m.Loan, Try: m.Try}})
 		return
 	}
@@ -75,7 +75,7 @@ func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 		x.n = min(x.n, max(m.N, 0))
 	}
 	x.session = m.Session
-	x.until = max(x.until, l.lentFor(d, at.now))
+	x.until = max(x.until, l.lenderExpiry(d, at.now))
 	l.emit(Send{from, Lend{m.Loan, m.Try, x.n, d}})
 }
 
@@ -90,11 +90,11 @@ func (l *loans) lend(spare int, at sessionState) {
 			return
 		}
 		l.loanRequests = l.loanRequests[1:]
-		if k <= 0 || d <= l.p.Loan/4 || !at.inside {
+		if k <= 0 || d <= l.p.Loan/4 || !at.joined {
 			l.emit(Send{a.from, Lend{Loan: a.msg.Loan, Try: a.msg.Try}})
 			continue
 		}
-		x := &lentLoan{n: l.deducted(k), until: l.lentFor(d, at.now), to: a.from, session: a.msg.Session}
+		x := &lentLoan{n: l.deducted(k), until: l.lenderExpiry(d, at.now), to: a.from, session: a.msg.Session}
 		l.lent[a.msg.Loan] = x
 		spare -= x.n
 		l.emit(Send{a.from, Lend{a.msg.Loan, a.msg.Try, k, d}})
@@ -104,7 +104,7 @@ func (l *loans) lend(spare int, at sessionState) {
 // deducted returns how many of k slots are deducted locally before they are lent. That is all of them,
 // unless a test disables the rule.
 func (l *loans) deducted(k int) int {
-	if l.off.has(RuleLoanFirst) {
+	if l.disabledRules.has(RuleLoanFirst) {
 		return 0
 	}
 	return k
@@ -113,19 +113,19 @@ func (l *loans) deducted(k int) int {
 // loanTime returns the longest duration for a loan made now. A loan must end before the
 // lender's own right to the slots does.
 func (l *loans) loanTime(at sessionState) time.Duration {
-	if l.off.has(RuleLoanEnd) {
+	if l.disabledRules.has(RuleLoanEnd) {
 		return l.p.Loan
 	}
 	return min(l.p.Loan, at.fenceAt-at.now)
 }
 
-// lentFor returns the time until which the lender must not use slots lent for d. A
+// lenderExpiry returns the time until which the lender must not use slots lent for d. A
 // silent borrower may have vanished, in which case the server keeps its connections
 // until the keep-alive timeout. A live borrower returns the loan earlier, once its
 // connections are closed.
-func (l *loans) lentFor(d, now time.Duration) time.Duration {
+func (l *loans) lenderExpiry(d, now time.Duration) time.Duration {
 	until := now + plusDrift(d)
-	if !l.off.has(RuleLoanServer) {
+	if !l.disabledRules.has(RuleLoanServer) {
 		until += l.p.KeepAlive
 	}
 	return until
@@ -203,5 +203,5 @@ func (l *loans) handleLedgerLoss() int {
 
 // mayBeMoved reports whether a lost ledger may have moved the loan to the borrower.
 func (l *loans) mayBeMoved(x *lentLoan) bool {
-	return x.state == lentMaybeMoved && !l.off.has(RuleMoveHold)
+	return x.state == lentMaybeMoved && !l.disabledRules.has(RuleMoveHold)
 }

@@ -44,7 +44,7 @@ func (l *Ledger) isNewer(a *account, op Declare) bool {
 // would appear newer.
 func (l *Ledger) removeUnusedBuckets(buckets []string) {
 	for _, b := range buckets {
-		if p := l.buckets[b]; p != nil && l.open && !p.wanted() && l.allForget() {
+		if p := l.buckets[b]; p != nil && l.open && !p.isServedOrOwned() && l.allForget() {
 			delete(l.buckets, b)
 		}
 	}
@@ -59,7 +59,7 @@ func (l *Ledger) allForget() bool {
 	return true
 }
 
-func (p *pool) wanted() bool {
+func (p *pool) isServedOrOwned() bool {
 	for _, s := range p.shares {
 		if s.declared > 0 || s.held > 0 {
 			return true
@@ -80,14 +80,14 @@ func (l *Ledger) setDeclared(s Session, declared Counts, change bool) {
 		p.of(s).declared = n
 		switch {
 		case n == p.limit.Max, n < 0:
-		case p.limit.Ver == 0, change, p.agreed(n):
+		case p.limit.Ver == 0, change, p.allDeclare(n):
 			p.limit = Limit{n, p.limit.Ver + 1}
 		}
 	}
 }
 
-// agreed reports whether every session that declares a limit declares n.
-func (p *pool) agreed(n int) bool {
+// allDeclare reports whether every session that declares a limit declares n.
+func (p *pool) allDeclare(n int) bool {
 	for _, s := range p.shares {
 		if s.declared > 0 && s.declared != n {
 			return false

@@ -14,10 +14,10 @@ type loans struct {
 	lent         map[string]*lentLoan // loans to peers, by loan ID
 	loanRequests []*loanRequest
 
-	borrowedLoans map[string]*borrowedLoan // loans from peers, by loan ID
-	borrowing     *pendingBorrow
-	refusals      map[Process]lenderBackoff
-	givenUp       map[string]time.Duration // loan requests that timed out, and when
+	borrowedLoans     map[string]*borrowedLoan // loans from peers, by loan ID
+	borrowing         *pendingBorrow
+	refusals          map[Process]lenderBackoff
+	abandonedRequests map[string]time.Duration // loan requests that timed out, and when
 	// ended maps the ID of each ended loan to its lender, until all connections that used
 	// the loan are closed.
 	ended map[string]Process
@@ -25,11 +25,11 @@ type loans struct {
 
 // lending is the state shared by the loans of all buckets.
 type lending struct {
-	p          Params
-	off        ruleSet
-	emit       func(Effect)
-	requestSeq uint64             // sequence number of the last loan request
-	spare      map[Process]Counts // spare slots, as each peer last reported them
+	p             Params
+	disabledRules ruleSet
+	emit          func(Effect)
+	requestSeq    uint64             // sequence number of the last loan request
+	spare         map[Process]Counts // spare slots, as each peer last reported them
 }
 
 func newLending(p Params, emit func(Effect)) *lending {
@@ -39,7 +39,7 @@ func newLending(p Params, emit func(Effect)) *lending {
 func (c *lending) newLoans(bucket string) *loans {
 	return &loans{
 		lending: c, bucket: bucket, lent: map[string]*lentLoan{}, borrowedLoans: map[string]*borrowedLoan{},
-		refusals: map[Process]lenderBackoff{}, givenUp: map[string]time.Duration{}, ended: map[string]Process{},
+		refusals: map[Process]lenderBackoff{}, abandonedRequests: map[string]time.Duration{}, ended: map[string]Process{},
 	}
 }
 
@@ -101,7 +101,7 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	if w := l.borrowing; w != nil && now-w.sent > lendTimeout {
 		l.recordRefusal(w.from, now)
 		l.borrowing = nil
-		l.givenUp[w.loan] = now
+		l.abandonedRequests[w.loan] = now
 	}
 	return disputed
 }
@@ -116,7 +116,7 @@ func (l *loans) nextDeadline() time.Duration {
 		at = min(at, l.loanRequests[0].end)
 	}
 	for _, x := range l.borrowedLoans {
-		at = min(at, x.until-l.p.Guard(), x.next)
+		at = min(at, x.until-l.p.Guard(), x.nextRefresh)
 	}
 	for _, x := range l.lent {
 		if x.state != lentMoving {
@@ -131,7 +131,7 @@ func (l *loans) handleSessionEnd() {
 	clear(l.lent)
 	l.loanRequests = nil
 	for id, x := range l.borrowedLoans {
-		if l.off.endsWith(x.session) {
+		if l.disabledRules.loanEndsWithSession(x.session) {
 			l.end(id)
 		}
 	}

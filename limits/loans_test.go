@@ -8,10 +8,10 @@ import (
 // lend makes the rig's node lend one slot to peer "b", with the loan ID "x".
 func lend(t *testing.T, r *rig, to Session) Lend {
 	t.Helper()
-	r.use(0, 0)
+	r.reportUsage(0, 0)
 	r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1, Session: to}})
-	r.use(0, 0)
-	lends := messages[Lend](r)
+	r.reportUsage(0, 0)
+	lends := takeMessages[Lend](r)
 	if len(lends) != 1 || lends[0].N != 1 || lends[0].Loan != "x" || lends[0].For > r.n.p.Loan {
 		t.Fatalf("answers to the wish: %+v", lends)
 	}
@@ -19,7 +19,7 @@ func lend(t *testing.T, r *rig, to Session) Lend {
 }
 
 func TestLendTakesFromOwn(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	r.up = false
 	lend(t, r, "")
 	if e := r.slots[bucketB]; e.Slots != 3 || r.bucketState().loans.lentSlots() != 1 {
@@ -33,16 +33,16 @@ func TestLendTakesFromOwn(t *testing.T) {
 
 func TestLendRefuses(t *testing.T) {
 	for name, do := range map[string]func(r *rig){
-		"all are in use":  func(r *rig) { r.use(4, 0) },
-		"somebody waits":  func(r *rig) { r.use(1, 1) },
+		"all are in use":  func(r *rig) { r.reportUsage(4, 0) },
+		"somebody waits":  func(r *rig) { r.reportUsage(1, 1) },
 		"the node leaves": func(r *rig) { r.step(Quit{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := joined(t, 0, rigParams(), 4)
+			r := newJoinedRig(t, 0, rigParams(), 4)
 			r.up = false
 			do(r)
 			r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1}})
-			if got := messages[Lend](r); len(got) != 1 || got[0].N != 0 {
+			if got := takeMessages[Lend](r); len(got) != 1 || got[0].N != 0 {
 				t.Errorf("answers %+v", got)
 			}
 		})
@@ -50,22 +50,22 @@ func TestLendRefuses(t *testing.T) {
 }
 
 func TestLendTwiceIsOneLoan(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	r.up = false
 	lend(t, r, "")
 	r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1}})
-	if got := messages[Lend](r); len(got) != 1 || got[0].N != 1 || r.bucketState().loans.lentSlots() != 1 {
+	if got := takeMessages[Lend](r); len(got) != 1 || got[0].N != 1 || r.bucketState().loans.lentSlots() != 1 {
 		t.Errorf("answers %+v, %d out", got, r.bucketState().loans.lentSlots())
 	}
 }
 
 func TestRefreshProlongs(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	r.up = false
 	lend(t, r, "")
 	r.wait(time.Second)
 	r.step(Received{"b#1", Borrow{Loan: "x", Try: 3, Bucket: bucketB, N: 1, Again: true}})
-	if got := messages[Lend](r); len(got) != 1 || got[0].Try != 3 || got[0].For == 0 {
+	if got := takeMessages[Lend](r); len(got) != 1 || got[0].Try != 3 || got[0].For == 0 {
 		t.Fatalf("answers %+v", got)
 	}
 	r.wait(1500 * time.Millisecond)
@@ -73,24 +73,24 @@ func TestRefreshProlongs(t *testing.T) {
 		t.Error("the loan ended at its first time")
 	}
 	r.step(Received{"b#1", Borrow{Loan: "unknown", Try: 1, Bucket: bucketB, N: 1, Again: true}})
-	if got := messages[Lend](r); len(got) != 1 || got[0].N != 0 {
+	if got := takeMessages[Lend](r); len(got) != 1 || got[0].N != 0 {
 		t.Errorf("a loan that is not known is prolonged: %+v", got)
 	}
 }
 
 // Once the ledger is back, a loan is moved to the borrower, and the lender no longer counts it.
 func TestMoveMakesLoanOwn(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.other(b1)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.addSession(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1) // makes the session eligible for grants
+	r.syncSession(b1) // makes the session eligible for grants
 	lend(t, r, b1)
 	r.wait(2 * time.Second)
 	b := r.bucketState()
 	if b.owned != 3 || r.held(a1) != 3 || r.held(b1) != 1 || b.loans.lentSlots() != 0 {
 		t.Fatalf("own %d, ledger %d and %d, out %d", b.owned, r.held(a1), r.held(b1), b.loans.lentSlots())
 	}
-	if got := r.syncOf(b1); len(got.Moved) != 1 || got.Moved[0] != "x" {
+	if got := r.syncSession(b1); len(got.Moved) != 1 || got.Moved[0] != "x" {
 		t.Errorf("the borrower is told %v", got.Moved)
 	}
 }
@@ -99,18 +99,18 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 // ledger's epoch. The borrower may own the slot.
 func rigWithUnresolvedMove(t *testing.T, off ruleSet) (*rig, Epoch) {
 	t.Helper()
-	r := joined(t, off, rigParams(), 4)
-	r.other(b1)
+	r := newJoinedRig(t, off, rigParams(), 4)
+	r.addSession(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1)
+	r.syncSession(b1)
 	r.up = false
 	r.wait(2 * time.Second)
 	lend(t, r, b1)
 	for range 5 {
-		if s, ok := r.waiting().(Sync); ok && len(s.Items) > 0 && len(s.Items[0].Moves) > 0 {
+		if s, ok := r.pendingOp().(Sync); ok && len(s.Items) > 0 && len(s.Items[0].Moves) > 0 {
 			break
 		}
-		r.answer()
+		r.completeCall()
 		r.wait(time.Second)
 		r.step(Received{"b#1", Borrow{Loan: "x", Try: 1, Bucket: bucketB, N: 1, Again: true, Session: b1}})
 	}
@@ -118,11 +118,11 @@ func rigWithUnresolvedMove(t *testing.T, off ruleSet) (*rig, Epoch) {
 		t.Fatalf("the loan is not on its way: %+v", r.bucketState().loans.lent["x"])
 	}
 	e := r.l.epoch
-	r.lose("r2")
+	r.loseLedger("r2")
 	r.l.Do(Recover{Have: e, Memory: true, Replid: "r2", Tag: "x", Config: r.n.p.Fingerprint(), Members: []Session{b1, a1}}, "r2")
-	r.answer()
-	for r.waiting() != nil {
-		r.answer()
+	r.completeCall()
+	for r.pendingOp() != nil {
+		r.completeCall()
 	}
 	if r.held(a1) != 4 {
 		t.Fatalf("the new ledger counts %d", r.held(a1))
@@ -141,7 +141,7 @@ func moveInDoubt(t *testing.T, off ruleSet) bool {
 	r.l.Do(Leave{b1}, "r2")
 	r.up = true
 	if len(r.calls) > 0 {
-		r.answer()
+		r.completeCall()
 	}
 	r.wait(4 * time.Second)
 	if b := r.bucketState(); b.disputed != 0 || b.owned != 4 {
@@ -157,7 +157,7 @@ func TestLoanOutlivesTheLedger(t *testing.T) {
 	ask := func(e *Epoch) int {
 		r.sent = nil
 		r.step(Received{"b#1", Borrow{Loan: "x", Try: 2, Bucket: bucketB, N: 1, Again: true, Session: b1, Epoch: e}})
-		return messages[Lend](r)[0].N
+		return takeMessages[Lend](r)[0].N
 	}
 	for name, e := range map[string]*Epoch{"an older release": nil, "the epoch before": &before} {
 		if ask(e) != 0 {
@@ -176,16 +176,16 @@ func TestLoanOutlivesTheLedger(t *testing.T) {
 	}
 }
 
-// borrowed returns a node that has borrowed one slot during an outage.
-func borrowed(t *testing.T, off ruleSet) (*rig, string) {
+// rigWithBorrowedSlot returns a node that has borrowed one slot during an outage.
+func rigWithBorrowedSlot(t *testing.T, off ruleSet) (*rig, string) {
 	t.Helper()
-	r := joined(t, off, rigParams(), 4)
+	r := newJoinedRig(t, off, rigParams(), 4)
 	r.step(Peers{[]Process{"b#1"}})
 	r.up = false
 	r.wait(2 * time.Second)
-	r.fail()
-	r.use(4, 1)
-	asks := messages[Borrow](r)
+	r.failCall()
+	r.reportUsage(4, 1)
+	asks := takeMessages[Borrow](r)
 	if len(asks) != 1 || asks[0].N != 1 || asks[0].Session != a1 || asks[0].Again {
 		t.Fatalf("asked %+v", asks)
 	}
@@ -197,10 +197,10 @@ func borrowed(t *testing.T, off ruleSet) (*rig, string) {
 }
 
 func TestBorrowRefreshesAndEnds(t *testing.T) {
-	r, id := borrowed(t, 0)
-	r.use(5, 0)
+	r, id := rigWithBorrowedSlot(t, 0)
+	r.reportUsage(5, 0)
 	r.wait(time.Second)
-	if again := messages[Borrow](r); len(again) == 0 || !again[0].Again || again[0].Loan != id {
+	if again := takeMessages[Borrow](r); len(again) == 0 || !again[0].Again || again[0].Loan != id {
 		t.Fatalf("asked for more time: %+v", again)
 	}
 	r.wait(1500 * time.Millisecond)
@@ -210,33 +210,33 @@ func TestBorrowRefreshesAndEnds(t *testing.T) {
 }
 
 func TestBorrowGivesBackWhatIsIdle(t *testing.T) {
-	r, id := borrowed(t, 0)
-	r.use(2, 0)
+	r, id := rigWithBorrowedSlot(t, 0)
+	r.reportUsage(2, 0)
 	for range 8 { // the lender extends the loan
 		r.wait(250 * time.Millisecond)
-		for _, m := range messages[Borrow](r) {
+		for _, m := range takeMessages[Borrow](r) {
 			r.step(Received{"b#1", Lend{Loan: id, Try: m.Try, N: 1, For: 2 * time.Second}})
 		}
-		r.use(2, 0)
+		r.reportUsage(2, 0)
 	}
-	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || got[0].Left != 0 {
+	if got := takeMessages[Return](r); len(got) != 1 || got[0].Loan != id || got[0].Left != 0 {
 		t.Errorf("returned %+v", got)
 	}
 }
 
 // A loan that arrives after it has expired, or after its session has ended, is returned.
 func TestBorrowTooLate(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	r.step(Peers{[]Process{"b#1"}})
 	r.up = false
 	r.wait(2 * time.Second)
-	r.fail()
-	r.use(4, 1)
-	id := messages[Borrow](r)[0].Loan
+	r.failCall()
+	r.reportUsage(4, 1)
+	id := takeMessages[Borrow](r)[0].Loan
 	r.wait(time.Second)
 	r.sent = nil
 	r.step(Received{"b#1", Lend{Loan: id, N: 1, For: 2 * time.Second}})
-	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.bucketState().loans.borrowedLoans) != 0 {
+	if got := takeMessages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.bucketState().loans.borrowedLoans) != 0 {
 		t.Errorf("returned %+v", got)
 	}
 }

@@ -13,10 +13,10 @@ import (
 
 var simFind = flag.Int("sim.find", 0, "search this many schedules for each rule's mutant, from -sim.first")
 
-// caught holds, for each rule, the seed of the first random schedule in which the
+// violatingSeeds holds, for each rule, the seed of the first random schedule in which the
 // fleet exceeds a limit without that rule. Rules that no random schedule catches are
 // in [directed].
-var caught = map[Rule]uint64{
+var violatingSeeds = map[Rule]uint64{
 	RuleReplid: 1, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
 }
 
@@ -33,7 +33,7 @@ func TestMutants(t *testing.T) {
 		t.Skip("takes long with the race detector: see raceEnabled")
 	}
 	for r := range ruleCount {
-		seed, ok := caught[r]
+		seed, ok := violatingSeeds[r]
 		if !ok {
 			if directed[r] == nil {
 				t.Errorf("nothing shows that rule %s is needed", r)

@@ -52,18 +52,18 @@ type Node struct {
 type phase int
 
 const (
-	outside phase = iota // the session has not joined the ledger
-	inside
-	fencing // closing connections before the right to their slots expires
-	gone
+	phaseNotJoined phase = iota // the session has not joined the ledger
+	phaseJoined
+	phaseFencing // closing connections before the right to their slots expires
+	phaseLeft
 )
 
 func (p phase) String() string { return [...]string{"outside", "inside", "fencing", "gone"}[p] }
 
 // formerSession is a session that has ended locally, but has not yet left the ledger.
 type formerSession struct {
-	session Session
-	lent    time.Duration // peers may use its slots until this time
+	session   Session
+	lentUntil time.Duration // peers may use its slots until this time
 }
 
 // NewNode returns a node that has not joined the ledger. The tag function must return
@@ -86,11 +86,11 @@ func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node
 func (n *Node) newSession() {
 	n.sessions++
 	n.session = n.self.session(n.sessions)
-	n.phase, n.renewedUntil = outside, 0
+	n.phase, n.renewedUntil = phaseNotJoined, 0
 	n.epoch, n.members = Epoch{}, members{}
 	n.seq, n.sync, n.reassert = 0, nil, nil
 	n.heartbeats = newHeartbeats()
-	n.ledger.eligible, n.ledger.settled, n.ledger.greeted, n.ledger.recover = false, false, false, nil
+	n.ledger.eligible, n.ledger.everEligible, n.ledger.helloDone, n.ledger.recover = false, false, false, nil
 	n.effects = append(n.effects, Began{n.session})
 }
 
@@ -124,12 +124,12 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	switch e := e.(type) {
 	case Usage:
 		if b := n.buckets[e.Bucket]; b != nil {
-			n.review(b)
+			n.updateBucket(b)
 		}
 	case Hint, Peers:
 	default:
 		for _, b := range n.names {
-			n.review(n.buckets[b])
+			n.updateBucket(n.buckets[b])
 		}
 	}
 	n.finishFencing()
@@ -189,18 +189,18 @@ func (n *Node) Until(bucket string) time.Duration {
 type sessionState struct {
 	now     time.Duration
 	session Session
-	inside  bool          // the session has joined and is not fencing
+	joined  bool          // the session has joined and is not fencing
 	epoch   Epoch         // the epoch that the session belongs to
 	fenceAt time.Duration // when the node must start closing connections
 }
 
 func (n *Node) sessionState() sessionState {
-	return sessionState{n.now, n.session, n.phase == inside, n.epoch, n.fenceAt()}
+	return sessionState{n.now, n.session, n.phase == phaseJoined, n.epoch, n.fenceAt()}
 }
 
 // owner returns the session that can receive slots, or "" if there is none.
 func (at sessionState) owner() Session {
-	if at.inside {
+	if at.joined {
 		return at.session
 	}
 	return ""
@@ -210,18 +210,18 @@ func (at sessionState) owner() Session {
 func (n *Node) mustFence() bool { return n.now >= n.fenceAt() && !n.disabledRules.has(RuleFence) }
 
 func (n *Node) fenceIfDue() {
-	if n.phase == inside && n.mustFence() {
+	if n.phase == phaseJoined && n.mustFence() {
 		n.fence("no contact with the ledger or a majority of witnesses for %s", n.p.Hold)
 	}
 }
 
 // fence ends the session and starts closing the connections that depend on it (R3).
 func (n *Node) fence(format string, args ...any) {
-	if n.phase != inside {
+	if n.phase != phaseJoined {
 		return
 	}
 	n.note(NoteFence, format, args...)
-	n.phase = fencing
+	n.phase = phaseFencing
 	n.sync, n.reassert, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
 	n.former = append(n.former, formerSession{n.session, n.lentUntil()})
 	for _, b := range n.buckets {
@@ -232,7 +232,7 @@ func (n *Node) fence(format string, args ...any) {
 
 // finishFencing begins a new session when the connections of the old one are closed.
 func (n *Node) finishFencing() {
-	if n.phase != fencing {
+	if n.phase != phaseFencing {
 		return
 	}
 	for _, b := range n.buckets {
@@ -248,7 +248,7 @@ func (n *Node) tick() {
 		n.witness.expire(n.now)
 	}
 	n.heartbeat()
-	if n.phase == inside && !n.quit {
+	if n.phase == phaseJoined && !n.quit {
 		n.watching.askWitnesses(n.sendToWitnesses, n.sessionState())
 	}
 	for _, b := range n.buckets {
@@ -309,7 +309,7 @@ func (n *Node) stop() {
 func (n *Node) LentUntil() time.Duration {
 	until := n.lentUntil()
 	for _, f := range n.former {
-		until = max(until, f.lent)
+		until = max(until, f.lentUntil)
 	}
 	return until
 }

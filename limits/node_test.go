@@ -8,7 +8,7 @@ import (
 )
 
 func TestJoin(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	if got := r.slots[bucketB]; got.Slots != 4 || got.Force {
 		t.Errorf("the governor is told %+v", got)
 	}
@@ -24,49 +24,49 @@ func TestJoin(t *testing.T) {
 // that session.
 func TestJoinTwiceInARecovery(t *testing.T) {
 	p := rigParams()
-	r := joined(t, 0, p, 4)
+	r := newJoinedRig(t, 0, p, 4)
 	r.up = false
 	r.wait(3 * time.Second)
 	r.now += 20 * time.Second
 	r.step(Tick{}) // the node fences itself and starts a new session
-	r.use(0, 0)
-	if r.n.session != "a#1/2" || r.n.phase != outside {
+	r.reportUsage(0, 0)
+	if r.n.session != "a#1/2" || r.n.phase != phaseNotJoined {
 		t.Fatalf("session %s is %s", r.n.session, r.n.phase)
 	}
 	e := r.l.epoch
-	r.lose("r2")
+	r.loseLedger("r2")
 	r.l.Do(Recover{Have: e, Memory: true, Replid: "r2", Tag: "x", Members: []Session{"a#1/2", a1}, Config: p.Fingerprint()}, "r2")
 	r.up = true
-	r.fail()
+	r.failCall()
 	r.wait(5 * time.Second)
-	if r.n.session != "a#1/3" || r.n.phase != inside || !r.l.open {
+	if r.n.session != "a#1/3" || r.n.phase != phaseJoined || !r.l.open {
 		t.Errorf("session %s is %s, the ledger open %v", r.n.session, r.n.phase, r.l.open)
 	}
 }
 
 // An unanswered Sync is resent with the same sequence number, and executed once.
 func TestLostReply(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(4, 0)
-	r.other(b1)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(4, 0)
+	r.addSession(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1, Item{Bucket: bucketB, Demand: 4})
+	r.syncSession(b1, Item{Bucket: bucketB, Demand: 4})
 	r.wait(2 * time.Second) // node a must now return 2 slots
 	r.up = false
-	r.use(2, 0)
+	r.reportUsage(2, 0)
 	r.wait(20 * time.Millisecond)
-	first, ok := r.waiting().(Sync)
+	first, ok := r.pendingOp().(Sync)
 	if !ok || r.bucketState().owned != 2 {
-		t.Fatalf("no return is in progress: %+v, own %d", r.waiting(), r.bucketState().owned)
+		t.Fatalf("no return is in progress: %+v, own %d", r.pendingOp(), r.bucketState().owned)
 	}
 	r.l.Do(first, r.replid) // executed, but the reply is lost
-	r.fail()
+	r.failCall()
 	r.wait(time.Second)
-	again, ok := r.waiting().(Sync)
+	again, ok := r.pendingOp().(Sync)
 	if !ok || again.Seq != first.Seq || again.Items[0].Return != 2 {
-		t.Fatalf("sent again: %+v", r.waiting())
+		t.Fatalf("sent again: %+v", r.pendingOp())
 	}
-	r.answer()
+	r.completeCall()
 	if r.bucketState().owned != 2 || r.held(a1) != 2 {
 		t.Errorf("the node has %d, the ledger counts %d", r.bucketState().owned, r.held(a1))
 	}
@@ -74,11 +74,11 @@ func TestLostReply(t *testing.T) {
 
 // Recalled slots are returned only after the governor has released them.
 func TestReturnWaitsForGovernor(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(4, 0)
-	r.other(b1)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(4, 0)
+	r.addSession(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1, Item{Bucket: bucketB, Demand: 4})
+	r.syncSession(b1, Item{Bucket: bucketB, Demand: 4})
 	r.wait(2 * time.Second)
 	if e := r.slots[bucketB]; e.Slots != 2 || e.Force {
 		t.Fatalf("the governor is told %+v", e)
@@ -87,22 +87,22 @@ func TestReturnWaitsForGovernor(t *testing.T) {
 	if r.bucketState().owned != 4 {
 		t.Fatalf("slots in use were returned: %d left", r.bucketState().owned)
 	}
-	r.use(3, 0)
+	r.reportUsage(3, 0)
 	r.wait(100 * time.Millisecond)
 	if r.bucketState().owned != 3 || r.held(a1) != 3 {
 		t.Errorf("own %d, ledger %d, want 3", r.bucketState().owned, r.held(a1))
 	}
-	if n := messages[Nudge](r); len(n) == 0 {
+	if n := takeMessages[Nudge](r); len(n) == 0 {
 		t.Error("who waits for the slot is not told")
 	}
 }
 
 func TestFence(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(3, 0)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(3, 0)
 	r.up = false
 	r.wait(r.n.fenceAt() - r.now - 10*time.Millisecond)
-	if r.n.phase != inside {
+	if r.n.phase != phaseJoined {
 		t.Fatal("fenced too early")
 	}
 	r.wait(2 * time.Second)
@@ -112,27 +112,27 @@ func TestFence(t *testing.T) {
 	if r.n.session != a1 {
 		t.Fatal("a new session begins although connections are open")
 	}
-	r.use(0, 0)
+	r.reportUsage(0, 0)
 	if r.n.session != "a#1/2" || len(r.n.Sessions()) != 2 {
 		t.Errorf("sessions %v", r.n.Sessions())
 	}
 	r.up = true
-	r.fail()
+	r.failCall()
 	r.wait(5 * time.Second)
-	if r.n.phase != inside || r.l.sessions[a1] != nil || r.bucketState().owned != 4 {
+	if r.n.phase != phaseJoined || r.l.sessions[a1] != nil || r.bucketState().owned != 4 {
 		t.Errorf("afterwards: %s, sessions %v, own %d", r.n.phase, r.l.members(), r.bucketState().owned)
 	}
 }
 
 // A process that was paused for too long opens no connection when it resumes.
 func TestStopped(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(3, 0)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(3, 0)
 	r.now += time.Minute
 	if r.n.Until(bucketB) > r.now {
 		t.Error("connections may be opened")
 	}
-	r.use(3, 1)
+	r.reportUsage(3, 1)
 	if e := r.slots[bucketB]; !e.Force || e.Slots != 0 {
 		t.Errorf("the governor is told %+v", e)
 	}
@@ -140,7 +140,7 @@ func TestStopped(t *testing.T) {
 
 // With a majority of witnesses, a node keeps its slots without the ledger.
 func TestWitnessesKeep(t *testing.T) {
-	r := joined(t, 0, rigParams("w1", "w2", "w3"), 4)
+	r := newJoinedRig(t, 0, rigParams("w1", "w2", "w3"), 4)
 	r.step(Peers{[]Process{"w1#1", "w2#1", "w3#1"}})
 	ws := map[Process]*Witness{}
 	for _, p := range []Process{"w1#1", "w2#1"} {
@@ -162,33 +162,33 @@ func TestWitnessesKeep(t *testing.T) {
 	minute()
 	r.up = false
 	minute()
-	if r.n.phase != inside || r.bucketState().owned != 4 {
+	if r.n.phase != phaseJoined || r.bucketState().owned != 4 {
 		t.Fatalf("%s, own %d", r.n.phase, r.bucketState().owned)
 	}
 	delete(ws, "w2#1")
 	minute()
-	if r.n.phase == inside {
+	if r.n.phase == phaseJoined {
 		t.Error("one of three witnesses is enough")
 	}
 }
 
 func TestNudge(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	r.up = false
 	r.wait(50 * time.Millisecond)
-	for r.waiting() != nil {
-		r.answer()
+	for r.pendingOp() != nil {
+		r.completeCall()
 	}
 	r.step(Received{"b#1", Nudge{[]string{bucketB, "unknown"}}})
 	r.wait(10 * time.Millisecond)
-	if s, ok := r.waiting().(Sync); !ok || len(s.Items) != 1 {
-		t.Errorf("a nudge leads to %+v", r.waiting())
+	if s, ok := r.pendingOp().(Sync); !ok || len(s.Items) != 1 {
+		t.Errorf("a nudge leads to %+v", r.pendingOp())
 	}
 }
 
 func TestLeave(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(0, 0)
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(0, 0)
 	r.step(Quit{})
 	r.wait(100 * time.Millisecond)
 	if !r.left || len(r.l.sessions) != 0 || len(r.l.buckets) != 0 {
@@ -198,7 +198,7 @@ func TestLeave(t *testing.T) {
 
 // A session does not leave before its lent slots are back.
 func TestLeaveWaitsForLoans(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	lend(t, r, "")
 	r.step(Quit{})
 	r.wait(time.Second)
@@ -214,9 +214,9 @@ func TestLeaveWaitsForLoans(t *testing.T) {
 
 // A ledger that restarts empty recovers its previous contents.
 func TestRecovery(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.use(3, 0)
-	r.lose("r2")
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.reportUsage(3, 0)
+	r.loseLedger("r2")
 	r.wait(3 * time.Second)
 	if !r.l.open || r.l.epoch.N != 2 || r.held(a1) != 4 || r.n.session != a1 || r.l.buckets[bucketB].limit.Max != 4 {
 		t.Errorf("open %v, epoch %s, held %d, session %s", r.l.open, r.l.epoch, r.held(a1), r.n.session)
@@ -227,7 +227,7 @@ func TestRecovery(t *testing.T) {
 }
 
 func TestOtherConfiguration(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	p := r.n.p
 	p.Hold *= 2
 	other := NewNode("z#1", p, func() string { return "t" }, r.now)
@@ -242,7 +242,7 @@ func TestOtherConfiguration(t *testing.T) {
 		}
 		todo = todo[1:]
 	}
-	if other.phase != outside || len(notes) != 1 || notes[0].Kind != NoteConflict {
+	if other.phase != phaseNotJoined || len(notes) != 1 || notes[0].Kind != NoteConflict {
 		t.Errorf("%s, notes %v", other.phase, notes)
 	}
 }
@@ -250,7 +250,7 @@ func TestOtherConfiguration(t *testing.T) {
 // An operator changes max_connections on one node at a time. Each node reports the
 // current conflict of limits, not an earlier one.
 func TestConflictOfLimits(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
+	r := newJoinedRig(t, 0, rigParams(), 4)
 	conflicts := func(want ...string) {
 		t.Helper()
 		got := r.n.View(r.now).Conflicts
@@ -258,7 +258,7 @@ func TestConflictOfLimits(t *testing.T) {
 			t.Errorf("conflicts %q, want %q", got, want)
 		}
 	}
-	r.other("z#1")
+	r.addSession("z#1")
 	conflicts()
 	for _, limit := range []int{6, 8} {
 		r.step(Configure{Declared: countsOf(limit), Changed: []string{bucketB}})
@@ -284,12 +284,12 @@ func TestConflictOfLimits(t *testing.T) {
 // with the new limit has joined.
 func TestLimitAppliesWhenTheLastOtherValueIsGone(t *testing.T) {
 	for _, limit := range []int{2, 6} {
-		r := joined(t, 0, rigParams(), 4)
-		r.other("z#1")
+		r := newJoinedRig(t, 0, rigParams(), 4)
+		r.addSession("z#1")
 		r.step(Configure{Declared: countsOf(limit)})
 		before := r.n.configured.declareSeq
 		for range 100 {
-			r.use(1, 9)
+			r.reportUsage(1, 9)
 			r.wait(r.n.p.Heartbeat / 25)
 		}
 		if got, calls := r.bucketState().limit.Max, r.n.configured.declareSeq-before; got != 4 || calls > 5 {
@@ -304,8 +304,8 @@ func TestLimitAppliesWhenTheLastOtherValueIsGone(t *testing.T) {
 }
 
 func TestReloadedLimitOutlivesItsNode(t *testing.T) {
-	r := joined(t, 0, rigParams(), 4)
-	r.other("z#1")
+	r := newJoinedRig(t, 0, rigParams(), 4)
+	r.addSession("z#1")
 	r.l.Do(Declare{Epoch: r.l.epoch, Session: "z#1", No: 1, Declared: countsOf(2), Change: true}, r.replid)
 	r.l.Do(Leave{"z#1"}, r.replid)
 	r.wait(3 * r.n.p.Heartbeat)
@@ -317,7 +317,7 @@ func TestReloadedLimitOutlivesItsNode(t *testing.T) {
 // A bucket that is removed from every node's configuration returns its slots and leaves the ledger.
 func TestBucketNoLongerServed(t *testing.T) {
 	p := rigParams()
-	r := joined(t, 0, p, 5)
+	r := newJoinedRig(t, 0, p, 5)
 	r.step(Configure{Declared: Counts{"other": 3}})
 	for range 4 {
 		r.wait(p.Heartbeat)
@@ -344,7 +344,7 @@ func TestBucketNoLongerServed(t *testing.T) {
 // buckets, which may since have been changed elsewhere.
 func TestChangeCountsForItsBucketAlone(t *testing.T) {
 	p := rigParams()
-	r := joined(t, 0, p, 5)
+	r := newJoinedRig(t, 0, p, 5)
 	limit := func(b string) int { return r.l.buckets[b].limit.Max }
 	r.step(Configure{Declared: Counts{bucketB: 5, "other": 12}})
 	r.wait(p.Heartbeat)
@@ -366,16 +366,16 @@ func TestChangeCountsForItsBucketAlone(t *testing.T) {
 // waits as it would without Bootstrap, because its peers may hold slots.
 func TestBootstrapIsForTheFirstLook(t *testing.T) {
 	p := rigParams()
-	r := joined(t, 0, p, 4)
-	r.use(0, 0)
+	r := newJoinedRig(t, 0, p, 4)
+	r.reportUsage(0, 0)
 	r.up = false
 	r.wait(p.Hold + time.Second)
-	r.use(0, 0)
+	r.reportUsage(0, 0)
 	if r.n.session != "a#1/2" {
 		t.Fatalf("session %s, want the second one", r.n.session)
 	}
 	r.l, r.replid, r.up = NewLedger(), "r2", true
-	r.fail()
+	r.failCall()
 	r.wait(p.Hold - 2*time.Second)
 	if r.l.open || r.bucketState() != nil && r.bucketState().owned != 0 {
 		t.Fatalf("the ledger is open again after less than the slot timeout, the node owns %d", r.bucketState().owned)

@@ -39,8 +39,8 @@ func (o outage) run(d time.Duration) {
 	}
 }
 
-// demands moves all demand to the given hosts.
-func (o outage) demands(hosts ...int) {
+// moveDemandTo moves all demand to the given hosts.
+func (o outage) moveDemandTo(hosts ...int) {
 	for i, h := range o.hosts {
 		n := 0
 		for _, x := range hosts {
@@ -48,7 +48,7 @@ func (o outage) demands(hosts ...int) {
 				n = 60
 			}
 		}
-		h.demand("b0", n)
+		h.setDemand("b0", n)
 	}
 }
 
@@ -62,8 +62,8 @@ func (o outage) inUse(hosts ...int) int {
 	return n
 }
 
-// until runs the simulation until the hosts use n connections. It fails the test on a timeout.
-func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
+// runUntilInUse runs the simulation until the hosts use n connections. It fails the test on a timeout.
+func (o outage) runUntilInUse(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Helper()
 	start := o.now
 	for o.inUse(hosts...) < n {
@@ -76,9 +76,9 @@ func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Logf("%s: %d of 30 slots in use after %s", what, n, (o.now - start).Round(10*time.Millisecond))
 }
 
-// uses runs the simulation for d, and fails the test if the hosts use less than the given
+// checkUtilization runs the simulation for d, and fails the test if the hosts use less than the given
 // fraction of the slots on average.
-func (o outage) uses(d time.Duration, what string, least float64, hosts ...int) {
+func (o outage) checkUtilization(d time.Duration, what string, least float64, hosts ...int) {
 	o.t.Helper()
 	sum, n := 0, 0
 	for end := o.now + d; o.now < end; n++ {
@@ -103,23 +103,23 @@ func (o outage) sessions() (out []Session) {
 // ledger is unreachable.
 func TestOutageUse(t *testing.T) {
 	o := newOutage(t, 0)
-	o.demands(0)
-	o.until(29, 5*time.Second, "ledger up, all demand on one node", 0)
-	o.uses(10*time.Second, "ledger up", 0.95, 0)
-	o.demands(1)
-	o.until(29, 5*time.Second, "ledger up, demand moves", 1)
+	o.moveDemandTo(0)
+	o.runUntilInUse(29, 5*time.Second, "ledger up, all demand on one node", 0)
+	o.checkUtilization(10*time.Second, "ledger up", 0.95, 0)
+	o.moveDemandTo(1)
+	o.runUntilInUse(29, 5*time.Second, "ledger up, demand moves", 1)
 
 	before := o.sessions()
 	o.store.up = false
 	o.run(2 * time.Second)
-	o.demands(0)
-	o.until(29, 5*time.Second, "ledger away, demand moves", 0)
-	o.uses(60*time.Second, "ledger away", 0.95, 0)
-	o.demands(2)
-	o.until(29, 5*time.Second, "ledger away, demand moves again", 2)
-	o.uses(10*time.Minute, "ledger away for long", 0.95, 2)
-	o.demands(0, 1, 2)
-	o.uses(20*time.Second, "ledger away, everybody wants all", 0.95, 0, 1, 2)
+	o.moveDemandTo(0)
+	o.runUntilInUse(29, 5*time.Second, "ledger away, demand moves", 0)
+	o.checkUtilization(60*time.Second, "ledger away", 0.95, 0)
+	o.moveDemandTo(2)
+	o.runUntilInUse(29, 5*time.Second, "ledger away, demand moves again", 2)
+	o.checkUtilization(10*time.Minute, "ledger away for long", 0.95, 2)
+	o.moveDemandTo(0, 1, 2)
+	o.checkUtilization(20*time.Second, "ledger away, everybody wants all", 0.95, 0, 1, 2)
 	for i, s := range o.sessions() {
 		if s != before[i] {
 			t.Errorf("%s was fenced", before[i])
@@ -127,8 +127,8 @@ func TestOutageUse(t *testing.T) {
 	}
 
 	o.store.up = true
-	o.demands(1)
-	o.until(29, 5*time.Second, "ledger back, demand moves", 1)
+	o.moveDemandTo(1)
+	o.runUntilInUse(29, 5*time.Second, "ledger back, demand moves", 1)
 	start := o.now
 	for o.unsettledLoans() {
 		if o.now-start > 30*time.Second {
@@ -151,7 +151,7 @@ func (o outage) unsettledLoans() bool {
 // The ledger restarts without its data.
 func TestLostLedgerUse(t *testing.T) {
 	o := newOutage(t, 0)
-	o.demands(0, 1, 2)
+	o.moveDemandTo(0, 1, 2)
 	o.run(5 * time.Second)
 	o.store.up = false
 	o.run(20 * time.Second)
@@ -167,8 +167,8 @@ func TestLostLedgerUse(t *testing.T) {
 	if n := o.inUse(0, 1, 2); n < 29 {
 		t.Errorf("%d slots in use meanwhile", n)
 	}
-	o.demands(2)
-	o.until(29, 5*time.Second, "ledger lost and open again, demand moves", 2)
+	o.moveDemandTo(2)
+	o.runUntilInUse(29, 5*time.Second, "ledger lost and open again, demand moves", 2)
 }
 
 func TestDeathUse(t *testing.T) {
@@ -182,12 +182,12 @@ func TestDeathUse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutage(t, 0)
-			o.demands(0)
+			o.moveDemandTo(0)
 			o.run(5 * time.Second)
-			o.demands(0, 1)
+			o.moveDemandTo(0, 1)
 			o.run(5 * time.Second)
 			c.die(o)
-			o.until(29, c.within, name, 1)
+			o.runUntilInUse(29, c.within, name, 1)
 		})
 	}
 }

@@ -1,14 +1,14 @@
 package limits
 
 func (l *Ledger) reap(op Reap, replid string) Reply {
-	if l.ofOtherEpoch(op) {
+	if l.isOtherEpoch(op) {
 		return l.reply(OtherEpoch, replid)
 	}
 	a := l.sessions[op.Session]
 	switch {
 	case a == nil:
 		return l.reply(OK, replid)
-	case !l.open, l.renewedSince(a, op), !l.mayDie(a, op):
+	case !l.open, l.renewedSince(a, op), !l.mayReap(a, op):
 		return l.reply(Refused, replid)
 	}
 	l.drop(op.Session)
@@ -17,7 +17,7 @@ func (l *Ledger) reap(op Reap, replid string) Reply {
 
 // The functions below are the conditions for declaring a session dead (R10 in DESIGN.md).
 
-func (l *Ledger) ofOtherEpoch(op Reap) bool {
+func (l *Ledger) isOtherEpoch(op Reap) bool {
 	return op.Epoch != l.epoch && !l.disabledRules.has(RuleReapEpoch)
 }
 
@@ -25,7 +25,7 @@ func (l *Ledger) renewedSince(a *account, op Reap) bool {
 	return a.renewals != op.Renewals && !l.disabledRules.has(RuleRenewals)
 }
 
-func (l *Ledger) mayDie(a *account, op Reap) bool {
+func (l *Ledger) mayReap(a *account, op Reap) bool {
 	return a.deathAgreed(op, l.disabledRules) || l.disabledRules.has(RuleConsent)
 }
 

@@ -8,7 +8,7 @@ func (n *Node) handleMessage(r Received) {
 			return
 		}
 		if ack, ok := n.witness.heartbeat(m, n.now); ok {
-			ack.Ledger = n.ledger.reached(n)
+			ack.Ledger = n.ledger.recentlyReached(n)
 			n.reply(r.From, ack)
 		}
 	case HeartbeatAck:
@@ -27,7 +27,7 @@ func (n *Node) handleMessage(r Received) {
 		n.watching.recordReport(m)
 	case Borrow:
 		if b := n.buckets[m.Bucket]; b != nil {
-			b.loans.handleBorrow(r.From, m, n.spareOf(b), n.sessionState())
+			b.loans.handleBorrow(r.From, m, n.lendableSlots(b), n.sessionState())
 		} else {
 			n.emit(Send{r.From, Lend{Loan: m.Loan, Try: m.Try}})
 		}

@@ -27,7 +27,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	}
 	if a == nil {
 		l.version++
-		a = &account{joined: l.version}
+		a = &account{joinedVersion: l.version}
 		l.sessions[op.Session] = a
 	}
 	a.seq, a.pins, a.booked = op.Seq, op.Pins, false
@@ -54,13 +54,13 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	r := l.reply(OK, replid)
 	r.Members = l.members()
 	r.Buckets = l.shares(op.Session, sorted(l.buckets))
-	l.listSent(a)
+	l.recordListSent(a)
 	return r
 }
 
-// listSent marks the member list as acknowledged, but only if a test disables
+// recordListSent marks the member list as acknowledged, but only if a test disables
 // RuleListAck. Normally a session must acknowledge the list in a Sync (R13).
-func (l *Ledger) listSent(a *account) {
+func (l *Ledger) recordListSent(a *account) {
 	if l.disabledRules.has(RuleListAck) {
 		a.ack = l.version
 	}
@@ -69,7 +69,7 @@ func (l *Ledger) listSent(a *account) {
 // openIfAllReported finishes a recovery once all sessions that may own slots have
 // reported them (R12a).
 func (l *Ledger) openIfAllReported() {
-	if l.open || !l.knowsAll() {
+	if l.open || !l.knowsAllOwners() {
 		return
 	}
 	for s := range l.known {
@@ -80,8 +80,8 @@ func (l *Ledger) openIfAllReported() {
 	l.markOpen()
 }
 
-// knowsAll reports whether all sessions that may own slots are known by name.
-func (l *Ledger) knowsAll() bool { return l.complete || l.disabledRules.has(RuleComplete) }
+// knowsAllOwners reports whether all sessions that may own slots are known by name.
+func (l *Ledger) knowsAllOwners() bool { return l.complete || l.disabledRules.has(RuleComplete) }
 
 func (l *Ledger) misses(s Session) bool {
 	return l.sessions[s] == nil && !l.disabledRules.has(RuleAllKnown)
@@ -144,7 +144,7 @@ func (l *Ledger) close(op Close, replid string) Reply {
 			continue
 		}
 		l.version++
-		l.sessions[s] = &account{joined: l.version, booked: true}
+		l.sessions[s] = &account{joinedVersion: l.version, booked: true}
 		for b, n := range op.Booked[s] {
 			l.pool(b).of(s).held = n
 		}

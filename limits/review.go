@@ -2,9 +2,9 @@ package limits
 
 import "time"
 
-// review updates one bucket: it expires, returns, grants and requests loans, and
+// updateBucket updates one bucket: it expires, returns, grants and requests loans, and
 // recomputes the governor's entitlement.
-func (n *Node) review(b *bucketState) {
+func (n *Node) updateBucket(b *bucketState) {
 	if disputed := b.loans.expire(n.now, b.spare()); disputed > 0 {
 		b.disputed += disputed
 		b.urgent = true
@@ -12,7 +12,7 @@ func (n *Node) review(b *bucketState) {
 	n.updateSurplus(b)
 	retire := b.loans.returnIdle(b.entitled()-b.need(), b.spare(), n.now)
 	at := n.sessionState()
-	b.loans.lend(min(b.spare(), b.kept()-b.disputed), at)
+	b.loans.lend(min(b.spare(), b.unlentSlots()-b.disputed), at)
 	n.updateEntitlement(b, retire)
 	if lack := b.need() - b.entitled(); lack > 0 && n.mayBorrow(b) {
 		b.loans.borrow(lack, n.peers, at)
@@ -25,12 +25,12 @@ func (n *Node) review(b *bucketState) {
 
 // mayBorrow reports whether requests are waiting and the ledger cannot grant slots.
 func (n *Node) mayBorrow(b *bucketState) bool {
-	return b.use.Waiting > 0 && !n.quit && n.phase != fencing && !n.ledger.canGrant(n)
+	return b.use.Waiting > 0 && !n.quit && n.phase != phaseFencing && !n.ledger.canGrant(n)
 }
 
-// surplusAfter is the number of heartbeats for which a node keeps unneeded slots above
+// surplusHeartbeats is the number of heartbeats for which a node keeps unneeded slots above
 // an equal share of the limit.
-const surplusAfter = 3
+const surplusHeartbeats = 3
 
 // updateSurplus recomputes b.surplus.
 func (n *Node) updateSurplus(b *bucketState) {
@@ -42,7 +42,7 @@ func (n *Node) updateSurplus(b *bucketState) {
 		if b.surplusSince == 0 {
 			b.surplusSince = n.now
 		}
-		if n.now-b.surplusSince > surplusAfter*n.p.Heartbeat {
+		if n.now-b.surplusSince > surplusHeartbeats*n.p.Heartbeat {
 			b.surplus = b.owned - max(need, share)
 		}
 	} else {
@@ -95,10 +95,10 @@ const (
 
 // lacksSlots reports whether the ledger should be asked for slots of b now.
 func (n *Node) lacksSlots(b *bucketState) bool {
-	return b.use.Waiting > 0 && b.need() > b.kept() && n.now >= b.nextPoll
+	return b.use.Waiting > 0 && b.need() > b.unlentSlots() && n.now >= b.nextPoll
 }
 
 // returnable is how many slots can be given back to the ledger now.
 func (n *Node) returnable(b *bucketState) int {
-	return min(b.disputed+max(min(max(b.recalled, b.surplus), b.spare()), 0), max(b.kept(), 0))
+	return min(b.disputed+max(min(max(b.recalled, b.surplus), b.spare()), 0), max(b.unlentSlots(), 0))
 }

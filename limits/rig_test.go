@@ -36,27 +36,27 @@ func newRig(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	r.l.disabledRules = off
 	tags := 0
 	r.n = NewNode("a#1", p, func() string { tags++; return fmt.Sprintf("tag%d", tags) }, r.now)
-	r.n.without(off)
+	r.n.disableRules(off)
 	r.step(Configure{Declared: Counts{bucketB: limit}})
 	return r
 }
 
-// joined returns a node that has joined the ledger and owns all slots of bucket b.
-func joined(t *testing.T, off ruleSet, p Params, limit int) *rig {
+// newJoinedRig returns a node that has joined the ledger and owns all slots of bucket b.
+func newJoinedRig(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	t.Helper()
 	r := newRig(t, off, p, limit)
 	r.wait(2 * p.Heartbeat)
-	if r.n.phase != inside || r.bucketState().owned != limit {
+	if r.n.phase != phaseJoined || r.bucketState().owned != limit {
 		t.Fatalf("the node is %s and owns %d of %d", r.n.phase, r.bucketState().owned, limit)
 	}
 	return r
 }
 
-// without disables the given protocol rules.
-func (n *Node) without(off ruleSet) {
-	n.disabledRules, n.lending.off, n.watching.off = off, off, off
+// disableRules disables the given protocol rules.
+func (n *Node) disableRules(off ruleSet) {
+	n.disabledRules, n.lending.disabledRules, n.watching.disabledRules = off, off, off
 	if n.witness != nil {
-		n.witness.off = off
+		n.witness.disabledRules = off
 	}
 }
 
@@ -96,23 +96,23 @@ func (r *rig) wait(d time.Duration) {
 	}
 }
 
-// use sends the node a usage report, as from a governor that has applied the last Entitle.
-func (r *rig) use(inUse, waiting int) {
+// reportUsage sends the node a usage report, as from a governor that has applied the last Entitle.
+func (r *rig) reportUsage(inUse, waiting int) {
 	r.t.Helper()
 	e := r.slots[bucketB]
 	r.step(Usage{Bucket: bucketB, Version: e.Version, Open: inUse, InUse: inUse, Waiting: waiting})
 }
 
-// other adds a session that exists only in the ledger.
-func (r *rig) other(s Session) {
+// addSession adds a session that exists only in the ledger.
+func (r *rig) addSession(s Session) {
 	r.t.Helper()
 	if got := r.l.Do(Join{Epoch: r.l.epoch, Session: s, Config: r.n.p.Fingerprint(), Declared: r.n.configured.limits}, r.replid); got.Status != OK {
 		r.t.Fatalf("join of %s: %s", s, got.Status)
 	}
 }
 
-// syncOf executes a Sync for s directly in the ledger, with its next sequence number.
-func (r *rig) syncOf(s Session, items ...Item) Reply {
+// syncSession executes a Sync for s directly in the ledger, with its next sequence number.
+func (r *rig) syncSession(s Session, items ...Item) Reply {
 	r.t.Helper()
 	return r.l.Do(Sync{Epoch: r.l.epoch, Session: s, Seq: r.l.sessions[s].seq + 1, Ack: r.l.version, Items: items}, r.replid)
 }
@@ -124,8 +124,8 @@ func (r *rig) held(s Session) int {
 	return 0
 }
 
-// messages removes and returns the sent messages of type M.
-func messages[M Msg](r *rig) []M {
+// takeMessages removes and returns the sent messages of type M.
+func takeMessages[M Msg](r *rig) []M {
 	var out []M
 	r.sent = slices.DeleteFunc(r.sent, func(s Send) bool {
 		m, ok := s.Msg.(M)
@@ -137,24 +137,24 @@ func messages[M Msg](r *rig) []M {
 	return out
 }
 
-// waiting returns the op of the unanswered call, or nil.
-func (r *rig) waiting() Op {
+// pendingOp returns the op of the unanswered call, or nil.
+func (r *rig) pendingOp() Op {
 	if len(r.calls) == 0 {
 		return nil
 	}
 	return r.calls[len(r.calls)-1].Op
 }
 
-// fail ends the pending call without a reply.
-func (r *rig) fail() {
+// failCall ends the pending call without a reply.
+func (r *rig) failCall() {
 	r.t.Helper()
 	c := r.calls[len(r.calls)-1]
 	r.calls = nil
 	r.step(Answer{Call: c.Call, Failed: true})
 }
 
-// answer completes the pending call.
-func (r *rig) answer() {
+// completeCall completes the pending call.
+func (r *rig) completeCall() {
 	r.t.Helper()
 	c := r.calls[len(r.calls)-1]
 	r.calls = nil
@@ -169,8 +169,8 @@ func (r *rig) notes() map[NoteKind]int {
 	return out
 }
 
-// lose empties the ledger.
-func (r *rig) lose(replid string) {
+// loseLedger empties the ledger.
+func (r *rig) loseLedger(replid string) {
 	off := r.l.disabledRules
 	r.l, r.replid = NewLedger(), replid
 	r.l.disabledRules = off

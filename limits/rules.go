@@ -63,11 +63,13 @@ type ruleSet uint64
 
 func (r ruleSet) has(x Rule) bool { return r&(1<<x) != 0 }
 
-// endsWith reports whether a loan must end together with the session that the borrower
+// loanEndsWithSession reports whether a loan must end together with the session that the borrower
 // named to the lender. The ledger may have transferred the slots to that session, and
 // would free them when it ends.
-func (r ruleSet) endsWith(session Session) bool { return session != "" && !r.has(RuleLoanSession) }
+func (r ruleSet) loanEndsWithSession(session Session) bool {
+	return session != "" && !r.has(RuleLoanSession)
+}
 
-// differ reports whether a and b are different epochs, whose slot counts must not be
+// epochsDiffer reports whether a and b are different epochs, whose slot counts must not be
 // mixed (R6).
-func (r ruleSet) differ(a, b Epoch) bool { return a != b && !r.has(RuleEpoch) }
+func (r ruleSet) epochsDiffer(a, b Epoch) bool { return a != b && !r.has(RuleEpoch) }

@@ -35,7 +35,7 @@ func (w *world) check(s *server, by *proc) {
 func (w *world) lowerDrainedBounds() {
 	l := w.store.ledger
 	for b, n := range w.limit {
-		if w.bound[b] <= n || !w.store.up || !l.open || l.replid != w.store.replid || w.old != nil && w.now < w.oldTill {
+		if w.bound[b] <= n || !w.store.up || !l.open || l.replid != w.store.replid || w.oldMaster != nil && w.now < w.oldMasterUntil {
 			continue
 		}
 		p := l.buckets[b]
@@ -63,8 +63,8 @@ func (w *world) violation(format string, args ...any) {
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: ", w.now.Seconds())+fmt.Sprintf(format, args...))
 }
 
-// real returns the true time at which h's clock shows t.
-func (h *host) real(t time.Duration) time.Duration {
+// realTime returns the true time at which h's clock shows t.
+func (h *host) realTime(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
 
@@ -76,7 +76,7 @@ func (p *proc) checkSlotCount() {
 	w, n := p.h.w, p.node
 	l := w.store.ledger
 	a := l.sessions[n.session]
-	if n.phase != inside || n.epoch != l.epoch || l.replid != w.store.replid || !l.open || a == nil || a.booked || w.off != 0 || w.now < w.paused || l.epoch == w.store.rolledBack {
+	if n.phase != phaseJoined || n.epoch != l.epoch || l.replid != w.store.replid || !l.open || a == nil || a.booked || w.disabledRules != 0 || w.now < w.paused || l.epoch == w.store.rolledBack {
 		return
 	}
 	for _, name := range n.names {
@@ -102,7 +102,7 @@ func (p *proc) checkSlotCount() {
 
 // checkLoans checks that every loan expires for the borrower before it does for the lender.
 func (w *world) checkLoans() {
-	if w.off != 0 || w.now < w.paused {
+	if w.disabledRules != 0 || w.now < w.paused {
 		return
 	}
 	for _, h := range w.hosts {
@@ -123,8 +123,8 @@ func (w *world) checkLoan(h *host, name, id string, l *borrowedLoan) {
 			continue
 		}
 		b := o.proc.node.buckets[name]
-		if x := b.loans.lent[id]; x != nil && o.real(x.until) < h.real(l.until) {
-			w.violation("loan %s ends at %s for its lender, at %s for the borrower", id, o.real(x.until), h.real(l.until))
+		if x := b.loans.lent[id]; x != nil && o.realTime(x.until) < h.realTime(l.until) {
+			w.violation("loan %s ends at %s for its lender, at %s for the borrower", id, o.realTime(x.until), h.realTime(l.until))
 		}
 	}
 }
@@ -132,12 +132,12 @@ func (w *world) checkLoan(h *host, name, id string, l *borrowedLoan) {
 // settle ends all faults, gives every node full demand, and checks that the fleet
 // returns to using its whole limit in equal shares.
 func (w *world) settle() {
-	w.calm, w.loss, w.slowTo = true, 0, 0
+	w.calm, w.loss, w.slowUntil = true, 0, 0
 	w.run(w.now + 30*time.Second) // let the faults in progress end
-	if w.over() {
+	if w.shouldStop() {
 		return
 	}
-	w.old, w.loss, w.store.up = nil, 0, true
+	w.oldMaster, w.loss, w.store.up = nil, 0, true
 	clear(w.cut)
 	clear(w.noStore)
 	for _, h := range w.hosts {
@@ -148,14 +148,14 @@ func (w *world) settle() {
 		p := h.proc
 		p.later(0, func() { p.step(Configure{maps.Clone(Counts(h.conf)), sorted(h.conf)}) })
 		for _, b := range sorted(w.limit) {
-			h.demand(b, 2*w.limit[b])
+			h.setDemand(b, 2*w.limit[b])
 		}
 	}
 	w.turnover()
 	w.run(w.now + 3*(w.p.Hold+w.p.KeepAlive) + w.p.Lag + 20*w.p.Heartbeat)
 	text := ""
 	for range 30 { // some message is always in transit, so one good sample is enough
-		if w.over() {
+		if w.shouldStop() {
 			return
 		}
 		if text = w.unsettled(); text == "" {
@@ -181,7 +181,7 @@ func (w *world) unsettled() string {
 		open, least, most := 0, n, 0
 		for _, h := range w.hosts {
 			x, g := h.proc.node.buckets[b], h.proc.govs[b]
-			if h.proc.node.phase != inside || x.owned != g.inUse || x.loans.lentSlots() > 0 || len(x.loans.lent) > 0 || x.loans.borrowed() > 0 || x.disputed > 0 {
+			if h.proc.node.phase != phaseJoined || x.owned != g.inUse || x.loans.lentSlots() > 0 || len(x.loans.lent) > 0 || x.loans.borrowed() > 0 || x.disputed > 0 {
 				add("%s %s own %d out %d lent %d borrowed %d disputed %d in use %d", h.proc.node.session, h.proc.node.phase, x.owned, x.loans.lentSlots(), len(x.loans.lent), x.loans.borrowed(), x.disputed, g.inUse)
 			}
 			open += g.open

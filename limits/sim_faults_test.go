@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// chaos injects random faults, which the world's seed determines.
-func (w *world) chaos(until time.Duration, pauses bool) {
+// injectFaults injects random faults, which the world's seed determines.
+func (w *world) injectFaults(until time.Duration, pauses bool) {
 	if w.now >= until {
 		return
 	}
@@ -39,7 +39,7 @@ func (w *world) chaos(until time.Duration, pauses bool) {
 	case 7:
 		d := w.upTo(20 * time.Second)
 		w.fault("store slow for %s", d)
-		w.slowTo = w.now + d
+		w.slowUntil = w.now + d
 	case 8, 9, 10:
 		d := w.upTo(25 * time.Second)
 		w.fault("%s cut from the store for %s", h.name, d)
@@ -70,7 +70,7 @@ func (w *world) chaos(until time.Duration, pauses bool) {
 		}
 		if p := h.proc; p != nil && p.alive {
 			w.fault("%s stopped for %s", h.name, d)
-			p.frozen = w.now + d
+			p.frozenUntil = w.now + d
 		}
 	case 15:
 		w.resize(h)
@@ -87,9 +87,9 @@ func (w *world) chaos(until time.Duration, pauses bool) {
 		w.fault("the server of %s closes nothing for %s", s.bucket, d)
 		s.hang(d)
 	case 20:
-		w.setStoreBack()
+		w.rollBackStore()
 	}
-	w.after(200*time.Millisecond+w.upTo(w.pace), func() { w.chaos(until, pauses) })
+	w.after(200*time.Millisecond+w.upTo(w.pace), func() { w.injectFaults(until, pauses) })
 }
 
 // silence partitions h from a server, sometimes during a login.
@@ -133,11 +133,11 @@ func (w *world) partition() {
 // the ledger.
 func (w *world) leave(h *host) {
 	p := h.proc
-	if p == nil || !p.alive || p.quiting {
+	if p == nil || !p.alive || p.quitting {
 		return
 	}
 	w.fault("%s leaves", h.name)
-	p.quiting = true
+	p.quitting = true
 	p.later(0, func() {
 		for _, b := range sorted(p.govs) {
 			g := p.govs[b]
@@ -159,7 +159,7 @@ func (w *world) leave(h *host) {
 
 // quitWhenEnded returns all slots once no server has a connection of the process.
 func (p *proc) quitWhenEnded() {
-	if p.h.w.waits(len(p.connections()) > 0) {
+	if p.h.w.slotMustWait(len(p.connections()) > 0) {
 		p.later(5*time.Millisecond, p.quitWhenEnded)
 		return
 	}
@@ -186,10 +186,10 @@ func (w *world) restartStore() {
 	})
 }
 
-// setStoreBack rolls the store back without changing its replication ID, as a machine
+// rollBackStore rolls the store back without changing its replication ID, as a machine
 // snapshot does. Every live node has had a reply since the snapshot, as it would after
 // one heartbeat; before that, no node could detect the rollback.
-func (w *world) setStoreBack() {
+func (w *world) rollBackStore() {
 	s := w.store
 	if !s.up {
 		return
@@ -232,7 +232,7 @@ func (w *world) failover() {
 		return
 	}
 	w.fault("failover")
-	w.old, w.oldTill = w.store, w.now+w.upTo(w.p.Lag)
+	w.oldMaster, w.oldMasterUntil = w.store, w.now+w.upTo(w.p.Lag)
 	snap := w.store.snapshots[max(0, len(w.store.snapshots)-1-w.rnd.IntN(3))]
 	w.store = &store{up: true, replid: w.tag(), ledger: snap.clone(), snapshots: w.store.snapshots}
 }
@@ -268,7 +268,7 @@ func (w *world) turnover() {
 	for _, h := range w.hosts {
 		for _, b := range sorted(w.limit) {
 			if p := h.proc; p != nil && w.chance(0.3) {
-				p.later(0, func() { p.govs[b].turn() })
+				p.later(0, func() { p.govs[b].releaseOne() })
 			}
 		}
 	}
@@ -293,7 +293,7 @@ func (w *world) changeDemand() {
 			case kind == 2:
 				n = w.limit[b]
 			}
-			h.demand(b, n)
+			h.setDemand(b, n)
 		}
 	}
 	w.after(w.upTo(4*time.Second), w.changeDemand)

@@ -18,8 +18,8 @@ type gov struct {
 	conns         []*conn // the open connections that are not being closed
 	inUse         int
 	closing       int
-	served        time.Duration // when a client last got a connection or began to wait
-	told          Usage
+	lastServedAt  time.Duration // when a client last got a connection or began to wait
+	lastReported  Usage
 	gone          bool
 }
 
@@ -76,26 +76,28 @@ func (g *gov) end(c *conn) {
 	c.onDrop = func() { g.p.later(0, free) }
 	c.end()
 	wait := w.keepAlive
-	if w.off.has(RuleKeepAlive) {
+	if w.disabledRules.has(RuleKeepAlive) {
 		wait /= 4
 	}
 	var look func()
 	look = func() {
-		if w.waits(c.fin && !c.gone) { // the server is reachable but slow
+		if w.slotMustWait(c.fin && !c.gone) { // the server is reachable but slow
 			g.p.later(100*time.Millisecond, look)
 			return
 		}
 		free()
 	}
-	if !w.waits(true) {
+	if !w.slotMustWait(true) {
 		wait = 0
 	}
 	g.p.later(wait, look)
 }
 
-// waits reports whether a slot must stay taken because the server may still have its
+// slotMustWait reports whether a slot must stay taken because the server may still have its
 // connection (R2).
-func (w *world) waits(mayHave bool) bool { return mayHave && !w.off.has(RuleServerEnd) }
+func (w *world) slotMustWait(mayHave bool) bool {
+	return mayHave && !w.disabledRules.has(RuleServerEnd)
+}
 
 // detectClosed detects the connections that the server has closed.
 func (g *gov) detectClosed() {
@@ -126,7 +128,7 @@ func (g *gov) lostLogin(d time.Duration) {
 }
 
 func (g *gov) mayOpen() bool {
-	return !g.gone && g.open < g.slots && g.p.h.clock() < g.p.node.Until(g.bucket) && g.p.h.w.servers[g.bucket].hears(g.p.h)
+	return !g.gone && g.open < g.slots && g.p.h.clock() < g.p.node.Until(g.bucket) && g.p.h.w.servers[g.bucket].isReachableFrom(g.p.h)
 }
 
 // serve gives connections to waiting clients, and takes back those that are no longer needed.
@@ -144,21 +146,21 @@ func (g *gov) serve() {
 		switch {
 		case g.open-g.closing > g.inUse: // reuse an idle connection
 			g.inUse++
-			g.served = g.p.h.clock()
+			g.lastServedAt = g.p.h.clock()
 		case g.mayOpen():
 			g.open++
 			g.inUse++
-			g.served = g.p.h.clock()
+			g.lastServedAt = g.p.h.clock()
 			g.conns = append(g.conns, g.p.h.w.servers[g.bucket].open(g.p))
 		default:
 			return
 		}
 	}
-	g.served = g.p.h.clock()
+	g.lastServedAt = g.p.h.clock()
 }
 
-// turn releases one connection, which goes to the next client or is closed.
-func (g *gov) turn() {
+// releaseOne releases one connection, which goes to the next client or is closed.
+func (g *gov) releaseOne() {
 	if g.gone || g.inUse == 0 {
 		return
 	}
@@ -173,18 +175,18 @@ func (g *gov) report(always bool) {
 		return
 	}
 	u := Usage{Bucket: g.bucket, Version: g.version, Open: g.open, InUse: g.inUse, Waiting: max(g.want()-g.inUse, 0)}
-	if !always && u == g.told {
+	if !always && u == g.lastReported {
 		return
 	}
-	g.told = u
+	g.lastReported = u
 	if u.Waiting > 0 {
-		u.Age = g.p.h.clock() - g.served
+		u.Age = g.p.h.clock() - g.lastServedAt
 	}
-	g.p.inOrder(&g.outbox, func() { g.p.step(u) })
+	g.p.deliverInOrder(&g.outbox, func() { g.p.step(u) })
 }
 
-// demand sets how many connections to a bucket the clients of h need.
-func (h *host) demand(bucket string, n int) {
+// setDemand sets how many connections to a bucket the clients of h need.
+func (h *host) setDemand(bucket string, n int) {
 	h.want[bucket] = n
 	if p := h.proc; p != nil && p.alive {
 		p.later(0, func() {

@@ -15,7 +15,7 @@ func (h *host) start() {
 	p := &proc{h: h, alive: true, govs: map[string]*gov{}}
 	h.proc = p
 	p.node = NewNode(NewProcess(h.name, w.rnd.Uint64()), w.p, w.tag, h.clock())
-	p.node.without(w.off)
+	p.node.disableRules(w.disabledRules)
 	for _, b := range sorted(w.limit) {
 		p.govs[b] = &gov{p: p, bucket: b}
 	}
@@ -31,12 +31,12 @@ func (p *proc) later(d time.Duration, f func()) {
 		if !p.alive {
 			return
 		}
-		if w.now < p.frozen && p.clockPause > 0 { // the clock was paused too, so timers keep their remaining time
+		if w.now < p.frozenUntil && p.clockPause > 0 { // the clock was paused too, so timers keep their remaining time
 			p.later(p.clockPause, f)
 			return
 		}
-		if w.now < p.frozen {
-			p.later(p.frozen-w.now+w.upTo(time.Millisecond), f)
+		if w.now < p.frozenUntil {
+			p.later(p.frozenUntil-w.now+w.upTo(time.Millisecond), f)
 			return
 		}
 		f()
@@ -100,7 +100,7 @@ func (p *proc) do(x Effect) {
 	switch x := x.(type) {
 	case Entitle:
 		g := p.govs[x.Bucket]
-		p.inOrder(&g.inbox, func() { g.entitle(x) })
+		p.deliverInOrder(&g.inbox, func() { g.entitle(x) })
 	case Send:
 		for _, o := range w.hosts {
 			if o.proc != nil && o.proc.node.self == x.To {
@@ -119,8 +119,8 @@ func (p *proc) do(x Effect) {
 	}
 }
 
-// inOrder delivers messages of one queue in order, each a little late.
-func (p *proc) inOrder(last *time.Duration, f func()) {
+// deliverInOrder delivers messages of one queue in order, each a little late.
+func (p *proc) deliverInOrder(last *time.Duration, f func()) {
 	w := p.h.w
 	at := max(w.now+w.upTo(2*time.Millisecond), *last)
 	*last = at
@@ -193,7 +193,7 @@ func (h *host) crash(guard bool) {
 	}
 	w := h.w
 	serversDone := w.now + w.keepAlive
-	wait := p.loansOut()
+	wait := p.loanTimeLeft()
 	for _, s := range p.node.Sessions() {
 		var report func()
 		report = func() {
@@ -211,8 +211,8 @@ func (h *host) crash(guard bool) {
 	}
 }
 
-// loansOut returns how long peers may still use slots that p has lent.
-func (p *proc) loansOut() time.Duration {
+// loanTimeLeft returns how long peers may still use slots that p has lent.
+func (p *proc) loanTimeLeft() time.Duration {
 	if p.node.disabledRules.has(RuleLeaveLoans) {
 		return 0
 	}

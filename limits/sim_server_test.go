@@ -31,7 +31,7 @@ func newServer(w *world, bucket string) *server {
 	return &server{w: w, bucket: bucket, silent: map[int]time.Duration{}}
 }
 
-func (s *server) hears(h *host) bool {
+func (s *server) isReachableFrom(h *host) bool {
 	_, silent := s.silent[h.index]
 	return !silent
 }
@@ -51,7 +51,7 @@ func (s *server) drop(c *conn) {
 	c.gone = true
 	i := slices.Index(s.conns, c)
 	s.conns = slices.Delete(s.conns, i, i+1)
-	if c.onDrop != nil && s.hears(c.p.h) {
+	if c.onDrop != nil && s.isReachableFrom(c.p.h) {
 		c.onDrop()
 	}
 }
@@ -69,7 +69,7 @@ func (c *conn) end() {
 func (c *conn) deliverFIN() {
 	w := c.s.w
 	w.after(time.Millisecond+w.upTo(2*time.Millisecond), func() {
-		if !c.s.hears(c.p.h) {
+		if !c.s.isReachableFrom(c.p.h) {
 			return
 		}
 		c.fin = true
@@ -100,7 +100,7 @@ func (c *conn) giveUpAfter(d time.Duration) {
 
 // silence partitions a host from the server for d. Packets in both directions are dropped silently.
 func (s *server) silence(h *host, d time.Duration) {
-	if !s.hears(h) {
+	if !s.isReachableFrom(h) {
 		return
 	}
 	w, since := s.w, s.w.now

@@ -84,7 +84,7 @@ func (p *proc) callLedger(c CallLedger) {
 }
 
 func (w *world) storeDelay() time.Duration {
-	if w.now < w.slowTo {
+	if w.now < w.slowUntil {
 		return w.upTo(3 * time.Second)
 	}
 	return w.delay() / 2
@@ -95,8 +95,8 @@ func (w *world) storeFor(h *host) *store {
 	switch {
 	case w.noStore[h.index]:
 		return nil
-	case w.old != nil && w.now < w.oldTill && h.index%2 == 0:
-		return w.old
+	case w.oldMaster != nil && w.now < w.oldMasterUntil && h.index%2 == 0:
+		return w.oldMaster
 	}
 	return w.store
 }

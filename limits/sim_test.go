@@ -51,19 +51,19 @@ func setupOf(seed uint64) simSetup {
 // limit. A run with a disabled rule stops at its first violation.
 func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *world {
 	w := newWorld(seed, setupOf(seed), off)
-	w.first = *simSeed == 0
-	w.tracing()
+	w.stopAtViolation = *simSeed == 0
+	w.enableTrace()
 	w.after(w.upTo(time.Second), w.changeDemand)
-	w.after(12*time.Second, func() { w.chaos(length, pauses) })
+	w.after(12*time.Second, func() { w.injectFaults(length, pauses) })
 	w.run(length)
-	if off == 0 && !w.over() {
+	if off == 0 && !w.shouldStop() {
 		w.settle()
 	}
 	return w
 }
 
-// tracing prints the trace that the flag -sim.trace selects.
-func (w *world) tracing() {
+// enableTrace prints the trace that the flag -sim.trace selects.
+func (w *world) enableTrace() {
 	if *simSeed == 0 {
 		return
 	}
@@ -160,7 +160,7 @@ func TestSimulationRepeats(t *testing.T) {
 		w.trace = func(format string, args ...any) { fmt.Fprintf(h, "%d "+format+"\n", append([]any{w.now}, args...)...) }
 		w.after(0, w.changeDemand)
 		w.after(0, w.turnover)
-		w.after(5*time.Second, func() { w.chaos(2*time.Minute, false) })
+		w.after(5*time.Second, func() { w.injectFaults(2*time.Minute, false) })
 		w.run(2 * time.Minute)
 		return h.Sum64()
 	}

@@ -36,14 +36,14 @@ func (h *simHeap) Pop() any {
 
 // world is one simulated fleet.
 type world struct {
-	rnd    *rand.Rand
-	now    time.Duration
-	events simHeap
-	count  int
-	off    ruleSet
-	size   int // the initial limit
-	pace   time.Duration
-	kinds  []int
+	rnd           *rand.Rand
+	now           time.Duration
+	events        simHeap
+	count         int
+	disabledRules ruleSet
+	size          int // the initial limit
+	pace          time.Duration
+	kinds         []int
 
 	p     Params
 	limit map[string]int // max_connections of the buckets
@@ -53,17 +53,17 @@ type world struct {
 	hosts   []*host
 	servers map[string]*server
 	// keepAlive is how long servers keep the connections of a silent host.
-	keepAlive time.Duration
-	store     *store
-	old       *store // a replaced master that still responds
-	oldTill   time.Duration
-	cut       map[[2]int]bool // one-way network partitions between hosts
-	noStore   map[int]bool    // hosts that cannot reach the store
-	slowTo    time.Duration   // the store is slow until this time
-	loss      float64
-	calm      bool
-	first     bool // stop at the first violation
-	peak      map[string]int
+	keepAlive       time.Duration
+	store           *store
+	oldMaster       *store // a replaced master that still responds
+	oldMasterUntil  time.Duration
+	cut             map[[2]int]bool // one-way network partitions between hosts
+	noStore         map[int]bool    // hosts that cannot reach the store
+	slowUntil       time.Duration   // the store is slow until this time
+	loss            float64
+	calm            bool
+	stopAtViolation bool // stop at the first violation
+	peak            map[string]int
 
 	log        []string // the injected faults, for the failure report
 	violations []string
@@ -99,14 +99,14 @@ type host struct {
 
 // proc is one process of a node.
 type proc struct {
-	h      *host
-	node   *Node
-	alive  bool
-	frozen time.Duration // the process is paused until this time
+	h           *host
+	node        *Node
+	alive       bool
+	frozenUntil time.Duration // the process is paused until this time
 	// clockPause is the length of a pause during which the process's clock stops too.
 	clockPause time.Duration
 	govs       map[string]*gov
-	quiting    bool
+	quitting   bool
 	left       bool
 }
 
@@ -134,7 +134,7 @@ func hostName(i int) string { return fmt.Sprintf("n%d", i) }
 func newWorld(seed uint64, s simSetup, off ruleSet) *world {
 	w := &world{
 		size: s.limit, pace: s.pace, kinds: s.kinds,
-		rnd: rand.New(rand.NewPCG(seed, 1)), off: off, p: s.p, limit: map[string]int{}, bound: map[string]int{}, cut: map[[2]int]bool{}, noStore: map[int]bool{},
+		rnd: rand.New(rand.NewPCG(seed, 1)), disabledRules: off, p: s.p, limit: map[string]int{}, bound: map[string]int{}, cut: map[[2]int]bool{}, noStore: map[int]bool{},
 		peak: map[string]int{}, loss: 0.01, servers: map[string]*server{}, keepAlive: s.p.KeepAlive,
 	}
 	for b := range s.buckets {
@@ -156,7 +156,7 @@ func newWorld(seed uint64, s simSetup, off ruleSet) *world {
 
 func (w *world) emptyLedger() *Ledger {
 	l := NewLedger()
-	l.disabledRules = w.off
+	l.disabledRules = w.disabledRules
 	return l
 }
 
@@ -174,7 +174,7 @@ func (w *world) after(d time.Duration, f func()) {
 }
 
 func (w *world) run(until time.Duration) {
-	for len(w.events) > 0 && w.events[0].at <= until && !w.over() {
+	for len(w.events) > 0 && w.events[0].at <= until && !w.shouldStop() {
 		e := heap.Pop(&w.events).(simEvent)
 		w.now = e.at
 		e.do()
@@ -182,8 +182,8 @@ func (w *world) run(until time.Duration) {
 	w.now = until
 }
 
-// over reports whether the run can stop.
-func (w *world) over() bool { return w.first && len(w.violations) > 0 }
+// shouldStop reports whether the run can stop.
+func (w *world) shouldStop() bool { return w.stopAtViolation && len(w.violations) > 0 }
 
 func (w *world) fault(format string, args ...any) {
 	if len(w.violations) > 0 {

@@ -49,7 +49,7 @@ type BucketView struct {
 func (n *Node) View(now time.Duration) View {
 	v := View{
 		Session: n.session, Phase: n.phase.String(), Epoch: n.epoch.String(), ValidFor: max(n.rightExpiresAt()-now, 0), HeardAgo: -1,
-		Settled: n.ledger.settled, Granting: n.ledger.canGrant(n), Members: len(n.members.sessions), Sessions: slices.Clone(n.members.sessions), Quorum: n.p.Quorum(), Witness: n.witness != nil, NameTaken: n.nameTaken,
+		Settled: n.ledger.everEligible, Granting: n.ledger.canGrant(n), Members: len(n.members.sessions), Sessions: slices.Clone(n.members.sessions), Quorum: n.p.Quorum(), Witness: n.witness != nil, NameTaken: n.nameTaken,
 		Conflicts: sorted(n.conflicts), Ledger: n.ledger.state(),
 	}
 	if n.ledger.lastReplyAt > 0 {
@@ -74,16 +74,16 @@ func (n *Node) bucketView(b *bucketState) BucketView {
 	return BucketView{
 		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.lentSlots(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
 		Owes: max(b.recalled, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
-		Spare: n.spareOf(b), Tenants: b.use.Tenants, Keys: b.use.Keys, Conflict: b.conflict != "",
+		Spare: n.lendableSlots(b), Tenants: b.use.Tenants, Keys: b.use.Keys, Conflict: b.conflict != "",
 	}
 }
 
-// spareOf returns the number of slots that the node could lend.
-func (n *Node) spareOf(b *bucketState) int {
-	if n.phase != inside || n.quit || b.use.Waiting > 0 {
+// lendableSlots returns the number of slots that the node could lend.
+func (n *Node) lendableSlots(b *bucketState) int {
+	if n.phase != phaseJoined || n.quit || b.use.Waiting > 0 {
 		return 0
 	}
-	return max(b.kept()-b.disputed-b.use.InUse-b.loans.requestedSlots(), 0)
+	return max(b.unlentSlots()-b.disputed-b.use.InUse-b.loans.requestedSlots(), 0)
 }
 
 // Bucket returns the state of the node's slots in one bucket.

@@ -10,9 +10,9 @@ import (
 // do not report. Any node may run one. A session is declared dead only with the
 // witnesses' consent, and only if the session has not been renewed since.
 type failureDetector struct {
-	p     Params
-	off   ruleSet
-	every time.Duration // interval between List calls
+	p             Params
+	disabledRules ruleSet
+	listInterval  time.Duration // interval between List calls
 
 	next   time.Duration
 	epoch  Epoch // the epoch that the seen map belongs to; renewal counts restart in each epoch
@@ -21,17 +21,17 @@ type failureDetector struct {
 	reap   []Session // sessions for which to attempt a Reap
 	listed Reply
 
-	recoveryEpoch Epoch         // epoch of the recovery in progress; zero if there is none
-	since         time.Duration // when this node first saw the recovery in progress
-	closing       *closeAttempt
+	recoveryEpoch  Epoch         // epoch of the recovery in progress; zero if there is none
+	recoverySeenAt time.Duration // when this node first saw the recovery in progress
+	closing        *closeAttempt
 }
 
 // newFailureDetector returns a failure detector. It polls more often on a witness, and in a
 // fleet without witnesses.
 func newFailureDetector(p Params, witness bool) failureDetector {
-	w := failureDetector{p: p, every: 3 * p.Heartbeat, seen: map[Session]observation{}}
+	w := failureDetector{p: p, listInterval: 3 * p.Heartbeat, seen: map[Session]observation{}}
 	if witness || len(p.Witnesses) == 0 {
-		w.every = p.Heartbeat / 3
+		w.listInterval = p.Heartbeat / 3
 	}
 	return w
 }
@@ -59,9 +59,9 @@ type closeAttempt struct {
 func (w *failureDetector) trackRecovery(r Reply, now time.Duration) {
 	switch {
 	case r.Open || r.Epoch == (Epoch{}):
-		w.recoveryEpoch, w.since, w.closing = Epoch{}, 0, nil
+		w.recoveryEpoch, w.recoverySeenAt, w.closing = Epoch{}, 0, nil
 	case w.recoveryEpoch != r.Epoch:
-		w.recoveryEpoch, w.since, w.closing = r.Epoch, now, nil
+		w.recoveryEpoch, w.recoverySeenAt, w.closing = r.Epoch, now, nil
 	}
 }
 
@@ -69,11 +69,11 @@ func (w *failureDetector) trackRecovery(r Reply, now time.Duration) {
 // has reported to the ledger or, if it cannot reach the ledger, to the witnesses
 // (R12b).
 func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
-	wait := w.p.recoveryWait(missing, w.off) + w.p.Lag
-	if w.off.has(RuleReportWait) {
+	wait := w.p.recoveryWait(missing, w.disabledRules) + w.p.Lag
+	if w.disabledRules.has(RuleReportWait) {
 		wait = 0
 	}
-	return w.since > 0 && w.recoveryEpoch == at.epoch && at.now-w.since > wait
+	return w.recoverySeenAt > 0 && w.recoveryEpoch == at.epoch && at.now-w.recoverySeenAt > wait
 }
 
 // op returns the next ledger call that monitors other sessions, or nil if none is due. If the
@@ -87,20 +87,20 @@ func (w *failureDetector) op(at sessionState) Op {
 	for len(w.reap) > 0 {
 		s := w.reap[0]
 		w.reap = w.reap[1:]
-		if g, ok := w.seen[s]; ok && w.consentCounts(g) {
+		if g, ok := w.seen[s]; ok && w.isConsentUsable(g) {
 			return Reap{w.epoch, s, g.renewals, w.p.Quorum(), maps.Clone(g.consents)}
 		}
 	}
 	if at.now < w.next {
 		return nil
 	}
-	w.next = at.now + w.every
+	w.next = at.now + w.listInterval
 	return List{}
 }
 
 func (w *failureDetector) recordList(r Reply, now time.Duration) {
 	w.listed = r
-	if w.countRestarted(r.Epoch) {
+	if w.renewalsRestarted(r.Epoch) {
 		clear(w.seen)
 	}
 	w.epoch = r.Epoch
@@ -123,22 +123,22 @@ func (w *failureDetector) recordList(r Reply, now time.Duration) {
 	w.order = sorted(w.seen)
 }
 
-// countRestarted reports whether renewal counts have restarted since they were observed
+// renewalsRestarted reports whether renewal counts have restarted since they were observed
 // (R8).
-func (w *failureDetector) countRestarted(e Epoch) bool {
-	return w.epoch != e && !w.off.has(RuleObservedEpoch)
+func (w *failureDetector) renewalsRestarted(e Epoch) bool {
+	return w.epoch != e && !w.disabledRules.has(RuleObservedEpoch)
 }
 
-// silent reports whether a session has gone unrenewed in the ledger for long enough
+// isSilent reports whether a session has gone unrenewed in the ledger for long enough
 // that its slots may be reassigned (R8).
-func (w *failureDetector) silent(g observation) bool {
-	return g.last-g.since > w.p.silenceTimeout(w.off)
+func (w *failureDetector) isSilent(g observation) bool {
+	return g.last-g.since > w.p.silenceTimeout(w.disabledRules)
 }
 
-// consentCounts reports whether a consent to the session's death is usable. A consent is
+// isConsentUsable reports whether a consent to the session's death is usable. A consent is
 // outdated if it responds to an earlier request and the session has been renewed since.
-func (w *failureDetector) consentCounts(g observation) bool {
-	return w.silent(g) || w.off.has(RuleObservedSilent)
+func (w *failureDetector) isConsentUsable(g observation) bool {
+	return w.isSilent(g) || w.disabledRules.has(RuleObservedSilent)
 }
 
 // askWitnesses requests consent to the death of silent sessions, and requests reports
@@ -146,7 +146,7 @@ func (w *failureDetector) consentCounts(g observation) bool {
 func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 	for _, s := range w.order {
 		g := w.seen[s]
-		if s == at.session || !w.silent(g) || g.asked > 0 && at.now-g.asked < w.p.Heartbeat {
+		if s == at.session || !w.isSilent(g) || g.asked > 0 && at.now-g.asked < w.p.Heartbeat {
 			continue
 		}
 		g.asked = at.now
@@ -168,7 +168,7 @@ const consentRetention = forgetAfter / 4
 
 func (w *failureDetector) recordConsent(m GiveConsent, now time.Duration) {
 	g, ok := w.seen[m.Session]
-	if !ok || !m.Given || !w.p.isWitness(m.Witness) || !w.consentCounts(g) {
+	if !ok || !m.Given || !w.p.isWitness(m.Witness) || !w.isConsentUsable(g) {
 		return
 	}
 	if g.consents == nil || now-g.firstConsentAt > consentRetention*w.p.Hold {
@@ -231,7 +231,7 @@ func (w *failureDetector) nextClose(at sessionState) Op {
 // session, because the session has not reasserted (R12b).
 func (w *failureDetector) needsReport(s Session) bool {
 	_, came := w.listed.Sessions[s]
-	return !came && !w.off.has(RuleReportBook)
+	return !came && !w.disabledRules.has(RuleReportBook)
 }
 
 func (w *failureDetector) recordReport(m Report) {

@@ -9,17 +9,17 @@ import (
 // process ends. Each start has a new boot ID, from which other nodes can tell that a
 // restarted witness does not know its earlier promises.
 type Witness struct {
-	name     string
-	boot     string
-	since    time.Duration
-	p        Params
-	config   string
-	promises map[Session]promise
-	dead     map[Session]time.Duration // sessions that the witness treats as dead, and since when
-	reported Epoch                     // epoch of the last recovery for which the witness sent a report
-	latest   uint64                    // the highest epoch number seen
+	name      string
+	boot      string
+	startedAt time.Duration
+	p         Params
+	config    string
+	promises  map[Session]promise
+	dead      map[Session]time.Duration // sessions that the witness treats as dead, and since when
+	reported  Epoch                     // epoch of the last recovery for which the witness sent a report
+	latest    uint64                    // the highest epoch number seen
 
-	off ruleSet
+	disabledRules ruleSet
 }
 
 type promise struct {
@@ -30,7 +30,7 @@ type promise struct {
 // NewWitness returns a witness that starts at now. boot must be unique to this start.
 func NewWitness(name, boot string, p Params, now time.Duration) *Witness {
 	return &Witness{
-		name: name, boot: boot, since: now, p: p, config: p.Fingerprint(),
+		name: name, boot: boot, startedAt: now, p: p, config: p.Fingerprint(),
 		promises: map[Session]promise{}, dead: map[Session]time.Duration{},
 	}
 }
@@ -53,11 +53,11 @@ func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool)
 		w.markDead(b.Session, now)
 		ack.Dead = true
 		return ack, true
-	case ok && w.overtaken(b, old):
+	case ok && w.isOutOfOrder(b, old):
 		return ack, false
 	}
 	w.latest = max(w.latest, b.Epoch.N)
-	w.promises[b.Session] = promise{now + w.p.silenceTimeout(w.off), Promise{b.Seq, b.Owned}}
+	w.promises[b.Session] = promise{now + w.p.silenceTimeout(w.disabledRules), Promise{b.Seq, b.Owned}}
 	return ack, true
 }
 
@@ -65,29 +65,29 @@ func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool)
 // heartbeats from then on (R9).
 func (w *Witness) isDead(s Session) bool {
 	_, dead := w.dead[s]
-	return dead && !w.off.has(RuleDead)
+	return dead && !w.disabledRules.has(RuleDead)
 }
 
-func (w *Witness) overtaken(b Heartbeat, by promise) bool {
-	return b.Seq <= by.Seq && !w.off.has(RuleHeartbeatOrder)
+func (w *Witness) isOutOfOrder(b Heartbeat, by promise) bool {
+	return b.Seq <= by.Seq && !w.disabledRules.has(RuleHeartbeatOrder)
 }
 
 // wasMissedByRecovery reports whether a session of epoch e should have been in the last report to a
 // recovery. That recovery may have finished without the session, because no other
 // session knew of it.
 func (w *Witness) wasMissedByRecovery(e Epoch) bool {
-	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.off.has(RuleReportAll)
+	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.disabledRules.has(RuleReportAll)
 }
 
 // hasRunFor reports whether the witness has run for longer than d, the duration of a
 // promise. If so, all promises of an earlier process with its name have expired.
 func (w *Witness) hasRunFor(now, d time.Duration) bool {
-	return now-w.since > d || w.off.has(RuleReportOld)
+	return now-w.startedAt > d || w.disabledRules.has(RuleReportOld)
 }
 
 // consent agrees to the death of s, unless a promise to s still holds (R9).
 func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
-	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.hasRunFor(now, w.p.silenceTimeout(w.off))}}
+	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.hasRunFor(now, w.p.silenceTimeout(w.disabledRules))}}
 	if w.hasPromiseTo(s, now) {
 		return out
 	}
@@ -99,7 +99,7 @@ func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
 // hasPromiseTo reports whether the witness is still bound by a promise not to declare s dead (R9).
 func (w *Witness) hasPromiseTo(s Session, now time.Duration) bool {
 	p, promised := w.promises[s]
-	return promised && now <= p.until && !w.off.has(RulePromise)
+	return promised && now <= p.until && !w.disabledRules.has(RulePromise)
 }
 
 func (w *Witness) markDead(s Session, now time.Duration) {
@@ -110,7 +110,7 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 // report returns all promises that are still valid. If the witness has run for longer
 // than a promise lasts, it also marks the missing sessions without a promise as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
-	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
+	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.disabledRules)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {
 		if now <= p.until {
 			out.Promises[s] = p.Promise

@@ -7,7 +7,7 @@ import (
 
 func testWitness(off ruleSet) *Witness {
 	w := NewWitness("w", "w#1", Params{Hold: 10 * time.Second}, 0)
-	w.off = off
+	w.disabledRules = off
 	return w
 }
 

@@ -7,15 +7,15 @@ import "testing"
 // the witness for longer than a promise lasts.
 func TestWitnessTurnedOn(t *testing.T) {
 	p := rigParams("a")
-	r := joined(t, 0, p, 4)
+	r := newJoinedRig(t, 0, p, 4)
 	consents := func() []GiveConsent {
 		r.step(Received{"c#1", AskConsent{"d#1/1"}})
-		return messages[GiveConsent](r)
+		return takeMessages[GiveConsent](r)
 	}
 	r.step(Witnessing{On: false})
 	r.wait(2 * p.Hold)
 	r.step(Received{"c#1", Heartbeat{Session: "c#1/1", Seq: 1, Config: p.Fingerprint()}})
-	if acks, given := messages[HeartbeatAck](r), consents(); len(acks)+len(given) > 0 {
+	if acks, given := takeMessages[HeartbeatAck](r), consents(); len(acks)+len(given) > 0 {
 		t.Errorf("a witness that is off answered %v, %v", acks, given)
 	}
 	r.step(Witnessing{On: true})
@@ -29,7 +29,7 @@ func TestWitnessTurnedOn(t *testing.T) {
 }
 
 func TestOnlyNamedWitnessesAreTurnedOn(t *testing.T) {
-	r := joined(t, 0, rigParams("w"), 4)
+	r := newJoinedRig(t, 0, rigParams("w"), 4)
 	r.step(Witnessing{On: true})
 	if r.n.View(r.now).Witness {
 		t.Error("the node is a witness")

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ready returns a client that stays logged in for the whole benchmark, and a request's
+// newBenchClient returns a client that stays logged in for the whole benchmark, and a request's
 // packets.
-func ready(b *testing.B, s *Server, encrypted bool) (*client, []byte) {
+func newBenchClient(b *testing.B, s *Server, encrypted bool) (*client, []byte) {
 	b.Helper()
 	c := dial(b, s)
 	_ = c.raw.SetDeadline(time.Time{})
@@ -38,7 +38,7 @@ func BenchmarkSelectOne(b *testing.B) {
 			} else {
 				s, _ = startFake(b, Options{})
 			}
-			c, request := ready(b, s, bc.encrypted)
+			c, request := newBenchClient(b, s, bc.encrypted)
 			answer := make([]byte, tds.DefaultPacketSize)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -61,7 +61,7 @@ func BenchmarkThroughput(b *testing.B) {
 	var request []byte
 	for range clients {
 		var c *client
-		c, request = ready(b, s, false)
+		c, request = newBenchClient(b, s, false)
 		idle <- c
 	}
 	b.SetParallelism(clients / 2)

@@ -49,7 +49,7 @@ func (s *session) bulkLoad(h tds.Header, first []byte) error {
 		s.sink.Done(tsql.Done{CurCmd: tds.CurCmdBulkInsert, Count: uint64(n), HasCount: s.sink.errors == 0})
 		s.sink.endBatch()
 	}
-	return errors.Join(s.conclude(ctx, err), stopped)
+	return errors.Join(s.finishResponse(ctx, err), stopped)
 }
 
 func (s *session) handleWithdrawnBulk(attention bool) error {

@@ -22,7 +22,7 @@ func catalogServer(t *testing.T, product Product) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { closing(t, s) })
+	t.Cleanup(func() { mustClose(t, s) })
 	return s
 }
 

@@ -17,7 +17,7 @@ type conn struct {
 	srv    *Server
 	raw    net.Conn // the underlying TCP connection
 	faults []Fault
-	seen   *connRecord
+	record *connRecord
 
 	stream net.Conn // the connection that carries the packets: TCP or TLS
 	// encrypted means that the whole session uses TLS.
@@ -33,7 +33,7 @@ func (c *conn) fault(k FaultKind) (Fault, bool) { return c.srv.faults.find(c.fau
 // abort closes the connection even if it is in use. It updates the counts first: otherwise a client
 // that saw the close and reconnected immediately would be counted twice.
 func (c *conn) abort() {
-	c.srv.witness.closed(c.seen)
+	c.srv.counter.closed(c.record)
 	_ = c.raw.Close()
 }
 
@@ -48,7 +48,7 @@ func (c *conn) reset() {
 func (c *conn) serve() {
 	defer func() {
 		c.abort()
-		c.srv.witness.closed(c.seen)
+		c.srv.counter.closed(c.record)
 		c.srv.mu.Lock()
 		delete(c.srv.conns, c)
 		c.srv.mu.Unlock()
@@ -61,21 +61,21 @@ func (c *conn) serve() {
 	_ = c.raw.SetDeadline(time.Now().Add(c.srv.opts.LoginTimeout))
 	login, r, err := c.handshake()
 	if err != nil {
-		c.end("handshake", err)
+		c.logEnd("handshake", err)
 		return
 	}
 	ses, err := c.login(login, r)
 	if err != nil {
-		c.end("login", err)
+		c.logEnd("login", err)
 		return
 	}
 	defer ses.close()
 	_ = c.raw.SetDeadline(time.Time{})
 	if ses.streams != nil {
-		c.end("session", ses.runStreams())
+		c.logEnd("session", ses.runStreams())
 		return
 	}
-	c.end("session", ses.run())
+	c.logEnd("session", ses.run())
 }
 
 // recoverPanic ends a connection that panicked, as an access violation does in SQL
@@ -86,8 +86,8 @@ func (c *conn) recoverPanic() {
 	}
 }
 
-// end logs why a connection ends, unless it ended normally.
-func (c *conn) end(where string, err error) {
+// logEnd logs why a connection ends, unless it ended normally.
+func (c *conn) logEnd(where string, err error) {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errNoSession) {
 		return
 	}

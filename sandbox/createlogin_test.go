@@ -11,7 +11,7 @@ func TestDefaultLanguage(t *testing.T) {
 	connect(t, s, tds.Login7{}).batch("CREATE LOGIN joe WITH PASSWORD = 'p' ALTER LOGIN joe WITH DEFAULT_LANGUAGE = German")
 	for requested, want := range map[string]string{"": "[Deutsch]", "British": "[British]"} {
 		c := connect(t, s, tds.Login7{UserName: "joe", Password: "p", Language: requested})
-		if got := rows(c.batch("SELECT @@LANGUAGE")); got != want {
+		if got := formatRows(c.batch("SELECT @@LANGUAGE")); got != want {
 			t.Errorf("language %q: %s, want %s", requested, got, want)
 		}
 	}
@@ -37,14 +37,14 @@ func TestCreateLogin(t *testing.T) {
 		{"CREATE LOGIN App WITH PASSWORD = 'q'", "ERR:15025", "app", "q", refused},
 		{"ALTER LOGIN app WITH PASSWORD = 'q'", "ERR:40517", "app", "p", "[app1]"},
 	} {
-		if got := rows(admin.batch(step.sql)); got != step.failure {
+		if got := formatRows(admin.batch(step.sql)); got != step.failure {
 			t.Errorf("%s: %q, want %q", step.sql, got, step.failure)
 		}
 		c := dial(t, s)
 		c.preLogin(tds.EncryptNotSupported)
-		got := rows(c.login(tds.Login7{UserName: step.user, Password: step.password}))
+		got := formatRows(c.login(tds.Login7{UserName: step.user, Password: step.password}))
 		if got == "" {
-			got = rows(c.batch("SELECT DB_NAME()"))
+			got = formatRows(c.batch("SELECT DB_NAME()"))
 		}
 		if got != step.want {
 			t.Errorf("after %q, %s with %q: %s, want %s", step.sql, step.user, step.password, got, step.want)

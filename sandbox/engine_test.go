@@ -155,7 +155,7 @@ func TestEngineTransactions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closing(t, conn)
+	defer mustClose(t, conn)
 	exec(t, conn, "BEGIN TRAN")
 	exec(t, conn, "INSERT INTO t VALUES (2)")
 	exec(t, conn, "ROLLBACK")
@@ -211,7 +211,7 @@ func TestEnginePrepared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closing(t, stmt)
+	defer mustClose(t, stmt)
 	for i := range 3 {
 		var n int
 		if err := stmt.QueryRow(i).Scan(&n); err != nil || n != i+1 {
@@ -275,7 +275,7 @@ func TestEngineMultipleResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closing(t, rows)
+	defer mustClose(t, rows)
 	var got []string
 	for {
 		cols, err := rows.Columns()
@@ -303,7 +303,7 @@ func BenchmarkEngineSelectOne(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer closing(b, conn)
+	defer mustClose(b, conn)
 	for b.Loop() {
 		if n := scalar[int](b, conn, "SELECT 1"); n != 1 {
 			b.Fatal(n)

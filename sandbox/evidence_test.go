@@ -11,9 +11,9 @@ import (
 
 // These tests expect the behavior that recordings and reports of SQL Server show.
 
-// line prints a response: DONE, PROC (DONEPROC) and IN (DONEINPROC) with
+// formatResponse prints a response: DONE, PROC (DONEPROC) and IN (DONEINPROC) with
 // status/command/count in hexadecimal, and rows in brackets.
-func line(ts []token) string {
+func formatResponse(ts []token) string {
 	dones := map[tds.Token]string{tds.TokenDone: "DONE", tds.TokenDoneProc: "PROC", tds.TokenDoneInProc: "IN"}
 	var words []string
 	for _, tk := range ts {
@@ -37,15 +37,15 @@ func line(ts []token) string {
 	return strings.Join(words, " ")
 }
 
-// rows prints the rows and errors of a response.
-func rows(ts []token) string {
+// formatRows prints the rows and errors of a response.
+func formatRows(ts []token) string {
 	var kept []token
 	for _, tk := range ts {
 		if tk.row != nil || tk.kind == tds.TokenError {
 			kept = append(kept, tk)
 		}
 	}
-	return line(kept)
+	return formatResponse(kept)
 }
 
 func executeSQL(text string, more ...tsql.Param) []byte {
@@ -89,7 +89,7 @@ func TestStatementTokens(t *testing.T) {
 		{"EXEC sp_unprepare 9", "ERR:8179 RET:8179 PROC:2/e0/0"},
 		{"EXEC ('THROW 50001, ''x'', 1') SELECT 1", "ERR:50001 DONE:2/fd/0"},
 	} {
-		if got := line(connect(t, s, tds.Login7{}).batch(tc.sql)); got != tc.want {
+		if got := formatResponse(connect(t, s, tds.Login7{}).batch(tc.sql)); got != tc.want {
 			t.Errorf("%s:\n got %s\nwant %s", tc.sql, got, tc.want)
 		}
 	}
@@ -112,7 +112,7 @@ func TestRPCTokens(t *testing.T) {
 			"ERR:2627 INFO:3621 IN:3/c3/0 IN:1/e0/0 RET:0 PROC:81/e0/0 ERR:208 RET:208 PROC:83/e0/0 [1] IN:11/c1/1 RET:0 PROC:0/e0/0",
 		},
 	} {
-		if got := line(connect(t, s, tds.Login7{}).call(tc.calls...)); got != tc.want {
+		if got := formatResponse(connect(t, s, tds.Login7{}).call(tc.calls...)); got != tc.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, tc.want)
 		}
 	}
@@ -136,7 +136,7 @@ func TestWhatOutlastsAnRPC(t *testing.T) {
 	} {
 		c := connect(t, s, tds.Login7{})
 		c.batch(tc.before)
-		if got := rows(c.call(tc.call)) + rows(c.batch(tc.look)); got != tc.want {
+		if got := formatRows(c.call(tc.call)) + formatRows(c.batch(tc.look)); got != tc.want {
 			t.Errorf("%q, then %s: %s, want %s", tc.before, tc.look, got, tc.want)
 		}
 	}
@@ -152,7 +152,7 @@ func TestHandleIsBoundToItsContext(t *testing.T) {
 		c.call(rpc("", tds.ProcPrepare, tsql.Param{Type: intType, Output: true}, param("", nvType, ""), param("", nvType, "SELECT 1")))
 		c.batch(change)
 		handle := param("", intType, int64(1))
-		if got := rows(c.call(rpc("", tds.ProcExecute, handle), rpc("", tds.ProcUnprepare, handle))); got != want {
+		if got := formatRows(c.call(rpc("", tds.ProcExecute, handle), rpc("", tds.ProcUnprepare, handle))); got != want {
 			t.Errorf("after %s: %s, want %s", change, got, want)
 		}
 	}
@@ -167,7 +167,7 @@ func TestIdentityValues(t *testing.T) {
 		{"DECLARE @i TABLE (n numeric(38, 0) IDENTITY(-99999999999999999999999, 2)) INSERT @i DEFAULT VALUES INSERT @i DEFAULT VALUES" + read, "[-99999999999999999999997]"},
 		{"CREATE TABLE wide (n numeric(38, 0) IDENTITY(100000000000000000000, 1))", "ERR:40517"},
 	} {
-		if got := rows(c.batch(step.sql)); got != step.want {
+		if got := formatRows(c.batch(step.sql)); got != step.want {
 			t.Errorf("%s: %s, want %s", step.sql, got, step.want)
 		}
 	}
@@ -179,13 +179,13 @@ func TestBulkLoadThatFails(t *testing.T) {
 	data := append(tds.AppendColMetadata(nil, []tds.Column{{Name: "id", Type: intType}}, c.version), byte(tds.TokenRow))
 	data, _ = appendValue(data, &intType, int64(1))
 	c.send(tds.PacketBulkLoad, 0, tds.Done{}.Append(data, c.version))
-	if got := line(c.readResponse()); got != "ERR:2627 INFO:3621 DONE:2/f0/0" {
+	if got := formatResponse(c.readResponse()); got != "ERR:2627 INFO:3621 DONE:2/f0/0" {
 		t.Errorf("duplicate row: %s", got)
 	}
 	c.batch("INSERT BULK k (id int)")
 	for _, want := range []string{"DONE:22/fd/0", "DONE:20/fd/0"} {
 		c.attention()
-		if got := line(c.readResponse()); got != want {
+		if got := formatResponse(c.readResponse()); got != want {
 			t.Errorf("attention: %s, want %s", got, want)
 		}
 	}

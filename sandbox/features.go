@@ -30,7 +30,7 @@ func (a *loginResponder) features() []tds.Feature {
 			asked = f.Data[0]
 		}
 		switch {
-		case f.ID == tds.FeatureSessionRecovery && a.recovers():
+		case f.ID == tds.FeatureSessionRecovery && a.recoveryEnabled():
 			fs = append(fs, tds.Feature{ID: f.ID, Data: a.initial})
 		case f.ID == tds.FeatureColumnEncryption && asked > 0:
 			fs = append(fs, tds.Feature{ID: f.ID, Data: []byte{min(asked, encryptionVersion)}})

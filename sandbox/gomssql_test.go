@@ -35,8 +35,8 @@ func open(t testing.TB, s *Server, user, password string, params ...string) *sql
 	return db
 }
 
-// closing closes c and fails the test on an error. Use it with defer.
-func closing(t testing.TB, c io.Closer) {
+// mustClose closes c and fails the test on an error. Use it with defer.
+func mustClose(t testing.TB, c io.Closer) {
 	t.Helper()
 	if err := c.Close(); err != nil {
 		t.Error(err)
@@ -222,7 +222,7 @@ func TestDriverMultipleResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closing(t, rows)
+	defer mustClose(t, rows)
 	for set := range 2 {
 		if !rows.Next() || rows.Next() {
 			t.Errorf("set %d has not one row: %v", set, rows.Err())

@@ -64,7 +64,7 @@ func (c linkedConn) Write(b []byte) (int, error) {
 // wrapInLink puts a new connection on the link, if there is one.
 func (s *Server) wrapInLink(c net.Conn) net.Conn {
 	if t, ok := c.(*net.TCPConn); ok && s.opts.Link != nil {
-		return linkedConn{t, s.opts.Link, s.ctx.Done(), &s.witness.hang}
+		return linkedConn{t, s.opts.Link, s.ctx.Done(), &s.counter.hang}
 	}
 	return c
 }

@@ -41,7 +41,7 @@ func TestSlowLink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closing(t, s)
+	defer mustClose(t, s)
 	c := dial(t, s)
 	c.preLogin(tds.EncryptNotSupported)
 	const delay = 20 * time.Millisecond
@@ -56,7 +56,7 @@ func TestSlowLink(t *testing.T) {
 	if n := s.Stats().Connections; n != 1 {
 		t.Fatalf("%d connections", n)
 	}
-	closing(t, c.conn)
+	mustClose(t, c.conn)
 	if n := s.Stats().Connections; n != 0 {
 		t.Errorf("%d connections, the client has left", n)
 	}

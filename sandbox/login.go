@@ -147,7 +147,7 @@ func (c *conn) open(a *loginResponder, r *packetReader, user string, account Log
 	ses := newSession(c, r, a.version)
 	ses.packetSize = c.grantPacketSize(l.PacketSize)
 	ses.spid = c.srv.addSession(ses)
-	if !c.srv.witness.loggedIn(c.seen, ses.spid, user, l.Database) {
+	if !c.srv.counter.recordLogin(c.record, ses.spid, user, l.Database) {
 		ses.cancel(nil)
 		c.srv.removeSession(ses.spid)
 		return nil, a.refuse()
@@ -165,7 +165,7 @@ func (c *conn) open(a *loginResponder, r *packetReader, user string, account Log
 		return nil, errors.Join(a.fail(4060, 11, fmt.Sprintf("Cannot open database \"%s\" requested by the login. The login failed.", l.Database)), err)
 	}
 	ses.engine = engine
-	if a.recovers() {
+	if a.recoveryEnabled() {
 		ses.recovery.reporter, _ = engine.(stateReporter)
 		carried, _ := l.Feature(tds.FeatureSessionRecovery)
 		ok := false
@@ -178,7 +178,7 @@ func (c *conn) open(a *loginResponder, r *packetReader, user string, account Log
 		}
 	}
 	ses.encryption = a.encryption()
-	if err := c.send(ses.spid, a.success(ses.packetSize)); err != nil {
+	if err := c.send(ses.spid, a.successResponse(ses.packetSize)); err != nil {
 		ses.close()
 		return nil, err
 	}

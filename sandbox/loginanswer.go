@@ -49,14 +49,14 @@ func (a *loginResponder) finish(tokens []byte) error {
 // lingerTime is how long a connection stays half open after a final response.
 const lingerTime = time.Second
 
-// failure sends ERROR tokens and DONE, and counts a failed login.
-func (a *loginResponder) failure(tokens []byte) error {
-	a.conn.srv.witness.loginFailed(a.conn.seen, a.login.UserName, a.login.Database)
+// sendFailure sends ERROR tokens and DONE, and counts a failed login.
+func (a *loginResponder) sendFailure(tokens []byte) error {
+	a.conn.srv.counter.recordLoginFailure(a.conn.record, a.login.UserName, a.login.Database)
 	return a.finish(tds.Done{Status: tds.DoneError}.Append(tokens, a.version))
 }
 
 func (a *loginResponder) fail(number int32, class byte, text string) error {
-	return a.failure(a.message(nil, number, class, text))
+	return a.sendFailure(a.message(nil, number, class, text))
 }
 
 func loginFailedText(user string) string { return fmt.Sprintf("Login failed for user '%s'.", user) }
@@ -65,7 +65,7 @@ func (a *loginResponder) failUser(user string) error { return a.fail(18456, 14, 
 
 func (a *loginResponder) noDatabase(user string) error {
 	b := a.message(nil, 4060, 11, fmt.Sprintf("Cannot open database \"%s\" requested by the login. The login failed.", a.login.Database))
-	return a.failure(a.message(b, 18456, 14, loginFailedText(user)))
+	return a.sendFailure(a.message(b, 18456, 14, loginFailedText(user)))
 }
 
 // refuse rejects a login beyond MaxConnections. The refusal has already been counted.
@@ -74,9 +74,9 @@ func (a *loginResponder) refuse() error {
 	return a.finish(tds.Done{Status: tds.DoneError}.Append(b, a.version))
 }
 
-// success returns the response to a successful login, with the tokens in SQL Server's
+// successResponse returns the response to a successful login, with the tokens in SQL Server's
 // order.
-func (a *loginResponder) success(packetSize int) []byte {
+func (a *loginResponder) successResponse(packetSize int) []byte {
 	b := a.conn.srv.appendPartner(a.greeting(packetSize))
 	if features := a.features(); len(features) > 0 {
 		b = tds.FeatureExtAck{Features: features}.Append(b)
@@ -100,8 +100,8 @@ func (a *loginResponder) greeting(packetSize int) []byte {
 	return tds.EnvChange{Type: tds.EnvPacketSize, New: strconv.Itoa(packetSize), Old: strconv.Itoa(tds.DefaultPacketSize)}.Append(b)
 }
 
-// recovers reports whether session recovery is enabled for this login. It never is with MARS.
-func (a *loginResponder) recovers() bool {
+// recoveryEnabled reports whether session recovery is enabled for this login. It never is with MARS.
+func (a *loginResponder) recoveryEnabled() bool {
 	if a.conn.mars {
 		return false
 	}

@@ -98,23 +98,23 @@ func (s *Server) closeListener() error {
 // counts even closed connections until wake is called. It needs Options.Link.
 func (s *Server) Hang() (wake func(), err error) {
 	over := make(chan struct{})
-	if s.opts.Link == nil || !s.witness.hang.over.CompareAndSwap(nil, &over) {
+	if s.opts.Link == nil || !s.counter.hang.ended.CompareAndSwap(nil, &over) {
 		return nil, errors.New("sandbox: the server has no link, or already hangs")
 	}
 	return sync.OnceFunc(func() {
-		s.witness.hang.over.Store(nil)
+		s.counter.hang.ended.Store(nil)
 		close(over)
 	}), nil
 }
 
 // hang records whether Server.Hang is in effect.
 type hang struct {
-	over atomic.Pointer[chan struct{}] // closed when the hang ends; nil while the server is not hung
+	ended atomic.Pointer[chan struct{}] // closed when the hang ends; nil while the server is not hung
 }
 
 // wait blocks while the server is hung, or until done is closed.
 func (h *hang) wait(done <-chan struct{}) {
-	if over := h.over.Load(); over != nil {
+	if over := h.ended.Load(); over != nil {
 		select {
 		case <-*over:
 		case <-done:

@@ -20,12 +20,12 @@ const (
 // packetReader reads a client's packets and enforces SQL Server's rules for them. Slices it returns
 // are valid until the next call.
 type packetReader struct {
-	packets         *tds.PacketReader
-	packetSize      int  // largest packet allowed, header included
-	exact           bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
-	shortPacketSize int  // size of the last packet if it was too short (only an attention may follow); otherwise 0
-	watch           *watch
-	body            []byte // assembled message of several packets
+	packets            *tds.PacketReader
+	packetSize         int  // largest packet allowed, header included
+	requireFullPackets bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
+	shortPacketSize    int  // size of the last packet if it was too short (only an attention may follow); otherwise 0
+	watch              *watch
+	body               []byte // assembled message of several packets
 }
 
 func newPacketReader(src io.Reader) *packetReader {
@@ -42,7 +42,7 @@ func (r *packetReader) applyNegotiated(packetSize int, exact bool) {
 	if packetSize != r.packetSize {
 		r.packets.Resize(bufferSize(packetSize))
 	}
-	r.packetSize, r.exact = packetSize, exact
+	r.packetSize, r.requireFullPackets = packetSize, exact
 }
 
 // message is a reassembled message of a client.
@@ -76,7 +76,7 @@ func (r *packetReader) read() (tds.Header, []byte, error) {
 		return h, nil, fmt.Errorf("%w: packet of %d bytes within a message, %d were agreed", errProtocol, r.shortPacketSize, r.packetSize)
 	}
 	r.shortPacketSize = 0
-	if r.exact && !h.EOM() && h.Length != r.packetSize {
+	if r.requireFullPackets && !h.EOM() && h.Length != r.packetSize {
 		r.shortPacketSize = h.Length
 	}
 	return h, p[tds.HeaderSize:], nil

@@ -35,17 +35,17 @@ func TestProducts(t *testing.T) {
 			c.sendBatch("WAITFOR DELAY '01:00'", 0)
 			c.attention()
 			check("cancelled request", reportedStates(t, c.readResponse()), want.cancelled)
-			check("acknowledgement", line(c.readResponse()), "DONE:20/fd/0")
+			check("acknowledgement", formatResponse(c.readResponse()), "DONE:20/fd/0")
 			check("next request", reportedStates(t, c.batch("SELECT 1")), want.next)
 			check("request after that", reportedStates(t, c.batch("SELECT 1")), "")
 
-			check("version", rows(c.batch("SELECT SERVERPROPERTY('ProductVersion'), SERVERPROPERTY('EngineEdition'), LEFT(@@VERSION, 25)")), want.version)
-			check("context", rows(c.batch("SELECT DATALENGTH(CONTEXT_INFO())")), want.context)
-			check("USE of the current database", rows(c.batch("USE APP1 SELECT DB_NAME()")), "[app1]")
-			check("USE", rows(c.batch("USE app2 SELECT DB_NAME()")), want.use)
+			check("version", formatRows(c.batch("SELECT SERVERPROPERTY('ProductVersion'), SERVERPROPERTY('EngineEdition'), LEFT(@@VERSION, 25)")), want.version)
+			check("context", formatRows(c.batch("SELECT DATALENGTH(CONTEXT_INFO())")), want.context)
+			check("USE of the current database", formatRows(c.batch("USE APP1 SELECT DB_NAME()")), "[app1]")
+			check("USE", formatRows(c.batch("USE app2 SELECT DB_NAME()")), want.use)
 			c.batch("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
 			c.sendBatch("SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID", tds.StatusReset)
-			check("level after a reset", rows(c.readResponse()), want.level)
+			check("level after a reset", formatRows(c.readResponse()), want.level)
 		})
 	}
 	if _, err := ParseProduct("2019"); !errors.Is(err, ErrOptions) {

@@ -55,7 +55,7 @@ func (a *loginResponder) checkRole() error {
 		return a.fail(983, 14, fmt.Sprintf("Unable to access availability database '%s' because the database replica is not in the PRIMARY or SECONDARY role.", database))
 	case RoleMirror:
 		b := a.message(nil, 954, 14, fmt.Sprintf("The database \"%s\" cannot be opened. It is acting as a mirror database.", database))
-		return a.failure(a.message(b, 4060, 11, fmt.Sprintf("Cannot open database \"%s\" requested by the login. The login failed.", database)))
+		return a.sendFailure(a.message(b, 4060, 11, fmt.Sprintf("Cannot open database \"%s\" requested by the login. The login failed.", database)))
 	}
 	return nil
 }

@@ -33,10 +33,10 @@ type Server struct {
 	engine        Engine
 	cert          *tls.Certificate // nil if the server does not encrypt
 	logins        loginStore
-	witness       *witness
+	counter       *connCounter
 	faults        faults
 	catalogFaults catalogFaults
-	dog           watchdog
+	watchdog      watchdog
 
 	handshake tds.ServerHandshake
 
@@ -83,7 +83,7 @@ func Start(o Options) (*Server, error) {
 			return nil, fmt.Errorf("sandbox: engine: %w", err)
 		}
 	}
-	seen, err := newWitness(o.MaxConnections, o.KeepEvents)
+	seen, err := newConnCounter(o.MaxConnections, o.KeepEvents)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("sandbox: %w", err), engine.Close())
 	}
@@ -94,13 +94,13 @@ func Start(o Options) (*Server, error) {
 	s = &Server{
 		opts: o, log: o.Logger, engine: engine, ln: ln, cert: cert, handshake: newHandshake(o, cert),
 		logins:  loginStore{byUser: o.Logins},
-		witness: seen,
+		counter: seen,
 		replica: tsql.Replica{ServerName: o.ServerName},
 		conns:   make(map[*conn]struct{}), sessions: make(map[int]*session),
 	}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	s.handshake.Shake = func(t *tls.Conn) error { return t.HandshakeContext(s.ctx) }
-	s.dog = watchdog{start: s.wg.Go, each: s.eachWatch, done: s.ctx.Done()}
+	s.watchdog = watchdog{start: s.wg.Go, each: s.eachWatch, done: s.ctx.Done()}
 	s.wg.Go(func() { s.accept(ln) })
 	return s, nil
 }
@@ -138,7 +138,7 @@ func (s *Server) Close() error {
 	s.stop(errClosed)
 	s.closeConns()
 	s.wg.Wait()
-	return errors.Join(err, s.witness.close(), s.engine.Close())
+	return errors.Join(err, s.counter.close(), s.engine.Close())
 }
 
 func (s *Server) closeConns() {
@@ -151,7 +151,7 @@ func (s *Server) closeConns() {
 
 // Stats returns a snapshot of the server's counters.
 func (s *Server) Stats() Stats {
-	st := s.witness.snapshot()
+	st := s.counter.snapshot()
 	st.Requests, st.Attentions, st.Resets = int(s.requests.Load()), int(s.attentions.Load()), int(s.resets.Load())
 	return st
 }
@@ -169,7 +169,7 @@ func (s *Server) TotalLogins() int { return s.Stats().TotalLogins }
 func (s *Server) Refused() int { return s.Stats().Refused }
 
 // Events returns the latest events, oldest first; see Options.KeepEvents.
-func (s *Server) Events() []Event { return s.witness.log() }
+func (s *Server) Events() []Event { return s.counter.log() }
 
 // SetFault makes connections misbehave from now on. A server-wide fault replaces
 // an earlier one of the same kind.
@@ -216,7 +216,7 @@ func (s *Server) accept(ln net.Listener) {
 			}
 			return
 		}
-		c := &conn{srv: s, raw: s.wrapInLink(nc), faults: s.faults.take(), seen: s.witness.connected(nc)}
+		c := &conn{srv: s, raw: s.wrapInLink(nc), faults: s.faults.take(), record: s.counter.recordConnect(nc)}
 		s.mu.Lock()
 		if s.closing || s.outage != nil {
 			if !s.closing {
@@ -224,7 +224,7 @@ func (s *Server) accept(ln net.Listener) {
 			}
 			s.mu.Unlock()
 			c.abort()
-			s.witness.closed(c.seen)
+			s.counter.closed(c.record)
 			continue
 		}
 		s.conns[c] = struct{}{}

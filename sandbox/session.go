@@ -50,7 +50,7 @@ func newSession(c *conn, r *packetReader, v tds.Version) *session {
 		s.streams = newStreams()
 	}
 	s.ctx, s.cancel = context.WithCancelCause(c.srv.ctx)
-	r.watch = newWatch(r, &c.srv.dog, s.handleInput)
+	r.watch = newWatch(r, &c.srv.watchdog, s.handleInput)
 	return s
 }
 
@@ -61,7 +61,7 @@ func (s *session) close() {
 		listed.Unlist()
 	}
 	s.conn.abort()
-	s.conn.srv.witness.closed(s.conn.seen) // update the counts now, because closing the engine session may be slow
+	s.conn.srv.counter.closed(s.conn.record) // update the counts now, because closing the engine session may be slow
 	s.in.watch.disarm()
 	s.in.watch.collect()
 	s.cancel(errGone)
@@ -218,7 +218,7 @@ func (s *session) serveRequest(m message) error {
 		s.leave()
 	}
 	stopped := s.stop()
-	return errors.Join(s.conclude(ctx, err), stopped)
+	return errors.Join(s.finishResponse(ctx, err), stopped)
 }
 
 // applyFaults applies the faults that affect a request before it runs.
@@ -258,8 +258,8 @@ func (s *session) delayResponse(ctx context.Context) error {
 	}
 }
 
-// conclude ends the response to a request that returned err.
-func (s *session) conclude(ctx context.Context, err error) error {
+// finishResponse ends the response to a request that returned err.
+func (s *session) finishResponse(ctx context.Context, err error) error {
 	k := &s.sink
 	if s.out.err != nil {
 		return s.out.err

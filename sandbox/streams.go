@@ -88,7 +88,7 @@ func (s *session) serveStream(link *smp.Session) (err error) {
 		spid: s.spid, encryption: s.encryption, streams: s.streams,
 	}
 	t.ctx, t.cancel = context.WithCancelCause(c.srv.ctx)
-	t.in.watch = newWatch(t.in, &c.srv.dog, t.handleInput)
+	t.in.watch = newWatch(t.in, &c.srv.watchdog, t.handleInput)
 	t.in.applyNegotiated(t.packetSize, t.version.AtLeast(tds.V73A))
 	t.out = newResponseWriter(&c, t.spid, t.packetSize)
 	t.sink.ses, t.sink.out = t, t.out

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// multiplexed logs in with MARS and returns a function that opens streams. All streams
+// connectMARS logs in with MARS and returns a function that opens streams. All streams
 // share the client's transaction.
-func multiplexed(t *testing.T, s *Server, e tds.Encryption) (login *client, open func() *client) {
+func connectMARS(t *testing.T, s *Server, e tds.Encryption) (login *client, open func() *client) {
 	t.Helper()
 	c := dial(t, s)
 	p := tds.PreLogin{Encryption: e, Instance: []byte{0}, MARS: 1}
@@ -55,7 +55,7 @@ func TestStreamsShareTheirLogin(t *testing.T) {
 	for _, e := range []tds.Encryption{tds.EncryptNotSupported, tds.EncryptOn} {
 		t.Run(fmt.Sprint("encryption ", e), func(t *testing.T) {
 			s := start(t, Options{})
-			_, open := multiplexed(t, s, e)
+			_, open := connectMARS(t, s, e)
 			a, b := open(), open()
 			a.batch("CREATE TABLE #shared (n int) SET DATEFIRST 3")
 			a.batch("BEGIN TRAN")
@@ -86,7 +86,7 @@ func TestStreamsShareTheirLogin(t *testing.T) {
 // stream from being served, whatever the client reads first.
 func TestStreamsAreReadInAnyOrder(t *testing.T) {
 	s := start(t, Options{})
-	_, open := multiplexed(t, s, tds.EncryptNotSupported)
+	_, open := connectMARS(t, s, tds.EncryptNotSupported)
 	rows, other := open(), open()
 	other.batch("CREATE TABLE #t (n int, s char(2000)) INSERT #t VALUES (1, 'x')")
 	for range 12 {
@@ -106,7 +106,7 @@ func TestStreamsAreReadInAnyOrder(t *testing.T) {
 
 func TestAttentionMeetsItsStream(t *testing.T) {
 	s := start(t, Options{})
-	_, open := multiplexed(t, s, tds.EncryptNotSupported)
+	_, open := connectMARS(t, s, tds.EncryptNotSupported)
 	running, waiting, third := open(), open(), open()
 	running.sendBatch("WAITFOR DELAY '00:01:00'", 0)
 	waitFor(t, "the first runs", func() bool { return s.Stats().Requests == 1 })
@@ -130,7 +130,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 // While a client sends bulk rows on one stream, it can run a query on another.
 func TestBulkLoadBesideAnotherStream(t *testing.T) {
 	s := start(t, Options{})
-	_, open := multiplexed(t, s, tds.EncryptNotSupported)
+	_, open := connectMARS(t, s, tds.EncryptNotSupported)
 	load, other := open(), open()
 	load.batch("CREATE TABLE #b (a int)")
 	load.batch("INSERT BULK #b (a int)")
@@ -159,7 +159,7 @@ func TestBulkLoadBesideAnotherStream(t *testing.T) {
 func TestKillEndsAllStreams(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		s := start(t, Options{})
-		_, open := multiplexed(t, s, tds.EncryptNotSupported)
+		_, open := connectMARS(t, s, tds.EncryptNotSupported)
 		one, other := open(), open()
 		other.batch("SELECT 1")
 		if busy {
@@ -180,7 +180,7 @@ func TestKillEndsAllStreams(t *testing.T) {
 
 func TestWhoBreaksTheRulesOfStreams(t *testing.T) {
 	s := start(t, Options{})
-	c, _ := multiplexed(t, s, tds.EncryptNotSupported)
+	c, _ := connectMARS(t, s, tds.EncryptNotSupported)
 	c.sendBatch("SELECT 1", 0) // sent without a MARS frame
 	waitFor(t, "the connection is closed", func() bool { return s.Sessions() == 0 })
 }

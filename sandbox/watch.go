@@ -29,12 +29,12 @@ const (
 // the connection is seen at once. The session receives the result from collect
 // when it needs the next packet.
 type watch struct {
-	word   atomic.Uint64
-	seen   uint64 // the value of watch.word at the previous tick; only the watchdog uses it
-	result chan watchResult
-	read   func() (tds.Header, []byte, error)
-	notice func(watchResult)
-	dog    *watchdog
+	word     atomic.Uint64
+	seen     uint64 // the value of watch.word at the previous tick; only the watchdog uses it
+	result   chan watchResult
+	read     func() (tds.Header, []byte, error)
+	onResult func(watchResult)
+	watchdog *watchdog
 }
 
 type watchResult struct {
@@ -46,7 +46,7 @@ type watchResult struct {
 // newWatch returns a watch that passes each read result to the notice callback, on a
 // separate goroutine, before collect returns that result.
 func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
-	return &watch{result: make(chan watchResult, 1), read: r.read, notice: notice, dog: dog}
+	return &watch{result: make(chan watchResult, 1), read: r.read, onResult: notice, watchdog: dog}
 }
 
 // arm starts the watch for a request that is about to run. The session must not
@@ -54,7 +54,7 @@ func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
 func (w *watch) arm() {
 	if v := w.word.Load(); v&watchMask == watchOff {
 		w.word.Store(v + watchNext + watchArmed)
-		w.dog.wake()
+		w.watchdog.wake()
 	}
 }
 
@@ -94,7 +94,7 @@ func (w *watch) poll() (active bool) {
 func (w *watch) run() {
 	var p watchResult
 	p.header, p.payload, p.err = w.read()
-	w.notice(p)
+	w.onResult(p)
 	w.result <- p
 }
 

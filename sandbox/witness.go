@@ -47,10 +47,10 @@ type Stats struct {
 	Resets           int
 }
 
-// witness counts connections and sessions. A connection whose client has already closed its end is
+// connCounter counts connections and sessions. A connection whose client has already closed its end is
 // not counted even if its goroutine has not noticed yet: otherwise a client that closes a
 // connection and then opens another could be seen with both.
-type witness struct {
+type connCounter struct {
 	start time.Time
 	max   int // session limit; 0: none
 	keep  int
@@ -73,16 +73,16 @@ type connRecord struct {
 	user, db string
 }
 
-func newWitness(maxSessions, keep int) (*witness, error) {
+func newConnCounter(maxSessions, keep int) (*connCounter, error) {
 	peers, err := newPeerWatch()
 	if err != nil {
 		return nil, err
 	}
-	return &witness{start: time.Now(), max: maxSessions, keep: keep, peers: peers, open: make(map[uint32]*connRecord)}, nil
+	return &connCounter{start: time.Now(), max: maxSessions, keep: keep, peers: peers, open: make(map[uint32]*connRecord)}, nil
 }
 
 // close stops watching for client disconnects. The counts remain readable.
-func (w *witness) close() error {
+func (w *connCounter) close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.peers == nil {
@@ -93,8 +93,8 @@ func (w *witness) close() error {
 	return err
 }
 
-// connected counts a connection that was just accepted.
-func (w *witness) connected(conn net.Conn) *connRecord {
+// recordConnect counts a connection that was just accepted.
+func (w *connCounter) recordConnect(conn net.Conn) *connRecord {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stats.TotalConnections++
@@ -111,8 +111,8 @@ func (w *witness) connected(conn net.Conn) *connRecord {
 	return c
 }
 
-// loggedIn counts a session, or returns false if MaxConnections is reached.
-func (w *witness) loggedIn(c *connRecord, spid int, user, db string) bool {
+// recordLogin counts a session, or returns false if MaxConnections is reached.
+func (w *connCounter) recordLogin(c *connRecord, spid int, user, db string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sweep()
@@ -133,7 +133,7 @@ func (w *witness) loggedIn(c *connRecord, spid int, user, db string) bool {
 	return true
 }
 
-func (w *witness) loginFailed(c *connRecord, user, db string) {
+func (w *connCounter) recordLoginFailure(c *connRecord, user, db string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.user, c.db = user, db
@@ -142,14 +142,14 @@ func (w *witness) loginFailed(c *connRecord, user, db string) {
 }
 
 // closed stops counting a connection that the server closes.
-func (w *witness) closed(c *connRecord) {
+func (w *connCounter) closed(c *connRecord) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.open, c.id)
 	w.stopCounting(c)
 }
 
-func (w *witness) stopCounting(c *connRecord) {
+func (w *connCounter) stopCounting(c *connRecord) {
 	if c.gone {
 		return
 	}
@@ -164,8 +164,8 @@ func (w *witness) stopCounting(c *connRecord) {
 }
 
 // sweep stops counting the connections whose clients have closed their end.
-func (w *witness) sweep() {
-	if w.peers == nil || w.hang.over.Load() != nil {
+func (w *connCounter) sweep() {
+	if w.peers == nil || w.hang.ended.Load() != nil {
 		return
 	}
 	w.peers.closed(func(id uint32) {
@@ -175,7 +175,7 @@ func (w *witness) sweep() {
 	})
 }
 
-func (w *witness) record(kind EventKind, c *connRecord) {
+func (w *connCounter) record(kind EventKind, c *connRecord) {
 	if w.keep == 0 {
 		return
 	}
@@ -191,14 +191,14 @@ func (w *witness) record(kind EventKind, c *connRecord) {
 	w.oldest = (w.oldest + 1) % w.keep
 }
 
-func (w *witness) snapshot() Stats {
+func (w *connCounter) snapshot() Stats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sweep()
 	return w.stats
 }
 
-func (w *witness) log() []Event {
+func (w *connCounter) log() []Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return append(append([]Event(nil), w.events[w.oldest:]...), w.events[:w.oldest]...)

@@ -99,10 +99,10 @@ func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	return cols, len(b) - len(c.b), nil
 }
 
-// plainColumns is DecodeColMetadata for a server that may have acknowledged column
+// decodeUnencryptedColumns is DecodeColMetadata for a server that may have acknowledged column
 // encryption: the columns then follow a table of keys, which is empty if no column is
 // encrypted.
-func plainColumns(b []byte, v Version, encryption bool) (cols []Column, n int, err error) {
+func decodeUnencryptedColumns(b []byte, v Version, encryption bool) (cols []Column, n int, err error) {
 	if !encryption || len(b) < 2 || binary.LittleEndian.Uint16(b) == noMetadata {
 		return DecodeColMetadata(b, v)
 	}

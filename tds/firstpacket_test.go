@@ -25,7 +25,7 @@ func TestFirstPacketAlone(t *testing.T) {
 			cert := tdstest.Certificate(t, 0)
 			sent := make(chan error, 1)
 			go func() {
-				gathered := &gather{Conn: a}
+				gathered := &bufferingConn{Conn: a}
 				c := tls.Client(gathered, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
 				if err := c.Handshake(); err != nil {
 					sent <- err
@@ -55,14 +55,14 @@ func TestFirstPacketAlone(t *testing.T) {
 	}
 }
 
-// gather is a connection that buffers writes while its on field is true.
-type gather struct {
+// bufferingConn is a connection that buffers writes while its on field is true.
+type bufferingConn struct {
 	net.Conn
 	on bool
 	b  []byte
 }
 
-func (g *gather) Write(b []byte) (int, error) {
+func (g *bufferingConn) Write(b []byte) (int, error) {
 	if !g.on {
 		return g.Conn.Write(b)
 	}

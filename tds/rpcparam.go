@@ -40,7 +40,7 @@ func (c *cursor) paramHead(p *ParamScan) error {
 		return fmt.Errorf("tds: parameter name of %d characters", n)
 	}
 	p.Name, p.Status = c.take(2*n), c.u8()
-	if err := c.typeInto(&p.Type, true); err != nil {
+	if err := c.readTypeInfoInto(&p.Type, true); err != nil {
 		return fmt.Errorf("parameter: %w", err)
 	}
 	return nil

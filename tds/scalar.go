@@ -35,7 +35,7 @@ func Values(payload []byte, v Version, encryption bool) (rows []Value, err error
 	for b := payload; len(b) > 0; {
 		switch t := Token(b[0]); {
 		case t == TokenColMetadata:
-			cols, n, err := plainColumns(b[1:], v, encryption)
+			cols, n, err := decodeUnencryptedColumns(b[1:], v, encryption)
 			if err != nil {
 				return nil, err
 			}

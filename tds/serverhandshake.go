@@ -105,7 +105,7 @@ func (h *ServerHandshake) GreetFrom(head [HeaderSize]byte, conn net.Conn) (Greet
 			return g, ErrStrictOff
 		}
 		below := NewStrictHandshakeConn(from, h.Budget)
-		if err := h.secure(&g, below, below, h.TLS.Strict); err != nil {
+		if err := h.startTLS(&g, below, below, h.TLS.Strict); err != nil {
 			return g, err
 		}
 		err := h.preLogin(&g, g.Conn)
@@ -151,9 +151,9 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	plain := g.Conn
 	shim := NewServerHandshakeConn(plain, h.Budget)
 	if answer.Encryption != EncryptOff {
-		return h.secure(g, shim, shim, h.TLS.Wrapped)
+		return h.startTLS(g, shim, shim, h.TLS.Wrapped)
 	}
-	if err := h.secure(g, shim, NewRecordConn(shim), h.TLS.Wrapped); err != nil {
+	if err := h.startTLS(g, shim, NewRecordConn(shim), h.TLS.Wrapped); err != nil {
 		return err
 	}
 	g.Login, g.Conn, g.Encrypted = NewFirstPacketReader(g.Conn, plain), plain, false
@@ -199,9 +199,9 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 	return answer, agreed
 }
 
-// secure runs the server's TLS handshake over the given connection, which is shim or a
+// startTLS runs the server's TLS handshake over the given connection, which is shim or a
 // wrapper of it.
-func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Conn, cfg *tls.Config) error {
+func (h *ServerHandshake) startTLS(g *Greeting, shim *HandshakeConn, below net.Conn, cfg *tls.Config) error {
 	sec := tls.Server(below, cfg)
 	shake := h.Shake
 	if shake == nil {

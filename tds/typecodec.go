@@ -22,12 +22,12 @@ func DecodeTypeInfo(b []byte, rpcInput bool) (t TypeInfo, n int, err error) {
 
 // typeInfo reads a TYPE_INFO. Its errors are ErrShort or ErrUnknownType.
 func (c *cursor) typeInfo(rpcInput bool) (t TypeInfo, err error) {
-	err = c.typeInto(&t, rpcInput)
+	err = c.readTypeInfoInto(&t, rpcInput)
 	return t, err
 }
 
-// typeInto is like typeInfo, but decodes into t.
-func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
+// readTypeInfoInto is like typeInfo, but decodes into t.
+func (c *cursor) readTypeInfoInto(t *TypeInfo, rpcInput bool) error {
 	*t = TypeInfo{ID: TypeID(c.u8())}
 	if c.err != nil {
 		return fmtTypeErr(t.ID, c.err, c.skipText)

@@ -12,7 +12,7 @@ func (c Columns) Known() bool { return c.rules != nil }
 // Columns returns the columns of the latest result set in the current message,
 // or the zero value if that result set has none.
 func (w *Walker) Columns() Columns {
-	if !w.known || len(w.columns) == 0 {
+	if !w.hasColumns || len(w.columns) == 0 {
 		return Columns{}
 	}
 	return Columns{slices.Clone(w.columns)}
@@ -22,7 +22,7 @@ func (w *Walker) Columns() Columns {
 // omit at a client's request (RPCNoMetadata). It applies to the message that
 // begins now.
 func (w *Walker) Expect(c Columns) {
-	if c.Known() && w.AtToken() && !w.known {
-		w.columns, w.known = append(w.columns[:0], c.rules...), true
+	if c.Known() && w.AtToken() && !w.hasColumns {
+		w.columns, w.hasColumns = append(w.columns[:0], c.rules...), true
 	}
 }

@@ -30,8 +30,8 @@ const MaxReturnValue = 32
 
 // Buffer sizes that a Walker keeps between messages, in bytes and columns. Larger buffers are freed.
 const (
-	keepScratch = 4 << 10
-	keepColumns = 1 << 10
+	maxKeptScratch = 4 << 10
+	maxKeptColumns = 1 << 10
 )
 
 // Walker follows the token stream of response messages (MS-TDS 2.2.4) across
@@ -68,14 +68,14 @@ type Walker struct {
 	partialLength     [8]byte // start of a length field that straddles packets
 	partialLengthSize int
 
-	columns []columnRule // columns of the current result set
-	known   bool         // w.columns is valid
-	current []columnRule // rules for the row or value being skipped
-	column  int          // index into w.current
-	phase   valuePhase
-	nulls   []byte // the NULL bitmap of an NBCROW
-	nbc     bool   // current row is an NBCROW
-	streak  streak
+	columns    []columnRule // columns of the current result set
+	hasColumns bool         // w.columns is valid
+	current    []columnRule // rules for the row or value being skipped
+	column     int          // index into w.current
+	phase      valuePhase
+	nulls      []byte // the NULL bitmap of an NBCROW
+	nbc        bool   // current row is an NBCROW
+	streak     streak
 
 	token   Token // type of the token being buffered
 	scratch []byte
@@ -96,18 +96,18 @@ const (
 // speaks version v, and clears its error.
 func (w *Walker) Reset(v Version) {
 	w.version, w.err, w.rows = v, nil, 0
-	w.toMessageStart()
+	w.resetMessage()
 }
 
-// toMessageStart clears the state of the previous message, but keeps the buffers.
-func (w *Walker) toMessageStart() {
+// resetMessage clears the state of the previous message, but keeps the buffers.
+func (w *Walker) resetMessage() {
 	w.total, w.tokenAt = 0, 0
 	w.state, w.skip, w.partialLengthSize, w.phase = walkToken, 0, 0, phaseStart
-	w.known, w.current, w.scratch, w.streak = false, nil, w.scratch[:0], streak{}
-	if cap(w.columns) > keepColumns {
+	w.hasColumns, w.current, w.scratch, w.streak = false, nil, w.scratch[:0], streak{}
+	if cap(w.columns) > maxKeptColumns {
 		w.columns, w.nulls = nil, nil
 	}
-	if cap(w.scratch) > keepScratch {
+	if cap(w.scratch) > maxKeptScratch {
 		w.scratch = nil
 	}
 }
@@ -170,7 +170,7 @@ func (w *Walker) EndOfMessage() error {
 		return w.loseSync(fmt.Errorf("end of message: %w", ErrShort))
 	}
 	if w.err == nil {
-		w.toMessageStart()
+		w.resetMessage()
 	}
 	return w.err
 }
@@ -191,7 +191,7 @@ func (w *Walker) begin(b []byte) []byte {
 		// one, fails now and not with the next packet.
 		return w.gather(b[1:])
 	}
-	if !w.known {
+	if !w.hasColumns {
 		_ = w.loseSync(ErrNeedsMetadata)
 		return nil
 	}

@@ -23,7 +23,7 @@ func (w *Walker) metadataPart(c *cursor) (last bool) {
 			// fails at the first row.
 			return true
 		}
-		w.columns, w.known = w.columns[:0], n == 0
+		w.columns, w.hasColumns = w.columns[:0], n == 0
 		p.stage, p.left = stageColumns, n
 		if w.ColumnEncryption {
 			p.stage = stageKeyCount
@@ -56,8 +56,8 @@ func (w *Walker) metadataPart(c *cursor) (last bool) {
 		}
 		w.columns = append(w.columns, rule)
 		p.left--
-		w.known = p.left == 0
-		return w.known
+		w.hasColumns = p.left == 0
+		return w.hasColumns
 	}
 	return false
 }

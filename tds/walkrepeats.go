@@ -33,14 +33,14 @@ func (s *streak) add(size int) bool {
 	return rows >= minStreak
 }
 
-// repeats counts the complete rows that follow the first row of b and have the same
+// countRepeats counts the complete rows that follow the first row of b and have the same
 // layout. size is the first row's length in bytes. The count may be too low.
-func (s *streak) repeats(cols []columnRule, b []byte, size int) int {
+func (s *streak) countRepeats(cols []columnRule, b []byte, size int) int {
 	most := min(len(b)/size, lookAhead*int(s.rows))
 	if most < 2 {
 		return 0
 	}
-	n := len(sameLayout(cols, b[:most*size], size)) / size
+	n := len(trimToSameLayout(cols, b[:most*size], size)) / size
 	s.rows = uint16(min(int(s.rows)+n, maxStreak))
 	if n < most {
 		s.rows = 0
@@ -48,13 +48,13 @@ func (s *streak) repeats(cols []columnRule, b []byte, size int) int {
 	return n - 1
 }
 
-// sameLayout truncates b before the first row whose layout differs from that of its
+// trimToSameLayout truncates b before the first row whose layout differs from that of its
 // first row. size is that row's length in bytes, and len(b) must be a multiple of it.
-func sameLayout(cols []columnRule, b []byte, size int) []byte {
-	b = sameByte(b, 0, size)
+func trimToSameLayout(cols []columnRule, b []byte, size int) []byte {
+	b = trimToSameByte(b, 0, size)
 	at, nbc := 1, Token(b[0]) == TokenNBCRow
 	for ; nbc && at <= bitmapSize(cols); at++ {
-		b = sameByte(b, at, size)
+		b = trimToSameByte(b, at, size)
 	}
 	for i, c := range cols {
 		switch {
@@ -62,10 +62,10 @@ func sameLayout(cols []columnRule, b []byte, size int) []byte {
 		case c.form == valueFixed:
 			at += int(c.size)
 		case c.form == valueLen8:
-			b = sameByte(b, at, size)
+			b = trimToSameByte(b, at, size)
 			at += 1 + int(b[at])
 		case c.form == valueLen16:
-			b = sameByte(sameByte(b, at, size), at+1, size)
+			b = trimToSameByte(trimToSameByte(b, at, size), at+1, size)
 			at += 2 + len16(b[at:])
 		default: // the value may have more than one length field
 			return b[:size]
@@ -74,9 +74,9 @@ func sameLayout(cols []columnRule, b []byte, size int) []byte {
 	return b
 }
 
-// sameByte truncates b before the first row that differs from its first row at the
+// trimToSameByte truncates b before the first row that differs from its first row at the
 // given offset. Unsigned offsets let the compiler omit the loop's bounds checks.
-func sameByte(b []byte, at, size int) []byte {
+func trimToSameByte(b []byte, at, size int) []byte {
 	want := b[at]
 	for i := uint(at + size); i < uint(len(b)); i += uint(size) {
 		if b[i] != want {

@@ -21,10 +21,10 @@ func (w *Walker) skipRows(b []byte) []byte {
 		}
 		if i < len(cols) || at > len(b) {
 			w.rows += uint64(rows)
-			return w.unfinishedRow(b[start:], at-start, i)
+			return w.resumeRow(b[start:], at-start, i)
 		}
 		if size := at - start; w.streak.add(size) {
-			n := w.streak.repeats(cols, b[start:], size)
+			n := w.streak.countRepeats(cols, b[start:], size)
 			rows, at = rows+n, at+n*size
 		}
 	}
@@ -32,9 +32,9 @@ func (w *Walker) skipRows(b []byte) []byte {
 	return b[at:]
 }
 
-// unfinishedRow resumes the row at the start of b from column i. The given offset of
+// resumeRow resumes the row at the start of b from column i. The given offset of
 // that column's value may be beyond the end of b.
-func (w *Walker) unfinishedRow(b []byte, at, i int) []byte {
+func (w *Walker) resumeRow(b []byte, at, i int) []byte {
 	w.token = Token(b[0])
 	w.current, w.column, w.state, w.nbc = w.columns, i, walkRow, w.token == TokenNBCRow
 	if w.nbc {

@@ -66,7 +66,7 @@ func (w *Walker) deliver(body []byte, at int) {
 		w.err = w.Handler.Token(w.token, body, at)
 	}
 	w.scratch = w.scratch[:0]
-	if cap(w.scratch) > keepScratch {
+	if cap(w.scratch) > maxKeptScratch {
 		w.scratch = nil
 	}
 }

@@ -143,5 +143,5 @@ func (c *Context[M]) After(d time.Duration, m M) *Timer {
 	cell := c.cell
 	cell.mu.Lock()
 	defer cell.mu.Unlock()
-	return cell.arm(d, func() { cell.mail.push(m) })
+	return cell.startTimer(d, func() { cell.mail.push(m) })
 }

@@ -25,15 +25,15 @@ func (c *cell[M]) ask(m M) error {
 	if c.needsStart || !c.wake() {
 		return c.askBusy(m)
 	}
-	c.taken++
+	c.messagesTaken++
 	c.mu.Unlock()
 	err := ErrStopped
-	c.protect(func() {
+	c.callRecovering(func() {
 		c.actor.Receive(&c.ctx, m)
 		err = nil
 	})
 	c.kind.handled.Add(1)
-	if !c.tryIdle() && c.burst(inlineBurst) {
+	if !c.tryIdle() && c.runBurst(inlineBurst) {
 		go c.run()
 	}
 	return err

@@ -52,7 +52,7 @@ func (c *cell[M]) post(m M, here bool) error {
 		return nil
 	}
 	c.mu.Unlock()
-	if wake && c.burst(inlineBurst) {
+	if wake && c.runBurst(inlineBurst) {
 		go c.run()
 	}
 	return nil
@@ -88,9 +88,9 @@ func (c *cell[M]) send(ctx context.Context, m M) error {
 	return <-s.done // m was accepted, or the actor stopped, just as ctx ended
 }
 
-// admit moves the messages of blocked senders into the mailbox while it has room,
+// admitBlockedSenders moves the messages of blocked senders into the mailbox while it has room,
 // so that a later Tell cannot overtake them. mu is held.
-func (c *cell[M]) admit() {
+func (c *cell[M]) admitBlockedSenders() {
 	for !c.senders.empty() && c.mail.len() < c.opts.mailbox {
 		s := c.senders.pop()
 		c.mail.push(s.m)
@@ -101,18 +101,18 @@ func (c *cell[M]) admit() {
 func (c *cell[M]) queued() int { return c.mail.len() }
 
 func (c *cell[M]) run() {
-	for c.burst(burst) {
+	for c.runBurst(burst) {
 		runtime.Gosched() // moves to the end of the global run queue, so that no goroutine starves
 	}
 }
 
-// burst runs at most the given number of turns, and reports whether more work may remain.
-func (c *cell[M]) burst(most int) bool {
+// runBurst runs at most the given number of turns, and reports whether more work may remain.
+func (c *cell[M]) runBurst(most int) bool {
 	handled := uint64(0)
 	defer func() { c.kind.handled.Add(handled) }()
 	c.busySince.Store(int64(c.sys.now()) + 1)
 	for range most {
-		n, more := c.turn()
+		n, more := c.runTurn()
 		handled += n
 		if !more {
 			return false
@@ -121,10 +121,10 @@ func (c *cell[M]) burst(most int) bool {
 	return true
 }
 
-// turn performs the most urgent work, in this order: a stop, a restart, a control event,
+// runTurn performs the most urgent work, in this order: a stop, a restart, a control event,
 // a message. It returns how many messages it took from the mailbox. If the second result
 // is false the goroutine must exit, because another one may already be running the actor.
-func (c *cell[M]) turn() (handled uint64, more bool) {
+func (c *cell[M]) runTurn() (handled uint64, more bool) {
 	c.mu.Lock()
 	switch {
 	case c.stopping:
@@ -134,18 +134,18 @@ func (c *cell[M]) turn() (handled uint64, more bool) {
 	case c.needsStart && !c.backingOff:
 		c.needsStart = false
 		c.mu.Unlock()
-		c.protect(c.start)
+		c.callRecovering(c.start)
 	case c.control != nil && !c.backingOff:
 		turn := c.dequeue()
 		c.mu.Unlock()
-		c.protect(turn)
+		c.callRecovering(turn)
 	case c.mail.len() > 0 && !c.backingOff:
 		m := c.mail.pop()
-		c.taken++
-		c.admit()
+		c.messagesTaken++
+		c.admitBlockedSenders()
 		c.mu.Unlock()
 		handled = 1
-		c.protect(func() { c.actor.Receive(&c.ctx, m) })
+		c.callRecovering(func() { c.actor.Receive(&c.ctx, m) })
 	default:
 		c.busySince.Store(0)
 		c.running = false
@@ -166,8 +166,8 @@ func (c *cell[M]) start() {
 	}
 }
 
-// protect calls the actor's code, and turns a panic into a restart or a stop.
-func (c *cell[M]) protect(f func()) {
+// callRecovering calls the actor's code, and turns a panic into a restart or a stop.
+func (c *cell[M]) callRecovering(f func()) {
 	returned := false
 	defer func() {
 		if returned {

@@ -19,24 +19,24 @@ type cellBase struct {
 	// began. It is 0 while the actor is idle.
 	busySince atomic.Int64
 
-	mu         sync.Mutex // guards the fields below
-	running    bool       // a goroutine is running the actor, or is about to
-	needsStart bool       // the instance has to be created or started before its next turn
-	backingOff bool       // the actor is waiting to be restarted
-	stopping   bool       // the actor accepts no more messages, and its stop reason is final
-	dead       bool       // the Stopped hook of the last instance has been called
-	announced  bool       // all waiters and watchers have been notified of the stop
-	restarts   uint32
-	taken      uint64 // messages taken out of the mailbox
-	dropped    uint64 // messages rejected by a full mailbox, or still queued when the actor stopped
-	reason     error
-	control    *ring[func()] // control events, which run before queued messages; nil while empty
-	waiters    list[waiter]  // calls of Inspect and Ask that wait for their turn
-	watchers   list[watcher] // other actors' watches on this one; each gets a Down when this one stops
-	watching   list[watcher] // this actor's watches on others
-	timers     list[*Timer]
-	history    *restartHistory // nil before the first restart
-	done       chan struct{}   // created by the first call of Done
+	mu            sync.Mutex // guards the fields below
+	running       bool       // a goroutine is running the actor, or is about to
+	needsStart    bool       // the instance has to be created or started before its next turn
+	backingOff    bool       // the actor is waiting to be restarted
+	stopping      bool       // the actor accepts no more messages, and its stop reason is final
+	dead          bool       // the Stopped hook of the last instance has been called
+	stopAnnounced bool       // all waiters and watchers have been notified of the stop
+	restarts      uint32
+	messagesTaken uint64 // messages taken out of the mailbox
+	dropped       uint64 // messages rejected by a full mailbox, or still queued when the actor stopped
+	reason        error
+	control       *ring[func()] // control events, which run before queued messages; nil while empty
+	waiters       list[waiter]  // calls of Inspect and Ask that wait for their turn
+	watchers      list[watcher] // other actors' watches on this one; each gets a Down when this one stops
+	watching      list[watcher] // this actor's watches on others
+	timers        list[*Timer]
+	history       *restartHistory // nil before the first restart
+	done          chan struct{}   // created by the first call of Done
 }
 
 // runner is the part of an actor that depends on its message type.
@@ -97,7 +97,7 @@ func (c *cellBase) doneChannel() <-chan struct{} {
 	defer c.mu.Unlock()
 	if c.done == nil {
 		c.done = make(chan struct{})
-		if c.announced {
+		if c.stopAnnounced {
 			close(c.done)
 		}
 	}
@@ -111,7 +111,7 @@ func (c *cellBase) info() Info {
 		ID:       c.id,
 		Kind:     c.kind.name,
 		Queued:   c.self.queued(),
-		Handled:  c.taken,
+		Handled:  c.messagesTaken,
 		Dropped:  c.dropped,
 		Restarts: int(c.restarts),
 		Age:      now - c.spawnedAt,

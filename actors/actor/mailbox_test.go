@@ -52,7 +52,7 @@ func TestTellIsRefusedAtTheBound(t *testing.T) {
 				if got := s.Totals()[0].Handled; got != uint64(tc.bound+1) {
 					t.Errorf("%d handled, want %d", got, tc.bound+1)
 				}
-				if slots := len(ref.cell.mail.buf); slots > ringKeep {
+				if slots := len(ref.cell.mail.buf); slots > ringRetainedCapacity {
 					t.Errorf("idle mailbox keeps %d slots", slots)
 				}
 				shutdown(t, s)

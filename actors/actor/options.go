@@ -36,7 +36,7 @@ func (o *Options) slotsToKeep() int {
 	if o.mailbox <= smallMailbox {
 		return 0
 	}
-	return ringKeep
+	return ringRetainedCapacity
 }
 
 // Mailbox limits the mailbox to n messages, at least 1. Memory is allocated as messages arrive.

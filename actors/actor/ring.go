@@ -1,8 +1,8 @@
 package actor
 
 const (
-	ringMin  = 4 // capacity of the first allocation
-	ringKeep = 4 // capacity that a frequently used ring retains when it becomes empty
+	ringInitialCapacity  = 4 // capacity of the first allocation
+	ringRetainedCapacity = 4 // capacity that a frequently used ring retains when it becomes empty
 )
 
 // ring is a FIFO queue that grows by doubling, so its number of slots is a power of two. The zero ring
@@ -42,7 +42,7 @@ func (r *ring[T]) release(keep int) {
 }
 
 func (r *ring[T]) grow() {
-	buf := make([]T, max(ringMin, 2*len(r.buf)))
+	buf := make([]T, max(ringInitialCapacity, 2*len(r.buf)))
 	k := copy(buf, r.buf[r.head:])
 	copy(buf[k:], r.buf[:r.head])
 	r.buf, r.head = buf, 0

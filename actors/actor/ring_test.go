@@ -47,7 +47,7 @@ func TestRingAgainstSlice(t *testing.T) {
 			}
 			want = want[1:]
 		default:
-			r.release(ringKeep)
+			r.release(ringRetainedCapacity)
 		}
 		if r.len() != len(want) {
 			t.Fatalf("step %d: %d elements, want %d", i, r.len(), len(want))
@@ -62,8 +62,8 @@ func TestRingMemory(t *testing.T) {
 		slots        int
 	}{
 		{"untouched", 0, 0, 0},
-		{"small and empty stays", ringKeep, 0, ringKeep},
-		{"large and empty goes", ringKeep + 1, 0, 0},
+		{"small and empty stays", ringRetainedCapacity, 0, ringRetainedCapacity},
+		{"large and empty goes", ringRetainedCapacity + 1, 0, 0},
 		{"large and used stays", 1000, 1, 1024},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestRingMemory(t *testing.T) {
 			for r.len() > tc.held {
 				r.pop()
 			}
-			r.release(ringKeep)
+			r.release(ringRetainedCapacity)
 			if len(r.buf) != tc.slots {
 				t.Errorf("%d slots, want %d", len(r.buf), tc.slots)
 			}

@@ -37,7 +37,7 @@ func (c *cell[M]) handlePanic(p *PanicError) {
 		timers = c.timers.drain()
 		if c.opts.backoff > 0 {
 			c.backingOff = true
-			c.arm(c.opts.backoff, func() { c.backingOff = false })
+			c.startTimer(c.opts.backoff, func() { c.backingOff = false })
 		}
 	case !c.stopping:
 		c.stopping, c.reason = true, p
@@ -113,7 +113,7 @@ func (c *cell[M]) announceStop() {
 	if c.done != nil {
 		close(c.done)
 	}
-	c.announced = true
+	c.stopAnnounced = true
 	c.mu.Unlock()
 	c.sys.remove(c.id)
 }

@@ -19,10 +19,10 @@ func (t *Timer) Stop() bool {
 	return t.owner.timers.remove(&t.elem)
 }
 
-// arm creates a timer that calls the fire function with mu held, and then wakes
+// startTimer creates a timer that calls the fire function with mu held, and then wakes
 // the actor. A timer fires only while it is in the list of timers, because
 // stopping the runtime timer may come too late. mu must be held.
-func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
+func (c *cellBase) startTimer(d time.Duration, fire func()) *Timer {
 	t := &Timer{owner: c}
 	t.elem.value = t
 	if !c.dead {

@@ -178,7 +178,7 @@ func TestTimerStoppedAsItFires(t *testing.T) {
 	before := runtime.NumGoroutine()
 	cell, fired := ref.cell, false
 	cell.mu.Lock()
-	timer := cell.arm(0, func() { fired = true })
+	timer := cell.startTimer(0, func() { fired = true })
 	for timer.runtimeTimer.Stop() { // true means that the callback had not started yet
 		timer.runtimeTimer.Reset(0)
 		runtime.Gosched()

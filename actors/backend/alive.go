@@ -43,14 +43,14 @@ func (c *Conn) Readable() bool {
 // request that gets a shared connection needs one.
 type peek struct {
 	probe      func(fd uintptr)
-	one        [1]byte
+	buf        [1]byte
 	wouldBlock bool
 }
 
 var peeks = sync.Pool{New: func() any {
 	p := &peek{}
 	p.probe = func(fd uintptr) {
-		p.wouldBlock = errors.Is(peekFD(fd, &p.one), syscall.EAGAIN)
+		p.wouldBlock = errors.Is(peekFD(fd, &p.buf), syscall.EAGAIN)
 	}
 	return p
 }}

@@ -31,7 +31,7 @@ type Answer struct {
 	// value may differ in Key.Features. It is set only in transaction pooling, where it is never empty.
 	Negotiated string
 
-	server string // Key.Server of the connections to NeutralDatabase that can serve this login
+	neutralServerAddress string // Key.Server of the connections to NeutralDatabase that can serve this login
 }
 
 // LoginError holds the messages of a server that refused a login. They are

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// serverAnswer returns a scripted server's response to l, with the given extra
+// serverLoginResponse returns a scripted server's response to l, with the given extra
 // tokens inserted before the DONE.
-func serverAnswer(l tds.Login7, more ...[]byte) []byte {
+func serverLoginResponse(l tds.Login7, more ...[]byte) []byte {
 	b := tdstest.LoginTokens(l)
 	for _, m := range more {
 		b = append(b, m...)
@@ -38,7 +38,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 			client := tds.Login7{Version: v, UserName: "u", Database: "db", PacketSize: 8000}
 			send, _ := Request(&client, Match{})
 			more := (&tds.ServerError{Number: 15000, Class: 0, Text: "note", Line: 70000}).Append(nil, send.Version)
-			a, err := parseLoginResponse(serverAnswer(send, more), send.Version, send.PacketSize)
+			a, err := parseLoginResponse(serverLoginResponse(send, more), send.Version, send.PacketSize)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 		{ID: tds.FeatureDataClassification, Data: []byte{2, 1}},
 	}}.Append(nil)
 	route := tds.EnvChange{Type: tds.EnvRouting, Routing: tds.Routing{Server: "other", Port: 1444}}.Append(nil)
-	a, err := parseLoginResponse(serverAnswer(asked, mirror, user, acks, route), tds.V74, 4096)
+	a, err := parseLoginResponse(serverLoginResponse(asked, mirror, user, acks, route), tds.V74, 4096)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 func TestAnswerIsStable(t *testing.T) {
 	t.Parallel()
 	l := tds.Login7{Version: tds.V74, Database: "db"}
-	a, err := parseLoginResponse(serverAnswer(l), tds.V74, 4096)
+	a, err := parseLoginResponse(serverLoginResponse(l), tds.V74, 4096)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestParseAnswerRefusals(t *testing.T) {
 	e2 := (&tds.ServerError{Number: 4060, Class: 11, State: 1, Text: "Cannot open database"}).Append(nil, tds.V74)
 	info := (&tds.ServerError{Number: 5701, Text: "Changed"}).Append(nil, tds.V74)
 	failed := tds.Done{Status: tds.DoneError}.Append(nil, tds.V74)
-	ok := serverAnswer(tds.Login7{Version: tds.V74})
+	ok := serverLoginResponse(tds.Login7{Version: tds.V74})
 	badSize := tds.EnvChange{Type: tds.EnvPacketSize, New: "70000", Old: "4096"}.Append(nil)
 	for _, tc := range []struct {
 		name    string

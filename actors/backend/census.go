@@ -60,7 +60,7 @@ func lookUpServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses 
 	for _, address := range addresses {
 		s := t.Search(l)
 		// Reserve no time for other servers: the timeout below is already this server's share.
-		s.tried = len(s.plan.addresses)
+		s.attempts = len(s.plan.addresses)
 		at, login := s.targetAt(address), *l
 		login.ServerName = at.LoginName()
 		ctx, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addresses)))

@@ -28,8 +28,8 @@ const (
 // zeroContext clears a CONTEXT_INFO that may be an earlier client's, and
 // prints a message if it did. A value that was never set must stay NULL.
 const (
-	contextZeroed = "sluice: CONTEXT_INFO was cleared"
-	zeroContext   = "IF CONTEXT_INFO() IS NOT NULL BEGIN SET CONTEXT_INFO 0x PRINT '" + contextZeroed + "' END"
+	contextZeroedMessage = "sluice: CONTEXT_INFO was cleared"
+	zeroContext          = "IF CONTEXT_INFO() IS NOT NULL BEGIN SET CONTEXT_INFO 0x PRINT '" + contextZeroedMessage + "' END"
 )
 
 // ErrKept means that a session has state that no reset clears.
@@ -120,11 +120,11 @@ func (c *Conn) Clean(ctx context.Context) error {
 }
 
 func (c *Conn) clean() error {
-	if err := c.skipUnread(); err != nil {
+	if err := c.discardUnreadResponse(); err != nil {
 		return err
 	}
 	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
-	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
+	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroedMessage)) {
 		// The CONTEXT_INFO that the batch cleared may have been set during the reset, for example by a
 		// logon trigger. No client's value is left now, so reset again and keep any value that this sets.
 		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
@@ -147,14 +147,14 @@ func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
 		return nil, err
 	}
 	err = c.checkCleanup(payload)
-	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learned != nil {
-		c.learned.noteCleanupRefused(c.Answer)
+	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.behaviorCache != nil {
+		c.behaviorCache.noteCleanupRefused(c.Answer)
 	}
 	return payload, err
 }
 
-// skipUnread reads an outstanding response, and notes the transaction that it announces.
-func (c *Conn) skipUnread() error {
+// discardUnreadResponse reads an outstanding response, and notes the transaction that it announces.
+func (c *Conn) discardUnreadResponse() error {
 	if !c.Session.Unread {
 		return nil
 	}

@@ -54,7 +54,7 @@ type Conn struct {
 	bucket           string
 	probeTransaction uint64 // descriptor of the transaction that the last probe query began
 	cleanTimeout     time.Duration
-	learned          *Learnt      // cache of detected server behavior, shared with the Target
+	behaviorCache    *Learnt      // cache of detected server behavior, shared with the Target
 	poller           *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket           idle.Ticket
 	timings          *roundtrip.Timings // round-trip times for sluice verify; nil unless Try has been called

@@ -23,7 +23,7 @@ func (k Key) Neutral() Key {
 // NeutralKey returns the key of the connections to NeutralDatabase at the server
 // that answered k's login.
 func (a *Answer) NeutralKey(k Key) Key {
-	k.Server = a.server
+	k.Server = a.neutralServerAddress
 	return k.Neutral()
 }
 
@@ -38,7 +38,7 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, ok := s.placements.Get(placementOf(database, "", false))
-	if !ok || p.cohort == nil || !p.lostAt.IsZero() || !p.readOnlyAt.IsZero() || s.isUnreachable(p.address, time.Now()) {
+	if !ok || p.cohort == nil || !p.noPrimarySince.IsZero() || !p.readOnlyAt.IsZero() || s.isUnreachable(p.address, time.Now()) {
 		return "", false
 	}
 	return p.address, t.Census == nil || t.Census.Responsive(p.address)
@@ -48,7 +48,7 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	s := t.Search(l)
 	// Limit this attempt's time, so that the other servers can still be tried if it fails.
-	s.tried = 1
+	s.attempts = 1
 	at := s.targetAt(key.Server)
 	c, ip, err := dialServer(ctx, at, l, key)
 	switch {
@@ -74,14 +74,14 @@ func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	return origin{servers: s, instance: at, server: getOrAdd(s.instances, at), ip: s.ipCohort(hostOf(at.address), ip)}
 }
 
-// notPrimary is the text of the error that the statement from PrimaryCheck raises.
-const notPrimary = "Sluice: this server is not primary for the database"
+// notPrimaryMessage is the text of the error that the statement from PrimaryCheck raises.
+const notPrimaryMessage = "Sluice: this server is not primary for the database"
 
 // PrimaryCheck returns a statement that ends its batch with an error if a database is read-only, as
 // on a readable secondary. It follows the USE that takes a connection out of the neutral database:
 // a server that changes its role disconnects only the sessions in the affected databases.
 func PrimaryCheck(database string) string {
-	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimary + "', 16, 1) RETURN END"
+	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimaryMessage + "', 16, 1) RETURN END"
 }
 
 // RoleErrorOf returns the error number to pass to ReportRoleError if e shows that the
@@ -90,7 +90,7 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 	switch {
 	case e.NotPrimary():
 		return e.Number
-	case e.Text == notPrimary:
+	case e.Text == notPrimaryMessage:
 		return errorReadOnly
 	}
 	return 0
@@ -99,15 +99,15 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 // ShareableQuery returns 1 if the session was authenticated by the server, not by a contained
 // database, and the edition supports USE: Standard, Enterprise, Express or Managed Instance.
 // Every login may see its own session. Before SQL Server 2012 the query fails.
-const ShareableQuery = beforeEditions + "2, 3, 4, 8" + afterEditions
+const ShareableQuery = shareableQueryPrefix + "2, 3, 4, 8" + shareableQuerySuffix
 
 // redirectedShareableQuery is ShareableQuery for a login that was redirected. The gateway of a Managed
 // Instance sends all databases to the same instance. Any other redirect may depend on the database.
-const redirectedShareableQuery = beforeEditions + "8" + afterEditions
+const redirectedShareableQuery = shareableQueryPrefix + "8" + shareableQuerySuffix
 
 const (
-	beforeEditions = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AND CAST(SERVERPROPERTY('EngineEdition') AS int) IN ("
-	afterEditions  = ") THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
+	shareableQueryPrefix = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AND CAST(SERVERPROPERTY('EngineEdition') AS int) IN ("
+	shareableQuerySuffix = ") THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 )
 
 // mayShare reports whether a login might share connections across databases (Answer.Shareable). Three
@@ -129,6 +129,6 @@ func (c *Conn) probeSharing(ctx context.Context, query string) error {
 	if err != nil {
 		return err
 	}
-	c.Answer.Shareable = !r.refused && r.yes()
+	c.Answer.Shareable = !r.refused && r.isTrue()
 	return c.Clean(ctx)
 }

@@ -55,7 +55,7 @@ const maxRedirects = 5
 // Open connects to address and completes the handshake up to LOGIN7. fedAuth
 // tells the server that the client supports federated authentication.
 func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
-	if by, ok := ctx.Deadline(); ok && t.othersLeft > 0 { // leave time for other servers if this one hangs
+	if by, ok := ctx.Deadline(); ok && t.untriedServers > 0 { // leave time for other servers if this one hangs
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(by)/2, errSlowHandshake)
 		defer cancel()
@@ -198,7 +198,7 @@ func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		defer cancel()
 	}
 	if MayUseEnclaves(l) {
-		return dialPooled(ctx, t, l, key)
+		return dialWithoutEnclaves(ctx, t, l, key)
 	}
 	return dial(ctx, t, l, key)
 }
@@ -307,7 +307,7 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 	if err == nil {
 		w.recordLoginResponse(a.serverName())
 		c := &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: m.SPID, Born: time.Now()}
-		c.expireWith(with)
+		c.setExpiryFromCredential(with)
 		return c, nil
 	}
 	refused := refusalOf(err)

@@ -14,20 +14,20 @@ import (
 // return one address at a time, and a cache may repeat that response for its whole TTL.
 
 const (
-	// lookupEvery is the usual interval between lookups. confirmEvery applies while an address is missing.
-	lookupEvery  = 2 * time.Second
-	confirmEvery = 200 * time.Millisecond
-	// confirmations is the number of consecutive identical DNS responses that rules
+	// dnsLookupInterval is the usual interval between lookups. dnsConfirmInterval applies while an address is missing.
+	dnsLookupInterval  = 2 * time.Second
+	dnsConfirmInterval = 200 * time.Millisecond
+	// minIdenticalLookups is the number of consecutive identical DNS responses that rules
 	// out fast round-robin rotation.
-	confirmations = 10
-	lookupTimeout = 5 * time.Second
+	minIdenticalLookups = 10
+	lookupTimeout       = 5 * time.Second
 
 	// A name counts as round-robin DNS (it rotates) if missing addresses have
-	// reappeared rotationReturns times within rotationMemory, each after at most
+	// reappeared minRotationReappearances times within rotationWindow, each after at most
 	// maxRotationGap. A single reappearance may be a failback.
-	rotationReturns = 2
-	rotationMemory  = time.Hour
-	maxRotationGap  = 10 * time.Minute
+	minRotationReappearances = 2
+	rotationWindow           = time.Hour
+	maxRotationGap           = 10 * time.Minute
 	// An address of a round-robin name counts as gone once it has been missing
 	// rotationMargin times as long as any address that came back.
 	rotationMargin = 4
@@ -35,10 +35,10 @@ const (
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	latestIPs []string // the addresses from the latest lookup, sorted
-	repeats   int      // number of consecutive lookups that returned latestIPs
-	lookedUp  time.Time
-	addresses map[string]*hostAddress
+	latestIPs  []string // the addresses from the latest lookup, sorted
+	repeats    int      // number of consecutive lookups that returned latestIPs
+	lookedUpAt time.Time
+	addresses  map[string]*hostAddress
 
 	reappearances int
 	reappearedAt  time.Time
@@ -58,7 +58,7 @@ func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 		h.latestIPs, h.repeats = answer, 0
 	}
 	h.repeats++
-	if now.Sub(h.reappearedAt) > rotationMemory {
+	if now.Sub(h.reappearedAt) > rotationWindow {
 		h.reappearances, h.longestGap = 0, 0
 	}
 	returned := false
@@ -85,19 +85,19 @@ func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 		}
 	}
 	maps.DeleteFunc(h.addresses, func(_ string, a *hostAddress) bool {
-		return a.cohort == nil && !a.missingSince.IsZero() && (now.Sub(a.missingSince) > maxRotationGap || len(h.addresses) > maxTracked)
+		return a.cohort == nil && !a.missingSince.IsZero() && (now.Sub(a.missingSince) > maxRotationGap || len(h.addresses) > maxTrackedServers)
 	})
 	return gone
 }
 
 func (h *hostName) isGone(missing time.Duration) bool {
 	if h.rotates() {
-		return missing > rotationMargin*max(h.longestGap, lookupEvery)
+		return missing > rotationMargin*max(h.longestGap, dnsLookupInterval)
 	}
-	return h.repeats >= confirmations && missing >= (confirmations-1)*confirmEvery || missing > maxRotationGap
+	return h.repeats >= minIdenticalLookups && missing >= (minIdenticalLookups-1)*dnsConfirmInterval || missing > maxRotationGap
 }
 
-func (h *hostName) rotates() bool { return h.reappearances >= rotationReturns }
+func (h *hostName) rotates() bool { return h.reappearances >= minRotationReappearances }
 
 func (h *hostName) address(ip string) *hostAddress {
 	if h.addresses[ip] == nil {
@@ -115,9 +115,9 @@ func (h *hostName) interval() (every time.Duration) {
 		switch {
 		case a.cohort == nil:
 		case !a.missingSince.IsZero() && !h.rotates():
-			return confirmEvery
+			return dnsConfirmInterval
 		default:
-			every = lookupEvery
+			every = dnsLookupInterval
 		}
 	}
 	return every
@@ -144,13 +144,13 @@ func (s *Servers) recordLookup(host string, ips []string, now time.Time) {
 	s.mu.Lock()
 	h := getOrAdd(s.names, strings.ToLower(host))
 	var gone []string
-	if h.lookedUp = now; len(ips) > 0 {
+	if h.lookedUpAt = now; len(ips) > 0 {
 		gone = h.observe(ips, now)
 	}
 	if len(gone) > 0 { // a DNS failover explains the host's earlier "not primary" errors
 		for _, p := range s.placements.Values() {
 			if strings.EqualFold(hostOf(p.demotion.instance.address), host) {
-				p.demotion.confirm()
+				p.demotion.resetAfterFailover()
 			}
 		}
 	}
@@ -168,7 +168,7 @@ func (s *Servers) dueNames(now time.Time) (due []string, confirming bool) {
 	for _, name := range s.names.Keys() {
 		h, _ := s.names.Peek(name)
 		every := h.interval()
-		if confirming = confirming || every == confirmEvery; every > 0 && now.Sub(h.lookedUp) >= every {
+		if confirming = confirming || every == dnsConfirmInterval; every > 0 && now.Sub(h.lookedUpAt) >= every {
 			due = append(due, name)
 		}
 	}
@@ -203,7 +203,7 @@ func (t *Target) CheckNames(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(confirmEvery):
+		case <-time.After(dnsConfirmInterval):
 		}
 	}
 }

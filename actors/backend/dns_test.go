@@ -90,7 +90,7 @@ func TestConnectionIsRetiredByDNSButNotByFailedLookups(t *testing.T) {
 	}
 	defer c.Close()
 	answer, failure = nil, errors.New("server misbehaving")
-	for range 2 * confirmations {
+	for range 2 * minIdenticalLookups {
 		_, _ = tg.lookup(t.Context(), "primary.test")
 	}
 	if _, confirming := tg.Servers.dueNames(time.Now()); confirming || c.Retired() {

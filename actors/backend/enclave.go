@@ -15,12 +15,12 @@ import (
 // login, whether or not the application encrypts columns. Pooled connections
 // use version 1, which is all that a client can use if the server has no
 // enclave. If it has one, such a client gets a dedicated connection.
-const plainEncryption = 1
+const encryptionVersionWithoutEnclaves = 1
 
 // MayUseEnclaves reports whether login l supports secure enclaves.
 func MayUseEnclaves(l *tds.Login7) bool {
 	d, _ := l.Feature(tds.FeatureColumnEncryption)
-	return len(d) > 0 && d[0] > plainEncryption
+	return len(d) > 0 && d[0] > encryptionVersionWithoutEnclaves
 }
 
 // ErrEnclaves means that a login cannot be pooled, because the server has
@@ -38,17 +38,17 @@ const (
 // withoutEnclaves returns fs with version 1 of column encryption at most.
 func withoutEnclaves(fs []tds.Feature) []tds.Feature {
 	i := slices.IndexFunc(fs, func(f tds.Feature) bool { return f.ID == tds.FeatureColumnEncryption })
-	if i < 0 || len(fs[i].Data) == 0 || fs[i].Data[0] <= plainEncryption {
+	if i < 0 || len(fs[i].Data) == 0 || fs[i].Data[0] <= encryptionVersionWithoutEnclaves {
 		return fs
 	}
 	fs = slices.Clone(fs)
-	fs[i].Data = []byte{plainEncryption}
+	fs[i].Data = []byte{encryptionVersionWithoutEnclaves}
 	return fs
 }
 
-// dialPooled opens a connection for a login that may use enclaves. The first
+// dialWithoutEnclaves opens a connection for a login that may use enclaves. The first
 // such login detects whether the server has any.
-func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
+func dialWithoutEnclaves(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	plain := *l
 	plain.Features = withoutEnclaves(l.Features)
 	known := enclavesNone
@@ -82,10 +82,10 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 }
 
 // needsEnclaveField reports whether the node's requests would be malformed on this connection.
-// None may be sent: dialPooled only reads the login response, and closes the connection.
+// None may be sent: dialWithoutEnclaves only reads the login response, and closes the connection.
 func (c *Conn) needsEnclaveField() bool {
 	version, _ := c.Answer.columnEncryption()
-	return version > plainEncryption
+	return version > encryptionVersionWithoutEnclaves
 }
 
 // columnEncryption returns the version of column encryption that the server has

@@ -55,7 +55,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 				if err != nil {
 					continue
 				}
-				if v, _ := c.Answer.columnEncryption(); v > plainEncryption {
+				if v, _ := c.Answer.columnEncryption(); v > encryptionVersionWithoutEnclaves {
 					t.Errorf("the connection has version %d", v)
 				}
 				c.Close()

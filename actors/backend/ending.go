@@ -48,9 +48,9 @@ type Ending struct {
 	systemLimit time.Duration
 	expired     bool
 	// keepAlive is the server's TCP keep-alive timeout.
-	keepAlive time.Duration
-	entry     *census.Entry // the connection's census entry; set if the server did not close in time
-	released  sync.Once
+	keepAlive   time.Duration
+	entry       *census.Entry // the connection's census entry; set if the server did not close in time
+	releaseOnce sync.Once
 }
 
 // sendFIN sends the FIN, without waiting for anything.
@@ -69,10 +69,10 @@ type closer struct {
 	watchdog   *watchdog     // may be nil
 	entry      *census.Entry // released once the connection can no longer be open at the server
 
-	aborted atomic.Bool
-	once    sync.Once
-	ending  *Ending   // nil if the socket was reset
-	waited  sync.Once // ensures a single wait for the server's close
+	aborted  atomic.Bool
+	once     sync.Once
+	ending   *Ending   // nil if the socket was reset
+	waitOnce sync.Once // ensures a single wait for the server's close
 	// mayBeOpen means that the server may still have the connection, and that the
 	// unanswered callback was called. It is valid once close has returned.
 	mayBeOpen bool
@@ -88,7 +88,7 @@ func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
 func (c *closer) close() {
 	c.watchdog.stop()
 	c.once.Do(func() { c.ending = c.begin(c.tcp) })
-	c.waited.Do(c.wait)
+	c.waitOnce.Do(c.wait)
 }
 
 // begin starts closing tcp, which is c.tcp or its duplicate.
@@ -140,7 +140,7 @@ func resetSocket(tcp *net.TCPConn) {
 func (e *Ending) GiveUp() {
 	close(e.gaveUp)
 	_ = e.tcp.Close()
-	e.released.Do(e.entry.Release)
+	e.releaseOnce.Do(e.entry.Release)
 }
 
 // interrupt makes pending reads and writes fail immediately, and starts closing
@@ -202,7 +202,7 @@ func (e *Ending) closedByServer(err error) bool { return e.serverClosed || neter
 // closed it, its keep-alive has expired, or MaxUnanswered has passed. It must
 // be called only once.
 func (e *Ending) Wait() {
-	defer e.released.Do(e.entry.Release)
+	defer e.releaseOnce.Do(e.entry.Release)
 	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))
 	// If the server's kernel has acknowledged the FIN, its keep-alive will not
 	// expire, so the server process must close the connection.

@@ -4,10 +4,10 @@ package backend
 // left in a state that fails every request and survives a reset, while health
 // checks still pass.
 type Failures struct {
-	served  bool   // a request has succeeded; until then a new connection would be no better
-	client  uint64 // ID of the client that got the latest error
-	number  int32  // the error number that the consecutive clients all got
-	clients int    // number of consecutive clients that failed
+	hasSucceeded  bool   // a request has succeeded; until then a new connection would be no better
+	client        uint64 // ID of the client that got the latest error
+	errorNumber   int32  // the error number that the consecutive clients all got
+	failedClients int    // number of consecutive clients that failed
 }
 
 // Soundness classifies a connection by whether it can be reused after errors.
@@ -23,27 +23,27 @@ const (
 // the same error and nothing else. Shorter runs are normal for an application
 // that repeats a mistake.
 const (
-	suspectAfter = 3
-	failingAfter = 5
+	suspectThreshold = 3
+	failingThreshold = 5
 )
 
 // Served records a response without an error.
-func (f *Failures) Served() { *f = Failures{served: true} }
+func (f *Failures) Served() { *f = Failures{hasSucceeded: true} }
 
 // Failed records an error. Repeats of it for the same client count once.
 func (f *Failures) Failed(client uint64, number int32) Soundness {
 	switch {
-	case !f.served || client == f.client && number == f.number:
+	case !f.hasSucceeded || client == f.client && number == f.errorNumber:
 		return Sound
-	case number != f.number:
-		f.number, f.clients = number, 0
+	case number != f.errorNumber:
+		f.errorNumber, f.failedClients = number, 0
 	}
 	f.client = client
-	f.clients++
+	f.failedClients++
 	switch {
-	case f.clients >= failingAfter:
+	case f.failedClients >= failingThreshold:
 		return Failing
-	case f.clients >= suspectAfter:
+	case f.failedClients >= suspectThreshold:
 		return Suspect
 	}
 	return Sound

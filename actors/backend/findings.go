@@ -17,24 +17,24 @@ const (
 // finding is the result of a reset check, with the logins and the period that it applies to.
 type finding struct {
 	ResetCheck
-	keeps     bool          // some state survived a reset
-	allLogins bool          // the result applies to all logins, not only to the one that ran the check
-	validFor  time.Duration // 0 means that the result is valid until the server becomes unreachable
-	at        time.Time
-	err       error // why the check could not be completed
+	stateSurvived bool          // some state survived a reset
+	allLogins     bool          // the result applies to all logins, not only to the one that ran the check
+	validFor      time.Duration // 0 means that the result is valid until the server becomes unreachable
+	at            time.Time
+	err           error // why the check could not be completed
 }
 
 // findingKey identifies the scope of a finding: a kind of server, and one user or all.
 type findingKey struct {
 	serverKind
 	user     string
-	everyone bool
+	allUsers bool
 }
 
 // findings caches the results of reset checks, so that a target's connections share one check.
 type findings struct {
 	mu      sync.Mutex
-	known   map[findingKey]finding
+	results map[findingKey]finding
 	running map[findingKey]chan struct{} // closed when the check ends
 	perUser bool                         // the last result depended on the login, so each user runs a separate check
 }
@@ -43,7 +43,7 @@ type findings struct {
 // pass the result to the returned function, or nil if it abandons the check. claim waits for a check
 // in progress.
 func (fs *findings) claim(ctx context.Context, k serverKind, user string) (finding, func(*finding), error) {
-	server, login := findingKey{serverKind: k, everyone: true}, findingKey{serverKind: k, user: user}
+	server, login := findingKey{serverKind: k, allUsers: true}, findingKey{serverKind: k, user: user}
 	for {
 		fs.mu.Lock()
 		turn := server
@@ -52,7 +52,7 @@ func (fs *findings) claim(ctx context.Context, k serverKind, user string) (findi
 		}
 		running := fs.running[turn]
 		for _, s := range [...]findingKey{server, login} {
-			f, ok := fs.known[s]
+			f, ok := fs.results[s]
 			// An expired result that reports a failure is safe to use while the check runs again.
 			if ok && (f.validFor == 0 || time.Since(f.at) < f.validFor || running != nil && f.Failure != "") {
 				fs.mu.Unlock()
@@ -84,14 +84,14 @@ func (fs *findings) finish(turn, server, login findingKey, f *finding) {
 	if f == nil {
 		return
 	}
-	if fs.known == nil || len(fs.known) >= maxFindings {
-		fs.known = map[findingKey]finding{}
+	if fs.results == nil || len(fs.results) >= maxFindings {
+		fs.results = map[findingKey]finding{}
 	}
 	f.at, fs.perUser = time.Now(), !f.allLogins
 	if f.allLogins {
-		fs.known[server] = *f
+		fs.results[server] = *f
 	} else {
-		fs.known[login] = *f
+		fs.results[login] = *f
 	}
 }
 
@@ -99,15 +99,15 @@ func (fs *findings) finish(turn, server, login findingKey, f *finding) {
 func (fs *findings) forget() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.known, fs.perUser = nil, false
+	fs.results, fs.perUser = nil, false
 }
 
-func (c *Conn) pooled(t *Target) bool { return t.Learnt != nil && c.Key != (Key{}) }
+func (c *Conn) isPooled(t *Target) bool { return t.Learnt != nil && c.Key != (Key{}) }
 
 // verifyReset gives a new connection the result of the reset check, and runs the check if
 // there is none. It returns false if the connection cannot be used after that.
 func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
-	if !c.pooled(t) || t.SkipResetCheck {
+	if !c.isPooled(t) || t.SkipResetCheck {
 		return true
 	}
 	f, finish, err := t.Learnt.resets.claim(ctx, c.Answer.kind(), c.Key.User)
@@ -126,8 +126,8 @@ func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 			return false
 		}
 	}
-	if f.keeps { // the check has also detected the server's traits
-		c.Answer.Traits, _ = c.learned.traitsFor(c.Answer, false)
+	if f.stateSurvived { // the check has also detected the server's traits
+		c.Answer.Traits, _ = c.behaviorCache.traitsFor(c.Answer, false)
 		c.Answer.Traits.Keeps = true
 	}
 	c.ResetCheck, c.resetProven = f.ResetCheck, f.ResetCheck == ResetCheck{}

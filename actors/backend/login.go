@@ -49,7 +49,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 			err = context.Cause(ctx)
 		}
 	}()
-	exchange, err := c.Begin(ctx, w.describe(), &l)
+	exchange, err := c.Begin(ctx, w.serverInfo(), &l)
 	if err != nil {
 		if !isCredentialError(err) { // attribute the error to the credential, not to the server
 			err = &credential.Error{Kind: credential.Unavailable, Text: "the credential could not be used", Err: err}
@@ -75,7 +75,7 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 			return a, m, outcome
 		}
 		pending, size := errors.Is(outcome, ErrNoLoginAck), len(m.Payload)
-		if m.Payload, err = w.answerChallenges(exchange, m.Payload, l.Version, pending); err != nil {
+		if m.Payload, err = w.respondToChallenges(exchange, m.Payload, l.Version, pending); err != nil {
 			return nil, m, err
 		}
 		if pending && len(m.Payload) < size {
@@ -89,9 +89,9 @@ func (w *Wire) login(ctx context.Context, l tds.Login7, c credential.Credential)
 	return nil, m, fmt.Errorf("more than %d messages in response to the login", maxLoginMessages)
 }
 
-// answerChallenges passes the authentication challenges in a server message to e,
+// respondToChallenges passes the authentication challenges in a server message to e,
 // and returns the other tokens. Replies are sent only while the login is pending.
-func (w *Wire) answerChallenges(e credential.Exchange, payload []byte, v tds.Version, pending bool) (others []byte, err error) {
+func (w *Wire) respondToChallenges(e credential.Exchange, payload []byte, v tds.Version, pending bool) (others []byte, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)
 		if err != nil {
@@ -116,8 +116,8 @@ func (w *Wire) answerChallenges(e credential.Exchange, payload []byte, v tds.Ver
 	return others, nil
 }
 
-// describe returns the details of the server that a credential needs to log in.
-func (w *Wire) describe() credential.Server {
+// serverInfo returns the details of the server that a credential needs to log in.
+func (w *Wire) serverInfo() credential.Server {
 	s := credential.Server{Host: hostOf(w.Address), PreLogin: w.PreLogin, Encrypted: w.server.Encrypted()}
 	if to, ok := w.tcp.RemoteAddr().(*net.TCPAddr); ok {
 		s.Port = to.Port
@@ -169,8 +169,8 @@ func asServerRefusal(err error) error {
 	return refused
 }
 
-// expireWith makes the connection retire before the credential that opened it expires.
-func (c *Conn) expireWith(with credential.Credential) {
+// setExpiryFromCredential makes the connection retire before the credential that opened it expires.
+func (c *Conn) setExpiryFromCredential(with credential.Credential) {
 	if _, ok := with.(credential.LoginOnly); ok {
 		return
 	}

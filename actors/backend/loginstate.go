@@ -16,10 +16,10 @@ import (
 // loginStateQuery is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
 const loginStateQuery = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
 
-// distrustsResets reports whether the connection passes between clients although
+// needsResetVerification reports whether the connection passes between clients although
 // its server may keep state at a reset. Session pooling does not detect the
 // server's Traits, so it relies on the reset check.
-func (c *Conn) distrustsResets() bool {
+func (c *Conn) needsResetVerification() bool {
 	if c.SingleClient() || c.Answer.Traits.Uncounted {
 		return false
 	}
@@ -29,7 +29,7 @@ func (c *Conn) distrustsResets() bool {
 // recordLoginState runs loginStateQuery on a new connection that needs it. It returns false if the
 // connection has failed.
 func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
-	if !c.pooled(t) || !c.distrustsResets() {
+	if !c.isPooled(t) || !c.needsResetVerification() {
 		return true
 	}
 	r, err := c.runBatch(ctx, roundtrip.Cleanup, loginStateQuery)

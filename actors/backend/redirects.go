@@ -9,8 +9,8 @@ import (
 
 const (
 	// redirectValidFor is how long a redirect is cached, and so how long a routing change can go unnoticed.
-	redirectValidFor = time.Minute
-	maxKeptRedirects = 4096
+	redirectValidFor   = time.Minute
+	maxCachedRedirects = 4096
 )
 
 // Redirects remembers where a target's server redirects logins, for the sake of
@@ -18,7 +18,7 @@ const (
 // application intent, not on the user. A nil *Redirects remembers nothing.
 type Redirects struct {
 	mu    sync.Mutex
-	known map[redirectKey]keptRedirect
+	known map[redirectKey]cachedRedirect
 }
 
 type redirectKey struct {
@@ -26,7 +26,7 @@ type redirectKey struct {
 	readOnly bool
 }
 
-type keptRedirect struct {
+type cachedRedirect struct {
 	to tds.Routing
 	at time.Time
 }
@@ -64,8 +64,8 @@ func (r *Redirects) Set(l *tds.Login7, to *tds.Routing) {
 		delete(r.known, key)
 		return
 	}
-	if r.known == nil || len(r.known) >= maxKeptRedirects {
-		r.known = map[redirectKey]keptRedirect{}
+	if r.known == nil || len(r.known) >= maxCachedRedirects {
+		r.known = map[redirectKey]cachedRedirect{}
 	}
-	r.known[key] = keptRedirect{*to, time.Now()}
+	r.known[key] = cachedRedirect{*to, time.Now()}
 }

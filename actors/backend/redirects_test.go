@@ -20,7 +20,7 @@ func TestRedirectsAreKeptByDatabaseAndIntent(t *testing.T) {
 		}
 	}
 	for key, known := range r.known {
-		r.known[key] = keptRedirect{known.to, known.at.Add(-redirectValidFor)}
+		r.known[key] = cachedRedirect{known.to, known.at.Add(-redirectValidFor)}
 	}
 	if got := r.Lookup(&reader); got != nil {
 		t.Errorf("after it has expired: got %v", got)

@@ -71,9 +71,9 @@ type resetProbe struct {
 	conn *Conn
 	err  error // a connection error; nothing is sent after it
 
-	kept     []sessionState // state that survived a reset
-	untested []string       // state that a client can create, but that could not be observed
-	denied   bool           // this login cannot create some state, but another might
+	survivedStates []sessionState // state that survived a reset
+	untested       []string       // state that a client can create, but that could not be observed
+	denied         bool           // this login cannot create some state, but another might
 }
 
 // run sends a batch. It waits at most half of the remaining time, to leave time for another login.
@@ -135,7 +135,7 @@ func (p *resetProbe) test(state sessionState) {
 	if r.empty() {
 		if r = p.afterReset(s.ifPresent()); !r.refused {
 			if !r.empty() {
-				p.kept = append(p.kept, state)
+				p.survivedStates = append(p.survivedStates, state)
 			}
 			return
 		}
@@ -172,24 +172,24 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 			p.test(s)
 		}
 	}
-	if p.err == nil && len(p.kept) > 0 { // the cleaning batch depends on the server's traits
+	if p.err == nil && len(p.survivedStates) > 0 { // the cleaning batch depends on the server's traits
 		var traits Traits
 		if p.err = c.probeTraits(&traits); p.err == nil {
-			c.learned.storeTraits(c.Answer, traits)
+			c.behaviorCache.storeTraits(c.Answer, traits)
 		}
 		c.Answer.Traits = traits
 		c.Answer.Traits.Keeps = true
 		p.clean()
 	}
 	var cleaned, kept []string
-	for _, s := range p.kept {
+	for _, s := range p.survivedStates {
 		if p.isCleanable(s) && p.err == nil {
 			cleaned = append(cleaned, s.name)
 		} else {
 			kept = append(kept, s.name)
 		}
 	}
-	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, keeps: len(p.kept) > 0, err: p.err}
+	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, stateSurvived: len(p.survivedStates) > 0, err: p.err}
 	switch {
 	case p.err != nil:
 		f.Failure, f.validFor = "the connection failed or timed out during the reset check", resetCheckRetry

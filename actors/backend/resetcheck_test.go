@@ -106,8 +106,8 @@ func dialShared(t *testing.T, to *Target, user string) *Conn {
 	return c
 }
 
-// replacing returns a rewrite function that replaces every batch that contains the given substring.
-func replacing(part, with string) func(_, text string) string {
+// replaceBatchesContaining returns a rewrite function that replaces every batch that contains the given substring.
+func replaceBatchesContaining(part, with string) func(_, text string) string {
 	return func(_, text string) string {
 		if strings.Contains(text, part) {
 			return with
@@ -136,12 +136,12 @@ func TestResetCheck(t *testing.T) {
 		{name: "lock", keeps: `EXEC sp_getapplock .*?Timeout = 0`, want: kept("application locks")},
 		{name: "transaction", keeps: keepsTransaction, want: ResetCheck{Cleaned: "open transactions"}},
 		{name: "CONTEXT_INFO", keeps: setContext, want: ResetCheck{Cleaned: "CONTEXT_INFO"}},
-		{name: "cleanup has no effect", keeps: setContext, rewrite: replacing(zeroContext, noOpBatch), want: kept("CONTEXT_INFO")},
-		{name: "no such procedure", rewrite: replacing("sp_set_session_context", "EXEC sp_missing")},
-		{name: "no such syntax", rewrite: replacing("CURSOR GLOBAL", "SELECT FROM")},
-		{name: "everything is refused", rewrite: replacing("", "RAISERROR('no', 16, 1)"), want: untested(
+		{name: "cleanup has no effect", keeps: setContext, rewrite: replaceBatchesContaining(zeroContext, noOpBatch), want: kept("CONTEXT_INFO")},
+		{name: "no such procedure", rewrite: replaceBatchesContaining("sp_set_session_context", "EXEC sp_missing")},
+		{name: "no such syntax", rewrite: replaceBatchesContaining("CURSOR GLOBAL", "SELECT FROM")},
+		{name: "everything is refused", rewrite: replaceBatchesContaining("", "RAISERROR('no', 16, 1)"), want: untested(
 			"open transactions, temporary tables, SET options, CONTEXT_INFO, session context, global cursors, application locks")},
-		{name: "condition is refused", rewrite: replacing("APPLOCK_MODE", "SELECT FROM"), want: untested("application locks")},
+		{name: "condition is refused", rewrite: replaceBatchesContaining("APPLOCK_MODE", "SELECT FROM"), want: untested("application locks")},
 		{
 			name: "condition is blind", want: untested("temporary tables"),
 			rewrite: func(_, text string) string { return strings.ReplaceAll(text, "tempdb..#", "tempdb..#x") },
@@ -155,7 +155,7 @@ func TestResetCheck(t *testing.T) {
 				t.Errorf("got %+v, single client %v, %+v; want %+v", c.ResetCheck, c.SingleClient(), c.Answer.Traits, tc.want)
 			}
 			left := tds.SQLBatch{Text: "IF @@TRANCOUNT > 0 OR @@TEXTSIZE = 54321 OR CONTEXT_INFO() IS NOT NULL SELECT 1"}
-			if r, err := c.query(roundtrip.ResetCheck, tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.results {
+			if r, err := c.query(roundtrip.ResetCheck, tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.hasResultSet {
 				t.Errorf("the check left state behind: %+v, %v", r, err)
 			}
 			if n := s.PeakSessions(); n != 1 {
@@ -219,7 +219,7 @@ func TestNoResetCheckOutsideOfPools(t *testing.T) {
 
 func TestDeniedStateIsCheckedForOtherLogins(t *testing.T) {
 	t.Parallel()
-	deny := replacing("sp_getapplock", "RAISERROR('permission denied', 14, 1)")
+	deny := replaceBatchesContaining("sp_getapplock", "RAISERROR('permission denied', 14, 1)")
 	e := &faultyEngine{keeps: `EXEC sp_getapplock .*?Timeout = 0`, rewrite: func(user, text string) string {
 		if user == "u" {
 			return deny(user, text)
@@ -246,9 +246,9 @@ func TestIncompleteResetCheckFailsAndIsRepeated(t *testing.T) {
 		t.Errorf("got %+v", c.ResetCheck)
 	}
 	e.hangs.Store(false)
-	for s, f := range to.Learnt.resets.known {
+	for s, f := range to.Learnt.resets.results {
 		f.at = f.at.Add(-resetCheckRetry)
-		to.Learnt.resets.known[s] = f
+		to.Learnt.resets.results[s] = f
 	}
 	if c := dialShared(t, to, "u"); c.SingleClient() {
 		t.Errorf("after the server has recovered: %+v", c.ResetCheck)

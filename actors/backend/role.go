@@ -20,9 +20,9 @@ const (
 	maxRetirementInterval = 10 * time.Minute
 )
 
-// searchAgainAfter is how soon the hosts are searched again for a database that no host could
+// primarySearchInterval is how soon the hosts are searched again for a database that no host could
 // write to. It does not grow, because any of them can become primary at any time.
-const searchAgainAfter = 3 * time.Second
+const primarySearchInterval = 3 * time.Second
 
 // demotion is a database's history of role errors, by which a server reports that it is not primary.
 type demotion struct {
@@ -31,8 +31,8 @@ type demotion struct {
 	interval time.Duration
 }
 
-// report records a "not primary" error, and returns whether to retire connections because of it.
-func (d *demotion) report(by instance, now time.Time) bool {
+// recordError records a "not primary" error, and returns whether to retire connections because of it.
+func (d *demotion) recordError(by instance, now time.Time) bool {
 	if now.Sub(d.at) < d.interval && d.instance != (instance{}) {
 		return false
 	}
@@ -40,8 +40,8 @@ func (d *demotion) report(by instance, now time.Time) bool {
 	return true
 }
 
-// confirm records that the database has moved, so the next error is about another failover.
-func (d *demotion) confirm() { *d = demotion{} }
+// resetAfterFailover records that the database has moved, so the next error is about another failover.
+func (d *demotion) resetAfterFailover() { *d = demotion{} }
 
 // ReportRoleError records that a response had an error for which NotPrimary is true. database
 // is the one that the client logged in to.
@@ -61,7 +61,7 @@ func (c *Conn) Stranded() bool {
 func (s *Servers) recordRoleError(key placementKey, by instance, now time.Time) {
 	s.mu.Lock()
 	p := getOrAdd(s.placements, key)
-	retire := p.demotion.report(by, now) || !p.readOnlyAt.IsZero() && now.Sub(p.readOnlyAt) >= searchAgainAfter
+	retire := p.demotion.recordError(by, now) || !p.readOnlyAt.IsZero() && now.Sub(p.readOnlyAt) >= primarySearchInterval
 	if retire {
 		p.retire()
 	}
@@ -85,7 +85,7 @@ func readOnlyCondition(database string) string {
 // secondary. A server that rejects the query counts as writable.
 func (c *Conn) isReadOnly(ctx context.Context) (bool, error) {
 	r, err := c.runBatch(ctx, roundtrip.ReadOnly, updateabilityQuery)
-	return r.yes(), err
+	return r.isTrue(), err
 }
 
 // serverName returns @@SERVERNAME, which every server message carries, or "" if the login response had

@@ -30,7 +30,7 @@ type Search struct {
 	target    *Target
 	login     *tds.Login7
 	plan      loginPlan
-	tried     int
+	attempts  int
 	mayBeOpen *atomic.Bool // the connection of an earlier attempt may still be open at its server
 	// requiresWritable means that a login counts as successful only if its database is writable.
 	requiresWritable bool
@@ -50,11 +50,11 @@ func (t *Target) Search(l *tds.Login7) *Search {
 
 // Next returns the target of the next attempt, or nil if the search has failed.
 func (s *Search) Next() *Target {
-	if s.tried == len(s.plan.addresses) || !s.mayContinue() {
+	if s.attempts == len(s.plan.addresses) || !s.mayContinue() {
 		return nil
 	}
-	s.tried++
-	return s.targetAt(s.plan.addresses[s.tried-1])
+	s.attempts++
+	return s.targetAt(s.plan.addresses[s.attempts-1])
 }
 
 // mayContinue reports whether another server may be tried. Credentials that the primary has
@@ -62,7 +62,7 @@ func (s *Search) Next() *Target {
 // at its connection limit is skipped only by a login that can prove another server to be primary.
 func (s *Search) mayContinue() bool {
 	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
-		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
+		return f.address == s.plan.expectedAddress && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
 	})
 }
 
@@ -79,7 +79,7 @@ func (s *Search) targetAt(address string) *Target {
 	if address != t.Address {
 		t.Address, t.ServerName, t.alternate = address, "", true
 	}
-	t.othersLeft = len(s.plan.addresses) - s.tried
+	t.untriedServers = len(s.plan.addresses) - s.attempts
 	t.searching = len(s.plan.addresses) > 1
 	if mayBeOpen, unanswered := s.mayBeOpen, t.Unanswered; unanswered != nil { // copied so that the closure does not keep s.login alive
 		t.Unanswered = func(e *Ending) {
@@ -101,7 +101,7 @@ func (s *Search) Failed(at *Target, err error) {
 // Skip makes the next search for the database begin at another server. It is for a refused login
 // that cannot be repeated. A user who merely lacks access does not divert other users' logins.
 func (s *Search) Skip(at *Target, err error) {
-	if !rejectsCredentials(err) && (s.plan.served || !s.plan.wasWritable || hasRoleError(err)) {
+	if !rejectsCredentials(err) && (s.plan.succeededBefore || !s.plan.wasWritable || hasRoleError(err)) {
 		s.target.Servers.skip(s.login, at.Address)
 	}
 }
@@ -147,10 +147,10 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 	// A mirror refuses logins, but a listed host may be a readable secondary.
 	probe := len(s.target.FailoverAddresses) > 0 && !s.login.ReadOnly()
-	s.requiresWritable = probe && !s.plan.everywhere
+	s.requiresWritable = probe && !s.plan.onEveryServer
 	for at := s.Next(); at != nil; at = s.Next() {
 		can := accessUnknown
-		if probe && (!s.plan.readOnly || at.Address != s.plan.home) {
+		if probe && (!s.plan.readOnly || at.Address != s.plan.expectedAddress) {
 			can = accessWritable
 		}
 		c, err := s.attempt(ctx, at, key, can)
@@ -165,7 +165,7 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 			return nil, s.Err()
 		}
 	}
-	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
+	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.noPrimaryWithinGrace(readOnlyGrace)) {
 		return s.attempt(ctx, s.targetAt(f.address), key, s.readOnlyAccess())
 	}
 	return nil, s.Err()
@@ -174,7 +174,7 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 // readOnlyAccess distinguishes a database that was made read-only from one whose primary is unavailable.
 func (s *Search) readOnlyAccess() databaseAccess {
 	if slices.ContainsFunc(s.failures, func(f failure) bool { return f.address == s.plan.primary && !errors.Is(f.err, errReadOnly) }) {
-		return accessInterim
+		return accessReadOnlyPrimaryDown
 	}
 	return accessReadOnly
 }
@@ -205,22 +205,22 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseA
 		}
 	}
 	if len(s.target.FailoverAddresses) > 0 {
-		c.Answer.server = at.Address
+		c.Answer.neutralServerAddress = at.Address
 	}
 	c.origin = s.recordSuccess(at, ip, c.Answer, can)
 	return c, nil
 }
 
-// lostWithin records that no primary was found, and reports whether that has
+// noPrimaryWithinGrace records that no primary was found, and reports whether that has
 // lasted less than the grace period.
-func (s *Search) lostWithin(grace time.Duration) bool {
+func (s *Search) noPrimaryWithinGrace(grace time.Duration) bool {
 	return s.target.Servers.recordNoPrimary(s.login, time.Now()) < grace
 }
 
 // firstFailure returns a matching failure, preferably that of the expected server.
 func (s *Search) firstFailure(matches func(failure) bool) (found *failure) {
 	for i, f := range s.failures {
-		if matches(f) && (found == nil || f.address == s.plan.home) {
+		if matches(f) && (found == nil || f.address == s.plan.expectedAddress) {
 			found = &s.failures[i]
 		}
 	}
@@ -242,18 +242,18 @@ func (s *Search) Err() error {
 		return credentials.err
 	case full != nil:
 		return &searchError{full.err, s.failures, true}
-	case answered == nil && !s.target.Servers.anyReachable(time.Now()) && s.tried == len(s.plan.addresses):
+	case answered == nil && !s.target.Servers.anyReachable(time.Now()) && s.attempts == len(s.plan.addresses):
 		if len(s.failures) == 1 {
 			return failed.err
 		}
 		return &DialError{StageConnect, s.target.Address, &searchError{failed.err, s.failures, false}}
 	case answered != nil && len(s.plan.addresses) == 1:
 		return answered.err
-	case refused != nil && !s.plan.served:
+	case refused != nil && !s.plan.succeededBefore:
 		return refused.err
 	case failed != nil:
 		return &searchError{failed.err, s.failures, true}
-	case demoted != nil || s.lostWithin(refusedGrace):
+	case demoted != nil || s.noPrimaryWithinGrace(refusedGrace):
 		return &searchError{refused.err, s.failures, true}
 	}
 	return refused.err

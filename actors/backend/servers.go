@@ -34,10 +34,10 @@ type Event struct {
 }
 
 const (
-	// maxPlacements limits the databases that are remembered, and maxTracked the servers
+	// maxPlacements limits the databases that are remembered, and maxTrackedServers the servers
 	// and host names. Both are needed because clients and servers choose the map keys.
-	maxPlacements = 32 << 10
-	maxTracked    = 256
+	maxPlacements     = 32 << 10
+	maxTrackedServers = 256
 	// unreachableFor is how long a server stays last in the search order after it could not be reached.
 	unreachableFor = time.Minute
 )
@@ -62,8 +62,8 @@ type Servers struct {
 func NewServers(notify func(Event)) *Servers {
 	return &Servers{
 		notify: notify, seed: maphash.MakeSeed(),
-		placements: newLRU[placementKey, *placement](maxPlacements), failedAt: newLRU[string, time.Time](maxTracked),
-		instances: newLRU[instance, *cohort](maxTracked), names: newLRU[string, *hostName](maxTracked),
+		placements: newLRU[placementKey, *placement](maxPlacements), failedAt: newLRU[string, time.Time](maxTrackedServers),
+		instances: newLRU[instance, *cohort](maxTrackedServers), names: newLRU[string, *hostName](maxTrackedServers),
 	}
 }
 
@@ -163,12 +163,12 @@ type placement struct {
 	// next address until one succeeds.
 	skipped string
 	cohort  *cohort // the database's current connections; nil until the next login
-	// everywhere means that every server has this database, as with master. Its
+	// onEveryServer means that every server has this database, as with master. Its
 	// logins go to the address in Servers.latest.
-	everywhere bool
-	users      uint64    // a Bloom filter of the users that have logged in
-	lostAt     time.Time // when logins began to find no primary
-	readOnlyAt time.Time // when a search last found that no server can write to the database
+	onEveryServer  bool
+	users          uint64    // a Bloom filter of the users that have logged in
+	noPrimarySince time.Time // when logins began to find no primary
+	readOnlyAt     time.Time // when a search last found that no server can write to the database
 	// primary is the address at which the database was last writable, or "" if it has
 	// since been found read-only there.
 	primary  string
@@ -181,19 +181,19 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 
 // loginPlan lists the servers at which to try a login.
 type loginPlan struct {
-	addresses   []string // server addresses, in the order in which to try them
-	home        string   // the address at which the login is expected to succeed
-	primary     string   // where the database was last writable; see placement.primary
-	served      bool     // the login has succeeded before
-	wasWritable bool     // the database was writable at its last login
-	everywhere  bool     // every server has the database
-	readOnly    bool     // a recent search has found no server that can write to the database
+	addresses       []string // server addresses, in the order in which to try them
+	expectedAddress string   // the address at which the login is expected to succeed
+	primary         string   // where the database was last writable; see placement.primary
+	succeededBefore bool     // the login has succeeded before
+	wasWritable     bool     // the database was writable at its last login
+	onEveryServer   bool     // every server has the database
+	readOnly        bool     // a recent search has found no server that can write to the database
 }
 
 func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) loginPlan {
 	configured := t.Addresses()
 	if s == nil {
-		return loginPlan{addresses: configured, home: t.Address}
+		return loginPlan{addresses: configured, expectedAddress: t.Address}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,13 +201,13 @@ func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) loginPlan {
 	if !ok {
 		p = &placement{}
 	}
-	r := loginPlan{home: cmp.Or(s.latest, t.Address), primary: p.primary, served: p.users&s.userBit(l) != 0}
+	r := loginPlan{expectedAddress: cmp.Or(s.latest, t.Address), primary: p.primary, succeededBefore: p.users&s.userBit(l) != 0}
 	r.wasWritable, r.readOnly = p.address != "" && p.readOnlyAt.IsZero(), now.Sub(p.readOnlyAt) < readOnlyGrace && p.cohort != nil && !p.cohort.isRetired()
-	if r.everywhere = p.everywhere || strings.EqualFold(l.Database, NeutralDatabase); !p.everywhere {
-		r.home = cmp.Or(p.address, r.home)
+	if r.onEveryServer = p.onEveryServer || strings.EqualFold(l.Database, NeutralDatabase); !p.onEveryServer {
+		r.expectedAddress = cmp.Or(p.address, r.expectedAddress)
 	}
 	var unreachable []string
-	for _, address := range slices.Concat([]string{r.home}, configured, []string{p.partner}) {
+	for _, address := range slices.Concat([]string{r.expectedAddress}, configured, []string{p.partner}) {
 		same := func(a string) bool { return strings.EqualFold(a, address) }
 		switch {
 		case address == "" || slices.ContainsFunc(r.addresses, same) || slices.ContainsFunc(unreachable, same):
@@ -263,10 +263,10 @@ func (s *Servers) recordNoPrimary(l *tds.Login7, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly()))
-	if p.lostAt.IsZero() {
-		p.lostAt = now
+	if p.noPrimarySince.IsZero() {
+		p.noPrimarySince = now
 	}
-	return now.Sub(p.lostAt)
+	return now.Sub(p.noPrimarySince)
 }
 
 func (s *Servers) skip(l *tds.Login7, address string) {
@@ -284,8 +284,8 @@ type databaseAccess int
 const (
 	accessUnknown databaseAccess = iota
 	accessWritable
-	accessReadOnly // read-only on every server that accepts the login
-	accessInterim  // like accessReadOnly, but the database's last primary did not accept the login
+	accessReadOnly            // read-only on every server that accepts the login
+	accessReadOnlyPrimaryDown // like accessReadOnly, but the database's last primary did not accept the login
 )
 
 // recordPrimary records the server that accepted a login, and retires the database's connections to other
@@ -300,25 +300,25 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	defer s.mu.Unlock()
 	key, at := placementOf(l.Database, l.UserName, l.ReadOnly()), instance{address, a.serverName()}
 	p := getOrAdd(s.placements, key)
-	p.everywhere = strings.EqualFold(a.Database, NeutralDatabase)
+	p.onEveryServer = strings.EqualFold(a.Database, NeutralDatabase)
 	// Read-only routing may spread logins over several replicas, so a new server does not mean a failover.
 	if !key.readOnly {
-		events = s.move(p, at, a.Database)
-		if p.address != address && (!p.everywhere || s.current == "") {
+		events = s.retireAfterMove(p, at, a.Database)
+		if p.address != address && (!p.onEveryServer || s.current == "") {
 			s.current = address
 		}
-		if !p.everywhere && p.address != address && slices.Contains(t.Addresses(), address) {
+		if !p.onEveryServer && p.address != address && slices.Contains(t.Addresses(), address) {
 			s.latest = address
 		}
 	}
-	p.instance, p.partner, p.skipped, p.lostAt = at, partnerAddress(a.Partner), "", time.Time{}
+	p.instance, p.partner, p.skipped, p.noPrimarySince = at, partnerAddress(a.Partner), "", time.Time{}
 	p.users |= s.userBit(l)
 	switch can {
 	case accessWritable:
 		p.readOnlyAt, p.primary = time.Time{}, address
 	case accessReadOnly:
 		p.readOnlyAt, p.primary = now, ""
-	case accessInterim:
+	case accessReadOnlyPrimaryDown:
 		p.readOnlyAt = now
 	}
 	if p.partner != "" && !s.failedAt.Contains(p.partner) {
@@ -327,15 +327,15 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	if p.cohort == nil || p.cohort.isRetired() {
 		p.cohort = new(cohort)
 		if p.primary != "" && !p.readOnlyAt.IsZero() {
-			p.cohort.expires = p.readOnlyAt.Add(searchAgainAfter)
+			p.cohort.expires = p.readOnlyAt.Add(primarySearchInterval)
 		}
 	}
 	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
 }
 
-// move retires the connections that become outdated when a database is found at
+// retireAfterMove retires the connections that become outdated when a database is found at
 // the given server instance.
-func (s *Servers) move(p *placement, to instance, database string) (events []Event) {
+func (s *Servers) retireAfterMove(p *placement, to instance, database string) (events []Event) {
 	switch {
 	case p.address == "":
 	case p.address != to.address:
@@ -350,7 +350,7 @@ func (s *Servers) move(p *placement, to instance, database string) (events []Eve
 			c.retire()
 			s.instances.Remove(old)
 		}
-		p.demotion.confirm()
+		p.demotion.resetAfterFailover()
 	}
 	return events
 }

@@ -115,11 +115,11 @@ func TestPartnerAddress(t *testing.T) {
 	}
 }
 
-// The hosts are searched again within searchAgainAfter, no matter how long none of
+// The hosts are searched again within primarySearchInterval, no matter how long none of
 // them has been writable.
 func TestSearchesForAPrimaryDoNotBackOff(t *testing.T) {
 	t.Parallel()
-	for _, can := range []databaseAccess{accessInterim, accessReadOnly} {
+	for _, can := range []databaseAccess{accessReadOnlyPrimaryDown, accessReadOnly} {
 		synctest.Test(t, func(t *testing.T) {
 			w, l := newServersFixture("b:1"), &tds.Login7{Database: "sales"}
 			found := func(address string, can databaseAccess) *Conn {
@@ -127,13 +127,13 @@ func TestSearchesForAPrimaryDoNotBackOff(t *testing.T) {
 				if c.Retired() {
 					t.Fatal("a new connection is retired")
 				}
-				<-time.After(searchAgainAfter)
+				<-time.After(primarySearchInterval)
 				return c
 			}
 			found("a:1", accessWritable)
 			for round := range 100 {
 				c := found("b:1", can)
-				if want := can == accessInterim; c.Retired() != want || c.Stranded() != want {
+				if want := can == accessReadOnlyPrimaryDown; c.Retired() != want || c.Stranded() != want {
 					t.Fatalf("access %d, round %d: without a write, retired is %v", can, round, c.Retired())
 				}
 				c.ReportRoleError(errorReadOnly, l.Database)

@@ -79,9 +79,9 @@ type Target struct {
 	LoopMark uint32
 
 	// The remaining fields are set by Search for one attempt.
-	alternate  bool // this attempt uses another server than the configured Address
-	searching  bool // the search covers more than one server
-	othersLeft int  // number of servers that have not been tried yet
+	alternate      bool // this attempt uses another server than the configured Address
+	searching      bool // the search covers more than one server
+	untriedServers int  // number of servers that have not been tried yet
 }
 
 // LoginName is the server's name in a LOGIN7.

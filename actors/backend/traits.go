@@ -112,10 +112,10 @@ func (l *Learnt) noteCleanupRefused(a *Answer) {
 // necessary. It returns false if the connection is unusable afterwards. The
 // next connection then uses the cached result.
 func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
-	if c.learned = t.Learnt; c.learned == nil {
-		c.learned = &Learnt{}
+	if c.behaviorCache = t.Learnt; c.behaviorCache == nil {
+		c.behaviorCache = &Learnt{}
 	}
-	traits, ask := c.learned.traitsFor(c.Answer, c.Key.Transaction)
+	traits, ask := c.behaviorCache.traitsFor(c.Answer, c.Key.Transaction)
 	c.Answer.Traits = traits
 	if !ask {
 		return true
@@ -127,7 +127,7 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 		return false
 	}
 	c.Answer.Traits = traits
-	c.learned.storeTraits(c.Answer, traits)
+	c.behaviorCache.storeTraits(c.Answer, traits)
 	return err == nil && c.Clean(ctx) == nil
 }
 
@@ -135,13 +135,13 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 // context keys. No server can list them, but a server that keeps CONTEXT_INFO
 // keeps them too. That trait is probed here if no login has probed it yet.
 func (c *Conn) verifyKeysCleared() error {
-	traits, ask := c.learned.traitsFor(c.Answer, true)
+	traits, ask := c.behaviorCache.traitsFor(c.Answer, true)
 	if ask {
 		if err := c.probeTraits(&traits); err != nil {
 			return err
 		}
 		c.Answer.Traits = traits
-		c.learned.storeTraits(c.Answer, traits)
+		c.behaviorCache.storeTraits(c.Answer, traits)
 		if err := c.clean(); err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (c *Conn) probeTraits(t *Traits) error {
 	} else if rows := ask(contextInfoQuery, tds.StatusReset).rows; len(rows) == 1 {
 		t.Keeps = rows[0] != "0"
 	}
-	if r := ask(beginTran, 0); r.refused || r.began {
+	if r := ask(beginTran, 0); r.refused || r.beganTransaction {
 		t.Silent = false
 	}
 	return failed // Clean will end the transaction that the probe began
@@ -209,19 +209,19 @@ func (c *Conn) probeTraits(t *Traits) error {
 
 // probeReply is the response to a probe query.
 type probeReply struct {
-	refused     bool             // the response has an error
-	began       bool             // the response announces a new transaction
-	transaction uint64           // descriptor of the new transaction
-	rows        []string         // the values of the result's single column
-	results     bool             // the response has a result set
-	firstError  *tds.ServerError // the response's first error; nil if it has none
+	refused          bool             // the response has an error
+	beganTransaction bool             // the response announces a new transaction
+	transaction      uint64           // descriptor of the new transaction
+	rows             []string         // the values of the result's single column
+	hasResultSet     bool             // the response has a result set
+	firstError       *tds.ServerError // the response's first error; nil if it has none
 }
 
 // empty reports whether the request succeeded without a result set.
-func (r probeReply) empty() bool { return !r.refused && !r.results }
+func (r probeReply) empty() bool { return !r.refused && !r.hasResultSet }
 
-// yes reports whether the result is a single row with the value 1.
-func (r probeReply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
+// isTrue reports whether the result is a single row with the value 1.
+func (r probeReply) isTrue() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
 
 // runBatch runs a batch, and gives up when ctx ends.
 func (c *Conn) runBatch(ctx context.Context, kind roundtrip.Kind, text string) (probeReply, error) {
@@ -266,10 +266,10 @@ func (r *probeReply) Token(t tds.Token, body []byte, _ int) error {
 	case t == tds.TokenError:
 		r.refused = true
 	case t == tds.TokenColMetadata:
-		r.results = true
+		r.hasResultSet = true
 	case t == tds.TokenEnvChange && len(body) > 0 && tds.EnvType(body[0]) == tds.EnvBeginTransaction:
 		e, err := tds.DecodeEnvChange(body)
-		r.began, r.transaction = true, e.Descriptor()
+		r.beganTransaction, r.transaction = true, e.Descriptor()
 		return err
 	}
 	return nil

@@ -35,7 +35,7 @@ func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.
 // probes the server's traits and tries again.
 func (c *Conn) tryCleanup(ctx context.Context) error {
 	err := c.Clean(ctx)
-	if _, ask := c.learned.traitsFor(c.Answer, false); err == nil || !ask {
+	if _, ask := c.behaviorCache.traitsFor(c.Answer, false); err == nil || !ask {
 		return err
 	}
 	if err := c.probeTraits(&c.Answer.Traits); err != nil {
@@ -63,7 +63,7 @@ func (c *Conn) tryBooleanQuery(ctx context.Context, kind roundtrip.Kind, text, i
 		return "", err
 	case r.firstError != nil:
 		return "", r.firstError
-	case r.yes():
+	case r.isTrue():
 		return ifYes, nil
 	case len(r.rows) != 1 || r.rows[0] != "0":
 		return "", fmt.Errorf("got %q, expected 0 or 1", r.rows)

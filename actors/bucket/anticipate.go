@@ -14,14 +14,14 @@ import (
 // a small pool. So a released connection stays idle briefly if its own tenant
 // would be served next.
 
-// baseAnticipation is how long a released connection is kept for its tenant. It
+// baseReservationTime is how long a released connection is kept for its tenant. It
 // covers a round trip within one site. With slower requests, whose clients may
-// be slower too, the time grows up to maxAnticipation.
+// be slower too, the time grows up to maxReservationTime.
 const (
-	baseAnticipation = 5 * time.Millisecond
-	maxAnticipation  = 50 * time.Millisecond
-	// minAnticipation is the shortest reservation worth making: no client sends its next request sooner.
-	minAnticipation = time.Millisecond
+	baseReservationTime = 5 * time.Millisecond
+	maxReservationTime  = 50 * time.Millisecond
+	// minReservationTime is the shortest reservation worth making: no client sends its next request sooner.
+	minReservationTime = time.Millisecond
 )
 
 // reservationTime returns how long to withhold c from the next waiting request, or 0 to
@@ -29,11 +29,11 @@ const (
 // the expected interval between releases.
 func (a *accounts) reservationTime(c *backend.Conn, next *Request, limit int) time.Duration {
 	usual := time.Duration(a.meanLeaseSeconds * float64(time.Second))
-	pause := min(max(usual/8, baseAnticipation), maxAnticipation)
+	pause := min(max(usual/8, baseReservationTime), maxReservationTime)
 	if serves(c, next) {
 		pause = min(pause, usual/time.Duration(max(limit, 1)))
 	}
-	if pause < minAnticipation {
+	if pause < minReservationTime {
 		return 0
 	}
 	return pause
@@ -80,26 +80,26 @@ func (i *idleSet) expireReservations(now time.Time) (next time.Duration) {
 	return next
 }
 
-// doAnticipate starts a timer that sends anticipationOver.
-type doAnticipate struct{ after time.Duration }
+// doStartReservationTimer starts a timer that sends reservationExpired.
+type doStartReservationTimer struct{ after time.Duration }
 
-func (doAnticipate) effect() {}
+func (doStartReservationTimer) effect() {}
 
-// anticipationOver is the timer message for the expiry of a tenant's reservation; see endAnticipation.
-type anticipationOver struct{}
+// reservationExpired is the timer message for the expiry of a tenant's reservation; see releaseExpiredReservations.
+type reservationExpired struct{}
 
-func (anticipationOver) bucketMsg() {}
+func (reservationExpired) bucketMsg() {}
 
-// anticipate keeps a released connection for its tenant's next request, if
+// reserveForTenant keeps a released connection for its tenant's next request, if
 // that tenant would be served before the tenants that are waiting.
-func (s *state) anticipate(l *Lease, now time.Time) []effect {
+func (s *state) reserveForTenant(l *Lease, now time.Time) []effect {
 	n := l.tenant
 	if n == nil || s.accounts.waiting == 0 || s.accounts.waiting == 1 && n.queued > 0 {
 		return nil // no other tenant is waiting
 	}
 	s.now = now
 	next := s.nextInTurn()
-	if next == nil || next.tenant == n || max(n.paid, s.accounts.paid) > next.tenant.paid {
+	if next == nil || next.tenant == n || max(n.totalCharge, s.accounts.virtualTime) > next.tenant.totalCharge {
 		return nil
 	}
 	armed := len(s.conns.idle.reservations) > 0
@@ -111,17 +111,17 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	if armed {
 		return nil
 	}
-	return []effect{doAnticipate{pause}}
+	return []effect{doStartReservationTimer{pause}}
 }
 
-// endAnticipation drops the reservations whose tenants sent no request in time,
+// releaseExpiredReservations drops the reservations whose tenants sent no request in time,
 // and offers their connections to the queue.
-func (s *state) endAnticipation(now time.Time) []effect {
+func (s *state) releaseExpiredReservations(now time.Time) []effect {
 	s.now = now
 	next := s.conns.idle.expireReservations(now)
 	out := s.serveNext()
 	if len(s.conns.idle.reservations) > 0 {
-		out = append(out, doAnticipate{next})
+		out = append(out, doStartReservationTimer{next})
 	}
 	return out
 }

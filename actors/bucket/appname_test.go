@@ -14,7 +14,7 @@ import (
 func (s *sess) askAs(app string, other bool) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), "a", "db", "right")
-	req.cancel, req.Key.AppName, req.Key.OtherApps = nil, app, other
+	req.cancelWatch, req.Key.AppName, req.Key.OtherApps = nil, app, other
 	err := s.rig.gov.Tell(Acquire{
 		Request: req,
 		Watch:   func(c *actor.Context[Msg], wrap func(actor.Down) Msg) func() { return actor.Watch(c, s.ref, wrap) },

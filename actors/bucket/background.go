@@ -66,4 +66,4 @@ func (s *idleStack) forBackground() int {
 
 // servedDuringPause reports whether r is served during a pause. The pause waits for pinned clients, which
 // may wait for a background lookup.
-func (s *state) servedDuringPause(r *Request) bool { return r.Background && s.conns.pinned() > 0 }
+func (s *state) servedDuringPause(r *Request) bool { return r.Background && s.conns.countPinned() > 0 }

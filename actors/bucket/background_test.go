@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// asking returns a session that has asked for a connection.
-func (r *rig) asking(user string, background bool) *sess {
+// requestingSession returns a session that has asked for a connection.
+func (r *rig) requestingSession(user string, background bool) *sess {
 	s := r.session(8)
 	s.background = background
 	s.ask(user, "p")
@@ -38,7 +38,7 @@ func TestBackgroundRequestAtItsTenantsLimit(t *testing.T) {
 			<-time.After(time.Second)
 		}
 		begun := time.Now()
-		if g := r.asking("ann", false).wait(); g.Lease == nil || time.Since(begun) > time.Second {
+		if g := r.requestingSession("ann", false).wait(); g.Lease == nil || time.Since(begun) > time.Second {
 			t.Errorf("after %v: %v", time.Since(begun), g.Err)
 		}
 	})
@@ -49,13 +49,13 @@ func TestBackgroundRequestOvertakesAFullQueue(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute, MaxSize: 2})
 			defer r.end()
-			holder := r.asking("ann", false)
+			holder := r.requestingSession("ann", false)
 			holder.wait()
-			first, second := r.asking("ann", false), r.asking("ann", false)
-			if g := r.asking("ann", false).wait(); g.Err == nil {
+			first, second := r.requestingSession("ann", false), r.requestingSession("ann", false)
+			if g := r.requestingSession("ann", false).wait(); g.Err == nil {
 				t.Fatal("the queue is not full")
 			}
-			for _, next := range []*sess{r.asking(user, true), first, second} {
+			for _, next := range []*sess{r.requestingSession(user, true), first, second} {
 				holder.release(Used)
 				if g := next.wait(); g.Lease == nil {
 					t.Fatalf("%s: %v", user, g.Err)
@@ -71,13 +71,13 @@ func TestBackgroundRequestWaitsWhereClientsMayNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{})
 		defer r.end()
-		holder := r.asking("ann", false)
+		holder := r.requestingSession("ann", false)
 		holder.wait()
 		begun := time.Now()
-		if g := r.asking("ann", true).wait(); g.Err == nil || time.Since(begun) < backgroundWait {
+		if g := r.requestingSession("ann", true).wait(); g.Err == nil || time.Since(begun) < backgroundWait {
 			t.Errorf("after %v: %v", time.Since(begun), g.Err)
 		}
-		reader := r.asking("ann", true)
+		reader := r.requestingSession("ann", true)
 		<-time.After(backgroundWait / 2)
 		holder.release(Used)
 		if g := reader.wait(); g.Lease == nil {

@@ -15,11 +15,11 @@ type breaker struct {
 	open     bool      // the breaker is open: no login may start yet
 	retryAt  time.Time // when the next probe may start
 	since    time.Time // time of the first failure
-	// stalled is a probe login that followed a refused one and was still in progress
+	// stalledProbe is a probe login that followed a refused one and was still in progress
 	// at a tick. Its host may have disappeared in a failover, so one more login may
 	// run concurrently.
-	stalled *dial
-	lastErr error // error of the latest failure
+	stalledProbe *dial
+	lastErr      error // error of the latest failure
 }
 
 // The pause between probes of an unavailable server or database is a fraction
@@ -63,7 +63,7 @@ func (b *breaker) fail(err error, n int, now time.Time) []effect {
 
 // maxProbes returns how many logins may probe a database concurrently.
 func (b *breaker) maxProbes() int {
-	if b.stalled != nil {
+	if b.stalledProbe != nil {
 		return 2
 	}
 	return 1
@@ -105,7 +105,7 @@ type reachability struct {
 	neutralServer func(database string) (string, bool)
 }
 
-func newReach() reachability {
+func newReachability() reachability {
 	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
@@ -131,8 +131,8 @@ func (s *reachability) markSlowLogins(dials []*dial) {
 		if d.ticks++; d.ticks == 2 {
 			s.slow++
 		}
-		if b := s.unavailable[d.to]; b != nil && b.stalled == nil && isRefusal(b.lastErr) && !isServerFull(b.lastErr) {
-			b.stalled = d
+		if b := s.unavailable[d.to]; b != nil && b.stalledProbe == nil && isRefusal(b.lastErr) && !isServerFull(b.lastErr) {
+			b.stalledProbe = d
 		}
 	}
 }
@@ -151,7 +151,7 @@ var errNoLoginResponse = errors.New("bucket: no response to a login")
 // another destination is waiting. The login's own request keeps waiting. Its
 // next login is not canceled, because the server may only be slow.
 func (s *state) cancelSlowLogin() []effect {
-	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.inheritors)+len(s.conns.cleanings) > 0 {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
 		return nil
 	}
 	for _, d := range s.conns.dials {
@@ -207,8 +207,8 @@ const maxUnavailable = 1024
 // result of a login.
 func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []effect {
 	s.removePendingLogin(d.to)
-	if b := s.unavailable[d.to]; b != nil && b.stalled == d {
-		b.stalled = nil
+	if b := s.unavailable[d.to]; b != nil && b.stalledProbe == d {
+		b.stalledProbe = nil
 	}
 	if d.slow() {
 		s.slow--
@@ -257,7 +257,7 @@ func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 // clients log in to test whether a database exists. A server that has never
 // responded is more likely misconfigured than down, so nothing waits for it.
 func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
-	if r.gone || !r.deadline.After(now) {
+	if r.finished || !r.deadline.After(now) {
 		return false
 	}
 	if inconclusive(err) {

@@ -17,7 +17,7 @@ func TestServedSoonAfterAnOutage(t *testing.T) {
 			first := r.session(4)
 			first.login(t) // requests wait only for a server that has responded before
 			first.release(Broken)
-			var away error = errAway
+			var away error = errUnreachable
 			r.srv.refuse.Store(&away)
 			var waiting []*sess
 			for range clients {

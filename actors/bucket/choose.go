@@ -55,14 +55,14 @@ func (c *chooser) hasAnythingToOffer() bool {
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.keptFromPinning(r) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
 }
 
 // canServe reports whether r could be served now, by replacing a connection if
 // necessary. A request whose server or database is unavailable, or whose tenant
 // is at its limit, does not block others.
 func (c *chooser) canServe(r *Request) bool {
-	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.keptFromPinning(r) && c.mayOpen(r)
+	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && c.mayOpen(r)
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
@@ -85,9 +85,9 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	}
 	// Serving rival out of order marks exactly one waiter as overtaken: the first
 	// that is not marked yet.
-	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtaken.IsZero() && c.canServe(r) }, c.now)
+	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtakenAt.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
-		loser.overtaken = c.now
+		loser.overtakenAt = c.now
 	}
 	return rival
 }
@@ -103,7 +103,7 @@ func (c *chooser) blocksStranded(q *queue.State[*Request]) (found bool) {
 	q.Peek(func(r *Request) bool {
 		if !found && left > 0 && c.canServe(r) {
 			left--
-			found = c.conns.stranded(r, c.hasVerifiedLogin(r, c.now))
+			found = c.conns.needsNewLogin(r, c.hasVerifiedLogin(r, c.now))
 		}
 		return found || left == 0
 	}, c.now)

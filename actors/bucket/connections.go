@@ -16,21 +16,21 @@ import (
 // connections tracks the bucket's connections. The open field counts each
 // connection from before its dial until its close is complete.
 type connections struct {
-	open       int                 // number of connections that are dialing, idle, leased, being cleaned or being closed
-	dials      []*dial             // logins in progress, oldest first
-	idle       idleSet             // connections available to the next request with their pool key
-	leases     map[actor.ID]*Lease // current leases by session, including dedicated ones
-	cleanings  []*cleaning         // connections being cleaned or checked, oldest first
-	inheritors []*Request          // requests that wait for a connection to close, to take over its slot
+	open           int                 // number of connections that are dialing, idle, leased, being cleaned or being closed
+	dials          []*dial             // logins in progress, oldest first
+	idle           idleSet             // connections available to the next request with their pool key
+	leases         map[actor.ID]*Lease // current leases by session, including dedicated ones
+	cleanings      []*cleaning         // connections being cleaned or checked, oldest first
+	slotRecipients []*Request          // requests that wait for a connection to close, to take over its slot
 
-	closing        int // connections being closed to free their slots
-	unanswered     int // closing connections that are closed locally, but perhaps not by the server
-	inherited      int // closing connections that were left by governors that panicked
-	unsettled      int // number of panicked governors whose connections may still be open
-	aborting       int // dials and cleanings that were aborted and have not returned yet
-	unclaimedDials int // number of dials that no request waits for
+	closing              int // connections being closed to free their slots
+	unacknowledgedCloses int // closing connections that are closed locally, but perhaps not by the server
+	predecessorConns     int // closing connections that were left by governors that panicked
+	closingPredecessors  int // number of panicked governors whose connections may still be open
+	aborting             int // dials and cleanings that were aborted and have not returned yet
+	unclaimedDials       int // number of dials that no request waits for
 
-	excused excused // open connections that count only toward an unresponsive server's limit
+	exempt exemptConns // open connections that count only toward an unresponsive server's limit
 
 	rests   *restSignals // flags and counters that the governor shares with its leases
 	nextID  uint64       // ID of the latest lease
@@ -59,7 +59,7 @@ type cleaning struct {
 }
 
 func newConnections() connections {
-	return connections{idle: newIdleSet(), leases: map[actor.ID]*Lease{}, rests: &restSignals{n: new(atomic.Int64)}}
+	return connections{idle: newIdleSet(), leases: map[actor.ID]*Lease{}, rests: &restSignals{restingCount: new(atomic.Int64)}}
 }
 
 // takeSlot counts a connection that is about to be opened.
@@ -71,13 +71,13 @@ func (cs *connections) freeSlot() { cs.open-- }
 // surplus returns the number of connections above limit that will remain once
 // the pending closes are complete.
 func (cs *connections) surplus(limit int) int {
-	return cs.open - cs.closing - cs.aborting - (limit - cs.excused.closed)
+	return cs.open - cs.closing - cs.aborting - (limit - cs.exempt.closed)
 }
 
 // unaccounted returns the difference between cs.open and the sum of the
 // connections in each state. It is 0 unless there is a bug.
 func (cs *connections) unaccounted() int {
-	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.cleanings) - cs.closing - len(cs.inheritors)
+	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.cleanings) - cs.closing - len(cs.slotRecipients)
 }
 
 // dial opens a connection in a slot that is already taken. r is nil for
@@ -114,7 +114,7 @@ func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
 		r := d.req
-		if d.unclaimed() || d.canceled || r.gone || !r.Trusted || r.Key != *k {
+		if d.unclaimed() || d.canceled || r.finished || !r.Trusted || r.Key != *k {
 			continue
 		}
 		if from == nil || r.order < from.req.order {
@@ -124,12 +124,12 @@ func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	if from == nil {
 		return nil
 	}
-	cs.disown(from)
+	cs.detachDial(from)
 	return from.req
 }
 
-// disown detaches a dial from its request.
-func (cs *connections) disown(d *dial) {
+// detachDial detaches a dial from its request.
+func (cs *connections) detachDial(d *dial) {
 	d.detached = true
 	cs.unclaimedDials++
 }
@@ -141,7 +141,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	cs.granted++
 	l := &Lease{
 		ID: cs.nextID, Conn: c, Warm: warm, Waited: r.waited, dedicated: r.Dedicated,
-		session: r.Session, process: r.Process, charge: r.charge, cancel: r.cancel, died: r.died,
+		session: r.Session, process: r.Process, charge: r.charge, cancelWatch: r.cancelWatch, onConnDied: r.onConnDied,
 	}
 	if l.dedicated {
 		l.socket = newDedicatedSocket(r.loginDeadline)
@@ -160,8 +160,8 @@ func (cs *connections) endLease(l *Lease) {
 	}
 }
 
-// ungrant takes back a lease that its session has not seen.
-func (cs *connections) ungrant(l *Lease) {
+// undoGrant takes back a lease that its session has not seen.
+func (cs *connections) undoGrant(l *Lease) {
 	delete(cs.leases, l.session)
 	cs.granted--
 }
@@ -205,14 +205,14 @@ func (cs *connections) finishClose() {
 // closeAndTransfer closes a connection to transfer its slot to r. The transfer happens
 // only when the close is complete.
 func (cs *connections) closeAndTransfer(c *backend.Conn, r *Request) effect {
-	cs.inheritors = append(cs.inheritors, r)
+	cs.slotRecipients = append(cs.slotRecipients, r)
 	return doClose{conn: c, slotRecipient: r, why: "evicted"}
 }
 
 // finishTransfer records the end of closeAndTransfer. The slot is still taken.
 func (cs *connections) finishTransfer(r *Request) {
-	at := slices.Index(cs.inheritors, r)
-	cs.inheritors = slices.Delete(cs.inheritors, at, at+1)
+	at := slices.Index(cs.slotRecipients, r)
+	cs.slotRecipients = slices.Delete(cs.slotRecipients, at, at+1)
 }
 
 // shrink closes idle connections above the limit.
@@ -226,11 +226,11 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 }
 
 // abortExcess aborts cleanings, dials and leases above the limit. Slots that
-// are being transferred do not count: slotClosed frees them if the bucket is
+// are being transferred do not count: handleCloseResult frees them if the bucket is
 // over its limit.
 func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
-	over := func() bool { return cs.surplus(limit) > len(cs.inheritors) }
+	over := func() bool { return cs.surplus(limit) > len(cs.slotRecipients) }
 	for i := 0; i < len(cs.cleanings) && over(); i++ {
 		if b := cs.cleanings[i]; !b.aborted {
 			b.aborted = true
@@ -285,23 +285,23 @@ func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 // inherit counts the open connections of a governor that panicked as closing.
 func (cs *connections) inherit(old *connections, told int) {
 	cs.nextID, cs.granted = old.nextID, old.granted
-	cs.unsettled = old.unsettled + 1
-	cs.inherited = max(old.open, told, 0)
-	cs.open, cs.closing = cs.inherited, cs.inherited
+	cs.closingPredecessors = old.closingPredecessors + 1
+	cs.predecessorConns = max(old.open, told, 0)
+	cs.open, cs.closing = cs.predecessorConns, cs.predecessorConns
 }
 
 // recovering reports whether connections of failed governors may be open.
 // Nothing is granted until they are closed.
-func (cs *connections) recovering() bool { return cs.unsettled > 0 }
+func (cs *connections) recovering() bool { return cs.closingPredecessors > 0 }
 
 // finishPredecessor records that all connections of one failed governor are closed.
 func (cs *connections) finishPredecessor() {
-	if cs.unsettled--; cs.recovering() {
+	if cs.closingPredecessors--; cs.recovering() {
 		return
 	}
-	cs.open -= cs.inherited
-	cs.closing -= cs.inherited
-	cs.inherited = 0
+	cs.open -= cs.predecessorConns
+	cs.closing -= cs.predecessorConns
+	cs.predecessorConns = 0
 }
 
 // hasKey returns a function that reports whether a connection with a given pool
@@ -341,7 +341,7 @@ func (cs *connections) hasAtLeast(n int, r *Request) bool {
 		}
 	}
 	opens := func(o *Request) bool { return enough(o.opensFor(r)) }
-	return slices.ContainsFunc(cs.inheritors, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
+	return slices.ContainsFunc(cs.slotRecipients, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
 }
 
 // opensFor reports whether the connection being opened for r could also serve the

@@ -95,7 +95,7 @@ func (s *state) awaitsOpenConnection(r *Request) bool {
 	return r.Trusted && r.Key.Holder.Outlived(s.now) && s.now.Sub(r.arrived) < r.deadline.Sub(r.arrived)/2 && s.conns.hasAtLeast(1, r)
 }
 
-func (s *state) permission(r *Request) (logins.Permission, Digest) {
+func (s *state) loginPermission(r *Request) (logins.Permission, Digest) {
 	id, _ := s.credentials(r)
 	if r.Trusted {
 		return s.lockout.ForNode(id, s.now), id.Digest
@@ -109,7 +109,7 @@ func (s *state) maySendPassword(r *Request) bool {
 	if s.awaitsOpenConnection(r) {
 		return false
 	}
-	p, digest := s.permission(r)
+	p, digest := s.loginPermission(r)
 	if p != logins.Alone {
 		return p == logins.Parallel
 	}
@@ -122,7 +122,7 @@ func (s *state) lockedOut(r *Request, connected func(backend.Key) bool) bool {
 	if !r.Trusted || !s.lockout.Restricts() {
 		return false
 	}
-	p, _ := s.permission(r)
+	p, _ := s.loginPermission(r)
 	return p == logins.Never && !connected(r.Key)
 }
 
@@ -142,11 +142,11 @@ func (s *state) refuseLockedOut() (out []effect) {
 	return out
 }
 
-// outlivesCredential reports whether r, whose login has failed with err, can wait for a connection that
+// mayWaitAfterCredentialFailure reports whether r, whose login has failed with err, can wait for a connection that
 // is already open. SQL Server keeps existing sessions when a password changes or a KDC is down.
-func (s *state) outlivesCredential(r *Request, err error) bool {
+func (s *state) mayWaitAfterCredentialFailure(r *Request, err error) bool {
 	switch {
-	case !r.Trusted || r.gone || !r.deadline.After(s.now):
+	case !r.Trusted || r.finished || !r.deadline.After(s.now):
 		return false
 	case credentialFailed(err, credential.Outdated):
 		_, renewed := s.credentials(r)

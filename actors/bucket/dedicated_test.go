@@ -70,7 +70,7 @@ func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 // opened or not yet dialed.
 func TestForceDedicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 20})
+		r, l := newGovernedRig(t, Settings{Limit: 20})
 		r.entitle(1, 3, false)
 		open, dialling, late := r.session(16), r.session(16), r.session(16)
 		for _, s := range []*sess{open, dialling, late} {

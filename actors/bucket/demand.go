@@ -11,7 +11,7 @@ const localWait = 100 * time.Millisecond
 // plus the reserved connections that those requests may not use. It is 0 for a
 // paused bucket, which could not use the slots.
 func (s *state) demand() int {
-	kept := s.reserved()
+	kept := s.reserveSize()
 	if s.pins.full {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}

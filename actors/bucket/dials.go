@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
+func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	r := m.dial.req
 	if m.conn != nil {
 		g.conns[m.conn] = struct{}{}
@@ -35,10 +35,10 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
-		g.events.dialFailed(m, now)
+		g.events.logDialFailure(m, now)
 	}
 	if r == nil {
-		g.run(c, g.state.unclaimedDialEnded(m.dial, m.login, m.conn, m.err, now))
+		g.run(c, g.state.handleUnclaimedDialResult(m.dial, m.login, m.conn, m.err, now))
 		return
 	}
 	g.run(c, g.state.handleDialResult(m.dial, m.conn, m.err, now))
@@ -73,7 +73,7 @@ func (g *Governor) dial(d *dial) {
 		id    logins.ID
 	)
 	if r != nil {
-		r.dialing.Store(time.Now().UnixNano())
+		r.dialStartNanos.Store(time.Now().UnixNano())
 		login, id = r.Login, r.loginID()
 		if login == nil {
 			if login = g.state.logins.Load(id); login != nil {

@@ -13,7 +13,7 @@ import (
 
 // run carries out effects, and those that they cause, in order.
 func (g *Governor) run(c *actor.Context[Msg], effects []effect) {
-	g.limitServers()
+	g.updateCensusLimit()
 	for len(effects) > 0 {
 		e := effects[0]
 		effects = join(effects[1:], g.do(c, e))
@@ -33,11 +33,11 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 	case doGrant:
 		return g.grant(c, e)
 	case doRecalled:
-		if end := e.lease.cancel; end != nil {
+		if end := e.lease.cancelWatch; end != nil {
 			end()
 		}
 	case doReplyFromCache:
-		g.answerLogin(c, e)
+		g.sendCachedLoginResponse(c, e)
 	case doRefuse:
 		g.refuse(c, e)
 	case doDial:
@@ -73,10 +73,10 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		c.After(jitter(e.after), retry{e.breaker})
 	case doAwaitLogin:
 		c.After(e.after, loginDue{})
-	case doAnticipate:
-		c.After(e.after, anticipationOver{})
+	case doStartReservationTimer:
+		c.After(e.after, reservationExpired{})
 	case doNotifyDied:
-		e.lease.died(e.lease)
+		e.lease.onConnDied(e.lease)
 	case doCancelled:
 		g.cfg.Metrics.Cancelled.Inc()
 	}
@@ -108,14 +108,14 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	l, m := e.lease, g.cfg.Metrics
 	l.Target, l.Granted = g.cfg.Target, now
 	if l.socket != nil {
-		l.socket.admit, l.socket.slotLostError = g.cfg.Admit, g.slotLost
+		l.socket.admit, l.socket.slotLostError = g.cfg.Admit, g.slotLostError
 	}
 	// Check the connection here, because the poller's report that it has died may
 	// come too late. The check is skipped for a connection that was just used, unless
 	// others have died recently.
 	if l.Warm && g.mayBeDead(l.Conn, now) && !l.Conn.Alive() {
-		g.lastDeath = now
-		return g.state.deadOnGrant(e.req, l, now)
+		g.lastConnDeathAt = now
+		return g.state.regrantAfterDeadConn(e.req, l, now)
 	}
 	if l.Warm && e.req.expiresTooSoon(l.Conn) {
 		return g.state.regrant(e.req, l, "retired", now)
@@ -138,7 +138,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		if l.dedicated {
 			how = Gone
 		}
-		e.req.cancel()
+		e.req.cancelWatch()
 		return g.state.release(l.session, l.ID, how, now)
 	}
 	e.req.Login, e.req.Credential = nil, nil // the secrets are no longer needed
@@ -154,22 +154,22 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	return nil
 }
 
-// A shared connection is assumed to be alive for aliveFor after its last use,
+// A shared connection is assumed to be alive for assumeAliveDuration after its last use,
 // except within suspectAfterDeath after another connection has died.
 const (
-	aliveFor          = 2 * time.Millisecond
-	suspectAfterDeath = 5 * time.Second
+	assumeAliveDuration = 2 * time.Millisecond
+	suspectAfterDeath   = 5 * time.Second
 )
 
 // mayBeDead reports whether an idle connection must be checked before it is
 // granted.
 func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
-	return !c.Key.Transaction || now.Sub(c.IdleSince) > aliveFor || now.Sub(g.lastDeath) < suspectAfterDeath
+	return !c.Key.Transaction || now.Sub(c.IdleSince) > assumeAliveDuration || now.Sub(g.lastConnDeathAt) < suspectAfterDeath
 }
 
-// answerLogin replies to a login from the cache, without granting a connection.
-func (g *Governor) answerLogin(c *actor.Context[Msg], e doReplyFromCache) {
-	e.req.cancel()
+// sendCachedLoginResponse replies to a login from the cache, without granting a connection.
+func (g *Governor) sendCachedLoginResponse(c *actor.Context[Msg], e doReplyFromCache) {
+	e.req.cancelWatch()
 	e.req.keepCredential()
 	kept := g.state.logins.Retain(e.req.loginID(), e.req.Login)
 	if err := e.req.reply(Grant{Answer: e.answer, Kept: kept}); err != nil {
@@ -191,15 +191,15 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	}
 	switch {
 	case errors.Is(e.err, errClosed):
-		e.err = g.cause
+		e.err = g.shutCause
 	case errors.Is(e.err, errSlotLost):
-		e.err = g.slotLost()
+		e.err = g.slotLostError()
 	case errors.Is(e.err, errWouldTimeOut):
-		e.err = g.refusedEarly()
+		e.err = g.earlyRefusalError()
 	case errors.Is(e.err, errThrottled):
-		e.err = g.tooManyFailedLogins()
+		e.err = g.tooManyFailedLoginsError()
 	case errors.Is(e.err, errSlowServer):
-		e.err = g.slowServer(e.req)
+		e.err = g.slowServerError(e.req)
 	case errors.Is(e.err, errLoginUnknown):
 		e.err = &refusal.Error{Cause: refusal.LoginRefused, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: e.err}
 		g.cfg.Metrics.DialFailed.Inc()
@@ -209,8 +209,8 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	if refused := (*refusal.Error)(nil); e.req.waited > 0 && errors.As(e.err, &refused) {
 		e.err = refused.After(e.req.waited)
 	}
-	e.req.gone = true
-	e.req.cancel()
+	e.req.finished = true
+	e.req.cancelWatch()
 	if errors.Is(e.req.reply(Grant{Err: e.err}), actor.ErrFull) {
 		c.After(replyRetryDelay, resendReply{e})
 	} // a stopped session needs no reply
@@ -221,14 +221,14 @@ func causedBy(err error, c refusal.Cause) bool {
 	return errors.As(err, &refused) && refused.Cause == c
 }
 
-func (g *Governor) slotLost() error {
+func (g *Governor) slotLostError() error {
 	return &refusal.Error{Cause: refusal.SlotLost, Bucket: g.cfg.ID, Node: g.cfg.Node}
 }
 
 // revokeLease revokes a lease and aborts its connection. It notifies the session in
 // this turn, so that the session knows why its connection breaks.
 func (g *Governor) revokeLease(l *Lease) {
-	l.died(l)
+	l.onConnDied(l)
 	if l.socket == nil {
 		untrack(g.conns, l.Conn)
 		g.cfg.Metrics.closed("slot lost")

@@ -68,7 +68,7 @@ func (e *entitlement) share(most, configured int) int {
 func (s *state) slots() int { return s.entitled.limit(s.settings.Limit) }
 
 // limit returns how many connections this node may have open at all of the bucket's servers together.
-func (s *state) limit() int { return s.slots() + s.conns.excused.all }
+func (s *state) limit() int { return s.slots() + s.conns.exempt.all }
 
 // entitle applies a new number of slots.
 func (s *state) entitle(e Entitle) []effect {
@@ -79,7 +79,7 @@ func (s *state) entitle(e Entitle) []effect {
 	// The connections that remain must fit within the slots at every server, so none
 	// is exempt from the limit. The next turn recounts the exempt ones.
 	if e.Force {
-		s.conns.excused.all, s.conns.excused.closed = 0, 0
+		s.conns.exempt.all, s.conns.exempt.closed = 0, 0
 	}
 	out := append(s.recallAll(s.now), s.conns.shrink(s.limit(), e.Force)...)
 	if e.Force {

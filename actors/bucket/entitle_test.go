@@ -34,8 +34,8 @@ func (l *reportLog) last() (Usage, int) {
 	return l.all[len(l.all)-1], len(l.all)
 }
 
-// governed returns a bucket that begins without slots.
-func governed(t *testing.T, set Settings, change ...func(*Config)) (*rig, *reportLog) {
+// newGovernedRig returns a bucket that begins without slots.
+func newGovernedRig(t *testing.T, set Settings, change ...func(*Config)) (*rig, *reportLog) {
 	l := &reportLog{}
 	change = append(change, func(c *Config) { c.Governed, c.Report = true, l.report })
 	return newRig(t, set, QueueSettings{Timeout: time.Minute}, change...), l
@@ -50,7 +50,7 @@ func (r *rig) entitle(version uint64, slots int, force bool) {
 
 func TestEntitleUpAndDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 20})
+		r, l := newGovernedRig(t, Settings{Limit: 20})
 		a, b, c := r.session(16), r.session(16), r.session(16)
 		began := time.Now()
 		for _, s := range []*sess{a, b, c} {
@@ -96,7 +96,7 @@ func TestEntitleUpAndDown(t *testing.T) {
 // An Entitle with Force revokes all slots immediately.
 func TestForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 20})
+		r, l := newGovernedRig(t, Settings{Limit: 20})
 		r.srv.closing, r.srv.cleaning = time.Hour, time.Hour
 		r.entitle(1, 8, false)
 		a, b, idle, cleaned := r.session(16), r.session(16), r.session(16), r.session(16)
@@ -143,7 +143,7 @@ func TestForce(t *testing.T) {
 // A lease is revoked while its grant still waits for room in the session's mailbox.
 func TestForceMeetsAnUnreadGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := governed(t, Settings{Limit: 1})
+		r, _ := newGovernedRig(t, Settings{Limit: 1})
 		r.entitle(1, 1, false)
 		s := r.session(1)
 		unblock := make(chan struct{})
@@ -169,7 +169,7 @@ func TestForceMeetsAnUnreadGrant(t *testing.T) {
 // An Entitle with Force also revokes the leases that a Shut is waiting for.
 func TestForceDuringShut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 2})
+		r, l := newGovernedRig(t, Settings{Limit: 2})
 		r.entitle(1, 2, false)
 		s := r.session(16)
 		s.ask("ann", "p")
@@ -188,7 +188,7 @@ func TestForceDuringShut(t *testing.T) {
 // The bucket has slots, but the node's right to them has expired.
 func TestNoRightToDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := governed(t, Settings{Limit: 2, MinIdle: 1}, func(c *Config) {
+		r, _ := newGovernedRig(t, Settings{Limit: 2, MinIdle: 1}, func(c *Config) {
 			warm := request(0, "ann", "db", "p")
 			c.Warm = &Warm{Login: warm.Login, Key: warm.Key, Digest: warm.Digest}
 			c.Admit = func() bool { return false }
@@ -215,7 +215,7 @@ func TestNoRightToDial(t *testing.T) {
 
 func TestWhyNoSlotCameFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := governed(t, Settings{Limit: 2}, func(c *Config) {
+		r, _ := newGovernedRig(t, Settings{Limit: 2}, func(c *Config) {
 			c.Queue.Timeout = time.Second
 			c.Why = func() string { return "the ledger is unreachable" }
 		})
@@ -248,7 +248,7 @@ func TestWhyNoSlotCameFree(t *testing.T) {
 // Individual grants cause no usage reports.
 func TestGrantsAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 4})
+		r, l := newGovernedRig(t, Settings{Limit: 4})
 		r.entitle(1, 4, false)
 		_, before := l.last()
 		for range 1000 { // the loop takes 2 s, and reopens every third connection

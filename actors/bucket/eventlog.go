@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// serverFullFor is how long a server is reported as full after it last refused a
+// serverFullReportDuration is how long a server is reported as full after it last refused a
 // login for that reason, because a full server may accept an occasional login.
-const serverFullFor = 10 * time.Second
+const serverFullReportDuration = 10 * time.Second
 
 // logRepeatInterval is the interval at which a continuing failure is logged.
 const logRepeatInterval = time.Minute
@@ -40,9 +40,9 @@ type eventLog struct {
 	failovers map[backend.Event]time.Time // when each event was last reported; keys omit the database
 }
 
-// expire clears Gauges.NoRoom once serverFullFor has passed.
+// expire clears Gauges.NoRoom once serverFullReportDuration has passed.
 func (l *eventLog) expire(now time.Time) {
-	if now.Sub(l.serverFullAt) > serverFullFor {
+	if now.Sub(l.serverFullAt) > serverFullReportDuration {
 		l.metrics.Gauges.NoRoom.Store(nil)
 	}
 }
@@ -64,7 +64,7 @@ func (l *eventLog) noteResetCheck(c *backend.Conn) {
 	}
 }
 
-func (l *eventLog) dialFailed(m dialed, now time.Time) {
+func (l *eventLog) logDialFailure(m dialed, now time.Time) {
 	level, what := slog.LevelWarn, "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
 		// A client's wrong password is logged by its session.

@@ -73,9 +73,9 @@ func (s *reachability) route(r *Request) {
 	}
 }
 
-// leaveServer is called after r's login has failed. If r was routed to a
+// clearRoutedServer is called after r's login has failed. If r was routed to a
 // server, its next login searches for the primary.
-func (r *Request) leaveServer() {
+func (r *Request) clearRoutedServer() {
 	if r.Key.Server != "" {
 		r.useOwnDatabase()
 	}

@@ -12,7 +12,7 @@ func TestRetriesAddLittleToAnOutage(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	var b breaker
 	for outage := time.Duration(0); outage < 5*time.Minute; b.open = false {
-		pause := b.fail(errAway, 1, start.Add(outage))[0].(doRetry).after
+		pause := b.fail(errUnreachable, 1, start.Add(outage))[0].(doRetry).after
 		if pause < minRetryDelay || pause > min(max(outage/50, 20*time.Millisecond), time.Second) {
 			t.Fatalf("a pause of %v after %v", pause, outage)
 		}
@@ -24,7 +24,7 @@ func TestRetriesAddLittleToAnOutage(t *testing.T) {
 func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	cannotOpen := &backend.LoginError{Errors: []*tds.ServerError{{Number: 4060}, {Number: 18456}}}
-	s := newReach()
+	s := newReachability()
 	s.responded = true
 	waits := func(trusted bool, after time.Duration) bool {
 		return s.shouldRetry(&Request{Trusted: trusted, deadline: now.Add(time.Hour)}, cannotOpen, now.Add(after))
@@ -43,7 +43,7 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	now, key := time.Unix(1e9, 0), &backend.Key{Database: "sales"}
 	resolving := &backend.LoginError{Errors: []*tds.ServerError{{Number: 983}}}
-	s := newReach()
+	s := newReachability()
 	s.responded = true
 	begin := func() *dial {
 		s.addPendingLogin(destinationOf(key))
@@ -74,7 +74,7 @@ func TestWithheldLoginWaitsForANewServer(t *testing.T) {
 	_, full := new(backend.Census).Admit(target.Address, now)
 	search := target.Search(&tds.Login7{})
 	search.Failed(search.Next(), &backend.DialError{Stage: backend.StageConnect, Address: target.Address, Err: full})
-	s := newReach()
+	s := newReachability()
 	s.addPendingLogin(destination{})
 	if retry := s.recordLoginResult(&dial{}, search.Err(), now); len(retry) != 1 {
 		t.Errorf("effects %v, want a delayed retry", retry)

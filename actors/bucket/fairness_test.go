@@ -102,7 +102,7 @@ func TestWaitsAreAlike(t *testing.T) {
 func (s *sess) share(login, tenant string) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), login, "db", "p")
-	req.cancel, req.Trusted, req.Key.Transaction, req.Login, req.Tenant.Name = nil, true, true, nil, tenant
+	req.cancelWatch, req.Trusted, req.Key.Transaction, req.Login, req.Tenant.Name = nil, true, true, nil, tenant
 	err := s.rig.gov.TellHere(Acquire{
 		Request: req,
 		Watch: func(c *actor.Context[Msg], wrap func(actor.Down) Msg) func() {

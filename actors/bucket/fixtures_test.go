@@ -14,12 +14,12 @@ import (
 var epoch = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
 var (
-	errDial     = errors.New("connection refused")
-	errAway     = &backend.DialError{Stage: backend.StageConnect, Err: errDial}
-	errHung     = &backend.DialError{Stage: backend.StageLogin, Err: errDial}
-	errLater    = refusedWith(40613)
-	errPassword = &backend.LoginError{Errors: []*tds.ServerError{{Number: 18456, State: 1, Class: 14, Text: "Login failed."}}}
-	errDatabase = &backend.LoginError{Errors: []*tds.ServerError{
+	errDial                = errors.New("connection refused")
+	errUnreachable         = &backend.DialError{Stage: backend.StageConnect, Err: errDial}
+	errHung                = &backend.DialError{Stage: backend.StageLogin, Err: errDial}
+	errDatabaseUnavailable = refusedWith(40613)
+	errPassword            = &backend.LoginError{Errors: []*tds.ServerError{{Number: 18456, State: 1, Class: 14, Text: "Login failed."}}}
+	errDatabase            = &backend.LoginError{Errors: []*tds.ServerError{
 		{Number: 4060, State: 1, Class: 11, Text: "Cannot open database."}, {Number: 18456, State: 1, Class: 14, Text: "Login failed."},
 	}}
 )
@@ -27,10 +27,10 @@ var (
 // request returns a session's connection request for the given user and database.
 func request(id actor.ID, user, database, password string) *Request {
 	r := &Request{
-		Session: id,
-		Key:     backend.Key{User: user, Database: database},
-		Login:   &tds.Login7{UserName: user, Database: database, Password: password},
-		cancel:  func() {},
+		Session:     id,
+		Key:         backend.Key{User: user, Database: database},
+		Login:       &tds.Login7{UserName: user, Database: database, Password: password},
+		cancelWatch: func() {},
 	}
 	copy(r.Digest[:], password)
 	return r

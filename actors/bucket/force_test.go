@@ -15,7 +15,7 @@ import (
 // The server never has more connections than the slots allow, and every request gets a reply.
 func TestForceUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, l := governed(t, Settings{Limit: 20, MinIdle: 2, MaxIdleTime: time.Second})
+		r, l := newGovernedRig(t, Settings{Limit: 20, MinIdle: 2, MaxIdleTime: time.Second})
 		var wg sync.WaitGroup
 		for i := range 400 {
 			wg.Go(func() {

@@ -25,36 +25,36 @@ type Governor struct {
 	state *state
 	queue actor.Ref[queue.Msg[*Request]]
 	// newQueue starts a queue actor.
-	newQueue func() actor.Ref[queue.Msg[*Request]]
-	self     actor.Ref[Msg]
-	ctx      context.Context // canceled when the governor stops
-	cancel   context.CancelFunc
-	workers  *sync.WaitGroup
-	tasks    sync.WaitGroup             // this governor's goroutines, which g.workers also counts
-	conns    map[*backend.Conn]struct{} // connections that are open and not being closed
-	cause    error                      // why the bucket was shut
+	newQueue  func() actor.Ref[queue.Msg[*Request]]
+	self      actor.Ref[Msg]
+	ctx       context.Context // canceled when the governor stops
+	cancel    context.CancelFunc
+	workers   *sync.WaitGroup
+	tasks     sync.WaitGroup             // this governor's goroutines, which g.workers also counts
+	conns     map[*backend.Conn]struct{} // connections that are open and not being closed
+	shutCause error                      // why the bucket was shut
 
 	events eventLog
 
 	queueFailures int // consecutive queue failures, each within a minute of the previous one
 	queueFailedAt time.Time
 
-	lastDeath time.Time // when the server last closed a connection
-	poller    *idle.Poller
-	failovers failoverState
-	counts    serverCounts
+	lastConnDeathAt time.Time // when the server last closed a connection
+	poller          *idle.Poller
+	failovers       failoverState
+	counts          serverCounts
 }
 
-// tickEvery is the interval of expiry, health checks and MinIdle maintenance.
-const tickEvery = time.Second
+// tickInterval is the interval of expiry, health checks and MinIdle maintenance.
+const tickInterval = time.Second
 
 // Ref addresses a governor.
 type Ref = actor.Ref[Msg]
 
 const governorMailbox = 64 << 10
 
-// queuePause is the delay before a failed queue is restarted.
-const queuePause = 10 * time.Millisecond
+// queueRestartDelay is the delay before a failed queue is restarted.
+const queueRestartDelay = 10 * time.Millisecond
 
 // Spawn starts the governor of a bucket and its queue. workers counts the goroutines
 // that dial, clean and close for it; poller watches its idle connections.
@@ -89,8 +89,8 @@ func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 func (g *Governor) Started(c *actor.Context[Msg]) {
 	g.self = c.Self() // must be set before any worker starts
 	g.openQueue(c)
-	g.run(c, g.state.tick(time.Now(), g.warmKey()))
-	c.After(tickEvery, tick{})
+	g.run(c, g.state.tick(time.Now(), g.minIdleKey()))
+	c.After(tickInterval, tick{})
 	g.publishSettings()
 	g.endTurn(false)
 }
@@ -99,10 +99,10 @@ func (g *Governor) Started(c *actor.Context[Msg]) {
 // nothing counts any longer, and fails all pending requests.
 func (g *Governor) Stopped(reason error) {
 	g.cancel()
-	g.state.conns.endRests()
+	g.state.conns.forbidResume()
 	p := panicOf(reason)
 	if p != nil {
-		g.showFault(p)
+		g.publishPanic(p)
 	}
 	for _, d := range g.state.conns.dials {
 		if d.cancel != nil {
@@ -145,7 +145,7 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 		m = own.msg
 	}
 	g.state.now = now
-	g.recount()
+	g.recountExemptConnections()
 	switch m := m.(type) {
 	case Acquire:
 		g.acquire(c, &m, now)
@@ -171,13 +171,13 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Withdraw:
 		g.run(c, g.state.withdraw(m.Request))
 	case dialed:
-		g.dialDone(c, m, now)
+		g.handleDialDone(c, m, now)
 	case closed:
 		delete(g.state.vacancies.closing, m.conn)
-		g.run(c, g.state.slotClosed(m.then))
+		g.run(c, g.state.handleCloseResult(m.then))
 	case unanswered:
 		g.awaitUnansweredClose(m)
-	case unansweredOver:
+	case unacknowledgedCloseEnded:
 		g.run(c, g.state.finishUnansweredClose())
 	case cleaned:
 		g.events.noteCleaned(m)
@@ -185,12 +185,12 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case waitExpired:
 		g.run(c, g.state.refuseTimedOut(now))
 	case queueDown:
-		c.After(queuePause, queueLost{}) // the delay lets other work continue if the queue keeps failing
+		c.After(queueRestartDelay, queueLost{}) // the delay lets other work continue if the queue keeps failing
 	case queueLost:
 		if g.state.closed {
 			break // no request is waiting
 		}
-		g.queueFailed(now)
+		g.recordQueueFailure(now)
 		g.openQueue(c)
 		g.run(c, g.state.refillQueue())
 	case settled:
@@ -202,7 +202,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		// may have overtaken the Release, so requeue it at the end of the mailbox.
 		c.After(0, gone(m))
 	case gone:
-		g.sessionGone(c, m, now)
+		g.handleSessionGone(c, m, now)
 	case Forget:
 		g.state.logins.ForgetUser(m.User)
 	case Revoked:
@@ -214,7 +214,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Left:
 		g.state.logins.Release(m.loginID(), m.Kept)
 	case died:
-		g.lastDeath = now
+		g.lastConnDeathAt = now
 		out, idle := g.state.handleConnDeath(m.conn)
 		if idle {
 			g.cfg.Log.Info("idle backend was closed by the server", "bucket", g.cfg.ID, "spid", m.conn.SPID)
@@ -222,7 +222,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.run(c, out)
 	case Vacate:
 		g.vacate(c, m, now)
-	case vacating:
+	case vacatePoll:
 		g.pollVacate(c, m, now)
 	case Configure:
 		g.configure(c, m)
@@ -236,9 +236,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case Shut:
 		g.shut(c, m)
 	case loginDue:
-		g.run(c, g.state.loginMayBegin(now))
-	case anticipationOver:
-		g.run(c, g.state.endAnticipation(now))
+		g.run(c, g.state.handleLoginDue(now))
+	case reservationExpired:
+		g.run(c, g.state.releaseExpiredReservations(now))
 	case retry:
 		g.run(c, g.state.retry(m.breaker))
 	case failoverEvent:
@@ -248,9 +248,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.failovers.checking = false
 	case tick:
 		g.checkNames(now)
-		g.reviewServers(now)
-		g.run(c, g.state.tick(now, g.warmKey()))
-		c.After(tickEvery, tick{})
+		g.detectUnresponsiveServers(now)
+		g.run(c, g.state.tick(now, g.minIdleKey()))
+		c.After(tickInterval, tick{})
 		g.publishRefusal()
 		g.publishKeys()
 		g.events.expire(now)
@@ -259,9 +259,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	return false
 }
 
-// sessionGone reclaims a stopped session's request or lease, once its dedicated
+// handleSessionGone reclaims a stopped session's request or lease, once its dedicated
 // socket, if any, is closed.
-func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
+func (g *Governor) handleSessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
 		g.goAndReport(func() Msg {
 			select {
@@ -275,9 +275,9 @@ func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	g.run(c, g.state.handleSessionDown(m.session, now))
 }
 
-// warmKey returns the pool key of MinIdle connections, or nil if there is no
+// minIdleKey returns the pool key of MinIdle connections, or nil if there is no
 // login for them.
-func (g *Governor) warmKey() *backend.Key {
+func (g *Governor) minIdleKey() *backend.Key {
 	if g.cfg.Warm == nil {
 		return nil
 	}
@@ -299,16 +299,16 @@ func (g *Governor) retryReply(c *actor.Context[Msg], e effect) {
 
 func (g *Governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
 	r := m.Request
-	r.arrived, r.reply, r.died = now, m.Reply, m.Died
+	r.arrived, r.reply, r.onConnDied = now, m.Reply, m.Died
 	g.cfg.Queue.setDeadlines(r)
 	id := r.Session
-	r.cancel = m.Watch(c, func(actor.Down) Msg { return down{id} })
+	r.cancelWatch = m.Watch(c, func(actor.Down) Msg { return down{id} })
 	g.run(c, g.state.acquire(r, now))
 }
 
 func (g *Governor) release(c *actor.Context[Msg], m *Release, now time.Time) {
-	if m.Lease.cancel != nil {
-		m.Lease.cancel()
+	if m.Lease.cancelWatch != nil {
+		m.Lease.cancelWatch()
 	}
 	g.cfg.Metrics.Released.Inc()
 	g.run(c, g.state.release(m.Session, m.Lease.ID, m.How, now))
@@ -372,7 +372,7 @@ func (g *Governor) entitle(c *actor.Context[Msg], m Entitle) {
 }
 
 func (g *Governor) handleSettled(c *actor.Context[Msg]) {
-	out := g.state.settle()
+	out := g.state.handlePredecessorClosed()
 	if !g.state.conns.recovering() {
 		g.cfg.Metrics.Gauges.Fault.Store(nil)
 		g.cfg.Log.Warn("bucket governor restarted; all previous connections are closed", "bucket", g.cfg.ID)
@@ -381,11 +381,11 @@ func (g *Governor) handleSettled(c *actor.Context[Msg]) {
 }
 
 func (g *Governor) shutWithCause(cause error) {
-	if g.cause == nil {
-		g.cause = cause
+	if g.shutCause == nil {
+		g.shutCause = cause
 	}
-	if g.cause == nil {
-		g.cause = &refusal.Error{Cause: refusal.BucketRemoved, Bucket: g.cfg.ID, Node: g.cfg.Node}
+	if g.shutCause == nil {
+		g.shutCause = &refusal.Error{Cause: refusal.BucketRemoved, Bucket: g.cfg.ID, Node: g.cfg.Node}
 	}
 }
 

@@ -81,11 +81,11 @@ type fit uint8
 
 // Values of fit, from best to worst.
 const (
-	fitOwn        fit = iota // the requesting session used the connection last
-	fitSetUp                 // the batch that applies the request's settings was sent in advance
-	fitOwnPending            // the session used the connection last, and its reset may still be running
-	fitPending               // like fitSetUp, but that batch may still be running
-	fitAlike                 // the connection's last user had the same settings
+	fitOwn          fit = iota // the requesting session used the connection last
+	fitSetUp                   // the batch that applies the request's settings was sent in advance
+	fitOwnPending              // the session used the connection last, and its reset may still be running
+	fitPending                 // like fitSetUp, but that batch may still be running
+	fitSameSettings            // the connection's last user had the same settings
 	fitOther
 	fitOtherSetUp // a batch with other settings was sent in advance, and would be wasted
 )
@@ -107,7 +107,7 @@ func fitOf(c *backend.Conn, r *Request) fit {
 	case alike && s.Unread:
 		return fitSetUp
 	case alike:
-		return fitAlike
+		return fitSameSettings
 	case s.Unread:
 		return fitOtherSetUp
 	}

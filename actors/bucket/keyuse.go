@@ -35,9 +35,9 @@ type keyRate struct {
 	grants      float64 // number of grants, decaying with the time constant useWindow
 	last        time.Time
 	reusesLogin bool // the key's clients make many requests per login: transaction pooling, or background work
-	// keep is temporary state of leastNeeded: the key's available connection that is most worth
+	// preferredConn is temporary state of leastNeeded: the key's available connection that is most worth
 	// keeping. That is the newest of those with the smallest packet size, which suit the most clients.
-	keep *backend.Conn
+	preferredConn *backend.Conn
 }
 
 // interval returns the mean time between grants.
@@ -66,7 +66,7 @@ func (u *keyUse) tick(now time.Time) {
 		case k.reusesLogin && k.interval() <= activeInterval:
 			u.active++
 		}
-		k.grants *= 1 - float64(tickEvery)/float64(useWindow)
+		k.grants *= 1 - float64(tickInterval)/float64(useWindow)
 	}
 }
 
@@ -95,8 +95,8 @@ func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 		if k == nil {
 			k = &keyRate{}
 		}
-		if k.keep == nil || cmp.Or(cmp.Compare(k.keep.Key.PacketSize, top.Key.PacketSize), top.IdleSince.Compare(k.keep.IdleSince)) > 0 {
-			k.keep = top
+		if k.preferredConn == nil || cmp.Or(cmp.Compare(k.preferredConn.Key.PacketSize, top.Key.PacketSize), top.IdleSince.Compare(k.preferredConn.IdleSince)) > 0 {
+			k.preferredConn = top
 		}
 		options = append(options, option{s.conns[at], k})
 	}
@@ -104,14 +104,14 @@ func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 		if since, _ := l.Held(); l.Conn == nil || now.Sub(since) >= briefUse {
 			continue
 		}
-		if k := u.byKey[familyOf(l.Conn)]; k != nil && k.keep != nil && l.Conn.Key.PacketSize <= k.keep.Key.PacketSize {
-			k.keep = l.Conn
+		if k := u.byKey[familyOf(l.Conn)]; k != nil && k.preferredConn != nil && l.Conn.Key.PacketSize <= k.preferredConn.Key.PacketSize {
+			k.preferredConn = l.Conn
 		}
 	}
 	for _, o := range options {
 		idleFor := now.Sub(o.conn.IdleSince)
 		in := max(o.rate.interval(), idleFor)
-		if o.conn != o.rate.keep {
+		if o.conn != o.rate.preferredConn {
 			in = o.rate.interval() + duplicateFactor*idleFor
 		}
 		if best.conn == nil || in > best.neededIn || in == best.neededIn && o.conn.IdleSince.Before(best.conn.IdleSince) {
@@ -119,7 +119,7 @@ func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 		}
 	}
 	for _, o := range options {
-		o.rate.keep = nil
+		o.rate.preferredConn = nil
 	}
 	return best
 }

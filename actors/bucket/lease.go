@@ -23,14 +23,14 @@ type Lease struct {
 
 	session actor.ID
 	charge
-	cancel    func()       // stops the governor's watch on the session
-	died      func(*Lease) // tells the session that its backend is gone
-	dedicated bool
-	process   uint32 // copied from Request.Process
-	lost      atomic.Bool
-	pinned    atomic.Bool
-	phase     atomic.Uint32 // one of the constants inUse, resting and recalled
-	rests     *restSignals  // shared with the governor; nil if the lease may not rest (see Rest)
+	cancelWatch func()       // stops the governor's watch on the session
+	onConnDied  func(*Lease) // tells the session that its backend is gone
+	dedicated   bool
+	process     uint32 // copied from Request.Process
+	lost        atomic.Bool
+	pinned      atomic.Bool
+	phase       atomic.Uint32 // one of the constants inUse, resting and recalled
+	rests       *restSignals  // shared with the governor; nil if the lease may not rest (see Rest)
 	// The times of the last calls of Rest and Resume, as offsets from restEpoch.
 	restsSince, resumedAt atomic.Int64
 	socket                *dedicatedSocket // nil unless the lease is dedicated

@@ -15,16 +15,16 @@ import (
 func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
 	if d.detached {
-		return s.unclaimedDialEnded(d, r.loginID(), c, err, now)
+		return s.handleUnclaimedDialResult(d, r.loginID(), c, err, now)
 	}
-	out := s.dialEnded(d, err, now)
+	out := s.recordDialEnd(d, err, now)
 	if err != nil {
-		out = append(out, s.loginFailed(r, err, now)...)
-		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesCredential(r, err)) {
-			r.leaveServer()
+		out = append(out, s.handleLoginFailure(r, err, now)...)
+		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.mayWaitAfterCredentialFailure(r, err)) {
+			r.clearRoutedServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.unreservedCount() > 0 {
-				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns, now), "evicted")) // make room at the server for r's login
+				out = append(out, s.close(s.keyUsage.takeLeastNeeded(&s.conns, now), "evicted")) // make room at the server for r's login
 			}
 		} else {
 			out = append(out, s.refuse(r, err)...)
@@ -35,19 +35,19 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 		return append(out, s.serveNext()...)
 	}
 	s.recordOpened(c, r.loginID(), now)
-	s.loginSucceeded(r, now)
+	s.recordLoginSuccess(r, now)
 	switch {
 	case d.canceled: // the login succeeded before the cancellation took effect
 		return append(s.refuse(r, errSlotLost), s.conns.abort(c))
-	case r.gone || s.closed:
+	case r.finished || s.closed:
 		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
 	}
 	return append(s.grant(r, c, false), s.serveNext()...)
 }
 
-// unclaimedDialEnded handles the result of a dial that no request waits for.
-func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
-	out := s.dialEnded(d, err, now)
+// handleUnclaimedDialResult handles the result of a dial that no request waits for.
+func (s *state) handleUnclaimedDialResult(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
+	out := s.recordDialEnd(d, err, now)
 	if err != nil {
 		if d.req != nil {
 			return slices.Concat(out, s.recordLoginRefusal(d.req, err), s.serveNext())
@@ -80,7 +80,7 @@ func (s *state) dial(r *Request, k *backend.Key) effect {
 	return s.conns.dial(r, to, s.now)
 }
 
-func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
+func (s *state) recordDialEnd(d *dial, err error, now time.Time) []effect {
 	s.now = now
 	s.conns.finishDial(d, err != nil)
 	if err == nil {
@@ -160,8 +160,8 @@ func (s *state) giveToDialingRequest(c *backend.Conn) []effect {
 	return s.grant(r, c, true)
 }
 
-// slotClosed handles the completion of a doClose.
-func (s *state) slotClosed(then *Request) []effect {
+// handleCloseResult handles the completion of a doClose.
+func (s *state) handleCloseResult(then *Request) []effect {
 	if then == nil {
 		s.conns.finishClose()
 		return s.serveNext()
@@ -172,17 +172,17 @@ func (s *state) slotClosed(then *Request) []effect {
 	}
 	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
 	may := s.mayOpen(then)                              // check again: another login may have failed during the close
-	if !then.gone && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
+	if !then.finished && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
 		return s.useSlot(then)
 	}
 	s.conns.freeSlot()
 	var out []effect
 	switch {
-	case warm && !then.gone && !s.closed:
+	case warm && !then.finished && !s.closed:
 		out = s.grant(then, s.conns.idle.takeFor(then), true)
 	case s.closed:
 		out = s.refuse(then, errClosed)
-	case !then.gone: // the limit was lowered, the bucket was paused, or the server is unavailable
+	case !then.finished: // the limit was lowered, the bucket was paused, or the server is unavailable
 		out = s.requeue(then)
 	}
 	return append(out, doServeNext{})
@@ -225,7 +225,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		return s.makeIdle(l.Conn, now)
 	case how == Known:
 		l.Conn.CheckedAt = now // the server has just responded
-		return join(s.anticipate(l, now), s.makeIdle(l.Conn, now))
+		return join(s.reserveForTenant(l, now), s.makeIdle(l.Conn, now))
 	case how == Used && l.Conn.SingleClient():
 		return []effect{s.close(l.Conn, "reset unsafe")}
 	case how == Used && l.Conn.Born.Before(s.retireBefore):
@@ -253,7 +253,7 @@ func (s *state) handleSessionDown(session actor.ID, now time.Time) []effect {
 	if r := s.pending[session]; r != nil {
 		out = s.cancelRequest(r)
 		s.accounts.settleCharge(&r.charge, now)
-		r.gone = true
+		r.finished = true
 	}
 	if l := s.conns.leases[session]; l != nil && l.phase.Load() == resting {
 		out = append(out, s.recall(l, now)...)

@@ -5,9 +5,9 @@ import "time"
 // rateLimited reports whether Settings.LoginRate forbids starting a login now.
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
-// awaitLogin schedules another serveNext for the time when the rate limits on logins and
+// scheduleNextLogin schedules another serveNext for the time when the rate limits on logins and
 // replacements allow the next login, or when a request that will pin its connection may be served.
-func (s *state) awaitLogin() []effect {
+func (s *state) scheduleNextLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil
 	}
@@ -33,7 +33,7 @@ type loginDue struct{}
 
 func (loginDue) bucketMsg() {}
 
-func (s *state) loginMayBegin(now time.Time) []effect {
+func (s *state) handleLoginDue(now time.Time) []effect {
 	s.now = now
 	return s.serveNext()
 }

@@ -54,17 +54,17 @@ func (s *state) recordLoginStart(r *Request, now time.Time) {
 	}
 }
 
-// loginSucceeded records that the server accepted the login for r.
-func (s *state) loginSucceeded(r *Request, now time.Time) {
+// recordLoginSuccess records that the server accepted the login for r.
+func (s *state) recordLoginSuccess(r *Request, now time.Time) {
 	if r.isAttempt() {
 		s.throttle.Accepted(r.attempt(), now)
 	}
 	s.logins.Store(r.loginID(), r.Login)
 }
 
-// loginFailed records that the login for r failed. If its credentials are bad,
+// handleLoginFailure records that the login for r failed. If its credentials are bad,
 // waiting requests with the same login would get the same error, and get it now.
-func (s *state) loginFailed(r *Request, err error, now time.Time) (out []effect) {
+func (s *state) handleLoginFailure(r *Request, err error, now time.Time) (out []effect) {
 	out = s.recordLoginRefusal(r, err)
 	if !r.isAttempt() || !logins.BadCredentials(err) {
 		return out
@@ -85,6 +85,6 @@ func (s *state) loginFailed(r *Request, err error, now time.Time) (out []effect)
 	return out
 }
 
-func (g *Governor) tooManyFailedLogins() error {
+func (g *Governor) tooManyFailedLoginsError() error {
 	return &refusal.Error{Cause: refusal.TooManyFailedLogins, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: errThrottled}
 }

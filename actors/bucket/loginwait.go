@@ -31,14 +31,14 @@ func (q *QueueSettings) setDeadlines(r *Request) {
 // dials continue, and the connections go to later requests.
 func (s *state) refuseOverdueLogins(now time.Time) (out []effect) {
 	for _, d := range s.conns.dials {
-		if r := d.req; r != nil && !r.gone && !d.detached && !r.loginDeadline.IsZero() && !r.loginDeadline.After(now) {
+		if r := d.req; r != nil && !r.finished && !d.detached && !r.loginDeadline.IsZero() && !r.loginDeadline.After(now) {
 			out = append(out, s.refuse(r, errSlowServer)...)
 		}
 	}
 	return out
 }
 
-func (g *Governor) slowServer(r *Request) error {
+func (g *Governor) slowServerError(r *Request) error {
 	return &refusal.Error{
 		Cause: refusal.BackendUnavailable, Bucket: g.cfg.ID, Node: g.cfg.Node, Waited: time.Since(r.arrived),
 		Detail: "the server has not responded to the login yet", Err: errSlowServer,
@@ -48,7 +48,7 @@ func (g *Governor) slowServer(r *Request) error {
 // Opening returns how long ago the dial for the request began, or 0. The rest of
 // its wait was in the queue. It is safe for concurrent use.
 func (r *Request) Opening() time.Duration {
-	since := r.dialing.Load()
+	since := r.dialStartNanos.Load()
 	if since == 0 {
 		return 0
 	}

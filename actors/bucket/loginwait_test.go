@@ -24,7 +24,7 @@ func TestLoginsAreAnsweredInTime(t *testing.T) {
 		for name, s := range map[string]*sess{"for the server": opening, "in the queue": queued} {
 			g := s.wait()
 			refused := (*refusal.Error)(nil)
-			if took := time.Since(start); !errors.As(g.Err, &refused) || took < wait || took > wait+2*tickEvery || refused.Waited < wait {
+			if took := time.Since(start); !errors.As(g.Err, &refused) || took < wait || took > wait+2*tickInterval || refused.Waited < wait {
 				t.Errorf("who waited %s is told %v after %v", name, g.Err, took)
 			}
 			if want := map[string]refusal.Cause{"for the server": refusal.BackendUnavailable, "in the queue": refusal.QueueTimeout}[name]; refused != nil && refused.Cause != want {

@@ -86,13 +86,13 @@ type LeaseInfo struct {
 // Inspect implements actor.Inspector.
 func (g *Governor) Inspect() any {
 	s := g.state
-	resting := s.conns.resting()
+	resting := s.conns.restingLeases()
 	info := Info{
 		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.settings.Limit, Slots: s.slots(),
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
-		Dialing: s.reach.dialing, Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
+		Dialing: s.reach.dialing, Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unacknowledgedCloses,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
-		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.warmKey()), Why: g.waitReason(),
+		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()), Why: g.waitReason(),
 		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
 		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
 	}

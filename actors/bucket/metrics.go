@@ -137,8 +137,8 @@ func (g *Governor) publish() {
 	m.Leased.Store(int64(len(s.conns.leases)))
 	m.Dialing.Store(int64(len(s.conns.dials)))
 	m.Cleaning.Store(int64(len(s.conns.cleanings)))
-	m.Closing.Store(int64(s.conns.closing + len(s.conns.inheritors)))
-	if n := int64(s.conns.unanswered); m.Unanswered.Load() != n {
+	m.Closing.Store(int64(s.conns.closing + len(s.conns.slotRecipients)))
+	if n := int64(s.conns.unacknowledgedCloses); m.Unanswered.Load() != n {
 		m.Unanswered.Store(n)
 	}
 	m.Waiting.Store(int64(s.queue.waiting - len(s.queue.background)))
@@ -157,7 +157,7 @@ func (g *Governor) publish() {
 // publishRefusal updates Gauges.Refused. It runs at each tick.
 func (g *Governor) publishRefusal() {
 	m := &g.cfg.Metrics.Gauges
-	text := g.state.minIdle.status(g.warmKey())
+	text := g.state.minIdle.status(g.minIdleKey())
 	switch was := m.Refused.Load(); {
 	case text == "" && was != nil:
 		m.Refused.Store(nil)
@@ -184,7 +184,7 @@ func (g *Governor) publishKeys() {
 	}
 	g.cfg.Metrics.Gauges.Keys.Store(int64(len(keys)))
 	g.cfg.Metrics.Gauges.SharedKeys.Store(int64(len(shared)))
-	g.cfg.Metrics.Gauges.ActiveKeys.Store(int64(g.state.use.active))
+	g.cfg.Metrics.Gauges.ActiveKeys.Store(int64(g.state.keyUsage.active))
 }
 
 // publishSettings updates the gauges that only Configure changes.

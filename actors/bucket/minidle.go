@@ -14,8 +14,8 @@ type minIdle struct {
 	key      *backend.Key // pool key of the MinIdle login at the last tick; nil if there is no such login
 	accepted bool         // the server has accepted the login; until then only one attempt runs at a time
 	refusals int          // consecutive refusals since the last resetBackoff
-	until    time.Time
-	why      error
+	retryAt  time.Time
+	lastErr  error
 }
 
 // Back-off after the server refuses a MinIdle login. Bad credentials count
@@ -37,13 +37,13 @@ func (m *minIdle) backOff(err error, now time.Time) {
 	}
 	m.accepted = false
 	m.refusals++
-	m.why, m.until = err, now.Add(min(first<<min(m.refusals-1, 10), last))
+	m.lastErr, m.retryAt = err, now.Add(min(first<<min(m.refusals-1, 10), last))
 }
 
 // fillMinIdle opens connections up to MinIdle.
 func (s *state) fillMinIdle(now time.Time) []effect {
 	m := &s.minIdle
-	if m.key == nil || now.Before(m.until) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.blocksMinIdle(m.key, now) {
+	if m.key == nil || now.Before(m.retryAt) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.blocksMinIdle(m.key, now) {
 		return nil
 	}
 	var out []effect
@@ -63,5 +63,5 @@ func (m *minIdle) status(k *backend.Key) string {
 		return ""
 	}
 	return fmt.Sprintf("min_idle: the server rejected user %q, database %q, %d times; next attempt at %s: %v",
-		k.User, k.Database, m.refusals, m.until.UTC().Format(time.RFC3339), m.why)
+		k.User, k.Database, m.refusals, m.retryAt.UTC().Format(time.RFC3339), m.lastErr)
 }

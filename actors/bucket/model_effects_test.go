@@ -40,7 +40,7 @@ func (m *model) do(e effect) []effect {
 	case doGrant:
 		return m.grant(e)
 	case doRefuse:
-		if r := e.req; m.broken && !m.fleet.on && errors.Is(e.err, errAway) && r.deadline.After(m.now) && !m.st.closed {
+		if r := e.req; m.outageDetected && !m.fleet.on && errors.Is(e.err, errUnreachable) && r.deadline.After(m.now) && !m.st.closed {
 			m.fail("session %d is refused for a server that is away, with %v left to wait", r.Session, r.deadline.Sub(m.now))
 		}
 		if r := e.req; errors.Is(e.err, queue.TimedOut) && m.now.Before(r.deadline) {
@@ -66,7 +66,7 @@ func (m *model) do(e effect) []effect {
 			m.step(m.st.handleCleanResult(e.conn, e.check, err, m.now))
 		})
 	case doRevokeLease, doAbort, doCancelDial:
-		m.cut(e)
+		m.applyAbort(e)
 	case doServeNext:
 		return m.st.serveNext()
 	case doRetry:
@@ -74,18 +74,18 @@ func (m *model) do(e effect) []effect {
 	case doAwaitLogin:
 		m.later(func() {
 			m.now = m.now.Add(e.after)
-			m.step(m.st.loginMayBegin(m.now))
+			m.step(m.st.handleLoginDue(m.now))
 		})
-	case doAnticipate:
+	case doStartReservationTimer:
 		m.later(func() {
 			m.now = m.now.Add(e.after)
-			m.step(m.st.endAnticipation(m.now))
+			m.step(m.st.releaseExpiredReservations(m.now))
 		})
 	case doCancelSlowLogin:
 		if m.st.conns.open < m.limit || m.st.conns.idle.len() > 0 {
 			m.fail("a login is given up with %d of %d open", m.st.conns.open, m.limit)
 		}
-		m.yielded[e.dial] = true
+		m.canceledSlowLogins[e.dial] = true
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (m *model) grant(e doGrant) []effect {
 		m.leave(l.Conn, placeLeased)
 		if m.rng.IntN(10) == 0 {
 			m.places[l.Conn] = placeHeld
-			return m.st.deadOnGrant(e.req, l, m.now)
+			return m.st.regrantAfterDeadConn(e.req, l, m.now)
 		}
 	default:
 		m.move(l.Conn, placeLeased, placeHeld)
@@ -144,7 +144,7 @@ func (m *model) checkWarmGrant(c *client, l *Lease) {
 	// The order is not checked in these cases. A request whose login is in progress
 	// has already left the queue, perhaps while others waited to try a password. The
 	// waiters of a failed queue cannot be served until it is replaced.
-	if !m.steady || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
+	if !m.stableCredentials || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
 		return
 	}
 	for _, o := range m.clients {
@@ -165,7 +165,7 @@ func (m *model) proven(r *Request) bool {
 }
 
 func (m *model) waits(c *client) bool {
-	return c.queued && !c.req.gone && c.req.deadline.After(m.now)
+	return c.queued && !c.req.finished && c.req.deadline.After(m.now)
 }
 
 // outage makes the server or one of its databases unavailable, or available again.
@@ -181,7 +181,7 @@ func (m *model) outage() {
 // mayBeOvertaken reports whether c may be overtaken: it waits for a server or a database
 // that is unavailable, or may have been a moment ago, or for its turn to try a password.
 func (m *model) mayBeOvertaken(c *client) bool {
-	if p, _ := m.st.permission(c.req); p != logins.Parallel {
+	if p, _ := m.st.loginPermission(c.req); p != logins.Parallel {
 		return true
 	}
 	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
@@ -212,7 +212,7 @@ func (m *model) dial(e doDial) {
 	if m.dials-m.st.reach.slow > m.st.settings.MaxParallelLogins {
 		m.fail("%d logins at once, %d of them slow", m.dials, m.st.reach.slow)
 	}
-	if m.broken && m.dials-m.st.reach.slow > 1 {
+	if m.outageDetected && m.dials-m.st.reach.slow > 1 {
 		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slow)
 	}
 	if b := m.st.reach.unavailable[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.maxProbes() {
@@ -222,7 +222,7 @@ func (m *model) dial(e doDial) {
 	if d.req == nil {
 		m.later(func() {
 			c, err := m.dialEnds(d, backend.Key{User: "eve", Database: "db1"}, "p", m.now)
-			m.step(m.st.unclaimedDialEnded(d, request(0, "eve", "db1", "p").loginID(), c, err, m.now))
+			m.step(m.st.handleUnclaimedDialResult(d, request(0, "eve", "db1", "p").loginID(), c, err, m.now))
 		})
 		return
 	}
@@ -239,16 +239,16 @@ func (m *model) login(k backend.Key, password string, began time.Time) (*backend
 	d := request(0, k.User, k.Database, password).Digest
 	switch {
 	case m.unreachable:
-		m.broken = m.broken || m.reached
-		return nil, errAway
+		m.outageDetected = m.outageDetected || m.reached
+		return nil, errUnreachable
 	case m.unresponsiveDBs[k.Database]:
-		err := []error{errHung, errLater}[m.rng.IntN(2)]
-		m.broken = m.broken && !isRefusal(err) // a refusal shows that the server is reachable
+		err := []error{errHung, errDatabaseUnavailable}[m.rng.IntN(2)]
+		m.outageDetected = m.outageDetected && !isRefusal(err) // a refusal shows that the server is reachable
 		return nil, err
 	case m.rng.IntN(8) == 0:
 		return nil, errDial
 	}
-	m.broken, m.reached = false, true
+	m.outageDetected, m.reached = false, true
 	switch {
 	case password != m.passwords[k.User+"/"+k.Database]:
 		if p := m.proofs[k]; p.digest == d {
@@ -278,7 +278,7 @@ func (m *model) close(e doClose) {
 	m.later(func() {
 		m.move(e.conn, placeClosed, placeClosing)
 		delete(m.places, e.conn)
-		m.step(m.st.slotClosed(e.slotRecipient))
+		m.step(m.st.handleCloseResult(e.slotRecipient))
 	})
 }
 
@@ -342,14 +342,14 @@ func (m *model) check() {
 		m.fail("%d wait by the state's count, %d in fact", st.queue.waiting, m.q.Len())
 	}
 	for _, d := range st.conns.dials {
-		if r := d.req; r != nil && r.Trusted && !r.gone && !d.detached && !d.canceled && st.conns.idle.has(&r.Key) {
+		if r := d.req; r != nil && r.Trusted && !r.finished && !d.detached && !d.canceled && st.conns.idle.has(&r.Key) {
 			m.fail("session %d waits for a login with an idle connection of its key", r.Session)
 		}
 	}
 	if r := st.queue.head; r != nil && r.Trusted && r.deadline.After(m.now) && st.conns.idle.has(&r.Key) && st.conns.open <= st.limit() && !st.closed && !m.tenants && !m.noQueue {
 		m.fail("session %d is first in line with an idle connection of its key", r.Session)
 	}
-	m.checkTurns()
+	m.checkTenantAccounts()
 	m.lastOpen = open
 }
 

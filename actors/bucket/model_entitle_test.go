@@ -17,7 +17,7 @@ type fleet struct {
 	abortingDedicated int // dedicated sockets that are being aborted
 	canceledDials     map[*dial]bool
 	aborted           map[*backend.Conn]bool // connections that were aborted while being cleaned
-	cuts              int                    // number of aborts in this step
+	aborts            int                    // number of aborts in this step
 
 	lastReport Usage
 	ceiling    int  // upper bound on Open: the slots, or the previous Open if that is higher
@@ -67,10 +67,10 @@ func (m *model) entitle(slots int, force bool) {
 	f.forced = false
 }
 
-// cut performs an effect that aborts a lease, a cleaning or a dial.
-func (m *model) cut(e effect) {
+// applyAbort performs an effect that aborts a lease, a cleaning or a dial.
+func (m *model) applyAbort(e effect) {
 	f := &m.fleet
-	f.cuts++
+	f.aborts++
 	switch e := e.(type) {
 	case doAbort:
 		if c := e.cleaning.conn; m.places[c] != placeBusy || f.aborted[c] {
@@ -82,10 +82,10 @@ func (m *model) cut(e effect) {
 	case doRevokeLease:
 		l := e.lease
 		c := m.clients[l.session]
-		if c.lease != l || c.cut || !l.Lost() {
+		if c.lease != l || c.revoked || !l.Lost() {
 			m.fail("session %d loses what it does not have", l.session)
 		}
-		c.cut = true
+		c.revoked = true
 		if l.Conn == nil {
 			f.abortingDedicated++
 		} else {
@@ -99,7 +99,7 @@ func (m *model) cut(e effect) {
 				m.move(l.Conn, placeClosed, placeClosing)
 				delete(m.places, l.Conn)
 			}
-			m.step(m.st.slotClosed(nil))
+			m.step(m.st.handleCloseResult(nil))
 		})
 	}
 }
@@ -109,7 +109,7 @@ func (m *model) cut(e effect) {
 func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Time) (*backend.Conn, error) {
 	m.dials--
 	m.dialsTo[d.to]--
-	if m.yielded[d] && m.rng.IntN(4) > 0 {
+	if m.canceledSlowLogins[d] && m.rng.IntN(4) > 0 {
 		delete(m.fleet.canceledDials, d)
 		return nil, errNoLoginResponse
 	}
@@ -134,11 +134,11 @@ func (m *model) checkReporting() {
 	if f.forced && kept > m.limit {
 		m.fail("%d are kept open, forced down to %d", kept, m.limit)
 	}
-	if f.cuts > 0 && (!f.forced || kept < m.limit || st.conns.idle.len() > 0) {
-		m.fail("%d were cut (force %t), %d of %d are left, %d idle", f.cuts, f.forced, kept, m.limit, st.conns.idle.len())
+	if f.aborts > 0 && (!f.forced || kept < m.limit || st.conns.idle.len() > 0) {
+		m.fail("%d were cut (force %t), %d of %d are left, %d idle", f.aborts, f.forced, kept, m.limit, st.conns.idle.len())
 	}
 	t, ticked := f.lastReport, f.ticked
-	f.cuts, f.ticked = 0, false
+	f.aborts, f.ticked = 0, false
 	must := f.pending || (st.queue.waiting > 0 && !m.paused && st.localWaitRemaining() == 0) != (t.Waiting > 0) ||
 		st.conns.open != t.Open && (st.queue.waiting > 0 || st.closed || st.conns.open > m.limit || t.Open > m.limit)
 	switch due := st.reportDue(ticked); {
@@ -169,7 +169,7 @@ func (m *model) checkReport(u Usage) {
 			continue
 		}
 		waiting++
-		if !c.req.gone && (oldest.IsZero() || c.req.arrived.Before(oldest)) {
+		if !c.req.finished && (oldest.IsZero() || c.req.arrived.Before(oldest)) {
 			oldest = c.req.arrived
 		}
 	}
@@ -193,7 +193,7 @@ func (m *model) checkReport(u Usage) {
 			idle, inUse = idle+1, inUse-1
 		}
 	}
-	inUse += m.dials - m.st.conns.unclaimedDials + len(m.st.conns.inheritors)
+	inUse += m.dials - m.st.conns.unclaimedDials + len(m.st.conns.slotRecipients)
 	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired, Keys: u.Keys}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // checkOvertaking is called when c gets an idle connection in a full bucket. No earlier request of
-// the same tenant may be passed over for longer than maxOvertaken, if a login could start for it.
+// the same tenant may be passed over for longer than maxOvertakenTime, if a login could start for it.
 func (m *model) checkOvertaking(c *client) {
 	st := m.st
 	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.atLoginLimit(st.settings.MaxParallelLogins) || m.tenants {
@@ -23,7 +23,7 @@ func (m *model) checkOvertaking(c *client) {
 	case first == nil:
 	case first.overtaken.IsZero():
 		first.overtaken = m.now
-	case m.now.Sub(first.overtaken) > min(maxOvertaken, m.timeout/2):
+	case m.now.Sub(first.overtaken) > min(maxOvertakenTime, m.timeout/2):
 		m.fail("session %d has been overtaken for %v", first.req.Session, m.now.Sub(first.overtaken))
 	}
 }
@@ -39,11 +39,11 @@ func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 	for _, o := range m.clients {
 		wanted = wanted || m.waits(o) && o.req.Trusted && o.req.Key == closed.Key && !m.st.atTenantLimit(o.req)
 	}
-	atBound := !r.overtaken.IsZero() && m.now.Sub(r.overtaken) >= min(maxOvertaken, m.timeout/2)
+	atBound := !r.overtakenAt.IsZero() && m.now.Sub(r.overtakenAt) >= min(maxOvertakenTime, m.timeout/2)
 	if r.Background || !r.Trusted || !usable || !wanted || atBound {
 		return
 	}
-	if since := m.now.Sub(m.replaced); since < min(poolTurnoverTime/time.Duration(m.limit), maxInterval)/urgentPaceFactor {
+	if since := m.now.Sub(m.replaced); since < min(poolTurnoverTime/time.Duration(m.limit), maxReplacementInterval)/urgentPaceFactor {
 		m.fail("an avoidable replacement follows another after %v", since)
 	}
 	m.replaced = m.now

@@ -86,7 +86,7 @@ func (m *model) checkQuiescent() {
 	free := !m.paused && (st.conns.open < m.limit || st.conns.open == m.limit && st.conns.idle.len() > 0)
 	// A request whose password is revoked can only wait for a connection with its key.
 	mayLogIn := st.queue.anyWaiter(func(r *Request) bool {
-		p, _ := st.permission(r)
+		p, _ := st.loginPermission(r)
 		return p != logins.Never
 	})
 	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.settings.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {

@@ -32,7 +32,7 @@ type client struct {
 	lease     *Lease
 	returned  bool // the client has released its lease
 	rests     bool // the client keeps its lease unused; see Lease.Rest
-	cut       bool // the client's lease was revoked
+	revoked   bool // the client's lease was revoked
 	stopped   bool
 	queued    bool      // the request is in the queue
 	waited    bool      // the request has been in the queue
@@ -51,31 +51,31 @@ type model struct {
 	now         time.Time
 	pendingWork []func() // pending dials, cleanings, closes, releases and stops; each runs once, in any order
 
-	limit           int // the configured or entitled limit
-	fleet           fleet
-	clients         map[actor.ID]*client
-	places          map[*backend.Conn]place
-	dials           int
-	dialsTo         map[destination]int
-	yielded         map[*dial]bool    // logins that were canceled in favor of other requests
-	dedicatedConns  int               // number of dedicated connections
-	passwords       map[string]string // the valid passwords, by user and database
-	proofs          map[backend.Key]proof
-	steady          bool // credentials neither expire nor change in this run
-	paused          bool
-	unreachable     bool                 // the server is unreachable
-	unresponsiveDBs map[string]bool      // databases that do not respond
-	vacates         bool                 // this run sends Vacate messages, which leave few idle connections
-	vacant          map[string]time.Time // when the Vacate of each database expires
-	broken          bool                 // the governor has seen that the server is unreachable
-	reached         bool                 // the server had responded at least once before the outage
-	noQueue         bool                 // the queue's actor has failed
-	dropsQueueCall  func() bool          // reports whether to drop a call to the queue; may be nil
-	lastOpen        int
-	replaced        time.Time // time of the last avoidable replacement of a connection
-	timeout         time.Duration
-	crowded         bool // in this run, connected clients with two pool keys wait for a long time
-	tenants         bool // requests have tenants in this run
+	limit              int // the configured or entitled limit
+	fleet              fleet
+	clients            map[actor.ID]*client
+	places             map[*backend.Conn]place
+	dials              int
+	dialsTo            map[destination]int
+	canceledSlowLogins map[*dial]bool    // logins that were canceled in favor of other requests
+	dedicatedConns     int               // number of dedicated connections
+	passwords          map[string]string // the valid passwords, by user and database
+	proofs             map[backend.Key]proof
+	stableCredentials  bool // credentials neither expire nor change in this run
+	paused             bool
+	unreachable        bool                 // the server is unreachable
+	unresponsiveDBs    map[string]bool      // databases that do not respond
+	vacates            bool                 // this run sends Vacate messages, which leave few idle connections
+	vacant             map[string]time.Time // when the Vacate of each database expires
+	outageDetected     bool                 // the governor has seen that the server is unreachable
+	reached            bool                 // the server had responded at least once before the outage
+	noQueue            bool                 // the queue's actor has failed
+	dropsQueueCall     func() bool          // reports whether to drop a call to the queue; may be nil
+	lastOpen           int
+	replaced           time.Time // time of the last avoidable replacement of a connection
+	timeout            time.Duration
+	crowded            bool // in this run, connected clients with two pool keys wait for a long time
+	tenants            bool // requests have tenants in this run
 
 	// mutate, where a test sets it, breaks something on purpose. It returns
 	// the effects to carry out in place of e.
@@ -96,22 +96,22 @@ func newModel(seed uint64) *model {
 		clients: map[actor.ID]*client{}, places: map[*backend.Conn]place{},
 		// ann is a different user in each database.
 		passwords: map[string]string{"ann/db1": "p", "ann/db2": "q", "bob/db1": "p", "bob/db2": "p", "eve/db1": "p", "eve/db2": "p"},
-		proofs:    map[backend.Key]proof{}, unresponsiveDBs: map[string]bool{}, vacant: map[string]time.Time{}, dialsTo: map[destination]int{}, yielded: map[*dial]bool{},
-		steady: rng.IntN(2) == 0, timeout: time.Duration(1+rng.IntN(20)) * 100 * time.Millisecond,
+		proofs:    map[backend.Key]proof{}, unresponsiveDBs: map[string]bool{}, vacant: map[string]time.Time{}, dialsTo: map[destination]int{}, canceledSlowLogins: map[*dial]bool{},
+		stableCredentials: rng.IntN(2) == 0, timeout: time.Duration(1+rng.IntN(20)) * 100 * time.Millisecond,
 	}
 	set := Settings{
 		Limit: m.limit, MinIdle: rng.IntN(3), MaxIdleTime: time.Duration(rng.IntN(3)) * time.Second,
 		MaxLifetime: time.Duration(rng.IntN(3)) * 3 * time.Second, CheckEvery: time.Duration(rng.IntN(3)) * time.Second,
 		MaxParallelLogins: 1 + rng.IntN(3), ReverifyAfter: time.Hour,
 	}
-	if !m.steady {
+	if !m.stableCredentials {
 		set.ReverifyAfter = time.Duration(rng.IntN(4)) * 500 * time.Millisecond
 	}
 	if seed%5 == 2 {
 		set.LoginRate, set.FailedLogins = 20, 2
 	}
 	m.st = newState(set)
-	m.st.queue.inQueue = m.ask
+	m.st.queue.runOnQueue = m.ask
 	m.fleet = newFleet(m)
 	m.vacates = rng.IntN(4) == 0
 	m.tenants = seed%3 == 1
@@ -147,12 +147,12 @@ func (m *model) run(n int) (err error) {
 		case p == 33:
 			m.step(m.st.recycle(m.now))
 			clear(m.proofs)
-			m.broken, m.reached = false, false
+			m.outageDetected, m.reached = false, false
 		case p < 38 && m.fleet.on:
 			m.entitleAny()
 		case p == 38:
 			m.sendStaleEntitle()
-		case p == 39 && !m.steady:
+		case p == 39 && !m.stableCredentials:
 			m.passwords["ann/db1"] = fmt.Sprint("p", m.rng.IntN(2))
 		case p == 40:
 			m.pause(!m.paused || m.rng.IntN(4) == 0)
@@ -162,7 +162,7 @@ func (m *model) run(n int) (err error) {
 			m.renewQueue()
 		case p == 43 && m.vacates:
 			db := []string{"db1", "db2"}[m.rng.IntN(2)]
-			m.vacant[db] = m.now.Add(vacantFor)
+			m.vacant[db] = m.now.Add(vacateDuration)
 			m.step(append(m.st.vacate(Vacate{Database: db}.scope(), m.now), m.st.serveNext()...))
 		default:
 			m.progress()
@@ -234,7 +234,7 @@ func (m *model) stop(c *client) {
 func (m *model) down(c *client) {
 	if c.lease != nil && !c.returned {
 		c.returned = true
-		if !c.cut && !c.rests {
+		if !c.revoked && !c.rests {
 			m.backFrom(c)
 		}
 	}
@@ -257,7 +257,7 @@ func (m *model) giveBack(c *client) {
 		return
 	}
 	c.returned = true
-	if c.cut { // the session has not noticed the revocation yet
+	if c.revoked { // the session has not noticed the revocation yet
 		if out := m.st.release(c.req.Session, l.ID, Used, m.now); len(out) > 0 {
 			m.fail("a lost lease came back and had the effects %v", out)
 		}

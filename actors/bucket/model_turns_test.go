@@ -13,8 +13,8 @@ func (m *model) tenantOf(r *Request) {
 	}
 }
 
-// checkTurns compares the tenants' accounts with their actual usage.
-func (m *model) checkTurns() {
+// checkTenantAccounts compares the tenants' accounts with their actual usage.
+func (m *model) checkTenantAccounts() {
 	st, busy, line := m.st, map[*tenant]int{}, map[*tenant]int{}
 	count := func(r *charge) {
 		if r.charged > 0 {
@@ -40,13 +40,13 @@ func (m *model) checkTurns() {
 	}
 	active := 0
 	for name, n := range st.accounts.tenants {
-		if busy[n]+line[n] > 0 && n.counted != n.Weight {
-			m.fail("%q has requests and a weight of %d, of which %d count", name, n.Weight, n.counted)
+		if busy[n]+line[n] > 0 && n.activeWeight != n.Weight {
+			m.fail("%q has requests and a weight of %d, of which %d count", name, n.Weight, n.activeWeight)
 		}
-		active += n.counted
+		active += n.activeWeight
 	}
-	if active != st.accounts.active {
-		m.fail("tenants with a weight of %d had requests, told is %d", active, st.accounts.active)
+	if active != st.accounts.activeWeight {
+		m.fail("tenants with a weight of %d had requests, told is %d", active, st.accounts.activeWeight)
 	}
 	for _, in := range []map[string]*tenant{st.accounts.tenants, st.accounts.users} {
 		for name, n := range in {

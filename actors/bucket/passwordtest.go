@@ -12,11 +12,11 @@ import (
 // exists: one with a working connection.
 
 const (
-	// maxChecks limits the health checks that help choose the database for a password test. After a
+	// maxPasswordHealthChecks limits the health checks that help choose the database for a password test. After a
 	// change of password they may close connections that connected clients could still have used.
-	maxChecks = 4
-	// checkWait limits how long a password test waits for those health checks.
-	checkWait = time.Second
+	maxPasswordHealthChecks = 4
+	// passwordHealthCheckTimeout limits how long a password test waits for those health checks.
+	passwordHealthCheckTimeout = time.Second
 )
 
 // checkIdleForPasswordTest starts health checks on some idle connections whose
@@ -27,7 +27,7 @@ func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 	}
 	out, checks := s.recallAll(s.now), 0
 	for _, c := range slices.Backward(s.conns.idle.oldestFirst()) {
-		if checks < maxChecks && c.Key.User == user && c.Key.Transaction && s.lockout.MayTest(d, c.Key.Database) {
+		if checks < maxPasswordHealthChecks && c.Key.User == user && c.Key.Transaction && s.lockout.MayTest(d, c.Key.Database) {
 			s.conns.idle.remove(c)
 			out, checks = append(out, s.conns.clean(c, true)), checks+1
 		}
@@ -39,7 +39,7 @@ func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 // checks from checkIdleForPasswordTest are still running.
 func (s *state) awaitsChecks(r *Request, d Digest) bool {
 	since, ok := s.lockout.InDoubt(d)
-	return ok && r.Trusted && s.now.Sub(since) < checkWait &&
+	return ok && r.Trusted && s.now.Sub(since) < passwordHealthCheckTimeout &&
 		slices.ContainsFunc(s.conns.cleanings, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
 }
 
@@ -86,7 +86,7 @@ func (s *state) dialFor(r *Request) []effect {
 	if key == r.Key {
 		return []effect{s.dial(r, &r.Key)}
 	}
-	test := s.dial(&Request{Key: key, Digest: r.Digest, Trusted: true, cancel: func() {}}, &key)
-	s.conns.disown(s.conns.dials[len(s.conns.dials)-1])
+	test := s.dial(&Request{Key: key, Digest: r.Digest, Trusted: true, cancelWatch: func() {}}, &key)
+	s.conns.detachDial(s.conns.dials[len(s.conns.dials)-1])
 	return append([]effect{test}, s.requeue(r)...)
 }

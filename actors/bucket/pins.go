@@ -22,9 +22,9 @@ const (
 
 // pinMargin decides whether another connection may be pinned.
 type pinMargin struct {
-	full  bool      // requests that will pin must wait, as of the last call of review
-	due   time.Time // when to call review again; zero unless full is set
-	ceded int       // number of margin connections that have been opened up to pinning requests
+	full         bool      // requests that will pin must wait, as of the last call of review
+	due          time.Time // when to call review again; zero unless full is set
+	openedToPins int       // number of margin connections that have been opened up to pinning requests
 
 	servedAt   time.Time // when a pinning request last got a connection
 	releasedAt time.Time // when a pinned connection was last released
@@ -33,10 +33,10 @@ type pinMargin struct {
 
 // pinLoad describes how a node's connections are being used.
 type pinLoad struct {
-	usable  int  // the connection limit minus the reserve
-	pinned  int  // pinned connections, including those being opened for pinning requests
-	waiting int  // pinning requests in the queue
-	others  bool // non-pinning requests have a connection, or wait for one
+	usable        int  // the connection limit minus the reserve
+	pinned        int  // pinned connections, including those being opened for pinning requests
+	waiting       int  // pinning requests in the queue
+	hasNonPinning bool // non-pinning requests have a connection, or wait for one
 }
 
 // marginOf returns how many connections are kept for non-pinning requests. At
@@ -46,15 +46,15 @@ func marginOf(usable int) int { return max(min(1+usable/8, maxMargin, usable-1),
 // review decides whether requests that will pin must wait (m.full), and until when
 // (m.due). It is passed the oldest such request.
 func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
-	if load.others || load.waiting == 0 {
+	if load.hasNonPinning || load.waiting == 0 {
 		m.neededAt = now
 	}
 	margin, left := marginOf(load.usable), load.usable-load.pinned
 	if left > margin {
-		m.ceded = 0
+		m.openedToPins = 0
 	}
 	m.full, m.due = false, time.Time{}
-	if left <= 0 || left > margin-m.ceded { // if all are pinned, the connection limit blocks requests anyway
+	if left <= 0 || left > margin-m.openedToPins { // if all are pinned, the connection limit blocks requests anyway
 		return
 	}
 	long := min(lastConnectionWait, first.deadline.Sub(first.arrived)/2)
@@ -73,7 +73,7 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 		m.full, m.due = true, due
 		return
 	}
-	m.ceded = cede
+	m.openedToPins = cede
 }
 
 // recordRelease records the end of a lease. Only the end of a long pin restores
@@ -85,8 +85,8 @@ func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
 		return
 	}
 	m.releasedAt = now
-	if now.Sub(l.served) >= marginWait {
-		m.ceded = 0
+	if now.Sub(l.servedAt) >= marginWait {
+		m.openedToPins = 0
 	}
 }
 
@@ -113,8 +113,8 @@ func (l *Lease) TryPin() bool {
 	return false
 }
 
-// pinned counts the connections that are pinned, or being opened for a pinning request.
-func (cs *connections) pinned() (n int) {
+// countPinned counts the connections that are pinned, or being opened for a pinning request.
+func (cs *connections) countPinned() (n int) {
 	for _, l := range cs.leases {
 		if l.pinned.Load() {
 			n++
@@ -125,7 +125,7 @@ func (cs *connections) pinned() (n int) {
 			n++
 		}
 	}
-	for _, r := range cs.inheritors {
+	for _, r := range cs.slotRecipients {
 		if r.Pins {
 			n++
 		}
@@ -137,7 +137,7 @@ func (cs *connections) pinned() (n int) {
 // the given number of further grants, too few connections would be free for the
 // reserve and the margin for non-pinning requests.
 func (s *state) publishCrowding(more int) {
-	crowded := s.headroom()-more < s.reserved()+marginOf(s.limit()-s.reserved())
+	crowded := s.headroom()-more < s.reserveSize()+marginOf(s.limit()-s.reserveSize())
 	if flag := &s.conns.rests.crowded; flag.Load() != crowded {
 		flag.Store(crowded)
 	}
@@ -155,23 +155,23 @@ func (s *state) reviewPins(arriving *Request) {
 		return
 	}
 	s.publishCrowding(1)
-	load := pinLoad{usable: s.limit() - s.reserved(), waiting: waiting}
+	load := pinLoad{usable: s.limit() - s.reserveSize(), waiting: waiting}
 	if waiting > 0 || s.conns.rests.crowded.Load() { // otherwise too few connections are in use for pins to matter
-		load.pinned = s.conns.pinned()
+		load.pinned = s.conns.countPinned()
 	}
-	load.others = s.queue.waiting > waiting || s.limit()-s.headroom() > load.pinned
+	load.hasNonPinning = s.queue.waiting > waiting || s.limit()-s.headroom() > load.pinned
 	s.pins.review(load, first, s.now)
 }
 
-// keptFromPinning reports whether r will pin, and so must leave the remaining
+// blockedByPinMargin reports whether r will pin, and so must leave the remaining
 // connections to other requests.
-func (s *state) keptFromPinning(r *Request) bool {
+func (s *state) blockedByPinMargin(r *Request) bool {
 	return r.Pins && (s.pins.full || s.onlyReserveLeft())
 }
 
-// pinReason returns a message that explains why keptFromPinning blocks r, or "".
+// pinReason returns a message that explains why blockedByPinMargin blocks r, or "".
 func (s *state) pinReason(r *Request) string {
-	if s.paused || !s.keptFromPinning(r) || s.headroom() <= 0 {
+	if s.paused || !s.blockedByPinMargin(r) || s.headroom() <= 0 {
 		return ""
 	}
 	return fmt.Sprintf("the request would pin a connection, and the last %d on this node are kept for requests that do not pin (see SHOW POOLING)", s.headroom())

@@ -22,7 +22,7 @@ func holdForever(func()) {}
 func (x *traffic) wantPinned(after time.Duration, want int) {
 	x.t.Helper()
 	x.run(after)
-	if got := x.st.conns.pinned(); got != want {
+	if got := x.st.conns.countPinned(); got != want {
 		x.t.Fatalf("%d connections are pinned after %v, want %d", got, x.now.Sub(epoch), want)
 	}
 }

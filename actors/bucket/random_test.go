@@ -119,8 +119,8 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"refused instead of waiting", "left to wait", once(func(m *model, e effect) []effect {
-			if r := m.st.queue.head; r != nil && m.broken {
-				return append(m.st.refuse(r, errAway), e)
+			if r := m.st.queue.head; r != nil && m.outageDetected {
+				return append(m.st.refuse(r, errUnreachable), e)
 			}
 			return []effect{e}
 		})},
@@ -159,7 +159,7 @@ func TestModelNotices(t *testing.T) {
 		{"overtaken without a bound", "overtaken for", once(func(m *model, e effect) []effect {
 			m.st.pace.last = m.now
 			for _, r := range m.st.pending {
-				r.overtaken = time.Time{}
+				r.overtakenAt = time.Time{}
 			}
 			return []effect{e}
 		})},
@@ -197,7 +197,7 @@ func TestModelNotices(t *testing.T) {
 			if c, ok := e.(doRevokeLease); ok {
 				m.st.conns.leases[c.lease.session] = c.lease
 				r := m.clients[c.lease.session].req
-				m.st.accounts.serve(r, m.now)
+				m.st.accounts.chargeInAdvance(r, m.now)
 				c.lease.charge, r.charged = r.charge, 0
 				m.st.conns.closing--
 				return nil
@@ -240,7 +240,7 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"rests though others wait", "while others wait", once(func(m *model, e effect) []effect {
-			m.st.conns.rests = &restSignals{n: new(atomic.Int64)} // the governor and its leases no longer share their signals
+			m.st.conns.rests = &restSignals{restingCount: new(atomic.Int64)} // the governor and its leases no longer share their signals
 			return []effect{e}
 		})},
 		{"connection in two places", "", func() func(m *model, e effect) []effect {

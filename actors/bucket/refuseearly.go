@@ -17,9 +17,9 @@ type throughput struct {
 	rate   float64 // moving average per second; 0 means unknown
 }
 
-// refuseEarlyBy is the factor by which the estimated wait must exceed the
+// earlyRefusalFactor is the factor by which the estimated wait must exceed the
 // timeout for an immediate refusal. The estimate is rough.
-const refuseEarlyBy = 2
+const earlyRefusalFactor = 2
 
 func (f *throughput) tick() {
 	switch now := float64(f.served); {
@@ -45,10 +45,10 @@ func (s *state) wouldTimeOut(r *Request) bool {
 	}
 	ahead := min(s.queue.waiting, (r.tenant.queued+1)*(s.accounts.waiting+1))
 	wait := time.Duration(float64(ahead) / s.queue.throughput.rate * float64(time.Second))
-	return wait > refuseEarlyBy*r.deadline.Sub(r.arrived)
+	return wait > earlyRefusalFactor*r.deadline.Sub(r.arrived)
 }
 
-func (g *Governor) refusedEarly() error {
+func (g *Governor) earlyRefusalError() error {
 	g.cfg.Metrics.QueueFull.Inc()
 	return &refusal.Error{
 		Cause: refusal.QueueFull, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: errWouldTimeOut,

@@ -16,18 +16,18 @@ import (
 // only about as long as a replacement would cost.
 
 const (
-	// maxOvertaken is how long a request may wait once a later request has overtaken
+	// maxOvertakenTime is how long a request may wait once a later request has overtaken
 	// it. Then a connection is replaced for it, regardless of the rate limit. The
 	// request counts as overdue after a third of that time.
-	maxOvertaken = 3 * time.Second
+	maxOvertakenTime = 3 * time.Second
 	// poolTurnoverTime is how long it takes to replace every connection in the pool
 	// at the normal replacement rate.
 	poolTurnoverTime = 10 * time.Second
-	// callsPerLogin is the number of grants per replacement at the normal rate. By chance, some pool
+	// grantsPerReplacement is the number of grants per replacement at the normal rate. By chance, some pool
 	// key always has too few connections, so a queue that never empties uses every replacement allowed.
-	callsPerLogin = 500
-	// maxInterval is the longest time between replacements, for small pools and slow calls.
-	maxInterval = time.Second
+	grantsPerReplacement = 500
+	// maxReplacementInterval is the longest time between replacements, for small pools and slow calls.
+	maxReplacementInterval = time.Second
 	// urgentPaceFactor multiplies the replacement rate for a request that no open
 	// connection can serve, or whose pool key keeps falling further behind.
 	urgentPaceFactor = 4
@@ -46,32 +46,32 @@ type replacementRequest struct {
 	*Request
 	stranded  bool // no connection that is open or being opened can serve the request
 	contested bool // another waiter can use an idle connection
-	// needed means that the competing waiter has priority: it was overtaken too, or
+	// rivalHasPriority means that the competing waiter has priority: it was overtaken too, or
 	// it would lose its only usable connection although this request still has one.
-	needed bool
+	rivalHasPriority bool
 
 	// The remaining fields are set only if stranded and contested are both false.
-	idleSince time.Time // when the connection that would be closed became idle
-	unneeded  bool      // the idle connection's pool key is unlikely to need it soon
-	imminent  bool      // the idle connection's pool key is about to use it
-	busySince time.Time // since when all connections that can serve the request have been busy
+	idleSince          time.Time // when the connection that would be closed became idle
+	idleConnUnneeded   bool      // the idle connection's pool key is unlikely to need it soon
+	idleConnNeededSoon bool      // the idle connection's pool key is about to use it
+	busySince          time.Time // since when all connections that can serve the request have been busy
 }
 
 // overtakenFor returns the time since a later request first overtook this one, and the limit
 // on that time. The limit is low enough that a short queue timeout does not expire first.
 func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
-	if !c.overtaken.IsZero() {
-		elapsed = now.Sub(c.overtaken)
+	if !c.overtakenAt.IsZero() {
+		elapsed = now.Sub(c.overtakenAt)
 	}
-	return elapsed, min(maxOvertaken, c.deadline.Sub(c.arrived)/2)
+	return elapsed, min(maxOvertakenTime, c.deadline.Sub(c.arrived)/2)
 }
 
 // pace limits how often connections are replaced.
 type pace struct {
-	last  time.Time // time of the latest replacement that counted toward the rate limit
-	calls uint64    // the bucket's total number of grants at that replacement
+	last         time.Time // time of the latest replacement that counted toward the rate limit
+	grantsAtLast uint64    // the bucket's total number of grants at that replacement
 	// lag is the longest time that a request had been overtaken when it got a
-	// replacement. It is reset when the first waiter is not overdue (see maxOvertaken).
+	// replacement. It is reset when the first waiter is not overdue (see maxOvertakenTime).
 	lag           time.Duration
 	next          time.Time     // earliest time to retry the last denied replacement; zero if there is none
 	meanLoginTime time.Duration // moving average of the duration of logins; 0 before the first
@@ -95,10 +95,10 @@ func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.D
 	if paced.Before(at) {
 		at = paced
 	}
-	if c.imminent { // the pool key that loses the connection would replace yet another one
+	if c.idleConnNeededSoon { // the pool key that loses the connection would replace yet another one
 		cost = min(2*cost, unusedAfter, bound)
 	}
-	if worthwhile := c.busySince.Add(cost); !c.unneeded && worthwhile.After(at) {
+	if worthwhile := c.busySince.Add(cost); !c.idleConnUnneeded && worthwhile.After(at) {
 		return worthwhile
 	}
 	return at
@@ -115,18 +115,18 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 	// Speed up only while the delay keeps growing. Otherwise the pool key is catching
 	// up, and giving it more connections would only delay another key.
 	growing := overdue && elapsed >= p.lag+bound/2/time.Duration(max(limit, 1))
-	interval := min(poolTurnoverTime/time.Duration(max(limit, 1)), maxInterval)
+	interval := min(poolTurnoverTime/time.Duration(max(limit, 1)), maxReplacementInterval)
 	switch {
 	case elapsed >= bound:
 		return true
-	case c.needed:
+	case c.rivalHasPriority:
 		return false
 	case c.stranded && (overdue || !c.contested):
 		return true // the login is unavoidable
 	case c.stranded || growing:
 		interval /= urgentPaceFactor
-	case calls-p.calls < callsPerLogin:
-		interval = maxInterval
+	case calls-p.grantsAtLast < grantsPerReplacement:
+		interval = maxReplacementInterval
 	}
 	paced := p.last.Add(interval)
 	p.next = paced
@@ -138,7 +138,7 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 	}
 	p.next = time.Time{}
 	if !now.Before(paced) {
-		p.last, p.calls, p.lag = now, calls, max(p.lag, elapsed)
+		p.last, p.grantsAtLast, p.lag = now, calls, max(p.lag, elapsed)
 	}
 	return true
 }
@@ -146,17 +146,17 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 // mayReplace reports whether an idle connection may be closed for r. rival is the
 // first waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
-	c := replacementRequest{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.hasVerifiedLogin(r, s.now))}
+	c := replacementRequest{Request: r, contested: rival != nil, stranded: s.conns.needsNewLogin(r, s.hasVerifiedLogin(r, s.now))}
 	if !c.contested && !c.stranded {
-		idle := s.use.leastNeeded(&s.conns, s.now)
+		idle := s.keyUsage.leastNeeded(&s.conns, s.now)
 		c.idleSince, c.busySince = idle.conn.IdleSince, s.conns.busySince(r)
-		c.unneeded, c.imminent = idle.neededIn >= unneededFor, idle.neededIn < unusedAfter
+		c.idleConnUnneeded, c.idleConnNeededSoon = idle.neededIn >= unneededFor, idle.neededIn < unusedAfter
 	}
-	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
+	c.rivalHasPriority = c.contested && (!rival.overtakenAt.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
 }
 
-// stranded reports whether r cannot be served without a new login.
-func (cs *connections) stranded(r *Request, proven bool) bool {
+// needsNewLogin reports whether r cannot be served without a new login.
+func (cs *connections) needsNewLogin(r *Request, proven bool) bool {
 	return r.Dedicated || !proven || !cs.hasAtLeast(1, r)
 }

@@ -68,9 +68,9 @@ func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
 	var tick func()
 	tick = func() {
 		x.carryOut(x.st.tick(x.now, nil))
-		x.after(tickEvery, tick)
+		x.after(tickInterval, tick)
 	}
-	x.after(tickEvery, tick)
+	x.after(tickInterval, tick)
 	return x
 }
 
@@ -81,8 +81,8 @@ func (x *traffic) onServer(d time.Duration, f func()) {
 	x.after(max(x.stalledUntil.Sub(x.now), 0)+d, f)
 }
 
-// around returns a random duration with a mean of d.
-func (x *traffic) around(d time.Duration) time.Duration {
+// randomDuration returns a random duration with a mean of d.
+func (x *traffic) randomDuration(d time.Duration) time.Duration {
 	return time.Duration(x.rng.ExpFloat64() * float64(d))
 }
 
@@ -110,7 +110,7 @@ func (x *traffic) carryOut(effects []effect) {
 				x.after(0, func() { hold(func() { x.carryOut(x.st.release(e.req.Session, e.lease.ID, Known, x.now)) }) })
 				continue
 			}
-			x.onServer(x.query/2+x.around(x.query/2), func() {
+			x.onServer(x.query/2+x.randomDuration(x.query/2), func() {
 				x.carryOut(x.st.release(e.req.Session, e.lease.ID, Known, x.now))
 				x.then[e.req]()
 				delete(x.then, e.req)
@@ -119,11 +119,11 @@ func (x *traffic) carryOut(effects []effect) {
 			x.logins++
 			x.onServer(x.login, func() { x.carryOut(x.st.handleDialResult(e.dial, newConn(e.dial.req.Key, x.now), nil, x.now)) })
 		case doClose:
-			x.onServer(time.Millisecond, func() { x.carryOut(x.st.slotClosed(e.slotRecipient)) })
+			x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleCloseResult(e.slotRecipient)) })
 		case doAwaitLogin:
-			x.after(e.after, func() { x.carryOut(x.st.loginMayBegin(x.now)) })
-		case doAnticipate:
-			x.after(e.after, func() { x.carryOut(x.st.endAnticipation(x.now)) })
+			x.after(e.after, func() { x.carryOut(x.st.handleLoginDue(x.now)) })
+		case doStartReservationTimer:
+			x.after(e.after, func() { x.carryOut(x.st.releaseExpiredReservations(x.now)) })
 		default:
 			x.t.Fatalf("unexpected effect %#v", e)
 		}
@@ -143,18 +143,18 @@ func (x *traffic) send(user, tenant string, then func()) {
 // loop adds n clients that send one call after another.
 func (x *traffic) loop(n int, user, tenant string) {
 	var again func()
-	again = func() { x.after(x.around(time.Millisecond), func() { x.send(user, tenant, again) }) }
+	again = func() { x.after(x.randomDuration(time.Millisecond), func() { x.send(user, tenant, again) }) }
 	for range n {
 		again()
 	}
 }
 
-// open adds an open-loop load: calls arrive at the given rate per second, whether
+// addOpenLoopLoad adds an open-loop load: calls arrive at the given rate per second, whether
 // or not earlier ones have ended.
-func (x *traffic) open(rate int, user string) {
-	x.after(x.around(time.Second/time.Duration(rate)), func() {
+func (x *traffic) addOpenLoopLoad(rate int, user string) {
+	x.after(x.randomDuration(time.Second/time.Duration(rate)), func() {
 		x.send(user, "", func() {})
-		x.open(rate, user)
+		x.addOpenLoopLoad(rate, user)
 	})
 }
 
@@ -214,7 +214,7 @@ func TestStandingQueueCausesFewLogins(t *testing.T) {
 			if logins*1000 >= 20*len(calls) || throughput < load.throughput {
 				t.Errorf("want fewer than 20 logins per 1,000 calls, and a throughput of %.2f", load.throughput)
 			}
-			if got := longestOvertaken(calls); got > maxOvertaken+login && !load.tenants {
+			if got := longestOvertaken(calls); got > maxOvertakenTime+login && !load.tenants {
 				t.Errorf("a call was overtaken for %v", got)
 			}
 		})
@@ -245,7 +245,7 @@ func TestPoolRecoversFromAStall(t *testing.T) {
 	for _, login := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
 		x := newTraffic(t, 50, login, 25*time.Millisecond) // the pool is 20% busy
 		for i, rate := range []int{200, 100, 60, 30, 10} {
-			x.open(rate, fmt.Sprint("user", i))
+			x.addOpenLoopLoad(rate, fmt.Sprint("user", i))
 		}
 		x.run(5 * time.Second)
 		x.stalledUntil = x.now.Add(3 * time.Second)
@@ -261,7 +261,7 @@ func TestPoolRecoversFromAStall(t *testing.T) {
 // A pool key with a sudden load gets its share of a busy pool. Until then its
 // requests are overtaken only for a bounded time.
 func TestShareFollowsDemand(t *testing.T) {
-	// If the queue wait exceeds maxOvertaken, the keys' shares of the pool oscillate,
+	// If the queue wait exceeds maxOvertakenTime, the keys' shares of the pool oscillate,
 	// so only the bounds are checked.
 	for clients, settles := range map[int]bool{40: true, 400: true, 1000: false} {
 		const limit, login = 20, 200 * time.Millisecond
@@ -278,7 +278,7 @@ func TestShareFollowsDemand(t *testing.T) {
 		if most := urgentPaceFactor * limit; logins > most {
 			t.Errorf("%d clients: %d logins, the pace allows %d", clients, logins, most)
 		}
-		if got := longestOvertaken(shift); got > maxOvertaken+login {
+		if got := longestOvertaken(shift); got > maxOvertakenTime+login {
 			t.Errorf("%d clients: a call was overtaken for %v", clients, got)
 		}
 	}
@@ -315,18 +315,18 @@ func TestPace(t *testing.T) {
 	waiter := func(timeout, overtakenFor time.Duration) *Request {
 		r := &Request{arrived: epoch, deadline: epoch.Add(timeout)}
 		if overtakenFor > 0 {
-			r.overtaken = epoch.Add(-overtakenFor)
+			r.overtakenAt = epoch.Add(-overtakenFor)
 		}
 		return r
 	}
-	patient, overdue := waiter(time.Minute, 0), waiter(time.Minute, maxOvertaken/3)
+	patient, overdue := waiter(time.Minute, 0), waiter(time.Minute, maxOvertakenTime/3)
 	for name, tt := range map[string]struct {
 		claim replacementRequest
 		after time.Duration // time since the last replacement, in a pool of 20
 	}{
 		"contested":            {replacementRequest{Request: patient, contested: true}, 500 * ms},
 		"overdue":              {replacementRequest{Request: overdue, contested: true}, 125 * ms},
-		"at the bound":         {replacementRequest{Request: waiter(time.Minute, maxOvertaken), contested: true, needed: true}, 0},
+		"at the bound":         {replacementRequest{Request: waiter(time.Minute, maxOvertakenTime), contested: true, rivalHasPriority: true}, 0},
 		"stranded":             {replacementRequest{Request: patient, stranded: true, contested: true}, 125 * ms},
 		"stranded and overdue": {replacementRequest{Request: overdue, stranded: true, contested: true}, 0},
 		"unavoidable":          {replacementRequest{Request: patient, stranded: true, idleSince: epoch}, 0},
@@ -336,15 +336,15 @@ func TestPace(t *testing.T) {
 		"no queue":             {replacementRequest{Request: waiter(0, 0), idleSince: epoch}, 0},
 	} {
 		p, due := pace{last: epoch}, epoch.Add(tt.after)
-		if tt.after > 0 && (p.admit(tt.claim, 20, callsPerLogin, epoch) || !p.next.Equal(due)) {
+		if tt.after > 0 && (p.admit(tt.claim, 20, grantsPerReplacement, epoch) || !p.next.Equal(due)) {
 			t.Errorf("%s: the next look is after %v, want %v", name, p.next.Sub(epoch), tt.after)
 		}
-		if !p.admit(tt.claim, 20, callsPerLogin, due) {
+		if !p.admit(tt.claim, 20, grantsPerReplacement, due) {
 			t.Errorf("%s: not admitted after %v", name, tt.after)
 		}
 	}
 	p := pace{last: epoch}
-	if p.admit(replacementRequest{Request: patient, contested: true}, 20, callsPerLogin-1, epoch) || !p.next.Equal(epoch.Add(maxInterval)) {
+	if p.admit(replacementRequest{Request: patient, contested: true}, 20, grantsPerReplacement-1, epoch) || !p.next.Equal(epoch.Add(maxReplacementInterval)) {
 		t.Errorf("after few calls, the next look is after %v", p.next.Sub(epoch))
 	}
 }
@@ -361,7 +361,7 @@ func (x *traffic) hold(user string, d time.Duration) {
 
 // every calls f at random times with a mean interval.
 func (x *traffic) every(interval time.Duration, f func()) {
-	x.after(x.around(interval), func() {
+	x.after(x.randomDuration(interval), func() {
 		f()
 		x.every(interval, f)
 	})
@@ -400,7 +400,7 @@ func TestFewSlotsPerKeyCauseFewLogins(t *testing.T) {
 		x := newTraffic(t, slots, 25*time.Millisecond, 10*time.Millisecond)
 		for i, rate := range []int{19, 9, 6, 4, 4} {
 			user := fmt.Sprint("user", i)
-			x.open(rate, user)
+			x.addOpenLoopLoad(rate, user)
 			x.every(200*time.Second/time.Duration(rate), func() { x.hold(user, 500*time.Millisecond) })
 		}
 		x.run(10 * time.Second)
@@ -448,8 +448,8 @@ func TestOnlyKeysInRegularUseAreReported(t *testing.T) {
 	if got := x.st.usage().Keys; got != 0 {
 		t.Errorf("%d keys while paused", got)
 	}
-	x.run(useWindow + tickEvery)
-	if x.st.use.active != 0 || len(x.st.use.byKey) != 0 {
-		t.Errorf("unused keys remain: %+v", x.st.use)
+	x.run(useWindow + tickInterval)
+	if x.st.keyUsage.active != 0 || len(x.st.keyUsage.byKey) != 0 {
+		t.Errorf("unused keys remain: %+v", x.st.keyUsage)
 	}
 }

@@ -25,13 +25,13 @@ type Usage struct {
 
 // usage returns the current Usage, without the bucket's name.
 func (s *state) usage() Usage {
-	idle := s.conns.idle.len() + int(s.conns.rests.n.Load())
+	idle := s.conns.idle.len() + int(s.conns.rests.restingCount.Load())
 	u := Usage{
-		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.active,
+		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.activeWeight,
 		InUse: s.conns.open - idle - len(s.conns.cleanings) - s.conns.closing - s.conns.unclaimedDials,
 	}
 	if !s.paused && !s.closed {
-		u.Keys = s.use.active
+		u.Keys = s.keyUsage.active
 	}
 	if r := s.queue.head; r != nil && !s.paused {
 		u.Oldest = r.arrived
@@ -61,7 +61,7 @@ func (s *state) report() Usage {
 
 // endTurn publishes the gauges and, if due, reports the usage.
 func (g *Governor) endTurn(ticked bool) {
-	g.limitServers() // must come first: the report may let another node take a slot
+	g.updateCensusLimit() // must come first: the report may let another node take a slot
 	g.publish()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()

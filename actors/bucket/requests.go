@@ -74,7 +74,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if r.Pins && !chosen {
 		s.reviewPins(r)
 	}
-	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
+	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.blockedByPinMargin(r) || s.blockedByReserve(r) {
 		return nil, false
 	}
 	if out := s.replyFromCache(r, now); out != nil { // the same login may have succeeded while r waited
@@ -102,15 +102,15 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	case s.conns.open < s.limit():
 		s.conns.takeSlot()
 		s.recordLoginStart(r, now)
-		s.accounts.serve(r, now)
+		s.accounts.chargeInAdvance(r, now)
 		return s.useSlot(r), true
 	case s.conns.open == s.limit() && s.conns.idle.unreservedCount() > 0 && (chosen || r.Background || s.mayReplace(r, nil)):
 		s.recordLoginStart(r, now)
-		s.accounts.serve(r, now)
+		s.accounts.chargeInAdvance(r, now)
 		if !r.Dedicated {
 			s.reach.addPendingLogin(destinationOf(&r.Key))
 		}
-		return []effect{s.conns.closeAndTransfer(s.use.takeLeastNeeded(&s.conns, now), r)}, true
+		return []effect{s.conns.closeAndTransfer(s.keyUsage.takeLeastNeeded(&s.conns, now), r)}, true
 	}
 	return nil, false
 }
@@ -127,11 +127,11 @@ func (s *state) useSlot(r *Request) []effect {
 }
 
 func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
-	s.accounts.serve(r, s.now)
+	s.accounts.chargeInAdvance(r, s.now)
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
 	if c != nil {
-		s.use.recordGrant(c, r, s.now)
+		s.keyUsage.recordGrant(c, r, s.now)
 	}
 	if r.Pins {
 		l.Pin()
@@ -144,15 +144,15 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	return append(out, doGrant{r, l})
 }
 
-// deadOnGrant takes back a pooled connection that turned out to be dead before the
+// regrantAfterDeadConn takes back a pooled connection that turned out to be dead before the
 // client had seen it, and serves the request again.
-func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
+func (s *state) regrantAfterDeadConn(r *Request, l *Lease, now time.Time) []effect {
 	return s.regrant(r, l, "died while idle", now)
 }
 
 // regrant closes a pooled connection that the client has not seen, and serves the request again.
 func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effect {
-	s.conns.ungrant(l)
+	s.conns.undoGrant(l)
 	s.accounts.settleCharge(&l.charge, now)
 	out := []effect{s.close(l.Conn, why)}
 	s.pending[r.Session] = r
@@ -181,13 +181,13 @@ func (s *state) replyFromCache(r *Request, now time.Time) []effect {
 		return nil
 	}
 	s.forget(r)
-	r.gone = true
+	r.finished = true
 	return []effect{doReplyFromCache{r, a}}
 }
 
 // withdraw cancels a pending request.
 func (s *state) withdraw(r *Request) []effect {
-	if s.pending[r.Session] != r || r.gone {
+	if s.pending[r.Session] != r || r.finished {
 		return nil
 	}
 	return append(s.cancelRequest(r), s.refuse(r, ErrWithdrawn)...)
@@ -217,9 +217,9 @@ func (s *state) cancelRequest(r *Request) (out []effect) {
 func (s *state) refuse(r *Request, err error) []effect {
 	s.forget(r)
 	s.accounts.settleCharge(&r.charge, s.now)
-	if r.gone {
+	if r.finished {
 		return nil
 	}
-	r.gone = true
+	r.finished = true
 	return []effect{doRefuse{r, err}}
 }

@@ -24,9 +24,9 @@ func (st *stall) recordCompletion(l *Lease, now time.Time) {
 	}
 }
 
-// reserved returns this node's share of Settings.Reserve. It always leaves at
+// reserveSize returns this node's share of Settings.Reserve. It always leaves at
 // least one connection unreserved.
-func (s *state) reserved() int {
+func (s *state) reserveSize() int {
 	if s.settings.Reserve == 0 {
 		return 0
 	}
@@ -35,23 +35,23 @@ func (s *state) reserved() int {
 
 // headroom returns how many more requests can get a connection within the limit.
 func (s *state) headroom() int {
-	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.unclaimedDials) - len(s.conns.inheritors)
+	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.unclaimedDials) - len(s.conns.slotRecipients)
 }
 
 // onlyReserveLeft reports whether the next request would use the reserve.
 func (s *state) onlyReserveLeft() bool {
-	reserved := s.reserved()
+	reserved := s.reserveSize()
 	return reserved > 0 && s.headroom() <= reserved
 }
 
-// keptFromReserve reports whether r must wait because only the reserve is left. The last of
+// blockedByReserve reports whether r must wait because only the reserve is left. The last of
 // several reserved connections is for a process that already holds a connection, as it may be
 // blocking the others.
-func (s *state) keptFromReserve(r *Request) bool {
+func (s *state) blockedByReserve(r *Request) bool {
 	if !s.onlyReserveLeft() {
 		return false
 	}
-	return !s.stall.active || s.headroom() == 1 && s.reserved() > 1 && s.oldestLeases()[r.Process] == 0
+	return !s.stall.active || s.headroom() == 1 && s.reserveSize() > 1 && s.oldestLeases()[r.Process] == 0
 }
 
 // oldestLeases returns the id of the oldest lease of each identified client process.
@@ -81,7 +81,7 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	if first != nil {
 		return s.dequeue(func(r *Request) bool { return r == first })
 	}
-	if s.headroom() == 1 && s.reserved() > 1 {
+	if s.headroom() == 1 && s.reserveSize() > 1 {
 		return nil
 	}
 	return s.dequeue(servable)

@@ -52,7 +52,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
 	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
-	g.state.conns.rests = &restSignals{n: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
+	g.state.conns.rests = &restSignals{restingCount: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {
 		g.cfg.Target = g.bindTarget(cfg.Target)
 		g.state.entitled.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address
@@ -64,7 +64,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(governorTaggedMsg{g, waitExpired{}}) })
 		}, nil)
 	}
-	g.state.queue.inQueue = func(f func(*queue.State[*Request])) { _ = g.queue.Ask(queue.Turn[*Request]{Do: f}) }
+	g.state.queue.runOnQueue = func(f func(*queue.State[*Request])) { _ = g.queue.Ask(queue.Turn[*Request]{Do: f}) }
 	return g
 }
 
@@ -78,7 +78,7 @@ func (g *Governor) openQueue(c *actor.Context[Msg]) {
 // failed governor. Its open connections count as closing.
 func (g *Governor) inheritFrom(before *Governor) {
 	old, s := before.state, g.state
-	g.cfg, g.cause, g.failovers.servers = before.cfg, before.cause, before.failovers.servers
+	g.cfg, g.shutCause, g.failovers.servers = before.cfg, before.shutCause, before.failovers.servers
 	g.cfg.Target = g.bindTarget(before.cfg.Target)
 	s.apply(old.settings)
 	s.reach.address = old.reach.address
@@ -89,9 +89,9 @@ func (g *Governor) inheritFrom(before *Governor) {
 	s.conns.inherit(&old.conns, old.entitled.reported.Open)
 }
 
-// settle records that the connections of one failed governor are closed. Grants
+// handlePredecessorClosed records that the connections of one failed governor are closed. Grants
 // resume once that is true of all failed governors.
-func (s *state) settle() []effect {
+func (s *state) handlePredecessorClosed() []effect {
 	s.conns.finishPredecessor()
 	if s.conns.recovering() {
 		return nil
@@ -103,10 +103,10 @@ func (s *state) settle() []effect {
 // governor restarts.
 const maxQueueFailures = 5
 
-// queueFailed counts queue failures. A single one is harmless, because the
+// recordQueueFailure counts queue failures. A single one is harmless, because the
 // next queue gets the waiters. Repeated failures leave all requests
 // unanswered, and the governor's own state may be the cause.
-func (g *Governor) queueFailed(now time.Time) {
+func (g *Governor) recordQueueFailure(now time.Time) {
 	if now.Sub(g.queueFailedAt) > time.Minute {
 		g.queueFailures = 0
 	}
@@ -126,9 +126,9 @@ func (g *Governor) goTask(f func()) {
 	})
 }
 
-// showFault publishes the panic for /health. It runs before the connections
+// publishPanic publishes the panic for /health. It runs before the connections
 // are aborted, so that the fault is visible even if that fails too.
-func (g *Governor) showFault(p *actor.PanicError) {
+func (g *Governor) publishPanic(p *actor.PanicError) {
 	text := "the governor failed and is restarting: " + p.Error()
 	g.cfg.Metrics.Gauges.Fault.Store(&text)
 }
@@ -151,7 +151,7 @@ func (g *Governor) abortAll() {
 		if l.socket != nil {
 			g.goTask(func() { l.socket.revoke(nil) })
 		}
-		l.died(l)
+		l.onConnDied(l)
 	}
 	g.workers.Go(func() {
 		g.tasks.Wait()
@@ -172,8 +172,8 @@ func (g *Governor) discardStale(m Msg) {
 }
 
 func (g *Governor) stoppedCause() error {
-	if g.cause != nil {
-		return g.cause
+	if g.shutCause != nil {
+		return g.shutCause
 	}
 	return &refusal.Error{Cause: refusal.Internal, Bucket: g.cfg.ID, Node: g.cfg.Node, Detail: "the bucket's governor failed"}
 }

@@ -83,8 +83,8 @@ func TestGovernorPanics(t *testing.T) {
 func (r *rig) failingQueue(fail func() bool) {
 	synctest.Wait()
 	s := r.governor.state
-	ask := s.queue.inQueue
-	s.queue.inQueue = func(f func(*queue.State[*Request])) {
+	ask := s.queue.runOnQueue
+	s.queue.runOnQueue = func(f func(*queue.State[*Request])) {
 		ask(func(q *queue.State[*Request]) {
 			if fail() {
 				panic("as the test wants")
@@ -268,7 +268,7 @@ func TestGovernorWhoseEndFails(t *testing.T) {
 		user.ask("ann", "p")
 		user.wait()
 		synctest.Wait()
-		user.lease.died = func(*Lease) { panic("as the test wants, too") }
+		user.lease.onConnDied = func(*Lease) { panic("as the test wants, too") }
 		fail.Store(true)
 		_ = r.gov.Tell(Entitle{Version: 1, Slots: 2}) // triggers a usage report
 		next := r.session(16)

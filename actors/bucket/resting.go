@@ -27,14 +27,14 @@ const (
 
 // restSignals is the state that a governor shares with its leases.
 type restSignals struct {
-	wanted   atomic.Bool               // sessions must release their leases instead of keeping them with Rest
-	inDemand atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
-	crowded  atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
-	stopped  atomic.Bool               // the bucket is paused or closed
-	oldest   atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
-	lifetime atomic.Int64              // Settings.MaxLifetime
-	n        *atomic.Int64             // number of resting leases
-	metrics  *Metrics                  // may be nil
+	wanted       atomic.Bool               // sessions must release their leases instead of keeping them with Rest
+	inDemand     atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
+	crowded      atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
+	stopped      atomic.Bool               // the bucket is paused or closed
+	retireBefore atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
+	lifetime     atomic.Int64              // Settings.MaxLifetime
+	restingCount *atomic.Int64             // number of resting leases
+	metrics      *Metrics                  // may be nil
 }
 
 // Claim is how urgently the bucket needs a leased connection back.
@@ -54,7 +54,7 @@ func (l *Lease) Claim(now time.Time) Claim {
 	if r == nil {
 		return Wanted
 	}
-	if oldest := r.oldest.Load(); r.stopped.Load() || l.Conn.Retired() || oldest != nil && l.Conn.Born.Before(*oldest) {
+	if oldest := r.retireBefore.Load(); r.stopped.Load() || l.Conn.Retired() || oldest != nil && l.Conn.Born.Before(*oldest) {
 		return Revoking
 	}
 	if lifetime := time.Duration(r.lifetime.Load()); r.inDemand.Load() || lifetime > 0 && now.Sub(l.Conn.Born) >= lifetime && !irreplaceable(l.Conn, now) {
@@ -72,8 +72,8 @@ func (r *restSignals) publish(wanted, stopped bool, oldest time.Time, lifetime t
 	if r.stopped.Load() != stopped {
 		r.stopped.Store(stopped)
 	}
-	if known := r.oldest.Load(); known == nil || !known.Equal(oldest) {
-		r.oldest.Store(new(oldest))
+	if known := r.retireBefore.Load(); known == nil || !known.Equal(oldest) {
+		r.retireBefore.Store(new(oldest))
 	}
 	if r.lifetime.Load() != int64(lifetime) {
 		r.lifetime.Store(int64(lifetime))
@@ -89,12 +89,12 @@ func (l *Lease) Rest(now time.Time) bool {
 		return false
 	}
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
-	r.n.Add(1)
+	r.restingCount.Add(1)
 	l.phase.Store(resting)
 	// The governor sets the wanted flag before it looks for resting leases, so either
 	// it sees this lease or this check sees the flag.
 	if r.wanted.Load() && l.phase.CompareAndSwap(resting, inUse) {
-		r.n.Add(-1)
+		r.restingCount.Add(-1)
 		return false
 	}
 	l.pinned.Store(false)
@@ -115,7 +115,7 @@ func (l *Lease) Resume(now time.Time) bool {
 		return false
 	}
 	r := l.rests
-	r.n.Add(-1)
+	r.restingCount.Add(-1)
 	l.resumedAt.Store(int64(now.Sub(restEpoch)))
 	if m := r.metrics; m != nil {
 		m.Acquired.Inc()
@@ -151,7 +151,7 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	if !l.phase.CompareAndSwap(resting, recalled) {
 		return nil
 	}
-	cs.rests.n.Add(-1)
+	cs.rests.restingCount.Add(-1)
 	delete(cs.leases, l.session)
 	a.chargeUntil(l, l.restedSince())
 	c := l.Conn
@@ -163,13 +163,13 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 // (unused) is not charged, because no other request wanted the connection.
 func (a *accounts) chargeUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
-		l.served, _ = l.Held()
+		l.servedAt, _ = l.Held()
 	}
 	a.settleCharge(&l.charge, now)
 }
 
-// resting returns the resting leases, oldest first.
-func (cs *connections) resting() []*Lease {
+// restingLeases returns the resting leases, oldest first.
+func (cs *connections) restingLeases() []*Lease {
 	var out []*Lease
 	for _, l := range cs.leases {
 		if l.phase.Load() == resting {
@@ -180,14 +180,14 @@ func (cs *connections) resting() []*Lease {
 	return out
 }
 
-// endRests keeps sessions from resuming connections that a stopping governor
+// forbidResume keeps sessions from resuming connections that a stopping governor
 // aborts.
-func (cs *connections) endRests() {
+func (cs *connections) forbidResume() {
 	cs.rests.wanted.Store(true)
 	cs.rests.stopped.Store(true)
 	for _, l := range cs.leases {
 		if l.phase.CompareAndSwap(resting, recalled) {
-			cs.rests.n.Add(-1)
+			cs.rests.restingCount.Add(-1)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 // recallFor takes back the resting (unused) lease that r can use and that has rested longest. If
 // there is none it takes back all resting leases, because a connection may have to be replaced.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
-	if s.conns.rests.n.Load() == 0 || s.hasIdleFor(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
+	if s.conns.rests.restingCount.Load() == 0 || s.hasIdleFor(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
 	}
 	var longest *Lease
@@ -227,11 +227,11 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 // until updateResting allows it.
 func (s *state) recallAll(now time.Time) []effect {
 	s.conns.rests.wanted.Store(true)
-	if s.conns.rests.n.Load() == 0 {
+	if s.conns.rests.restingCount.Load() == 0 {
 		return nil
 	}
 	var out []effect
-	for _, l := range s.conns.resting() {
+	for _, l := range s.conns.restingLeases() {
 		out = append(out, s.recall(l, now)...)
 	}
 	return out
@@ -240,7 +240,7 @@ func (s *state) recallAll(now time.Time) []effect {
 // updateResting runs at the end of a turn. It allows sessions to keep unused
 // leases (Lease.Rest) unless connections are in demand.
 func (s *state) updateResting(now time.Time) []effect {
-	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.inheritors) > 0 ||
+	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.slotRecipients) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	s.publishCrowding(0)

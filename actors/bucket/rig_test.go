@@ -198,7 +198,7 @@ func (s *sess) ask(user, password string) { s.askIn("db", user, password) }
 func (s *sess) askIn(database, user, password string) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), user, database, password)
-	req.cancel, req.Dedicated, req.Trusted, req.Background = nil, s.dedicated, s.trusted, s.background
+	req.cancelWatch, req.Dedicated, req.Trusted, req.Background = nil, s.dedicated, s.trusted, s.background
 	req.Tenant, req.User, req.Key.Transaction = s.tenant, s.user, s.transaction
 	req.Key.Holder = s.identity
 	req.Login.Version = tds.V74 // so that a stored login can be loaded

@@ -130,7 +130,7 @@ func (s *script) enqueued() (out []string) {
 
 var errWords = map[string]error{
 	"dial": errDial, "password": errPassword, "database": errDatabase, "timeout": errors.New("timeout"), "clean": errors.New("not reset"), "lost": errSlotLost,
-	"away": errAway, "hung": errHung, "later": errLater, "given_up": errNoLoginResponse, "access": refusedWith(916, 4060, 18456),
+	"away": errUnreachable, "hung": errHung, "later": errDatabaseUnavailable, "given_up": errNoLoginResponse, "access": refusedWith(916, 4060, 18456),
 }
 
 var giveBacks = map[string]GiveBack{"unused": Unused, "used": Used, "broken": Broken, "gone": Gone, "known": Known}
@@ -226,7 +226,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		return st.refuseTimedOut(s.now), nil
 	case "queueFailed":
 		next := queue.NewState[*Request](0)
-		st.queue.inQueue = func(f func(*queue.State[*Request])) { f(next) }
+		st.queue.runOnQueue = func(f func(*queue.State[*Request])) { f(next) }
 		return st.refillQueue(), nil
 	case "warmed":
 		k := backend.Key{User: "warm", Database: "db"}
@@ -234,7 +234,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		if d == nil {
 			return nil, fmt.Errorf("no such dial")
 		}
-		return st.unclaimedDialEnded(d, logins.ID{Key: k, Digest: Digest{1}}, s.opened(k, err), err, s.now), nil
+		return st.handleUnclaimedDialResult(d, logins.ID{Key: k, Digest: Digest{1}}, s.opened(k, err), err, s.now), nil
 	}
 	switch {
 	case r != nil:
@@ -244,7 +244,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		case "closed":
 			then := s.then[about]
 			delete(s.then, about)
-			return st.slotClosed(then), nil
+			return st.handleCloseResult(then), nil
 		case "cleaned":
 			return st.handleCleanResult(c, opt["check"] != "", err, s.now), nil
 		case "died":
@@ -273,11 +273,11 @@ func (s *script) ofRequest(words []string, r *Request, opt map[string]string, er
 		}
 		return st.handleDialResult(d, c, err, s.now), nil
 	case "closed": // reports the close of a revoked dedicated lease's socket
-		return st.slotClosed(nil), nil
+		return st.handleCloseResult(nil), nil
 	case "down":
 		return st.handleSessionDown(r.Session, s.now), nil
 	case "deadOnGrant":
-		return st.deadOnGrant(r, st.conns.leases[r.Session], s.now), nil
+		return st.regrantAfterDeadConn(r, st.conns.leases[r.Session], s.now), nil
 	case "withdraw":
 		return st.withdraw(r), nil
 	case "release":

@@ -76,14 +76,14 @@ type Request struct {
 	waited            time.Duration // time spent in the queue
 	queued            bool          // the request is in the queue
 	reply             actor.Reply[Grant]
-	cancel            func()       // stops the governor's watch on the session
-	died              func(*Lease) // tells the session that its backend is gone
-	gone              bool         // the session has stopped, or has been sent a reply
+	cancelWatch       func()       // stops the governor's watch on the session
+	onConnDied        func(*Lease) // tells the session that its backend is gone
+	finished          bool         // the session has stopped, or has been sent a reply
 	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
 	charge
-	group     *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
-	overtaken time.Time    // when another request was first served ahead of this one; zero if never
-	dialing   atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
+	group          *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
+	overtakenAt    time.Time    // when another request was first served ahead of this one; zero if never
+	dialStartNanos atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
 }
 
 // GiveBack is the state of a released connection.
@@ -142,7 +142,7 @@ type state struct {
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace
-	use       keyUse
+	keyUsage  keyUse
 	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
 	minIdle   minIdle
@@ -206,14 +206,14 @@ func newState(set Settings) *state {
 	s := &state{
 		pending:   map[actor.ID]*Request{},
 		conns:     newConnections(),
-		queue:     waitList{inQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
-		use:       keyUse{byKey: map[backend.Key]*keyRate{}},
+		queue:     waitList{runOnQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
+		keyUsage:  keyUse{byKey: map[backend.Key]*keyRate{}},
 		accounts:  newAccounts(),
 		entitled:  entitlement{acked: true},
 		logins:    logins.NewCache(),
 		throttle:  logins.NewThrottle(),
 		lockout:   logins.NewLockout(),
-		reach:     newReach(),
+		reach:     newReachability(),
 		vacancies: newVacancies(),
 	}
 	s.apply(set)

@@ -16,25 +16,25 @@ type serverCounts struct {
 	census     backend.Census
 	limit      int       // the limit last passed to census.SetLimit
 	addresses  []string  // the target's addresses
-	granted    uint64    // number of leases granted as of the last call of reviewServers
-	progressAt time.Time // when reviewServers last found the bucket idle or making progress
+	granted    uint64    // number of leases granted as of the last call of detectUnresponsiveServers
+	progressAt time.Time // when detectUnresponsiveServers last found the bucket idle or making progress
 }
 
-// excused holds the number of connections that are exempt from the bucket's limit,
+// exemptConns holds the number of connections that are exempt from the bucket's limit,
 // because they count only toward an unresponsive server's.
-type excused struct {
+type exemptConns struct {
 	all, closed int
-	// heaviest returns the most connections at any one server. It is set when a connection
+	// maxAtOneServer returns the most connections at any one server. It is set when a connection
 	// becomes exempt, and is nil again once none is and the total fits the slots.
-	heaviest func() int
+	maxAtOneServer func() int
 }
 
-// limitServers tells the census how many connections each server may have. When slots are
+// updateCensusLimit tells the census how many connections each server may have. When slots are
 // taken away, a dial in progress keeps its slot, provided that slotsInUse still reports it.
-func (g *Governor) limitServers() {
+func (g *Governor) updateCensusLimit() {
 	t, s := &g.counts, g.state
 	limit := s.slots()
-	if s.conns.excused.heaviest == nil {
+	if s.conns.exempt.maxAtOneServer == nil {
 		limit = max(limit, min(t.limit, s.conns.open))
 	}
 	if t.limit != limit {
@@ -48,24 +48,24 @@ func (g *Governor) limitServers() {
 func (g *Governor) censusFor(t *backend.Target) *backend.Census {
 	g.counts.addresses = t.Addresses()
 	g.cfg.Metrics.Gauges.Census.Store(&g.counts.census)
-	g.recount()
+	g.recountExemptConnections()
 	return &g.counts.census
 }
 
-// recount updates the number of connections that are exempt from the limit. It runs at the
+// recountExemptConnections updates the number of connections that are exempt from the limit. It runs at the
 // start of each turn, because a connection leaves the census before the governor is notified.
-func (g *Governor) recount() {
-	s, e := g.state, &g.state.conns.excused
+func (g *Governor) recountExemptConnections() {
+	s, e := g.state, &g.state.conns.exempt
 	switch e.all, e.closed = g.counts.census.Excused(g.counts.addresses); {
-	case e.all > 0 && e.heaviest == nil:
-		e.heaviest = g.counts.census.Heaviest
+	case e.all > 0 && e.maxAtOneServer == nil:
+		e.maxAtOneServer = g.counts.census.Heaviest
 	case e.all == 0 && s.conns.open <= s.slots():
-		e.heaviest = nil
+		e.maxAtOneServer = nil
 	}
 }
 
-// reviewServers looks for servers that have stopped responding, if other servers could take their place.
-func (g *Governor) reviewServers(now time.Time) {
+// detectUnresponsiveServers looks for servers that have stopped responding, if other servers could take their place.
+func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	t, target := &g.counts, g.cfg.Target
 	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {
 		t.census.ForgetStates()
@@ -81,7 +81,7 @@ func (g *Governor) reviewServers(now time.Time) {
 	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {
 		g.cfg.Log.Warn("server is not responding; looking for a primary among the other hosts", "bucket", g.cfg.ID, "server", address)
 	}
-	g.recount()
+	g.recountExemptConnections()
 }
 
 // mostlyAwaitServer reports whether no connection is idle, and at least half of the leased ones await
@@ -100,7 +100,7 @@ func (cs *connections) mostlyAwaitServer() bool {
 // limit when other nodes use the rest. A dial in progress may still raise any
 // server's count up to the node's number of slots.
 func (s *state) slotsInUse() int {
-	if heaviest := s.conns.excused.heaviest; heaviest != nil && s.conns.open > s.slots() {
+	if heaviest := s.conns.exempt.maxAtOneServer; heaviest != nil && s.conns.open > s.slots() {
 		return min(s.conns.open, max(s.slots(), heaviest()))
 	}
 	return s.conns.open

@@ -26,22 +26,22 @@ type accounts struct {
 	users            map[string]*tenant // users with a connection limit
 	waiting          int                // number of tenants with requests in the queue
 	changed          []*tenant          // waiting tenants whose new total charge has not been passed to the queue
-	paid             float64            // virtual time: the total charge of the last tenant served, before that request
+	virtualTime      float64            // virtual time: the total charge of the last tenant served, before that request
 	meanLeaseSeconds float64            // moving average of the seconds that a request holds a connection
-	active           int                // total weight of recently active tenants
+	activeWeight     int                // total weight of recently active tenants
 }
 
 // tenant is the fair-queuing account of a Tenant. It exists while the tenant has
 // requests, or its total charge is ahead of the virtual time.
 type tenant struct {
 	Tenant
-	paid    float64 // connection time in seconds, divided by the weight
-	busy    int     // connections in use, or being prepared for a request
-	queued  int     // requests in the queue
-	changed bool    // the tenant is in accounts.changed
+	totalCharge float64 // connection time in seconds, divided by the weight
+	busy        int     // connections in use, or being prepared for a request
+	queued      int     // requests in the queue
+	changed     bool    // the tenant is in accounts.changed
 
-	counted int  // the weight that the tenant contributes to accounts.active
-	seen    bool // the tenant has been active since the last dropInactive
+	activeWeight   int  // the weight that the tenant contributes to accounts.active
+	recentlyActive bool // the tenant has been active since the last dropInactive
 }
 
 func newAccounts() *accounts {
@@ -51,10 +51,10 @@ func newAccounts() *accounts {
 // charge records the fair-queuing accounts of a request or lease, and the
 // connection time charged in advance.
 type charge struct {
-	tenant  *tenant
-	user    *tenant   // nil if the user has no limit
-	charged float64   // seconds charged in advance; 0 while no connection is in use
-	served  time.Time // when the use of the connection began
+	tenant   *tenant
+	user     *tenant   // nil if the user has no limit
+	charged  float64   // seconds charged in advance; 0 while no connection is in use
+	servedAt time.Time // when the use of the connection began
 }
 
 // lookUp finds or creates the tenant and user accounts of a request. They may have
@@ -83,9 +83,9 @@ func findOrAddTenant(in map[string]*tenant, as Tenant) *tenant {
 // markActive marks a tenant as active. It stays active until it has had no request
 // for a second, which bridges the gaps between back-to-back requests.
 func (a *accounts) markActive(n *tenant) {
-	n.seen = true
-	a.active += n.Weight - n.counted
-	n.counted = n.Weight
+	n.recentlyActive = true
+	a.activeWeight += n.Weight - n.activeWeight
+	n.activeWeight = n.Weight
 }
 
 func (r *Request) hasConnectionLimit() bool { return r.tenant.Most > 0 || r.user != nil }
@@ -104,7 +104,7 @@ func (a *accounts) recordEnqueue(r *Request) {
 	a.markActive(n)
 	if n.queued++; n.queued == 1 {
 		a.waiting++
-		n.paid = max(n.paid, a.paid)
+		n.totalCharge = max(n.totalCharge, a.virtualTime)
 	}
 }
 
@@ -119,22 +119,22 @@ func (a *accounts) recordDequeue(r *Request) {
 	}
 }
 
-// serve charges r's tenant when r gets a connection or starts a login.
-func (a *accounts) serve(r *Request, now time.Time) {
+// chargeInAdvance charges r's tenant when r gets a connection or starts a login.
+func (a *accounts) chargeInAdvance(r *Request, now time.Time) {
 	if r.charged > 0 {
 		return
 	}
 	a.lookUp(r)
 	n := r.tenant
-	n.paid = max(n.paid, a.paid)
-	a.paid = n.paid
-	r.charged, r.served = a.meanLeaseSeconds, now
+	n.totalCharge = max(n.totalCharge, a.virtualTime)
+	a.virtualTime = n.totalCharge
+	r.charged, r.servedAt = a.meanLeaseSeconds, now
 	n.busy++
 	a.markActive(n)
 	if r.user != nil {
 		r.user.busy++
 	}
-	a.pay(n, r.charged)
+	a.addCharge(n, r.charged)
 }
 
 // settleCharge ends the use of a connection, and corrects the prepaid charge to the actual time.
@@ -142,7 +142,7 @@ func (a *accounts) settleCharge(u *charge, now time.Time) {
 	if u.charged == 0 {
 		return
 	}
-	took := max(now.Sub(u.served).Seconds(), 0)
+	took := max(now.Sub(u.servedAt).Seconds(), 0)
 	a.endUse(u, took-u.charged)
 	a.meanLeaseSeconds = max(a.meanLeaseSeconds+(took-a.meanLeaseSeconds)/64, 1e-6)
 }
@@ -154,11 +154,11 @@ func (a *accounts) endUse(u *charge, difference float64) {
 	if u.user != nil {
 		u.user.busy--
 	}
-	a.pay(u.tenant, difference)
+	a.addCharge(u.tenant, difference)
 }
 
-func (a *accounts) pay(n *tenant, seconds float64) {
-	n.paid += seconds / float64(max(n.Weight, 1))
+func (a *accounts) addCharge(n *tenant, seconds float64) {
+	n.totalCharge += seconds / float64(max(n.Weight, 1))
 	if n.queued > 0 && !n.changed {
 		n.changed = true
 		a.changed = append(a.changed, n)
@@ -168,7 +168,7 @@ func (a *accounts) pay(n *tenant, seconds float64) {
 // syncQueue passes the tenants' changed total charges to the queue.
 func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	for i, n := range a.changed {
-		q.Pay(n.Name, n.paid)
+		q.Pay(n.Name, n.totalCharge)
 		n.changed, a.changed[i] = false, nil
 	}
 	a.changed = a.changed[:0]
@@ -178,13 +178,13 @@ func (a *accounts) syncQueue(q *queue.State[*Request]) {
 // virtual time, and inactive users. It is called every second.
 func (a *accounts) dropInactive() {
 	for name, n := range a.tenants {
-		if n.seen || n.busy > 0 || n.queued > 0 {
-			n.seen = false
+		if n.recentlyActive || n.busy > 0 || n.queued > 0 {
+			n.recentlyActive = false
 			continue
 		}
-		a.active -= n.counted
-		n.counted = 0
-		if n.paid <= a.paid {
+		a.activeWeight -= n.activeWeight
+		n.activeWeight = 0
+		if n.totalCharge <= a.virtualTime {
 			delete(a.tenants, name)
 		}
 	}

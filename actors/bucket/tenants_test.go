@@ -10,33 +10,33 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 )
 
-// turnsRig serves requests of tenants on one connection, without a bucket.
-type turnsRig struct {
+// fairQueueRig serves requests of tenants on one connection, without a bucket.
+type fairQueueRig struct {
 	s     *state
 	order uint64
 	used  map[string]time.Duration
 }
 
-func (g *turnsRig) wait(of Tenant) {
+func (g *fairQueueRig) wait(of Tenant) {
 	g.order++
 	g.s.enqueue(&Request{Session: actor.ID(g.order), order: g.order, Tenant: of, deadline: epoch.Add(1e6 * time.Hour)}, false)
 }
 
 // serveNext serves the tenant whose turn it is, and returns its name.
-func (g *turnsRig) serveNext(took time.Duration) string {
+func (g *fairQueueRig) serveNext(took time.Duration) string {
 	r := g.s.dequeue(func(*Request) bool { return true })
 	if r == nil {
 		return ""
 	}
-	g.s.accounts.serve(r, g.s.now)
+	g.s.accounts.chargeInAdvance(r, g.s.now)
 	g.s.now = g.s.now.Add(took)
 	g.s.accounts.settleCharge(&r.charge, g.s.now)
 	g.used[r.Tenant.Name] += took
 	return r.Tenant.Name
 }
 
-func newTurnsRig() *turnsRig {
-	g := &turnsRig{s: newState(Settings{}), used: map[string]time.Duration{}}
+func newFairQueueRig() *fairQueueRig {
+	g := &fairQueueRig{s: newState(Settings{}), used: map[string]time.Duration{}}
 	g.s.now = epoch
 	return g
 }
@@ -53,7 +53,7 @@ func TestTurns(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			g := newTurnsRig()
+			g := newFairQueueRig()
 			for _, w := range tt.waiting {
 				g.wait(w)
 			}
@@ -70,7 +70,7 @@ func TestTurns(t *testing.T) {
 
 // An idle tenant builds up no credit, and a tenant that ran alone builds up no debt.
 func TestTurnsAreNotSaved(t *testing.T) {
-	g := newTurnsRig()
+	g := newFairQueueRig()
 	for range 100 {
 		g.wait(Tenant{Name: "a", Weight: 1})
 		g.serveNext(time.Second)
@@ -91,12 +91,12 @@ func TestTurnsAreNotSaved(t *testing.T) {
 	for range 20 {
 		g.serveNext(time.Second)
 	}
-	if len(a.tenants) != 2 || a.active != 2 {
-		t.Errorf("%d tenants, %d active, of two", len(a.tenants), a.active)
+	if len(a.tenants) != 2 || a.activeWeight != 2 {
+		t.Errorf("%d tenants, %d active, of two", len(a.tenants), a.activeWeight)
 	}
 	a.dropInactive()
 	a.dropInactive()
-	if len(a.tenants) > 1 || a.active != 0 {
+	if len(a.tenants) > 1 || a.activeWeight != 0 {
 		t.Errorf("%d tenants are remembered that have left", len(a.tenants))
 	}
 }
@@ -113,7 +113,7 @@ func TestTurnsByWeight(t *testing.T) {
 	}
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		g := newTurnsRig()
+		g := newFairQueueRig()
 		tenants := make([]Tenant, 2+rng.IntN(6))
 		takes := map[string]time.Duration{}
 		sum := 0

@@ -14,12 +14,12 @@ type (
 	// unanswered reports a close that the server has not acknowledged. It arrives before
 	// the "closed" message of the same connection, so the slot is never free in between.
 	unanswered struct{ ending *backend.Ending }
-	// unansweredOver frees the slot once the connection can no longer be open at the server.
-	unansweredOver struct{}
+	// unacknowledgedCloseEnded frees the slot once the connection can no longer be open at the server.
+	unacknowledgedCloseEnded struct{}
 )
 
-func (unanswered) bucketMsg()     {}
-func (unansweredOver) bucketMsg() {}
+func (unanswered) bucketMsg()               {}
+func (unacknowledgedCloseEnded) bucketMsg() {}
 
 // Discarded implements actor.Discarder. A stopped governor counts no
 // connections, so the wait ends.
@@ -41,21 +41,21 @@ func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 }
 
 func (g *Governor) awaitUnansweredClose(m unanswered) {
-	if g.state.conns.unanswered == 0 {
+	if g.state.conns.unacknowledgedCloses == 0 {
 		g.cfg.Log.Warn("server has not acknowledged closed connections; their slots stay reserved until it does", "bucket", g.cfg.ID)
 	}
 	g.state.conns.addUnansweredClose()
 	g.goAndReport(func() Msg {
 		defer context.AfterFunc(g.ctx, m.ending.GiveUp)()
 		m.ending.Wait()
-		return unansweredOver{}
+		return unacknowledgedCloseEnded{}
 	})
 }
 
 // addUnansweredClose counts a connection whose close the server has not
 // acknowledged.
 func (cs *connections) addUnansweredClose() {
-	cs.unanswered++
+	cs.unacknowledgedCloses++
 	cs.closing++
 	cs.takeSlot()
 }
@@ -63,7 +63,7 @@ func (cs *connections) addUnansweredClose() {
 // removeUnansweredClose is called when the server has acknowledged the close, or must
 // have dropped the connection.
 func (cs *connections) removeUnansweredClose() {
-	cs.unanswered--
+	cs.unacknowledgedCloses--
 	cs.finishClose()
 }
 

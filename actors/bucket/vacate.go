@@ -32,9 +32,9 @@ func (v Vacate) Discarded() {
 	}
 }
 
-// vacantFor is how long a Vacate stays in effect. During that time, connections
+// vacateDuration is how long a Vacate stays in effect. During that time, connections
 // to the database are closed on release, and none is opened for MinIdle.
-const vacantFor = 5 * time.Second
+const vacateDuration = 5 * time.Second
 
 // loginChangeDelay is how soon after a Vacate the server is assumed to have changed the login. It
 // includes the wait for other nodes. Connections that are opened sooner may have the old defaults.
@@ -90,7 +90,7 @@ func (s *state) vacate(which scope, now time.Time) []effect {
 		s.vacancies.vacant[which], why = vacancy{changed, changed}, "login changed"
 		s.logins.ForgetLogin(which.login)
 	} else {
-		s.vacancies.vacant[which] = vacancy{now, now.Add(vacantFor)}
+		s.vacancies.vacant[which] = vacancy{now, now.Add(vacateDuration)}
 		s.logins.ForgetDatabase(which.database)
 	}
 	out := s.recallAll(now)
@@ -192,29 +192,29 @@ func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bo
 	return false
 }
 
-// vacating is a message that the governor sends itself until no connection blocks a Vacate.
-type vacating struct {
+// vacatePoll is a message that the governor sends itself until no connection blocks a Vacate.
+type vacatePoll struct {
 	Vacate
 	grace time.Time
 }
 
 // A client that has just disconnected may not have released its connection
-// yet, so Vacate also waits for leased connections, for up to leaveGrace.
+// yet, so Vacate also waits for leased connections, for up to vacateLeaseGrace.
 const (
-	leaveGrace = 250 * time.Millisecond
-	leavePoll  = 5 * time.Millisecond
+	vacateLeaseGrace   = 250 * time.Millisecond
+	vacatePollInterval = 5 * time.Millisecond
 )
 
 func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
 	g.run(c, append(g.state.vacate(m.scope(), now), g.state.serveNext()...))
-	g.pollVacate(c, vacating{m, now.Add(leaveGrace)}, now)
+	g.pollVacate(c, vacatePoll{m, now.Add(vacateLeaseGrace)}, now)
 }
 
-func (g *Governor) pollVacate(c *actor.Context[Msg], m vacating, now time.Time) {
+func (g *Governor) pollVacate(c *actor.Context[Msg], m vacatePoll, now time.Time) {
 	switch {
 	case m.Done == nil:
 	case g.state.vacancies.mayBeConnected(&g.state.conns, m.scope(), now.Before(m.grace)):
-		c.After(leavePoll, m)
+		c.After(vacatePollInterval, m)
 	default:
 		m.Done()
 	}

@@ -12,8 +12,8 @@ import (
 // requests. The state calls the queue synchronously within its own turn, so
 // the waiters cannot change during a call.
 type waitList struct {
-	// inQueue runs f on the queue actor, and waits for it.
-	inQueue     func(f func(*queue.State[*Request]))
+	// runOnQueue runs f on the queue actor, and waits for it.
+	runOnQueue  func(f func(*queue.State[*Request]))
 	turn        func(*queue.State[*Request]) // runs currentCall and updates head; allocated once
 	currentCall func(*queue.State[*Request]) // the function passed to the current call of ask
 	waiting     int                          // requests in the queue
@@ -53,21 +53,21 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 		}
 	}
 	l.currentCall = f
-	l.inQueue(l.turn)
+	l.runOnQueue(l.turn)
 }
 
 // enqueue queues r in arrival order, or refuses it if the queue rejects it. The
 // again flag means that r was queued before.
 func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
-	r.dialing.Store(0)
+	r.dialStartNanos.Store(0)
 	s.accounts.recordEnqueue(r)
 	e := &s.queue.entry
 	if e.ask == nil {
 		e.ask = func(q *queue.State[*Request]) { e.err = q.Enqueue(e.waiter, e.again, s.now) }
 	}
 	e.waiter = queue.Waiter[*Request]{
-		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.paid, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
+		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.totalCharge, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
 	}
 	e.again, e.err = again || r.Background, nil // err stays nil if the queue has failed; the next queue gets r
 	s.queue.ask(e.ask)
@@ -115,14 +115,14 @@ func (l *waitList) recordDequeue(r *Request, a *accounts) {
 func (s *state) serveNext() []effect {
 	r := s.next()
 	if r == nil {
-		return s.awaitLogin()
+		return s.scheduleNextLogin()
 	}
 	waited := r.waited
 	r.waited = s.now.Sub(r.arrived)
 	out, ok := s.serve(r, s.now, true)
 	if !ok {
 		r.waited = waited
-		return append(s.enqueue(r, true), s.awaitLogin()...)
+		return append(s.enqueue(r, true), s.scheduleNextLogin()...)
 	}
 	s.queue.throughput.served++
 	return append(out, doServeNext{})

@@ -104,8 +104,8 @@ func (k *Keeper) read(c *actor.Context[Msg], m Received) error {
 		if err := json.Unmarshal(body, &r); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
-		if k.relays[r.Call] {
-			delete(k.relays, r.Call)
+		if k.callsViaPeers[r.Call] {
+			delete(k.callsViaPeers, r.Call)
 			k.step(c, limits.Answer{Call: r.Call, Reply: r.Reply, Failed: r.Failed})
 		}
 		return nil
@@ -148,7 +148,7 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 	if err != nil {
 		k.cfg.Log.Error("failed to start ledger call", "err", err)
 	} else {
-		k.relays[x.Call] = true
+		k.callsViaPeers[x.Call] = true
 		k.cfg.Send(x.Via, append([]byte{tagCall}, op...))
 	}
 	k.runAsync(func() Msg { // reports a timeout, which the node ignores if the reply arrives first
@@ -162,10 +162,10 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 // relay makes a ledger call for a peer. This is as safe as a retry by the peer: every
 // call is numbered, and a slot renewal counts from when the peer sent the call.
 func (k *Keeper) relay(from limits.Process, call uint64, op limits.Op) {
-	if k.relaying[from] >= maxRelays {
+	if k.relayedPerPeer[from] >= maxRelays {
 		return
 	}
-	k.relaying[from]++
+	k.relayedPerPeer[from]++
 	k.registry.relayed.Add(1)
 	k.runAsync(func() Msg {
 		reply, err := k.callLedger(op)
@@ -181,12 +181,12 @@ func (k *Keeper) handleLedgerResult(c *actor.Context[Msg], m ledgerResult) {
 		k.recordLedgerFailure(m.err)
 	}
 	if m.relay == "" {
-		delete(k.relays, m.answer.Call)
+		delete(k.callsViaPeers, m.answer.Call)
 		k.step(c, m.answer)
 		return
 	}
-	if k.relaying[m.relay]--; k.relaying[m.relay] <= 0 {
-		delete(k.relaying, m.relay)
+	if k.relayedPerPeer[m.relay]--; k.relayedPerPeer[m.relay] <= 0 {
+		delete(k.relayedPerPeer, m.relay)
 	}
 	b, err := json.Marshal(relayedReply{m.answer.Call, m.answer.Failed, m.answer.Reply})
 	if err != nil {

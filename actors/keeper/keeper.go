@@ -57,18 +57,18 @@ type Keeper struct {
 	workers  *sync.WaitGroup
 	registry *Registry
 
-	timer         *actor.Timer
-	wakeAt        time.Duration
-	persisted     persistedState
-	persistFailed bool                   // the last Config.Remember failed, so no slots may be lent
-	relays        map[uint64]bool        // this node's pending calls through peers, by call number
-	relaying      map[limits.Process]int // number of calls being relayed for each peer
-	quit          []actor.Reply[struct{}]
-	left          bool
-	published     map[string]Status
-	publishAt     time.Duration
-	viewAt        time.Duration
-	outage        outage
+	timer          *actor.Timer
+	wakeAt         time.Duration
+	persisted      persistedState
+	persistFailed  bool                   // the last Config.Remember failed, so no slots may be lent
+	callsViaPeers  map[uint64]bool        // this node's pending calls through peers, by call number
+	relayedPerPeer map[limits.Process]int // number of calls being relayed for each peer
+	quitReplies    []actor.Reply[struct{}]
+	hasLeftLedger  bool
+	published      map[string]Status
+	publishAt      time.Duration
+	viewAt         time.Duration
+	outage         outage
 }
 
 type persistedState struct {
@@ -147,8 +147,8 @@ func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup) (Ref, *Registry
 func newKeeper(cfg Config, workers *sync.WaitGroup) *Keeper {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Keeper{
-		cfg: cfg, ctx: ctx, cancel: cancel, workers: workers, registry: newRegistry(cfg.Clock), relays: map[uint64]bool{},
-		relaying: map[limits.Process]int{}, published: map[string]Status{},
+		cfg: cfg, ctx: ctx, cancel: cancel, workers: workers, registry: newRegistry(cfg.Clock), callsViaPeers: map[uint64]bool{},
+		relayedPerPeer: map[limits.Process]int{}, published: map[string]Status{},
 		node: limits.NewNode(cfg.Self, cfg.Params, cfg.Tag, cfg.Clock()),
 	}
 }
@@ -164,7 +164,7 @@ func (k *Keeper) Started(c *actor.Context[Msg]) {
 // immediately.
 func (k *Keeper) Stopped(reason error) {
 	k.cancel()
-	if k.left {
+	if k.hasLeftLedger {
 		return
 	}
 	if reason != nil {
@@ -198,12 +198,12 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 	case Configure:
 		k.step(c, limits.Configure{Declared: m.Declared, Changed: m.Changed})
 	case Quit:
-		k.quit = append(k.quit, m.Done)
+		k.quitReplies = append(k.quitReplies, m.Done)
 		k.step(c, limits.Quit{})
 	case Connected:
 		k.setConnected(c, m)
 	}
-	k.arm(c)
+	k.armTickTimer(c)
 }
 
 func (k *Keeper) setConnected(c *actor.Context[Msg], m Connected) {
@@ -220,11 +220,11 @@ func (k *Keeper) setConnected(c *actor.Context[Msg], m Connected) {
 
 // step passes an event to the limits.Node and executes the resulting effects.
 func (k *Keeper) step(c *actor.Context[Msg], e limits.Event) {
-	if k.left {
+	if k.hasLeftLedger {
 		return
 	}
 	effects := k.node.Step(k.cfg.Clock(), e)
-	k.registry.setUntil(k.node)
+	k.registry.publishSlotExpiry(k.node)
 	k.persist()
 	noted := false
 	for _, x := range effects {
@@ -252,8 +252,8 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	case limits.Began:
 		k.cfg.Log.Debug("ledger session started", "session", x.Session)
 	case limits.Left:
-		k.left = true
-		for _, done := range k.quit {
+		k.hasLeftLedger = true
+		for _, done := range k.quitReplies {
 			_ = done(struct{}{})
 		}
 		c.Stop(nil)
@@ -302,8 +302,8 @@ func (k *Keeper) usage(u bucket.Usage) limits.Usage {
 	return limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants, Keys: u.Keys}
 }
 
-// arm sets the timer for the node's next Tick.
-func (k *Keeper) arm(c *actor.Context[Msg]) {
+// armTickTimer sets the timer for the node's next Tick.
+func (k *Keeper) armTickTimer(c *actor.Context[Msg]) {
 	at := k.node.Wake()
 	if k.timer != nil {
 		if at >= k.wakeAt {
@@ -316,20 +316,20 @@ func (k *Keeper) arm(c *actor.Context[Msg]) {
 }
 
 const (
-	publishEvery = time.Second
-	viewEvery    = 200 * time.Millisecond
+	publishInterval     = time.Second
+	viewRefreshInterval = 200 * time.Millisecond
 )
 
 // publish refreshes the snapshot for Registry.View and publishes changed bucket
 // statuses. Both are rate limited; passing true refreshes the snapshot regardless.
 func (k *Keeper) publish(now bool) {
 	t := k.cfg.Clock()
-	if now || t-k.viewAt >= viewEvery {
+	if now || t-k.viewAt >= viewRefreshInterval {
 		k.viewAt = t
 		v := k.node.View(t)
 		k.registry.view.Store(&v)
 	}
-	if k.cfg.Publish == nil || t-k.publishAt < publishEvery {
+	if k.cfg.Publish == nil || t-k.publishAt < publishInterval {
 		return
 	}
 	k.publishAt = t

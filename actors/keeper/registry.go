@@ -26,31 +26,31 @@ type Registry struct {
 
 	ledgerError atomic.Pointer[string]
 
-	mu       sync.Mutex
-	buckets  map[string]*entry
-	entries  []*entry                // the values of the buckets map; append-only
-	ready    map[string]bucket.Usage // reports that the keeper has not read yet
-	notified bool
-	closed   bool
+	mu            sync.Mutex
+	buckets       map[string]*entry
+	entries       []*entry                // the values of the buckets map; append-only
+	unreadReports map[string]bucket.Usage // reports that the keeper has not read yet
+	notified      bool
+	closed        bool
 }
 
 // entry is the state of one bucket.
 type entry struct {
-	name       string
-	until      atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock
-	governor   bucket.Ref
-	registered bool
-	next       []bucket.Ref   // governors that wait to take over, in FIFO order
-	last       bucket.Entitle // the latest Entitle message, whether or not it was delivered
-	unsent     bool           // the latest Entitle was not delivered, because the governor's mailbox was full
+	name             string
+	slotsExpireAt    atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock
+	governor         bucket.Ref
+	registered       bool
+	waitingGovernors []bucket.Ref   // governors that wait to take over, in FIFO order
+	lastEntitle      bucket.Entitle // the latest Entitle message, whether or not it was delivered
+	unsent           bool           // the latest Entitle was not delivered, because the governor's mailbox was full
 }
 
 // sendEntitlement sends the latest entitlement to the registered governor. If its mailbox is full,
 // the governor's next report triggers a retry. That report will come, because a
 // governor with a backlog is not idle.
 func (st *entry) sendEntitlement() {
-	if st.registered && st.last.Version > 0 {
-		st.unsent = st.governor.Tell(st.last) != nil
+	if st.registered && st.lastEntitle.Version > 0 {
+		st.unsent = st.governor.Tell(st.lastEntitle) != nil
 	}
 }
 
@@ -58,7 +58,7 @@ func (st *entry) sendEntitlement() {
 var revokeAll = bucket.Entitle{Version: math.MaxUint64, Force: true}
 
 func newRegistry(clock func() time.Duration) *Registry {
-	s := &Registry{clock: clock, buckets: map[string]*entry{}, ready: map[string]bucket.Usage{}}
+	s := &Registry{clock: clock, buckets: map[string]*entry{}, unreadReports: map[string]bucket.Usage{}}
 	s.notify = func() error { return actor.ErrStopped }
 	s.view.Store(&limits.View{})
 	return s
@@ -69,7 +69,7 @@ func (s *Registry) setNotify(notify func() error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.notify = notify
-	s.notified = len(s.ready) > 0 && notify() == nil
+	s.notified = len(s.unreadReports) > 0 && notify() == nil
 }
 
 func (s *Registry) entry(name string) *entry {
@@ -85,7 +85,7 @@ func (s *Registry) Admit(name string) func() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(name)
-	return func() bool { return int64(s.clock()) < st.until.Load() }
+	return func() bool { return int64(s.clock()) < st.slotsExpireAt.Load() }
 }
 
 // Report stores a governor's report. Only the latest one of each bucket is kept,
@@ -94,7 +94,7 @@ func (s *Registry) Report(u bucket.Usage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(u.Bucket)
-	if len(st.next) > 0 && u.Version == 0 {
+	if len(st.waitingGovernors) > 0 && u.Version == 0 {
 		return // the report is from a governor that has not taken over yet, and so has nothing open
 	}
 	if st.unsent {
@@ -104,7 +104,7 @@ func (s *Registry) Report(u bucket.Usage) {
 }
 
 func (s *Registry) report(u bucket.Usage) {
-	s.ready[u.Bucket] = u
+	s.unreadReports[u.Bucket] = u
 	if !s.notified {
 		s.notified = s.notify() == nil // on failure, the next report retries
 	}
@@ -114,7 +114,7 @@ func (s *Registry) report(u bucket.Usage) {
 func (s *Registry) takeReports() []bucket.Usage {
 	ready := make(map[string]bucket.Usage)
 	s.mu.Lock()
-	ready, s.ready, s.notified = s.ready, ready, false
+	ready, s.unreadReports, s.notified = s.unreadReports, ready, false
 	s.mu.Unlock()
 	return slices.SortedFunc(maps.Values(ready), func(a, b bucket.Usage) int { return strings.Compare(a.Bucket, b.Bucket) })
 }
@@ -127,7 +127,7 @@ func (s *Registry) Register(name string, g bucket.Ref) {
 	defer s.mu.Unlock()
 	st := s.entry(name)
 	if st.registered {
-		st.next = append(st.next, g)
+		st.waitingGovernors = append(st.waitingGovernors, g)
 		return
 	}
 	s.install(st, g)
@@ -136,7 +136,7 @@ func (s *Registry) Register(name string, g bucket.Ref) {
 func (s *Registry) install(st *entry, g bucket.Ref) {
 	st.governor, st.registered = g, true
 	if s.closed {
-		st.last = revokeAll
+		st.lastEntitle = revokeAll
 	}
 	st.sendEntitlement()
 }
@@ -147,14 +147,14 @@ func (s *Registry) Unregister(name string, g bucket.Ref) {
 	defer s.mu.Unlock()
 	st := s.entry(name)
 	if !st.registered || st.governor != g {
-		st.next = slices.DeleteFunc(st.next, func(r bucket.Ref) bool { return r == g })
+		st.waitingGovernors = slices.DeleteFunc(st.waitingGovernors, func(r bucket.Ref) bool { return r == g })
 		return
 	}
 	st.registered, st.unsent = false, false
-	s.report(bucket.Usage{Bucket: name, Version: st.last.Version})
-	if len(st.next) > 0 {
-		next := st.next[0]
-		st.next = st.next[1:]
+	s.report(bucket.Usage{Bucket: name, Version: st.lastEntitle.Version})
+	if len(st.waitingGovernors) > 0 {
+		next := st.waitingGovernors[0]
+		st.waitingGovernors = st.waitingGovernors[1:]
 		s.install(st, next)
 	}
 }
@@ -165,24 +165,24 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
 	// Store the expiry before sendEntitlement: the entry may be new, and the governor may dial at once.
-	st.until.Store(int64(until))
-	st.last = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
+	st.slotsExpireAt.Store(int64(until))
+	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
 	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open
 		s.report(bucket.Usage{Bucket: e.Bucket, Version: e.Version})
 	}
 }
 
-// setUntil publishes how long each bucket's slots may be used. Only the keeper writes these times,
+// publishSlotExpiry publishes how long each bucket's slots may be used. Only the keeper writes these times,
 // so it releases the lock first and does not block reports.
-func (s *Registry) setUntil(n *limits.Node) {
+func (s *Registry) publishSlotExpiry(n *limits.Node) {
 	s.mu.Lock()
 	entries := s.entries
 	s.mu.Unlock()
 	validUntil := max(time.Duration(s.validUntil.Load()), n.ValidUntil())
 	for _, st := range entries {
 		until := n.Until(st.name)
-		st.until.Store(int64(until))
+		st.slotsExpireAt.Store(int64(until))
 		validUntil = max(validUntil, until)
 	}
 	s.validUntil.Store(int64(validUntil))
@@ -204,8 +204,8 @@ func (s *Registry) closeAll() {
 	}
 	s.view.Store(&v)
 	for _, st := range s.buckets {
-		st.until.Store(0)
-		st.last = revokeAll
+		st.slotsExpireAt.Store(0)
+		st.lastEntitle = revokeAll
 		st.sendEntitlement()
 	}
 }

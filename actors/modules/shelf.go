@@ -21,8 +21,8 @@ type Shelf struct {
 	login     *shelfLogin
 }
 
-// maxOthers limits how many databases, other than the shelf's own, Look checks for changes.
-const maxOthers = 32
+// maxOtherDatabases limits how many databases, other than the shelf's own, Look checks for changes.
+const maxOtherDatabases = 32
 
 // shelfLogin implements storedcode.Login for a Shelf, using the query function
 // (Ask) of the Look or Read call in progress.
@@ -33,7 +33,7 @@ type shelfLogin struct {
 	ask  Ask
 	err  error
 
-	others []string // other databases passed to Read, most recent last; guarded by the call mutex
+	otherDatabases []string // other databases passed to Read, most recent last; guarded by the call mutex
 }
 
 var errNoAsk = errors.New("modules: no call is in progress that could run a query")
@@ -116,7 +116,7 @@ func (s *Shelf) Look(ask Ask) error {
 	defer func() { s.checkedAt.Store(time.Now().UnixNano()) }()
 	return s.withAsk(ask, func(k *storedcode.Client) {
 		k.Check()
-		for _, database := range s.login.others {
+		for _, database := range s.login.otherDatabases {
 			s.clientFor(database).Check()
 		}
 	})
@@ -130,8 +130,8 @@ func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
 				continue
 			}
 			s.clientFor(ref.Database)
-			s.login.others = append(slices.DeleteFunc(s.login.others, func(o string) bool { return o == ref.Database }), ref.Database)
-			s.login.others = s.login.others[max(len(s.login.others)-maxOthers, 0):]
+			s.login.otherDatabases = append(slices.DeleteFunc(s.login.otherDatabases, func(o string) bool { return o == ref.Database }), ref.Database)
+			s.login.otherDatabases = s.login.otherDatabases[max(len(s.login.otherDatabases)-maxOtherDatabases, 0):]
 		}
 		k.Read(refs)
 	})

@@ -39,7 +39,7 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 		switch {
 		case h.drop(x.handle):
 			answer = appendCallEnd(answer, tds.DoneMore, v)
-		case x.proc == tds.ProcUnprepare && !isForeign(x.handle, pinned):
+		case x.proc == tds.ProcUnprepare && !mayBeServerHandle(x.handle, pinned):
 			answer = appendUnknown(answer, x.handle, h.Server, tds.DoneMore, v)
 		default:
 			rest = append(append(rest, text[x.from:x.to]...), ';', 0)

@@ -10,8 +10,8 @@ import (
 // maxFreedPerBefore is the maximum number of evicted handles that the message from Plan.Before frees.
 const maxFreedPerBefore = 8
 
-// maxKept limits the bytes of tokens kept from the response to the Plan.Before message.
-const maxKept = 64 << 10
+// maxSavedTokenBytes limits the bytes of tokens kept from the response to the Plan.Before message.
+const maxSavedTokenBytes = 64 << 10
 
 // buildBefore builds the message that prepares the statements that the connection
 // lacks. It also frees evicted handles, but not in a transaction, which an error could
@@ -22,7 +22,7 @@ func (p *Plan) buildBefore(transaction uint64) {
 		b = appendPrepare(appendSeparator(b, i == 0, p.version), m.key, p.version)
 	}
 	if transaction == 0 {
-		p.freed = p.cache.takeGarbage(maxFreedPerBefore)
+		p.freed = p.cache.takeHandlesToFree(maxFreedPerBefore)
 		b = appendUnprepares(appendSeparator(b, len(p.freed) == 0, p.version), p.freed, p.version)
 	}
 	p.before = b
@@ -47,11 +47,11 @@ func (p *Plan) BeforeToken(t tds.Token, body []byte) error {
 	case tds.TokenDoneProc:
 		p.beforeCallsDone++
 	case tds.TokenError:
-		p.keep(t, body)
+		p.saveToken(t, body)
 	case tds.TokenEnvChange:
 		if len(body) > 0 && isTransactionChange(tds.EnvType(body[0])) {
 			p.transactionChanged = true
-			p.keep(t, body)
+			p.saveToken(t, body)
 		}
 	}
 	return nil
@@ -66,9 +66,9 @@ func isTransactionChange(t tds.EnvType) bool {
 	return false
 }
 
-// keep saves a token for a possible error response. The token must have a 16-bit length field.
-func (p *Plan) keep(t tds.Token, body []byte) {
-	if len(p.beforeTokens)+len(body) > maxKept || len(body) > 0xFFFF {
+// saveToken saves a token for a possible error response. The token must have a 16-bit length field.
+func (p *Plan) saveToken(t tds.Token, body []byte) {
+	if len(p.beforeTokens)+len(body) > maxSavedTokenBytes || len(body) > 0xFFFF {
 		return
 	}
 	p.beforeTokens = binary.LittleEndian.AppendUint16(append(p.beforeTokens, byte(t)), uint16(len(body)))
@@ -83,7 +83,7 @@ func (p *Plan) keep(t tds.Token, body []byte) {
 func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) {
 	p.before = nil
 	if undone := len(p.missing) + len(p.freed) - p.beforeCallsDone; undone > 0 {
-		p.cache.garbage = append(p.cache.garbage, p.freed[max(len(p.freed)-undone, 0):]...)
+		p.cache.handlesToFree = append(p.cache.handlesToFree, p.freed[max(len(p.freed)-undone, 0):]...)
 	}
 	all := true
 	for _, m := range p.missing {
@@ -109,14 +109,14 @@ func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) 
 	case all && p.writeHandles(payload, r):
 		return nil, nil
 	case !all && len(p.beforeTokens) > 0:
-		return p.failure(r.Len()), nil
+		return p.failureResponse(r.Len()), nil
 	}
 	return nil, fmt.Errorf("%w: %d of %d calls answered", ErrNoHandle, p.beforeCallsDone, len(p.missing)+len(p.freed))
 }
 
-// failure builds a response that fails every call of the request. It includes the
+// failureResponse builds a response that fails every call of the request. It includes the
 // errors and transaction changes from the response to the Before message only once.
-func (p *Plan) failure(calls int) []byte {
+func (p *Plan) failureResponse(calls int) []byte {
 	out := p.beforeTokens
 	for i := range calls {
 		status := tds.DoneError

@@ -52,9 +52,9 @@ func flag(now, login *statement.Settings, o statement.Option) int8 {
 	return -1
 }
 
-// usedBy returns the statement of a call's handle. It returns nil if the handle is unknown, or
+// statementForCall returns the statement of a call's handle. It returns nil if the handle is unknown, or
 // if the call would execute it under another database or SET options than it was prepared under.
-func (h *Handles) usedBy(c *Call) *Statement {
+func (h *Handles) statementForCall(c *Call) *Statement {
 	i, ok := h.find(c.Handle.Value)
 	if !ok || c.executes() && h.held[i].bound.differs(h.bound) {
 		return nil

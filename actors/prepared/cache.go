@@ -38,10 +38,10 @@ const (
 // Cache records the statements prepared on one connection. Only the connection's
 // current holder may use it, from one goroutine at a time.
 type Cache struct {
-	store   *Store
-	entries *simplelru.LRU[key, *entry] // each entry holds a reference to its statement
-	request uint64                      // sequence number of the current request
-	garbage []int32                     // handles to free on the server; those of prepared cursors are negated
+	store         *Store
+	entries       *simplelru.LRU[key, *entry] // each entry holds a reference to its statement
+	request       uint64                      // sequence number of the current request
+	handlesToFree []int32                     // handles to free on the server; those of prepared cursors are negated
 }
 
 // NewCache returns the cache of a new connection.
@@ -56,7 +56,7 @@ func (s *Store) NewCache() *Cache {
 func (c *Cache) Len() int { return c.entries.Len() }
 
 // Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
-func (c *Cache) Garbage() int { return len(c.garbage) }
+func (c *Cache) Garbage() int { return len(c.handlesToFree) }
 
 // Forget empties the cache because the connection is about to be reset or has closed.
 // Call it before Prepare for a request that is sent with or after the reset. Waiting
@@ -66,7 +66,7 @@ func (c *Cache) Forget() {
 	for c.entries.Len() > 0 { // not Purge, whose cost grows with the LRU's peak size
 		c.entries.RemoveOldest()
 	}
-	c.garbage = nil
+	c.handlesToFree = nil
 }
 
 // use returns the connection's handle of a statement and keeps it from being
@@ -111,7 +111,7 @@ func (c *Cache) owns(real int32) bool {
 			return true
 		}
 	}
-	return slices.Contains(c.garbage, real)
+	return slices.Contains(c.handlesToFree, real)
 }
 
 // trim evicts the least recently used statements until there is room for the given
@@ -133,36 +133,36 @@ func (c *Cache) discard(k key, real int32) {
 	if k.cursor {
 		real = -real
 	}
-	c.garbage = append(c.garbage, real)
+	c.handlesToFree = append(c.handlesToFree, real)
 }
 
 // Due reports whether enough handles are waiting to be freed that Cleanup should be
 // sent when the connection is next released.
 func (c *Cache) Due() bool {
 	c.trim(0)
-	return len(c.garbage) >= cleanupThreshold
+	return len(c.handlesToFree) >= cleanupThreshold
 }
 
 // Cleanup appends the payload of an RPC message that frees evicted handles, or returns
 // nil if there are none. Send it outside a transaction and read its whole response;
 // errors in the response do not matter. The handles count as freed immediately.
 func (c *Cache) Cleanup(dst []byte, v tds.Version) []byte {
-	free := c.takeGarbage(cleanupBatchSize)
+	free := c.takeHandlesToFree(cleanupBatchSize)
 	if len(free) == 0 {
 		return nil
 	}
 	return appendUnprepares(tds.AppendAllHeaders(dst, 0, v), free, v)
 }
 
-// takeGarbage removes and returns up to n of the handles that are waiting to be freed.
-func (c *Cache) takeGarbage(n int) []int32 {
-	n = min(n, len(c.garbage))
+// takeHandlesToFree removes and returns up to n of the handles that are waiting to be freed.
+func (c *Cache) takeHandlesToFree(n int) []int32 {
+	n = min(n, len(c.handlesToFree))
 	if n == 0 {
 		return nil
 	}
-	free := slices.Clone(c.garbage[:n])
-	if c.garbage = slices.Delete(c.garbage, 0, n); len(c.garbage) == 0 {
-		c.garbage = nil
+	free := slices.Clone(c.handlesToFree[:n])
+	if c.handlesToFree = slices.Delete(c.handlesToFree, 0, n); len(c.handlesToFree) == 0 {
+		c.handlesToFree = nil
 	}
 	return free
 }

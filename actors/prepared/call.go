@@ -58,11 +58,11 @@ type Call struct {
 	// Cut means that the call may continue beyond the inspected bytes.
 	Cut bool
 
-	unusual   bool // a leading parameter has a type or name that drivers do not send
-	foreign   bool // Handle may be a server handle of the pinned connection
-	handleOut bool // Handle is an output parameter
-	act       action
-	stmt      *Statement // the statement that Handle refers to; set only for actRun
+	hasUnusualParam   bool // a leading parameter has a type or name that drivers do not send
+	mayBeServerHandle bool // Handle may be a server handle of the pinned connection
+	handleOut         bool // Handle is an output parameter
+	act               action
+	stmt              *Statement // the statement that Handle refers to; set only for actRun
 }
 
 // start is the offset of the call's first byte.

@@ -28,7 +28,7 @@ func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache,
 	p.plan(payload, r, h, c, scope)
 	// While a client keeps its connection, only the Before message frees evicted
 	// handles. So send one if enough of them are waiting.
-	if transaction == 0 && len(c.garbage) >= maxFreedPerBefore || !p.combine(payload, r) {
+	if transaction == 0 && len(c.handlesToFree) >= maxFreedPerBefore || !p.combine(payload, r) {
 		p.finish(payload, r, transaction)
 	}
 }
@@ -56,7 +56,7 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 			continue
 		}
 		size += c.stmt.size()
-		if c.Proc != tds.ProcExecute || c.handleOut || len(calls) == len(p.missing) || size > maxCombined {
+		if c.Proc != tds.ProcExecute || c.handleOut || len(calls) == len(p.missing) || size > maxCombinedBytes {
 			return false
 		}
 		calls = append(calls, combinedCall{k, i})
@@ -73,17 +73,17 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 			p.setShift(x.call+1, 0)
 		}
 	}
-	p.combined, p.hidden, p.missing = append(b, payload[done:]...), calls, nil
+	p.combined, p.pendingCombinedCalls, p.missing = append(b, payload[done:]...), calls, nil
 	return true
 }
 
-// maxCombined limits the bytes of a request whose sp_execute calls are rewritten as sp_prepexec.
-const maxCombined = 256 << 10
+// maxCombinedBytes limits the bytes of a request whose sp_execute calls are rewritten as sp_prepexec.
+const maxCombinedBytes = 256 << 10
 
 // hideHandle marks a RETURNVALUE for removal if it is the handle from an sp_execute that was sent as
 // sp_prepexec, and reports whether it was. The handle is NULL if the statement failed to compile.
 func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
-	i := slices.IndexFunc(p.hidden, func(x combinedCall) bool { return x.call == p.call || p.single })
+	i := slices.IndexFunc(p.pendingCombinedCalls, func(x combinedCall) bool { return x.call == p.call || p.isSingleCall })
 	if i < 0 {
 		return false, nil
 	}
@@ -94,9 +94,9 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 		return false, err
 	}
 	if real, ok := rv.Int(); ok && real > 0 {
-		p.cache.put(p.hidden[i].key, real)
+		p.cache.put(p.pendingCombinedCalls[i].key, real)
 	}
-	p.hidden = slices.Delete(p.hidden, i, i+1)
+	p.pendingCombinedCalls = slices.Delete(p.pendingCombinedCalls, i, i+1)
 	if at < 0 {
 		at = -p.gathered
 	}

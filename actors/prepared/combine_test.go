@@ -135,7 +135,7 @@ func TestLongRequestIsBounded(t *testing.T) {
 	p := &c.plan
 	for name, size := range map[string]int{"missing": 1 << 18, "long text": 1 << 14, "unprepare": 1 << 18, "prepare": 1 << 19, "alternating": 6 << 20} {
 		held := c.sendLongRequest(b, size, calls[name])
-		entries, pin := len(p.shifts)+len(p.expectedHandles)+len(p.drops)+len(p.moreUsed), Pin("")
+		entries, pin := len(p.shifts)+len(p.expectedHandles)+len(p.handlesToFree)+len(p.moreUsed), Pin("")
 		most := 2
 		switch name {
 		case "prepare":

@@ -16,24 +16,24 @@ func isCursor(p tds.ProcID) bool { return p >= tds.ProcCursor && p <= tds.ProcCu
 
 // cursorCall tracks a request that consists of a single cursor call.
 type cursorCall struct {
-	proc         tds.ProcID
-	handle       int32       // the cursor or prepared cursor that the call uses
-	columns      tds.Columns // column metadata from the response
-	opened       int32       // handle of a cursor, from the response
-	prepared     int32       // handle of a prepared cursor, from the response
-	isNodeHandle bool        // the node, not the server, issued the prepared cursor's handle
-	direct       bool        // the server ran the statement without a cursor
-	outputs      uint16      // output parameters seen so far
+	proc             tds.ProcID
+	handle           int32       // the cursor or prepared cursor that the call uses
+	columns          tds.Columns // column metadata from the response
+	opened           int32       // handle of a cursor, from the response
+	prepared         int32       // handle of a prepared cursor, from the response
+	isNodeHandle     bool        // the node, not the server, issued the prepared cursor's handle
+	ranWithoutCursor bool        // the server ran the statement without a cursor
+	outputs          uint16      // output parameters seen so far
 }
 
 func (p *Plan) trackCursorCall(c *Call) {
-	if p.single && isCursor(c.Proc) {
+	if p.isSingleCall && isCursor(c.Proc) {
 		p.cursor = cursorCall{proc: c.Proc, handle: c.Handle.Value}
 	}
 }
 
-// expect gives the walker the columns for rows that arrive without metadata.
-func (c *cursorCall) expect(h *Handles, w *tds.Walker) {
+// setExpectedColumns gives the walker the columns for rows that arrive without metadata.
+func (c *cursorCall) setExpectedColumns(h *Handles, w *tds.Walker) {
 	if c.proc != 0 && c.handle != 0 {
 		w.Expect(h.cursors[c.handle])
 	}

@@ -50,7 +50,7 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 	local, open := r.Whole, r.Open || r.Headers.Transaction != 0
 	for i := range r.Len() {
 		c := r.At(i)
-		c.act, c.stmt, c.foreign = actRelay, nil, false
+		c.act, c.stmt, c.mayBeServerHandle = actRelay, nil, false
 		switch c.Proc {
 		case tds.ProcExecute, tds.ProcUnprepare:
 			d.pin(c.decideRun(h, pinned))
@@ -59,7 +59,7 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 				d.pin(pin)
 			}
 		case tds.ProcPrepExecRPC:
-			if _, ok := tds.ODBCCall(c.Stmt.UTF16); ok && !c.unusual {
+			if _, ok := tds.ODBCCall(c.Stmt.UTF16); ok && !c.hasUnusualParam {
 				c.Params = Text{Present: true, Null: true}
 				d.pin(c.decidePrepare(h, pinned))
 			} else {
@@ -77,23 +77,23 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		local = local && (c.act == actUnknown && !open || c.act == actRun && isUnprepare(c.Proc))
 	}
 	if local {
-		d.Answer = answerLocally(r, h)
+		d.Answer = buildLocalResponse(r, h)
 	}
 	return d
 }
 
 func (c *Call) decideRun(h *Handles, pinned *Cache) Pin {
 	switch {
-	case c.unusual:
+	case c.hasUnusualParam:
 		return PinNotUnderstood
 	case c.Handle.Kind != HandleInt:
 		return "" // the handle has not arrived yet, or the server will report the error
 	}
-	if c.stmt = h.usedBy(c); c.stmt != nil {
+	if c.stmt = h.statementForCall(c); c.stmt != nil {
 		c.act = actRun
 		return ""
 	}
-	if !isForeign(c.Handle.Value, pinned) {
+	if !mayBeServerHandle(c.Handle.Value, pinned) {
 		c.act = actUnknown
 	}
 	return ""
@@ -109,24 +109,24 @@ func isUnprepare(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.
 // issue is a server handle, and the session stays pinned while the client holds it.
 func (c *Call) decideCursor(r *Request, h *Handles) {
 	switch prepares := c.Proc == tds.ProcCursorPrepare || c.Proc == tds.ProcCursorPrepExec; {
-	case c.unusual || c.Handle.Kind == HandleNone:
+	case c.hasUnusualParam || c.Handle.Kind == HandleNone:
 	case prepares:
 		if r.Len() == 1 && c.Params.Present && c.Stmt.Present && !c.Stmt.Null && !h.full() {
 			c.act = actRecordHandle
 		}
 	case c.Handle.Kind == HandleInt:
-		if c.stmt = h.usedBy(c); c.stmt != nil {
+		if c.stmt = h.statementForCall(c); c.stmt != nil {
 			c.act = actRun
 		}
 	}
 }
 
 func (c *Call) decidePrepare(h *Handles, pinned *Cache) Pin {
-	c.foreign = c.Handle.Kind == HandleInt && isForeign(c.Handle.Value, pinned)
+	c.mayBeServerHandle = c.Handle.Kind == HandleInt && mayBeServerHandle(c.Handle.Value, pinned)
 	switch {
 	case !c.Stmt.Present && c.Cut:
 		return PinTooLong
-	case c.unusual || c.Handle.Kind == HandleNone || !c.Params.Present || !c.Stmt.Present || c.Stmt.Null:
+	case c.hasUnusualParam || c.Handle.Kind == HandleNone || !c.Params.Present || !c.Stmt.Present || c.Stmt.Null:
 		return PinNotUnderstood
 	case h.full():
 		return PinTooMany
@@ -135,15 +135,15 @@ func (c *Call) decidePrepare(h *Handles, pinned *Cache) Pin {
 	return ""
 }
 
-// isForeign reports whether handle may be a server handle that the client received
+// mayBeServerHandle reports whether handle may be a server handle that the client received
 // directly from its pinned connection.
-func isForeign(handle int32, pinned *Cache) bool {
+func mayBeServerHandle(handle int32, pinned *Cache) bool {
 	return pinned != nil && handle > 0 && handle < firstHandle && !pinned.owns(handle)
 }
 
-// answerLocally builds the response to a request whose calls all either free a handle, or
+// buildLocalResponse builds the response to a request whose calls all either free a handle, or
 // use one that is unknown or bound to another context. It also frees the valid handles.
-func answerLocally(r *Request, h *Handles) []byte {
+func buildLocalResponse(r *Request, h *Handles) []byte {
 	var out []byte
 	for i := range r.Len() {
 		status := tds.DoneMore | tds.DoneRPCInBatch

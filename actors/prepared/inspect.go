@@ -105,17 +105,17 @@ func (c *Call) recordParam(w *tds.RPCWalker) {
 // recordRole records parameter p, whose value is at the given offset in the payload.
 func (c *Call) recordRole(r paramRole, p *tds.ParamScan, value []byte, at int) {
 	if !r.acceptsName(p.Name) {
-		c.unusual = true
+		c.hasUnusualParam = true
 		return
 	}
 	switch r {
 	case roleHandle:
 		c.Handle, c.handleOut = parseHandleParam(p, value, at), p.Status&tds.ParamByRef != 0
-		c.unusual = c.unusual || c.Handle.Kind == HandleOther
+		c.hasUnusualParam = c.hasUnusualParam || c.Handle.Kind == HandleOther
 	case roleParams, roleStmt:
 		text, null, ok := tds.TextParam(p.Type, value)
 		t := Text{UTF16: text, Null: null, Present: ok}
-		c.unusual = c.unusual || !ok
+		c.hasUnusualParam = c.hasUnusualParam || !ok
 		if r == roleStmt {
 			c.Stmt = t
 		} else {
@@ -123,7 +123,7 @@ func (c *Call) recordRole(r paramRole, p *tds.ParamScan, value []byte, at int) {
 		}
 	case roleScroll, roleConcur:
 		h := parseHandleParam(p, value, at)
-		c.unusual = c.unusual || h.Kind == HandleOther
+		c.hasUnusualParam = c.hasUnusualParam || h.Kind == HandleOther
 		if r == roleScroll {
 			c.Scroll = h.Value
 		} else {

@@ -53,7 +53,7 @@ func TestInspectCaptured(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := r.First
-			if r.Len() != 1 || c.Proc != tc.proc || c.unusual || c.End != len(b) || c.Cut {
+			if r.Len() != 1 || c.Proc != tc.proc || c.hasUnusualParam || c.End != len(b) || c.Cut {
 				t.Errorf("%+v", c)
 			}
 			if c.Handle.Kind != tc.handle || c.Handle.Value != tc.value {
@@ -133,7 +133,7 @@ func TestInspectForms(t *testing.T) {
 		"varchar text":  append(append(head(tds.ProcPrepare), handle...), 0, 0, byte(tds.TypeBigVarChar), 9, 0, 0, 0, 0, 0, 0, 1, 0, 'x'),
 	} {
 		r, err := Inspect(b, true, tds.V74)
-		if err != nil || !r.First.unusual {
+		if err != nil || !r.First.hasUnusualParam {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}

@@ -96,7 +96,7 @@ func (p *Plan) Ready(w *tds.RPCWalker, last bool) ([]byte, error) {
 		l.end()
 	}
 	if last && p.OneCall() {
-		p.single = true
+		p.isSingleCall = true
 		p.trackCursorCall(&l.call)
 	}
 	switch l.ready = len(l.out); {
@@ -183,13 +183,13 @@ func (l *streamedRequest) rewriteParam(w *tds.RPCWalker, at int) {
 func (l *streamedRequest) translateHandle(end int) {
 	c, p, from := &l.call, l.plan, l.pendingCallAt
 	l.pendingCallAt = -1
-	if c.unusual {
+	if c.hasUnusualParam {
 		l.pin(PinNotUnderstood)
 	}
-	if c.unusual || c.Handle.Kind != HandleInt {
+	if c.hasUnusualParam || c.Handle.Kind != HandleInt {
 		return
 	}
-	c.stmt, c.foreign = p.handles.usedBy(c), isForeign(c.Handle.Value, l.pinned)
+	c.stmt, c.mayBeServerHandle = p.handles.statementForCall(c), mayBeServerHandle(c.Handle.Value, l.pinned)
 	switch c.Proc {
 	case tds.ProcPrepare, tds.ProcPrepExec:
 		p.translateOldHandle(l.out, c)
@@ -204,7 +204,7 @@ func (l *streamedRequest) translateHandle(end int) {
 			l.rewriteAsText(from, end, noOp)
 		case c.stmt != nil:
 			l.rewriteExecute(from, end)
-		case !isCursor(c.Proc) && !c.foreign && c.Handle.Value < firstHandle:
+		case !isCursor(c.Proc) && !c.mayBeServerHandle && c.Handle.Value < firstHandle:
 			setHandle(l.out, c.Handle, firstHandle) // this handle is never issued, so the server rejects it
 		}
 	}

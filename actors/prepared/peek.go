@@ -19,7 +19,7 @@ func Peek(b []byte, v tds.Version) (Call, error) {
 		}
 		p, err := tds.ScanParam(b[at:])
 		if r == roleStmt && p.ValueAt > 0 {
-			c.Stmt = Text{UTF16: beginningOf(p.Type, b[at+p.ValueAt:]), Present: true}
+			c.Stmt = Text{UTF16: textPrefixOf(p.Type, b[at+p.ValueAt:]), Present: true}
 			break
 		}
 		if err != nil {
@@ -33,8 +33,8 @@ func Peek(b []byte, v tds.Version) (Call, error) {
 	return c, nil
 }
 
-// beginningOf returns the text of a parameter, truncated if b ends inside it.
-func beginningOf(t tds.TypeInfo, b []byte) []byte {
+// textPrefixOf returns the text of a parameter, truncated if b ends inside it.
+func textPrefixOf(t tds.TypeInfo, b []byte) []byte {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return text
 	}

@@ -27,11 +27,11 @@ type Plan struct {
 	pending            int // number of expected handles that have not arrived
 	used               key // the statement that a single-call request executes
 	moreUsed           []key
-	drops              []int32 // client handles to free when the request ends, sorted
+	handlesToFree      []int32 // client handles to free when the request ends, sorted
 	replaced           replacedHandle
-	single             bool // the request is complete and has exactly one call
+	isSingleCall       bool // the request is complete and has exactly one call
 	responseBegan      bool // the response has begun
-	stale              bool // the server rejected a handle with error 8179 or 586
+	handleRejected     bool // the server rejected a handle with error 8179 or 586
 	call               int  // index of the call whose response is being read
 	encrypted          bool
 	long               *streamedRequest
@@ -39,9 +39,9 @@ type Plan struct {
 	replacement        []byte  // sent instead of the client's payload; see rewriteAsNamedCall
 	shifts             []shift // corrections to the ordinals of output parameters, sorted by call
 
-	combined         []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
-	hidden           []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
-	omitFrom, omitTo int
+	combined             []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
+	pendingCombinedCalls []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
+	omitFrom, omitTo     int
 
 	// current is the payload being walked, and held is the previous one if it was held back.
 	// gathered is how many bytes of the current token arrived before the current payload.
@@ -92,7 +92,7 @@ func (p *Plan) Prepare(payload []byte, r *Request, h *Handles, c *Cache, scope S
 // lacks.
 func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scope) {
 	p.End()
-	p.handles, p.cache, p.scope, p.version, p.single = h, c, scope, r.version, r.Whole && r.Len() == 1
+	p.handles, p.cache, p.scope, p.version, p.isSingleCall = h, c, scope, r.version, r.Whole && r.Len() == 1
 	c.request++
 	p.trackCursorCall(&r.First)
 	for i := range r.Len() {
@@ -164,8 +164,8 @@ func (p *Plan) expectHandle(c *Call, i int) {
 
 // drop schedules a client handle to be freed when the request ends.
 func (p *Plan) drop(handle int32) {
-	if i, found := slices.BinarySearch(p.drops, handle); !found {
-		p.drops = slices.Insert(p.drops, i, handle)
+	if i, found := slices.BinarySearch(p.handlesToFree, handle); !found {
+		p.handlesToFree = slices.Insert(p.handlesToFree, i, handle)
 	}
 }
 
@@ -186,7 +186,7 @@ func (p *Plan) planHandleCall(payload []byte, r *Request, c *Call) {
 		p.missing = append(p.missing, missingStatement{key: k, once: true, at: c.Handle.At})
 		return
 	}
-	if p.single {
+	if p.isSingleCall {
 		p.used = k
 	} else {
 		p.moreUsed = append(p.moreUsed, k)
@@ -196,7 +196,7 @@ func (p *Plan) planHandleCall(payload []byte, r *Request, c *Call) {
 		return
 	}
 	if k.stmt.call {
-		if !p.single || !p.rewriteAsNamedCall(payload, r) {
+		if !p.isSingleCall || !p.rewriteAsNamedCall(payload, r) {
 			setHandle(payload, c.Handle, firstHandle) // an invalid handle, so that the client prepares again
 		}
 		return
@@ -242,11 +242,11 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 		p.drop(old)
 	}
 	// A server handle needs no translation.
-	if c.foreign || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil {
+	if c.mayBeServerHandle || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil {
 		return
 	}
 	now := int32(0)
-	if p.single && c.act == actRecordHandle && len(p.expectedHandles) == 1 && c.Proc == tds.ProcPrepExec {
+	if p.isSingleCall && c.act == actRecordHandle && len(p.expectedHandles) == 1 && c.Proc == tds.ProcPrepExec {
 		k := p.expectedHandles[0].key
 		if real, ok := p.cache.remove(k); ok {
 			p.replaced, now = replacedHandle{k, real}, real
@@ -282,7 +282,7 @@ func (p *Plan) End() {
 	case p.replaced.serverHandle == 0 || p.expectedHandles[0].done:
 	case p.responseBegan:
 		// The call failed, and may or may not have freed the old handle.
-		p.cache.garbage = append(p.cache.garbage, p.replaced.serverHandle)
+		p.cache.handlesToFree = append(p.cache.handlesToFree, p.replaced.serverHandle)
 	default:
 		p.cache.put(p.replaced.key, p.replaced.serverHandle)
 	}
@@ -291,7 +291,7 @@ func (p *Plan) End() {
 			p.cache.store.release(l.key.stmt)
 		}
 	}
-	if p.stale {
+	if p.handleRejected {
 		p.invalidate(p.used)
 		for _, k := range p.moreUsed {
 			p.invalidate(k)
@@ -299,7 +299,7 @@ func (p *Plan) End() {
 	}
 	if p.responseBegan {
 		p.cursor.end(p.handles)
-		for _, n := range p.drops {
+		for _, n := range p.handlesToFree {
 			p.handles.drop(n)
 		}
 	}

@@ -68,9 +68,9 @@ func (s *modelSession) drop(h int32) {
 
 // expected is the expected result of a call.
 type expected struct {
-	ran    string // the statement that the server runs
-	drops  int32  // the handle that the call frees
-	learns string // the statement whose handle the call returns
+	ran      string // the statement that the server runs
+	drops    int32  // the handle that the call frees
+	prepares string // the statement whose handle the call returns
 }
 
 // call generates a random call.
@@ -81,13 +81,13 @@ func (w *world) call(s *modelSession) (callSpec, expected) {
 	switch w.rnd.IntN(10) {
 	case 0, 1:
 		if !bad(text) {
-			e.learns = "@a int|" + text
+			e.prepares = "@a int|" + text
 		}
 		return prepare(text), e
 	case 2, 3:
 		if !bad(text) {
-			e.learns = "@a int|" + text
-			e.ran = fmt.Sprint(e.learns, []int32{v})
+			e.prepares = "@a int|" + text
+			e.ran = fmt.Sprint(e.prepares, []int32{v})
 		}
 		c := prepExec(text, nil, v)
 		if w.rnd.IntN(2) == 0 {
@@ -131,8 +131,8 @@ func (w *world) request() {
 		if e.ran != "" {
 			ran = append(ran, e.ran)
 		}
-		if e.learns != "" {
-			learns = append(learns, e.learns)
+		if e.prepares != "" {
+			learns = append(learns, e.prepares)
 		}
 	}
 	b.ran = nil

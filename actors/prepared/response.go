@@ -20,7 +20,7 @@ const msgRanWithoutCursor = 16954
 func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	if !p.responseBegan {
 		p.responseBegan, p.encrypted = true, w.ColumnEncryption
-		p.cursor.expect(p.handles, w)
+		p.cursor.setExpectedColumns(p.handles, w)
 	}
 	if !p.mayRewrite() {
 		err = w.Walk(payload)
@@ -38,7 +38,7 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	if !p.mayRewrite() || err != nil {
 		return false, err
 	}
-	if t, n, ok := w.Gathering(); ok && t == tds.TokenReturnValue && (n > 0 || len(p.hidden) > 0) {
+	if t, n, ok := w.Gathering(); ok && t == tds.TokenReturnValue && (n > 0 || len(p.pendingCombinedCalls) > 0) {
 		p.held = payload
 		return true, nil
 	}
@@ -66,12 +66,12 @@ func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 		}
 	case tds.TokenInfo:
 		if len(body) >= 4 && binary.LittleEndian.Uint32(body) == msgRanWithoutCursor {
-			p.cursor.direct = true
+			p.cursor.ranWithoutCursor = true
 		}
 	case tds.TokenError:
 		if len(body) >= 4 {
 			n := binary.LittleEndian.Uint32(body)
-			p.stale = p.stale || n == errUnknownHandle || n == errInvalidHandle
+			p.handleRejected = p.handleRejected || n == errUnknownHandle || n == errInvalidHandle
 		}
 	}
 	return nil
@@ -102,11 +102,11 @@ func (p *Plan) translateReturnValue(body []byte, at int) error {
 	}
 	for i := range p.expectedHandles {
 		l := &p.expectedHandles[i]
-		if l.done || l.call != p.call && !p.single {
+		if l.done || l.call != p.call && !p.isSingleCall {
 			continue
 		}
 		// A statement that ran without a cursor may have got an ordinary statement handle.
-		l.key.cursor = l.key.cursor && (!p.cursor.direct || real >= firstCursor)
+		l.key.cursor = l.key.cursor && (!p.cursor.ranWithoutCursor || real >= firstCursor)
 		p.cache.put(l.key, real)
 		l.done = true
 		p.pending--

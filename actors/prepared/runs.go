@@ -7,7 +7,7 @@ import (
 // Statement returns the statement that a call of sp_execute or sp_cursorexecute runs; nil
 // for other calls and unknown handles. The call need not have been read to its end.
 func (h *Handles) Statement(c *Call) *statement.PreparedText {
-	if !c.executes() || c.unusual || c.Handle.Kind != HandleInt {
+	if !c.executes() || c.hasUnusualParam || c.Handle.Kind != HandleInt {
 		return nil
 	}
 	if st := h.statement(c.Handle.Value); st != nil {

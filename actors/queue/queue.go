@@ -25,7 +25,7 @@ type Queue[R any] struct {
 	timer            *actor.Timer
 	wakeAt           time.Time
 	notifiedDeadline time.Time // the deadline of which the governor was last notified
-	unsent           bool      // the last notification failed, because the governor's mailbox was full
+	notifyFailed     bool      // the last notification failed, because the governor's mailbox was full
 }
 
 // wakeSlack delays the timer so that deadlines that are close to each other expire
@@ -46,17 +46,17 @@ func (q *Queue[R]) Receive(c *actor.Context[Msg[R]], m Msg[R]) {
 	case wakeUp[R]:
 		q.timer = nil
 		if q.state.due(time.Now()) {
-			if q.unsent = q.notify() != nil; !q.unsent {
+			if q.notifyFailed = q.notify() != nil; !q.notifyFailed {
 				q.notifiedDeadline = q.state.earliest
 			}
 		}
 	}
-	q.arm(c)
+	q.armDeadlineTimer(c)
 }
 
-// arm sets the timer for the earliest deadline, unless the governor was already
+// armDeadlineTimer sets the timer for the earliest deadline, unless the governor was already
 // notified of it.
-func (q *Queue[R]) arm(c *actor.Context[Msg[R]]) {
+func (q *Queue[R]) armDeadlineTimer(c *actor.Context[Msg[R]]) {
 	at := q.state.earliest
 	if at.IsZero() || at.Equal(q.notifiedDeadline) || q.timer != nil && !at.Before(q.wakeAt) {
 		return
@@ -79,7 +79,7 @@ type Info struct {
 // Inspect implements actor.Inspector.
 func (q *Queue[R]) Inspect() any {
 	i := Info{Waiting: q.state.Len(), Limit: q.state.limit}
-	if q.unsent {
+	if q.notifyFailed {
 		i.Unsent = 1
 	}
 	if p := q.state.first; p != nil {

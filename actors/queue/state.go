@@ -53,8 +53,8 @@ type State[R any] struct {
 // entry is a waiter's node in the list of all waiters.
 type entry[R any] struct {
 	Waiter[R]
-	queue         *tenantQueue[R]
-	ahead, behind *entry[R]
+	queue      *tenantQueue[R]
+	prev, next *entry[R]
 }
 
 // tenantQueue holds the waiters of one tenant, in order of arrival.
@@ -98,19 +98,19 @@ func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 // insert links p into the list of all waiters. It searches from the tail, where p
 // nearly always belongs.
 func (s *State[R]) insert(p *entry[R]) {
-	p.ahead = s.last
-	for p.ahead != nil && p.ahead.Order > p.Order {
-		p.ahead = p.ahead.ahead
+	p.prev = s.last
+	for p.prev != nil && p.prev.Order > p.Order {
+		p.prev = p.prev.prev
 	}
-	if p.ahead == nil {
-		p.behind, s.first = s.first, p
+	if p.prev == nil {
+		p.next, s.first = s.first, p
 	} else {
-		p.behind, p.ahead.behind = p.ahead.behind, p
+		p.next, p.prev.next = p.prev.next, p
 	}
-	if p.behind == nil {
+	if p.next == nil {
 		s.last = p
 	} else {
-		p.behind.ahead = p
+		p.next.prev = p
 	}
 }
 
@@ -133,15 +133,15 @@ func (s *State[R]) addToTenantQueue(p *entry[R]) {
 
 func (s *State[R]) remove(p *entry[R]) {
 	delete(s.byID, p.ID)
-	if p.ahead == nil {
-		s.first = p.behind
+	if p.prev == nil {
+		s.first = p.next
 	} else {
-		p.ahead.behind = p.behind
+		p.prev.next = p.next
 	}
-	if p.behind == nil {
-		s.last = p.ahead
+	if p.next == nil {
+		s.last = p.prev
 	} else {
-		p.behind.ahead = p.ahead
+		p.next.prev = p.prev
 	}
 	l := p.queue
 	switch at := slices.Index(l.waiting, p); {
@@ -175,7 +175,7 @@ func (s *State[R]) Remove(id actor.ID) bool {
 
 // Expire removes and returns the requests whose deadline has passed.
 func (s *State[R]) Expire(now time.Time) (late []R) {
-	for p := s.first; p != nil; p = p.behind {
+	for p := s.first; p != nil; p = p.next {
 		if !p.Deadline.After(now) {
 			s.remove(p)
 			late = append(late, p.Request)
@@ -189,7 +189,7 @@ func (s *State[R]) Expire(now time.Time) (late []R) {
 // request with that deadline may have been served.
 func (s *State[R]) due(now time.Time) bool {
 	s.earliest = time.Time{}
-	for p := s.first; p != nil; p = p.behind {
+	for p := s.first; p != nil; p = p.next {
 		s.noteDeadline(p.Deadline)
 	}
 	return !s.earliest.IsZero() && !s.earliest.After(now)
@@ -213,7 +213,7 @@ func (s *State[R]) Oldest() (r R) {
 // All yields the requests in order of arrival.
 func (s *State[R]) All() iter.Seq[R] {
 	return func(yield func(R) bool) {
-		for p := s.first; p != nil && yield(p.Request); p = p.behind {
+		for p := s.first; p != nil && yield(p.Request); p = p.next {
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (r *reader) mentionBackendUse(t *token, names *Names) {
 	if use == 0 {
 		return
 	}
-	if r.mentions.fired = true; r.stmt == kwDrop || r.stmt == kwGrant {
+	if r.mentions.namesIndirectCode = true; r.stmt == kwDrop || r.stmt == kwGrant {
 		return
 	}
 	r.spid.found = r.spid.found || use&BySPID != 0

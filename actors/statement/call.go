@@ -5,7 +5,7 @@ import "strings"
 // analyzeCall analyzes a procedure call. If ok is false, some arguments are unknown,
 // so nothing is inferred from a missing one.
 func (r *reader) analyzeCall(name string, args []argument, ok bool) {
-	p := r.procedureCalled(name)
+	p := r.classifyCallee(name)
 	ok = nameByPosition(args, p.parameters()) && ok
 	r.noteDatabaseCall(name)
 	switch p {
@@ -34,7 +34,7 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	case procCursorUnprepare:
 		if a := findArgument(args, "@handle", 0); ok && a != nil {
 			if n, isInt := a.value.integer(); isInt && !a.minus && n < 1<<31 {
-				r.notePinEnded(event{reason: Prepared, name: preparedCursor(int32(n)), exact: true})
+				r.notePinEnded(event{reason: Prepared, name: preparedCursorName(int32(n)), exact: true})
 			}
 		}
 	case procSetAppRole:
@@ -65,7 +65,7 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 			r.noteDatabaseReplaced(AnyName)
 		}
 		// A renamed #table can no longer be tracked by name.
-		if a := findArgument(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
+		if a := findArgument(args, "@objname", 0); a != nil && (a.value.hasPrefix("#") || a.value.kind == tokVar) || !ok {
 			r.addEvent(event{kind: pinMade, reason: TempTable})
 		}
 	}
@@ -104,7 +104,7 @@ func (r *reader) resetConnectionCall(firstRPC bool) {
 
 // inMsdb classifies a procedure that is a system procedure only in msdb.
 func (r *reader) inMsdb() procedure {
-	n, ok := r.resolved(r.callee)
+	n, ok := r.qualifyName(r.callee)
 	if ok && equalsWord(n.Database, "MSDB") {
 		return procHarmless
 	}
@@ -133,18 +133,18 @@ func (r *reader) getAppLock(args []argument, ok bool) {
 	}
 	name, _ := findArgument(args, "@Resource", 0).text()
 	kind := pinWithStatus
-	if r.stored { // the response has another procedure's return status
+	if r.isModule { // the response has another procedure's return status
 		kind = pinMade
 	}
 	r.addEvent(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})
-	r.noteLockStatusKept()
+	r.noteLockStatusStored()
 }
 
 // canProbeLock reports whether APPLOCK_MODE can check a lock. That function sees
 // only the locks of the current database, for one principal.
 func (r *reader) canProbeLock(name string, args []argument) bool {
 	plain := name == truncateName(name) && strings.IndexFunc(name, func(c rune) bool { return c < ' ' || c > '~' }) < 0
-	return plain && r.runsHere(r.callee) && findAny(args, "@DbPrincipal", 4) == nil
+	return plain && r.runsInSessionDatabase(r.callee) && findAny(args, "@DbPrincipal", 4) == nil
 }
 
 // releaseAppLock analyzes sp_releaseapplock, which must run as often as

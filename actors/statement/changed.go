@@ -15,7 +15,7 @@ const maxChanged = 16
 func (v *Verdict) ChangedDatabases() []string { return v.changed }
 
 // DropsDatabase reports whether the request may drop a database.
-func (v *Verdict) DropsDatabase() bool { return v.drops }
+func (v *Verdict) DropsDatabase() bool { return v.dropsDatabase }
 
 // Defines reports whether the module may change the stored code of its database.
 func (m *Module) Defines() bool { return m.defines }
@@ -94,7 +94,7 @@ func (r *reader) noteDatabaseCall(name string) {
 func (r *reader) noteDatabaseReplaced(name string) {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
-		r.v.replaces = true
+		r.v.replacesDatabase = true
 		r.v.addChanged(name)
 	}
 }

@@ -63,7 +63,7 @@ func (j Judge) Module(definition string) *Module {
 	r.run()
 	r.end()
 	m := r.module()
-	m.defines, m.replaces = r.v.defines, r.v.replaces
+	m.defines, m.replacesDatabase = r.v.defines, r.v.replacesDatabase
 	return m
 }
 
@@ -88,7 +88,7 @@ func (j Judge) MayWrite(text string) *Module {
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, text), true
 	var t token
 	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
-		r.mention(&t)
+		r.noteMention(&t)
 		r.spid.step(&t, true)
 		r.followLoginValues(&t)
 	}
@@ -101,7 +101,7 @@ func (j Judge) MayWrite(text string) *Module {
 // so it starts as a value that no literal equals, and every SET changes it.
 func (r *reader) beginStored(j Judge) {
 	r.begin(j, Settings{contextInfo: "the caller's"}, true, 0)
-	r.stored = true
+	r.isModule = true
 }
 
 // skipModuleHeader skips to the body of a module. The body follows the first AS that
@@ -140,9 +140,9 @@ func (r *reader) callStored(n ObjectName) bool {
 	// The summary shows whether the procedure writes or inserts, but not in which order its statements
 	// run.
 	r.v.Effects |= Unseen
-	r.tran, r.transacted = tranUnclear, true
+	r.tran, r.tranMayHaveEnded = tranUnclear, true
 	r.noteImplicitBegin(kwExec)
-	if n, ok := r.resolved(n); ok {
+	if n, ok := r.qualifyName(n); ok {
 		r.applyModule(r.j.Code.Procedure(n), n, false)
 	} else {
 		r.v.Effects |= Identity | Writes | Remembered

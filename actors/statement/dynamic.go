@@ -151,8 +151,8 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position) {
 	r.initInnerReader(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
-	n.mayHaveExited, n.looped, n.first = true, true, at == atStart // the fragment may run any number of times
-	n.in = r.siteIn
+	n.mayHaveExited, n.textMayRepeat, n.beforeFirstStatement = true, true, at == atStart // the fragment may run any number of times
+	n.databaseOverride = r.siteIn
 	if r.siteAs {
 		n.impersonations = 1
 	}

@@ -200,5 +200,5 @@ func FuzzDynamicSQL(f *testing.F) {
 		f.Add("DECLARE @q nvarchar(max), @w nvarchar(max) " + c.text)
 	}
 	j := Judge{Code: dynamicFakeCode()}
-	f.Fuzz(func(t *testing.T, text string) { sameInParts(t, j, text[:min(len(text), maxKept/4)]) })
+	f.Fuzz(func(t *testing.T, text string) { sameInParts(t, j, text[:min(len(text), maxPartialTokenBytes/4)]) })
 }

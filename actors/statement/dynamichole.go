@@ -78,12 +78,12 @@ func (r *reader) handleTracedToken(t *token) bool {
 		return true
 	case !r.midway, r.stmt == kwUse && r.n == 1, r.stmt == kwSet && (r.prev == kwOn || r.prev == kwOff):
 		if id != gap {
-			r.tracer.enqueueStart(id, r.first)
+			r.tracer.enqueueStart(id, r.beforeFirstStatement)
 			r.midway = !r.tracer.variables[id].blank
-			r.first = r.first && !r.midway
+			r.beforeFirstStatement = r.beforeFirstStatement && !r.midway
 		}
 		return true
-	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.bare && id == gap,
+	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.isBareCall && id == gap,
 		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
 		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
 		r.pinForUnknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does

@@ -14,13 +14,13 @@ const (
 func (r *reader) addEvent(e event) {
 	e.tran = r.tran
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
-	e.uncounted = e.uncounted || r.loops
-	if e.reason.counted() && r.loops && r.guarded {
+	e.uncounted = e.uncounted || r.statementMayRepeat
+	if e.reason.counted() && r.statementMayRepeat && r.guarded {
 		e.loose = true // in a WHILE body without a block, one release does not undo all iterations
 	}
 	if e.kind == pinTransient && r.inTry() {
-		e.kind, e.cond, e.endedIn = pinMade, true, r.innerTry() // the response will not show the error
-		e.loose = e.endedIn == 0 || r.overflowFrames > 0
+		e.kind, e.cond, e.endedInTry = pinMade, true, r.innerTry() // the response will not show the error
+		e.loose = e.endedInTry == 0 || r.overflowFrames > 0
 	}
 	r.record(e)
 }
@@ -45,10 +45,10 @@ func (r *reader) compact() {
 		events = append(events, e)
 	})
 	moved := func(at int) int { return max(at-old, 0) + len(events) }
-	r.loosened = moved(r.loosened)
+	r.undoableFrom = moved(r.undoableFrom)
 	for i := range r.frames[:r.frameCount] {
 		f := &r.frames[i]
-		f.events, f.loosened = moved(f.events), moved(f.loosened)
+		f.events, f.undoableFrom = moved(f.events), moved(f.undoableFrom)
 	}
 	r.v.events, r.v.compacted = append(events, r.v.events[old:]...), true
 }

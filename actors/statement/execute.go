@@ -29,14 +29,14 @@ func (c *rpc) resolveCallEscape(text []byte) bool {
 		return false
 	}
 	r := &c.call
-	r.name, r.proc, r.textIndex, r.from = name, procedureNamed(name), -1, r.n+1
+	r.name, r.proc, r.textIndex, r.firstArgIndex = name, procedureNamed(name), -1, r.n+1
 	return true
 }
 
 // resolvePrepExecRPC treats the text of sp_prepexecrpc as an ODBC call escape of a
 // system procedure, if it is one.
 func (c *rpc) resolvePrepExecRPC() bool {
-	return c.call.name == "sp_prepexecrpc" && c.headLen < rpcDigest && c.resolveCallEscape(c.head[c.textStart:c.headLen])
+	return c.call.name == "sp_prepexecrpc" && c.headLen < rpcDigestBytes && c.resolveCallEscape(c.head[c.textStart:c.headLen])
 }
 
 // execute analyzes a prepared statement as if the request contained its text.
@@ -47,7 +47,7 @@ func (c *rpc) execute(p *PreparedText) {
 		if c.resolveCallEscape(p.Text) {
 			return
 		}
-		if q.proc, q.values = procText, 1; len(p.Params) <= maxDeclared {
+		if q.proc, q.firstValueIndex = procText, 1; len(p.Params) <= maxDeclarationBytes {
 			q.declaration = append(q.declaration, p.Params...)
 		}
 	}

@@ -10,22 +10,22 @@ func (r *reader) handleKeyword(t *token) bool {
 	}
 	if k > lastStarter {
 		r.innerKeyword(k)
-		return k == kwCall && r.brace
+		return k == kwCall && r.inODBCCall
 	}
 	if r.paren > 0 || r.stmt == kwExec && r.n == 0 || !r.startsStatement(k) { // EXEC is followed by a name
 		return false
 	}
-	r.first = false
+	r.beforeFirstStatement = false
 	switch k {
 	case kwBegin, kwEnd:
 		r.endStatement()
 		r.pendingBeginOrEnd = k
 	case kwElse:
 		r.endStatement()
-		r.guard, r.loopNext = true, r.loops
-		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.held}
+		r.nextIsGuarded, r.loopNext = true, r.statementMayRepeat
+		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.impliesGranted}
 	case kwThrow: // after anything but a semicolon THROW may be an alias
-		if r.stmt == noKeyword && !r.guard {
+		if r.stmt == noKeyword && !r.nextIsGuarded {
 			r.doThrow()
 		}
 		r.start(k)
@@ -44,7 +44,7 @@ func (r *reader) innerKeyword(k keyword) {
 			r.push(frame{isCase: true, cond: r.blockCond()})
 		}
 	case kwCall:
-		if r.brace {
+		if r.inODBCCall {
 			r.start(kwExec)
 		}
 	case kwInto:
@@ -56,11 +56,11 @@ func (r *reader) innerKeyword(k keyword) {
 		}
 	case kwValues, kwDefault:
 		if r.stmt == kwInsert && r.paren == 0 {
-			r.rows, r.values = true, r.values || !r.rows
+			r.sawRowSource, r.values = true, r.values || !r.sawRowSource
 		}
 	case kwStatistics:
 		if r.prev == kwUpdate {
-			r.update = false
+			r.expectsUpdateSet = false
 		}
 	case kwOn, kwTo, kwFrom:
 		r.inPermissionList = false
@@ -88,8 +88,8 @@ func (r *reader) startsStatement(k keyword) bool {
 			return false
 		}
 	case kwSet:
-		if r.update {
-			r.update = false
+		if r.expectsUpdateSet {
+			r.expectsUpdateSet = false
 			return false
 		}
 		// ALTER DATABASE x SET, ALTER DATABASE SCOPED CONFIGURATION ... SET
@@ -112,8 +112,8 @@ func (r *reader) startsStatement(k keyword) bool {
 		}
 		return !r.inPermissionList
 	case kwSelect:
-		if r.stmt == kwInsert && !r.rows {
-			r.rows = true // INSERT ... SELECT
+		if r.stmt == kwInsert && !r.sawRowSource {
+			r.sawRowSource = true // INSERT ... SELECT
 			return false
 		}
 		return !r.inPermissionList
@@ -143,26 +143,26 @@ func (r *reader) start(k keyword) {
 	inherit := k == kwExec && r.stmt == kwInsert && r.cond
 	r.endStatement()
 	r.stmt, r.hiddenCount, r.mayKeepRowCount = k, false, false
-	r.cond = r.blockCond() || r.guard || r.mayHaveExited || inherit
-	r.loops = r.loopNext || r.blockLoops()
-	r.guarded = r.guard || inherit
+	r.cond = r.blockCond() || r.nextIsGuarded || r.mayHaveExited || inherit
+	r.statementMayRepeat = r.loopNext || r.blockLoops()
+	r.guarded = r.nextIsGuarded || inherit
 	r.test, r.nextTest = r.nextTest, statusTest{}
 	r.noteEarlyExit(k)
-	r.guard, r.loopNext = false, false
+	r.nextIsGuarded, r.loopNext = false, false
 	r.noteImplicitBegin(k)
 	r.noteOpenTransaction(k)
 	switch k {
 	case kwSet, kwUse, kwExec, kwCreate, kwAlter, kwDrop, kwDBCC, kwDeallocate, kwDeclare, kwOpen, kwClose, kwSetuser:
 		r.collect = true
 	case kwIf:
-		r.collect, r.guard, r.loopNext = true, true, r.loops
+		r.collect, r.nextIsGuarded, r.loopNext = true, true, r.statementMayRepeat
 	case kwWhile:
-		r.guard, r.loopNext = true, true
+		r.nextIsGuarded, r.loopNext = true, true
 	case kwReturn, kwGoto:
 		r.mayHaveExited = true
 		r.hasGoto = r.hasGoto || k == kwGoto
 	case kwUpdate:
-		r.update = true
+		r.expectsUpdateSet = true
 		r.v.Effects |= Writes
 	case kwDelete, kwTruncate:
 		r.v.Effects |= Writes
@@ -172,12 +172,12 @@ func (r *reader) start(k keyword) {
 		r.noteInsert()
 	case kwBegin:
 		r.v.Effects |= Begins
-		if r.tran = tranUnclear; !r.cond && r.noExecOptions() == 0 && !r.transacted {
+		if r.tran = tranUnclear; !r.cond && r.noExecOptions() == 0 && !r.tranMayHaveEnded {
 			r.tran = tranInside
 		}
 	case kwCommit:
 		r.v.Effects |= Commits
-		r.tran, r.transacted = tranUnclear, true
+		r.tran, r.tranMayHaveEnded = tranUnclear, true
 	case kwRollback:
 		r.v.Effects |= RollsBack
 		r.collect = true
@@ -236,21 +236,21 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 		r.push(frame{cond: true, catch: true, catches: r.lastTry})
 		return true
 	}
-	r.push(frame{cond: r.blockCond() || r.guard || r.mayHaveExited})
+	r.push(frame{cond: r.blockCond() || r.nextIsGuarded || r.mayHaveExited})
 	return false
 }
 
 func (r *reader) push(f frame) {
 	f.loop = r.loopNext || r.blockLoops()
 	if !f.isCase {
-		f.guarded, f.test, r.nextTest = r.guard, r.nextTest, statusTest{}
-		r.guard, r.loopNext = false, false
+		f.guarded, f.test, r.nextTest = r.nextIsGuarded, r.nextTest, statusTest{}
+		r.nextIsGuarded, r.loopNext = false, false
 	}
 	if r.overflowFrames > 0 || r.frameCount == maxFrames {
 		r.overflowFrames++
 		return
 	}
-	f.isLoopBody, f.events, f.loosened = r.nextBlockIsLoop, len(r.v.events), len(r.v.events)
+	f.isLoopBody, f.events, f.undoableFrom = r.nextBlockIsLoop, len(r.v.events), len(r.v.events)
 	r.nextBlockIsLoop = false
 	r.frames[r.frameCount] = f
 	r.frameCount++
@@ -263,8 +263,8 @@ func (r *reader) pop() {
 	case r.frameCount > 0:
 		r.frameCount--
 		r.endBlock(&r.frames[r.frameCount])
-		if r.generatedIn > r.frameCount+1 {
-			r.generatedIn = 0
+		if r.insertDepth > r.frameCount+1 {
+			r.insertDepth = 0
 		}
 	default:
 		r.malformed, r.mayHaveExited = true, true
@@ -276,7 +276,7 @@ func (r *reader) blockCond() bool {
 }
 
 func (r *reader) blockLoops() bool {
-	return r.looped || r.overflowFrames > 0 || r.frameCount > 0 && r.frames[r.frameCount-1].loop
+	return r.textMayRepeat || r.overflowFrames > 0 || r.frameCount > 0 && r.frames[r.frameCount-1].loop
 }
 
 // endStatement analyzes the statement that was read.
@@ -323,9 +323,9 @@ func (r *reader) endStatement() {
 		r.lastTest = statusTest{}
 	}
 	r.statements++
-	r.stmt, r.n, r.saved, r.truncated, r.collect, r.bare = noKeyword, 0, 0, false, false, false
+	r.stmt, r.n, r.copiedTokens, r.truncated, r.collect, r.isBareCall = noKeyword, 0, 0, false, false, false
 	r.alteredDatabase = ""
-	r.update, r.rows, r.values, r.inPermissionList = false, false, false, false
+	r.expectsUpdateSet, r.sawRowSource, r.values, r.inPermissionList = false, false, false, false
 }
 
 // notePinEnded records that a pin has ended, or may have.

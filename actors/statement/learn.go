@@ -67,11 +67,11 @@ func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 		}
 		if c.acquisitions > 0 || c.transient && call.uncertain {
 			p := st.pin(c.reason, c.name, call.Digest, now)
-			p.inCurrentDB = call.inCurrentDB && !c.elsewhere && (p.count == 1 || p.inCurrentDB)
+			p.inCurrentDB = call.inCurrentDB && !c.cannotProbe && (p.count == 1 || p.inCurrentDB)
 			p.uncertain, p.uncounted, p.inTran, p.probed = true, true, false, false
 		}
 	}
-	if m.sets {
+	if m.setsContextInfo {
 		st.Settings = st.Settings.Forget(1 << ContextInfo)
 	}
 }
@@ -88,7 +88,7 @@ func (st *State) markUncertain(r Reason) {
 // Unseen returns the name of the UnseenCode pin that the module leaves, or "".
 func (m *Module) Unseen() string {
 	for i := range m.changes {
-		if c := &m.changes[i]; c.reason == UnseenCode && c.name != overBudget {
+		if c := &m.changes[i]; c.reason == UnseenCode && c.name != overflowPinName {
 			return c.name
 		}
 	}

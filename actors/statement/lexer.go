@@ -100,13 +100,13 @@ func (l *lexer) next(t *token) {
 			return
 		case classDigit:
 			l.pos = i
-			l.number(t)
+			l.readNumber(t)
 			return
 		case classSign:
 			l.pos = i
 			if c == '$' && i+3 < len(b) && b[i+3] == 0 && b[i+2] < 0x80 && classes[b[i+2]] == classDigit {
 				l.pos += 2
-				l.number(t)
+				l.readNumber(t)
 				t.origin = fromMoney
 				return
 			}
@@ -156,7 +156,7 @@ func (l *lexer) punct(t *token, c byte) bool {
 			l.pos, l.mode, l.depth = i+4, modeComment, 1
 			return true
 		case c == '.' && n < 0x80 && classes[n] == classDigit:
-			l.number(t)
+			l.readNumber(t)
 			return false
 		}
 	}

@@ -1,7 +1,7 @@
 package statement
 
-// number reads a binary constant, or the longest prefix of the input that is a number.
-func (l *lexer) number(t *token) {
+// readNumber reads a binary constant, or the longest prefix of the input that is a number.
+func (l *lexer) readNumber(t *token) {
 	b := l.b
 	start := l.pos
 	i := start
@@ -9,7 +9,7 @@ func (l *lexer) number(t *token) {
 	if isUnit(b, i, '0') && (isUnit(b, i+2, 'x') || isUnit(b, i+2, 'X')) {
 		t.kind = tokBinary
 		i = hexDigits(b, i+4)
-		for next := continuation(b, i); next > i; next = continuation(b, i) {
+		for next := skipContinuation(b, i); next > i; next = skipContinuation(b, i) {
 			i, t.incomplete = hexDigits(b, next), true
 		}
 	} else {
@@ -62,9 +62,9 @@ func hexDigits(b []byte, i int) int {
 	return i
 }
 
-// continuation skips the line continuation (a backslash and a line break) at offset i of a
+// skipContinuation skips the line continuation (a backslash and a line break) at offset i of a
 // binary constant, if there is one.
-func continuation(b []byte, i int) int {
+func skipContinuation(b []byte, i int) int {
 	end := i + 2
 	if isUnit(b, end, '\r') {
 		end += 2

@@ -5,12 +5,16 @@ import "strings"
 // statusTest records what a condition implies about the return status of
 // sp_getapplock. A negative status means that the lock was not granted.
 type statusTest struct {
-	lock int // event.lock of the sp_getapplock call; 0 if the condition tests something else
-	held bool
+	lock           int // event.lock of the sp_getapplock call; 0 if the condition tests something else
+	impliesGranted bool
 }
 
-func (t statusTest) granted(e *event) bool { return t.lock != 0 && t.lock == e.lock && t.held }
-func (t statusTest) refused(e *event) bool { return t.lock != 0 && t.lock == e.lock && !t.held }
+func (t statusTest) granted(e *event) bool {
+	return t.lock != 0 && t.lock == e.lock && t.impliesGranted
+}
+func (t statusTest) refused(e *event) bool {
+	return t.lock != 0 && t.lock == e.lock && !t.impliesGranted
+}
 
 // lockStatus tracks the variable that received the return status of the last sp_getapplock,
 // so that an IF directly after the call can be recognized as a test of that status.
@@ -22,9 +26,9 @@ type lockStatus struct {
 	lastTest       statusTest // condition of the previous statement or block; used by ELSE
 }
 
-// noteLockStatusKept records that EXEC @status = sp_getapplock has stored its return status
+// noteLockStatusStored records that EXEC @status = sp_getapplock has stored its return status
 // in a variable. The call's event must be the most recent event.
-func (r *reader) noteLockStatusKept() {
+func (r *reader) noteLockStatusStored() {
 	if r.stmt == kwExec && assignmentPrefixLen(r.toks[:r.n]) == 2 && !r.guarded {
 		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1
 		r.v.events[len(r.v.events)-1].lock = r.statusLock
@@ -55,6 +59,6 @@ func (r *reader) readLockStatusTest() {
 	case "<0", "<=-1", "NOTIN(0,1)":
 		r.nextTest = statusTest{lock: r.statusLock}
 	case ">=0", ">-1", "IN(0,1)":
-		r.nextTest = statusTest{lock: r.statusLock, held: true}
+		r.nextTest = statusTest{lock: r.statusLock, impliesGranted: true}
 	}
 }

@@ -9,15 +9,15 @@ import (
 
 // mentions tracks the names and statements of a text that matter for triggers.
 type mentions struct {
-	writes  bool // the text has INSERT, UPDATE, DELETE or MERGE
-	defines bool // the text creates, alters or drops a module or synonym
-	ddl     bool // inside a CREATE, ALTER or DROP that has not named a temporary object so far
-	drops   bool // the statement is a DROP, which may list several names
-	begun   bool // at least one token has been read
-	fired   bool // the text names a table that may have triggers, or an object whose result depends on the backend
-	lost    bool // some tables are untracked: their database is unknown, or the list is full
-	uses    bool // the text has a USE statement
-	touched []ObjectName
+	writes             bool // the text has INSERT, UPDATE, DELETE or MERGE
+	defines            bool // the text creates, alters or drops a module or synonym
+	inDDL              bool // inside a CREATE, ALTER or DROP that has not named a temporary object so far
+	drops              bool // the statement is a DROP, which may list several names
+	begun              bool // at least one token has been read
+	namesIndirectCode  bool // the text names a table that may have triggers, or an object whose result depends on the backend
+	hasUntrackedTables bool // some tables are untracked: their database is unknown, or the list is full
+	hasUse             bool // the text has a USE statement
+	touched            []ObjectName
 
 	database databaseDDL
 	position tablePosition
@@ -52,9 +52,9 @@ func (n *dottedName) add(text []byte) {
 // assumed to write every table in the databases involved, for up to maxTouched databases.
 const maxTouched = 64
 
-// mention checks whether a token names an object with triggers. Any word can
+// noteMention checks whether a token names an object with triggers. Any word can
 // be such a name, because few keywords are reserved.
-func (r *reader) mention(t *token) {
+func (r *reader) noteMention(t *token) {
 	s, n := &r.mentions, &r.mentions.name
 	r.noteDDL(t)
 	r.noteDatabaseDDL(t)
@@ -88,7 +88,7 @@ func (r *reader) mention(t *token) {
 	n.dot = false
 	names := r.j.Code.Names()
 	r.mentionBackendUse(t, names)
-	if !n.table && !s.ddl && (names == nil || len(names.objects) == 0) {
+	if !n.table && !s.inDDL && (names == nil || len(names.objects) == 0) {
 		n.add(nil)
 		return
 	}
@@ -99,7 +99,7 @@ func (r *reader) mention(t *token) {
 	// A name that may have triggers also counts where no table is expected, in case the
 	// statement was misparsed.
 	if !n.table && names != nil && names.has(text) {
-		r.touchHere(n.part(n.parts-1), text)
+		r.touchInInitialDatabase(n.part(n.parts-1), text)
 	}
 	n.add(text)
 }
@@ -125,8 +125,8 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 	case startsWrite(t.kw):
 		s.writes = true
 	case t.kw == kwUse && s.position.depth == 0:
-		s.uses = true
-		s.lost = s.lost || s.writes && (r.loopNext || r.blockLoops()) // in a loop, earlier writes run again in the new database
+		s.hasUse = true
+		s.hasUntrackedTables = s.hasUntrackedTables || s.writes && (r.loopNext || r.blockLoops()) // in a loop, earlier writes run again in the new database
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
 		if isDefiningKeyword(r.prev) {
 			s.defines = true
@@ -157,7 +157,7 @@ func (r *reader) endName() {
 		o.Database, known = r.database()
 	}
 	if !known {
-		r.mentions.lost = true
+		r.mentions.hasUntrackedTables = true
 		return
 	}
 	if r.placeholderIn(o.Schema) || len(o.Schema) == 0 && r.placeholderIn(o.Name) {
@@ -171,9 +171,9 @@ func (r *reader) endName() {
 	}
 }
 
-// touchHere records that the text may write a table in its initial database. It does nothing
+// touchInInitialDatabase records that the text may write a table in its initial database. It does nothing
 // if a USE has left that database.
-func (r *reader) touchHere(schema, name []byte) {
+func (r *reader) touchInInitialDatabase(schema, name []byte) {
 	if r.placeholderIn(schema) {
 		schema = []byte(anyName)
 	}
@@ -189,7 +189,7 @@ func (r *reader) touch(n ObjectName) {
 		return
 	}
 	// Under impersonation, and in the dynamic SQL of a module, the default schema is not known.
-	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0 || r.stored && r.level > 0) {
+	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0 || r.isModule && r.level > 0) {
 		n.Schema = []byte(anyName)
 	}
 	has := func(n ObjectName) bool {
@@ -206,7 +206,7 @@ func (r *reader) touch(n ObjectName) {
 		}
 	}
 	if len(s.touched) == 2*maxTouched {
-		s.lost = true
+		s.hasUntrackedTables = true
 		return
 	}
 	s.touched = append(s.touched, ObjectName{bytes.Clone(n.Database), bytes.Clone(n.Schema), bytes.Clone(n.Name)})
@@ -217,21 +217,21 @@ func (r *reader) touch(n ObjectName) {
 func (r *reader) noteDDL(t *token) {
 	s := &r.mentions
 	switch {
-	case t.kw == kwIf && s.ddl: // DROP TABLE IF EXISTS
+	case t.kw == kwIf && s.inDDL: // DROP TABLE IF EXISTS
 	case t.kw > noKeyword && t.kw < lastStarter:
-		if s.ddl || t.kw == kwGrant || t.kw == kwDeny || t.kw == kwRevoke {
+		if s.inDDL || t.kw == kwGrant || t.kw == kwDeny || t.kw == kwRevoke {
 			r.noteCatalogChange()
 		}
 		s.drops = t.kw == kwDrop
-		s.ddl = s.drops || t.kw == kwCreate || t.kw == kwAlter
+		s.inDDL = s.drops || t.kw == kwCreate || t.kw == kwAlter
 	case s.drops && t.is(','):
-		if s.ddl {
+		if s.inDDL {
 			r.noteCatalogChange()
 		}
-		s.ddl = true
-	case s.ddl && t.isName() && t.begins("#"):
-		s.ddl = false
-	case s.ddl && t.isName() && s.name.dot && s.name.parts == 2: // the last part of a three-part name
+		s.inDDL = true
+	case s.inDDL && t.isName() && t.hasPrefix("#"):
+		s.inDDL = false
+	case s.inDDL && t.isName() && s.name.dot && s.name.parts == 2: // the last part of a three-part name
 		r.noteChange(s.name.part(0), !r.placeholderIn(s.name.part(0)))
 	}
 }
@@ -262,26 +262,26 @@ func (r *reader) analyzeIndirect() {
 	r.endName()
 	s := &r.mentions
 	r.v.defines = r.v.defines || s.defines
-	if s.ddl {
+	if s.inDDL {
 		r.noteCatalogChange()
 	}
 	if names := r.j.Code.Names(); s.writes && names != nil && names.partial {
 		r.v.Effects |= Private
 	}
-	s.ddl, s.drops = false, false
-	if s.writes && (s.lost || s.uses && r.hasGoto) {
+	s.inDDL, s.drops = false, false
+	if s.writes && (s.hasUntrackedTables || s.hasUse && r.hasGoto) {
 		r.pinForUnknownCode("triggers of tables that are not known")
 	}
 	if s.writes && len(s.touched) > 0 {
 		r.cond = true // the triggers might not fire: the text may name the table without writing to it
-		s.fired = true
+		s.namesIndirectCode = true
 		for _, n := range s.touched {
 			r.applyModule(r.j.Code.Triggers(n), n, true)
 		}
 	}
 	s.touched = nil
 	if r.runsDynamic {
-		r.runsDynamic, r.generatedIn = false, 0 // the dynamic SQL may have run before any INSERT
+		r.runsDynamic, r.insertDepth = false, 0 // the dynamic SQL may have run before any INSERT
 		r.analyzeDynamicSQL()
 	}
 	if both := createsCode | callsMissing; r.v.Effects&both == both {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// written lists the tables whose triggers a verdict reports as not analyzed yet.
-func written(v *Verdict) string {
+// tablesWithUnreadTriggers lists the tables whose triggers a verdict reports as not analyzed yet.
+func tablesWithUnreadTriggers(v *Verdict) string {
 	var names []string
 	for _, ref := range v.Unread() {
 		if ref.Triggers {
@@ -41,7 +41,7 @@ func TestTablesOfAWrite(t *testing.T) {
 		"EXECUTE AS USER = 'u' DELETE a DELETE s.b": "*.a s.b",
 	} {
 		v := j.Batch(u16(text), true, Settings{})
-		if got := written(&v); got != want {
+		if got := tablesWithUnreadTriggers(&v); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 		scan := j.NewScan(BatchText, Settings{})
@@ -49,8 +49,8 @@ func TestTablesOfAWrite(t *testing.T) {
 			scan.Add(part)
 			clear(part)
 		}
-		if v := scan.End(); written(&v) != want {
-			t.Errorf("%s in parts: %q, want %q", text, written(&v), want)
+		if v := scan.End(); tablesWithUnreadTriggers(&v) != want {
+			t.Errorf("%s in parts: %q, want %q", text, tablesWithUnreadTriggers(&v), want)
 		}
 	}
 }
@@ -64,8 +64,8 @@ func TestTablesNamedLikeKeywords(t *testing.T) {
 			if v := (Judge{Code: known}).Batch(u16(text), true, Settings{}); !slices.Contains(v.Reasons(), GlobalTemp) {
 				t.Errorf("%s: pins %v", text, v.Reasons())
 			}
-			if v := (Judge{Code: &fakeCode{}}).Batch(u16(text), true, Settings{}); !strings.Contains(written(&v), name) {
-				t.Errorf("%s: waits for %q", text, written(&v))
+			if v := (Judge{Code: &fakeCode{}}).Batch(u16(text), true, Settings{}); !strings.Contains(tablesWithUnreadTriggers(&v), name) {
+				t.Errorf("%s: waits for %q", text, tablesWithUnreadTriggers(&v))
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func TestTablesOfDynamicSQL(t *testing.T) {
 		"'INSERT #t SELECT 1 FROM ' + @n + '.sys.tables'": "",
 	} {
 		v := Judge{Code: &fakeCode{}}.Batch(u16("DECLARE @n sysname = DB_NAME(), @s nvarchar(99) SET @s = "+expression+" EXEC (@s)"), true, Settings{})
-		got := written(&v)
+		got := tablesWithUnreadTriggers(&v)
 		if got == "" && slices.Contains(v.Reasons(), UnseenCode) {
 			got = "unknown"
 		}
@@ -118,8 +118,8 @@ func TestWritesOfColdDatabasesAreNotRemembered(t *testing.T) {
 		if code.names = nil; i == 3 || i == 4 || i == 5 {
 			code.names, want = NewNames(nil, nil), ""
 		}
-		if v := j.Batch(u16("DELETE t"), true, Settings{}); written(&v) != want {
-			t.Errorf("time %d: waits for %q", i, written(&v))
+		if v := j.Batch(u16("DELETE t"), true, Settings{}); tablesWithUnreadTriggers(&v) != want {
+			t.Errorf("time %d: waits for %q", i, tablesWithUnreadTriggers(&v))
 		}
 	}
 }

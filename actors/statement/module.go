@@ -13,13 +13,13 @@ const maxChanges = 64
 // Module is the net effect of stored code on the session that runs it. It is
 // canonical, bounded (maxChanges, maxUnread) and immutable.
 type Module struct {
-	effects  Effects
-	changes  []change
-	context  Settings // only the CONTEXT_INFO that the module sets, if it sets one
-	sets     bool     // the module sets CONTEXT_INFO
-	unread   []Reference
-	defines  bool // the module may change the stored code of its database
-	replaces bool // the module may replace a whole database
+	effects          Effects
+	changes          []change
+	context          Settings // only the CONTEXT_INFO that the module sets, if it sets one
+	setsContextInfo  bool     // the module sets CONTEXT_INFO
+	unread           []Reference
+	defines          bool // the module may change the stored code of its database
+	replacesDatabase bool // the module may replace a whole database
 
 	login LoginValues
 }
@@ -29,19 +29,21 @@ type Module struct {
 func (m *Module) Unread() []Reference { return m.unread }
 
 // Harmless reports whether the module changes no session state, even if it fails.
-func (m *Module) Harmless() bool { return len(m.changes) == 0 && len(m.unread) == 0 && !m.sets }
+func (m *Module) Harmless() bool {
+	return len(m.changes) == 0 && len(m.unread) == 0 && !m.setsContextInfo
+}
 
 // LeavesState reports whether the module may leave session state behind. It ignores state whose
 // pin reason is silenced. Set failed if an error may have interrupted the module.
 func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
-	return m.sets || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
+	return m.setsContextInfo || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
 		return (c.acquisitions > 0 || c.transient && failed) && !silenced.Has(c.reason)
 	})
 }
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.sets == o.sets && m.defines == o.defines && m.replaces == o.replaces && m.context == o.context && m.login == o.login &&
+	return m.effects == o.effects && m.setsContextInfo == o.setsContextInfo && m.defines == o.defines && m.replacesDatabase == o.replacesDatabase && m.context == o.context && m.login == o.login &&
 		slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
@@ -63,7 +65,7 @@ func Nothing() *Module { return new(Module) }
 // Unreadable returns a module whose definition the server does not show. It pins any client that
 // runs it. name describes the module and how to avoid the pin.
 func Unreadable(name string) *Module {
-	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, acquisitions: 1, elsewhere: true}
+	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, acquisitions: 1, cannotProbe: true}
 	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}}
 }
 
@@ -77,16 +79,16 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 // stops changing (see Same). Without Join, the result can oscillate if one procedure of a cycle
 // creates state and another ends it.
 func Join(a, b *Module) *Module {
-	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
-	m.login, m.replaces = a.login|b.login, a.replaces || b.replaces
-	if m.sets {
+	m := &Module{effects: a.effects | b.effects, setsContextInfo: a.setsContextInfo || b.setsContextInfo, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
+	m.login, m.replacesDatabase = a.login|b.login, a.replacesDatabase || b.replacesDatabase
+	if m.setsContextInfo {
 		m.context = m.context.Forget(1 << ContextInfo)
 	}
 	var s summary
 	for _, c := range slices.Concat(a.changes, b.changes) {
 		j := s.changeFor(c.stateKey)
 		j.mayEnd, j.all, j.anyCase = j.mayEnd || c.mayEnd || c.ends > 0, j.all || c.all, j.anyCase || c.anyCase
-		j.transient, j.elsewhere = j.transient || c.transient, j.elsewhere || c.elsewhere
+		j.transient, j.cannotProbe = j.transient || c.transient, j.cannotProbe || c.cannotProbe
 		if c.acquisitions > 0 {
 			j.acquisitions, j.cond, j.uncounted = 1, true, true
 		}
@@ -103,7 +105,7 @@ func (m *Module) normalized() *Module {
 		m.changes = append(m.changes, Unreadable("more calls than are tracked").changes...)
 	}
 	// Keep only the first UnseenCode change by name, because one such pin is enough.
-	unseen := func(c *change) bool { return c.reason == UnseenCode && c.name != overBudget }
+	unseen := func(c *change) bool { return c.reason == UnseenCode && c.name != overflowPinName }
 	first := -1
 	for i := range m.changes {
 		if c := &m.changes[i]; unseen(c) && (first < 0 || c.name < m.changes[first].name) {
@@ -155,7 +157,7 @@ func (r *reader) module() *Module {
 	}
 	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, login: r.v.login}
 	m.changes = summarize(r.v.events, r.v.Effects)
-	if m.sets = r.v.varied.Has(ContextInfo); m.sets {
+	if m.setsContextInfo = r.v.varied.Has(ContextInfo); m.setsContextInfo {
 		m.context.contextInfo = r.v.Settings.contextInfo
 		m.context.unknown = r.v.Settings.unknown & (1 << ContextInfo)
 	}
@@ -173,7 +175,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.v.defines = true
 		r.noteChange(n.Database, true)
 	}
-	if m.replaces {
+	if m.replacesDatabase {
 		r.noteDatabaseReplaced(AnyName)
 	}
 	r.noteModuleReads(m.effects, triggers)
@@ -190,11 +192,11 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 			}
 			e.kind = pinMayHaveEnded
 		}
-		e.inCurrentDB = e.inCurrentDB && r.runsHere(n) && !systemPrefix(n.Name)
+		e.inCurrentDB = e.inCurrentDB && r.runsInSessionDatabase(n) && !hasSystemPrefix(n.Name)
 		e.uncounted = e.uncounted || triggers // a trigger may fire many times: once per statement that writes
 		r.addEvent(e)
 	})
-	if m.sets {
+	if m.setsContextInfo {
 		next := r.v.Settings
 		next.contextInfo = m.context.contextInfo
 		next.unknown = next.unknown&^(1<<ContextInfo) | m.context.unknown

@@ -184,8 +184,8 @@ func repeated(n int, format string) string {
 // A module that exceeds maxChanges has one pin for all its state, or none if it ends all that state.
 func TestModuleBudget(t *testing.T) {
 	for body, want := range map[string]string{
-		repeated(500, "SELECT 1 a INTO ##t%d"):                                               "unseen_code " + overBudget,
-		repeated(500, "SELECT 1 a INTO ##t%d") + "EXEC sp_setapprole 'r', 'p'":               "app_role " + overBudget + " | unseen_code " + overBudget,
+		repeated(500, "SELECT 1 a INTO ##t%d"):                                               "unseen_code " + overflowPinName,
+		repeated(500, "SELECT 1 a INTO ##t%d") + "EXEC sp_setapprole 'r', 'p'":               "app_role " + overflowPinName + " | unseen_code " + overflowPinName,
 		repeated(500, "DECLARE c%d CURSOR FOR SELECT 1 DEALLOCATE c%d"):                      "",
 		repeated(500, "DECLARE c%d CURSOR FOR SELECT 1 DEALLOCATE c%d") + "DBCC TRACEON (1)": "trace_flag 1",
 		repeated(500, "EXEC sp_getapplock 'l', 'Shared', 'Session'"):                         "app_lock l",
@@ -206,7 +206,7 @@ func TestModuleBudget(t *testing.T) {
 func TestLongRequestsAreBounded(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
 	j := Judge{Code: newFakeCode([2]string{"paired", "CREATE PROC p AS " + take + give})}
-	tooMuch := "not_understood " + overBudget
+	tooMuch := "not_understood " + overflowPinName
 	for _, c := range []struct{ first, each, last, want string }{
 		{"", "EXEC p EXEC q EXEC p", "", "unseen_code p | unseen_code q"},
 		{"", "EXEC paired EXEC ('EXEC paired')", "", ""},

@@ -51,8 +51,8 @@ func (t *token) valueOr(known string) string {
 	return known
 }
 
-// begins reports whether a name or string begins with the ASCII prefix s.
-func (t *token) begins(s string) bool {
+// hasPrefix reports whether a name or string begins with the ASCII prefix s.
+func (t *token) hasPrefix(s string) bool {
 	if len(t.text) < 2*len(s) {
 		return false
 	}
@@ -149,8 +149,8 @@ func CursorName(handle int32) string {
 	return "API cursor " + itoa(int64(handle))
 }
 
-// preparedCursor returns the pin name for a prepared API cursor.
-func preparedCursor(handle int32) string {
+// preparedCursorName returns the pin name for a prepared API cursor.
+func preparedCursorName(handle int32) string {
 	if handle == 0 {
 		return "prepared cursor"
 	}

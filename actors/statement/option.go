@@ -5,7 +5,7 @@ type Option uint8
 
 // The options form three groups. Those up to ResultSetCaching are tracked ON/OFF flags.
 // The next ones, up to OtherOption, are OFF at login and pin the client unless they are
-// OFF (restoredExtras are exempt). The rest have values and are tracked.
+// OFF (restorableExtraFlags are exempt). The rest have values and are tracked.
 const (
 	AnsiNulls Option = iota
 	AnsiPadding
@@ -84,12 +84,12 @@ const (
 	flagOptions      Options = 1<<firstValued - 1
 	trackedFlags     Options = 1<<firstUntracked - 1
 	offAtLogin               = flagOptions &^ trackedFlags
-	untrackedOptions         = offAtLogin &^ restoredExtras
+	untrackedOptions         = offAtLogin &^ restorableExtraFlags
 	allOptions       Options = 1<<optionCount - 1
 
-	// restoredExtras are OFF at login and are restored like other flags,
+	// restorableExtraFlags are OFF at login and are restored like other flags,
 	// because statements still run under them and return no extra result sets.
-	restoredExtras Options = 1<<ForcePlan | 1<<NoBrowsetable | 1<<StatisticsIO | 1<<StatisticsTime
+	restorableExtraFlags Options = 1<<ForcePlan | 1<<NoBrowsetable | 1<<StatisticsIO | 1<<StatisticsTime
 
 	// ansiDefaults are the options that SET ANSI_DEFAULTS sets.
 	ansiDefaults = 1<<AnsiNulls | 1<<AnsiPadding | 1<<AnsiWarnings | 1<<QuotedIdentifier | 1<<CursorCloseOnCommit |

@@ -39,8 +39,8 @@ func (f *partReader) finish(r *reader, complete bool) {
 // copyTokenTexts copies the text of each token that is still needed, so that no token
 // points into the input buffer.
 func (r *reader) copyTokenTexts() {
-	for ; r.saved < r.n; r.saved++ {
-		r.toks[r.saved].text = bytes.Clone(r.toks[r.saved].text)
+	for ; r.copiedTokens < r.n; r.copiedTokens++ {
+		r.toks[r.copiedTokens].text = bytes.Clone(r.toks[r.copiedTokens].text)
 	}
 	if r.into == 2 {
 		r.target.text = bytes.Clone(r.target.text)

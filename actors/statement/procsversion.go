@@ -19,9 +19,9 @@ sp_provider_types_100_rowset sp_special_columns_100 sp_special_columns_90 sp_spr
 sp_statistics_100 sp_table_type_columns_100 sp_tablecollations_100 sp_tablecollations_90
 `)
 
-// familyOf strips the version from a lowercase procedure name, such as sp_columns_100. It
+// unversionedName strips the version from a lowercase procedure name, such as sp_columns_100. It
 // returns the name unchanged if it has no version, or may refer to a user procedure.
-func familyOf(name string, schema []byte) string {
+func unversionedName(name string, schema []byte) string {
 	if !equalsWord(schema, "SYS") && !slices.Contains(shippedVersions, name) {
 		return name
 	}
@@ -34,13 +34,13 @@ func familyOf(name string, schema []byte) string {
 	return name
 }
 
-// procedureCalled classifies the procedure of the current call. Unlike procedureNamed, it also
+// classifyCallee classifies the procedure of the current call. Unlike procedureNamed, it also
 // considers the call's database and schema, which can show that it is a user procedure.
-func (r *reader) procedureCalled(name string) procedure {
+func (r *reader) classifyCallee(name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:
 		return r.inMsdb()
-	case p == procUser && harmlessProcedures[familyOf(strings.ToLower(name), r.callee.Schema)] == procHarmless:
+	case p == procUser && harmlessProcedures[unversionedName(strings.ToLower(name), r.callee.Schema)] == procHarmless:
 		return procHarmless
 	default:
 		return p

@@ -8,9 +8,9 @@ type randSeed struct {
 	random    bool // the argument calls NEWID or CRYPT_GEN_RANDOM
 }
 
-// seedToken handles a token that follows "RAND(". It is called before r.paren is updated
+// handleSeedToken handles a token that follows "RAND(". It is called before r.paren is updated
 // for that token.
-func (r *reader) seedToken(t *token) {
+func (r *reader) handleSeedToken(t *token) {
 	if !t.is(')') || r.paren > r.seedParen {
 		r.seeded = true
 		r.random = r.random || t.kind == tokWord && (equalsWord(t.text, "NEWID") || equalsWord(t.text, "CRYPT_GEN_RANDOM"))

@@ -2,25 +2,25 @@ package statement
 
 // Limits on the work for one text.
 const (
-	maxTokens = 32       // tokens kept per statement
-	maxFrames = 32       // maximum depth of nested blocks
-	maxLevels = 4        // nesting of dynamic SQL, as in EXEC('EXEC(''...'')')
-	maxKept   = 16 << 10 // bytes of an unfinished token that are kept
+	maxTokens            = 32       // tokens kept per statement
+	maxFrames            = 32       // maximum depth of nested blocks
+	maxLevels            = 4        // nesting of dynamic SQL, as in EXEC('EXEC(''...'')')
+	maxPartialTokenBytes = 16 << 10 // bytes of an unfinished token that are kept
 )
 
 // frame is a BEGIN ... END or CASE ... END block whose END has not been read yet.
 type frame struct {
-	isCase     bool
-	cond       bool       // some or all of the block's statements might not run
-	loop       bool       // the block may run many times
-	isLoopBody bool       // the block is the body of a WHILE
-	guarded    bool       // the block is the body of an IF, ELSE or WHILE
-	test       statusTest // whether the block's condition implies that sp_getapplock succeeded or failed
-	try        int        // the block's number, if it is a TRY block
-	catch      bool
-	catches    int // for a CATCH block, the number of its TRY block
-	events     int // number of events when the block opened
-	loosened   int // undo can no longer cancel the block's events before this index
+	isCase       bool
+	cond         bool       // some or all of the block's statements might not run
+	loop         bool       // the block may run many times
+	isLoopBody   bool       // the block is the body of a WHILE
+	guarded      bool       // the block is the body of an IF, ELSE or WHILE
+	test         statusTest // whether the block's condition implies that sp_getapplock succeeded or failed
+	try          int        // the block's number, if it is a TRY block
+	catch        bool
+	catches      int // for a CATCH block, the number of its TRY block
+	events       int // number of events when the block opened
+	undoableFrom int // undo can no longer cancel the block's events before this index
 }
 
 // reader analyzes one text, token by token.
@@ -32,13 +32,13 @@ type reader struct {
 
 // readerState is the part of a reader that is cleared for each text.
 type readerState struct {
-	j         Judge
-	lex       lexer
-	v         Verdict
-	nested    bool // the text has its own scope
-	level     int
-	first     bool // no statement has begun yet
-	malformed bool // this package could not parse the text
+	j                    Judge
+	lex                  lexer
+	v                    Verdict
+	nested               bool // the text has its own scope
+	level                int
+	beforeFirstStatement bool // no statement has begun yet
+	malformed            bool // this package could not parse the text
 
 	currentStatement
 	controlFlow
@@ -58,7 +58,7 @@ type readerState struct {
 
 	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
 	callee         ObjectName // the procedure of the current EXEC
-	stored         bool       // the text is a module's definition
+	isModule       bool       // the text is a module's definition
 	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
 	text           []byte     // the whole text; nil if it is streamed
 	mentions       mentions
@@ -67,20 +67,20 @@ type readerState struct {
 
 // currentStatement is the state of the statement that is being read.
 type currentStatement struct {
-	stmt      keyword // the statement's first keyword; noKeyword between statements
-	n         int     // number of tokens in reader.toks
-	saved     int     // number of leading tokens whose text was copied out of the input buffer
-	truncated bool    // the statement has more than maxTokens tokens
-	collect   bool
-	cond      bool // the statement might not run
+	stmt         keyword // the statement's first keyword; noKeyword between statements
+	n            int     // number of tokens in reader.toks
+	copiedTokens int     // number of leading tokens whose text was copied out of the input buffer
+	truncated    bool    // the statement has more than maxTokens tokens
+	collect      bool
+	cond         bool // the statement might not run
 
 	prev              keyword // keyword of the previous token
-	bare              bool    // the statement is a call without the word EXEC
+	isBareCall        bool    // the statement is a call without the word EXEC
 	paren             int
 	semicolon         bool   // a semicolon was read, which ends the EXEC unless a procedure number follows, as in p;1
-	brace             bool   // inside ODBC's {call ...} escape
-	update            bool   // the next SET belongs to an UPDATE
-	rows              bool   // the INSERT's row source has been seen
+	inODBCCall        bool   // inside ODBC's {call ...} escape
+	expectsUpdateSet  bool   // the next SET belongs to an UPDATE
+	sawRowSource      bool   // the INSERT's row source has been seen
 	inPermissionList  bool   // a GRANT, DENY or REVOKE is still listing permissions
 	inModuleBody      bool   // the rest is a module's body, which is stored and not run
 	alteredDatabase   string // the database of ALTER DATABASE ... SET
@@ -91,45 +91,45 @@ type currentStatement struct {
 
 // controlFlow tracks which statements of a text run, and how often.
 type controlFlow struct {
-	frameCount      int
-	overflowFrames  int  // number of open blocks beyond maxFrames
-	guard           bool // the next statement is the body of an IF, ELSE or WHILE
-	guarded         bool // the current statement is the body of an IF, ELSE or WHILE
-	loopNext        bool // the next statement may run many times
-	nextBlockIsLoop bool // the next block is the body of a WHILE
-	loops           bool // the current statement may run many times
-	looped          bool // the whole text may run many times
-	inEndedTry      bool // the code being analyzed ran inside a TRY block that has ended
-	tries           int  // TRY blocks so far
-	lastTry         int  // the number of the TRY block that has just ended, or 0
-	loosened        int  // undo can no longer cancel the events before this index
-	hasGoto         bool // the text has a GOTO, which may jump backwards
-	tran            tranState
-	// transacted means that an earlier statement may have ended a transaction, so the
+	frameCount         int
+	overflowFrames     int  // number of open blocks beyond maxFrames
+	nextIsGuarded      bool // the next statement is the body of an IF, ELSE or WHILE
+	guarded            bool // the current statement is the body of an IF, ELSE or WHILE
+	loopNext           bool // the next statement may run many times
+	nextBlockIsLoop    bool // the next block is the body of a WHILE
+	statementMayRepeat bool // the current statement may run many times
+	textMayRepeat      bool // the whole text may run many times
+	inEndedTry         bool // the code being analyzed ran inside a TRY block that has ended
+	tries              int  // TRY blocks so far
+	lastTry            int  // the number of the TRY block that has just ended, or 0
+	undoableFrom       int  // undo can no longer cancel the events before this index
+	hasGoto            bool // the text has a GOTO, which may jump backwards
+	tran               tranState
+	// tranMayHaveEnded means that an earlier statement may have ended a transaction, so the
 	// transaction state is unknown for the rest of the text.
-	transacted    bool
-	calls         int    // calls of procedures and dynamic SQL so far
-	mayHaveExited bool   // after RETURN or GOTO, no statement is certain to run
-	guardedObject string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
+	tranMayHaveEnded bool
+	calls            int    // calls of procedures and dynamic SQL so far
+	mayHaveExited    bool   // after RETURN or GOTO, no statement is certain to run
+	guardedObject    string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
 }
 
 // statementEffects summarizes what the completed statements did to the
 // session.
 type statementEffects struct {
-	statements      int     // number of completed statements
-	maySetRowCount  bool    // a statement may have set @@ROWCOUNT
-	didSetRowCount  bool    // a statement has certainly set @@ROWCOUNT
-	mayKeepRowCount bool    // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
-	counted         bool    // the last statement reports a row count, and certainly ran
-	hiddenCount     bool    // the last statement calls a system procedure, whose row count may go unreported
-	inserted        bool    // a statement may have set @@IDENTITY
-	fetched         bool    // a statement has set @@FETCH_STATUS
-	opened          bool    // a statement has set @@CURSOR_ROWS
-	hasLocalCursor  bool    // a LOCAL cursor was declared
-	madeTemp        bool    // this scope, or an enclosing procedure or dynamic SQL scope, created a #table
-	assigned        bool    // a setting was assigned, perhaps to its existing value
-	datesSet        Options // which of DateFirst and DateFormat this text has set
-	undone          Options // which of Database and Language an inner scope has set
+	statements          int     // number of completed statements
+	maySetRowCount      bool    // a statement may have set @@ROWCOUNT
+	didSetRowCount      bool    // a statement has certainly set @@ROWCOUNT
+	mayKeepRowCount     bool    // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
+	lastReportsRowCount bool    // the last statement reports a row count, and certainly ran
+	hiddenCount         bool    // the last statement calls a system procedure, whose row count may go unreported
+	inserted            bool    // a statement may have set @@IDENTITY
+	fetched             bool    // a statement has set @@FETCH_STATUS
+	openedCursor        bool    // a statement has set @@CURSOR_ROWS
+	hasLocalCursor      bool    // a LOCAL cursor was declared
+	madeTemp            bool    // this scope, or an enclosing procedure or dynamic SQL scope, created a #table
+	assigned            bool    // a setting was assigned, perhaps to its existing value
+	datesSet            Options // which of DateFirst and DateFormat this text has set
+	setInInnerScope     Options // which of Database and Language an inner scope has set
 }
 
 // begin resets r for a new text.
@@ -137,8 +137,8 @@ func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 	r.readerState = readerState{}
 	r.j, r.nested, r.level = j, nested, level
 	r.v.Settings, r.v.initial = s, s
-	r.first = true
-	r.lex.keep = maxKept
+	r.beforeFirstStatement = true
+	r.lex.keep = maxPartialTokenBytes
 }
 
 // run analyzes the available tokens.
@@ -171,7 +171,7 @@ func (r *reader) end() {
 	r.endInto()
 	r.endStatement()
 	r.pinForSPID()
-	if r.nested && !r.counted || r.hiddenCount {
+	if r.nested && !r.lastReportsRowCount || r.hiddenCount {
 		r.v.Effects |= Uncounted
 	}
 	if !r.didSetRowCount {
@@ -190,7 +190,7 @@ func (r *reader) end() {
 	if r.hasGoto && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
 		r.pinForUnknownCode("USE and GOTO") // earlier calls may have run again in the new database
 	}
-	r.v.reported, r.v.scoped = r.v.reported&^r.undone, r.undone
+	r.v.reported, r.v.scoped = r.v.reported&^r.setInInnerScope, r.setInInnerScope
 	for i := range r.v.events {
 		e := &r.v.events[i]
 		e.uncounted = e.uncounted || r.hasGoto
@@ -224,16 +224,16 @@ func (r *reader) handleToken(t *token) {
 		if r.tracer != nil && r.handleTracedToken(t) {
 			return
 		}
-		r.mention(t)
+		r.noteMention(t)
 	}
 	if r.pendingBeginOrEnd != noKeyword && r.afterBeginOrEnd(t) {
 		return
 	}
-	if r.into != 0 && r.intoPart(t) {
+	if r.into != 0 && r.readIntoPart(t) {
 		return
 	}
 	if r.seedParen != 0 {
-		r.seedToken(t)
+		r.handleSeedToken(t)
 	}
 	switch t.kind {
 	case tokPunct:
@@ -244,27 +244,27 @@ func (r *reader) handleToken(t *token) {
 			return
 		}
 		if r.alteredDatabase != "" {
-			r.databaseAccess(t)
+			r.noteDatabaseAccess(t)
 		}
 	case tokVar:
 		if t.kw != noKeyword {
 			r.noteLastValueRead(t.kw)
 		}
 	}
-	if r.first {
-		r.firstToken(t)
+	if r.beforeFirstStatement {
+		r.handleFirstToken(t)
 	}
 	if r.collect {
 		r.add(t)
 	}
 }
 
-// firstToken recognizes a call at the start of a batch, which needs no EXEC.
-func (r *reader) firstToken(t *token) {
-	r.first = false
+// handleFirstToken recognizes a call at the start of a batch, which needs no EXEC.
+func (r *reader) handleFirstToken(t *token) {
+	r.beforeFirstStatement = false
 	if t.startsName() && !canStartStatement(t.kw) {
 		r.start(kwExec)
-		r.bare = true
+		r.isBareCall = true
 	}
 }
 
@@ -279,8 +279,8 @@ func canStartStatement(k keyword) bool {
 }
 
 func (r *reader) handlePunct(t *token) {
-	if r.first && t.punct != ';' {
-		r.firstToken(t)
+	if r.beforeFirstStatement && t.punct != ';' {
+		r.handleFirstToken(t)
 	}
 	switch t.punct {
 	case '(':
@@ -289,7 +289,7 @@ func (r *reader) handlePunct(t *token) {
 			r.seedParen = r.paren
 		}
 		if r.stmt == kwUpdate && r.prev == kwUpdate {
-			r.update, r.guard = false, true // this is the function in IF UPDATE(column), not an UPDATE statement
+			r.expectsUpdateSet, r.nextIsGuarded = false, true // this is the function in IF UPDATE(column), not an UPDATE statement
 		}
 	case ')':
 		r.paren--
@@ -305,14 +305,14 @@ func (r *reader) handlePunct(t *token) {
 			return
 		}
 	case '{':
-		r.brace = true
+		r.inODBCCall = true
 	case '}':
-		r.brace = false
+		r.inODBCCall = false
 		return
 	case ':':
-		r.values, r.generatedIn = false, 0 // a GOTO to this label may skip an earlier INSERT
-		if r.bare && r.n == 1 {            // a label, not a procedure
-			r.stmt, r.n, r.saved, r.collect, r.bare, r.first = noKeyword, 0, 0, false, false, true
+		r.values, r.insertDepth = false, 0 // a GOTO to this label may skip an earlier INSERT
+		if r.isBareCall && r.n == 1 {      // a label, not a procedure
+			r.stmt, r.n, r.copiedTokens, r.collect, r.isBareCall, r.beforeFirstStatement = noKeyword, 0, 0, false, false, true
 			return
 		}
 		if r.stmt == kwSet && r.n > 1 && r.toks[r.n-1].kind == tokWord { // a label after the statement

@@ -31,7 +31,7 @@ func (v *Verdict) LeavesValue() bool {
 type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
 	merging     bool // the INSERT may be a clause of a MERGE
-	generatedIn int  // 1 + the block depth of an INSERT ... VALUES that certainly ran; 0 if there is none
+	insertDepth int  // 1 + the block depth of an INSERT ... VALUES that certainly ran; 0 if there is none
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
@@ -54,7 +54,7 @@ func (r *reader) noteLastValueRead(k keyword) {
 		r.noteIdentityRead(NeedsScopeIdentity, r.hasInserted(BatchIdentity))
 		certain = r.inserted
 	case kwLastFetch, kwLastCursor:
-		if k == kwLastFetch && !r.fetched || k == kwLastCursor && !r.opened {
+		if k == kwLastFetch && !r.fetched || k == kwLastCursor && !r.openedCursor {
 			r.v.Effects |= ReadsRemembered
 		}
 		return // reading @@FETCH_STATUS or @@CURSOR_ROWS does not keep a client on its connection
@@ -75,7 +75,7 @@ func (r *reader) noteNeedsEarlier(value Effects, set bool) {
 // noteIdentityRead records a read of an identity value, which this request may have set.
 func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
 	switch {
-	case r.generatedIn > 0:
+	case r.insertDepth > 0:
 	case maybeSet:
 		r.v.Effects |= MayNeedIdentity
 	default:
@@ -113,26 +113,26 @@ func (r *reader) hasInserted(scope Effects) bool { return r.inserted && r.v.Effe
 // noteLastValuesSet records which values, such as @@ROWCOUNT and @@IDENTITY, the completed
 // statement sets.
 func (r *reader) noteLastValuesSet() {
-	r.counted = false
+	r.lastReportsRowCount = false
 	switch r.stmt {
 	case kwIf, kwWhile, kwDeclare, kwGoto, kwBreak, kwContinue, kwReturn:
 		return
 	case kwSelect, kwUpdate, kwDelete:
-		r.counted = !r.cond
+		r.lastReportsRowCount = !r.cond
 	case kwExec:
 		if r.inserted = true; r.mayKeepRowCount {
 			return
 		}
 	case kwInsert, kwMerge:
-		r.inserted, r.counted = true, !r.cond
-		if r.values && !r.merging && !r.guarded && r.overflowFrames == 0 && r.generatedIn == 0 {
-			r.generatedIn = r.frameCount + 1
+		r.inserted, r.lastReportsRowCount = true, !r.cond
+		if r.values && !r.merging && !r.guarded && r.overflowFrames == 0 && r.insertDepth == 0 {
+			r.insertDepth = r.frameCount + 1
 		}
 	case kwFetch:
 		r.fetched = r.fetched || !r.cond
 		r.v.Effects |= Remembered
 	case kwOpen:
-		r.opened = r.opened || !r.cond
+		r.openedCursor = r.openedCursor || !r.cond
 		r.v.Effects |= Remembered
 	}
 	r.maySetRowCount, r.didSetRowCount = true, r.didSetRowCount || !r.cond

@@ -72,12 +72,12 @@ func Replay(from, to, base Settings) (sql string, ok bool) {
 // need no change, and so avoid that allocation.
 func replayChanges(from, to, base Settings) (sql string, ok bool) {
 	r := replay{from: &from, to: &to, base: &base, ok: true}
-	r.language()
-	r.database()
-	r.flags(false)
-	r.values()
-	r.context()
-	r.flags(true) // last, so that IMPLICIT_TRANSACTIONS follows all statements that could begin a transaction
+	r.addLanguage()
+	r.addDatabase()
+	r.addFlags(false)
+	r.addValues()
+	r.addContext()
+	r.addFlags(true) // last, so that IMPLICIT_TRANSACTIONS follows all statements that could begin a transaction
 	if !r.ok {
 		return "", false
 	}
@@ -89,7 +89,7 @@ func replayChanges(from, to, base Settings) (sql string, ok bool) {
 func UseDatabase(s, base Settings) (sql string, ok bool) {
 	from := s.Forget(1 << Database)
 	r := replay{from: &from, to: &s, base: &base, ok: true}
-	r.database()
+	r.addDatabase()
 	return strings.Join(r.out, ""), r.ok
 }
 
@@ -101,8 +101,8 @@ type replay struct {
 
 func (r *replay) add(parts ...string) { r.out = append(r.out, strings.Join(parts, "")) }
 
-// language replays LANGUAGE and the date settings that depend on it.
-func (r *replay) language() {
+// addLanguage replays LANGUAGE and the date settings that depend on it.
+func (r *replay) addLanguage() {
 	f, t, b := r.from, r.to, r.base
 	want := t.language
 	if want == "" {
@@ -159,7 +159,7 @@ func isASCII(s string) bool {
 	return strings.IndexFunc(s, func(c rune) bool { return c >= utf8.RuneSelf }) < 0
 }
 
-func (r *replay) database() {
+func (r *replay) addDatabase() {
 	if r.from.database == r.to.database && !r.from.unknown.Has(Database) {
 		return
 	}
@@ -181,14 +181,14 @@ func (r *replay) database() {
 	r.add("USE ", bracket(name))
 }
 
-// flags replays the options that change to ON, or those that change to OFF.
-func (r *replay) flags(on bool) {
+// addFlags replays the options that change to ON, or those that change to OFF.
+func (r *replay) addFlags(on bool) {
 	var set Options
 	for o := Option(0); o < firstValued; o++ {
 		have, want := r.flag(r.from, o), r.flag(r.to, o)
 		switch {
-		case have == want && !r.from.unknown.Has(o) && (want != byLogin || r.from.known.Has(o) == r.to.known.Has(o)):
-		case want == byLogin:
+		case have == want && !r.from.unknown.Has(o) && (want != loginDefault || r.from.known.Has(o) == r.to.known.Has(o)):
+		case want == loginDefault:
 			r.ok = false
 		case (want == isOn) == on:
 			set |= 1 << o
@@ -211,14 +211,14 @@ func (r *replay) flags(on bool) {
 		r.add("SET ", strings.Join(names, ", "), word)
 	}
 	// Some of these options cannot be combined with others in one SET.
-	(set & restoredExtras).Each(func(o Option) { r.add("SET ", o.String(), word) })
+	(set & restorableExtraFlags).Each(func(o Option) { r.add("SET ", o.String(), word) })
 }
 
 // flagValue is the value of an ON/OFF option: ON, OFF, or the login's default, which is unknown.
 type flagValue uint8
 
 const (
-	byLogin flagValue = iota
+	loginDefault flagValue = iota
 	isOff
 	isOn
 )
@@ -232,16 +232,16 @@ func (r *replay) flag(s *Settings, o Option) flagValue {
 			return isOff
 		}
 		if s.unknown.Has(o) {
-			return byLogin
+			return loginDefault
 		}
 	}
 	if o >= firstUntracked {
 		return isOff
 	}
-	return byLogin
+	return loginDefault
 }
 
-func (r *replay) values() {
+func (r *replay) addValues() {
 	f, t, b := r.from, r.to, r.base
 	if n, have := t.textSize, f.textSize; n != have || f.unknown.Has(TextSize) {
 		if n == 0 {
@@ -284,9 +284,9 @@ func (r *replay) values() {
 	}
 }
 
-// context replays CONTEXT_INFO, which cannot be unset, and the session
+// addContext replays CONTEXT_INFO, which cannot be unset, and the session
 // context.
-func (r *replay) context() {
+func (r *replay) addContext() {
 	if r.to.contextInfo != r.from.contextInfo || r.from.unknown.Has(ContextInfo) {
 		if r.to.contextInfo == "" {
 			r.ok = false

@@ -8,9 +8,9 @@ import (
 
 // nameResolution is the context in which object names resolve.
 type nameResolution struct {
-	// in, if set, is the database in which names resolve instead of the session's
+	// databaseOverride, if set, is the database in which names resolve instead of the session's
 	// database, as for the text that db..sp_executesql runs.
-	in databaseRef
+	databaseOverride databaseRef
 	// impersonations counts the impersonations that the text has begun and not certainly
 	// reverted.
 	impersonations int
@@ -28,8 +28,8 @@ type databaseRef struct {
 func (r *reader) database() (name []byte, ok bool) {
 	now, first := &r.v.Settings, &r.v.initial
 	switch {
-	case r.in.set:
-		return r.in.name, !r.in.unknown
+	case r.databaseOverride.set:
+		return r.databaseOverride.name, !r.databaseOverride.unknown
 	case now.unknown.Has(Database):
 		return nil, first.unknown.Has(Database)
 	case now.database == first.database:
@@ -49,16 +49,16 @@ func (r *reader) calleeDatabase() databaseRef {
 
 // noteUse records a USE statement.
 func (r *reader) noteUse() {
-	r.in.unknown = r.in.set
-	if r.loops && r.calls > 0 && r.j.Code != nil {
+	r.databaseOverride.unknown = r.databaseOverride.set
+	if r.statementMayRepeat && r.calls > 0 && r.j.Code != nil {
 		r.pinForUnknownCode("USE in a loop") // earlier calls may run again in the new database
 	}
 }
 
-// resolved qualifies a procedure name with its database, if the text has switched
+// qualifyName qualifies a procedure name with its database, if the text has switched
 // databases. ok is false if it is not known which procedure the name means.
-func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
-	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.stored {
+func (r *reader) qualifyName(n ObjectName) (_ ObjectName, ok bool) {
+	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.isModule {
 		return n, false // the name resolves in another user's default schema, which is unknown
 	}
 	if r.placeholderIn(n.Database, n.Schema, n.Name) {
@@ -71,14 +71,14 @@ func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	return n, ok
 }
 
-// runsHere reports whether the stored code n runs in the session's own database, not in one that its
+// runsInSessionDatabase reports whether the stored code n runs in the session's own database, not in one that its
 // name or an inner scope selects. State.Apply handles a USE that outlasts the text.
-func (r *reader) runsHere(n ObjectName) bool {
-	return len(n.Database) == 0 && !r.in.unknown && r.in.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
+func (r *reader) runsInSessionDatabase(n ObjectName) bool {
+	return len(n.Database) == 0 && !r.databaseOverride.unknown && r.databaseOverride.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
 }
 
-// systemPrefix reports whether a name begins with sp_, which may resolve in master.
-func systemPrefix(name []byte) bool { return len(name) >= 6 && equalsWord(name[:6], "SP_") }
+// hasSystemPrefix reports whether a name begins with sp_, which may resolve in master.
+func hasSystemPrefix(name []byte) bool { return len(name) >= 6 && equalsWord(name[:6], "SP_") }
 
 // Impersonating reports whether the client may be running as another user.
 func (st *State) Impersonating() bool {

@@ -8,28 +8,28 @@ import (
 
 // Limits on the data that is examined in RPC requests.
 const (
-	maxArgs   = 8       // maximum arguments kept for a call of a system procedure
-	maxValue  = 1 << 10 // maximum bytes kept of a long argument of a system procedure
-	rpcDigest = 256     // maximum bytes of SQL text used for the digest
-	// maxDeclared is how much of a declaration of parameters is kept, in bytes.
-	maxDeclared = 4 << 10
+	maxArgs        = 8       // maximum arguments kept for a call of a system procedure
+	maxValue       = 1 << 10 // maximum bytes kept of a long argument of a system procedure
+	rpcDigestBytes = 256     // maximum bytes of SQL text used for the digest
+	// maxDeclarationBytes is how much of a declaration of parameters is kept, in bytes.
+	maxDeclarationBytes = 4 << 10
 )
 
 // rpc analyzes the calls of an RPC message from the steps of a tds.RPCWalker.
 type rpc struct {
-	outer reader     // accumulates the verdict of the whole message
-	inner reader     // reads the current SQL text
-	f     partReader // passes streamed SQL text to the inner reader
-	call  rpcCall
-	param parameter
-	calls int // calls started so far
+	outer     reader     // accumulates the verdict of the whole message
+	inner     reader     // reads the current SQL text
+	textParts partReader // passes streamed SQL text to the inner reader
+	call      rpcCall
+	param     parameter
+	calls     int // calls started so far
 
-	separated  bool // the last element was the separator between calls, which may also end a message
-	over       bool // the message has ended
-	truncated  bool // the message ended in the middle of an element
-	unparsable bool // the rest of the message could not be parsed
+	afterSeparator bool // the last element was the separator between calls, which may also end a message
+	messageEnded   bool // the message has ended
+	truncated      bool // the message ended in the middle of an element
+	unparsable     bool // the rest of the message could not be parsed
 
-	head      [rpcDigest]byte // the beginning of the SQL texts, for the digest
+	head      [rpcDigestBytes]byte // the beginning of the SQL texts, for the digest
 	headLen   int
 	textStart int // offset in head where the current text begins
 }
@@ -37,8 +37,8 @@ type rpc struct {
 func (c *rpc) begin(j Judge, s Settings) {
 	c.outer.begin(j, s, false, 0)
 	c.call.name, c.call.proc = "", procUser
-	c.param.parts, c.f.carry = false, c.f.carry[:0]
-	c.separated, c.over, c.truncated, c.unparsable = false, false, false, false
+	c.param.awaitsParts, c.textParts.carry = false, c.textParts.carry[:0]
+	c.afterSeparator, c.messageEnded, c.truncated, c.unparsable = false, false, false, false
 	c.headLen, c.textStart, c.calls = 0, 0, 0
 }
 
@@ -65,13 +65,13 @@ func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 func (c *rpc) analyzeStep(w *tds.RPCWalker) {
 	switch w.Step {
 	case tds.RPCCall:
-		c.separated = false
+		c.afterSeparator = false
 		c.beginCall(&w.Call)
 	case tds.RPCParam:
 		c.beginParam(&w.Param)
 		switch {
 		case w.Param.Size == 0:
-			c.param.parts = true
+			c.param.awaitsParts = true
 		case c.param.isLong():
 			c.handleWholeValue(tds.LongValue(w.Param.Type, w.Value))
 		default:
@@ -80,17 +80,17 @@ func (c *rpc) analyzeStep(w *tds.RPCWalker) {
 	case tds.RPCPart:
 		c.handleValuePart(w.Value)
 		if w.Last {
-			c.lastPart(w.Null)
+			c.endLongValue(w.Null)
 		}
 	case tds.RPCSeparator:
 		c.endCall()
-		c.separated = true
+		c.afterSeparator = true
 	case tds.RPCEnd:
-		c.over = true
+		c.messageEnded = true
 	case tds.RPCCut:
-		c.over, c.truncated = true, true
+		c.messageEnded, c.truncated = true, true
 	case tds.RPCLost:
-		c.over, c.unparsable = true, true
+		c.messageEnded, c.unparsable = true, true
 		c.outer.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "RPC"})
 	}
 }
@@ -100,11 +100,11 @@ func (c *rpc) keepHead(b []byte) { c.headLen += copy(c.head[c.headLen:], b) }
 // end completes the verdict in outer.v.
 func (c *rpc) end(complete bool) {
 	r := &c.outer
-	if c.param.parts && c.param.text {
-		c.f.finish(&c.inner, false)
+	if c.param.awaitsParts && c.param.text {
+		c.textParts.finish(&c.inner, false)
 		r.applyInnerScope(&c.inner, r.j.Lasting)
 	}
-	if !c.unparsable && !c.separated {
+	if !c.unparsable && !c.afterSeparator {
 		c.endCall()
 	}
 	switch {

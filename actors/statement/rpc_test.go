@@ -156,7 +156,7 @@ func TestLongestNameOfAParameter(t *testing.T) {
 // Servers ignore case in procedure names, so the analysis does too.
 func TestProceduresInAnyCase(t *testing.T) {
 	const text, want = "EXEC sp_set_session_context N'k', 7", "EXEC sys.sp_set_session_context N'k', 7"
-	checkVerdict(t, "sp_execute", executed(nil, u16(text), intParam(byName("SP_Execute"), "", 5)), want)
+	checkVerdict(t, "sp_execute", analyzeExecute(nil, u16(text), intParam(byName("SP_Execute"), "", 5)), want)
 	checkVerdict(t, "sp_executesql", Judge{}.RPC(nvarchar(byName("sys.SP_EXECUTESQL"), "", text), true, Settings{}), want)
 	checkVerdict(t, "sp_prepexec", Judge{}.RPC(nvarchar(nvarchar(intParam(byName("[Sp_PrepExec]"), "", 0), "", ""), "", text), true, Settings{}), want)
 }

@@ -9,10 +9,10 @@ import (
 // rpcCall is the call that is being read.
 type rpcCall struct {
 	systemProc
-	args [maxArgs]argument
-	n    int  // parameters seen
-	from int  // number of leading parameters that are not the procedure's arguments
-	read bool // the call's SQL text has been analyzed
+	args          [maxArgs]argument
+	n             int  // parameters seen
+	firstArgIndex int  // number of leading parameters that are not the procedure's arguments
+	textAnalyzed  bool // the call's SQL text has been analyzed
 	// declaration is the declaration of the text's parameters, for drivers that send
 	// them without names.
 	declaration []byte
@@ -20,10 +20,10 @@ type rpcCall struct {
 
 // systemProc describes a system procedure.
 type systemProc struct {
-	name      string
-	proc      procedure
-	textIndex int // position of the SQL text parameter, or -1
-	values    int // position of the first parameter whose value is passed to the SQL text
+	name            string
+	proc            procedure
+	textIndex       int // position of the SQL text parameter, or -1
+	firstValueIndex int // position of the first parameter whose value is passed to the SQL text
 }
 
 // systemProcNamed finds a system procedure by name, ignoring case as servers do.
@@ -40,7 +40,7 @@ func systemProcNamed(name string) systemProc {
 	case "sp_prepare", "sp_cursorprepare":
 		s.textIndex = 2
 	case "sp_prepexec":
-		s.textIndex, s.values = 2, 3
+		s.textIndex, s.firstValueIndex = 2, 3
 	case "sp_cursorprepexec":
 		s.textIndex = 3
 	}
@@ -91,7 +91,7 @@ func (c *rpc) resolveProcedure(text []byte) {
 		c.outer.noteUnseenCode("RPC")
 	case parsed.n == 4:
 		c.outer.noteUnseenCode("linked server")
-	case numberedProcedure(toks[parsed.size:n]):
+	case isNumberedProcedure(toks[parsed.size:n]):
 		c.outer.noteUnseenCode("a numbered procedure")
 	case !t.isSystem():
 		c.outer.userProcedure(t)
@@ -102,7 +102,7 @@ func (c *rpc) resolveProcedure(text []byte) {
 
 func (c *rpc) setProcedure(s systemProc) {
 	if s.proc == procMsdb || s.proc == procUser {
-		s.proc = c.outer.procedureCalled(s.name)
+		s.proc = c.outer.classifyCallee(s.name)
 	}
 	c.call.systemProc = s
 	if s.proc == procUser && !c.outer.callStored(c.outer.callee) {
@@ -120,7 +120,7 @@ func (c *rpc) endCall() {
 	case procCatalog:
 		r.noteCalleeCatalogChange()
 	case procText:
-		if !q.read {
+		if !q.textAnalyzed {
 			r.noteUnseenCode(q.name)
 		} else if len(c.inner.awaiting) > 0 {
 			r.bindParams(&c.inner, q.args[:], q.declaration)
@@ -131,34 +131,34 @@ func (c *rpc) endCall() {
 			r.bindParams(&c.inner, q.args[:], q.declaration)
 		}
 		if q.name == "sp_cursorprepare" {
-			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
 		}
 	case procHandle:
 		r.v.Effects |= Handles // the call has only a handle; the statement's text is analyzed separately
 	case procCursorOpen:
 		r.v.Effects |= OpensCursor
-		if q.read {
+		if q.textAnalyzed {
 			r.noteCursorOpen(&c.inner)
 		} else {
 			r.noteCursorOpen(nil)
 		}
 		r.addEvent(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
 		if q.name == "sp_cursorprepexec" {
-			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
+			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
 		}
 	case procReset:
-		r.resetConnectionCall(c.calls == 1 && q.from == 0)
+		r.resetConnectionCall(c.calls == 1 && q.firstArgIndex == 0)
 	default:
-		n := max(q.n-q.from, 0)
-		r.analyzeCall(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.truncated && n <= maxArgs)
+		n := max(q.n-q.firstArgIndex, 0)
+		r.analyzeCall(q.name, q.args[:min(n, maxArgs)], !c.param.awaitsParts && !c.truncated && n <= maxArgs)
 	}
 	r.calls++
 	q.proc = procUser
 	r.maySetRowCount, r.inserted = r.didSetRowCount, true
 }
 
-// opens reports whether the request opens an API cursor.
-func (q *rpcCall) opens() bool { return q.proc == procCursorOpen }
+// opensCursor reports whether the request opens an API cursor.
+func (q *rpcCall) opensCursor() bool { return q.proc == procCursorOpen }
 
 // mayKeepRowCount reports whether the call may run no statement that sets @@ROWCOUNT.
 // text is the reader of its SQL text.
@@ -167,9 +167,9 @@ func (q *rpcCall) mayKeepRowCount(text *reader) bool {
 	case "sp_prepare", "sp_unprepare", "sp_cursorprepare", "sp_cursorunprepare":
 		return true
 	case "sp_prepexec":
-		return q.read && !text.didSetRowCount
+		return q.textAnalyzed && !text.didSetRowCount
 	}
-	return q.proc == procText && q.read && !text.didSetRowCount
+	return q.proc == procText && q.textAnalyzed && !text.didSetRowCount
 }
 
 // shortToken makes a token from a value that is not PLP-encoded, including any

@@ -4,12 +4,12 @@ import "sluice.internal/sluice.git/tds"
 
 // parameter is the RPC parameter that is being read.
 type parameter struct {
-	typ      tds.TypeInfo
-	arg      int  // index in the call's args; -1 if the parameter is ignored
-	text     bool // the parameter is the SQL text
-	declared bool // the parameter is the declaration list, such as "@a int, @b int"
-	parts    bool // the value arrives in parts, and is not complete yet
-	long     []byte
+	typ           tds.TypeInfo
+	arg           int  // index in the call's args; -1 if the parameter is ignored
+	text          bool // the parameter is the SQL text
+	isDeclaration bool // the parameter is the declaration list, such as "@a int, @b int"
+	awaitsParts   bool // the value arrives in parts, and is not complete yet
+	long          []byte
 }
 
 // beginParam starts reading the next parameter of the call.
@@ -18,21 +18,21 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	p.typ, p.arg, p.long = h.Type, -1, p.long[:0]
 	// The SQL text is found by position, whatever its name. Later parameters
 	// belong to the text.
-	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.values && (equalsWord(h.Name, "@STMT") || equalsWord(h.Name, "@STATEMENT"))
-	if i := r.n - r.from; i >= 0 && i < maxArgs && r.proc > procHandle && !p.text {
+	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.firstValueIndex && (equalsWord(h.Name, "@STMT") || equalsWord(h.Name, "@STATEMENT"))
+	if i := r.n - r.firstArgIndex; i >= 0 && i < maxArgs && r.proc > procHandle && !p.text {
 		p.arg = i
 		r.args[i].omitted = h.Status&tds.ParamDefault != 0
 		if len(h.Name) > 0 {
 			r.args[i].name = tds.DecodeUTF16(h.Name)
 		}
 	}
-	waits := r.read && len(c.inner.awaiting) > 0
+	waits := r.textAnalyzed && len(c.inner.awaiting) > 0
 	// In sp_prepexec the declaration comes before the text; sp_execute has none.
-	p.declared = r.n == 1 && r.values > 1 && !p.text && (r.name == "sp_prepexec" || r.proc == procText && waits)
-	if waits && r.n >= r.values {
+	p.isDeclaration = r.n == 1 && r.firstValueIndex > 1 && !p.text && (r.name == "sp_prepexec" || r.proc == procText && waits)
+	if waits && r.n >= r.firstValueIndex {
 		name := h.Name
 		if len(name) == 0 {
-			name = declaredParamName(r.declaration, r.n-r.values)
+			name = declaredParamName(r.declaration, r.n-r.firstValueIndex)
 		}
 		var by string
 		if p.arg, by = c.inner.awaitedParam(name); p.arg >= 0 {
@@ -49,7 +49,7 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 func (c *rpc) beginText(params bool) {
 	c.outer.initInnerReader(&c.inner)
 	c.inner.params = params
-	c.call.read, c.textStart = true, c.headLen
+	c.call.textAnalyzed, c.textStart = true, c.headLen
 }
 
 // runText analyzes a complete text. p is its cache entry, or nil.
@@ -60,7 +60,7 @@ func (c *rpc) runText(b []byte, p *PreparedText) {
 	} else {
 		c.inner.analyzeWhole(b)
 	}
-	if c.call.opens() {
+	if c.call.opensCursor() {
 		c.inner.lookUpCursorTriggers(b)
 	}
 }
@@ -78,8 +78,8 @@ func (p *parameter) unicode() bool {
 // that is too long is discarded.
 func (c *rpc) keepDeclaration(b []byte) {
 	r := &c.call
-	if len(r.declaration)+len(b) > maxDeclared {
-		c.param.declared, r.declaration = false, r.declaration[:0]
+	if len(r.declaration)+len(b) > maxDeclarationBytes {
+		c.param.isDeclaration, r.declaration = false, r.declaration[:0]
 		return
 	}
 	r.declaration = append(r.declaration, b...)
@@ -94,7 +94,7 @@ func (c *rpc) handleValue(b []byte) {
 		c.inner.end()
 	case p.text:
 		c.runText(b[2:], nil)
-	case p.declared && len(b) > 2 && p.unicode():
+	case p.isDeclaration && len(b) > 2 && p.unicode():
 		c.keepDeclaration(b[2:])
 	case p.arg >= 0:
 		c.call.args[p.arg].value = shortToken(p.typ, b)
@@ -110,7 +110,7 @@ func (c *rpc) handleWholeValue(b []byte, null bool) {
 		return
 	}
 	c.handleValuePart(b)
-	c.lastPart(null)
+	c.endLongValue(null)
 }
 
 // handleValuePart handles a part of a long value.
@@ -119,19 +119,19 @@ func (c *rpc) handleValuePart(b []byte) {
 	case len(b) == 0:
 	case p.text && p.unicode():
 		c.keepHead(b)
-		c.f.read(&c.inner, b)
-	case p.declared:
+		c.textParts.read(&c.inner, b)
+	case p.isDeclaration:
 		c.keepDeclaration(b)
 	case p.arg >= 0:
 		p.long = append(p.long, b[:min(len(b), max(0, maxValue+1-len(p.long)))]...)
 	}
 }
 
-// lastPart ends a long value.
-func (c *rpc) lastPart(null bool) {
+// endLongValue ends a long value.
+func (c *rpc) endLongValue(null bool) {
 	switch p := &c.param; {
 	case p.text:
-		c.f.finish(&c.inner, true)
+		c.textParts.finish(&c.inner, true)
 		if !null && !p.unicode() {
 			c.outer.noteUnseenCode(c.call.name)
 		}
@@ -159,5 +159,5 @@ func (c *rpc) endParam() {
 		}
 	}
 	r.n++
-	c.param.parts = false
+	c.param.awaitsParts = false
 }

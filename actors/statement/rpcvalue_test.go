@@ -19,8 +19,8 @@ type prepared func(i int) *PreparedText
 
 func (f prepared) Runs(i int) *PreparedText { return f(i) }
 
-// executed analyzes a call of sp_execute that runs a text.
-func executed(params, text, body []byte) Verdict {
+// analyzeExecute analyzes a call of sp_execute that runs a text.
+func analyzeExecute(params, text, body []byte) Verdict {
 	p := &PreparedText{Params: params, Text: text}
 	return Judge{Prepared: prepared(func(int) *PreparedText { return p })}.RPC(body, true, Settings{})
 }
@@ -102,7 +102,7 @@ func TestSessionContextKeepsItsType(t *testing.T) {
 		head = nvarchar(nvarchar(intParam(tds.RPCHeader{ProcID: tds.ProcPrepExec}.Append(nil), "", 0), "", "@t "+tt.declared), "", text)
 		checkVerdict(t, tt.declared+" prepared", Judge{}.RPC(value(head, "", tt.typ, tt.b...), true, Settings{}), tt.want)
 		run := value(intParam(tds.RPCHeader{Name: "sp_execute"}.Append(nil), "", 5), "", tt.typ, tt.b...)
-		checkVerdict(t, tt.declared+" executed", executed(u16("@t "+tt.declared), u16(text), run), tt.want)
+		checkVerdict(t, tt.declared+" executed", analyzeExecute(u16("@t "+tt.declared), u16(text), run), tt.want)
 	}
 	variant := tds.ParamHeader{Name: "@value", Type: tds.TypeInfo{ID: tds.TypeVariant, Size: 8009}}.Append(nvarchar(byName("sp_set_session_context"), "@key", "k"))
 	variant = append(binary.LittleEndian.AppendUint32(variant, 6), byte(tds.TypeInt4), 0, 9, 0, 0, 0)
@@ -144,9 +144,9 @@ func TestExecutedWithText(t *testing.T) {
 	text := u16("EXEC sp_set_session_context N'k', @t")
 	run := intParam(tds.RPCHeader{ProcID: tds.ProcExecute}.Append(nil), "", 5)
 	const want = "EXEC sys.sp_set_session_context N'k', N'it''s'"
-	checkVerdict(t, "nvarchar", executed(u16("@t nvarchar(9)"), text, nvarchar(slices.Clone(run), "", "it's")), want)
-	checkVerdict(t, "nvarchar(max)", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 3)), want)
-	checkVerdict(t, "nvarchar(max) in one chunk", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
+	checkVerdict(t, "nvarchar", analyzeExecute(u16("@t nvarchar(9)"), text, nvarchar(slices.Clone(run), "", "it's")), want)
+	checkVerdict(t, "nvarchar(max)", analyzeExecute(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 3)), want)
+	checkVerdict(t, "nvarchar(max) in one chunk", analyzeExecute(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
 }
 
 // Each call of a request is analyzed according to the statement that it runs.
@@ -194,9 +194,9 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 	const lock, context = "{?=call sp_getapplock(?, ?, ?)}", "{call sys.sp_set_session_context(?, ?)}"
 	checkVerdict(t, "a lock of the session", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
 	checkVerdict(t, "a lock of the transaction", Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Transaction"), true, Settings{}), "")
-	checkVerdict(t, "a lock, again", executed(nil, u16(lock), values(run(nil), "r", "Exclusive", "Session")), "app_lock r")
+	checkVerdict(t, "a lock, again", analyzeExecute(nil, u16(lock), values(run(nil), "r", "Exclusive", "Session")), "app_lock r")
 	checkVerdict(t, "context", Judge{}.RPC(values(prepExecRPC(context), "k", "v"), true, Settings{}), "EXEC sys.sp_set_session_context N'k', N'v'")
-	checkVerdict(t, "context, again", executed(nil, u16(context), values(run(nil), "k", "w")), "EXEC sys.sp_set_session_context N'k', N'w'")
+	checkVerdict(t, "context, again", analyzeExecute(nil, u16(context), values(run(nil), "k", "w")), "EXEC sys.sp_set_session_context N'k', N'w'")
 	checkVerdict(t, "a literal among them", Judge{}.RPC(values(prepExecRPC("{call sp_getapplock(?, 'Shared', ?)}"), "r", "Session"), true, Settings{}), "app_lock")
 	checkVerdict(t, "a name alone", Judge{}.RPC(values(prepExecRPC("sys.sp_getapplock"), "r", "Exclusive", "Session"), true, Settings{}), "app_lock r")
 	for _, text := range []string{"{call dbo.p(?)}", "dbo.p"} {
@@ -219,7 +219,7 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 func TestPreparedCursorRunsItsText(t *testing.T) {
 	run := intParam(intParam(tds.RPCHeader{ProcID: tds.ProcCursorExecute}.Append(nil), "", 5), "", 0)
 	const cursor = "cursor API cursor"
-	checkVerdict(t, "a query", executed(nil, u16("SELECT 1"), run), cursor)
-	checkVerdict(t, "a lock", executed(nil, u16("EXEC sp_getapplock 'r', 'Exclusive', 'Session'"), run), "app_lock r | "+cursor)
+	checkVerdict(t, "a query", analyzeExecute(nil, u16("SELECT 1"), run), cursor)
+	checkVerdict(t, "a lock", analyzeExecute(nil, u16("EXEC sp_getapplock 'r', 'Exclusive', 'Session'"), run), "app_lock r | "+cursor)
 	checkVerdict(t, "not known", Judge{}.RPC(run, true, Settings{}), cursor)
 }

@@ -16,17 +16,17 @@ const (
 const headSize = 1 << 10
 
 // Scan analyzes a streamed request of any length. It holds about 10 KB, and up
-// to twice maxKept more if tokens span parts, so keep it no longer than the
+// to twice maxPartialTokenBytes more if tokens span parts, so keep it no longer than the
 // request. It is not safe for concurrent use.
 type Scan struct {
-	j    Judge
-	kind Kind
-	r    reader
-	f    partReader
-	rpc  rpc
-	walk tds.RPCWalker // used by Add; callers of Take supply their own walker
-	head []byte
-	done bool
+	j         Judge
+	kind      Kind
+	r         reader
+	textParts partReader
+	rpc       rpc
+	walk      tds.RPCWalker // used by Add; callers of Take supply their own walker
+	head      []byte
+	done      bool
 }
 
 // NewScan returns a Scan for a client with settings s.
@@ -48,7 +48,7 @@ func (c *Scan) Restart(k Kind, s Settings) {
 		k = BatchText
 	}
 	c.kind, c.done = k, false
-	c.head, c.f.carry = c.head[:0], c.f.carry[:0]
+	c.head, c.textParts.carry = c.head[:0], c.textParts.carry[:0]
 	if k == RPCBody {
 		c.rpc.begin(c.j, s)
 		c.walk.Reset(c.j.Version, false)
@@ -70,7 +70,7 @@ func (c *Scan) Add(part []byte) {
 	if room := headSize - len(c.head); room > 0 {
 		c.head = append(c.head, part[:min(room, len(part))]...)
 	}
-	c.f.read(&c.r, part)
+	c.textParts.read(&c.r, part)
 }
 
 // feed analyzes the next part of RPC requests.
@@ -111,12 +111,12 @@ func (c *Scan) end(complete bool) *Verdict {
 	case c.done:
 		return v
 	case c.kind == RPCBody:
-		if complete && !c.rpc.over {
+		if complete && !c.rpc.messageEnded {
 			c.feed(nil, true)
 		}
 		c.rpc.end(complete)
 	default:
-		c.f.finish(&c.r, complete)
+		c.textParts.finish(&c.r, complete)
 		c.r.leaveScope()
 		v.setDigest(c.head)
 	}

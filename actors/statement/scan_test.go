@@ -68,7 +68,7 @@ func TestLongScan(t *testing.T) {
 		sc.Add(blob)
 	}
 	sc.Add(u16("') SET LOCK_TIMEOUT 5"))
-	if n := cap(sc.f.carry); n > 64<<10 {
+	if n := cap(sc.textParts.carry); n > 64<<10 {
 		t.Errorf("%d bytes are kept", n)
 	}
 	v := sc.End()

@@ -165,8 +165,8 @@ func (r *reader) setSessionContext(args []argument, ok bool) {
 	}
 	mode := modeOf(findArgument(args, "@read_only", 2))
 	switch {
-	case !r.stored && r.deferToParams(pendingAssignment{option: SessionKeys, key: *key, value: *value, mode: mode}):
-	case r.stored || len(r.awaiting) > 0: // the key's previous value is unknown here
+	case !r.isModule && r.deferToParams(pendingAssignment{option: SessionKeys, key: *key, value: *value, mode: mode}):
+	case r.isModule || len(r.awaiting) > 0: // the key's previous value is unknown here
 		r.pinKey(key, mode)
 	default:
 		r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)

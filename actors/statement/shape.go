@@ -67,9 +67,9 @@ func Shape(text []byte) (shown string, id uint64) {
 type callPart uint8
 
 const (
-	noCall callPart = iota
-	callee          // the procedure's name, or a part of it, comes next
-	called          // the last token was a part of the procedure's name
+	noCall      callPart = iota
+	expectsName          // the procedure's name, or a part of it, comes next
+	afterName            // the last token was a part of the procedure's name
 	inArguments
 )
 
@@ -84,18 +84,18 @@ func (a *callPart) argument(t *token, first bool) bool {
 	starts := t.kind == tokWord && t.kw > noKeyword && t.kw < lastStarter
 	switch {
 	case t.kind == tokWord && t.kw == kwExec:
-		*a = callee
+		*a = expectsName
 	case starts, t.kind == tokPunct && t.punct == ';':
 		*a = noCall
 	case first && word && t.kw == noKeyword:
-		*a = called
-	case *a == callee && word:
-		*a = called
-	case *a == callee && t.kind == tokPunct && t.punct == '(': // EXEC (...) runs dynamic SQL
+		*a = afterName
+	case *a == expectsName && word:
+		*a = afterName
+	case *a == expectsName && t.kind == tokPunct && t.punct == '(': // EXEC (...) runs dynamic SQL
 		*a = noCall
-	case *a == called && t.kind == tokPunct && t.punct == '.':
-		*a = callee
-	case *a == called, *a == inArguments:
+	case *a == afterName && t.kind == tokPunct && t.punct == '.':
+		*a = expectsName
+	case *a == afterName, *a == inArguments:
 		*a = inArguments
 		return word
 	}

@@ -43,9 +43,9 @@ type spidQuery struct {
 	user     bool // the query reads another table, or calls a user-defined function
 
 	// Where the query uses @@SPID.
-	listed   bool // in the select list
-	computed bool // in the select list, as part of an expression
-	filtered bool // after the select list
+	inSelectList    bool // in the select list
+	computed        bool // in the select list, as part of an expression
+	afterSelectList bool // after the select list
 }
 
 // spidName is the multi-part name that is being read.
@@ -95,7 +95,7 @@ func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SP
 // to the client.
 func (u *spidUse) step(t *token, stored bool) {
 	if u.n > 0 {
-		u.inQuery(&u.queries[u.n-1], t)
+		u.stepInQuery(&u.queries[u.n-1], t)
 	} else if isSPID(t) {
 		u.found = true
 	}
@@ -117,8 +117,8 @@ func (u *spidUse) step(t *token, stored bool) {
 	}
 }
 
-// inQuery consumes a token of the innermost query.
-func (u *spidUse) inQuery(q *spidQuery, t *token) {
+// stepInQuery consumes a token of the innermost query.
+func (u *spidUse) stepInQuery(q *spidQuery, t *token) {
 	itemStart, wantTable, top := u.itemStart, u.wantTable, int(q.depth) == u.depth
 	if u.afterItem && t.kind == tokPunct && !t.is(',') && !t.is(')') {
 		q.computed = true
@@ -129,10 +129,10 @@ func (u *spidUse) inQuery(q *spidQuery, t *token) {
 	case isSPID(t):
 		u.found = u.found || u.tooDeep
 		if q.clause != selectList {
-			q.filtered = true
+			q.afterSelectList = true
 			break
 		}
-		q.listed, q.computed, u.afterItem = true, q.computed || !itemStart, itemStart
+		q.inSelectList, q.computed, u.afterItem = true, q.computed || !itemStart, itemStart
 	case t.kind == tokVar:
 		q.variable = true
 		q.user = q.user || wantTable
@@ -145,13 +145,13 @@ func (u *spidUse) inQuery(q *spidQuery, t *token) {
 	case t.isName():
 		q.idColumn = q.idColumn || q.clause == selectList && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID"))
 		if t.kind == tokWord {
-			u.word(q, t, top)
+			u.trackClause(q, t, top)
 		}
 	}
 }
 
-// word tracks the clauses of a query. top means that t is outside any parentheses of q.
-func (u *spidUse) word(q *spidQuery, t *token, top bool) {
+// trackClause tracks the clauses of a query. top means that t is outside any parentheses of q.
+func (u *spidUse) trackClause(q *spidQuery, t *token, top bool) {
 	switch {
 	case equalsWord(t.text, "JOIN"), equalsWord(t.text, "APPLY"):
 		u.wantTable, u.name = true, spidName{}
@@ -221,7 +221,7 @@ func (u *spidUse) endStatement() {
 }
 
 func (q *spidQuery) dependsOnSPID() bool {
-	stores := q.stored && (q.listed || q.filtered && q.idColumn)
-	looksUp := q.user && (q.computed || q.filtered) || q.filtered && !q.system
+	stores := q.stored && (q.inSelectList || q.afterSelectList && q.idColumn)
+	looksUp := q.user && (q.computed || q.afterSelectList) || q.afterSelectList && !q.system
 	return stores || looksUp
 }

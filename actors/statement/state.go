@@ -202,7 +202,7 @@ func (st *State) NameCursor(handle int32) {
 
 // NamePreparedCursor is like NameCursor, but for a prepared cursor.
 func (st *State) NamePreparedCursor(handle int32) {
-	st.rename(Prepared, preparedCursor(0), preparedCursor(handle))
+	st.rename(Prepared, preparedCursorName(0), preparedCursorName(handle))
 }
 
 func (st *State) rename(r Reason, from, to string) {

@@ -4,10 +4,10 @@ package statement
 // unknown.
 const currentDatabase = "CURRENT"
 
-// databaseAccess analyzes a word of ALTER DATABASE ... SET. Exclusive access
+// noteDatabaseAccess analyzes a word of ALTER DATABASE ... SET. Exclusive access
 // belongs to the connection, so another client on that connection would get it
 // too.
-func (r *reader) databaseAccess(t *token) {
+func (r *reader) noteDatabaseAccess(t *token) {
 	e := event{reason: SingleUser, name: truncateName(r.alteredDatabase)}
 	if now := r.v.Settings.database; e.name == currentDatabase && now != "" && !r.v.Settings.unknown.Has(Database) {
 		e.name = truncateName(now)

@@ -21,7 +21,7 @@ func (r *reader) doExec() {
 		r.execDynamicSQL(toks)
 	case t.kind == tokString:
 		r.callee = ObjectName{Name: t.text}
-		r.callToken(t, toks[1:])
+		r.analyzeTextCall(t, toks[1:])
 	case t.startsName():
 		n := parseName(toks)
 		last := n.last()
@@ -31,22 +31,22 @@ func (r *reader) doExec() {
 		}
 		r.callee = n.objectName()
 		rest := toks[n.size:]
-		if numberedProcedure(rest) {
+		if isNumberedProcedure(rest) {
 			r.noteUnseenCode("a numbered procedure")
 			return
 		}
 		if len(rest) > 1 && rest[0].is(';') {
 			rest = rest[2:]
 		}
-		r.callToken(last, rest)
+		r.analyzeTextCall(last, rest)
 	default:
 		r.noteUnseenCode("EXEC @procedure")
 	}
 }
 
-// numberedProcedure reports whether a name is followed by a number other than
+// isNumberedProcedure reports whether a name is followed by a number other than
 // ;1. Such a procedure has its own definition, which is not read.
-func numberedProcedure(after []token) bool {
+func isNumberedProcedure(after []token) bool {
 	if len(after) < 2 || !after[0].is(';') {
 		return false
 	}
@@ -54,9 +54,9 @@ func numberedProcedure(after []token) bool {
 	return n != 1
 }
 
-// callToken analyzes a procedure call in SQL text. It recognizes user
+// analyzeTextCall analyzes a procedure call in SQL text. It recognizes user
 // procedures without allocating.
-func (r *reader) callToken(proc *token, toks []token) {
+func (r *reader) analyzeTextCall(proc *token, toks []token) {
 	if !proc.isSystem() {
 		r.userProcedure(proc)
 		return
@@ -215,11 +215,11 @@ func (r *reader) initInnerReader(n *reader) {
 	n.begin(r.j, r.v.Settings, true, r.level)
 	n.v.initial = r.v.initial
 	n.mayHaveExited = r.cond || r.noExecOptions() != 0
-	n.maySetRowCount, n.didSetRowCount, n.inserted, n.madeTemp, n.stored = r.maySetRowCount, r.didSetRowCount, r.inserted, r.madeTemp, r.stored
-	n.tran, n.transacted, n.looped = r.tran, r.transacted, r.loops
+	n.maySetRowCount, n.didSetRowCount, n.inserted, n.madeTemp, n.isModule = r.maySetRowCount, r.didSetRowCount, r.inserted, r.madeTemp, r.isModule
+	n.tran, n.tranMayHaveEnded, n.textMayRepeat = r.tran, r.tranMayHaveEnded, r.statementMayRepeat
 	n.tracer, n.fragment = r.tracer, r.fragment
 	if n.nameResolution = r.nameResolution; len(r.callee.Database) > 0 {
-		n.in = r.calleeDatabase()
+		n.databaseOverride = r.calleeDatabase()
 	}
 }
 
@@ -229,7 +229,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.noteInnerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	for _, e := range n.v.events {
-		e.lock, e.endedIn = 0, 0 // lock and TRY block numbers are valid only within the inner text
+		e.lock, e.endedInTry = 0, 0 // lock and TRY block numbers are valid only within the inner text
 		if e.kind != pinTransient {
 			r.record(e)
 		}
@@ -240,16 +240,16 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	for _, ref := range n.v.unread {
 		r.addUnread(ref)
 	}
-	r.v.replaces = r.v.replaces || n.v.replaces
+	r.v.replacesDatabase = r.v.replacesDatabase || n.v.replacesDatabase
 	for _, database := range n.v.changed {
 		r.v.addChanged(database)
 	}
 	r.v.defines, r.v.hidesErrors, r.v.compacted = r.v.defines || n.v.defines, r.v.hidesErrors || n.v.hidesErrors || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
 	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
-	r.v.drops = r.v.drops || n.v.drops
+	r.v.dropsDatabase = r.v.dropsDatabase || n.v.dropsDatabase
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes
-	r.undone |= n.undone
-	r.tran, r.transacted, r.hasGoto = n.tran, n.transacted, r.hasGoto || n.hasGoto
+	r.setInInnerScope |= n.setInInnerScope
+	r.tran, r.tranMayHaveEnded, r.hasGoto = n.tran, n.tranMayHaveEnded, r.hasGoto || n.hasGoto
 	if lasts {
 		r.v.varied |= n.v.varied
 		r.assign(&n.v.Settings, false)
@@ -257,7 +257,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	}
 	r.v.varied |= n.v.varied & survivesScope
 	next := r.v.Settings
-	next.keep(&n.v.Settings)
+	next.adoptSurviving(&n.v.Settings)
 	r.assign(&next, false)
 }
 
@@ -268,7 +268,7 @@ func (r *reader) leaveScope() {
 	}
 	inner := r.v.Settings
 	r.v.Settings = r.v.initial
-	r.v.Settings.keep(&inner)
+	r.v.Settings.adoptSurviving(&inner)
 	r.v.varied &= survivesScope
 }
 
@@ -276,8 +276,8 @@ func (r *reader) leaveScope() {
 // makes them.
 const survivesScope = 1<<ContextInfo | 1<<SessionKeys
 
-// keep copies to s those options of an inner scope that outlive the scope.
-func (s *Settings) keep(inner *Settings) {
+// adoptSurviving copies to s those options of an inner scope that outlive the scope.
+func (s *Settings) adoptSurviving(inner *Settings) {
 	s.unknown = s.unknown&^survivesScope | inner.unknown&survivesScope
 	s.contextInfo, s.keys = inner.contextInfo, inner.keys
 }
@@ -285,7 +285,7 @@ func (s *Settings) keep(inner *Settings) {
 // noteUnseenCode records the execution of code that this package cannot see.
 func (r *reader) noteUnseenCode(name string) {
 	r.v.Effects |= Unseen | Identity | Writes | Remembered
-	r.tran, r.transacted = tranUnclear, true
+	r.tran, r.tranMayHaveEnded = tranUnclear, true
 	r.noteImplicitBegin(kwExec)
 	switch {
 	case r.j.Unseen == PinUnseen:

@@ -20,9 +20,9 @@ func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 		return 0, "", false
 	case r.placeholderIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
 		return GlobalTemp, truncateName(t.value()), true
-	case !t.begins("#"):
+	case !t.hasPrefix("#"):
 		return 0, "", false
-	case t.begins("##"):
+	case t.hasPrefix("##"):
 		return GlobalTemp, truncateName(t.value()), true
 	}
 	return TempTable, truncateName(t.value()), true
@@ -76,7 +76,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 			return e, false
 		case t.kind == tokWord && equalsWord(t.text, "INDEX"):
 			return e, false // an index is dropped with its table, so it needs no pin
-		case !t.begins("#") || i == 0:
+		case !t.hasPrefix("#") || i == 0:
 		case toks[i-1].kw == kwKey:
 			return event{reason: OpenKey, name: truncateName(temporaryKey + t.value()), exact: true}, true
 		default:
@@ -96,7 +96,7 @@ func (r *reader) doDrop() {
 		return
 	}
 	database := toks[0].kw == kwDatabase
-	r.v.drops = r.v.drops || database
+	r.v.dropsDatabase = r.v.dropsDatabase || database
 	table := toks[0].kw == kwTable
 	toks = toks[1:]
 	ifExists := len(toks) > 2 && toks[0].kw == kwIf && toks[1].kw == kwExists
@@ -148,9 +148,9 @@ func (r *reader) doIf() {
 	}
 }
 
-// intoPart reads the name after SELECT ... INTO. It returns true if the token is
+// readIntoPart reads the name after SELECT ... INTO. It returns true if the token is
 // part of it.
-func (r *reader) intoPart(t *token) bool {
+func (r *reader) readIntoPart(t *token) bool {
 	switch {
 	case t.is('.'):
 		r.into = 1
@@ -171,7 +171,7 @@ func (r *reader) endInto() {
 	}
 	r.into = 0
 	r.makeTemporary(&r.target)
-	if !r.target.begins("#") {
+	if !r.target.hasPrefix("#") {
 		r.noteCatalogChange()
 	}
 	r.v.Effects |= Writes

@@ -189,15 +189,15 @@ func (r *reader) setValue(o Option, toks []token) {
 		r.datesSet |= 1 << o
 	case Language:
 		r.expectEnvChange(Language)
-		next = next.Forget(r.datesSet & datesDiffer(&r.v.Settings, &next))
+		next = next.Forget(r.datesSet & differingDateOptions(&r.v.Settings, &next))
 	}
 	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
-// datesDiffer returns the date options that are not known to be equal in two settings. SQL Server's
+// differingDateOptions returns the date options that are not known to be equal in two settings. SQL Server's
 // SET LANGUAGE keeps the date options that the same batch has set, and other servers override them.
 // So an option is known only if both behaviors give the same value.
-func datesDiffer(a, b *Settings) (differ Options) {
+func differingDateOptions(a, b *Settings) (differ Options) {
 	firstA, formatA := a.dateValues()
 	firstB, formatB := b.dateValues()
 	if firstA != firstB || firstA == 0 {
@@ -283,7 +283,7 @@ func (r *reader) markUnknown(o Option) {
 // value when that scope ends.
 func (r *reader) expectEnvChange(o Option) {
 	if r.nested {
-		r.undone |= 1 << o
+		r.setInInnerScope |= 1 << o
 	} else {
 		r.v.reported |= 1 << o
 	}

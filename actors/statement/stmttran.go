@@ -11,7 +11,7 @@ func (r *reader) doRollback() {
 		r.addEvent(event{kind: transactionRolledBack})
 	}
 	r.v.rollsBackToName = r.v.rollsBackToName || len(toks) > 0
-	r.tran, r.transacted = tranUnclear, true
+	r.tran, r.tranMayHaveEnded = tranUnclear, true
 }
 
 // RollsBackToName reports whether a batch has a ROLLBACK that names a savepoint or a transaction.

@@ -9,8 +9,8 @@ import (
 // the count is unknown, so only a probe query or a reset can end the pin.
 const maxCount = 4
 
-// overBudget names the pin that replaces state beyond a summary's size limit.
-const overBudget = "more session state than is tracked"
+// overflowPinName names the pin that replaces state beyond a summary's size limit.
+const overflowPinName = "more session state than is tracked"
 
 // stateKey identifies a piece of session state.
 type stateKey struct {
@@ -30,21 +30,21 @@ type change struct {
 	acquisitions int  // upper bound on the acquisitions that are not released
 	cond         bool // the acquisitions might not happen
 	uncounted    bool // there may be more acquisitions than counted
-	elsewhere    bool // the state is a lock that APPLOCK_MODE cannot report; see canProbeLock
+	cannotProbe  bool // the state is a lock that APPLOCK_MODE cannot report; see canProbeLock
 }
 
 // summary folds events into one change per reason and name.
 type summary struct {
 	changes []change
 	index   map[stateKey]int
-	// transacted means that a rollback may restore a table that the code
+	// mayRollBack means that a rollback may restore a table that the code
 	// created and dropped.
-	transacted bool
+	mayRollBack bool
 }
 
 // summarize returns the net effect of a text's events. The second argument holds the text's Effects.
 func summarize(events []event, effects Effects) []change {
-	s := summary{transacted: effects&(Begins|Commits|RollsBack|Saves) != 0}
+	s := summary{mayRollBack: effects&(Begins|Commits|RollsBack|Saves) != 0}
 	for i := range events {
 		s.add(&events[i])
 	}
@@ -84,10 +84,10 @@ func (s *summary) add(e *event) {
 		c := s.changeFor(stateKey{e.reason, e.name})
 		c.acquisitions += 1 + e.repeats
 		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
-		c.elsewhere = c.elsewhere || !e.inCurrentDB
+		c.cannotProbe = c.cannotProbe || !e.inCurrentDB
 	case pinTransient, keySet:
 		c := s.changeFor(stateKey{e.reason, e.name})
-		c.transient, c.elsewhere = true, c.elsewhere || !e.inCurrentDB
+		c.transient, c.cannotProbe = true, c.cannotProbe || !e.inCurrentDB
 	case pinUndone:
 		s.release(s.changeFor(stateKey{e.reason, e.name}), 1)
 	case pinEnded:
@@ -130,7 +130,7 @@ func (s *summary) release(c *change, n int) {
 		return
 	}
 	c.transient, c.cond = true, true
-	if c.reason.transactional() && s.transacted {
+	if c.reason.transactional() && s.mayRollBack {
 		return
 	}
 	if c.acquisitions -= n; c.acquisitions == 0 {
@@ -142,7 +142,7 @@ func (s *summary) release(c *change, n int) {
 // replaced by one pin with the given reason, and transient state by one transient pin. Releases are dropped,
 // which only keeps pins longer. Once present, these two catch-all pins also cover changes that are added later.
 func limitChanges(changes []change, limit int, overflow Reason) []change {
-	over := change{stateKey: stateKey{overflow, overBudget}, elsewhere: true}
+	over := change{stateKey: stateKey{overflow, overflowPinName}, cannotProbe: true}
 	held := 0
 	for i := range changes {
 		if c := &changes[i]; c.stateKey == over.stateKey {
@@ -170,11 +170,11 @@ func replaceCovered(changes []change, over change) []change {
 	for _, c := range changes {
 		switch {
 		case c.stateKey == over.stateKey:
-		case c.reason.survivesReset() && c.name != overBudget && c.acquisitions > 0 && over.acquisitions == 0:
+		case c.reason.survivesReset() && c.name != overflowPinName && c.acquisitions > 0 && over.acquisitions == 0:
 			*kept.changeFor(c.stateKey) = c
 		case c.reason.survivesReset() && (c.acquisitions > 0 || c.transient):
-			k := kept.changeFor(stateKey{c.reason, overBudget})
-			k.acquisitions, k.transient, k.elsewhere = max(k.acquisitions, min(c.acquisitions, 1)), true, true
+			k := kept.changeFor(stateKey{c.reason, overflowPinName})
+			k.acquisitions, k.transient, k.cannotProbe = max(k.acquisitions, min(c.acquisitions, 1)), true, true
 		case c.acquisitions > 0 && over.acquisitions == 0:
 			*kept.changeFor(c.stateKey) = c
 		}
@@ -199,7 +199,7 @@ func expand(changes []change, emit func(event)) {
 	}
 	for i := range changes {
 		c := &changes[i]
-		e := event{kind: pinTransient, reason: c.reason, name: c.name, inCurrentDB: !c.elsewhere, tran: tranUnclear}
+		e := event{kind: pinTransient, reason: c.reason, name: c.name, inCurrentDB: !c.cannotProbe, tran: tranUnclear}
 		if c.acquisitions > 0 {
 			e.kind, e.repeats, e.cond, e.uncounted = pinMade, c.acquisitions-1, c.cond, c.uncounted
 			e.loose = c.uncounted && c.reason.counted()

@@ -71,8 +71,8 @@ func (t *Texts) add(text []byte, hash uint64) *PreparedText {
 type PreparedText struct {
 	Params, Text []byte // the parameter declaration and the text, in UTF-16LE; immutable
 
-	harmless [8]atomic.Uint64      // cached effects; see effectsSlot
-	names    atomic.Pointer[Names] // the Names that the cached effects are valid for; see dependsOnNames
+	cachedEffects [8]atomic.Uint64      // cached effects; see effectsSlot
+	names         atomic.Pointer[Names] // the Names that the cached effects are valid for; see dependsOnNames
 }
 
 // A cache slot holds the Effects in its low 32 bits, and these values in the bits above.
@@ -96,7 +96,7 @@ func (p *PreparedText) effectsSlot(j *Judge, s *Settings, nested bool) *atomic.U
 	if nested {
 		i += 4
 	}
-	return &p.harmless[i]
+	return &p.cachedEffects[i]
 }
 
 // addCached adds the text's cached effects to v, if there are valid ones.
@@ -139,7 +139,7 @@ func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict,
 // under SET NOEXEC ON and similar options, where the result would not apply
 // elsewhere.
 func (r *reader) analyzeCached(text []byte, p *PreparedText) {
-	if r.noExecOptions() != 0 || r.in.set {
+	if r.noExecOptions() != 0 || r.databaseOverride.set {
 		r.analyzeWhole(text)
 		return
 	}
@@ -193,5 +193,5 @@ func (r *reader) cacheable() bool {
 		NeedsEarlier | MayNeedIdentity | UsesHostName | Inserts
 	v := &r.v
 	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.hasGoto && len(r.awaiting) == 0 && !r.mentions.fired && (!r.mentions.writes || v.Effects&Writes != 0)
+		!r.assigned && !r.hasGoto && len(r.awaiting) == 0 && !r.mentions.namesIndirectCode && (!r.mentions.writes || v.Effects&Writes != 0)
 }

@@ -32,6 +32,6 @@ func OnlyDescribesServer(utf16 []byte) bool {
 			return false
 		}
 	}
-	family := familyOf(strings.ToLower(name.last().value()), name.objectName().Schema)
+	family := unversionedName(strings.ToLower(name.last().value()), name.objectName().Schema)
 	return family == "sp_datatype_info" || family == "sp_server_info"
 }

@@ -10,22 +10,22 @@ func (r *reader) noteEarlyExit(k keyword) {
 	r.nextBlockIsLoop = k == kwWhile
 	switch {
 	case k == kwReturn, k == kwGoto, r.gapped:
-		r.loosen(&r.loosened)
+		r.markNotUndoable(&r.undoableFrom)
 		r.gapped = false
 	case k == kwBreak, k == kwContinue:
-		from := &r.loosened
+		from := &r.undoableFrom
 		for i := range r.frames[:r.frameCount] {
 			if r.frames[i].isLoopBody && r.overflowFrames == 0 {
-				from = &r.frames[i].loosened
+				from = &r.frames[i].undoableFrom
 			}
 		}
-		r.loosen(from)
+		r.markNotUndoable(from)
 	}
 }
 
-// loosen marks the events from index *from as no longer undoable, and advances the index. It skips
+// markNotUndoable marks the events from index *from as no longer undoable, and advances the index. It skips
 // state that does not exist on this path.
-func (r *reader) loosen(from *int) {
+func (r *reader) markNotUndoable(from *int) {
 	next := len(r.v.events)
 	for i := next - 1; i >= *from; i-- {
 		if e := &r.v.events[i]; !e.loose && r.isKnownAbsent(e) {
@@ -39,11 +39,11 @@ func (r *reader) loosen(from *int) {
 
 // isKnownAbsent reports whether the state that an event created is known not to exist at this point.
 func (r *reader) isKnownAbsent(e *event) bool {
-	if e.lock == 0 && e.endedIn == 0 {
+	if e.lock == 0 && e.endedInTry == 0 {
 		return false
 	}
 	for i := range r.frames[:r.frameCount] {
-		if f := &r.frames[i]; f.try != 0 && f.try == e.endedIn || f.test.refused(e) {
+		if f := &r.frames[i]; f.try != 0 && f.try == e.endedInTry || f.test.refused(e) {
 			return true
 		}
 	}
@@ -53,7 +53,7 @@ func (r *reader) isKnownAbsent(e *event) bool {
 // endBlock records the END of a block.
 func (r *reader) endBlock(f *frame) {
 	r.lastTry, r.lastTest = f.try, f.test
-	for i := f.loosened; f.isLoopBody && i < len(r.v.events); i++ {
+	for i := f.undoableFrom; f.isLoopBody && i < len(r.v.events); i++ {
 		if e := &r.v.events[i]; e.reason.counted() && !r.isKnownAbsent(e) {
 			e.loose = true // one release after a loop does not undo the locks taken in it
 		}
@@ -76,7 +76,7 @@ func (r *reader) inTry() bool { return r.inEndedTry || r.overflowFrames > 0 || r
 // undo cancels the earlier event that created the state which e ends, if every path from that event
 // reaches the current statement. It returns false if the pin does not end yet.
 func (r *reader) undo(e event) (undone bool) {
-	for i := len(r.v.events) - 1; i >= r.oldestOpen() && r.overflowFrames == 0; i-- {
+	for i := len(r.v.events) - 1; i >= r.oldestUndoable() && r.overflowFrames == 0; i-- {
 		m := &r.v.events[i]
 		made := m.kind == pinMade || m.kind == pinWithStatus
 		if !made || m.loose || m.reason != e.reason || r.isKnownAbsent(m) {
@@ -92,8 +92,8 @@ func (r *reader) undo(e event) (undone bool) {
 	return undone
 }
 
-// oldestOpen is the index of the oldest event that may still be undone.
-func (r *reader) oldestOpen() int { return max(r.loosened, len(r.v.events)-recentEvents) }
+// oldestUndoable is the index of the oldest event that may still be undone.
+func (r *reader) oldestUndoable() int { return max(r.undoableFrom, len(r.v.events)-recentEvents) }
 
 // conditionsHoldSince checks the branches that were entered after the event at the given index. It
 // reports whether they are all certain to be taken if the event's state exists.
@@ -102,7 +102,7 @@ func (r *reader) conditionsHoldSince(at int) bool {
 	for i := range r.frames[:r.frameCount] {
 		switch f := &r.frames[i]; {
 		case f.events <= at:
-		case f.guarded && !f.test.granted(e), f.catch && (f.catches == 0 || f.catches != e.endedIn):
+		case f.guarded && !f.test.granted(e), f.catch && (f.catches == 0 || f.catches != e.endedInTry):
 			return false
 		}
 	}
@@ -113,7 +113,7 @@ func (r *reader) conditionsHoldSince(at int) bool {
 // there is no error, so the CATCH block must end it again, or rethrow the error.
 func (r *reader) undoAt(at int) bool {
 	m := &r.v.events[at]
-	if m.endedIn = r.innerTry(); m.endedIn != 0 {
+	if m.endedInTry = r.innerTry(); m.endedInTry != 0 {
 		return false
 	}
 	m.loose = true
@@ -128,8 +128,8 @@ func (r *reader) doThrow() {
 	if r.frameCount == 0 || r.overflowFrames > 0 || r.frames[r.frameCount-1].catches == 0 {
 		return
 	}
-	for i, from := len(r.v.events)-1, r.oldestOpen(); i >= from; i-- {
-		if e := &r.v.events[i]; !e.loose && e.endedIn == r.frames[r.frameCount-1].catches {
+	for i, from := len(r.v.events)-1, r.oldestUndoable(); i >= from; i-- {
+		if e := &r.v.events[i]; !e.loose && e.endedInTry == r.frames[r.frameCount-1].catches {
 			r.undoAt(i)
 		}
 	}

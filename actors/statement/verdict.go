@@ -103,23 +103,23 @@ type Verdict struct {
 	// or settings.
 	Digest string
 
-	varied          Options // options that differed from their initial value at some point
-	reported        Options // which of Database and Language the response will report
-	scoped          Options // which of Database and Language an inner scope has set
-	events          []event
-	unread          []Reference
-	changed         []string // the databases for ChangedDatabases
-	defines         bool
-	replaces        bool // the request may replace a whole database
-	drops           bool // the request may drop a database; see DropsDatabase
-	rollsBackToName bool // a ROLLBACK names a savepoint or a transaction
-	leavesOpen      bool // the request leaves a transaction open; see LeavesTransactionOpen
-	namesObjects    bool
-	login           LoginValues
-	hidesErrors     bool // stored code that has not been analyzed ran inside TRY, which hides its errors
-	compacted       bool // events were replaced by their net effect
-	cursor          cursorUse
-	initial         Settings // the settings before the request
+	varied           Options // options that differed from their initial value at some point
+	reported         Options // which of Database and Language the response will report
+	scoped           Options // which of Database and Language an inner scope has set
+	events           []event
+	unread           []Reference
+	changed          []string // the databases for ChangedDatabases
+	defines          bool
+	replacesDatabase bool // the request may replace a whole database
+	dropsDatabase    bool // the request may drop a database; see DropsDatabase
+	rollsBackToName  bool // a ROLLBACK names a savepoint or a transaction
+	leavesOpen       bool // the request leaves a transaction open; see LeavesTransactionOpen
+	namesObjects     bool
+	login            LoginValues
+	hidesErrors      bool // stored code that has not been analyzed ran inside TRY, which hides its errors
+	compacted        bool // events were replaced by their net effect
+	cursor           cursorUse
+	initial          Settings // the settings before the request
 }
 
 // Harmless reports whether the request leaves settings and pins unchanged.
@@ -204,7 +204,7 @@ type event struct {
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
 	tran        tranState
 	lock        int // identifies an sp_getapplock call whose return status is stored; see lockStatus
-	endedIn     int // number of the TRY block that ends the state if that block has no error
+	endedInTry  int // number of the TRY block that ends the state if that block has no error
 	repeats     int // how often the state was created after the first time
 	name        string
 }

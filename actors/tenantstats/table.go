@@ -46,18 +46,18 @@ const (
 
 // Table holds a node's tenant statistics. It is safe for concurrent use.
 type Table struct {
-	mu       sync.Mutex
-	began    time.Time // start of the current window
-	before   time.Time // start of the previous window
-	now, old [measures]*topSketch
+	mu                                sync.Mutex
+	began                             time.Time // start of the current window
+	previousBegan                     time.Time // start of the previous window
+	currentSketches, previousSketches [measures]*topSketch
 }
 
 // NewTable returns an empty table.
 func NewTable() *Table {
 	t := &Table{began: time.Now()}
-	t.before = t.began
-	for m := range t.now {
-		t.now[m], t.old[m] = newSketch(capacity), newSketch(capacity)
+	t.previousBegan = t.began
+	for m := range t.currentSketches {
+		t.currentSketches[m], t.previousSketches[m] = newSketch(capacity), newSketch(capacity)
 	}
 	return t
 }
@@ -69,15 +69,15 @@ func (t *Table) rotate() {
 	if age < window {
 		return
 	}
-	for m := range t.now {
-		t.old[m], t.now[m] = t.now[m], newSketch(capacity)
+	for m := range t.currentSketches {
+		t.previousSketches[m], t.currentSketches[m] = t.currentSketches[m], newSketch(capacity)
 		if age >= 2*window {
-			t.old[m] = newSketch(capacity) // nothing was counted for a whole window
+			t.previousSketches[m] = newSketch(capacity) // nothing was counted for a whole window
 		}
 	}
-	t.before, t.began = t.began, now
+	t.previousBegan, t.began = t.began, now
 	if age >= 2*window {
-		t.before = now
+		t.previousBegan = now
 	}
 }
 
@@ -86,8 +86,8 @@ func (t *Table) Spent(who Tenant, waited, held time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.rotate()
-	t.now[Wait].add(who, waited.Seconds())
-	t.now[Use].add(who, held.Seconds())
+	t.currentSketches[Wait].add(who, waited.Seconds())
+	t.currentSketches[Use].add(who, held.Seconds())
 }
 
 // Failed counts an error returned to a tenant.
@@ -95,7 +95,7 @@ func (t *Table) Failed(who Tenant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.rotate()
-	t.now[Errors].add(who, 1)
+	t.currentSketches[Errors].add(who, 1)
 }
 
 // Row holds one tenant's statistics. For a measure in which the tenant is not among the
@@ -130,17 +130,17 @@ type Live struct {
 func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 	t.mu.Lock()
 	t.rotate()
-	since := t.before
+	since := t.previousBegan
 	var sum [measures]*topSketch
 	for m := range sum {
 		sum[m] = newSketch(2 * capacity)
-		for _, s := range []*topSketch{t.old[m], t.now[m]} {
+		for _, s := range []*topSketch{t.previousSketches[m], t.currentSketches[m]} {
 			for _, c := range s.lightest {
 				sum[m].merge(c.tenant, c.weight, c.excess)
 			}
 		}
 		// Set the total explicitly, because the merged cells omit the weight of evicted tenants.
-		sum[m].total = t.old[m].total + t.now[m].total
+		sum[m].total = t.previousSketches[m].total + t.currentSketches[m].total
 	}
 	t.mu.Unlock()
 	if live != nil {

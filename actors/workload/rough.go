@@ -20,8 +20,8 @@ func roughHash(text []byte) (h uint64, ok bool) {
 		c := utf16At(text, i)
 		switch {
 		case c == '\'' || c == '"':
-			for i = closingMark(text, i, c); utf16At(text, i+2) == c; { // a doubled quote is an escape
-				i = closingMark(text, i+2, c)
+			for i = indexOfDelimiter(text, i, c); utf16At(text, i+2) == c; { // a doubled quote is an escape
+				i = indexOfDelimiter(text, i+2, c)
 			}
 			if i+1 >= len(text) { // the string is unterminated
 				return 0, false
@@ -29,7 +29,7 @@ func roughHash(text []byte) (h uint64, ok bool) {
 			h, name = (h^quoted^uint64(c))*prime, false // N'' is one literal, but N"" is two tokens
 			continue
 		case c == '[':
-			end := closingMark(text, i, ']')
+			end := indexOfDelimiter(text, i, ']')
 			for ; i < end; i += 2 {
 				h = (h ^ uint64(utf16At(text, i))) * prime
 			}
@@ -70,9 +70,9 @@ func utf16At(text []byte, i int) uint16 {
 	return uint16(text[i]) | uint16(text[i+1])<<8
 }
 
-// closingMark returns the offset of the first occurrence of the given delimiter after i,
+// indexOfDelimiter returns the offset of the first occurrence of the given delimiter after i,
 // or the end of the text.
-func closingMark(text []byte, i int, mark uint16) int {
+func indexOfDelimiter(text []byte, i int, mark uint16) int {
 	for i += 2; i+1 < len(text) && utf16At(text, i) != mark; {
 		i += 2
 	}

@@ -53,9 +53,9 @@ type Table struct {
 
 // shapeCacheShard is one shard of the shape cache, keyed by a text's exact or rough hash.
 type shapeCacheShard struct {
-	mu sync.RWMutex
-	by map[uint64]*Shape
-	_  [64]byte // padding against false sharing
+	mu     sync.RWMutex
+	byHash map[uint64]*Shape
+	_      [64]byte // padding against false sharing
 }
 
 // NewTable returns a table that tracks about the given number of statements, which must
@@ -64,7 +64,7 @@ func NewTable(statements int) *Table {
 	t := &Table{seed: maphash.MakeSeed(), began: time.Now()}
 	for i := range t.cells {
 		c := &t.cells[i]
-		t.texts[i].by = map[uint64]*Shape{}
+		t.texts[i].byHash = map[uint64]*Shape{}
 		c.capacity = max((statements+shards-1)/shards, 1)
 		c.began, c.previousBegan = t.began, t.began
 		c.currentCells, c.previousCells = map[cellKey]*cell{}, map[cellKey]*cell{}
@@ -103,17 +103,17 @@ func (t *Table) cachedShape(h uint64) *Shape {
 	in := &t.texts[h%shards]
 	in.mu.RLock()
 	defer in.mu.RUnlock()
-	return in.by[h]
+	return in.byHash[h]
 }
 
 func (t *Table) cacheShape(h uint64, s *Shape) {
 	in := &t.texts[h%shards]
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if len(in.by) >= maxTexts {
-		clear(in.by) // texts in active use are cached again right away
+	if len(in.byHash) >= maxTexts {
+		clear(in.byHash) // texts in active use are cached again right away
 	}
-	in.by[h] = s
+	in.byHash[h] = s
 }
 
 // Named returns a shape for requests that have a name but no SQL text.

@@ -76,7 +76,7 @@ func TestTableIsBounded(t *testing.T) {
 		t.Errorf("%d statements, first %+v", len(top), top[0])
 	}
 	for i := range table.texts {
-		if n := len(table.texts[i].by); n > maxTexts {
+		if n := len(table.texts[i].byHash); n > maxTexts {
 			t.Errorf("%d texts are remembered", n)
 		}
 	}

@@ -74,7 +74,7 @@ func (s *stream) wait(times ...time.Time) {
 	}
 }
 
-func past(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
+func deadlinePassed(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 
 func (s *stream) read(b []byte) (int, error) {
 	s.mu.Lock()
@@ -84,7 +84,7 @@ func (s *stream) read(b []byte) (int, error) {
 		switch {
 		case s.readerGone:
 			return 0, net.ErrClosed
-		case past(s.readDeadline):
+		case deadlinePassed(s.readDeadline):
 			return 0, os.ErrDeadlineExceeded
 		case len(s.chunks) > 0 && !s.path.cut.Load():
 			c := &s.chunks[0]
@@ -115,7 +115,7 @@ func (s *stream) write(b []byte) (int, error) {
 		switch {
 		case s.writerGone:
 			return sent, net.ErrClosed
-		case past(s.writeDeadline):
+		case deadlinePassed(s.writeDeadline):
 			return sent, os.ErrDeadlineExceeded
 		case s.readerGone && !s.path.cut.Load():
 			return sent, syscall.EPIPE

@@ -2,8 +2,8 @@ package ledgertest
 
 import "sluice.internal/sluice.git/limits"
 
-// every returns one of each op except Recover, for a session in epoch e.
-func every(e limits.Epoch) []limits.Op {
+// oneOfEachOp returns one of each op except Recover, for a session in epoch e.
+func oneOfEachOp(e limits.Epoch) []limits.Op {
 	return []limits.Op{
 		limits.Hello{},
 		limits.List{},
@@ -17,11 +17,11 @@ func every(e limits.Epoch) []limits.Op {
 	}
 }
 
-// memory has the scenarios in which a store has, or may have, lost data.
-var memory = []scenario{
+// dataLossScenarios has the scenarios in which a store has, or may have, lost data.
+var dataLossScenarios = []scenario{
 	{"an empty store has no ledger", func(s *scene) {
-		for _, op := range every(limits.Epoch{}) {
-			if r := s.twice(op, limits.Empty); r.Epoch != (limits.Epoch{}) || r.Open || r.Version != 0 {
+		for _, op := range oneOfEachOp(limits.Epoch{}) {
+			if r := s.doTwice(op, limits.Empty); r.Epoch != (limits.Epoch{}) || r.Open || r.Version != 0 {
 				s.Errorf("%T: %+v", op, r)
 			}
 		}
@@ -42,14 +42,14 @@ var memory = []scenario{
 		}
 	}},
 	{"recover for another store", func(s *scene) {
-		r := s.twice(limits.Recover{Replid: "elsewhere", Tag: "t1", Config: config}, limits.Discont)
+		r := s.doTwice(limits.Recover{Replid: "elsewhere", Tag: "t1", Config: config}, limits.Discont)
 		if r.Epoch != (limits.Epoch{}) {
 			s.Errorf("%+v", r)
 		}
 	}},
 	{"recover comes second", func(s *scene) {
 		s.begin()
-		r := s.twice(limits.Recover{Replid: s.store.Replid(s), Tag: "t2", Config: config, Open: true}, limits.OtherEpoch)
+		r := s.doTwice(limits.Recover{Replid: s.store.Replid(s), Tag: "t2", Config: config, Open: true}, limits.OtherEpoch)
 		if r.Epoch != s.epoch {
 			s.Errorf("%+v", r)
 		}
@@ -62,8 +62,8 @@ var memory = []scenario{
 		if s.store.Replid(s) == was {
 			s.Fatal("the same replid")
 		}
-		for _, op := range every(s.epoch) {
-			if r := s.twice(op, limits.Discont); r.Epoch != s.epoch || !r.Open {
+		for _, op := range oneOfEachOp(s.epoch) {
+			if r := s.doTwice(op, limits.Discont); r.Epoch != s.epoch || !r.Open {
 				s.Errorf("%T: %+v", op, r)
 			}
 		}
@@ -81,7 +81,7 @@ var memory = []scenario{
 	{"a store that was emptied", func(s *scene) {
 		s.beginWith(10, a)
 		s.store.Wipe(s)
-		for _, op := range every(s.epoch) {
+		for _, op := range oneOfEachOp(s.epoch) {
 			s.do(op, limits.Empty)
 		}
 		r := s.do(limits.Recover{Have: limits.Epoch{N: 7, Tag: "t7"}, Replid: s.store.Replid(s), Tag: "t8", Config: config, Limits: map[string]limits.Limit{db: {Max: 6, Ver: 3}}}, limits.OK)
@@ -118,7 +118,7 @@ var memory = []scenario{
 	{"a ledger behind what a node has seen", func(s *scene) {
 		s.begin()
 		id := s.store.Replid(s)
-		s.twice(limits.Recover{Have: s.epoch, Replid: id, Tag: "x"}, limits.OtherEpoch) // the ledger is already in this epoch
+		s.doTwice(limits.Recover{Have: s.epoch, Replid: id, Tag: "x"}, limits.OtherEpoch) // the ledger is already in this epoch
 		r := s.do(limits.Recover{Have: limits.Epoch{N: 1, Tag: "another"}, Replid: id, Tag: "t2", Config: config}, limits.OK)
 		if r.Epoch != (limits.Epoch{N: 2, Tag: "t2"}) {
 			s.Errorf("%+v", r)
@@ -132,8 +132,8 @@ var memory = []scenario{
 	{"calls of another epoch", func(s *scene) {
 		s.beginWith(10, a)
 		for _, e := range []limits.Epoch{{}, {N: s.epoch.N, Tag: "x"}, {N: s.epoch.N - 1, Tag: s.epoch.Tag}, {N: s.epoch.N + 1, Tag: s.epoch.Tag}} {
-			for _, op := range every(e)[3:] {
-				if r := s.twice(op, limits.OtherEpoch); r.Epoch != s.epoch {
+			for _, op := range oneOfEachOp(e)[3:] {
+				if r := s.doTwice(op, limits.OtherEpoch); r.Epoch != s.epoch {
 					s.Errorf("%T: %+v", op, r)
 				}
 			}

@@ -6,13 +6,13 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-var moving = []scenario{
+var moveScenarios = []scenario{
 	{"a loan becomes the borrower's own", func(s *scene) {
 		s.beginWith(10, a, b)
 		s.sync(a, wants(8))
 		has, had := s.held(a), s.held(b)
 		op := s.newSync(a, limits.Item{Bucket: db, Demand: 8, Moves: []limits.Move{{Loan: "l1", To: b, N: 2}, {Loan: "l2", To: b, N: 1}}})
-		r := s.twice(op, limits.OK)
+		r := s.doTwice(op, limits.OK)
 		if !slices.Equal(r.Buckets[db].Moved, []string{"l1", "l2"}) {
 			s.Errorf("moved %q", r.Buckets[db].Moved)
 		}
@@ -21,7 +21,7 @@ var moving = []scenario{
 			s.Errorf("a holds %d of %d", n, has)
 		}
 		told := s.newSync(b)
-		if r := s.twice(told, limits.OK); !slices.Equal(r.Moved, []string{"l1", "l2"}) {
+		if r := s.doTwice(told, limits.OK); !slices.Equal(r.Moved, []string{"l1", "l2"}) {
 			s.Errorf("told %q", r.Moved)
 		}
 		if r := s.sync(b); len(r.Moved) > 0 {
@@ -44,7 +44,7 @@ var moving = []scenario{
 		}
 	}},
 	{"nothing is moved to a session that only witnesses know", func(s *scene) {
-		s.recovered(limits.Counts{db: 4}, b)
+		s.beginRecovered(limits.Counts{db: 4}, b)
 		r := s.sync(a, limits.Item{Bucket: db, Demand: 2, Moves: []limits.Move{{Loan: "l1", To: b, N: 1}}})
 		if len(r.Buckets[db].Moved) > 0 || s.held(b) != 4 {
 			s.Errorf("%+v", r)
@@ -60,9 +60,9 @@ var moving = []scenario{
 	}},
 }
 
-// recovered creates an open ledger in a second epoch, in which session "a" has
+// beginRecovered creates an open ledger in a second epoch, in which session "a" has
 // reasserted two slots and the booked sessions are known only from witness reports.
-func (s *scene) recovered(own limits.Counts, booked ...limits.Session) {
+func (s *scene) beginRecovered(own limits.Counts, booked ...limits.Session) {
 	s.Helper()
 	s.beginWith(10, append([]limits.Session{a}, booked...)...)
 	s.store.Restart(s, Kept)
@@ -72,7 +72,7 @@ func (s *scene) recovered(own limits.Counts, booked ...limits.Session) {
 	for _, m := range booked {
 		words[m] = own
 	}
-	s.twice(limits.Close{Epoch: s.epoch, Booked: words}, limits.OK)
+	s.doTwice(limits.Close{Epoch: s.epoch, Booked: words}, limits.OK)
 }
 
 func (s *scene) reassert(m limits.Session, own limits.Counts, want limits.Status) limits.Reply {

@@ -2,7 +2,7 @@ package ledgertest
 
 import "sluice.internal/sluice.git/limits"
 
-var recovering = []scenario{
+var recoveryScenarios = []scenario{
 	{"the ledger opens when all have come", func(s *scene) {
 		s.beginWith(10, a, b)
 		s.store.Restart(s, Empty)
@@ -34,7 +34,7 @@ var recovering = []scenario{
 			s.Error("open without c")
 		}
 		s.wantSessions("missing", s.do(limits.List{}, limits.OK).Missing, c)
-		if r := s.twice(limits.Leave{Session: c}, limits.OK); !r.Open {
+		if r := s.doTwice(limits.Leave{Session: c}, limits.OK); !r.Open {
 			s.Error("not open, though c has left")
 		}
 	}},
@@ -44,15 +44,15 @@ var recovering = []scenario{
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		op := limits.Reassert{Epoch: s.epoch, Session: a, Config: config, Seq: 50, Owned: limits.Counts{db: 2}}
 		s.do(op, limits.OK)
-		s.twice(op, limits.Stale)
+		s.doTwice(op, limits.Stale)
 		s.seq[a] = 50
 		s.reassert(a, limits.Counts{db: 4}, limits.OK) // a newer Reassert replaces the first during recovery
 		s.wantHeld(map[limits.Session]int{a: 4})
 		op.Config = "other"
-		s.twice(op, limits.OtherConfig)
+		s.doTwice(op, limits.OtherConfig)
 		late := s.newSync(a)
 		late.Seq -= 2
-		s.twice(late, limits.Stale)
+		s.doTwice(late, limits.Stale)
 	}},
 	{"reassert in an open ledger", func(s *scene) {
 		s.beginWith(10, a)
@@ -74,8 +74,8 @@ var recovering = []scenario{
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		s.reassert(a, limits.Counts{db: 2}, limits.OK)
-		s.twice(limits.Close{Epoch: s.epoch, Missing: []limits.Session{b}}, limits.Refused)
-		r := s.twice(limits.Close{Epoch: s.epoch, Missing: []limits.Session{b}, Booked: map[limits.Session]limits.Counts{c: {db: 3}, a: {db: 9}}}, limits.OK)
+		s.doTwice(limits.Close{Epoch: s.epoch, Missing: []limits.Session{b}}, limits.Refused)
+		r := s.doTwice(limits.Close{Epoch: s.epoch, Missing: []limits.Session{b}, Booked: map[limits.Session]limits.Counts{c: {db: 3}, a: {db: 9}}}, limits.OK)
 		if !r.Open {
 			s.Errorf("%+v", r)
 		}
@@ -85,7 +85,7 @@ var recovering = []scenario{
 		}
 	}},
 	{"what witnesses said is an upper bound", func(s *scene) {
-		s.recovered(limits.Counts{db: 4}, b)
+		s.beginRecovered(limits.Counts{db: 4}, b)
 		s.reassert(b, limits.Counts{db: 5}, limits.NoSession)
 		r := s.reassert(b, limits.Counts{db: 3}, limits.OK)
 		s.wantShare(r, limits.Share{Held: 3, Limit: limits.Limit{Max: 10, Ver: 1}, Free: 5})
@@ -96,15 +96,15 @@ var recovering = []scenario{
 	}},
 }
 
-var ending = []scenario{
+var sessionEndScenarios = []scenario{
 	{"leave", func(s *scene) {
 		s.beginWith(10, a, b)
 		s.sync(a, wants(5))
-		r := s.twice(limits.Leave{Session: a}, limits.OK)
+		r := s.doTwice(limits.Leave{Session: a}, limits.OK)
 		if r.Version != 5 {
 			s.Errorf("version %d", r.Version)
 		}
-		s.twice(limits.Leave{Session: stranger}, limits.OK)
+		s.doTwice(limits.Leave{Session: stranger}, limits.OK)
 		s.do(s.newSync(a), limits.NoSession)
 		if r := s.sync(b, wants(10)); r.Buckets[db].Held != 10 {
 			s.Errorf("%+v", r.Buckets[db])
@@ -122,14 +122,14 @@ var ending = []scenario{
 			return out
 		}
 		op := limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2, Consents: yes("boot1")}
-		s.twice(op, limits.Refused)
+		s.doTwice(op, limits.Refused)
 		op.Consents = yes("boot1", "restarted")
-		s.twice(op, limits.Refused)
+		s.doTwice(op, limits.Refused)
 		op.Consents = yes("boot1", "", "boot3")
 		op.Renewals = n - 1
-		s.twice(op, limits.Refused)
+		s.doTwice(op, limits.Refused)
 		op.Renewals = n
-		s.twice(op, limits.OK)
+		s.doTwice(op, limits.OK)
 		if _, there := s.do(limits.List{}, limits.OK).Sessions[b]; there {
 			s.Error("b is still there")
 		}
@@ -139,9 +139,9 @@ var ending = []scenario{
 		s.beginWith(10, a, b)
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
 		op := limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2, Consents: map[string]limits.Consent{"w1": {Boot: "new", Old: true}, "w9": {Boot: "x", Old: true}}}
-		s.twice(op, limits.Refused) // session b never registered witness w9
+		s.doTwice(op, limits.Refused) // session b never registered witness w9
 		op.Consents["w2"] = limits.Consent{Boot: "new", Old: true}
-		s.twice(op, limits.OK)
+		s.doTwice(op, limits.OK)
 	}},
 	{"reap of who counts on no witnesses", func(s *scene) {
 		s.beginWith(10, a, b)
@@ -149,33 +149,33 @@ var ending = []scenario{
 		op.Pins = map[string]string{"w1": "boot1"}
 		s.do(op, limits.OK)
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
-		s.twice(limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2}, limits.OK)
+		s.doTwice(limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2}, limits.OK)
 		n = s.do(limits.List{}, limits.OK).Sessions[a].Renewals
-		s.twice(limits.Reap{Epoch: s.epoch, Session: a, Renewals: n}, limits.OK)
+		s.doTwice(limits.Reap{Epoch: s.epoch, Session: a, Renewals: n}, limits.OK)
 	}},
 	{"reap of a session that only witnesses know", func(s *scene) {
-		s.recovered(limits.Counts{db: 4}, b)
+		s.beginRecovered(limits.Counts{db: 4}, b)
 		op := limits.Reap{Epoch: s.epoch, Session: b, Quorum: 2, Consents: map[string]limits.Consent{"w1": {Boot: "x", Old: true}, "w2": {Boot: "y"}}}
-		s.twice(op, limits.Refused)
+		s.doTwice(op, limits.Refused)
 		op.Consents["w2"] = limits.Consent{Boot: "y", Old: true}
-		s.twice(op, limits.OK)
+		s.doTwice(op, limits.OK)
 	}},
 	{"no reap while recovering", func(s *scene) {
 		s.beginWith(10, a)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Replid: s.store.Replid(s), Tag: "t2", Config: config}, limits.OK).Epoch
 		s.reassert(a, nil, limits.OK)
-		s.twice(limits.Reap{Epoch: s.epoch, Session: a, Renewals: 1}, limits.Refused)
+		s.doTwice(limits.Reap{Epoch: s.epoch, Session: a, Renewals: 1}, limits.Refused)
 	}},
 }
 
-var declaring = []scenario{
+var declareScenarios = []scenario{
 	{"the limit changes when all say so", func(s *scene) {
 		s.beginWith(10, a, b)
 		no := uint64(0)
 		declare := func(m limits.Session, n int, change bool) limits.Share {
 			no++
-			return s.twice(limits.Declare{Epoch: s.epoch, Session: m, No: no, Declared: limits.Counts{db: n}, Change: change}, limits.OK).Buckets[db]
+			return s.doTwice(limits.Declare{Epoch: s.epoch, Session: m, No: no, Declared: limits.Counts{db: n}, Change: change}, limits.OK).Buckets[db]
 		}
 		if sh := declare(a, 12, false); sh.Limit != (limits.Limit{Max: 10, Ver: 1}) || !sh.Conflict {
 			s.Errorf("%+v", sh)
@@ -190,7 +190,7 @@ var declaring = []scenario{
 	{"a declaration that comes late is not heard", func(s *scene) {
 		s.beginWith(10, a)
 		s.do(limits.Declare{Epoch: s.epoch, Session: a, No: 5, Declared: limits.Counts{db: 12}, Change: true}, limits.OK)
-		r := s.twice(limits.Declare{Epoch: s.epoch, Session: a, No: 4, Declared: limits.Counts{db: 3, "new": 3}, Change: true}, limits.OK)
+		r := s.doTwice(limits.Declare{Epoch: s.epoch, Session: a, No: 4, Declared: limits.Counts{db: 3, "new": 3}, Change: true}, limits.OK)
 		if r.Buckets[db].Limit != (limits.Limit{Max: 12, Ver: 2}) || len(r.Buckets) != 1 {
 			s.Errorf("%+v", r.Buckets)
 		}
@@ -271,7 +271,7 @@ var declaring = []scenario{
 	}},
 	{"declare of no session", func(s *scene) {
 		s.beginWith(10, a)
-		s.twice(limits.Declare{Epoch: s.epoch, Session: stranger, Declared: limits.Counts{db: 1}, Change: true}, limits.NoSession)
+		s.doTwice(limits.Declare{Epoch: s.epoch, Session: stranger, Declared: limits.Counts{db: 1}, Change: true}, limits.NoSession)
 	}},
 	{"names that are not easy", func(s *scene) {
 		s.begin()
@@ -290,7 +290,7 @@ var declaring = []scenario{
 			for i, name := range buckets {
 				items = append(items, limits.Item{Bucket: name, Demand: 1, Age: int64(i)})
 			}
-			r := s.twice(s.newSync(m, items...), limits.OK)
+			r := s.doTwice(s.newSync(m, items...), limits.OK)
 			for _, name := range buckets {
 				if got := r.Buckets[name]; got.Limit.Max != declared[name] {
 					s.Errorf("%q, %q: %+v", m, name, got)
@@ -301,7 +301,7 @@ var declaring = []scenario{
 			s.Errorf("%+v", l)
 		}
 		for _, m := range names {
-			s.twice(limits.Leave{Session: m}, limits.OK)
+			s.doTwice(limits.Leave{Session: m}, limits.OK)
 		}
 	}},
 }

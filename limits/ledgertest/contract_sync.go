@@ -2,13 +2,13 @@ package ledgertest
 
 import "sluice.internal/sluice.git/limits"
 
-var joining = []scenario{
+var joinScenarios = []scenario{
 	{"join", func(s *scene) {
 		s.begin()
-		r := s.twice(limits.Join{Epoch: s.epoch, Session: a, Config: config, Declared: limits.Counts{db: 10}}, limits.OK)
+		r := s.doTwice(limits.Join{Epoch: s.epoch, Session: a, Config: config, Declared: limits.Counts{db: 10}}, limits.OK)
 		s.wantSessions("members", r.Members, a)
 		s.wantShare(r, limits.Share{Limit: limits.Limit{Max: 10, Ver: 1}, Free: 10})
-		r = s.twice(limits.Join{Epoch: s.epoch, Session: b, Config: config}, limits.OK)
+		r = s.doTwice(limits.Join{Epoch: s.epoch, Session: b, Config: config}, limits.OK)
 		s.wantSessions("members", r.Members, a, b)
 		if r.Version != 4 || len(r.Buckets) > 0 {
 			s.Errorf("%+v", r)
@@ -19,7 +19,7 @@ var joining = []scenario{
 		if r := s.do(limits.Join{Epoch: s.epoch, Session: a, Config: "first"}, limits.OK); r.Config != "first" {
 			s.Errorf("nobody was there, and config stays %q", r.Config)
 		}
-		if r := s.twice(limits.Join{Epoch: s.epoch, Session: b, Config: "second"}, limits.OtherConfig); r.Config != "first" {
+		if r := s.doTwice(limits.Join{Epoch: s.epoch, Session: b, Config: "second"}, limits.OtherConfig); r.Config != "first" {
 			s.Errorf("config %q", r.Config)
 		}
 	}},
@@ -27,9 +27,9 @@ var joining = []scenario{
 		s.beginWith(10, a)
 		s.store.Restart(s, Kept)
 		s.epoch = s.do(limits.Recover{Have: s.epoch, Memory: true, Replid: s.store.Replid(s), Tag: "t2", Config: config, Members: []limits.Session{a}}, limits.OK).Epoch
-		s.twice(limits.Join{Epoch: s.epoch, Session: a, Config: config}, limits.Refused)
+		s.doTwice(limits.Join{Epoch: s.epoch, Session: a, Config: config}, limits.Refused)
 		s.do(limits.Join{Epoch: s.epoch, Session: b, Config: "second"}, limits.OtherConfig)
-		s.twice(limits.Join{Epoch: s.epoch, Session: b, Config: config, Declared: limits.Counts{db: 10}}, limits.OK)
+		s.doTwice(limits.Join{Epoch: s.epoch, Session: b, Config: config, Declared: limits.Counts{db: 10}}, limits.OK)
 		s.wantSessions("missing", s.do(limits.List{}, limits.OK).Missing, a)
 		r := s.sync(b, wants(4))
 		if r.Open || r.Buckets[db].Held != 0 || r.Buckets[db].Free != 10 {
@@ -38,17 +38,17 @@ var joining = []scenario{
 	}},
 }
 
-var syncing = []scenario{
+var syncScenarios = []scenario{
 	{"sync of no session", func(s *scene) {
 		s.beginWith(10, a)
-		s.twice(s.newSync(stranger, wants(1)), limits.NoSession)
+		s.doTwice(s.newSync(stranger, wants(1)), limits.NoSession)
 	}},
 	{"sync grants and takes back", func(s *scene) {
 		s.beginWith(10, a)
-		if r := s.twice(s.newSync(a, wants(4)), limits.OK); !r.Clear || r.Buckets[db].Held != 10 { // the only session gets all slots in advance
+		if r := s.doTwice(s.newSync(a, wants(4)), limits.OK); !r.Clear || r.Buckets[db].Held != 10 { // the only session gets all slots in advance
 			s.Errorf("%+v", r)
 		}
-		r := s.twice(s.newSync(a, limits.Item{Bucket: db, Return: 7, Demand: 10}), limits.OK)
+		r := s.doTwice(s.newSync(a, limits.Item{Bucket: db, Return: 7, Demand: 10}), limits.OK)
 		s.wantShare(r, limits.Share{Held: 10, Limit: limits.Limit{Max: 10, Ver: 1}})
 		r = s.sync(a, limits.Item{Bucket: db, Return: 100})
 		s.wantShare(r, limits.Share{Held: 10, Limit: limits.Limit{Max: 10, Ver: 1}})
@@ -86,7 +86,7 @@ var syncing = []scenario{
 		op := s.newSync(a, limits.Item{Bucket: db, Return: 5})
 		s.do(op, limits.OK)
 		s.sync(a, wants(10))
-		s.twice(op, limits.Stale)
+		s.doTwice(op, limits.Stale)
 		s.wantHeld(map[limits.Session]int{a: 10})
 	}},
 	{"no grants before all know of the session", func(s *scene) {
@@ -143,7 +143,7 @@ var syncing = []scenario{
 	}},
 }
 
-var sharing = []scenario{
+var shareScenarios = []scenario{
 	{"equal shares of what all want", func(s *scene) {
 		s.beginWith(10, a, b, c)
 		s.sync(a, wants(10))

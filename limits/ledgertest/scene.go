@@ -10,7 +10,7 @@ import (
 // Run checks the ledger contract. open must return an empty ledger, and clean it up
 // when the given test ends.
 func Run(t *testing.T, open func(t *testing.T) Store) {
-	for _, group := range [][]scenario{memory, joining, syncing, sharing, moving, recovering, ending, declaring} {
+	for _, group := range [][]scenario{dataLossScenarios, joinScenarios, syncScenarios, shareScenarios, moveScenarios, recoveryScenarios, sessionEndScenarios, declareScenarios} {
 		for _, sc := range group {
 			t.Run(sc.name, func(t *testing.T) { sc.play(&scene{T: t, store: open(t), seq: map[limits.Session]uint64{}}) })
 		}
@@ -68,9 +68,9 @@ func (s *scene) doAllowingChange(op limits.Op, want limits.Status) {
 	}
 }
 
-// twice executes op twice, and checks that the repetition has the same reply and no
+// doTwice executes op twice, and checks that the repetition has the same reply and no
 // effect.
-func (s *scene) twice(op limits.Op, want limits.Status) limits.Reply {
+func (s *scene) doTwice(op limits.Op, want limits.Status) limits.Reply {
 	s.Helper()
 	r := s.do(op, want)
 	before := s.state()

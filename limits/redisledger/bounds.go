@@ -56,8 +56,8 @@ func (b *bounds) item(i limits.Item) {
 	}
 }
 
-// inRange checks every number in op, which may have come from another node.
-func inRange(op limits.Op) error {
+// checkRanges checks every number in op, which may have come from another node.
+func checkRanges(op limits.Op) error {
 	var b bounds
 	switch op := op.(type) {
 	case limits.Join:

@@ -45,7 +45,7 @@ type Config struct {
 // fleet's keys in one Redis Cluster slot.
 func Key(cluster string) string { return "sluice:{" + cluster + "}:ledger" }
 
-const defaultPool = 4
+const defaultPoolSize = 4
 
 // check validates c and returns all errors that it finds.
 func (c Config) check() error {
@@ -75,10 +75,10 @@ func (c Config) check() error {
 	return errors.Join(errs...)
 }
 
-// topologyEvery is how often a Redis Cluster client reloads the slot map, so that it
+// topologyReloadInterval is how often a Redis Cluster client reloads the slot map, so that it
 // stops calling a failed master. The library's default of one minute would leave the
 // fleet without its ledger for that long.
-const topologyEvery = 2 * time.Second
+const topologyReloadInterval = 2 * time.Second
 
 // client returns a client for the Redis deployment that c describes. It calls login for
 // the credentials of each new connection.
@@ -89,14 +89,14 @@ func (c Config) client(login func() (username, password string)) redis.Universal
 		return redis.NewUniversalClient(o)
 	}
 	cluster := o.Cluster()
-	cluster.ClusterStateReloadInterval = topologyEvery
+	cluster.ClusterStateReloadInterval = topologyReloadInterval
 	return redis.NewClusterClient(cluster)
 }
 
 func (c Config) options() *redis.UniversalOptions {
 	pool := c.PoolSize
 	if pool <= 0 {
-		pool = defaultPool
+		pool = defaultPoolSize
 	}
 	return &redis.UniversalOptions{
 		Addrs: c.Addrs, Username: c.Username, Password: c.Password, DB: c.DB,

@@ -52,7 +52,7 @@ func TestConfigReachesTheClient(t *testing.T) {
 		f.DialTimeout != 1 || f.ReadTimeout != 2 || f.WriteTimeout != 3 || len(f.SentinelAddrs) != 2 {
 		t.Errorf("%+v", f)
 	}
-	if n := (Config{}).options().PoolSize; n != defaultPool {
+	if n := (Config{}).options().PoolSize; n != defaultPoolSize {
 		t.Errorf("pool size %d", n)
 	}
 }

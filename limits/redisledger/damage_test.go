@@ -50,8 +50,8 @@ func TestKeyOfAnotherType(t *testing.T) {
 	})
 }
 
-// ready creates an open ledger in which session a owns 5 slots of the bucket db.
-func ready(t *testing.T, st *store) limits.Epoch {
+// seedLedger creates an open ledger in which session a owns 5 slots of the bucket db.
+func seedLedger(t *testing.T, st *store) limits.Epoch {
 	t.Helper()
 	e := st.Do(t, limits.Recover{Replid: st.replid, Tag: "t1", Open: true}).Epoch
 	st.Do(t, limits.Join{Epoch: e, Session: "a", Declared: limits.Counts{"db": 5}})
@@ -64,7 +64,7 @@ func ready(t *testing.T, st *store) limits.Epoch {
 func TestLedgerOfAnotherVersion(t *testing.T) {
 	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
-		e := ready(t, st)
+		e := seedLedger(t, st)
 		newer := `{"format":2,"what":["is",{"this":"?"}]}`
 		if err := s.client.HSet(t.Context(), st.key, "meta", newer).Err(); err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestDamagedFields(t *testing.T) {
 			texts = texts[:4]
 		}
 		st := s.open(t, "f")
-		e := ready(t, st)
+		e := seedLedger(t, st)
 		whole := s.client.HGetAll(t.Context(), st.key).Val()
 		failed := map[string]int{}
 		damage := func(field, text string) map[string]string {
@@ -141,7 +141,7 @@ func TestDamagedFields(t *testing.T) {
 func TestDamageIsNamed(t *testing.T) {
 	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
-		e := ready(t, st)
+		e := seedLedger(t, st)
 		for _, c := range []struct {
 			field, text string
 			op          limits.Op
@@ -176,7 +176,7 @@ func TestDamageIsNamed(t *testing.T) {
 func TestHeadIsGone(t *testing.T) {
 	onBothServers(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")
-		e := ready(t, st)
+		e := seedLedger(t, st)
 		if err := s.client.HDel(t.Context(), st.key, "meta").Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -265,7 +265,7 @@ func TestNoAnswer(t *testing.T) {
 func TestNumbersOutOfRange(t *testing.T) {
 	s := startEmbedded(t)
 	st := s.open(t, "f")
-	e := ready(t, st)
+	e := seedLedger(t, st)
 	for _, op := range []limits.Op{
 		limits.Sync{Epoch: e, Session: "a", Seq: 1 << 60},
 		limits.Sync{Epoch: e, Session: "a", Seq: 5, Ack: 1 << 60},

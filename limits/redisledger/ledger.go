@@ -85,7 +85,7 @@ func (l *Ledger) Do(ctx context.Context, op limits.Op) (limits.Reply, error) {
 }
 
 func (l *Ledger) do(ctx context.Context, name string, op limits.Op) (limits.Reply, error) {
-	if err := inRange(op); err != nil {
+	if err := checkRanges(op); err != nil {
 		return limits.Reply{}, err
 	}
 	arg, err := json.Marshal(op)

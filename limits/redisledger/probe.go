@@ -43,15 +43,15 @@ func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
 		try  func() (warning string, err error)
 	}
 	steps := []step{
-		{"connect, log in and run a script", p.connects},
-		{"commands: " + strings.Join(requiredCommands, ", "), p.commands},
-		{"ledger scripts", p.scripts},
-		{"response time", p.latency},
-		{"eviction policy", p.eviction},
-		{"replicas", p.replicas},
+		{"connect, log in and run a script", p.checkConnection},
+		{"commands: " + strings.Join(requiredCommands, ", "), p.checkCommands},
+		{"ledger scripts", p.checkScripts},
+		{"response time", p.checkLatency},
+		{"eviction policy", p.checkEviction},
+		{"replicas", p.checkReplicas},
 	}
 	if !c.Cluster { // a cluster client also opens connections in the background
-		steps = append(steps, step{fmt.Sprintf("an idle connection stays open for %s", idle), p.staysOpen})
+		steps = append(steps, step{fmt.Sprintf("an idle connection stays open for %s", idle), p.checkIdleConnection})
 	}
 	for _, step := range steps {
 		warning, err := step.try()
@@ -75,14 +75,14 @@ func (p *prober) eval(script string) *redis.Cmd {
 	return redis.NewScript(script).Run(p.ctx, p.l.client, []string{p.l.key})
 }
 
-func (p *prober) connects() (string, error) { return "", p.eval("return 1").Err() }
+func (p *prober) checkConnection() (string, error) { return "", p.eval("return 1").Err() }
 
 // requiredCommands are the commands that scripts call.
 var requiredCommands = []string{"HSET", "HGET", "HMGET", "HKEYS", "HDEL", "INFO"}
 
-// commands tries every needed command, so that one error lists all that are refused.
+// checkCommands tries every needed command, so that one error lists all that are refused.
 // The HDEL removes the key.
-func (p *prober) commands() (string, error) {
+func (p *prober) checkCommands() (string, error) {
 	refused, err := p.eval(`local refused = {}
 for _, c in ipairs({{'HSET', KEYS[1], 'f', 'v'}, {'HGET', KEYS[1], 'f'}, {'HMGET', KEYS[1], 'f'}, {'HKEYS', KEYS[1]}, {'HDEL', KEYS[1], 'f'}, {'INFO', 'replication'}}) do
   local r = redis.pcall(unpack(c))
@@ -95,8 +95,8 @@ return refused`).StringSlice()
 	return "", err
 }
 
-// scripts simulates a small fleet, so that each script runs once.
-func (p *prober) scripts() (_ string, err error) {
+// checkScripts simulates a small fleet, so that each script runs once.
+func (p *prober) checkScripts() (_ string, err error) {
 	defer func() {
 		clearing := p.eval("for _, f in ipairs(redis.call('HKEYS', KEYS[1])) do redis.call('HDEL', KEYS[1], f) end return 1").Err()
 		err = errors.Join(err, clearing)
@@ -132,7 +132,7 @@ func (p *prober) scripts() (_ string, err error) {
 	return "", nil
 }
 
-func (p *prober) latency() (string, error) {
+func (p *prober) checkLatency() (string, error) {
 	const calls = 5
 	var worst time.Duration
 	for range calls {
@@ -148,7 +148,7 @@ func (p *prober) latency() (string, error) {
 	return "", nil
 }
 
-func (p *prober) eviction() (string, error) {
+func (p *prober) checkEviction() (string, error) {
 	info, err := p.eval("return redis.call('INFO', 'memory')").Text()
 	if policy := field(info, "maxmemory_policy"); strings.HasPrefix(policy, "allkeys-") {
 		return fmt.Sprintf("maxmemory-policy is %s: Redis may evict the ledger when it is full; set noeviction", policy), err
@@ -156,7 +156,7 @@ func (p *prober) eviction() (string, error) {
 	return "", err
 }
 
-func (p *prober) replicas() (string, error) {
+func (p *prober) checkReplicas() (string, error) {
 	info, err := p.eval("return redis.call('INFO', 'replication')").Text()
 	n := field(info, "connected_slaves")
 	if n == "" || n == "0" || field(info, "min_slaves_good_slaves") != "" {
@@ -174,8 +174,8 @@ func field(info, name string) string {
 	return m[1]
 }
 
-// staysOpen checks whether the client has to reconnect after being idle.
-func (p *prober) staysOpen() (string, error) {
+// checkIdleConnection checks whether the client has to reconnect after being idle.
+func (p *prober) checkIdleConnection() (string, error) {
 	before := p.l.client.PoolStats().Misses
 	t := time.NewTimer(p.idle)
 	defer t.Stop()

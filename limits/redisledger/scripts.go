@@ -12,10 +12,10 @@ import (
 //go:embed lua/*.lua
 var sources embed.FS
 
-// parts lists the shared files that precede each op's own file in its script. A script
+// scriptIncludes lists the shared files that precede each op's own file in its script. A script
 // includes only those that it needs, because Redis defines the functions again on every
 // call.
-var parts = map[string][]string{
+var scriptIncludes = map[string][]string{
 	"hello":    {"ledger"},
 	"join":     {"ledger", "sessions", "pools", "allot"},
 	"sync":     {"ledger", "sessions", "pools", "allot"},
@@ -31,7 +31,7 @@ var parts = map[string][]string{
 // script returns the text of an op's script.
 func script(op string) (string, error) {
 	var b strings.Builder
-	for _, f := range append(slices.Clone(parts[op]), op) {
+	for _, f := range append(slices.Clone(scriptIncludes[op]), op) {
 		text, err := sources.ReadFile("lua/" + f + ".lua")
 		if err != nil {
 			return "", fmt.Errorf("script of %s: %w", op, err)
@@ -44,7 +44,7 @@ func script(op string) (string, error) {
 // loadScripts returns the script of each op.
 func loadScripts() (map[string]*redis.Script, error) {
 	out := map[string]*redis.Script{}
-	for op := range parts {
+	for op := range scriptIncludes {
 		text, err := script(op)
 		if err != nil {
 			return nil, err

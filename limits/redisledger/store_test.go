@@ -54,8 +54,8 @@ func startInstalled(t testing.TB, args ...string) *server {
 	return start(t, "redis-server", args...)
 }
 
-// valkey starts valkey-server, which is compatible with redis-server.
-func valkey(t testing.TB) *server {
+// startValkey starts valkey-server, which is compatible with redis-server.
+func startValkey(t testing.TB) *server {
 	t.Helper()
 	return start(t, "valkey-server")
 }
@@ -214,7 +214,7 @@ func TestContract(t *testing.T) {
 		ledgertest.Run(t, func(t *testing.T) ledgertest.Store { return s.open(t, t.Name()) })
 	})
 	t.Run("valkey-server", func(t *testing.T) {
-		s := valkey(t)
+		s := startValkey(t)
 		ledgertest.Run(t, func(t *testing.T) ledgertest.Store { return s.open(t, t.Name()) })
 	})
 }
@@ -237,5 +237,5 @@ func walk(t *testing.T, s *server, walks, steps int) {
 func TestLockstep(t *testing.T) {
 	t.Run("embedded", func(t *testing.T) { walk(t, startEmbedded(t), 10, 100) })
 	t.Run("redis-server", func(t *testing.T) { walk(t, startInstalled(t), 300, 150) })
-	t.Run("valkey-server", func(t *testing.T) { walk(t, valkey(t), 100, 150) })
+	t.Run("valkey-server", func(t *testing.T) { walk(t, startValkey(t), 100, 150) })
 }

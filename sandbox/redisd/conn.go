@@ -28,8 +28,8 @@ func (g *gate) open() {
 	}
 }
 
-// pass waits until the gate is open, and reports false if done is closed first.
-func (g *gate) pass(done <-chan struct{}) bool {
+// waitOpen waits until the gate is open, and reports false if done is closed first.
+func (g *gate) waitOpen(done <-chan struct{}) bool {
 	for {
 		g.mu.Lock()
 		shut := g.shut
@@ -48,18 +48,18 @@ func (g *gate) pass(done <-chan struct{}) bool {
 // conn is a client's connection as miniredis sees it.
 type conn struct {
 	net.Conn
-	gate   *gate
-	frames framing
-	done   chan struct{} // closed by Close
-	once   sync.Once
-	gone   func(*conn) // called once, by Close
+	gate    *gate
+	frames  framing
+	done    chan struct{} // closed by Close
+	once    sync.Once
+	onClose func(*conn) // called once, by Close
 }
 
 // Read withholds incoming data while the server is paused, because a paused
 // process would not have read it.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if !c.gate.pass(c.done) {
+	if !c.gate.waitOpen(c.done) {
 		return 0, net.ErrClosed
 	}
 	if bad := c.frames.check(p[:n]); bad != nil {
@@ -69,7 +69,7 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	if !c.gate.pass(c.done) {
+	if !c.gate.waitOpen(c.done) {
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(p)
@@ -78,7 +78,7 @@ func (c *conn) Write(p []byte) (int, error) {
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		close(c.done)
-		c.gone(c)
+		c.onClose(c)
 	})
 	return c.Conn.Close()
 }

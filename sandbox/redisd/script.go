@@ -28,12 +28,12 @@ func newWrapping() wrapping {
 	return wrapping{before: b.String() + "return __run(function() "}
 }
 
-func (w wrapping) around(script, sha string) string {
+func (w wrapping) wrap(script, sha string) string {
 	// The line break ends a comment on the script's last line.
 	return w.before + script + "\nend, '" + sha + "')"
 }
 
-func (w wrapping) has(script string) bool { return strings.HasPrefix(script, w.before) }
+func (w wrapping) isWrapped(script string) bool { return strings.HasPrefix(script, w.before) }
 
 func shaOf(script string) string {
 	sum := sha1.Sum([]byte(script))
@@ -43,12 +43,12 @@ func shaOf(script string) string {
 // eval wraps the script and dispatches the command again. It leaves an already wrapped
 // script to miniredis.
 func (h *handler) eval(c *server.Peer, cmd string, args []string) bool {
-	if len(args) < 2 || h.wrap.has(args[0]) {
+	if len(args) < 2 || h.wrap.isWrapped(args[0]) {
 		return false
 	}
 	sha := shaOf(args[0])
-	h.remember(sha, args[0])
-	h.srv.Dispatch(c, append([]string{cmd, h.wrap.around(args[0], sha)}, args[1:]...))
+	h.cacheScript(sha, args[0])
+	h.srv.Dispatch(c, append([]string{cmd, h.wrap.wrap(args[0], sha)}, args[1:]...))
 	return true
 }
 
@@ -57,13 +57,13 @@ func (h *handler) evalSHA(c *server.Peer, cmd string, args []string) bool {
 		return false
 	}
 	sha := strings.ToLower(args[0])
-	script, ok := h.recall(sha)
+	script, ok := h.cachedScript(sha)
 	if !ok {
 		c.WriteError("NOSCRIPT No matching script. Please use EVAL.")
 		return true
 	}
 	cmd = strings.Replace(cmd, "EVALSHA", "EVAL", 1)
-	h.srv.Dispatch(c, append([]string{cmd, h.wrap.around(script, sha)}, args[1:]...))
+	h.srv.Dispatch(c, append([]string{cmd, h.wrap.wrap(script, sha)}, args[1:]...))
 	return true
 }
 
@@ -72,20 +72,20 @@ func (h *handler) script(c *server.Peer, args []string) bool {
 		return false
 	}
 	switch sub := strings.ToLower(args[0]); {
-	case sub == "load" && len(args) == 2 && !h.wrap.has(args[1]):
+	case sub == "load" && len(args) == 2 && !h.wrap.isWrapped(args[1]):
 		sha := shaOf(args[1])
-		reply := h.dispatch(c, "SCRIPT", "LOAD", h.wrap.around(args[1], sha))
+		reply := h.dispatch(c, "SCRIPT", "LOAD", h.wrap.wrap(args[1], sha))
 		if !strings.HasPrefix(reply, "$") { // the script does not compile, or the command is not allowed here
 			c.WriteRaw(reply)
 			return true
 		}
-		h.remember(sha, args[1])
+		h.cacheScript(sha, args[1])
 		c.WriteBulk(sha)
 	case sub == "exists" && len(args) > 1:
 		c.WriteLen(len(args) - 1)
 		for _, sha := range args[1:] {
 			n := 0
-			if _, ok := h.recall(strings.ToLower(sha)); ok {
+			if _, ok := h.cachedScript(strings.ToLower(sha)); ok {
 				n = 1
 			}
 			c.WriteInt(n)
@@ -101,13 +101,13 @@ func (h *handler) script(c *server.Peer, args []string) bool {
 	return true
 }
 
-func (h *handler) remember(sha, script string) {
+func (h *handler) cacheScript(sha, script string) {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
 	h.s.scripts[sha] = script
 }
 
-func (h *handler) recall(sha string) (script string, ok bool) {
+func (h *handler) cachedScript(sha string) (script string, ok bool) {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
 	script, ok = h.s.scripts[sha]

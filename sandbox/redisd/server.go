@@ -163,7 +163,7 @@ func (s *Server) accept(l net.Listener, srv connServer, done chan<- struct{}) {
 		if err != nil {
 			return
 		}
-		c := &conn{Conn: raw, gate: &s.gate, done: make(chan struct{}), gone: s.removeConn}
+		c := &conn{Conn: raw, gate: &s.gate, done: make(chan struct{}), onClose: s.removeConn}
 		s.mu.Lock()
 		s.conns[c] = struct{}{}
 		s.mu.Unlock()

@@ -141,7 +141,7 @@ func (p *percentile) WindowValue(*sqlite.FunctionContext) (driver.Value, error) 
 func (p *percentile) Final(*sqlite.FunctionContext) {}
 
 // bindPercentile binds PERCENTILE_CONT and PERCENTILE_DISC.
-func (c *compiler) bindPercentile(x *funcExpr, args []*bexpr, sc *scope, over string) (*bexpr, error) {
+func (c *compiler) bindPercentile(x *funcExpr, args []*boundExpr, sc *scope, over string) (*boundExpr, error) {
 	if len(x.within) != 1 || len(args) != 1 {
 		return nil, abortf(10754, "The function '%s' must have a WITHIN GROUP clause.", strings.ToLower(x.name)).class(15)
 	}
@@ -164,7 +164,7 @@ func (c *compiler) bindPercentile(x *funcExpr, args []*bexpr, sc *scope, over st
 		return nil, err
 	}
 	if x.within[0].desc {
-		n = compose(tFloat, []*bexpr{n}, negated(n))
+		n = compose(tFloat, []*boundExpr{n}, negated(n))
 	}
 	t, continuous := v.t, "0"
 	if x.name == "PERCENTILE_CONT" {
@@ -172,12 +172,12 @@ func (c *compiler) bindPercentile(x *funcExpr, args []*bexpr, sc *scope, over st
 	}
 	e := c.newLeaf("percentile("+c.sqlOf(at)+","+continuous+","+c.sqlOf(n)+","+c.sqlOf(v)+")"+over, t, true)
 	if continuous == "1" && x.within[0].desc {
-		e = compose(tFloat, []*bexpr{e}, negated(e))
+		e = compose(tFloat, []*boundExpr{e}, negated(e))
 	}
 	return e, nil
 }
 
-func negated(e *bexpr) evalFn {
+func negated(e *boundExpr) evalFn {
 	return func(x *ectx) (Value, error) {
 		v, err := e.eval(x)
 		if f, ok := v.(float64); ok {

@@ -28,8 +28,8 @@ func (p *parser) createAlias(at stmtPos, n tableName) (stmt, error) {
 	if s.t, err = p.dataType(1); err != nil {
 		return nil, err
 	}
-	if s.notNull = p.word("NOT", "NULL"); !s.notNull {
-		p.word("NULL")
+	if s.notNull = p.acceptWords("NOT", "NULL"); !s.notNull {
+		p.acceptWords("NULL")
 	}
 	return s, nil
 }

@@ -64,7 +64,7 @@ func (l *appLocks) try(s *Session, key, mode, owner string) (<-chan struct{}, bo
 	if l.held == nil {
 		l.held, l.wake = map[string][]*appLock{}, make(chan struct{})
 	}
-	if !l.free(s, key, mode) {
+	if !l.isAvailable(s, key, mode) {
 		return l.wake, false
 	}
 	for _, h := range l.held[key] {
@@ -77,8 +77,8 @@ func (l *appLocks) try(s *Session, key, mode, owner string) (<-chan struct{}, bo
 	return nil, true
 }
 
-// free reports whether no other session's lock conflicts with mode; l.mu is held.
-func (l *appLocks) free(s *Session, key, mode string) bool {
+// isAvailable reports whether no other session's lock conflicts with mode; l.mu is held.
+func (l *appLocks) isAvailable(s *Session, key, mode string) bool {
 	return !slices.ContainsFunc(l.held[key], func(h *appLock) bool {
 		return h.s != s && slices.Contains(strings.Fields(lockConflicts[mode]), h.mode)
 	})
@@ -158,7 +158,7 @@ func lockFuncs(m map[string]scalarFunc) {
 		l := &x.s.eng.locks
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.free(x.s, x.s.db.name+"\x00"+str(v[1]), strings.ToUpper(str(v[2]))) {
+		if l.isAvailable(x.s, x.s.db.name+"\x00"+str(v[1]), strings.ToUpper(str(v[2]))) {
 			return int64(1), nil
 		}
 		return int64(0), nil

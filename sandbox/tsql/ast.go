@@ -101,7 +101,7 @@ type selectStmt struct {
 	offset    expr
 	fetch     expr
 	into      *tableName // INTO target of the first query specification
-	as        *forClause // FOR XML or FOR JSON
+	format    *forClause // FOR XML or FOR JSON
 	recursion *int64     // OPTION (MAXRECURSION n)
 }
 
@@ -171,11 +171,11 @@ type joinTable struct {
 	apply bool // APPLY: the right side may use columns of the left side
 }
 type funcTable struct {
-	of    tableName // the function's name as written
-	name  string    // the function's name in upper case
-	args  []expr
-	alias string
-	cols  []string
+	writtenName tableName // the function's name as written
+	name        string    // the function's name in upper case
+	args        []expr
+	alias       string
+	cols        []string
 }
 
 // stmt is a statement of a batch; pos gives its line.

@@ -19,20 +19,20 @@ func (p *parser) backup(at stmtPos) (stmt, error) {
 	verb := p.advance().upper
 	s := &backupStmt{stmtPos: at, restore: verb == "RESTORE"}
 	unsupported := errUnsupported("this form of " + verb).line(at.line)
-	if !p.word("DATABASE") {
+	if !p.acceptWords("DATABASE") {
 		return nil, unsupported
 	}
 	var err error
 	if s.name, err = p.ident(); err != nil {
 		return nil, unsupported
 	}
-	if p.word("TO") || p.word("FROM") || !s.restore {
-		if !p.word("DISK") || !p.op("=") || p.cur().kind != tokString && p.cur().kind != tokNString {
+	if p.acceptWords("TO") || p.acceptWords("FROM") || !s.restore {
+		if !p.acceptWords("DISK") || !p.acceptOp("=") || p.cur().kind != tokString && p.cur().kind != tokNString {
 			return nil, unsupported
 		}
 		s.device = p.advance().text
 	}
-	for more := p.word("WITH"); more; more = p.op(",") {
+	for more := p.acceptWords("WITH"); more; more = p.acceptOp(",") {
 		switch p.advance().upper {
 		case "NORECOVERY":
 			s.noRecovery = true
@@ -113,7 +113,7 @@ func (r *runner) copyDatabase(d *database, name string) (next *database, err err
 			if t, ok := o.(*table); ok {
 				sources[t], t.store = t.store, storeName(c.newID(), false)
 				for i, k := range t.keys {
-					t.keys[i] = copied(k, func(k *index) { k.sql = "i" + strconv.FormatInt(c.newID(), 10) })
+					t.keys[i] = modifiedCopy(k, func(k *index) { k.sql = "i" + strconv.FormatInt(c.newID(), 10) })
 				}
 			}
 		}
@@ -142,10 +142,10 @@ func (c *catalog) copyDefinitions(d *database, name string) *database {
 		name: name, properties: slices.Clone(d.properties), schemas: maps.Clone(d.schemas),
 		viewDefinition: maps.Clone(d.viewDefinition), objects: map[string]any{},
 	}
-	next.single.Store(d.single.Load())
+	next.singleUser.Store(d.singleUser.Load())
 	next.aliases.Store(d.aliases.Load())
 	for _, a := range d.accounts {
-		next.accounts = append(next.accounts, copied(a, func(a *account) { a.members = slices.Clone(a.members) }))
+		next.accounts = append(next.accounts, modifiedCopy(a, func(a *account) { a.members = slices.Clone(a.members) }))
 	}
 	for key, o := range d.objects {
 		next.objects[key] = copyObject(o, next)
@@ -160,27 +160,27 @@ func copyObject(o any, d *database) any {
 		t.db, t.identity = d, x.identity.clone()
 		return t
 	case *sequence:
-		return copied(x, func(x *sequence) { x.db, x.numbers = d, x.numbers.clone() })
+		return modifiedCopy(x, func(x *sequence) { x.db, x.numbers = d, x.numbers.clone() })
 	case *view:
-		return copied(x, func(x *view) { x.db = d })
+		return modifiedCopy(x, func(x *view) { x.db = d })
 	case *proc:
-		return copied(x, func(x *proc) { x.db = d })
+		return modifiedCopy(x, func(x *proc) { x.db = d })
 	case *trigger:
-		return copied(x, func(x *trigger) { x.db = d })
+		return modifiedCopy(x, func(x *trigger) { x.db = d })
 	case *function:
-		return copied(x, func(x *function) { x.db = d })
+		return modifiedCopy(x, func(x *function) { x.db = d })
 	case *synonym:
-		return copied(x, func(x *synonym) { x.db = d })
+		return modifiedCopy(x, func(x *synonym) { x.db = d })
 	case *tableType:
-		return copied(x, func(x *tableType) { x.db = d })
+		return modifiedCopy(x, func(x *tableType) { x.db = d })
 	case *aliasType:
-		return copied(x, func(x *aliasType) { x.db = d })
+		return modifiedCopy(x, func(x *aliasType) { x.db = d })
 	}
 	return o
 }
 
-// copied returns a shallow copy of original, after applying change to the copy.
-func copied[T any](original *T, change func(*T)) *T {
+// modifiedCopy returns a shallow copy of original, after applying change to the copy.
+func modifiedCopy[T any](original *T, change func(*T)) *T {
 	next := *original
 	change(&next)
 	return &next

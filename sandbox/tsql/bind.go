@@ -8,7 +8,7 @@ import (
 )
 
 // bind resolves an expression in a scope; sc may be nil if no columns are visible.
-func (c *compiler) bind(e expr, sc *scope) (*bexpr, error) {
+func (c *compiler) bind(e expr, sc *scope) (*boundExpr, error) {
 	if sc != nil && sc.grouped && sc.inAgg == 0 && len(sc.groups) > 0 {
 		if k := c.key(e, sc); k != "" {
 			for _, g := range sc.groups {
@@ -83,7 +83,7 @@ func (c *compiler) bind(e expr, sc *scope) (*bexpr, error) {
 		if len(q.cols) != 1 {
 			return nil, abortf(116, "Only one expression can be specified in the select list when the subquery is not introduced with EXISTS.")
 		}
-		q.single = q.single || x.sel.as != nil
+		q.single = q.single || x.sel.format != nil
 		e := c.newLeaf(scalarSQL(q), q.cols[0].t, true)
 		e.json = q.cols[0].e != nil && q.cols[0].e.json
 		return e, nil
@@ -93,7 +93,7 @@ func (c *compiler) bind(e expr, sc *scope) (*bexpr, error) {
 	return nil, errSyntax("expression")
 }
 
-func (c *compiler) bindPair(l, r expr, sc *scope) (*bexpr, *bexpr, error) {
+func (c *compiler) bindPair(l, r expr, sc *scope) (*boundExpr, *boundExpr, error) {
 	bl, err := c.bindValue(l, sc)
 	if err != nil {
 		return nil, nil, err
@@ -103,7 +103,7 @@ func (c *compiler) bindPair(l, r expr, sc *scope) (*bexpr, *bexpr, error) {
 }
 
 // bindValue binds an expression that must not be a predicate.
-func (c *compiler) bindValue(e expr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindValue(e expr, sc *scope) (*boundExpr, error) {
 	b, err := c.bind(e, sc)
 	if err == nil && b.t.kind == kBool {
 		return nil, errSyntax("=")
@@ -112,7 +112,7 @@ func (c *compiler) bindValue(e expr, sc *scope) (*bexpr, error) {
 }
 
 // bindCond binds an expression that must be a predicate.
-func (c *compiler) bindCond(e expr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindCond(e expr, sc *scope) (*boundExpr, error) {
 	b, err := c.bind(e, sc)
 	if err == nil && b.t.kind != kBool {
 		return nil, abortf(4145, "An expression of non-boolean type specified in a context where a condition is expected, near ')'.").class(15)
@@ -120,8 +120,8 @@ func (c *compiler) bindCond(e expr, sc *scope) (*bexpr, error) {
 	return b, err
 }
 
-func (c *compiler) bindAll(list []expr, sc *scope) ([]*bexpr, error) {
-	out := make([]*bexpr, len(list))
+func (c *compiler) bindAll(list []expr, sc *scope) ([]*boundExpr, error) {
+	out := make([]*boundExpr, len(list))
 	for i, e := range list {
 		var err error
 		if out[i], err = c.bindValue(e, sc); err != nil {
@@ -131,7 +131,7 @@ func (c *compiler) bindAll(list []expr, sc *scope) ([]*bexpr, error) {
 	return out, nil
 }
 
-func bindLiteral(x *litExpr) (*bexpr, error) {
+func bindLiteral(x *litExpr) (*boundExpr, error) {
 	switch x.kind {
 	case tokEOF:
 		return constant(nil, tNull), nil
@@ -177,7 +177,7 @@ func bindLiteral(x *litExpr) (*bexpr, error) {
 	return nil, errSyntax(x.text)
 }
 
-func decimalLiteral(s string) (*bexpr, error) {
+func decimalLiteral(s string) (*boundExpr, error) {
 	d, ok := parseDecimal(s)
 	digits := len(strings.TrimLeft(strings.TrimPrefix(d.Unscaled, "-"), "0"))
 	if !ok || digits > 38 || d.Scale > 38 {
@@ -186,7 +186,7 @@ func decimalLiteral(s string) (*bexpr, error) {
 	return constant(d, numericType(uint8(max(digits, int(d.Scale), 1)), d.Scale)), nil
 }
 
-func (c *compiler) bindVar(x *varExpr) (*bexpr, error) {
+func (c *compiler) bindVar(x *varExpr) (*boundExpr, error) {
 	if strings.HasPrefix(x.name, "@@") {
 		return c.globalVar(x.name)
 	}
@@ -194,10 +194,10 @@ func (c *compiler) bindVar(x *varExpr) (*bexpr, error) {
 	if v == nil {
 		return nil, abortf(137, `Must declare the scalar variable "%s".`, x.name).class(15).state(2)
 	}
-	return &bexpr{t: v.t, nullable: true, eval: func(*ectx) (Value, error) { return v.val, nil }}, nil
+	return &boundExpr{t: v.t, nullable: true, eval: func(*ectx) (Value, error) { return v.val, nil }}, nil
 }
 
-func (c *compiler) bindColumn(x *colExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindColumn(x *colExpr, sc *scope) (*boundExpr, error) {
 	if sc == nil {
 		name := strings.Join(x.parts, ".")
 		if len(x.parts) > 1 {
@@ -214,7 +214,7 @@ func (c *compiler) bindColumn(x *colExpr, sc *scope) (*bexpr, error) {
 	}
 	e := c.newLeaf(col.sql, col.t, col.nullable)
 	e.leaves[0].col = col.index
-	e.name, e.identity, e.version, e.node = col.name, col.identity, col.version, col.node
+	e.name, e.identity, e.isRowVersion, e.node = col.name, col.identity, col.isRowVersion, col.node
 	if src.definitions != nil && col.name == "definition" {
 		return c.lockedDefinition(src, e), nil
 	}
@@ -228,10 +228,10 @@ func (src *source) label() string {
 	return src.name.name
 }
 
-func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
-	conds := make([]*bexpr, len(x.whens))
-	vals := make([]*bexpr, len(x.whens), len(x.whens)+1)
-	var operand *bexpr
+func (c *compiler) bindCase(x *caseExpr, sc *scope) (*boundExpr, error) {
+	conds := make([]*boundExpr, len(x.whens))
+	vals := make([]*boundExpr, len(x.whens), len(x.whens)+1)
+	var operand *boundExpr
 	var err error
 	if x.operand != nil {
 		if operand, err = c.bindValue(x.operand, sc); err != nil {
@@ -242,7 +242,7 @@ func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
 		if operand == nil {
 			conds[i], err = c.bindCond(w.cond, sc)
 		} else {
-			var r *bexpr
+			var r *boundExpr
 			if r, err = c.bindValue(w.cond, sc); err == nil {
 				conds[i], err = c.compare("=", operand, r)
 			}
@@ -264,7 +264,7 @@ func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
 }
 
 // unifyTypes converts expressions to their common type, and returns that type.
-func (c *compiler) unifyTypes(all []*bexpr) (t typ, err error) {
+func (c *compiler) unifyTypes(all []*boundExpr) (t typ, err error) {
 	t = tNull
 	for _, x := range all {
 		t = commonType(t, x.t)
@@ -279,13 +279,13 @@ func (c *compiler) unifyTypes(all []*bexpr) (t typ, err error) {
 
 // choose returns an expression that yields the value for the first true condition, or
 // else the last value.
-func (c *compiler) choose(conds, vals []*bexpr) (*bexpr, error) {
-	nullable := slices.ContainsFunc(vals, func(v *bexpr) bool { return v.nullable })
+func (c *compiler) choose(conds, vals []*boundExpr) (*boundExpr, error) {
+	nullable := slices.ContainsFunc(vals, func(v *boundExpr) bool { return v.nullable })
 	t, err := c.unifyTypes(vals)
 	if err != nil {
 		return nil, err
 	}
-	e := compose(t, append(append([]*bexpr{}, conds...), vals...), func(x *ectx) (Value, error) {
+	e := compose(t, append(append([]*boundExpr{}, conds...), vals...), func(x *ectx) (Value, error) {
 		for i, p := range conds {
 			v, err := p.eval(x)
 			if err != nil {
@@ -301,12 +301,12 @@ func (c *compiler) choose(conds, vals []*bexpr) (*bexpr, error) {
 	return e, nil
 }
 
-func (c *compiler) bindCast(x *castExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindCast(x *castExpr, sc *scope) (*boundExpr, error) {
 	v, err := c.bindValue(x.e, sc)
 	if err != nil {
 		return nil, err
 	}
-	args := []*bexpr{v}
+	args := []*boundExpr{v}
 	if x.style != nil {
 		style, err := c.bindValue(x.style, sc)
 		if err != nil {

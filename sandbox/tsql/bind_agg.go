@@ -14,7 +14,7 @@ var aggregateNames = wordSet("COUNT COUNT_BIG SUM AVG MIN MAX STDEV STDEVP VAR V
 var windowNames = wordSet("ROW_NUMBER RANK DENSE_RANK NTILE LAG LEAD FIRST_VALUE LAST_VALUE PERCENTILE_CONT PERCENTILE_DISC PERCENT_RANK CUME_DIST")
 
 // bindAggregate binds an aggregate or window function.
-func (c *compiler) bindAggregate(x *funcExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindAggregate(x *funcExpr, sc *scope) (*boundExpr, error) {
 	if sc == nil || x.over == nil && !sc.grouped {
 		return nil, abortf(147, "An aggregate may not appear in the WHERE clause unless it is in a subquery contained in a HAVING clause or a select list, and the column being aggregated is an outer reference.").class(15)
 	}
@@ -114,7 +114,7 @@ func (c *compiler) overSQL(o *overClause, sc *scope) (string, error) {
 	return b.String() + ")", nil
 }
 
-func (c *compiler) windowFunc(x *funcExpr, sc *scope, over string) (*bexpr, error) {
+func (c *compiler) windowFunc(x *funcExpr, sc *scope, over string) (*boundExpr, error) {
 	if x.over == nil {
 		return nil, abortf(10753, "The function '%s' must have an OVER clause.", strings.ToLower(x.name)).class(15)
 	}
@@ -155,7 +155,7 @@ func (c *compiler) windowFunc(x *funcExpr, sc *scope, over string) (*bexpr, erro
 }
 
 // sumAvg binds SUM and AVG with the result types of T-SQL.
-func (c *compiler) sumAvg(name string, a *bexpr, distinct, over string) (*bexpr, error) {
+func (c *compiler) sumAvg(name string, a *boundExpr, distinct, over string) (*boundExpr, error) {
 	t := a.t
 	switch {
 	case t.isDecimal():
@@ -165,7 +165,7 @@ func (c *compiler) sumAvg(name string, a *bexpr, distinct, over string) (*bexpr,
 		}
 		n := c.newLeaf("count("+distinct+c.sqlOf(a)+")"+over, tBigInt, false)
 		r := typ{kind: t.kind, prec: 38, scale: max(t.scale, 6)}
-		return compose(r, []*bexpr{sum, n}, func(x *ectx) (Value, error) {
+		return compose(r, []*boundExpr{sum, n}, func(x *ectx) (Value, error) {
 			s, err := sum.eval(x)
 			if err != nil || s == nil {
 				return nil, err
@@ -201,7 +201,7 @@ func (c *compiler) sumAvg(name string, a *bexpr, distinct, over string) (*bexpr,
 	return nil, abortf(8117, "Operand data type %s is invalid for %s operator.", kindNames[t.kind], strings.ToLower(name))
 }
 
-func (c *compiler) stringAgg(x *funcExpr, args []*bexpr, sc *scope, over string) (*bexpr, error) {
+func (c *compiler) stringAgg(x *funcExpr, args []*boundExpr, sc *scope, over string) (*boundExpr, error) {
 	if len(args) != 2 {
 		return nil, abortf(174, "The string_agg function requires 2 argument(s).").class(15)
 	}
@@ -234,7 +234,7 @@ func (c *compiler) stringAgg(x *funcExpr, args []*bexpr, sc *scope, over string)
 }
 
 // deviation binds VAR, VARP, STDEV and STDEVP by computing them from sums.
-func (c *compiler) deviation(name string, a *bexpr, over string) (*bexpr, error) {
+func (c *compiler) deviation(name string, a *boundExpr, over string) (*boundExpr, error) {
 	f, err := c.coerce(a, tFloat)
 	if err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func (c *compiler) deviation(name string, a *bexpr, over string) (*bexpr, error)
 	sum := c.newLeaf("sum("+s+")"+over, tFloat, true)
 	squares := c.newLeaf("sum(("+s+")*("+s+"))"+over, tFloat, true)
 	n := c.newLeaf("count("+s+")"+over, tBigInt, false)
-	e := compose(tFloat, []*bexpr{sum, squares, n}, func(x *ectx) (Value, error) {
+	e := compose(tFloat, []*boundExpr{sum, squares, n}, func(x *ectx) (Value, error) {
 		k, _ := toInt(x.leaf[n.leaves[0].slot])
 		sv, _ := toFloat(x.leaf[sum.leaves[0].slot])
 		qv, _ := toFloat(x.leaf[squares.leaves[0].slot])

@@ -7,8 +7,8 @@ import (
 )
 
 // refit gives the values of a decimal expression the scale of t.
-func (c *compiler) refit(e *bexpr, t typ) *bexpr {
-	return compose(t, []*bexpr{e}, func(x *ectx) (Value, error) {
+func (c *compiler) refit(e *boundExpr, t typ) *boundExpr {
+	return compose(t, []*boundExpr{e}, func(x *ectx) (Value, error) {
 		v, err := e.eval(x)
 		if d, ok := v.(Decimal); ok {
 			return d.fit(t)
@@ -18,7 +18,7 @@ func (c *compiler) refit(e *bexpr, t typ) *bexpr {
 }
 
 // arith binds an arithmetic, bitwise or string operation.
-func (c *compiler) arith(op string, l, r *bexpr) (*bexpr, error) {
+func (c *compiler) arith(op string, l, r *boundExpr) (*boundExpr, error) {
 	if l.t.isNull() && r.t.isNull() {
 		return constant(nil, tInt), nil
 	}
@@ -61,7 +61,7 @@ var opNames = map[string]string{"+": "add", "-": "subtract", "*": "multiply", "/
 
 func stringish(t typ) bool { return t.isString() || t.isNull() || t.isBinary() }
 
-func (c *compiler) concat(l, r *bexpr) (*bexpr, error) {
+func (c *compiler) concat(l, r *boundExpr) (*boundExpr, error) {
 	t := commonType(l.t, r.t)
 	if l.t.isString() && r.t.isString() || l.t.isBinary() && r.t.isBinary() {
 		if t.kind == kBinary {
@@ -89,7 +89,7 @@ func (c *compiler) concat(l, r *bexpr) (*bexpr, error) {
 			return nil, err
 		}
 	}
-	return compose(t, []*bexpr{l, r}, func(x *ectx) (Value, error) {
+	return compose(t, []*boundExpr{l, r}, func(x *ectx) (Value, error) {
 		a, err := l.eval(x)
 		if err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func variableLengthType(t typ) typ {
 	return t
 }
 
-func (c *compiler) dateArith(op string, l, r *bexpr) (*bexpr, error) {
+func (c *compiler) dateArith(op string, l, r *boundExpr) (*boundExpr, error) {
 	t := commonType(l.t, r.t)
 	if t.kind != kDateTime && t.kind != kSmallDateTime {
 		return nil, abortf(206, "Operand type clash: %s is incompatible with %s", kindNames[l.t.kind], kindNames[r.t.kind]).state(2)
@@ -147,7 +147,7 @@ func (c *compiler) dateArith(op string, l, r *bexpr) (*bexpr, error) {
 	}), nil
 }
 
-func (c *compiler) decimalArith(op string, l, r *bexpr) (*bexpr, error) {
+func (c *compiler) decimalArith(op string, l, r *boundExpr) (*boundExpr, error) {
 	l, err := c.asDecimal(l)
 	if err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func (c *compiler) decimalArith(op string, l, r *bexpr) (*bexpr, error) {
 
 // asDecimal converts an operand of a decimal operation; a literal integer gets
 // just the precision it needs.
-func (c *compiler) asDecimal(e *bexpr) (*bexpr, error) {
+func (c *compiler) asDecimal(e *boundExpr) (*boundExpr, error) {
 	if e.t.isDecimal() {
 		return e, nil
 	}
@@ -183,7 +183,7 @@ func (c *compiler) asDecimal(e *bexpr) (*bexpr, error) {
 	return c.coerce(e, t)
 }
 
-func (c *compiler) numericArith(op string, l, r *bexpr, t typ) (*bexpr, error) {
+func (c *compiler) numericArith(op string, l, r *boundExpr, t typ) (*boundExpr, error) {
 	var err error
 	if l, err = c.coerce(l, t); err != nil {
 		return nil, err
@@ -253,10 +253,10 @@ func intOp(op string, a, b int64, t typ) (Value, error) {
 	if !ok {
 		return nil, errOverflow(t)
 	}
-	return intRange(n, tBigInt, overflowType(t))
+	return checkIntRange(n, tBigInt, overflowType(t))
 }
 
-// overflowType returns the type that intRange checks the result of integer arithmetic against.
+// overflowType returns the type that checkIntRange checks the result of integer arithmetic against.
 func overflowType(t typ) typ { return t }
 
 func moneyOp(op string, a, b Money, t typ) (Value, error) {

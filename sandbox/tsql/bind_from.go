@@ -124,12 +124,12 @@ func (n tableName) full() string {
 }
 
 // addSource adds a source to sc and returns its text for the FROM clause.
-func (c *compiler) addSource(sc *scope, alias string, name tableName, sql string, cols []scol, t *table) string {
+func (c *compiler) addSource(sc *scope, alias string, name tableName, sql string, cols []sourceColumn, t *table) string {
 	src := &source{alias: strings.ToLower(alias), shown: cmp.Or(alias, name.name), name: name, sql: c.alias(), table: t}
 	if src.alias == "" {
 		src.alias = strings.ToLower(name.name)
 	}
-	src.cols = make([]scol, len(cols))
+	src.cols = make([]sourceColumn, len(cols))
 	for i, col := range cols {
 		col.sql = src.sql + "." + col.sql
 		src.cols[i] = col
@@ -215,9 +215,9 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 			return jsonStrings(strings.Split(v[0], v[1])), nil
 		})
 		t := args[0].t
-		cols := []scol{{name: "value", t: t, nullable: true, sql: "value"}}
+		cols := []sourceColumn{{name: "value", t: t, nullable: true, sql: "value"}}
 		if len(args) == 3 {
-			cols = append(cols, scol{name: "ordinal", t: tBigInt, sql: "key+1"})
+			cols = append(cols, sourceColumn{name: "ordinal", t: tBigInt, sql: "key+1"})
 		}
 		return c.addSource(sc, alias, tableName{}, "json_each("+c.sqlOf(parts)+")", cols, nil), nil
 	case "GENERATE_SERIES":
@@ -237,7 +237,7 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 		lo, hi := c.sqlOf(args[0]), c.sqlOf(args[1])
 		c.prefix = append(c.prefix, name+"(value) AS (SELECT "+lo+" WHERE CASE WHEN "+step+">0 THEN "+lo+"<="+hi+" ELSE "+lo+">="+hi+
 			" END UNION ALL SELECT value+"+step+" FROM "+name+" WHERE CASE WHEN "+step+">0 THEN value+"+step+"<="+hi+" ELSE value+"+step+">="+hi+" END)")
-		return c.addSource(sc, alias, tableName{}, name, []scol{{name: "value", t: t, sql: "value"}}, nil), nil
+		return c.addSource(sc, alias, tableName{}, name, []sourceColumn{{name: "value", t: t, sql: "value"}}, nil), nil
 	}
 	if sql, ok := c.sessionTable(x, args, sc); ok {
 		return sql, nil
@@ -249,10 +249,10 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 		}
 		return c.addSource(sc, alias, tableName{}, sql, rows.scols(), nil), nil
 	}
-	if f := c.s.function(x.of); f != nil && (f.query != nil || f.rows != nil) {
+	if f := c.s.function(x.writtenName); f != nil && (f.query != nil || f.rows != nil) {
 		return c.tableCallSQL(f, x, args, sc)
 	}
-	return "", errNoObject(x.of.full())
+	return "", errNoObject(x.writtenName.full())
 }
 
 // key returns a string that is the same for equal expressions in one scope, or "" if e has none.
@@ -345,15 +345,15 @@ func (c *compiler) keys(tag string, sc *scope, list ...expr) string {
 
 // hasAggregate reports whether e calls an aggregate function, outside subqueries and OVER.
 func hasAggregate(e expr) bool {
-	return calls(e, func(x *funcExpr) bool { return aggregateNames[x.name] && x.over == nil })
+	return callsFunction(e, func(x *funcExpr) bool { return aggregateNames[x.name] && x.over == nil })
 }
 
-// calls reports whether an expression, excluding its subqueries, calls a function that
+// callsFunction reports whether an expression, excluding its subqueries, calls a function that
 // matches the predicate.
-func calls(e expr, meant func(*funcExpr) bool) bool {
+func callsFunction(e expr, meant func(*funcExpr) bool) bool {
 	any := func(list ...expr) bool {
 		for _, x := range list {
-			if x != nil && calls(x, meant) {
+			if x != nil && callsFunction(x, meant) {
 				return true
 			}
 		}

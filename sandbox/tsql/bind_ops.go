@@ -62,7 +62,7 @@ func commonType(a, b typ) typ {
 
 // coerce converts e implicitly to type t. Conversions that do not change the
 // stored form cost nothing.
-func (c *compiler) coerce(e *bexpr, t typ) (*bexpr, error) {
+func (c *compiler) coerce(e *boundExpr, t typ) (*boundExpr, error) {
 	if e.t == t {
 		return e, nil
 	}
@@ -97,7 +97,7 @@ func (c *compiler) coerce(e *bexpr, t typ) (*bexpr, error) {
 	if err := implicitOK(from, t); err != nil {
 		return nil, err
 	}
-	n := compose(t, []*bexpr{e}, func(x *ectx) (Value, error) {
+	n := compose(t, []*boundExpr{e}, func(x *ectx) (Value, error) {
 		v, err := e.eval(x)
 		if err != nil || v == nil {
 			return nil, err
@@ -125,9 +125,9 @@ func implicitOK(from, to typ) error {
 }
 
 // compare binds the predicate "l op r".
-func (c *compiler) compare(op string, l, r *bexpr) (*bexpr, error) {
+func (c *compiler) compare(op string, l, r *boundExpr) (*boundExpr, error) {
 	if l.t.isNull() || r.t.isNull() {
-		return compose(tBool, []*bexpr{l, r}, func(*ectx) (Value, error) { return nil, nil }), nil
+		return compose(tBool, []*boundExpr{l, r}, func(*ectx) (Value, error) { return nil, nil }), nil
 	}
 	t := commonType(l.t, r.t)
 	if t.isString() && !t.isMax() {
@@ -168,14 +168,14 @@ func (c *compiler) compare(op string, l, r *bexpr) (*bexpr, error) {
 }
 
 // coerceCompare coerces e for a comparison, unless the stored forms are already comparable.
-func (c *compiler) coerceCompare(e *bexpr, t typ) (*bexpr, error) {
+func (c *compiler) coerceCompare(e *boundExpr, t typ) (*boundExpr, error) {
 	if class := storeClass(t); class != "" && class == storeClass(e.t) && class != "decimal" {
 		return e, nil
 	}
 	return c.coerce(e, t)
 }
 
-func (c *compiler) bindUnary(x *unaryExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindUnary(x *unaryExpr, sc *scope) (*boundExpr, error) {
 	e, err := c.bindValue(x.e, sc)
 	if err != nil {
 		return nil, err
@@ -208,7 +208,7 @@ func (c *compiler) bindUnary(x *unaryExpr, sc *scope) (*bexpr, error) {
 		return nil, abortf(8117, "Operand data type %s is invalid for '~' operator.", kindNames[e.t.kind])
 	}
 	t := e.t
-	return compose(t, []*bexpr{e}, func(x *ectx) (Value, error) {
+	return compose(t, []*boundExpr{e}, func(x *ectx) (Value, error) {
 		v, err := e.eval(x)
 		switch n := v.(type) {
 		case bool:

@@ -16,11 +16,11 @@ func ordinal(e expr, n int) (int, bool) {
 }
 
 // selectsColumn reports whether the table column e is in the query's select list.
-func (q *query) selectsColumn(e *bexpr) bool {
+func (q *query) selectsColumn(e *boundExpr) bool {
 	return slices.ContainsFunc(q.cols, func(o outCol) bool { return o.e != nil && o.e.sql == e.sql })
 }
 
-func (c *compiler) orderTerm(e *bexpr, desc bool) string {
+func (c *compiler) orderTerm(e *boundExpr, desc bool) string {
 	s := c.collated(e)
 	if desc {
 		s += " DESC"
@@ -46,7 +46,7 @@ func (c *compiler) orderSQL(spec *querySpec, sel *selectStmt, sc *scope, q *quer
 				}
 			}
 		}
-		e := (*bexpr)(nil)
+		e := (*boundExpr)(nil)
 		if ok && q.cols[n].assign == "" {
 			e = c.newLeaf("c"+strconv.Itoa(n+1), q.cols[n].t, true)
 			if q.nofrom {
@@ -82,7 +82,7 @@ func (c *compiler) limitSQL(top *topClause, sel *selectStmt, sc *scope) (string,
 		if b, err = c.coerce(b, tBigInt); err != nil {
 			return "", err
 		}
-		n := compose(tBigInt, []*bexpr{b}, func(x *ectx) (Value, error) {
+		n := compose(tBigInt, []*boundExpr{b}, func(x *ectx) (Value, error) {
 			v, err := b.eval(x)
 			if err != nil {
 				return nil, err

@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-func (c *compiler) bindLogic(x *logicExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindLogic(x *logicExpr, sc *scope) (*boundExpr, error) {
 	l, err := c.bindCond(x.l, sc)
 	if err != nil {
 		return nil, err
@@ -17,8 +17,8 @@ func (c *compiler) bindLogic(x *logicExpr, sc *scope) (*bexpr, error) {
 }
 
 // logic combines two predicates with three-valued AND or OR.
-func (c *compiler) logic(and bool, l, r *bexpr) *bexpr {
-	e := compose(tBool, []*bexpr{l, r}, func(x *ectx) (Value, error) {
+func (c *compiler) logic(and bool, l, r *boundExpr) *boundExpr {
+	e := compose(tBool, []*boundExpr{l, r}, func(x *ectx) (Value, error) {
 		a, err := l.eval(x)
 		if err != nil {
 			return nil, err
@@ -48,8 +48,8 @@ func (c *compiler) logic(and bool, l, r *bexpr) *bexpr {
 	return e
 }
 
-func (c *compiler) not(p *bexpr) *bexpr {
-	e := compose(tBool, []*bexpr{p}, func(x *ectx) (Value, error) {
+func (c *compiler) not(p *boundExpr) *boundExpr {
+	e := compose(tBool, []*boundExpr{p}, func(x *ectx) (Value, error) {
 		v, err := p.eval(x)
 		if b, ok := v.(bool); ok {
 			return !b, err
@@ -62,12 +62,12 @@ func (c *compiler) not(p *bexpr) *bexpr {
 	return e
 }
 
-func (c *compiler) bindIsNull(x *isNullExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindIsNull(x *isNullExpr, sc *scope) (*boundExpr, error) {
 	p, err := c.bindValue(x.e, sc)
 	if err != nil {
 		return nil, err
 	}
-	e := compose(tBool, []*bexpr{p}, func(ec *ectx) (Value, error) {
+	e := compose(tBool, []*boundExpr{p}, func(ec *ectx) (Value, error) {
 		v, err := p.eval(ec)
 		return (v == nil) != x.not, err
 	})
@@ -81,7 +81,7 @@ func (c *compiler) bindIsNull(x *isNullExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-func (c *compiler) bindIn(x *inExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindIn(x *inExpr, sc *scope) (*boundExpr, error) {
 	l, err := c.bindValue(x.e, sc)
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (c *compiler) bindIn(x *inExpr, sc *scope) (*bexpr, error) {
 			return p, nil
 		}
 	}
-	var p *bexpr
+	var p *boundExpr
 	for _, r := range list {
 		eq, err := c.compare("=", l, r)
 		if err != nil {
@@ -137,7 +137,7 @@ func (c *compiler) bindIn(x *inExpr, sc *scope) (*bexpr, error) {
 }
 
 // inSubquery binds "l IN (sub)".
-func (c *compiler) inSubquery(l *bexpr, sub *selectStmt, sc *scope) (*bexpr, error) {
+func (c *compiler) inSubquery(l *boundExpr, sub *selectStmt, sc *scope) (*boundExpr, error) {
 	q, err := c.selectSQL(sub, sc, false)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (c *compiler) inSubquery(l *bexpr, sub *selectStmt, sc *scope) (*bexpr, err
 	return c.newLeaf("("+c.collated(l)+" IN ("+sql+"))", tBool, true), nil
 }
 
-func (c *compiler) bindBetween(x *betweenExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindBetween(x *betweenExpr, sc *scope) (*boundExpr, error) {
 	v, err := c.bindValue(x.e, sc)
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (c *compiler) bindBetween(x *betweenExpr, sc *scope) (*bexpr, error) {
 	return p, nil
 }
 
-func (c *compiler) bindLike(x *likeExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindLike(x *likeExpr, sc *scope) (*boundExpr, error) {
 	args, err := c.bindAll([]expr{x.e, x.pattern}, sc)
 	if err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func (c *compiler) bindLike(x *likeExpr, sc *scope) (*bexpr, error) {
 }
 
 // bindAny turns "l op ANY (q)" and "l op ALL (q)" into EXISTS.
-func (c *compiler) bindAny(x *anyExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindAny(x *anyExpr, sc *scope) (*boundExpr, error) {
 	l, err := c.bindValue(x.l, sc)
 	if err != nil {
 		return nil, err

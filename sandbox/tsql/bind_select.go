@@ -17,15 +17,15 @@ type query struct {
 }
 
 type outCol struct {
-	name     string
-	t        typ
-	nullable bool
-	identity bool
-	e        *bexpr
-	assign   string
-	op       string
-	version  bool        // the column is a rowversion
-	base     *BaseColumn // set only under SET NO_BROWSETABLE ON
+	name         string
+	t            typ
+	nullable     bool
+	identity     bool
+	e            *boundExpr
+	assign       string
+	op           string
+	isRowVersion bool        // the column is a rowversion
+	base         *BaseColumn // set only under SET NO_BROWSETABLE ON
 }
 
 // colNames returns "c1,c2,..." for n columns.
@@ -45,7 +45,7 @@ func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*quer
 	if sel.into != nil {
 		return nil, abortf(156, "Incorrect syntax near the keyword 'INTO'.").class(15)
 	}
-	if spec, _ := sel.body.(*querySpec); len(sel.order) > 0 && sel.offset == nil && sel.as == nil && (spec == nil || spec.top == nil) {
+	if spec, _ := sel.body.(*querySpec); len(sel.order) > 0 && sel.offset == nil && sel.format == nil && (spec == nil || spec.top == nil) {
 		return nil, abortf(1033, "The ORDER BY clause is invalid in views, inline functions, derived tables, subqueries, and common table expressions, unless TOP, OFFSET or FOR XML is also specified.").class(15)
 	}
 	return c.querySQL(sel, parent, exists, false)
@@ -54,7 +54,7 @@ func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*quer
 // querySQL is like selectSQL. If raw is set, the query returns the inputs of the select
 // items (see leaf) as its columns, so that Go can evaluate the items.
 func (c *compiler) querySQL(sel *selectStmt, parent *scope, exists, raw bool) (*query, error) {
-	if sel.as != nil {
+	if sel.format != nil {
 		return c.formattedSQL(sel, parent)
 	}
 	if sel.recursion != nil {
@@ -102,7 +102,7 @@ func (c *compiler) bindCTEs(list []cte, sc *scope) (string, error) {
 		var q *query
 		var err error
 		name := strings.ToLower(ct.name)
-		if set, ok := ct.sel.body.(*setOp); ok && set.op == "UNION ALL" && mentions(set.r, name) {
+		if set, ok := ct.sel.body.(*setOp); ok && set.op == "UNION ALL" && readsTable(set.r, name) {
 			q, err = c.recursiveCTE(ct, set, info, sc)
 		} else {
 			q, err = c.selectSQL(ct.sel, sc, false)
@@ -121,13 +121,13 @@ func (c *compiler) bindCTEs(list []cte, sc *scope) (string, error) {
 	return "WITH RECURSIVE " + strings.Join(texts, ",") + " ", nil
 }
 
-func cteCols(ct cte, out []outCol) ([]scol, error) {
+func cteCols(ct cte, out []outCol) ([]sourceColumn, error) {
 	if len(ct.cols) > 0 && len(ct.cols) != len(out) {
 		return nil, abortf(8158, "'%s' has more columns than were specified in the column list.", ct.name)
 	}
-	cols := make([]scol, len(out))
+	cols := make([]sourceColumn, len(out))
 	for i, o := range out {
-		cols[i] = scol{name: o.name, t: o.t, nullable: o.nullable, sql: "c" + strconv.Itoa(i+1), index: i}
+		cols[i] = sourceColumn{name: o.name, t: o.t, nullable: o.nullable, sql: "c" + strconv.Itoa(i+1), index: i}
 		if len(ct.cols) > 0 {
 			cols[i].name = ct.cols[i]
 		}
@@ -288,7 +288,7 @@ func (c *compiler) bindItems(spec *querySpec, sc *scope, q *query) error {
 						return abortf(8120, "Column '%s.%s' is invalid in the select list because it is not contained in either an aggregate function or the GROUP BY clause.", src.shown, col.name)
 					}
 					e := c.newLeaf(col.sql, col.t, col.nullable)
-					q.cols = append(q.cols, outCol{name: col.name, t: col.t, nullable: col.nullable, identity: col.identity, e: e, version: col.version})
+					q.cols = append(q.cols, outCol{name: col.name, t: col.t, nullable: col.nullable, identity: col.identity, e: e, isRowVersion: col.isRowVersion})
 				}
 			}
 			if len(q.cols) == n {
@@ -309,7 +309,7 @@ func (c *compiler) bindItems(spec *querySpec, sc *scope, q *query) error {
 				name = e.name
 			}
 		}
-		q.cols = append(q.cols, outCol{name: name, t: e.t, nullable: e.nullable, identity: e.identity, e: e, assign: it.assign, op: it.assignOp, version: e.version})
+		q.cols = append(q.cols, outCol{name: name, t: e.t, nullable: e.nullable, identity: e.identity, e: e, assign: it.assign, op: it.assignOp, isRowVersion: e.isRowVersion})
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (c *compiler) recursiveCTE(ct cte, set *setOp, info *cteInfo, sc *scope) (*
 	for i := range info.cols {
 		info.cols[i].nullable = true
 	}
-	sc.ctes[strings.ToLower(ct.name)] = &cteInfo{info.sql, append(info.cols[:len(info.cols):len(info.cols)], scol{name: depthColumn, t: tInt, sql: "c" + strconv.Itoa(len(info.cols)+1)})}
+	sc.ctes[strings.ToLower(ct.name)] = &cteInfo{info.sql, append(info.cols[:len(info.cols):len(info.cols)], sourceColumn{name: depthColumn, t: tInt, sql: "c" + strconv.Itoa(len(info.cols)+1)})}
 	step, err := c.operandSQL(withDepthCounter(set.r), sc)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func withDepthCounter(q queryExpr) queryExpr {
 const maxRecursion = 100
 
 // bindDepth binds the next recursion depth, which raises error 530 beyond the limit.
-func bindDepth(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindDepth(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	depth, err := c.bindValue(x.args[0], sc)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func bindDepth(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if c.recursion != nil {
 		most = *c.recursion
 	}
-	return compose(tInt, []*bexpr{depth}, func(e *ectx) (Value, error) {
+	return compose(tInt, []*boundExpr{depth}, func(e *ectx) (Value, error) {
 		v, err := depth.eval(e)
 		if n := num(v); most > 0 && n >= most {
 			return nil, abortf(530, "The statement terminated. The maximum recursion %d has been exhausted before statement completion.", most)
@@ -76,14 +76,14 @@ func errSetColumns() error {
 	return abortf(205, "All queries combined using a UNION, INTERSECT or EXCEPT operator must have an equal number of expressions in their target lists.")
 }
 
-// mentions reports whether a query reads from a table with the given unqualified name.
-func mentions(q queryExpr, name string) bool {
+// readsTable reports whether a query reads from a table with the given unqualified name.
+func readsTable(q queryExpr, name string) bool {
 	switch x := q.(type) {
 	case *setOp:
-		return mentions(x.l, name) || mentions(x.r, name)
+		return readsTable(x.l, name) || readsTable(x.r, name)
 	case *querySpec:
 		for _, t := range x.from {
-			if refMentions(t, name) {
+			if refReadsTable(t, name) {
 				return true
 			}
 		}
@@ -91,16 +91,16 @@ func mentions(q queryExpr, name string) bool {
 	return false
 }
 
-func refMentions(t tableRef, name string) bool {
+func refReadsTable(t tableRef, name string) bool {
 	switch x := t.(type) {
 	case *namedTable:
 		return x.name.schema == "" && strings.EqualFold(x.name.name, name)
 	case *joinTable:
-		return refMentions(x.l, name) || refMentions(x.r, name)
+		return refReadsTable(x.l, name) || refReadsTable(x.r, name)
 	case *derivedTable:
-		return mentions(x.sel.body, name)
+		return readsTable(x.sel.body, name)
 	case *pivotTable:
-		return refMentions(x.source, name)
+		return refReadsTable(x.source, name)
 	}
 	return false
 }
@@ -153,16 +153,16 @@ func (c *compiler) setSQL(sel *selectStmt, sc *scope) (*query, error) {
 		return q, err
 	}
 	a := c.alias()
-	osc := &scope{parent: sc, sources: []*source{{cols: make([]scol, len(q.cols))}}}
+	osc := &scope{parent: sc, sources: []*source{{cols: make([]sourceColumn, len(q.cols))}}}
 	for i, o := range q.cols {
-		osc.sources[0].cols[i] = scol{name: o.name, t: o.t, nullable: true, sql: a + ".c" + strconv.Itoa(i+1)}
+		osc.sources[0].cols[i] = sourceColumn{name: o.name, t: o.t, nullable: true, sql: a + ".c" + strconv.Itoa(i+1)}
 	}
 	var terms []string
 	for _, it := range sel.order {
 		if col, ok := it.e.(*colExpr); ok { // a qualifier refers to the first query, so drop it
 			it.e = &colExpr{col.parts[len(col.parts)-1:]}
 		}
-		var e *bexpr
+		var e *boundExpr
 		if n, ok := ordinal(it.e, len(q.cols)); ok {
 			e = c.newLeaf(osc.sources[0].cols[n].sql, q.cols[n].t, true)
 		} else if e, err = c.bindValue(it.e, osc); err != nil {
@@ -215,7 +215,7 @@ func (c *compiler) compoundSQL(body queryExpr, sc *scope) (*query, error) {
 }
 
 func (c *compiler) valuesSQL(x *valuesExpr, sc *scope) (*query, error) {
-	rows := make([][]*bexpr, len(x.rows))
+	rows := make([][]*boundExpr, len(x.rows))
 	var types []typ
 	q := &query{}
 	for i, r := range x.rows {

@@ -39,7 +39,7 @@ func (r *runner) bulkTarget(sql string) (t *table, names []string, options map[s
 		return nil, nil, nil, err
 	}
 	p := &parser{src: sql, toks: toks}
-	if !p.word("INSERT") || !p.word("BULK") {
+	if !p.acceptWords("INSERT") || !p.acceptWords("BULK") {
 		return nil, nil, nil, p.unexpected()
 	}
 	n, err := p.tableName()
@@ -49,7 +49,7 @@ func (r *runner) bulkTarget(sql string) (t *table, names []string, options map[s
 	if t, err = r.target(n); err != nil {
 		return nil, nil, nil, err
 	}
-	if p.op("(") {
+	if p.acceptOp("(") {
 		for depth := 1; depth > 0; {
 			name, err := p.anyIdent()
 			if err != nil {
@@ -67,7 +67,7 @@ func (r *runner) bulkTarget(sql string) (t *table, names []string, options map[s
 				}
 				p.advance()
 			}
-			p.op(",")
+			p.acceptOp(",")
 		}
 	}
 	options = map[string]bool{}

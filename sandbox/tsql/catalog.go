@@ -24,7 +24,7 @@ type database struct {
 	id         int
 	created    time.Time
 	state      atomic.Int64 // stateOnline and so on
-	single     atomic.Bool  // SINGLE_USER
+	singleUser atomic.Bool  // SINGLE_USER
 	aliases    atomic.Bool  // the database has, or had, alias types (CREATE TYPE ... FROM)
 	accounts   []*account
 	properties []property
@@ -55,18 +55,18 @@ type table struct {
 }
 
 type column struct {
-	name      string
-	sql       string // the column's name in SQLite
-	t         typ
-	nullable  bool
-	identity  bool
-	deflt     expr
-	defltName string
-	defltText string
-	computed  expr
-	compText  string
-	version   bool  // the column is a rowversion
-	alias     int64 // the ID of the column's alias type, if any
+	name         string
+	sql          string // the column's name in SQLite
+	t            typ
+	nullable     bool
+	identity     bool
+	deflt        expr
+	defltName    string
+	defltText    string
+	computed     expr
+	compText     string
+	isRowVersion bool  // the column is a rowversion
+	alias        int64 // the ID of the column's alias type, if any
 }
 
 // index is a primary key, a unique constraint or an index.
@@ -314,10 +314,10 @@ func (t *table) col(name string) (int, *column) {
 }
 
 // scols returns the table's columns in the form that a query source uses.
-func (t *table) scols() []scol {
-	cols := make([]scol, len(t.cols))
+func (t *table) scols() []sourceColumn {
+	cols := make([]sourceColumn, len(t.cols))
 	for i, c := range t.cols {
-		cols[i] = scol{name: c.name, t: c.t, nullable: c.nullable, identity: c.identity, version: c.version, sql: c.sql, index: i}
+		cols[i] = sourceColumn{name: c.name, t: c.t, nullable: c.nullable, identity: c.identity, isRowVersion: c.isRowVersion, sql: c.sql, index: i}
 	}
 	return cols
 }

@@ -27,26 +27,26 @@ type leaf struct {
 	col  int // column index, if the expression is bound to a row
 }
 
-// bexpr is a bound expression. It can always be computed in Go from its leaves;
+// boundExpr is a bound expression. It can always be computed in Go from its leaves;
 // if sql is set SQLite can compute it too, with the same result.
-type bexpr struct {
-	t        typ
-	nullable bool
-	eval     evalFn
-	sql      string
-	leaves   []*leaf
-	volatile bool // NEWID(), RAND(): a different value in every row
-	literal  bool // a literal or the negative of one
-	name     string
-	identity bool
-	version  bool // the value is a rowversion
-	node     bool // the value is an XML element from nodes(); paths are relative to it
-	json     bool // JSON text, which FOR JSON embeds without escaping
+type boundExpr struct {
+	t            typ
+	nullable     bool
+	eval         evalFn
+	sql          string
+	leaves       []*leaf
+	volatile     bool // NEWID(), RAND(): a different value in every row
+	literal      bool // a literal or the negative of one
+	name         string
+	identity     bool
+	isRowVersion bool // the value is a rowversion
+	node         bool // the value is an XML element from nodes(); paths are relative to it
+	json         bool // JSON text, which FOR JSON embeds without escaping
 }
 
-// site is a place in the SQL text where SQLite calls back to evaluate e.
-type site struct {
-	e *bexpr
+// callbackSite is a place in the SQL text where SQLite calls back to evaluate e.
+type callbackSite struct {
+	e *boundExpr
 }
 
 // compiler turns one statement into SQLite text. Parameter ?1 is the execution's
@@ -54,9 +54,9 @@ type site struct {
 type compiler struct {
 	s       *Session
 	f       *frame
-	sites   []site
+	sites   []callbackSite
 	nleaf   int
-	params  []*bexpr
+	params  []*boundExpr
 	prefix  []string // common table expressions of the whole statement
 	nalias  int
 	tables  []*table // the tables that the statement reads
@@ -76,23 +76,23 @@ func (c *compiler) alias() string {
 }
 
 // newLeaf returns an expression that SQLite computes from the given SQL text.
-func (c *compiler) newLeaf(sql string, t typ, nullable bool) *bexpr {
+func (c *compiler) newLeaf(sql string, t typ, nullable bool) *boundExpr {
 	l := &leaf{slot: c.nleaf, sql: sql, t: t, col: -1}
 	c.nleaf++
-	return &bexpr{t: t, nullable: nullable, sql: sql, leaves: []*leaf{l}, eval: func(e *ectx) (Value, error) {
+	return &boundExpr{t: t, nullable: nullable, sql: sql, leaves: []*leaf{l}, eval: func(e *ectx) (Value, error) {
 		return e.leaf[l.slot], nil
 	}}
 }
 
 // constant is an expression with a fixed value.
-func constant(v Value, t typ) *bexpr {
-	return &bexpr{t: t, nullable: v == nil, literal: true, eval: func(*ectx) (Value, error) { return v, nil }}
+func constant(v Value, t typ) *boundExpr {
+	return &boundExpr{t: t, nullable: v == nil, literal: true, eval: func(*ectx) (Value, error) { return v, nil }}
 }
 
 // compose returns an expression that eval computes from args. SQL Server treats nearly
 // all such expressions as nullable, regardless of their operands.
-func compose(t typ, args []*bexpr, eval evalFn) *bexpr {
-	e := &bexpr{t: t, eval: eval, nullable: true}
+func compose(t typ, args []*boundExpr, eval evalFn) *boundExpr {
+	e := &boundExpr{t: t, eval: eval, nullable: true}
 	for _, a := range args {
 		e.volatile = e.volatile || a.volatile
 		e.leaves = appendLeaves(e.leaves, a.leaves)
@@ -102,8 +102,8 @@ func compose(t typ, args []*bexpr, eval evalFn) *bexpr {
 
 // composeStrict is an operation on two operands that is NULL if either is: the right one is not
 // evaluated if the left one is NULL.
-func composeStrict(t typ, l, r *bexpr, op func(a, b Value) (Value, error)) *bexpr {
-	return compose(t, []*bexpr{l, r}, func(x *ectx) (Value, error) {
+func composeStrict(t typ, l, r *boundExpr, op func(a, b Value) (Value, error)) *boundExpr {
+	return compose(t, []*boundExpr{l, r}, func(x *ectx) (Value, error) {
 		a, err := l.eval(x)
 		if err != nil || a == nil {
 			return nil, err
@@ -131,7 +131,7 @@ func appendLeaves(list, more []*leaf) []*leaf {
 
 // sqlOf is the SQLite text that computes e in its stored form: e.sql if set, a
 // parameter if the value is the same for all rows, or else a callback to Go.
-func (c *compiler) sqlOf(e *bexpr) string {
+func (c *compiler) sqlOf(e *boundExpr) string {
 	if e.sql != "" {
 		return e.sql
 	}
@@ -145,7 +145,7 @@ func (c *compiler) sqlOf(e *bexpr) string {
 	}
 	var b strings.Builder
 	b.WriteString(fn + "(?1," + strconv.Itoa(len(c.sites)))
-	c.sites = append(c.sites, site{e})
+	c.sites = append(c.sites, callbackSite{e})
 	for _, l := range e.leaves {
 		b.WriteByte(',')
 		b.WriteString(l.sql)
@@ -155,7 +155,7 @@ func (c *compiler) sqlOf(e *bexpr) string {
 }
 
 // collated is like sqlOf, but adds the collation for string comparisons.
-func (c *compiler) collated(e *bexpr) string {
+func (c *compiler) collated(e *boundExpr) string {
 	s := c.sqlOf(e)
 	if e.t.isString() {
 		return s + " COLLATE tsql"
@@ -169,22 +169,22 @@ type source struct {
 	shown string // the alias in its original case
 	name  tableName
 	sql   string // SQLite alias
-	cols  []scol
+	cols  []sourceColumn
 	table *table // base tables only
 
 	definitions *definitionSource // nil if schema locks do not apply
 }
 
-// scol is a column of a source.
-type scol struct {
-	name     string
-	t        typ
-	nullable bool
-	identity bool
-	version  bool // the column is a rowversion
-	node     bool // the column is an XML element from nodes()
-	sql      string
-	index    int
+// sourceColumn is a column of a source.
+type sourceColumn struct {
+	name         string
+	t            typ
+	nullable     bool
+	identity     bool
+	isRowVersion bool // the column is a rowversion
+	node         bool // the column is an XML element from nodes()
+	sql          string
+	index        int
 }
 
 // scope is where the columns of a query specification are looked up.
@@ -201,14 +201,14 @@ type scope struct {
 
 type groupKey struct {
 	key    string
-	e      *bexpr
+	e      *boundExpr
 	absent bool // not part of the current grouping set
 }
 
 // cteInfo is a common table expression in scope.
 type cteInfo struct {
 	sql  string
-	cols []scol
+	cols []sourceColumn
 }
 
 func (sc *scope) cte(name string) *cteInfo {
@@ -221,18 +221,18 @@ func (sc *scope) cte(name string) *cteInfo {
 }
 
 // find looks up a column in this scope and the enclosing ones.
-func (sc *scope) find(parts []string) (*scol, *source, *scope, error) {
+func (sc *scope) find(parts []string) (*sourceColumn, *source, *scope, error) {
 	name := strings.ToLower(parts[len(parts)-1])
 	qualifier := parts[:len(parts)-1]
 	for s := sc; s != nil; s = s.parent {
-		var found *scol
+		var found *sourceColumn
 		var from *source
 		for _, src := range s.sources {
 			if len(qualifier) > 0 && !src.matches(qualifier) || len(qualifier) == 0 && src.alias == baseAlias {
 				continue
 			}
 			if name == rowColumn && src.table != nil {
-				return &scol{name: rowColumn, t: tBigInt, sql: src.sql + ".rowid"}, src, s, nil
+				return &sourceColumn{name: rowColumn, t: tBigInt, sql: src.sql + ".rowid"}, src, s, nil
 			}
 			for i := range src.cols {
 				if strings.EqualFold(src.cols[i].name, name) {

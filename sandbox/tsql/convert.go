@@ -52,7 +52,7 @@ func toDateTime(v Value, from, to typ, o convOpts) (Value, error) {
 			}
 		}
 		if from.kind != kDateTimeOffset && to.kind == kDateTimeOffset {
-			x = wall(x)
+			x = wallClockTime(x)
 		}
 		return fitTime(x, from, to)
 	case string:
@@ -196,7 +196,7 @@ func toText(v Value, from typ, o convOpts) (string, error) {
 		switch o.style {
 		case 1:
 			text, negative := strings.CutPrefix(x.format(2), "-")
-			return map[bool]string{true: "-"}[negative] + cultures[0].grouped(text), nil
+			return map[bool]string{true: "-"}[negative] + cultures[0].addSeparators(text), nil
 		case 2, 126:
 			return x.format(4), nil
 		}

@@ -40,13 +40,13 @@ func toNumeric(v Value, from, to typ) (Value, error) {
 	}
 	switch to.kind {
 	case kBit:
-		return truth(v), nil
+		return toBit(v), nil
 	case kTinyInt, kSmallInt, kInt, kBigInt:
 		n, ok := toInt(v)
 		if !ok {
 			return nil, errOverflow(to)
 		}
-		return intRange(n, from, to)
+		return checkIntRange(n, from, to)
 	case kMoney, kSmallMoney:
 		return toMoney(v, to)
 	case kDecimal, kNumeric:
@@ -73,8 +73,8 @@ func toNumeric(v Value, from, to typ) (Value, error) {
 	return f, nil
 }
 
-// truth converts a number to a bit value.
-func truth(v Value) bool {
+// toBit converts a number to a bit value.
+func toBit(v Value) bool {
 	switch x := v.(type) {
 	case bool:
 		return x
@@ -110,8 +110,8 @@ func toInt(v Value) (int64, bool) {
 	return 0, false
 }
 
-// intRange returns n, or an overflow error if n does not fit the target integer type.
-func intRange(n int64, from, to typ) (Value, error) {
+// checkIntRange returns n, or an overflow error if n does not fit the target integer type.
+func checkIntRange(n int64, from, to typ) (Value, error) {
 	ok := true
 	switch to.kind {
 	case kTinyInt:
@@ -213,7 +213,7 @@ func parseNumber(s string, from, to typ) (Value, error) {
 			}
 			return nil, errConvertValue(from, s, to)
 		}
-		v, err := intRange(n, from, to)
+		v, err := checkIntRange(n, from, to)
 		if err != nil {
 			if to.kind == kInt {
 				return nil, errf(248, "The conversion of the %s value '%s' overflowed an int column.", kindNames[from.kind], s).terminates()

@@ -68,9 +68,9 @@ func (c *culture) day(d time.Weekday) string {
 	return c.days[d]
 }
 
-// neutral converts text from this culture's format to a neutral one. Numbers get a
+// toNeutral converts text from this culture's format to a neutral one. Numbers get a
 // decimal point; dates get English month names and lose the day of the week.
-func (c *culture) neutral(s string, to typ) string {
+func (c *culture) toNeutral(s string, to typ) string {
 	if to.isNumeric() {
 		s = strings.Map(func(r rune) rune {
 			if strings.ContainsRune("$€£ \u00a0\u202f", r) || string(r) == c.thousands {
@@ -97,7 +97,7 @@ func (x *ectx) parseText(s string, from, to typ, named Value) (Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := convert(c.neutral(s, to), from, to, convOpts{dateFormat: c.order})
+	v, err := convert(c.toNeutral(s, to), from, to, convOpts{dateFormat: c.order})
 	if err != nil {
 		return nil, abortf(9819, "Error converting string value '%s' into data type %s using culture '%s'.", s, kindNames[to.kind], str(named))
 	}

@@ -16,7 +16,7 @@ type valueExpr struct {
 
 func (p *parser) currentOf() (expr, error) {
 	p.i += 2
-	c := &currentOf{global: p.word("GLOBAL")}
+	c := &currentOf{global: p.acceptWords("GLOBAL")}
 	name, err := p.ident()
 	c.name = strings.ToLower(name)
 	return c, err

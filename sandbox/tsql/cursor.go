@@ -130,7 +130,7 @@ func (r *runner) openCursor(sql string, params []procParam, args []procArg, scro
 		return nil, err
 	}
 	c := &cursor{scroll: scroll & scrollType, concur: concur & concurType}
-	err = r.scoped(f, func() error {
+	err = r.runInFrame(f, func() error {
 		if call, ok := list[0].(*execStmt); ok {
 			return r.keepRows(c, func() error { return r.exec(call) })
 		}
@@ -153,7 +153,7 @@ func (r *runner) keepRows(c *cursor, work func() error) error {
 	rows := &cursorRows{captureSink: captureSink{Sink: outer}}
 	r.sink = rows
 	err := work()
-	r.sink, r.anyDone, r.open = outer, done, false
+	r.sink, r.anyDone, r.inResultSet = outer, done, false
 	c.cols, c.rows = rows.cols, rows.rows
 	if c.scroll&(scrollKeyset|scrollDynamic) != 0 {
 		c.scroll = scrollStatic
@@ -179,7 +179,7 @@ func (c *cursorRows) Columns(cols []Column) error {
 func (r *runner) keyedTable(sel *selectStmt) *table {
 	spec, ok := sel.body.(*querySpec)
 	ofMany := func(it selectItem) bool { // true if the item uses an aggregate or window function
-		return calls(it.e, func(f *funcExpr) bool { return aggregateNames[f.name] || f.over != nil })
+		return callsFunction(it.e, func(f *funcExpr) bool { return aggregateNames[f.name] || f.over != nil })
 	}
 	if !ok || len(sel.ctes) > 0 || sel.offset != nil || spec.distinct || spec.group != nil || spec.sets != nil || spec.top != nil && spec.top.ties || spec.having != nil || len(spec.from) != 1 {
 		return nil

@@ -54,7 +54,7 @@ func fitTime(t time.Time, from, to typ) (Value, error) {
 	case kTime:
 		return timeOfDay(roundTime(timeOfDay(t), to.scale)), nil
 	case kDateTime:
-		t = wall(t)
+		t = wallClockTime(t)
 		ms := int64(t.Nanosecond()) / 1000
 		third := (ms*3 + 5000) / 10000 // units of 1/300 s
 		sec := t.Truncate(time.Second)
@@ -64,19 +64,19 @@ func fitTime(t time.Time, from, to typ) (Value, error) {
 		}
 		return t, nil
 	case kSmallDateTime:
-		t = wall(t)
+		t = wallClockTime(t)
 		if t.Before(minSmallDateTime) || !t.Before(maxSmallDateTime) {
 			return nil, errDateRange(from, to)
 		}
 		return t.Add(30 * time.Second).Truncate(time.Minute), nil
 	case kDateTime2:
-		return roundTime(wall(t), to.scale), nil
+		return roundTime(wallClockTime(t), to.scale), nil
 	}
 	return roundTime(t, to.scale), nil // datetimeoffset
 }
 
-// wall drops the time zone and keeps the wall-clock time.
-func wall(t time.Time) time.Time {
+// wallClockTime drops the time zone and keeps the wall-clock time.
+func wallClockTime(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 }
 

@@ -88,7 +88,7 @@ func (p *timeParser) date(s string) bool {
 		case len(s) == 8:
 			p.y, p.m, p.d = n/10000, n/100%100, n%100
 		case len(s) == 6:
-			p.y, p.m, p.d = century(n/10000), n/100%100, n%100
+			p.y, p.m, p.d = expandYear(n/10000), n/100%100, n%100
 		case len(s) == 4:
 			p.y, p.m, p.d = n, 1, 1
 		default:
@@ -144,13 +144,13 @@ func (p *timeParser) date(s string) bool {
 
 func year(s string, n int) int {
 	if len(s) <= 2 {
-		return century(n)
+		return expandYear(n)
 	}
 	return n
 }
 
-// century expands a two-digit year to one between 1950 and 2049.
-func century(y int) int {
+// expandYear expands a two-digit year to one between 1950 and 2049.
+func expandYear(y int) int {
 	if y < 50 {
 		return 2000 + y
 	}

@@ -49,7 +49,7 @@ func (r *runner) runDBCC(x *dbccStmt) error {
 		for _, d := range r.s.eng.cat.databases() {
 			rows = append(rows, []Value{d.name, 8.0, 1.0, int64(0)})
 		}
-		err = r.result([]scol{{name: "Database Name", t: tSysName}, {name: "Log Size (MB)", t: tReal}, {name: "Log Space Used (%)", t: tReal}, {name: "Status", t: tInt}}, rows)
+		err = r.result([]sourceColumn{{name: "Database Name", t: tSysName}, {name: "Log Size (MB)", t: tReal}, {name: "Log Space Used (%)", t: tReal}, {name: "Status", t: tInt}}, rows)
 	case "OPENTRAN":
 		defer r.doneWithoutCount(cmdNone)
 		r.openTransaction()
@@ -127,7 +127,7 @@ func (r *runner) largestIdentity(t *table) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	row, err := st.first(r.ctx, "SELECT CAST(max("+t.cols[t.identityCol()].sql+") AS TEXT) FROM "+t.store)
+	row, err := st.firstRow(r.ctx, "SELECT CAST(max("+t.cols[t.identityCol()].sql+") AS TEXT) FROM "+t.store)
 	if err != nil || len(row) == 0 || row[0] == nil {
 		return "NULL", err
 	}

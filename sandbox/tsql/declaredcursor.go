@@ -43,7 +43,7 @@ func (p *parser) declareCursor(at stmtPos) (stmt, error) {
 		return nil, err
 	}
 	s := &declareCursorStmt{stmtPos: at, name: strings.ToLower(name)}
-	for !p.word("FOR") {
+	for !p.acceptWords("FOR") {
 		t := p.advance()
 		switch t.upper {
 		case "LOCAL":
@@ -61,12 +61,12 @@ func (p *parser) declareCursor(at stmtPos) (stmt, error) {
 		return nil, err
 	}
 	s.query = q
-	if p.word("FOR", "UPDATE") {
-		if p.word("OF") {
+	if p.acceptWords("FOR", "UPDATE") {
+		if p.acceptWords("OF") {
 			_, err = commaList(p, p.ident)
 		}
 	} else {
-		p.word("FOR", "READ", "ONLY")
+		p.acceptWords("FOR", "READ", "ONLY")
 	}
 	return s, err
 }
@@ -79,13 +79,13 @@ func (p *parser) useCursor() (stmt, error) {
 			return nil, err
 		}
 	}
-	s.global = p.word("GLOBAL")
+	s.global = p.acceptWords("GLOBAL")
 	name, err := p.ident()
 	if err != nil {
 		return nil, err
 	}
 	s.name = strings.ToLower(name)
-	if s.verb == "FETCH" && p.word("INTO") {
+	if s.verb == "FETCH" && p.acceptWords("INTO") {
 		s.into, err = commaList(p, func() (string, error) {
 			t := p.cur()
 			if t.kind != tokVar {
@@ -113,7 +113,7 @@ func (p *parser) fetchWhich(s *cursorStmt) (err error) {
 			}
 		}
 	}
-	p.word("FROM")
+	p.acceptWords("FROM")
 	return nil
 }
 

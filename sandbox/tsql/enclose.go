@@ -17,8 +17,8 @@ type queryWrapper struct {
 	extra  []selectItem
 }
 
-// enclose prepares the outer query. It binds the inner one only to find its columns.
-func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*queryWrapper, error) {
+// wrapQuery prepares the outer query. It binds the inner one only to find its columns.
+func (c *compiler) wrapQuery(inner *querySpec, outer *scope, order []orderItem) (*queryWrapper, error) {
 	bare := *inner
 	bare.top, bare.distinct = nil, false
 	q, err := c.s.newCompiler(c.f).specSQL(&bare, outer, &selectStmt{}, false, false)
@@ -76,7 +76,7 @@ func (e *queryWrapper) derived(specs []*querySpec) *derivedTable {
 // enclosedSQL binds the union of specs, which have the same select list, and applies ORDER BY, TOP
 // and DISTINCT to the whole union.
 func (c *compiler) enclosedSQL(specs []*querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
-	e, err := c.enclose(specs[0], outer, sel.order)
+	e, err := c.wrapQuery(specs[0], outer, sel.order)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (c *compiler) tiesSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 	if len(sel.order) == 0 {
 		return nil, abortf(1062, "The TOP N WITH TIES clause is not allowed without a corresponding ORDER BY clause.").class(15)
 	}
-	e, err := c.enclose(spec, outer, sel.order)
+	e, err := c.wrapQuery(spec, outer, sel.order)
 	if err != nil {
 		return nil, err
 	}

@@ -59,20 +59,20 @@ type SessionInfo struct {
 
 // Engine holds the databases. It is safe for concurrent use.
 type Engine struct {
-	opts    Options
-	cat     *catalog
-	tempdb  *database
-	drv     *sqlite.Driver
-	dir     string
-	dsn     string
-	writer  chan struct{} // write lock: contains a token while no session is writing
-	runs    sync.Map      // running statements: execution ID (int64) -> *execution
-	nextRun atomic.Int64
-	nextTx  atomic.Uint64
-	version atomic.Uint64 // rowversion counter
-	locks   appLocks
-	plans   planCache
-	started time.Time
+	opts       Options
+	cat        *catalog
+	tempdb     *database
+	drv        *sqlite.Driver
+	dir        string
+	dsn        string
+	writer     chan struct{} // write lock: contains a token while no session is writing
+	runs       sync.Map      // running statements: execution ID (int64) -> *execution
+	nextRun    atomic.Int64
+	nextTx     atomic.Uint64
+	rowVersion atomic.Uint64 // rowversion counter
+	locks      appLocks
+	plans      planCache
+	started    time.Time
 
 	backups        sync.Map      // device name -> *database
 	schemaLocks    sync.Map      // lockedObject -> *schemaLock
@@ -87,9 +87,9 @@ type Engine struct {
 	specials map[string]specialFunc
 	library  func() (*library, error) // built-in objects written in T-SQL; loaded when the maps above lack a name
 
-	mu       sync.Mutex
-	sessions map[*Session]struct{}
-	keep     driver.Conn // an idle connection that keeps the SQLite database open
+	mu           sync.Mutex
+	sessions     map[*Session]struct{}
+	keepOpenConn driver.Conn // an idle connection that keeps the SQLite database open
 }
 
 // New makes an engine with empty databases.
@@ -121,9 +121,9 @@ func New(o Options) (*Engine, error) {
 	if err := e.register(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	if e.keep, err = e.drv.Open(e.dsn); err == nil {
-		if err = execute(e.keep, "PRAGMA journal_mode=WAL"); err == nil {
-			err = execute(e.keep, "CREATE TABLE main.writer(n INTEGER)")
+	if e.keepOpenConn, err = e.drv.Open(e.dsn); err == nil {
+		if err = execute(e.keepOpenConn, "PRAGMA journal_mode=WAL"); err == nil {
+			err = execute(e.keepOpenConn, "CREATE TABLE main.writer(n INTEGER)")
 		}
 	}
 	if err != nil {
@@ -168,7 +168,7 @@ func (e *Engine) Close() error {
 	for _, s := range list {
 		s.Close()
 	}
-	return errors.Join(e.keep.Close(), os.RemoveAll(e.dir))
+	return errors.Join(e.keepOpenConn.Close(), os.RemoveAll(e.dir))
 }
 
 // HasDatabase reports whether a database exists and is online.
@@ -188,7 +188,7 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	if d == nil {
 		return nil, exportError(errNoDatabase(name))
 	}
-	if err := e.enter(d, nil); err != nil {
+	if err := e.checkDatabaseUse(d, nil); err != nil {
 		return nil, exportError(err)
 	}
 	o.Database = d.name

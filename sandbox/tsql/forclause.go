@@ -4,15 +4,15 @@ import "strings"
 
 // forClause is FOR JSON or FOR XML: the rows of a query become one text.
 type forClause struct {
-	json       bool
-	mode       string // AUTO, PATH or RAW
-	element    string // name of each row's XML element
-	root       string // name of the root element; "": none
-	nulls      bool   // INCLUDE_NULL_VALUES
-	bare       bool   // WITHOUT_ARRAY_WRAPPER
-	subelement bool   // ELEMENTS
-	typed      bool   // TYPE
-	nest       nesting
+	json                bool
+	mode                string // AUTO, PATH or RAW
+	element             string // name of each row's XML element
+	root                string // name of the root element; "": none
+	nulls               bool   // INCLUDE_NULL_VALUES
+	withoutArrayWrapper bool   // WITHOUT_ARRAY_WRAPPER
+	subelement          bool   // ELEMENTS
+	typed               bool   // TYPE
+	nest                nesting
 }
 
 // forClause parses the options of FOR JSON or FOR XML. It returns nil for FOR BROWSE,
@@ -28,7 +28,7 @@ func (p *parser) forClause(kind string) (*forClause, error) {
 	if err := p.optionalName(&f.element); err != nil {
 		return nil, err
 	}
-	for p.op(",") {
+	for p.acceptOp(",") {
 		switch t := p.advance(); t.upper {
 		case "ROOT":
 			f.root = "root"
@@ -38,14 +38,14 @@ func (p *parser) forClause(kind string) (*forClause, error) {
 		case "INCLUDE_NULL_VALUES":
 			f.nulls = true
 		case "WITHOUT_ARRAY_WRAPPER":
-			f.bare = true
+			f.withoutArrayWrapper = true
 		case "ELEMENTS":
 			f.subelement = true
-			p.word("ABSENT")
+			p.acceptWords("ABSENT")
 		case "TYPE":
 			f.typed = true
 		case "BINARY":
-			p.word("BASE64")
+			p.acceptWords("BASE64")
 		default:
 			return nil, errSyntax(t.text).line(t.line)
 		}
@@ -55,7 +55,7 @@ func (p *parser) forClause(kind string) (*forClause, error) {
 
 // optionalName reads ('name') if it is there.
 func (p *parser) optionalName(name *string) error {
-	if !p.op("(") {
+	if !p.acceptOp("(") {
 		return nil
 	}
 	t := p.advance()
@@ -76,13 +76,13 @@ const (
 // or no row if the query's result is empty.
 func (c *compiler) formattedSQL(sel *selectStmt, parent *scope) (*query, error) {
 	plain := *sel
-	plain.as = nil
+	plain.format = nil
 	c.top = nil // SQLite must compute the rows, even without FROM
 	q, err := c.querySQL(&plain, parent, false, false)
 	if err != nil {
 		return nil, err
 	}
-	f := *sel.as
+	f := *sel.format
 	if f.mode == "AUTO" {
 		if f.element, err = onlyTable(sel.body); err != nil {
 			if f.nest = c.nesting(q); !f.json || f.nest.names == nil {
@@ -104,7 +104,7 @@ func (c *compiler) formattedSQL(sel *selectStmt, parent *scope) (*query, error) 
 	} else if f.typed {
 		t = typ{kind: kXML, size: maxSize}
 	}
-	e := compose(t, []*bexpr{rows}, func(x *ectx) (Value, error) {
+	e := compose(t, []*boundExpr{rows}, func(x *ectx) (Value, error) {
 		text, err := rows.eval(x)
 		if err != nil {
 			return nil, err

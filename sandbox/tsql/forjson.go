@@ -14,7 +14,7 @@ func (f *forClause) writeJSON(cols []outCol, rows [][]Value) (Value, error) {
 	if f.root != "" {
 		b.WriteString("{" + quoteJSON(f.root) + ":")
 	}
-	if !f.bare {
+	if !f.withoutArrayWrapper {
 		b.WriteByte('[')
 	}
 	sep := "."
@@ -35,7 +35,7 @@ func (f *forClause) writeJSON(cols []outCol, rows [][]Value) (Value, error) {
 			return nil, err
 		}
 	}
-	if !f.bare {
+	if !f.withoutArrayWrapper {
 		b.WriteByte(']')
 	}
 	if f.root != "" {

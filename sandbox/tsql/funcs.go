@@ -11,14 +11,14 @@ type scalarFunc struct {
 	// args has one letter per parameter type, and the last repeats: s is any string
 	// (unconverted), n nvarchar(max), i int, b bigint, f float, and a any type (unconverted).
 	args        string
-	typ         func(args []*bexpr) typ
+	typ         func(args []*boundExpr) typ
 	acceptsNull bool // if false, any NULL argument makes the result NULL
 	neverNull   bool // the result is never NULL
 	volatile    bool // a different value for every row
 	eval        func(x *ectx, v []Value, t []typ) (Value, error)
 }
 
-func fixed(t typ) func([]*bexpr) typ { return func([]*bexpr) typ { return t } }
+func fixed(t typ) func([]*boundExpr) typ { return func([]*boundExpr) typ { return t } }
 
 // unsupportedFuncs lists the SQL Server functions that this engine does not implement.
 var unsupportedFuncs = wordSet("TERTIARY_WEIGHTS CERTENCODED CERTPRIVATEKEY TRIGGER_NESTLEVEL INDEX_COL TYPEPROPERTY PWDCOMPARE PWDENCRYPT STATS_DATE " +
@@ -28,7 +28,7 @@ var unsupportedFuncs = wordSet("TERTIARY_WEIGHTS CERTENCODED CERTPRIVATEKEY TRIG
 	"REGEXP_INSTR REGEXP_COUNT EDIT_DISTANCE")
 
 // bindFunc binds a function call by its name.
-func (c *compiler) bindFunc(x *funcExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindFunc(x *funcExpr, sc *scope) (*boundExpr, error) {
 	name := strings.TrimPrefix(x.name, "SYS.")
 	if aggregateNames[name] || windowNames[name] {
 		if name != x.name {
@@ -73,7 +73,7 @@ func (c *compiler) bindFunc(x *funcExpr, sc *scope) (*bexpr, error) {
 	return c.call(f, args), nil
 }
 
-func (c *compiler) coerceArg(e *bexpr, kind byte) (*bexpr, error) {
+func (c *compiler) coerceArg(e *boundExpr, kind byte) (*boundExpr, error) {
 	switch kind {
 	case 's':
 		if e.t.isString() {
@@ -109,7 +109,7 @@ func textWidth(t typ) int {
 	return 20
 }
 
-func (c *compiler) call(f scalarFunc, args []*bexpr) *bexpr {
+func (c *compiler) call(f scalarFunc, args []*boundExpr) *boundExpr {
 	types := make([]typ, len(args))
 	for i, a := range args {
 		types[i] = a.t
@@ -131,7 +131,7 @@ func (c *compiler) call(f scalarFunc, args []*bexpr) *bexpr {
 }
 
 // evalStrings evaluates string arguments; nil if one of them is NULL.
-func evalStrings(x *ectx, args []*bexpr) ([]string, error) {
+func evalStrings(x *ectx, args []*boundExpr) ([]string, error) {
 	out := make([]string, len(args))
 	for i, a := range args {
 		v, err := a.eval(x)
@@ -143,7 +143,7 @@ func evalStrings(x *ectx, args []*bexpr) ([]string, error) {
 	return out, nil
 }
 
-type specialFunc func(c *compiler, x *funcExpr, sc *scope) (*bexpr, error)
+type specialFunc func(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error)
 
 // specialFuncs are the functions with binding rules of their own.
 func specialFuncs() map[string]specialFunc {
@@ -159,7 +159,7 @@ func specialFuncs() map[string]specialFunc {
 }
 
 func aliasOf(name string) specialFunc {
-	return func(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+	return func(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 		return c.bindFunc(&funcExpr{name: name}, sc)
 	}
 }
@@ -171,7 +171,7 @@ func argCount(x *funcExpr, lo, hi int) error {
 	return nil
 }
 
-func bindCoalesce(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindCoalesce(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, -1); err != nil {
 		return nil, err
 	}
@@ -197,7 +197,7 @@ func bindCoalesce(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 }
 
 // bindIsNullFunc binds ISNULL, whose type is that of the first argument.
-func bindIsNullFunc(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindIsNullFunc(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 2, 2); err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func bindIsNullFunc(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := compose(t, []*bexpr{a, b}, func(x *ectx) (Value, error) {
+	e := compose(t, []*boundExpr{a, b}, func(x *ectx) (Value, error) {
 		if v, err := a.eval(x); v != nil || err != nil {
 			return v, err
 		}
@@ -224,7 +224,7 @@ func bindIsNullFunc(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-func bindNullIf(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindNullIf(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 2, 2); err != nil {
 		return nil, err
 	}
@@ -239,14 +239,14 @@ func bindNullIf(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := c.choose([]*bexpr{eq}, []*bexpr{constant(nil, tNull), a})
+	e, err := c.choose([]*boundExpr{eq}, []*boundExpr{constant(nil, tNull), a})
 	if err == nil {
 		e.nullable = true
 	}
 	return e, err
 }
 
-func bindIIF(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindIIF(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 3, 3); err != nil {
 		return nil, err
 	}
@@ -258,10 +258,10 @@ func bindIIF(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.choose([]*bexpr{cond}, vals)
+	return c.choose([]*boundExpr{cond}, vals)
 }
 
-func bindChoose(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindChoose(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 2, -1); err != nil {
 		return nil, err
 	}
@@ -269,7 +269,7 @@ func bindChoose(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	var conds []*bexpr
+	var conds []*boundExpr
 	for i := range args[1:] {
 		eq, err := c.compare("=", args[0], constant(int64(i+1), tInt))
 		if err != nil {
@@ -286,7 +286,7 @@ func bindChoose(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 
 // bindFixedWidth binds LEFT, RIGHT, REPLICATE and SPACE, whose length follows
 // from a literal argument.
-func bindFixedWidth(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindFixedWidth(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	args, err := c.bindAll(x.args, sc)
 	if err != nil {
 		return nil, err

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// bitsOf returns the bytes of a value, most significant first.
-func bitsOf(v Value, t typ) []byte {
+// valueToBytes returns the bytes of a value, most significant first.
+func valueToBytes(v Value, t typ) []byte {
 	if b, ok := v.([]byte); ok {
 		return b
 	}
@@ -18,8 +18,8 @@ func bitsOf(v Value, t typ) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(num(v)))[8-size:]
 }
 
-// ofBits converts bytes, most significant first, to a value of type t.
-func ofBits(b []byte, t typ) Value {
+// valueFromBytes converts bytes, most significant first, to a value of type t.
+func valueFromBytes(b []byte, t typ) Value {
 	switch {
 	case t.isBinary():
 		return b
@@ -40,7 +40,7 @@ func ofBits(b []byte, t typ) Value {
 func bitFuncs(m map[string]scalarFunc) {
 	shift := func(left bool) func(*ectx, []Value, []typ) (Value, error) {
 		return func(_ *ectx, v []Value, t []typ) (Value, error) {
-			b, by := bitsOf(v[0], t[0]), num(v[1])
+			b, by := valueToBytes(v[0], t[0]), num(v[1])
 			n, far := new(big.Int).SetBytes(b), uint(min(uint64(max(by, -by)), uint64(8*len(b))))
 			if left == (by >= 0) { // a negative count shifts the other way
 				n.Lsh(n, far)
@@ -48,14 +48,14 @@ func bitFuncs(m map[string]scalarFunc) {
 				n.Rsh(n, far)
 			}
 			n.And(n, new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))), big.NewInt(1)))
-			return ofBits(n.FillBytes(make([]byte, len(b))), t[0]), nil
+			return valueFromBytes(n.FillBytes(make([]byte, len(b))), t[0]), nil
 		}
 	}
 	m["LEFT_SHIFT"] = scalarFunc{2, 2, "a", sameType, false, false, false, shift(true)}
 	m["RIGHT_SHIFT"] = scalarFunc{2, 2, "a", sameType, false, false, false, shift(false)}
 	m["BIT_COUNT"] = scalarFunc{1, 1, "a", fixed(tBigInt), false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
 		n := 0
-		for _, x := range bitsOf(v[0], t[0]) {
+		for _, x := range valueToBytes(v[0], t[0]) {
 			n += bits.OnesCount8(x)
 		}
 		return int64(n), nil
@@ -68,7 +68,7 @@ func bitFuncs(m map[string]scalarFunc) {
 		return len(b) - 1 - int(at/8), 1 << (at % 8), nil
 	}
 	m["GET_BIT"] = scalarFunc{2, 2, "a", fixed(tBit), false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
-		b := bitsOf(v[0], t[0])
+		b := valueToBytes(v[0], t[0])
 		i, mask, err := place(b, num(v[1]))
 		if err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func bitFuncs(m map[string]scalarFunc) {
 		return b[i]&mask != 0, nil
 	}}
 	m["SET_BIT"] = scalarFunc{2, 3, "a", sameType, false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
-		b := append([]byte(nil), bitsOf(v[0], t[0])...)
+		b := append([]byte(nil), valueToBytes(v[0], t[0])...)
 		i, mask, err := place(b, num(v[1]))
 		if err != nil {
 			return nil, err
@@ -84,6 +84,6 @@ func bitFuncs(m map[string]scalarFunc) {
 		if b[i] |= mask; len(v) == 3 && num(v[2]) == 0 {
 			b[i] &^= mask
 		}
-		return ofBits(b, t[0]), nil
+		return valueFromBytes(b, t[0]), nil
 	}}
 }

@@ -18,7 +18,7 @@ var dateParts = map[string]string{
 }
 
 // bindDateFunc binds the functions whose first argument names a date part.
-func (c *compiler) bindDateFunc(name string, x *funcExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindDateFunc(name string, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if name == "DATE_BUCKET" {
 		return c.bindDateBucket(x, sc)
 	}
@@ -78,7 +78,7 @@ func (c *compiler) bindDateFunc(name string, x *funcExpr, sc *scope) (*bexpr, er
 			return f(a, b, x)
 		}
 	}
-	var e *bexpr
+	var e *boundExpr
 	switch name {
 	case "DATEADD":
 		e = compose(dt, args, two(func(a, b Value, _ *ectx) (Value, error) { return dateAdd(part, a.(int64), b.(time.Time), dt) }))
@@ -330,7 +330,7 @@ func dateFuncs(m map[string]scalarFunc) {
 		return time.Date(a.Year(), a.Month()+time.Month(months), 0, 0, 0, 0, 0, time.UTC), nil
 	}}
 	parts := func(t typ, n int) scalarFunc {
-		return scalarFunc{n, n, "i", func(a []*bexpr) typ {
+		return scalarFunc{n, n, "i", func(a []*boundExpr) typ {
 			if n == 8 && a[7].literal {
 				if v, err := a[7].eval(nil); err == nil {
 					t.scale = uint8(num(v))
@@ -355,7 +355,7 @@ func dateFuncs(m map[string]scalarFunc) {
 	}
 	m["DATEFROMPARTS"], m["DATETIMEFROMPARTS"], m["DATETIME2FROMPARTS"] = parts(tDate, 3), parts(tDateTime, 7), parts(tDateTime2, 8)
 	m["SMALLDATETIMEFROMPARTS"] = parts(typ{kind: kSmallDateTime}, 5)
-	m["TIMEFROMPARTS"] = scalarFunc{5, 5, "i", func(a []*bexpr) typ {
+	m["TIMEFROMPARTS"] = scalarFunc{5, 5, "i", func(a []*boundExpr) typ {
 		t := typ{kind: kTime, scale: 7}
 		if v, err := a[4].eval(nil); a[4].literal && err == nil {
 			t.scale = uint8(num(v))

@@ -6,7 +6,7 @@ import (
 )
 
 // bindDateBucket binds DATE_BUCKET(part, number, date [, origin]).
-func (c *compiler) bindDateBucket(x *funcExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindDateBucket(x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 3, 4); err != nil {
 		return nil, err
 	}

@@ -49,12 +49,12 @@ func formatFunc(x *ectx, v []Value, t []typ) (Value, error) {
 // pattern of placeholders.
 func (c *culture) formatNumber(n float64, f string) string {
 	if f == "" || !strings.ContainsRune("NnFfDdPpCcGgXxEe", rune(f[0])) {
-		return c.custom(n, f)
+		return c.formatCustom(n, f)
 	}
 	digits, err := strconv.Atoi(f[1:])
 	if err != nil {
 		if len(f) > 1 {
-			return c.custom(n, f)
+			return c.formatCustom(n, f)
 		}
 		digits = 2
 	}
@@ -66,7 +66,7 @@ func (c *culture) formatNumber(n float64, f string) string {
 	fixed := func(n float64) string { return strconv.FormatFloat(math.Abs(n), 'f', digits, 64) }
 	switch f[0] {
 	case 'N', 'n':
-		return sign + c.grouped(fixed(n))
+		return sign + c.addSeparators(fixed(n))
 	case 'F', 'f':
 		return sign + strings.Replace(fixed(n), ".", c.point, 1)
 	case 'D', 'd':
@@ -75,9 +75,9 @@ func (c *culture) formatNumber(n float64, f string) string {
 		}
 		return fmt.Sprintf("%s%0*d", sign, digits, int64(math.Abs(n)))
 	case 'P', 'p':
-		return sign + c.grouped(fixed(n*100)) + " %"
+		return sign + c.addSeparators(fixed(n*100)) + " %"
 	case 'C', 'c':
-		return sign + strings.Replace(c.money, "n", c.grouped(fixed(n)), 1)
+		return sign + strings.Replace(c.money, "n", c.addSeparators(fixed(n)), 1)
 	case 'X', 'x':
 		return fmt.Sprintf(map[bool]string{true: "%0*X", false: "%0*x"}[f[0] == 'X'], digits*min(1, len(f)-1), int64(n))
 	case 'E', 'e':
@@ -90,8 +90,8 @@ func (c *culture) formatNumber(n float64, f string) string {
 	return strings.Replace(strconv.FormatFloat(n, 'g', -1, 64), ".", c.point, 1)
 }
 
-// grouped inserts the culture's separators into a formatted number.
-func (c *culture) grouped(s string) string {
+// addSeparators inserts the culture's separators into a formatted number.
+func (c *culture) addSeparators(s string) string {
 	whole, fraction, _ := strings.Cut(s, ".")
 	for k := len(whole) - 3; k > 0; k -= 3 {
 		whole = whole[:k] + c.thousands + whole[k:]
@@ -102,15 +102,15 @@ func (c *culture) grouped(s string) string {
 	return whole
 }
 
-// custom formats a number with a custom .NET pattern: 0 is a digit, # an optional
+// formatCustom formats a number with a custom .NET pattern: 0 is a digit, # an optional
 // digit, a comma between them groups the digits, anything else is literal.
-func (c *culture) custom(n float64, f string) string {
+func (c *culture) formatCustom(n float64, f string) string {
 	if parts := strings.Split(f, ";"); len(parts) > 1 { // sections for negative numbers and for zero
 		switch {
 		case n < 0:
-			return c.custom(-n, parts[1])
+			return c.formatCustom(-n, parts[1])
 		case n == 0 && len(parts) > 2:
-			return c.custom(0, parts[2])
+			return c.formatCustom(0, parts[2])
 		}
 		f = parts[0]
 	}

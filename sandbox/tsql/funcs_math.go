@@ -39,7 +39,7 @@ func mathFuncs(m map[string]scalarFunc) {
 	m["ATN2"] = scalarFunc{2, 2, "f", fixed(tFloat), false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		return math.Atan2(v[0].(float64), v[1].(float64)), nil
 	}}
-	numType := func(a []*bexpr) typ {
+	numType := func(a []*boundExpr) typ {
 		switch t := a[0].t; {
 		case t.kind == kBit, t.kind == kTinyInt, t.kind == kSmallInt:
 			return tInt
@@ -50,7 +50,7 @@ func mathFuncs(m map[string]scalarFunc) {
 	}
 	keep := func(f func(v Value, args []Value, t typ) (Value, error)) func(*ectx, []Value, []typ) (Value, error) {
 		return func(_ *ectx, v []Value, t []typ) (Value, error) {
-			r := numType([]*bexpr{{t: t[0]}})
+			r := numType([]*boundExpr{{t: t[0]}})
 			x, err := convert(v[0], t[0], r, convOpts{})
 			if err != nil {
 				return nil, err
@@ -79,7 +79,7 @@ func mathFuncs(m map[string]scalarFunc) {
 		f, _ := toFloat(v)
 		return convert(int64(order(f, 0)), tInt, t, convOpts{})
 	})}
-	wholeType := func(a []*bexpr) typ {
+	wholeType := func(a []*boundExpr) typ {
 		t := numType(a)
 		if t.isDecimal() {
 			t.scale = 0
@@ -123,7 +123,7 @@ func mathFuncs(m map[string]scalarFunc) {
 			a = f.(float64)
 		}
 		b, _ := toFloat(v[1])
-		return convert(math.Pow(a, b), tFloat, numType([]*bexpr{{t: t[0]}}), convOpts{})
+		return convert(math.Pow(a, b), tFloat, numType([]*boundExpr{{t: t[0]}}), convOpts{})
 	}}
 }
 
@@ -151,7 +151,7 @@ func round(v Value, digits int, cut bool, t typ) (Value, error) {
 }
 
 // bindExtreme binds GREATEST and LEAST, which leave out NULLs.
-func bindExtreme(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindExtreme(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, 254); err != nil {
 		return nil, err
 	}

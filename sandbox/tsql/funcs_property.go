@@ -151,7 +151,7 @@ func firstArg(args []expr) expr {
 
 // bindFullText refuses CONTAINS and FREETEXT as a server does on a table without a full-text index.
 // This engine has no such indexes.
-func bindFullText(_ *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindFullText(_ *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	of := ""
 	if sc != nil && len(sc.sources) > 0 {
 		of = sc.sources[0].name.name

@@ -69,10 +69,10 @@ func replaceFold(s, old, repl string) string {
 	}
 }
 
-func sameType(args []*bexpr) typ { return variableLengthType(args[0].t) }
+func sameType(args []*boundExpr) typ { return variableLengthType(args[0].t) }
 
-// maxOf returns the common type of the string arguments, at its maximum length.
-func maxOf(args []*bexpr) typ {
+// widestStringType returns the common type of the string arguments, at its maximum length.
+func widestStringType(args []*boundExpr) typ {
 	t := variableLengthType(args[0].t)
 	for _, a := range args[1:] {
 		if a.t.isString() {
@@ -114,7 +114,7 @@ func stringFuncs(m map[string]scalarFunc) {
 		}
 		return string(r)
 	})}
-	m["LEN"] = scalarFunc{1, 1, "s", func(a []*bexpr) typ {
+	m["LEN"] = scalarFunc{1, 1, "s", func(a []*boundExpr) typ {
 		if a[0].t.isMax() {
 			return tBigInt
 		}
@@ -122,7 +122,7 @@ func stringFuncs(m map[string]scalarFunc) {
 	}, false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
 		return int64(strLen(strings.TrimRight(str(v[0]), " "), t[0])), nil
 	}}
-	m["DATALENGTH"] = scalarFunc{1, 1, "a", func(a []*bexpr) typ {
+	m["DATALENGTH"] = scalarFunc{1, 1, "a", func(a []*boundExpr) typ {
 		if a[0].t.isMax() {
 			return tBigInt
 		}
@@ -153,10 +153,10 @@ func stringFuncs(m map[string]scalarFunc) {
 	m["PATINDEX"] = scalarFunc{2, 2, "n", fixed(tInt), false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		return patIndex(str(v[0]), str(v[1])), nil
 	}}
-	m["REPLACE"] = scalarFunc{3, 3, "s", maxOf, false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
+	m["REPLACE"] = scalarFunc{3, 3, "s", widestStringType, false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		return replaceFold(str(v[0]), str(v[1]), str(v[2])), nil
 	}}
-	m["STUFF"] = scalarFunc{4, 4, "siis", maxOf, false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
+	m["STUFF"] = scalarFunc{4, 4, "siis", widestStringType, false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		r := []rune(str(v[0]))
 		at, n := int(num(v[1])), int(num(v[2]))
 		if at < 1 || at > len(r) || n < 0 {
@@ -164,14 +164,14 @@ func stringFuncs(m map[string]scalarFunc) {
 		}
 		return string(r[:at-1]) + str(v[3]) + string(r[min(len(r), at-1+n):]), nil
 	}}
-	m["CONCAT"] = scalarFunc{2, -1, "s", maxOf, true, true, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
+	m["CONCAT"] = scalarFunc{2, -1, "s", widestStringType, true, true, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		var b strings.Builder
 		for _, x := range v {
 			b.WriteString(str(x))
 		}
 		return b.String(), nil
 	}}
-	m["CONCAT_WS"] = scalarFunc{3, -1, "s", maxOf, true, true, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
+	m["CONCAT_WS"] = scalarFunc{3, -1, "s", widestStringType, true, true, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		var parts []string
 		for _, x := range v[1:] {
 			if x != nil {

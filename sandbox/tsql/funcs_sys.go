@@ -24,12 +24,12 @@ func scalarFuncs() map[string]scalarFunc {
 }
 
 // globalVar binds @@NAME.
-func (c *compiler) globalVar(name string) (*bexpr, error) {
+func (c *compiler) globalVar(name string) (*boundExpr, error) {
 	g, ok := globals[strings.ToUpper(name[2:])]
 	if !ok {
 		return nil, abortf(137, `Must declare the scalar variable "%s".`, name).class(15).state(2)
 	}
-	return &bexpr{t: g.t, nullable: true, eval: func(x *ectx) (Value, error) { return g.get(x.s), nil }}, nil
+	return &boundExpr{t: g.t, nullable: true, eval: func(x *ectx) (Value, error) { return g.get(x.s), nil }}, nil
 }
 
 type global struct {
@@ -59,7 +59,7 @@ var globals = map[string]global{
 	"CURSOR_ROWS":      {tInt, func(s *Session) Value { return s.cursorRows }},
 	"FETCH_STATUS":     {tInt, func(s *Session) Value { return s.fetchStatus }},
 	"MICROSOFTVERSION": {tInt, func(*Session) Value { return int64(16<<24 | 4135) }},
-	"DBTS":             {varbinary(8), func(s *Session) Value { return binary.BigEndian.AppendUint64(nil, s.eng.version.Load()) }},
+	"DBTS":             {varbinary(8), func(s *Session) Value { return binary.BigEndian.AppendUint64(nil, s.eng.rowVersion.Load()) }},
 	"CONNECTIONS":      {tInt, func(s *Session) Value { return int64(len(s.eng.sessionInfos())) }},
 	"CPU_BUSY":         {tInt, func(*Session) Value { return int64(0) }},
 	"TOTAL_ERRORS":     {tInt, func(*Session) Value { return int64(0) }},
@@ -165,7 +165,7 @@ func systemFuncs(m map[string]scalarFunc) {
 		if d == nil {
 			return nil, nil
 		}
-		if d.single.Load() && strings.EqualFold(str(v[1]), "useraccess") {
+		if d.singleUser.Load() && strings.EqualFold(str(v[1]), "useraccess") {
 			return "SINGLE_USER", nil
 		}
 		if x.s.readOnly(d) && strings.EqualFold(str(v[1]), "updateability") {
@@ -207,7 +207,7 @@ func errorFuncs(m map[string]scalarFunc) {
 }
 
 // bindSessionContext binds SESSION_CONTEXT, whose type is that of the stored value.
-func bindSessionContext(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindSessionContext(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func bindSessionContext(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 			t = k.t
 		}
 	}
-	e := compose(t, []*bexpr{arg}, func(x *ectx) (Value, error) {
+	e := compose(t, []*boundExpr{arg}, func(x *ectx) (Value, error) {
 		v, err := arg.eval(x)
 		if err != nil || v == nil {
 			return nil, err
@@ -252,7 +252,7 @@ var serverProperties = map[string]Value{
 	"processid": int64(1), "productbuildtype": "CU", "resourcelastupdatedatetime": "2024-07-10",
 }
 
-func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err
 	}
@@ -280,7 +280,7 @@ func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 			t = tInt
 		}
 	}
-	e := compose(t, []*bexpr{arg}, func(x *ectx) (Value, error) {
+	e := compose(t, []*boundExpr{arg}, func(x *ectx) (Value, error) {
 		v, err := arg.eval(x)
 		if err != nil || v == nil {
 			return nil, err
@@ -296,7 +296,7 @@ func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 }
 
 // bindRand binds RAND, which gives one value per statement, or a fixed value for a given seed.
-func bindRand(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindRand(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 0, 1); err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func (p *parser) returns(s *createFunctionStmt) (err error) {
 	}
 	inline := false
 	switch t := p.cur(); {
-	case p.word("TABLE"):
+	case p.acceptWords("TABLE"):
 		inline = true
 	case t.kind == tokVar:
 		s.returns.variable = strings.ToLower(p.advance().text)
@@ -100,7 +100,7 @@ func (p *parser) returns(s *createFunctionStmt) (err error) {
 	if s.hidden, err = p.moduleOptions(); err != nil {
 		return err
 	}
-	p.word("AS")
+	p.acceptWords("AS")
 	if !inline {
 		s.body, err = p.statements(func() bool { return false })
 		return err

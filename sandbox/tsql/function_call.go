@@ -6,7 +6,7 @@ import (
 )
 
 // bindCall binds the call of a function that returns a value.
-func (c *compiler) bindCall(f *function, x *funcExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindCall(f *function, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if f.query != nil || f.rows != nil {
 		return nil, abortf(4121, `Cannot find either column "%s" or the user-defined function or aggregate "%s.%s", or the name is ambiguous.`, f.schema, f.schema, f.name)
 	}
@@ -24,14 +24,14 @@ func (c *compiler) bindCall(f *function, x *funcExpr, sc *scope) (*bexpr, error)
 }
 
 // functionArgs converts the arguments to the types of the parameters.
-func (c *compiler) functionArgs(f *function, args []*bexpr) ([]*bexpr, error) {
+func (c *compiler) functionArgs(f *function, args []*boundExpr) ([]*boundExpr, error) {
 	if len(args) != len(f.params) {
 		if len(args) < len(f.params) {
 			return nil, abortf(313, "An insufficient number of arguments were supplied for the procedure or function %s.%s.", f.schema, f.name).state(2)
 		}
 		return nil, abortf(8144, "Procedure or function %s.%s has too many arguments specified.", f.schema, f.name).state(2)
 	}
-	out := make([]*bexpr, len(args))
+	out := make([]*boundExpr, len(args))
 	for i, a := range args {
 		var err error
 		if out[i], err = c.coerce(a, f.params[i].t); err != nil {
@@ -42,7 +42,7 @@ func (c *compiler) functionArgs(f *function, args []*bexpr) ([]*bexpr, error) {
 }
 
 // tableCallSQL binds the call of a function that returns rows.
-func (c *compiler) tableCallSQL(f *function, x *funcTable, args []*bexpr, sc *scope) (string, error) {
+func (c *compiler) tableCallSQL(f *function, x *funcTable, args []*boundExpr, sc *scope) (string, error) {
 	args, err := c.functionArgs(f, args)
 	if err != nil {
 		return "", err
@@ -71,11 +71,11 @@ func (c *compiler) tableCallSQL(f *function, x *funcTable, args []*bexpr, sc *sc
 }
 
 // columns returns the result columns of a table-valued function.
-func (f *function) columns(s *Session) ([]scol, error) {
+func (f *function) columns(s *Session) ([]sourceColumn, error) {
 	if f.rows != nil {
-		cols := make([]scol, len(f.rows.cols))
+		cols := make([]sourceColumn, len(f.rows.cols))
 		for i, c := range f.rows.cols {
-			cols[i] = scol{name: c.name, t: c.t, nullable: true, index: i}
+			cols[i] = sourceColumn{name: c.name, t: c.t, nullable: true, index: i}
 		}
 		return cols, nil
 	}
@@ -98,7 +98,7 @@ func (f *function) bindQuery(s *Session, c *compiler) (*query, error) {
 }
 
 // run runs the body of f, or its query, and returns its value or its rows.
-func (f *function) run(e *ectx, args []*bexpr) (v Value, rows [][]Value, err error) {
+func (f *function) run(e *ectx, args []*boundExpr) (v Value, rows [][]Value, err error) {
 	s := e.s
 	if s.calls >= maxNesting {
 		return nil, nil, abortf(217, "Maximum stored procedure, function, trigger, or view nesting level exceeded (limit 32).")
@@ -125,7 +125,7 @@ func (f *function) run(e *ectx, args []*bexpr) (v Value, rows [][]Value, err err
 		s.db, s.rowcount = db, rowcount
 	}()
 	r := &runner{ctx: ctx, s: s, f: in, sink: functionSink{}, tryDepth: 1, callerDepth: s.calls * (maxNesting + 1)}
-	err = r.scoped(in, func() error {
+	err = r.runInFrame(in, func() error {
 		if f.query != nil {
 			c := s.newCompiler(in)
 			q, err := f.bindQuery(s, c)

@@ -14,14 +14,14 @@ func (p *parser) groupBy() (groupClause, error) {
 		if sets, err = p.cross(sets, more); err != nil {
 			return nil, err
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
 	switch {
-	case p.word("WITH", "ROLLUP"):
+	case p.acceptWords("WITH", "ROLLUP"):
 		return rollup(single(sets[0])), nil
-	case p.word("WITH", "CUBE"):
+	case p.acceptWords("WITH", "CUBE"):
 		return p.cube(single(sets[0]))
 	}
 	return sets, nil
@@ -86,9 +86,9 @@ func (p *parser) groupPart() ([]expr, error) {
 		p.i += 2
 		return []expr{}, nil
 	}
-	if start := p.i; p.op("(") && !p.startsSelect(0) {
+	if start := p.i; p.acceptOp("(") && !p.startsSelect(0) {
 		list, err := commaList(p, p.expression)
-		if err == nil && p.op(")") && (p.isOp(",") || p.isOp(")") || p.cur().kind != tokOp) {
+		if err == nil && p.acceptOp(")") && (p.isOp(",") || p.isOp(")") || p.cur().kind != tokOp) {
 			return list, nil
 		}
 		p.i = start // backtrack: the parenthesis began an expression such as (a + b) * c
@@ -154,7 +154,7 @@ func (c *compiler) groupingSetsSQL(spec *querySpec, outer *scope, sel *selectStm
 
 // bindGrouping binds GROUPING and GROUPING_ID: a bit for each argument by which the
 // row is not grouped.
-func bindGrouping(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindGrouping(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	t, most := tTinyInt, 1
 	if x.name == "GROUPING_ID" {
 		t, most = tInt, 31

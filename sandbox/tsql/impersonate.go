@@ -6,24 +6,24 @@ type principal struct {
 	login bool // false for a database user
 }
 
-// asStmt is EXECUTE AS, SETUSER or REVERT.
-type asStmt struct {
+// impersonationStmt is EXECUTE AS, SETUSER or REVERT.
+type impersonationStmt struct {
 	stmtPos
-	who  principal // the new principal; its name is empty for CALLER and when reverting
-	back bool
-	all  bool // revert all levels of impersonation, as SETUSER does
+	who    principal // the new principal; its name is empty for CALLER and when reverting
+	revert bool
+	all    bool // revert all levels of impersonation, as SETUSER does
 }
 
 // executeAs parses the rest of EXECUTE AS.
 func (p *parser) executeAs(at stmtPos) (stmt, error) {
-	s := &asStmt{stmtPos: at}
+	s := &impersonationStmt{stmtPos: at}
 	p.advance()
 	switch {
-	case p.word("CALLER"):
+	case p.acceptWords("CALLER"):
 		return s, nil
-	case p.word("LOGIN"):
+	case p.acceptWords("LOGIN"):
 		s.who.login = true
-	case !p.word("USER"):
+	case !p.acceptWords("USER"):
 		return nil, p.unexpected()
 	}
 	if err := p.expectOp("="); err != nil {
@@ -35,42 +35,42 @@ func (p *parser) executeAs(at stmtPos) (stmt, error) {
 		return nil, p.unexpected()
 	}
 	s.who.name = t.text
-	p.word("WITH", "NO", "REVERT")
+	p.acceptWords("WITH", "NO", "REVERT")
 	return s, nil
 }
 
 // setUser parses SETUSER ['name' [WITH NORESET]].
 func (p *parser) setUser() stmt {
-	s := &asStmt{stmtPos: p.at(), back: true, all: true}
+	s := &impersonationStmt{stmtPos: p.at(), revert: true, all: true}
 	p.advance()
 	if t := p.cur(); t.kind == tokString {
 		p.advance()
-		s.back, s.who.name = false, t.text
-		p.word("WITH", "NORESET")
+		s.revert, s.who.name = false, t.text
+		p.acceptWords("WITH", "NORESET")
 	}
 	return s
 }
 
-func (r *runner) actAs(x *asStmt) {
+func (r *runner) actAs(x *impersonationStmt) {
 	s := r.s
 	switch {
-	case x.all && x.back:
-		s.acting = nil
-	case x.back:
-		s.acting = s.acting[:max(0, len(s.acting)-1)]
+	case x.all && x.revert:
+		s.impersonations = nil
+	case x.revert:
+		s.impersonations = s.impersonations[:max(0, len(s.impersonations)-1)]
 	case x.who.name != "":
-		s.acting = append(s.acting, x.who)
+		s.impersonations = append(s.impersonations, x.who)
 	}
 	r.doneWithoutCount(cmdNone)
 }
 
 // Impersonates reports whether the session runs as a principal other than its login.
-func (s *Session) Impersonates() bool { return len(s.acting) > 0 || s.role != "" }
+func (s *Session) Impersonates() bool { return len(s.impersonations) > 0 || s.role != "" }
 
 // user is the name of the database user that the session acts as.
 func (s *Session) user() Value {
-	if n := len(s.acting); n > 0 {
-		return s.acting[n-1].name
+	if n := len(s.impersonations); n > 0 {
+		return s.impersonations[n-1].name
 	}
 	if s.role != "" {
 		return s.role
@@ -80,9 +80,9 @@ func (s *Session) user() Value {
 
 // loginName is the name of the login that the session acts as.
 func (s *Session) loginName() Value {
-	for i := len(s.acting) - 1; i >= 0; i-- {
-		if s.acting[i].login {
-			return s.acting[i].name
+	for i := len(s.impersonations) - 1; i >= 0; i-- {
+		if s.impersonations[i].login {
+			return s.impersonations[i].name
 		}
 	}
 	return s.login.User

@@ -47,7 +47,7 @@ func (x *ectx) queryJSON(sql, text, path string, more ...driverValue) (Value, er
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	row, err := st.first(ctx, sql, append([]driverValue{text, path}, more...)...)
+	row, err := st.firstRow(ctx, sql, append([]driverValue{text, path}, more...)...)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "bad JSON path"):
 		return nil, abortf(13607, "JSON path is not properly formatted. Unexpected character '%.1s' is found at position 0.", path)
@@ -76,7 +76,7 @@ func badJSON(text string) error {
 }
 
 // bindJSONQuery binds JSON_QUERY, whose result FOR JSON embeds without escaping.
-func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, 2); err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 
 // bindJSONModify binds JSON_MODIFY(text, path, value): a NULL value removes the
 // key, and a path that begins with append adds to an array.
-func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	if err := argCount(x, 3, 3); err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (p *parser) jsonColumn() (selectItem, error) {
 		path = p.advance().text
 	}
 	f := &funcExpr{name: "JSON_VALUE", args: []expr{&colExpr{[]string{"value"}}, &litExpr{tokNString, path}}}
-	if p.word("AS", "JSON") {
+	if p.acceptWords("AS", "JSON") {
 		f.name = "JSON_QUERY"
 	}
 	return selectItem{e: &castExpr{e: f, t: t}, alias: name}, nil
@@ -238,7 +238,7 @@ func (p *parser) jsonColumn() (selectItem, error) {
 
 // openJSONSQL binds the rows of OPENJSON: one per array element or object member.
 // With a WITH clause, an object is one row.
-func (c *compiler) openJSONSQL(x *funcTable, args []*bexpr, sc *scope) (string, error) {
+func (c *compiler) openJSONSQL(x *funcTable, args []*boundExpr, sc *scope) (string, error) {
 	if len(args) < 1 || len(args) > 2 {
 		return "", errSyntax("OPENJSON")
 	}
@@ -267,7 +267,7 @@ func (c *compiler) openJSONSQL(x *funcTable, args []*bexpr, sc *scope) (string, 
 		}
 		return text, err
 	})
-	cols := []scol{
+	cols := []sourceColumn{
 		{name: "key", t: nvarchar(4000), sql: "key"}, {name: "value", t: tNVarCharMax, nullable: true, sql: "value"}, {name: "type", t: tInt, sql: "type"},
 	}
 	sql := "(SELECT CAST(key AS TEXT) AS key,CASE type WHEN 'true' THEN 'true' WHEN 'false' THEN 'false' ELSE CAST(value AS TEXT) END AS value," +

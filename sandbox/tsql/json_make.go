@@ -10,11 +10,11 @@ func (p *parser) jsonConstructor() (expr, error) {
 	p.i += 2
 	absent := f.name == "JSON_ARRAY"
 	for !p.isOp(")") {
-		if p.word("NULL", "ON", "NULL") {
+		if p.acceptWords("NULL", "ON", "NULL") {
 			absent = false
 			break
 		}
-		if p.word("ABSENT", "ON", "NULL") {
+		if p.acceptWords("ABSENT", "ON", "NULL") {
 			absent = true
 			break
 		}
@@ -44,7 +44,7 @@ func (p *parser) jsonConstructor() (expr, error) {
 }
 
 // bindJSONMake binds JSON_OBJECT and JSON_ARRAY.
-func bindJSONMake(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindJSONMake(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	args, err := c.bindAll(x.args, sc)
 	if err != nil {
 		return nil, err

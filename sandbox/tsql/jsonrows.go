@@ -38,7 +38,7 @@ func storedAsBytes(t typ) bool {
 }
 
 // jsonRows encodes rows as JSON for SQLite.
-func jsonRows(cols []scol, rows [][]Value) (string, error) {
+func jsonRows(cols []sourceColumn, rows [][]Value) (string, error) {
 	data := make([][]any, len(rows))
 	for i, row := range rows {
 		out := make([]any, len(row))
@@ -87,7 +87,7 @@ func (c *compiler) rowsSQL(of sysRows) (string, error) {
 }
 
 // addRows adds a source to sc for the JSON rows that the SQLite expression text returns.
-func (c *compiler) addRows(sc *scope, alias, text string, cols []scol) string {
+func (c *compiler) addRows(sc *scope, alias, text string, cols []sourceColumn) string {
 	sql := c.addSource(sc, alias, tableName{}, "jsonb_each("+text+")", cols, nil)
 	src := sc.sources[len(sc.sources)-1]
 	for i := range src.cols {

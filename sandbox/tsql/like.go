@@ -72,7 +72,7 @@ func fold(r rune) rune {
 	return []rune(strings.ToLower(string(r)))[0]
 }
 
-func (p likePart) one(r rune) bool {
+func (p likePart) matchesRune(r rune) bool {
 	switch p.kind {
 	case '_':
 		return true
@@ -97,7 +97,7 @@ func (m *likeMatcher) match(s string) bool {
 		case p < len(m.parts) && m.parts[p].kind == '%':
 			star, mark = p, i
 			p++
-		case p < len(m.parts) && m.parts[p].one(fold(rs[i])):
+		case p < len(m.parts) && m.parts[p].matchesRune(fold(rs[i])):
 			i, p = i+1, p+1
 		case star >= 0:
 			mark++

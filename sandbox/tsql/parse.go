@@ -43,7 +43,7 @@ func parseWith(src string, quotedIDs bool, vars []string, types func(tableName) 
 func (p *parser) statements(stop func() bool) ([]stmt, error) {
 	var list []stmt
 	for {
-		for p.op(";") {
+		for p.acceptOp(";") {
 		}
 		if p.cur().kind == tokEOF || stop() {
 			return list, nil
@@ -81,7 +81,7 @@ func (p *parser) isOp(s string) bool {
 	return t.kind == tokOp && t.text == s
 }
 
-func (p *parser) op(s string) bool {
+func (p *parser) acceptOp(s string) bool {
 	if p.isOp(s) {
 		p.advance()
 		return true
@@ -100,8 +100,8 @@ func (p *parser) is(words ...string) bool {
 	return true
 }
 
-// word consumes the keywords if they come next.
-func (p *parser) word(words ...string) bool {
+// acceptWords consumes the keywords if they come next.
+func (p *parser) acceptWords(words ...string) bool {
 	if !p.is(words...) {
 		return false
 	}
@@ -112,14 +112,14 @@ func (p *parser) word(words ...string) bool {
 }
 
 func (p *parser) expectOp(s string) error {
-	if !p.op(s) {
+	if !p.acceptOp(s) {
 		return p.unexpected()
 	}
 	return nil
 }
 
 func (p *parser) expectWord(words ...string) error {
-	if !p.word(words...) {
+	if !p.acceptWords(words...) {
 		return p.unexpected()
 	}
 	return nil
@@ -176,7 +176,7 @@ func commaList[T any](p *parser, item func() (T, error)) ([]T, error) {
 			return nil, err
 		}
 		list = append(list, v)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return list, nil
 		}
 	}
@@ -211,7 +211,7 @@ func (p *parser) tableName() (tableName, error) {
 		}
 		parts[0] = first
 	}
-	for p.op(".") {
+	for p.acceptOp(".") {
 		if p.isOp(".") {
 			parts = append(parts, "")
 			continue

@@ -20,9 +20,9 @@ func (p *parser) ddl(t *token) (stmt, error) {
 		return p.drop(at)
 	}
 	alter := t.upper == "ALTER"
-	orNew := !alter && p.word("OR", "ALTER")
+	orNew := !alter && p.acceptWords("OR", "ALTER")
 	switch {
-	case p.word("TABLE"):
+	case p.acceptWords("TABLE"):
 		if alter {
 			return p.alterTable(at)
 		}
@@ -32,32 +32,32 @@ func (p *parser) ddl(t *token) (stmt, error) {
 			return nil, err
 		}
 		return s, p.tableBody(s)
-	case p.word("VIEW"):
+	case p.acceptWords("VIEW"):
 		return p.createView(at, start, alter, orNew)
-	case p.word("PROC"), p.word("PROCEDURE"):
+	case p.acceptWords("PROC"), p.acceptWords("PROCEDURE"):
 		return p.createProc(at, start, alter, orNew)
-	case p.word("FUNCTION"):
+	case p.acceptWords("FUNCTION"):
 		return p.createFunction(at, start, alter, orNew)
-	case p.word("TRIGGER"):
+	case p.acceptWords("TRIGGER"):
 		return p.createTrigger(at, start, alter, orNew)
-	case p.word("SEQUENCE"):
+	case p.acceptWords("SEQUENCE"):
 		return p.createSequence(at, alter)
-	case !alter && p.word("SYNONYM"):
+	case !alter && p.acceptWords("SYNONYM"):
 		return p.createSynonym(at)
-	case p.word("DATABASE"):
+	case p.acceptWords("DATABASE"):
 		if alter {
 			return p.alterDatabase(at)
 		}
 		name, err := p.ident()
 		return &createDatabaseStmt{at, name}, err
-	case !alter && p.word("TYPE"):
+	case !alter && p.acceptWords("TYPE"):
 		return p.createType(at)
-	case p.word("SCHEMA"):
+	case p.acceptWords("SCHEMA"):
 		if alter {
 			return p.alterSchema(at)
 		}
 		name, err := p.ident()
-		if err == nil && p.word("AUTHORIZATION") {
+		if err == nil && p.acceptWords("AUTHORIZATION") {
 			_, err = p.ident()
 		}
 		return &createSchemaStmt{at, name}, err
@@ -95,21 +95,21 @@ func (p *parser) indexColumns() (names []string, items []orderItem, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		it := orderItem{desc: p.word("DESC")}
+		it := orderItem{desc: p.acceptWords("DESC")}
 		if !it.desc {
-			p.word("ASC")
+			p.acceptWords("ASC")
 		}
 		names, items = append(names, id), append(items, it)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return names, items, p.expectOp(")")
 		}
 	}
 }
 
 func (p *parser) createIndex(at stmtPos) (stmt, error) {
-	s := &createIndexStmt{stmtPos: at, unique: p.word("UNIQUE")}
-	if !p.word("CLUSTERED") {
-		p.word("NONCLUSTERED")
+	s := &createIndexStmt{stmtPos: at, unique: p.acceptWords("UNIQUE")}
+	if !p.acceptWords("CLUSTERED") {
+		p.acceptWords("NONCLUSTERED")
 	}
 	var err error
 	if err = p.expectWord("INDEX"); err != nil {
@@ -127,12 +127,12 @@ func (p *parser) createIndex(at stmtPos) (stmt, error) {
 	if s.names, s.cols, err = p.indexColumns(); err != nil {
 		return nil, err
 	}
-	if p.word("INCLUDE") {
+	if p.acceptWords("INCLUDE") {
 		if _, err = p.identList(); err != nil {
 			return nil, err
 		}
 	}
-	if p.word("WHERE") {
+	if p.acceptWords("WHERE") {
 		if s.where, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -140,7 +140,7 @@ func (p *parser) createIndex(at stmtPos) (stmt, error) {
 	if s.indexOptions, err = p.indexOptions(); err != nil {
 		return nil, err
 	}
-	if p.word("ON") {
+	if p.acceptWords("ON") {
 		_, err = p.anyIdent()
 	}
 	return s, err
@@ -163,7 +163,7 @@ func (p *parser) createView(at stmtPos, start int, alter, orNew bool) (stmt, err
 	if s.sel, err = p.selectStatement(); err != nil {
 		return nil, err
 	}
-	p.word("WITH", "CHECK", "OPTION")
+	p.acceptWords("WITH", "CHECK", "OPTION")
 	s.text = p.source(start)
 	return s, nil
 }
@@ -180,7 +180,7 @@ func (p *parser) moduleBody() error {
 // moduleOptions steps over WITH and the options of a module, EXECUTE AS among them,
 // and reports whether one is ENCRYPTION.
 func (p *parser) moduleOptions() (hidden bool, err error) {
-	if !p.word("WITH") {
+	if !p.acceptWords("WITH") {
 		return false, nil
 	}
 	for {
@@ -202,7 +202,7 @@ func (p *parser) moduleOptions() (hidden bool, err error) {
 				p.advance()
 			}
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return hidden, nil
 		}
 	}
@@ -218,7 +218,7 @@ func (p *parser) createProc(at stmtPos, start int, alter, orNew bool) (stmt, err
 	outer := p.vars
 	p.vars = map[string]bool{}
 	defer func() { p.vars = outer }()
-	paren := p.op("(")
+	paren := p.acceptOp("(")
 	if s.params, err = p.params(); err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (p *parser) createProc(at stmtPos, start int, alter, orNew bool) (stmt, err
 	if s.hidden, err = p.moduleOptions(); err != nil {
 		return nil, err
 	}
-	p.word("FOR", "REPLICATION")
+	p.acceptWords("FOR", "REPLICATION")
 	if err = p.expectWord("AS"); err != nil {
 		return nil, err
 	}
@@ -251,7 +251,7 @@ func (p *parser) params() (list []procParam, err error) {
 		}
 		p.vars[strings.ToLower(prm.name)] = true
 		list = append(list, prm)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
@@ -277,13 +277,13 @@ func (p *parser) drop(at stmtPos) (stmt, error) {
 		p.i--
 		return nil, p.unexpected()
 	}
-	s.exists = p.word("IF", "EXISTS")
+	s.exists = p.acceptWords("IF", "EXISTS")
 	for {
 		n, err := p.tableName()
 		if err != nil {
 			return nil, err
 		}
-		if s.what == "INDEX" && p.word("ON") {
+		if s.what == "INDEX" && p.acceptWords("ON") {
 			t, err := p.tableName()
 			if err != nil {
 				return nil, err
@@ -293,7 +293,7 @@ func (p *parser) drop(at stmtPos) (stmt, error) {
 			s.on = append(s.on, tableName{db: n.server, schema: n.db, name: n.schema})
 		}
 		s.names = append(s.names, n)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return s, nil
 		}
 	}

@@ -11,7 +11,7 @@ func (p *parser) dmlTarget(word string) (top *topClause, target tableName, err e
 		return nil, target, err
 	}
 	if word != "" {
-		p.word(word)
+		p.acceptWords(word)
 	}
 	if target, err = p.tableName(); err != nil {
 		return nil, target, err
@@ -22,7 +22,7 @@ func (p *parser) dmlTarget(word string) (top *topClause, target tableName, err e
 func (p *parser) insert(ctes []cte) (stmt, error) {
 	s := &insertStmt{stmtPos: p.at(), ctes: ctes}
 	p.advance()
-	if p.word("BULK") {
+	if p.acceptWords("BULK") {
 		return nil, abortf(4022, "Bulk load data was expected but not sent. The batch will be terminated.").line(s.line)
 	}
 	var err error
@@ -38,7 +38,7 @@ func (p *parser) insert(ctes []cte) (stmt, error) {
 		return nil, err
 	}
 	switch {
-	case p.word("DEFAULT", "VALUES"):
+	case p.acceptWords("DEFAULT", "VALUES"):
 		s.defaults = true
 	case p.is("EXEC"), p.is("EXECUTE"):
 		at := p.at()
@@ -68,20 +68,20 @@ func (p *parser) insertColumns() ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		for p.op(".") {
+		for p.acceptOp(".") {
 			if id, err = p.ident(); err != nil {
 				return nil, err
 			}
 		}
 		cols = append(cols, id)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return cols, p.expectOp(")")
 		}
 	}
 }
 
 func (p *parser) output() (*outputClause, error) {
-	if !p.word("OUTPUT") {
+	if !p.acceptWords("OUTPUT") {
 		return nil, nil
 	}
 	o := &outputClause{}
@@ -89,7 +89,7 @@ func (p *parser) output() (*outputClause, error) {
 	if o.items, err = p.selectList(); err != nil {
 		return nil, err
 	}
-	if p.word("INTO") {
+	if p.acceptWords("INTO") {
 		n, err := p.tableName()
 		if err != nil {
 			return nil, err
@@ -106,7 +106,7 @@ func (p *parser) output() (*outputClause, error) {
 func (p *parser) update(ctes []cte) (stmt, error) {
 	s := &updateStmt{stmtPos: p.at(), ctes: ctes}
 	p.advance()
-	if p.word("STATISTICS") {
+	if p.acceptWords("STATISTICS") {
 		for p.cur().kind == tokIdent && !reserved[p.cur().upper] || p.isOp(".") || p.cur().kind == tokQuoted {
 			p.advance()
 		}
@@ -151,7 +151,7 @@ func (p *parser) setClause() (c setClause, err error) {
 	if c.col, err = p.ident(); err != nil {
 		return c, err
 	}
-	for p.op(".") {
+	for p.acceptOp(".") {
 		if c.col, err = p.ident(); err != nil {
 			return c, err
 		}
@@ -160,7 +160,7 @@ func (p *parser) setClause() (c setClause, err error) {
 		return c, p.unexpected()
 	}
 	p.advance()
-	if p.word("DEFAULT") {
+	if p.acceptWords("DEFAULT") {
 		return c, nil
 	}
 	c.e, err = p.expression()
@@ -168,12 +168,12 @@ func (p *parser) setClause() (c setClause, err error) {
 }
 
 func (p *parser) fromWhere() (from []tableRef, where expr, err error) {
-	if p.word("FROM") {
+	if p.acceptWords("FROM") {
 		if from, err = p.fromList(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if p.word("WHERE") {
+	if p.acceptWords("WHERE") {
 		if p.is("CURRENT", "OF") {
 			where, err = p.currentOf()
 			return from, where, err

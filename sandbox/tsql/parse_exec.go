@@ -8,7 +8,7 @@ import (
 func (p *parser) odbcCall() (stmt, error) {
 	at := p.at()
 	p.advance()
-	if !p.word("CALL") {
+	if !p.acceptWords("CALL") {
 		return nil, p.unexpected()
 	}
 	s := &execStmt{stmtPos: at}
@@ -16,7 +16,7 @@ func (p *parser) odbcCall() (stmt, error) {
 	if s.proc, err = p.tableName(); err != nil {
 		return nil, err
 	}
-	if p.op("(") {
+	if p.acceptOp("(") {
 		if !p.isOp(")") {
 			if err = p.execArgs(s); err != nil {
 				return nil, err
@@ -32,7 +32,7 @@ func (p *parser) odbcCall() (stmt, error) {
 // execCall parses the rest of EXEC: [@r =] procedure args, or ('text').
 func (p *parser) execCall(at stmtPos) (stmt, error) {
 	s := &execStmt{stmtPos: at}
-	if p.op("(") {
+	if p.acceptOp("(") {
 		var err error
 		if s.text, err = p.expression(); err != nil {
 			return nil, err
@@ -47,7 +47,7 @@ func (p *parser) execCall(at stmtPos) (stmt, error) {
 			return nil, err
 		}
 		p.advance()
-		if p.op("=") {
+		if p.acceptOp("=") {
 			s.result = strings.ToLower(t.text)
 		} else {
 			s.procV = strings.ToLower(t.text)
@@ -75,14 +75,14 @@ func (p *parser) execCall(at stmtPos) (stmt, error) {
 	if p.is("WITH", "RESULT", "SETS") {
 		return nil, errUnsupported("EXECUTE ... WITH RESULT SETS").line(at.line)
 	}
-	p.word("WITH", "RECOMPILE")
+	p.acceptWords("WITH", "RECOMPILE")
 	return s, nil
 }
 
 func (p *parser) execAsAt() error {
-	if p.word("AS") {
+	if p.acceptWords("AS") {
 		p.advance()
-		if p.op("=") {
+		if p.acceptOp("=") {
 			p.advance()
 		}
 	}
@@ -112,7 +112,7 @@ func (p *parser) execArgs(s *execStmt) error {
 		}
 		t := p.cur()
 		switch {
-		case p.word("DEFAULT"):
+		case p.acceptWords("DEFAULT"):
 			a.deflt = true
 		case t.kind == tokVar && p.tables[strings.ToLower(t.text)]:
 			p.advance()
@@ -130,9 +130,9 @@ func (p *parser) execArgs(s *execStmt) error {
 				return err
 			}
 		}
-		a.output = p.word("OUTPUT") || p.word("OUT")
+		a.output = p.acceptWords("OUTPUT") || p.acceptWords("OUT")
 		s.args = append(s.args, a)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			if p.is("WITH") && (p.peek(1).upper == "RECOMPILE" || p.peek(1).upper == "RESULT") {
 				p.i += 2
 			}

@@ -16,7 +16,7 @@ func (p *parser) expression() (expr, error) {
 
 func (p *parser) orExpr() (expr, error) {
 	l, err := p.andExpr()
-	for err == nil && p.word("OR") {
+	for err == nil && p.acceptWords("OR") {
 		var r expr
 		if r, err = p.andExpr(); err == nil {
 			l = &logicExpr{false, l, r}
@@ -27,7 +27,7 @@ func (p *parser) orExpr() (expr, error) {
 
 func (p *parser) andExpr() (expr, error) {
 	l, err := p.notExpr()
-	for err == nil && p.word("AND") {
+	for err == nil && p.acceptWords("AND") {
 		var r expr
 		if r, err = p.notExpr(); err == nil {
 			l = &logicExpr{true, l, r}
@@ -37,7 +37,7 @@ func (p *parser) andExpr() (expr, error) {
 }
 
 func (p *parser) notExpr() (expr, error) {
-	if p.word("NOT") {
+	if p.acceptWords("NOT") {
 		if err := p.enter(); err != nil {
 			return nil, err
 		}
@@ -69,15 +69,15 @@ func (p *parser) predicate() (expr, error) {
 			p.advance()
 		}
 		switch {
-		case p.word("IS"):
-			n := p.word("NOT")
+		case p.acceptWords("IS"):
+			n := p.acceptWords("NOT")
 			if err := p.expectWord("NULL"); err != nil {
 				return nil, err
 			}
 			l = &isNullExpr{l, n}
-		case p.word("IN"):
+		case p.acceptWords("IN"):
 			l, err = p.inList(l, not)
-		case p.word("BETWEEN"):
+		case p.acceptWords("BETWEEN"):
 			var lo, hi expr
 			if lo, err = p.additive(); err != nil {
 				return nil, err
@@ -87,12 +87,12 @@ func (p *parser) predicate() (expr, error) {
 			}
 			hi, err = p.additive()
 			l = &betweenExpr{l, lo, hi, not}
-		case p.word("LIKE"):
+		case p.acceptWords("LIKE"):
 			like := &likeExpr{e: l, not: not}
 			if like.pattern, err = p.additive(); err != nil {
 				return nil, err
 			}
-			if p.word("ESCAPE") {
+			if p.acceptWords("ESCAPE") {
 				like.escape, err = p.additive()
 			}
 			l = like

@@ -35,7 +35,7 @@ func (p *parser) tryCatch() (stmt, error) {
 	if err = p.expectWord("END", "TRY"); err != nil {
 		return nil, err
 	}
-	p.op(";")
+	p.acceptOp(";")
 	if err = p.expectWord("BEGIN", "CATCH"); err != nil {
 		return nil, err
 	}
@@ -56,9 +56,9 @@ func (p *parser) ifStatement() (stmt, error) {
 		return nil, err
 	}
 	mark := p.i
-	for p.op(";") {
+	for p.acceptOp(";") {
 	}
-	if p.word("ELSE") {
+	if p.acceptWords("ELSE") {
 		s.els, err = p.bodyStatement()
 		return s, err
 	}
@@ -68,7 +68,7 @@ func (p *parser) ifStatement() (stmt, error) {
 
 // bodyStatement parses the body of IF, ELSE or WHILE.
 func (p *parser) bodyStatement() (stmt, error) {
-	for p.op(";") {
+	for p.acceptOp(";") {
 	}
 	if p.cur().kind == tokEOF {
 		return nil, p.unexpected()
@@ -108,7 +108,7 @@ func (p *parser) raiserror() (stmt, error) {
 		default:
 			s.args = append(s.args, e)
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
@@ -130,7 +130,7 @@ func (p *parser) raiserror() (stmt, error) {
 			default:
 				return nil, p.unexpected()
 			}
-			if !p.op(",") {
+			if !p.acceptOp(",") {
 				break
 			}
 		}
@@ -165,8 +165,8 @@ func (p *parser) waitfor() (stmt, error) {
 	s := &waitStmt{stmtPos: p.at()}
 	p.advance()
 	switch {
-	case p.word("DELAY"):
-	case p.word("TIME"):
+	case p.acceptWords("DELAY"):
+	case p.acceptWords("TIME"):
 		s.until = true
 	default:
 		return nil, p.unexpected()
@@ -178,10 +178,10 @@ func (p *parser) waitfor() (stmt, error) {
 
 func (p *parser) transaction() (stmt, error) {
 	s := &tranStmt{stmtPos: p.at(), verb: p.advance().upper}
-	p.word("DISTRIBUTED")
+	p.acceptWords("DISTRIBUTED")
 	switch {
-	case p.word("TRAN"), p.word("TRANSACTION"):
-	case p.word("WORK"):
+	case p.acceptWords("TRAN"), p.acceptWords("TRANSACTION"):
+	case p.acceptWords("WORK"):
 		return s, nil
 	case s.verb == "COMMIT" || s.verb == "ROLLBACK":
 		return s, nil
@@ -200,7 +200,7 @@ func (p *parser) transaction() (stmt, error) {
 	}
 	if p.is("WITH") && p.peek(1).text == "(" || p.is("WITH", "MARK") {
 		p.advance()
-		if p.word("MARK") {
+		if p.acceptWords("MARK") {
 			if p.cur().kind == tokString || p.cur().kind == tokNString {
 				p.advance()
 			}

@@ -20,7 +20,7 @@ func (p *parser) joinedTable() (tableRef, error) {
 	for {
 		kind := ""
 		switch {
-		case p.word("CROSS", "JOIN"):
+		case p.acceptWords("CROSS", "JOIN"):
 			kind = "CROSS"
 		case p.is("CROSS", "APPLY"), p.is("OUTER", "APPLY"):
 			kind = "CROSS"
@@ -37,10 +37,10 @@ func (p *parser) joinedTable() (tableRef, error) {
 			continue
 		case p.is("INNER"), p.is("JOIN"):
 			kind = "INNER"
-			p.word("INNER")
+			p.acceptWords("INNER")
 		case p.is("LEFT"), p.is("RIGHT"), p.is("FULL"):
 			kind = p.advance().upper
-			p.word("OUTER")
+			p.acceptWords("OUTER")
 		case p.is("PIVOT"), p.is("UNPIVOT"):
 			if l, err = p.pivot(l); err != nil {
 				return nil, err
@@ -52,7 +52,7 @@ func (p *parser) joinedTable() (tableRef, error) {
 		j := &joinTable{kind: kind, l: l}
 		if kind != "CROSS" {
 			for _, hint := range []string{"HASH", "LOOP", "MERGE"} {
-				p.word(hint)
+				p.acceptWords(hint)
 			}
 			if err := p.expectWord("JOIN"); err != nil {
 				return nil, err
@@ -77,12 +77,12 @@ func (p *parser) joinedTableRight() (tableRef, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.word("ON") {
+	if p.acceptWords("ON") {
 		return r, nil
 	}
 	nested := &joinTable{kind: "INNER", l: r}
 	switch {
-	case p.word("CROSS", "JOIN"):
+	case p.acceptWords("CROSS", "JOIN"):
 		nested.kind = "CROSS"
 		if nested.r, err = p.tablePrimary(); err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func (p *parser) joinedTableRight() (tableRef, error) {
 		return nested, p.expectWord("ON")
 	case p.is("LEFT"), p.is("RIGHT"), p.is("FULL"), p.is("INNER"):
 		nested.kind = p.advance().upper
-		p.word("OUTER")
+		p.acceptWords("OUTER")
 	}
 	if err := p.expectWord("JOIN"); err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (p *parser) tableHints() error {
 }
 
 func (p *parser) tableFunction(name tableName) (tableRef, error) {
-	f := &funcTable{of: name, name: strings.ToUpper(name.name)}
+	f := &funcTable{writtenName: name, name: strings.ToUpper(name.name)}
 	p.advance()
 	var err error
 	if f.args, err = p.arguments(); err != nil {

@@ -55,7 +55,7 @@ func (p *parser) merge(ctes []cte) (stmt, error) {
 	if s.on, err = p.expression(); err != nil {
 		return nil, err
 	}
-	for p.word("WHEN") {
+	for p.acceptWords("WHEN") {
 		c, err := p.mergeClause()
 		if err != nil {
 			return nil, err
@@ -75,19 +75,19 @@ func (p *parser) merge(ctes []cte) (stmt, error) {
 }
 
 func (p *parser) mergeClause() (c mergeClause, err error) {
-	if p.word("NOT") {
+	if p.acceptWords("NOT") {
 		c.rows = rowsNotInTarget
 	}
 	if err = p.expectWord("MATCHED"); err != nil {
 		return c, err
 	}
-	if c.rows == rowsNotInTarget && p.word("BY") && !p.word("TARGET") {
+	if c.rows == rowsNotInTarget && p.acceptWords("BY") && !p.acceptWords("TARGET") {
 		c.rows = rowsNotInSource
 		if err = p.expectWord("SOURCE"); err != nil {
 			return c, err
 		}
 	}
-	if p.word("AND") {
+	if p.acceptWords("AND") {
 		if c.cond, err = p.expression(); err != nil {
 			return c, err
 		}
@@ -121,7 +121,7 @@ func (p *parser) mergeInsert(c *mergeClause) (err error) {
 			return err
 		}
 	}
-	if p.word("DEFAULT", "VALUES") {
+	if p.acceptWords("DEFAULT", "VALUES") {
 		c.defaults = true
 		return nil
 	}
@@ -132,7 +132,7 @@ func (p *parser) mergeInsert(c *mergeClause) (err error) {
 		return err
 	}
 	c.values, err = commaList(p, func() (expr, error) {
-		if p.word("DEFAULT") {
+		if p.acceptWords("DEFAULT") {
 			return nil, nil
 		}
 		return p.expression()

@@ -132,7 +132,7 @@ func (p *parser) keywordExpr(t *token) (expr, error) {
 		p.advance()
 		return &funcExpr{name: t.upper, line: t.line}, nil
 	case "NEXT":
-		if p.word("NEXT", "VALUE", "FOR") {
+		if p.acceptWords("NEXT", "VALUE", "FOR") {
 			n, err := p.tableName()
 			return &nextValueExpr{n}, err
 		}
@@ -160,7 +160,7 @@ func (p *parser) trim() (expr, error) {
 		return nil, err
 	}
 	f.args = []expr{first}
-	if p.word("FROM") {
+	if p.acceptWords("FROM") {
 		text, err := p.expression()
 		if err != nil {
 			return nil, err
@@ -179,7 +179,7 @@ func (p *parser) caseExpr() (expr, error) {
 			return nil, err
 		}
 	}
-	for p.word("WHEN") {
+	for p.acceptWords("WHEN") {
 		var w whenClause
 		if w.cond, err = p.expression(); err != nil {
 			return nil, err
@@ -195,7 +195,7 @@ func (p *parser) caseExpr() (expr, error) {
 	if len(c.whens) == 0 {
 		return nil, p.unexpected()
 	}
-	if p.word("ELSE") {
+	if p.acceptWords("ELSE") {
 		if c.els, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -217,7 +217,7 @@ func (p *parser) castExpr() (expr, error) {
 	if c.t, err = p.dataType(30); err != nil {
 		return nil, err
 	}
-	if c.parse && p.word("USING") {
+	if c.parse && p.acceptWords("USING") {
 		if c.using, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -240,7 +240,7 @@ func (p *parser) convertExpr() (expr, error) {
 	if c.e, err = p.expression(); err != nil {
 		return nil, err
 	}
-	if p.op(",") {
+	if p.acceptOp(",") {
 		if c.style, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -261,7 +261,7 @@ func (p *parser) columnOrFunc() (expr, error) {
 			break // leave the method call to parser.postfix
 		}
 		p.advance()
-		if p.op("*") {
+		if p.acceptOp("*") {
 			return &starExpr{parts}, nil
 		}
 		if p.isOp(".") {
@@ -279,14 +279,14 @@ func (p *parser) columnOrFunc() (expr, error) {
 	}
 	p.advance()
 	f := &funcExpr{name: strings.ToUpper(strings.Join(parts, ".")), written: parts, line: line}
-	f.distinct = p.word("DISTINCT")
+	f.distinct = p.acceptWords("DISTINCT")
 	if !f.distinct {
-		p.word("ALL")
+		p.acceptWords("ALL")
 	}
 	if f.args, err = p.arguments(); err != nil {
 		return nil, err
 	}
-	if p.word("WITHIN", "GROUP") {
+	if p.acceptWords("WITHIN", "GROUP") {
 		if err := p.expectOp("("); err != nil {
 			return nil, err
 		}
@@ -297,7 +297,7 @@ func (p *parser) columnOrFunc() (expr, error) {
 			return nil, err
 		}
 	}
-	if p.word("OVER") {
+	if p.acceptWords("OVER") {
 		f.over, err = p.overClause()
 	}
 	return f, err
@@ -306,7 +306,7 @@ func (p *parser) columnOrFunc() (expr, error) {
 // arguments reads the arguments of a call, of which there may be none, and the
 // closing parenthesis.
 func (p *parser) arguments() ([]expr, error) {
-	if p.op(")") {
+	if p.acceptOp(")") {
 		return nil, nil
 	}
 	args, err := commaList(p, p.expression)
@@ -327,7 +327,7 @@ func (p *parser) overClause() (*overClause, error) {
 	if err = p.expectOp("("); err != nil {
 		return nil, err
 	}
-	if p.word("PARTITION", "BY") {
+	if p.acceptWords("PARTITION", "BY") {
 		if o.partition, err = commaList(p, p.expression); err != nil {
 			return nil, err
 		}
@@ -364,13 +364,13 @@ func (p *parser) orderBy() ([]orderItem, error) {
 			return nil, err
 		}
 		it := orderItem{e: e}
-		if p.word("DESC") {
+		if p.acceptWords("DESC") {
 			it.desc = true
 		} else {
-			p.word("ASC")
+			p.acceptWords("ASC")
 		}
 		list = append(list, it)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return list, nil
 		}
 	}

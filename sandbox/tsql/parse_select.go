@@ -29,7 +29,7 @@ func (p *parser) selectStatement() (*selectStmt, error) {
 	}
 	if p.is("FOR") && (p.peek(1).upper == "XML" || p.peek(1).upper == "JSON" || p.peek(1).upper == "BROWSE") {
 		p.advance()
-		if sel.as, err = p.forClause(p.advance().upper); err != nil {
+		if sel.format, err = p.forClause(p.advance().upper); err != nil {
 			return nil, err
 		}
 	}
@@ -70,23 +70,23 @@ func (p *parser) skipParens() error {
 }
 
 func (p *parser) offsetFetch(sel *selectStmt) (err error) {
-	if !p.word("OFFSET") {
+	if !p.acceptWords("OFFSET") {
 		return nil
 	}
 	if sel.offset, err = p.additive(); err != nil {
 		return err
 	}
-	if !p.word("ROWS") && !p.word("ROW") {
+	if !p.acceptWords("ROWS") && !p.acceptWords("ROW") {
 		return p.unexpected()
 	}
-	if p.word("FETCH") {
-		if !p.word("NEXT") && !p.word("FIRST") {
+	if p.acceptWords("FETCH") {
+		if !p.acceptWords("NEXT") && !p.acceptWords("FIRST") {
 			return p.unexpected()
 		}
 		if sel.fetch, err = p.additive(); err != nil {
 			return err
 		}
-		if !p.word("ROWS") && !p.word("ROW") {
+		if !p.acceptWords("ROWS") && !p.acceptWords("ROW") {
 			return p.unexpected()
 		}
 		return p.expectWord("ONLY")
@@ -95,7 +95,7 @@ func (p *parser) offsetFetch(sel *selectStmt) (err error) {
 }
 
 func (p *parser) withClause() ([]cte, error) {
-	if !p.word("WITH") {
+	if !p.acceptWords("WITH") {
 		return nil, nil
 	}
 	var list []cte
@@ -117,7 +117,7 @@ func (p *parser) withClause() ([]cte, error) {
 			return nil, err
 		}
 		list = append(list, c)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return list, nil
 		}
 	}
@@ -128,11 +128,11 @@ func (p *parser) queryExpression(sel *selectStmt) (queryExpr, error) {
 	for err == nil {
 		var op string
 		switch {
-		case p.word("UNION", "ALL"):
+		case p.acceptWords("UNION", "ALL"):
 			op = "UNION ALL"
-		case p.word("UNION"):
+		case p.acceptWords("UNION"):
 			op = "UNION"
-		case p.word("EXCEPT"):
+		case p.acceptWords("EXCEPT"):
 			op = "EXCEPT"
 		default:
 			return l, nil
@@ -147,7 +147,7 @@ func (p *parser) queryExpression(sel *selectStmt) (queryExpr, error) {
 
 func (p *parser) intersection(sel *selectStmt) (queryExpr, error) {
 	l, err := p.queryTerm(sel)
-	for err == nil && p.word("INTERSECT") {
+	for err == nil && p.acceptWords("INTERSECT") {
 		var r queryExpr
 		if r, err = p.queryTerm(sel); err == nil {
 			l = &setOp{"INTERSECT", l, r}
@@ -184,7 +184,7 @@ func (p *parser) valuesList() (queryExpr, error) {
 		}
 		var row []expr
 		for {
-			if p.word("DEFAULT") {
+			if p.acceptWords("DEFAULT") {
 				row = append(row, nil)
 			} else {
 				e, err := p.expression()
@@ -193,7 +193,7 @@ func (p *parser) valuesList() (queryExpr, error) {
 				}
 				row = append(row, e)
 			}
-			if !p.op(",") {
+			if !p.acceptOp(",") {
 				break
 			}
 		}
@@ -201,7 +201,7 @@ func (p *parser) valuesList() (queryExpr, error) {
 			return nil, err
 		}
 		v.rows = append(v.rows, row)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return v, nil
 		}
 	}
@@ -213,10 +213,10 @@ func (p *parser) querySpec(sel *selectStmt) (queryExpr, error) {
 	}
 	named := len(p.named)
 	q := &querySpec{}
-	if p.word("DISTINCT") {
+	if p.acceptWords("DISTINCT") {
 		q.distinct = true
 	} else {
-		p.word("ALL")
+		p.acceptWords("ALL")
 	}
 	var err error
 	if q.top, err = p.topClause(); err != nil {
@@ -225,24 +225,24 @@ func (p *parser) querySpec(sel *selectStmt) (queryExpr, error) {
 	if q.items, err = p.selectList(); err != nil {
 		return nil, err
 	}
-	if p.word("INTO") {
+	if p.acceptWords("INTO") {
 		n, err := p.tableName()
 		if err != nil {
 			return nil, err
 		}
 		sel.into = &n
 	}
-	if p.word("FROM") {
+	if p.acceptWords("FROM") {
 		if q.from, err = p.fromList(); err != nil {
 			return nil, err
 		}
 	}
-	if p.word("WHERE") {
+	if p.acceptWords("WHERE") {
 		if q.where, err = p.expression(); err != nil {
 			return nil, err
 		}
 	}
-	if p.word("GROUP", "BY") {
+	if p.acceptWords("GROUP", "BY") {
 		sets, err := p.groupBy()
 		if err != nil {
 			return nil, err
@@ -253,7 +253,7 @@ func (p *parser) querySpec(sel *selectStmt) (queryExpr, error) {
 			q.sets = sets
 		}
 	}
-	if p.word("HAVING") {
+	if p.acceptWords("HAVING") {
 		if q.having, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -277,7 +277,7 @@ func (p *parser) windows(from int) error {
 			if defined[strings.ToLower(name)], err = p.overClause(); err != nil {
 				return err
 			}
-			if !p.op(",") {
+			if !p.acceptOp(",") {
 				break
 			}
 		}
@@ -298,12 +298,12 @@ func (p *parser) startsWindow() bool {
 }
 
 func (p *parser) topClause() (*topClause, error) {
-	if !p.word("TOP") {
+	if !p.acceptWords("TOP") {
 		return nil, nil
 	}
 	t := &topClause{}
 	var err error
-	if p.op("(") {
+	if p.acceptOp("(") {
 		if t.n, err = p.expression(); err != nil {
 			return nil, err
 		}
@@ -313,8 +313,8 @@ func (p *parser) topClause() (*topClause, error) {
 	} else if t.n, err = p.primary(); err != nil {
 		return nil, err
 	}
-	t.percent = p.word("PERCENT")
-	t.ties = p.word("WITH", "TIES")
+	t.percent = p.acceptWords("PERCENT")
+	t.ties = p.acceptWords("WITH", "TIES")
 	return t, nil
 }
 
@@ -353,7 +353,7 @@ func (p *parser) selectItem() (selectItem, error) {
 // alias parses [AS] name, where a string may stand for a column's name.
 func (p *parser) alias(stringOK bool) (string, error) {
 	t := p.cur()
-	if p.word("AS") {
+	if p.acceptWords("AS") {
 		t = p.cur()
 		if stringOK && (t.kind == tokString || t.kind == tokNString) {
 			p.advance()

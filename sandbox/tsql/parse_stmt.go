@@ -121,7 +121,7 @@ func (p *parser) simpleStatement(t *token) (s stmt, known bool, err error) {
 	case "KILL":
 		p.advance()
 		e, err := p.unary()
-		p.word("WITH", "STATUSONLY")
+		p.acceptWords("WITH", "STATUSONLY")
 		return &killStmt{at, e}, true, err
 	case "CHECKPOINT":
 		p.advance()
@@ -151,7 +151,7 @@ func (p *parser) simpleStatement(t *token) (s stmt, known bool, err error) {
 		return s, true, err
 	case "REVERT":
 		p.advance()
-		return &asStmt{stmtPos: at, back: true}, true, nil
+		return &impersonationStmt{stmtPos: at, revert: true}, true, nil
 	case "SETUSER":
 		return p.setUser(), true, nil
 	case "BACKUP", "RESTORE":
@@ -213,9 +213,9 @@ func (p *parser) declare() (stmt, error) {
 		if p.vars[v.name] && p.vars != nil {
 			return nil, abortf(134, "The variable name '%s' has already been declared. Variable names must be unique within a query batch or stored procedure.", t.text).class(15).line(t.line)
 		}
-		p.word("AS")
+		p.acceptWords("AS")
 		var err error
-		if p.word("TABLE") {
+		if p.acceptWords("TABLE") {
 			p.noteTable(v.name)
 			v.table = &createTableStmt{stmtPos: s.stmtPos, name: tableName{name: v.name}}
 			if err = p.tableBody(v.table); err != nil {
@@ -228,12 +228,12 @@ func (p *parser) declare() (stmt, error) {
 			if v.tableType != nil {
 				p.noteTable(v.name)
 				s.vars = append(s.vars, v)
-				if p.op(",") {
+				if p.acceptOp(",") {
 					continue
 				}
 				return s, nil
 			}
-			if p.op("=") {
+			if p.acceptOp("=") {
 				if v.init, err = p.expression(); err != nil {
 					return nil, err
 				}
@@ -243,7 +243,7 @@ func (p *parser) declare() (stmt, error) {
 			}
 		}
 		s.vars = append(s.vars, v)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return s, nil
 		}
 	}
@@ -272,7 +272,7 @@ func (p *parser) set() (stmt, error) {
 	}
 	s := &setOptStmt{stmtPos: at}
 	var err error
-	if p.word("TRANSACTION", "ISOLATION", "LEVEL") || p.word("TRAN", "ISOLATION", "LEVEL") {
+	if p.acceptWords("TRANSACTION", "ISOLATION", "LEVEL") || p.acceptWords("TRAN", "ISOLATION", "LEVEL") {
 		s.names = []string{"ISOLATION"}
 		for i := 0; i < 2 && p.cur().kind == tokIdent; i++ {
 			s.value = strings.TrimSpace(s.value + " " + p.advance().upper)
@@ -282,7 +282,7 @@ func (p *parser) set() (stmt, error) {
 		}
 		return s, nil
 	}
-	if p.word("IDENTITY_INSERT") {
+	if p.acceptWords("IDENTITY_INSERT") {
 		n, err := p.tableName()
 		if err != nil {
 			return nil, err
@@ -291,7 +291,7 @@ func (p *parser) set() (stmt, error) {
 		s.value = p.advance().upper
 		return s, p.onOff(s.value)
 	}
-	if p.word("STATISTICS") {
+	if p.acceptWords("STATISTICS") {
 		if s.names, err = commaList(p, p.anyIdent); err != nil {
 			return nil, err
 		}
@@ -307,7 +307,7 @@ func (p *parser) set() (stmt, error) {
 			return nil, err
 		}
 		s.names = append(s.names, strings.ToUpper(name))
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}

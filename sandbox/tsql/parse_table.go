@@ -38,7 +38,7 @@ func (p *parser) tableBody(s *createTableStmt) error {
 			}
 			s.cols = append(s.cols, c)
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
@@ -69,13 +69,13 @@ func (p *parser) columnDef() (columnDef, error) {
 	if c.name, err = p.ident(); err != nil {
 		return c, err
 	}
-	if p.word("AS") {
+	if p.acceptWords("AS") {
 		start := p.i
 		if c.computed, err = p.expression(); err != nil {
 			return c, err
 		}
 		c.computedText = p.source(start)
-		p.word("PERSISTED")
+		p.acceptWords("PERSISTED")
 		return c, nil
 	}
 	c.rowversion = p.is("ROWVERSION") || p.is("TIMESTAMP")
@@ -100,13 +100,13 @@ func (p *parser) columnDef() (columnDef, error) {
 func (p *parser) columnOptions(c *columnDef) error {
 	for {
 		switch {
-		case p.word("NOT", "NULL"):
+		case p.acceptWords("NOT", "NULL"):
 			c.notNull, c.nullSet = true, true
-		case p.word("NULL"):
+		case p.acceptWords("NULL"):
 			c.notNull, c.nullSet = false, true
-		case p.word("IDENTITY"):
+		case p.acceptWords("IDENTITY"):
 			c.identity, c.seed, c.inc = true, 1, 1
-			if p.op("(") {
+			if p.acceptOp("(") {
 				var err error
 				if c.seed, c.wideSeed, err = p.seed(); err != nil {
 					return err
@@ -121,14 +121,14 @@ func (p *parser) columnOptions(c *columnDef) error {
 					return err
 				}
 			}
-			p.word("NOT", "FOR", "REPLICATION")
-		case p.word("COLLATE"):
+			p.acceptWords("NOT", "FOR", "REPLICATION")
+		case p.acceptWords("COLLATE"):
 			if _, err := p.anyIdent(); err != nil {
 				return err
 			}
 		case p.is("GENERATED"), p.is("MASKED"), p.is("ENCRYPTED"):
 			return errUnsupported("columns that are " + p.cur().upper).line(p.line())
-		case p.word("ROWGUIDCOL"), p.word("SPARSE"), p.word("PERSISTED"):
+		case p.acceptWords("ROWGUIDCOL"), p.acceptWords("SPARSE"), p.acceptWords("PERSISTED"):
 		case p.is("DEFAULT"), p.is("CONSTRAINT") && p.peek(2).upper == "DEFAULT":
 			d, err := p.constraint(c.name)
 			if err != nil {
@@ -148,7 +148,7 @@ func (p *parser) columnOptions(c *columnDef) error {
 }
 
 func (p *parser) signedInt() (int64, error) {
-	neg := p.op("-")
+	neg := p.acceptOp("-")
 	t := p.cur()
 	n, err := strconv.ParseInt(t.text, 10, 64)
 	if t.kind != tokInt || err != nil {
@@ -164,7 +164,7 @@ func (p *parser) signedInt() (int64, error) {
 // seed parses an identity seed. A seed too large for bigint is returned as a big.Int.
 func (p *parser) seed() (n int64, wide *big.Int, err error) {
 	sign := ""
-	if p.op("-") {
+	if p.acceptOp("-") {
 		sign = "-"
 	}
 	v, ok := new(big.Int).SetString(sign+p.cur().text, 10)
@@ -182,7 +182,7 @@ func (p *parser) seed() (n int64, wide *big.Int, err error) {
 func (p *parser) constraint(col string) (constraintDef, error) {
 	var c constraintDef
 	var err error
-	if p.word("CONSTRAINT") {
+	if p.acceptWords("CONSTRAINT") {
 		if c.name, err = p.ident(); err != nil {
 			return c, err
 		}
@@ -193,13 +193,13 @@ func (p *parser) constraint(col string) (constraintDef, error) {
 	switch {
 	case p.is("PRIMARY"), p.is("UNIQUE"):
 		c.kind = "UNIQUE"
-		if p.word("PRIMARY", "KEY") {
+		if p.acceptWords("PRIMARY", "KEY") {
 			c.kind = "PRIMARY KEY"
 		} else {
 			p.advance()
 		}
-		if !p.word("CLUSTERED") {
-			p.word("NONCLUSTERED")
+		if !p.acceptWords("CLUSTERED") {
+			p.acceptWords("NONCLUSTERED")
 		}
 		if p.isOp("(") {
 			if c.cols, _, err = p.indexColumns(); err != nil {
@@ -212,10 +212,10 @@ func (p *parser) constraint(col string) (constraintDef, error) {
 		if c.indexOptions, err = p.indexOptions(); err != nil {
 			return c, err
 		}
-		if p.word("ON") {
+		if p.acceptWords("ON") {
 			_, err = p.anyIdent()
 		}
-	case p.word("CHECK"):
+	case p.acceptWords("CHECK"):
 		c.kind = "CHECK"
 		start := p.i
 		if err = p.expectOp("("); err != nil {
@@ -226,20 +226,20 @@ func (p *parser) constraint(col string) (constraintDef, error) {
 		}
 		err = p.expectOp(")")
 		c.text = p.source(start)
-	case p.word("DEFAULT"):
+	case p.acceptWords("DEFAULT"):
 		c.kind = "DEFAULT"
 		start := p.i
 		if c.deflt, err = p.additive(); err != nil {
 			return c, err
 		}
 		c.text = p.source(start)
-		if p.word("FOR") {
+		if p.acceptWords("FOR") {
 			c.forCol, err = p.ident()
 		}
-		p.word("WITH", "VALUES")
+		p.acceptWords("WITH", "VALUES")
 	case p.is("FOREIGN"), p.is("REFERENCES"):
 		c.kind = "FOREIGN KEY"
-		if p.word("FOREIGN", "KEY") && p.isOp("(") {
+		if p.acceptWords("FOREIGN", "KEY") && p.isOp("(") {
 			if c.cols, err = p.identList(); err != nil {
 				return c, err
 			}
@@ -272,13 +272,13 @@ func (p *parser) references(c *constraintDef) error {
 		which := p.advance().upper
 		action := ""
 		switch {
-		case p.word("CASCADE"):
+		case p.acceptWords("CASCADE"):
 			action = "CASCADE"
-		case p.word("SET", "NULL"):
+		case p.acceptWords("SET", "NULL"):
 			action = "SET NULL"
-		case p.word("SET", "DEFAULT"):
+		case p.acceptWords("SET", "DEFAULT"):
 			action = "SET DEFAULT"
-		case p.word("NO", "ACTION"):
+		case p.acceptWords("NO", "ACTION"):
 		default:
 			return p.unexpected()
 		}
@@ -297,14 +297,14 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 	if s.name, err = p.tableName(); err != nil {
 		return nil, err
 	}
-	check := p.word("WITH", "CHECK")
-	s.unchecked = !check && p.word("WITH", "NOCHECK")
+	check := p.acceptWords("WITH", "CHECK")
+	s.unchecked = !check && p.acceptWords("WITH", "NOCHECK")
 	switch {
-	case p.word("ADD"):
+	case p.acceptWords("ADD"):
 		return s, p.alterAdd(s)
-	case p.word("DROP"):
+	case p.acceptWords("DROP"):
 		return s, p.alterDrop(s)
-	case p.word("ALTER", "COLUMN"):
+	case p.acceptWords("ALTER", "COLUMN"):
 		c, err := p.columnDef()
 		s.alter = &c
 		return s, err
@@ -313,7 +313,7 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 	case p.is("CHECK", "CONSTRAINT"), p.is("NOCHECK", "CONSTRAINT"):
 		s.enforce = &constraintSwitch{on: p.is("CHECK"), check: check}
 		p.i += 2
-		if p.word("ALL") {
+		if p.acceptWords("ALL") {
 			return s, nil
 		}
 		for {
@@ -322,7 +322,7 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 				return nil, err
 			}
 			s.enforce.names = append(s.enforce.names, name)
-			if !p.op(",") {
+			if !p.acceptOp(",") {
 				return s, nil
 			}
 		}
@@ -340,7 +340,7 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 }
 
 func (p *parser) alterAdd(s *alterTableStmt) error {
-	p.word("COLUMN")
+	p.acceptWords("COLUMN")
 	for {
 		if p.startsConstraint() {
 			c, err := p.constraint("")
@@ -355,7 +355,7 @@ func (p *parser) alterAdd(s *alterTableStmt) error {
 			}
 			s.add = append(s.add, c)
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return nil
 		}
 	}
@@ -364,12 +364,12 @@ func (p *parser) alterAdd(s *alterTableStmt) error {
 func (p *parser) alterDrop(s *alterTableStmt) error {
 	column := false
 	for {
-		if p.word("COLUMN") {
+		if p.acceptWords("COLUMN") {
 			column = true
-		} else if p.word("CONSTRAINT") {
+		} else if p.acceptWords("CONSTRAINT") {
 			column = false
 		}
-		s.dropExists = p.word("IF", "EXISTS") || s.dropExists
+		s.dropExists = p.acceptWords("IF", "EXISTS") || s.dropExists
 		id, err := p.ident()
 		if err != nil {
 			return err
@@ -379,7 +379,7 @@ func (p *parser) alterDrop(s *alterTableStmt) error {
 		} else {
 			s.dropCons = append(s.dropCons, id)
 		}
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return nil
 		}
 	}

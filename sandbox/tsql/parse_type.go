@@ -26,7 +26,7 @@ func (p *parser) dataType(size int) (typ, error) {
 	if err != nil {
 		return typ{}, err
 	}
-	for p.op(".") { // a qualified name, such as sys.int or dbo.mytype
+	for p.acceptOp(".") { // a qualified name, such as sys.int or dbo.mytype
 		if name, err = p.anyIdent(); err != nil {
 			return typ{}, err
 		}
@@ -38,7 +38,7 @@ func (p *parser) dataType(size int) (typ, error) {
 			word = "NCHAR"
 		}
 	}
-	if word == "DOUBLE" && p.word("PRECISION") {
+	if word == "DOUBLE" && p.acceptWords("PRECISION") {
 		word = "FLOAT"
 	}
 	k, ok := typeWords[word]
@@ -48,7 +48,7 @@ func (p *parser) dataType(size int) (typ, error) {
 	if !ok {
 		return typ{}, abortf(2715, "Column, parameter, or variable #1: Cannot find data type %s.", name).state(6).line(line)
 	}
-	if p.word("VARYING") {
+	if p.acceptWords("VARYING") {
 		switch k {
 		case kChar:
 			k = kVarChar
@@ -92,7 +92,7 @@ func (p *parser) typeArgs() (args []int, isMax bool, err error) {
 			return nil, false, p.unexpected()
 		}
 		p.advance()
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			return args, isMax, p.expectOp(")")
 		}
 	}

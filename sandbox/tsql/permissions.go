@@ -103,7 +103,7 @@ type viewDefinitionStmt struct {
 // returns false, and leaves the rest of the statement unparsed.
 func (p *parser) viewDefinition(at stmtPos) (stmt, bool) {
 	granted := p.advance().upper == "GRANT"
-	if !p.word("VIEW", "DEFINITION", "TO") && !p.word("VIEW", "DEFINITION", "FROM") {
+	if !p.acceptWords("VIEW", "DEFINITION", "TO") && !p.acceptWords("VIEW", "DEFINITION", "FROM") {
 		return nil, false
 	}
 	login, err := p.ident()

@@ -37,7 +37,7 @@ func (p *parser) principalStatement(at stmtPos, verb string) (stmt, error) {
 		}
 		s.kind = "SERVER ROLE"
 	}
-	s.exists = p.word("IF", "EXISTS")
+	s.exists = p.acceptWords("IF", "EXISTS")
 	var err error
 	if s.name, err = p.ident(); err != nil {
 		return nil, err

@@ -58,7 +58,7 @@ func (s *Session) Restore(database, language string, states map[byte][]byte) boo
 			if len(v) == 0 {
 				s.context = nil
 			}
-		case stateBound:
+		case stateUnrecoverable:
 			if len(v) != 1 || v[0] != 0 {
 				return false
 			}

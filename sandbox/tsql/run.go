@@ -18,7 +18,7 @@ type runner struct {
 	triggerDepth int // nesting depth of triggers
 	rpc          bool
 	anyDone      bool
-	open         bool // a result set has begun and not ended
+	inResultSet  bool // a result set has begun and not ended
 }
 
 // flow is how a statement ended.
@@ -110,13 +110,13 @@ func (r *runner) statement(st stmt) (flow, error) {
 		n.msg.Proc = r.f.proc
 		se = &n
 	}
-	if se.terminated && !writes(st) {
+	if se.terminated && !mayModifyData(st) {
 		n := *se
 		n.terminated = false
 		se = &n
 	}
 	if r.tryDepth > 0 && se.msg.Class > 10 && se.msg.Class < 20 {
-		if r.open {
+		if r.inResultSet {
 			r.done(Done{CurCmd: cmdSelect})
 		}
 		return fl, se
@@ -137,7 +137,7 @@ func (r *runner) handleError(err error, cmd uint16) error {
 	r.s.lastErr = se.msg.Number
 	r.s.rowcount = 0
 	r.f.recordError(se.msg)
-	r.open = false
+	r.inResultSet = false
 	abort := r.s.opts.on("XACT_ABORT") && !(se.raised && se.ends == endsStatement)
 	switch {
 	case abort || rollsBack[se.msg.Number] || se.throws:
@@ -154,8 +154,8 @@ func (r *runner) handleError(err error, cmd uint16) error {
 	return nil
 }
 
-// writes reports whether a statement may modify data, so that INFO 3621 follows its failure.
-func writes(st stmt) bool {
+// mayModifyData reports whether a statement may modify data, so that INFO 3621 follows its failure.
+func mayModifyData(st stmt) bool {
 	switch x := st.(type) {
 	case *queryStmt:
 		return x.sel.into != nil
@@ -185,7 +185,7 @@ func (r *runner) message(se *sqlError) {
 }
 
 func (r *runner) done(d Done) {
-	r.anyDone, r.open = true, false
+	r.anyDone, r.inResultSet = true, false
 	if r.s.opts.on("NOCOUNT") {
 		d.HasCount, d.NoCount = false, true
 	}
@@ -201,7 +201,7 @@ func (r *runner) calledByRPC() bool { return r.rpc && r.nested == 0 }
 
 // columns begins a result set.
 func (r *runner) columns(cols []Column) error {
-	r.open = true
+	r.inResultSet = true
 	return r.sink.Columns(cols)
 }
 
@@ -307,7 +307,7 @@ func (r *runner) dispatch(st stmt) (flow, error) {
 		return flowNext, r.declareCursor(x)
 	case *cursorStmt:
 		return flowNext, r.useCursor(x)
-	case *asStmt:
+	case *impersonationStmt:
 		r.actAs(x)
 		return flowNext, nil
 	case *keyStmt:
@@ -323,7 +323,7 @@ func (r *runner) dispatch(st stmt) (flow, error) {
 // eval computes an expression on its own, with SQLite if it has subqueries.
 func (r *runner) eval(e expr, cond bool) (Value, typ, error) {
 	c := r.s.newCompiler(r.f)
-	var b *bexpr
+	var b *boundExpr
 	var err error
 	if cond {
 		b, err = c.bindCond(e, nil)
@@ -338,7 +338,7 @@ func (r *runner) eval(e expr, cond bool) (Value, typ, error) {
 }
 
 // value computes a bound expression.
-func (r *runner) value(c *compiler, b *bexpr) (Value, error) {
+func (r *runner) value(c *compiler, b *boundExpr) (Value, error) {
 	if len(b.leaves) == 0 {
 		return b.eval(r.s.newECtx(r.ctx, r.f))
 	}

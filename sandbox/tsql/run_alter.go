@@ -28,7 +28,7 @@ func (r *runner) alterTable(x *alterTableStmt) error {
 		})
 	}
 	return r.s.write(r.ctx, !t.session, func(st *store) error {
-		st.forget()
+		st.dropStatements()
 		var err error
 		switch {
 		case x.ignoreDuplicates != nil:
@@ -95,11 +95,11 @@ func (r *runner) addParts(st *store, t, n *table, x *alterTableStmt) error {
 
 // fillColumn gives existing rows the value of a new column.
 func (r *runner) fillColumn(st *store, n *table, c *column) error {
-	row, err := st.first(r.ctx, "SELECT 1 FROM "+n.store+" LIMIT 1")
+	row, err := st.firstRow(r.ctx, "SELECT 1 FROM "+n.store+" LIMIT 1")
 	if err != nil || row == nil {
 		return r.s.storeError(r.ctx, err)
 	}
-	if c.identity || c.computed != nil || c.version {
+	if c.identity || c.computed != nil || c.isRowVersion {
 		return r.computeColumn(st, n, c)
 	}
 	if c.deflt == nil {
@@ -128,13 +128,13 @@ func (r *runner) computeColumn(st *store, n *table, c *column) error {
 	comp := r.s.newCompiler(&frame{s: r.s})
 	sc := &scope{}
 	from := comp.addSource(sc, n.name, tableName{name: n.name}, n.store, n.scols(), n)
-	rows, err := r.find(comp, sc, sc.sources[0], "", from, nil, nil, nil)
+	rows, err := r.findAffectedRows(comp, sc, sc.sources[0], "", from, nil, nil, nil)
 	if err != nil {
 		return err
 	}
 	at, _ := n.col(c.name)
 	w := &rowWriter{r: r, st: st, t: n, verb: "UPDATE"}
-	cols := w.written(nil)
+	cols := w.writtenColumns(nil)
 	if c.identity {
 		cols = append(cols, at)
 	}

@@ -12,7 +12,7 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 		return nil, abortf(2705, "Column names in each table must be unique. Column name '%s' in table '%s' is specified more than once.", def.name, t.name).state(3)
 	}
 	t.nextCol++
-	c := &column{name: def.name, sql: "k" + strconv.Itoa(t.nextCol), t: def.t, nullable: !def.notNull, version: def.rowversion, alias: def.alias}
+	c := &column{name: def.name, sql: "k" + strconv.Itoa(t.nextCol), t: def.t, nullable: !def.notNull, isRowVersion: def.rowversion, alias: def.alias}
 	for _, con := range def.constraints {
 		if con.kind == "PRIMARY KEY" {
 			c.nullable = false

@@ -42,7 +42,7 @@ func (r *runner) bindTarget(c *compiler, ctes []cte, target tableName, from []ta
 	}
 	if src == nil {
 		var t *table
-		if t, err = r.changeable(target, verb); err != nil {
+		if t, err = r.targetTableOrView(target, verb); err != nil {
 			return
 		}
 		var text string
@@ -63,7 +63,7 @@ func (r *runner) bindTarget(c *compiler, ctes []cte, target tableName, from []ta
 		}
 	}
 	if src.table == nil {
-		src.table, err = r.changeable(src.name, verb)
+		src.table, err = r.targetTableOrView(src.name, verb)
 	}
 	return
 }
@@ -75,8 +75,8 @@ type change struct {
 	vals  []Value
 }
 
-// find returns the rows that an UPDATE or DELETE affects.
-func (r *runner) find(c *compiler, sc *scope, src *source, with, from string, where expr, top *topClause, exprs []*bexpr) ([]change, error) {
+// findAffectedRows returns the rows that an UPDATE or DELETE affects.
+func (r *runner) findAffectedRows(c *compiler, sc *scope, src *source, with, from string, where expr, top *topClause, exprs []*boundExpr) ([]change, error) {
 	id := src.sql + ".rowid"
 	if src.table.store == "" {
 		id = "row_number() OVER ()"
@@ -177,11 +177,11 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 	t := src.table
 	var err error
 	var cols []int // column index of each SET item; -1 if it sets only a variable
-	var exprs []*bexpr
+	var exprs []*boundExpr
 	for _, set := range x.sets {
 		i := -1
 		if set.col != "" {
-			if i, err = t.settable(set.col); err != nil {
+			if i, err = t.settableColumn(set.col); err != nil {
 				return err
 			}
 		}
@@ -196,13 +196,13 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 		return err
 	}
 	var n int64
-	changed := r.watch(t, "UPDATE")
+	changed := r.newChangeCollector(t, "UPDATE")
 	instead := r.insteadOfTrigger(t, "UPDATE")
 	if instead != nil {
 		changed = &changedRows{}
 	}
 	err = r.s.write(r.ctx, !t.session, func(st *store) error {
-		list, err := r.find(c, sc, src, with, from, x.where, x.top, exprs)
+		list, err := r.findAffectedRows(c, sc, src, with, from, x.where, x.top, exprs)
 		if err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 				set = append(set, i)
 			}
 		}
-		written := w.written(set)
+		written := w.writtenColumns(set)
 		if changed != nil {
 			changed.set = set
 		}
@@ -263,7 +263,7 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 }
 
 // bindSet binds the value of a SET item.
-func (r *runner) bindSet(c *compiler, sc *scope, src *source, set setClause, col int) (*bexpr, error) {
+func (r *runner) bindSet(c *compiler, sc *scope, src *source, set setClause, col int) (*boundExpr, error) {
 	if set.e == nil { // DEFAULT
 		d := src.table.cols[col].deflt
 		if d == nil {
@@ -275,7 +275,7 @@ func (r *runner) bindSet(c *compiler, sc *scope, src *source, set setClause, col
 	if err != nil || set.op == "=" {
 		return e, err
 	}
-	var left *bexpr
+	var left *boundExpr
 	if set.col != "" {
 		left, err = c.bindValue(&colExpr{[]string{src.alias, set.col}}, &scope{sources: []*source{src}})
 	} else {
@@ -318,7 +318,7 @@ func (r *runner) deleteRows(x *deleteStmt, c *compiler, sc *scope, src *source, 
 		return err
 	}
 	var n int64
-	changed := r.watch(t, "DELETE")
+	changed := r.newChangeCollector(t, "DELETE")
 	instead := r.insteadOfTrigger(t, "DELETE")
 	if instead != nil {
 		changed = &changedRows{}
@@ -328,7 +328,7 @@ func (r *runner) deleteRows(x *deleteStmt, c *compiler, sc *scope, src *source, 
 			n, err = st.exec(r.ctx, "DELETE FROM "+t.store+" WHERE 1")
 			return r.deleteError(st, t, err)
 		}
-		list, err := r.find(c, sc, src, with, from, x.where, x.top, nil)
+		list, err := r.findAffectedRows(c, sc, src, with, from, x.where, x.top, nil)
 		if err != nil {
 			return err
 		}

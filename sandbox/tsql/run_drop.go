@@ -59,7 +59,7 @@ func (r *runner) dropRows(d *database) error {
 		}
 	})
 	return r.s.write(r.ctx, true, func(st *store) error {
-		st.forget()
+		st.dropStatements()
 		for _, t := range tables { // otherwise foreign keys would prevent the drops
 			if len(t.foreign) > 0 {
 				n := t.clone()
@@ -149,7 +149,7 @@ func (r *runner) dropTable(t *table) error {
 		return errf(3726, "Could not drop object '%s' because it is referenced by a FOREIGN KEY constraint.", t.name)
 	}
 	return s.write(r.ctx, !t.session, func(st *store) error {
-		st.forget()
+		st.dropStatements()
 		if err := st.control("DROP TABLE " + t.store); err != nil {
 			return s.storeError(r.ctx, err)
 		}

@@ -59,7 +59,7 @@ func (r *runner) redefine(st *store, n *table) error {
 		return nil // session tables have no foreign keys
 	}
 	name := strings.TrimPrefix(n.store, "main.")
-	row, err := st.first(r.ctx, "PRAGMA main.schema_version")
+	row, err := st.firstRow(r.ctx, "PRAGMA main.schema_version")
 	if err != nil {
 		return r.s.storeError(r.ctx, err)
 	}
@@ -94,7 +94,7 @@ func (r *runner) recheckForeign(st *store, n *table) error {
 			given = append(given, "c."+n.cols[c].sql+" IS NOT NULL")
 			same = append(same, "p."+ref.cols[fk.refCols[i]].sql+"=c."+n.cols[c].sql)
 		}
-		row, err := st.first(r.ctx, "SELECT 1 FROM "+n.store+" c WHERE "+strings.Join(given, " AND ")+
+		row, err := st.firstRow(r.ctx, "SELECT 1 FROM "+n.store+" c WHERE "+strings.Join(given, " AND ")+
 			" AND NOT EXISTS(SELECT 1 FROM "+ref.store+" p WHERE "+strings.Join(same, " AND ")+")")
 		if err != nil {
 			return r.s.storeError(r.ctx, err)

@@ -22,18 +22,18 @@ type prepared struct {
 	sql    string
 	params []procParam
 	call   *execStmt // set by sp_prepexecrpc
-	bound  binding
+	bound  preparedSettings
 }
 
-// binding holds the session settings that must not change between preparing a statement
+// preparedSettings holds the session settings that must not change between preparing a statement
 // and running it.
-type binding struct {
+type preparedSettings struct {
 	db                *database
 	ansiNulls, quoted bool
 }
 
-func (s *Session) binding() binding {
-	return binding{s.db, s.opts.on("ANSI_NULLS"), s.opts.on("QUOTED_IDENTIFIER")}
+func (s *Session) binding() preparedSettings {
+	return preparedSettings{s.db, s.opts.on("ANSI_NULLS"), s.opts.on("QUOTED_IDENTIFIER")}
 }
 
 // handle returns the prepared statement that a call is about to run.
@@ -176,13 +176,13 @@ func (r *runner) findProc(n tableName) (*proc, error) {
 	return p, nil
 }
 
-// scoped calls work in a new frame, for a procedure or a dynamic batch.
-func (r *runner) scoped(f *frame, work func() error) error {
+// runInFrame calls work in a new frame, for a procedure or a dynamic batch.
+func (r *runner) runInFrame(f *frame, work func() error) error {
 	if r.nested >= maxNesting {
 		return abortf(217, "Maximum stored procedure, function, trigger, or view nesting level exceeded (limit 32).")
 	}
 	old, before := r.f, r.s.tran.count
-	oldOpts, acting := r.s.opts, r.s.acting
+	oldOpts, acting := r.s.opts, r.s.impersonations
 	r.f = f
 	r.nested++
 	err := work()
@@ -191,7 +191,7 @@ func (r *runner) scoped(f *frame, work func() error) error {
 	r.f = old
 	counts := (f.isProc || f.isDynamic) && !r.s.opts.on("IMPLICIT_TRANSACTIONS")
 	restoreOptions(&r.s.opts, &oldOpts)
-	r.s.acting = acting
+	r.s.impersonations = acting
 	if errors.Is(err, errScopeEnd) {
 		err = nil
 	}
@@ -230,7 +230,7 @@ func (r *runner) runDynamic(sql string, params []procParam, args []procArg) (sta
 	for i, p := range params {
 		names[i] = strings.ToLower(p.name)
 	}
-	if err := r.scoped(f, func() error { return r.batch(sql, names) }); err != nil {
+	if err := r.runInFrame(f, func() error { return r.batch(sql, names) }); err != nil {
 		return 0, err
 	}
 	if f.failure == r.s.lastErr {
@@ -249,7 +249,7 @@ func (r *runner) callProc(p *proc, args []procArg) (int64, error) {
 	if !strings.HasPrefix(p.name, "#") && p.db != nil { // system procedures have no database
 		r.s.db = p.db
 	}
-	err := r.scoped(f, func() error {
+	err := r.runInFrame(f, func() error {
 		_, err := r.block(p.body)
 		return err
 	})

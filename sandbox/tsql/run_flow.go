@@ -96,7 +96,7 @@ func (r *runner) use(x *useStmt) error {
 	if err := r.s.checkAccess(d); err != nil {
 		return err
 	}
-	if err := r.s.eng.enter(d, r.s); err != nil {
+	if err := r.s.eng.checkDatabaseUse(d, r.s); err != nil {
 		return err
 	}
 	old := r.s.db

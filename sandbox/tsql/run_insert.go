@@ -6,7 +6,7 @@ func (r *runner) insert(x *insertStmt) error {
 	if err != nil {
 		return err
 	}
-	t, err := r.changeable(x.target, "INSERT")
+	t, err := r.targetTableOrView(x.target, "INSERT")
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 		}
 	}
 	var n int64
-	changed := r.watch(t, "INSERT")
+	changed := r.newChangeCollector(t, "INSERT")
 	write := func(st *store) error {
 		if x.exec == nil {
 			var err error
@@ -94,7 +94,7 @@ func (r *runner) insertColumns(x *insertStmt, t *table) ([]int, error) {
 			return nil, nil
 		}
 		for i, c := range t.cols {
-			if c.computed == nil && !c.version && (!c.identity || on) {
+			if c.computed == nil && !c.isRowVersion && (!c.identity || on) {
 				cols = append(cols, i)
 			}
 		}
@@ -113,7 +113,7 @@ func (r *runner) insertColumns(x *insertStmt, t *table) ([]int, error) {
 			return nil, abortf(264, "The column name '%s' is specified more than once in the SET clause or column list of an INSERT.", name)
 		case c.computed != nil:
 			return nil, abortf(271, `The column "%s" cannot be modified because it is either a computed column or is the result of a UNION operator.`, name)
-		case c.version:
+		case c.isRowVersion:
 			return nil, abortf(273, "Cannot insert an explicit value into a timestamp column. Use INSERT with a column list to exclude the timestamp column, or insert a DEFAULT into the timestamp column.")
 		case c.identity && !on:
 			return nil, errf(544, "Cannot insert explicit value for identity column in table '%s' when IDENTITY_INSERT is set to OFF.", t.name)

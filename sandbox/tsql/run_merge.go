@@ -24,7 +24,7 @@ var mergeVerbs = []string{"INSERT", "UPDATE", "DELETE"}
 type boundClause struct {
 	mergeClause
 	cols    []int // column indexes in the target
-	exprs   []*bexpr
+	exprs   []*boundExpr
 	written []int
 	w       *rowWriter
 }
@@ -55,7 +55,7 @@ func (r *runner) merge(x *mergeStmt) error {
 func (r *runner) mergeInto(t *table, x *mergeStmt) error {
 	m := &mergeState{r: r, x: x, t: t, done: map[int64]bool{}, changed: map[string]*changedRows{}}
 	for _, verb := range mergeVerbs {
-		m.changed[verb] = r.watch(t, verb)
+		m.changed[verb] = r.newChangeCollector(t, verb)
 	}
 	err := r.s.write(r.ctx, !t.session, func(st *store) error {
 		for _, missing := range []bool{false, true} {
@@ -123,7 +123,7 @@ func (m *mergeState) join(missing bool) ([]mergedRow, error) {
 	for _, col := range of.cols {
 		cols = append(cols, col.sql)
 	}
-	var sourceCols []scol
+	var sourceCols []sourceColumn
 	for _, s := range sources {
 		sourceCols = append(sourceCols, s.cols...)
 	}
@@ -211,7 +211,7 @@ func (m *mergeState) bind(c *compiler, sc *scope, of *source, sources []*source,
 				}
 			}
 			for _, e := range clause.values {
-				var bound *bexpr
+				var bound *boundExpr
 				if e != nil {
 					if bound, err = c.bindValue(e, sc); err != nil {
 						return err
@@ -221,7 +221,7 @@ func (m *mergeState) bind(c *compiler, sc *scope, of *source, sources []*source,
 			}
 		case "UPDATE":
 			for _, set := range clause.sets {
-				i, err := t.settable(set.col)
+				i, err := t.settableColumn(set.col)
 				if err != nil {
 					return err
 				}
@@ -231,7 +231,7 @@ func (m *mergeState) bind(c *compiler, sc *scope, of *source, sources []*source,
 				}
 				b.cols, b.exprs = append(b.cols, i), append(b.exprs, e)
 			}
-			b.written = b.w.written(b.cols)
+			b.written = b.w.writtenColumns(b.cols)
 		}
 		m.clauses = append(m.clauses, b)
 	}
@@ -243,7 +243,7 @@ func (m *mergeState) bind(c *compiler, sc *scope, of *source, sources []*source,
 			nullCols(sources)
 		}
 	}
-	action := &source{cols: []scol{{name: "$action", t: nvarchar(10)}}}
+	action := &source{cols: []sourceColumn{{name: "$action", t: nvarchar(10)}}}
 	var err error
 	m.out, err = r.bindOutput(m.x.output, t, "MERGE", append([]*source{action}, sources...)...)
 	return err
@@ -313,15 +313,15 @@ func (m *mergeState) apply(st *store, row mergedRow, missing bool) error {
 	return nil
 }
 
-// settable finds a column that UPDATE may set.
-func (t *table) settable(name string) (int, error) {
+// settableColumn finds a column that UPDATE may set.
+func (t *table) settableColumn(name string) (int, error) {
 	i, col := t.col(name)
 	switch {
 	case col == nil:
 		return 0, errNoColumn(name)
 	case col.identity:
 		return 0, errf(8102, "Cannot update identity column '%s'.", col.name)
-	case col.computed != nil || col.version:
+	case col.computed != nil || col.isRowVersion:
 		return 0, abortf(271, `The column "%s" cannot be modified because it is either a computed column or is the result of a UNION operator.`, col.name)
 	}
 	return i, nil

@@ -53,7 +53,7 @@ func (r *runner) query(x *queryStmt) error {
 func columnsOf(q *query) []Column {
 	cols := make([]Column, len(q.cols))
 	for i, o := range q.cols {
-		cols[i] = Column{Name: o.name, Type: o.t.info(), Nullable: o.nullable || o.t.isNull(), Identity: o.identity, Computed: !o.plain(), RowVersion: o.version, Base: o.base}
+		cols[i] = Column{Name: o.name, Type: o.t.info(), Nullable: o.nullable || o.t.isNull(), Identity: o.identity, Computed: !o.plain(), RowVersion: o.isRowVersion, Base: o.base}
 	}
 	return cols
 }
@@ -296,7 +296,7 @@ func (r *runner) selectInto(x *queryStmt) error {
 		return err
 	}
 	err = r.s.write(r.ctx, !t.session, func(st *store) error {
-		w := &rowWriter{r: r, st: st, t: t, all: true}
+		w := &rowWriter{r: r, st: st, t: t, hasAllColumns: true}
 		for _, row := range rows {
 			if _, err := w.insert(row); err != nil {
 				return err

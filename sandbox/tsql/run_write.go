@@ -21,13 +21,13 @@ type rowWriter struct {
 	st   *store
 	t    *table
 	verb string // INSERT or UPDATE, for messages
-	// all is set if rows hold a value for every column, identity included.
-	all bool
+	// hasAllColumns is set if rows hold a value for every column, identity included.
+	hasAllColumns bool
 
 	sql      string
 	rules    []rule
 	computed []rule
-	defaults []*bexpr
+	defaults []*boundExpr
 	ready    bool
 	ec       *ectx
 }
@@ -36,7 +36,7 @@ type rowWriter struct {
 type rule struct {
 	col  int // column index, for a computed column
 	chk  *check
-	e    *bexpr
+	e    *boundExpr
 	cols []*leaf
 }
 
@@ -54,7 +54,7 @@ func (w *rowWriter) prepare() error {
 	sc := &scope{}
 	c.addSource(sc, w.t.name, tableName{name: w.t.name}, w.t.store, w.t.scols(), w.t)
 	bind := func(e expr, cond bool) (rule, error) {
-		var b *bexpr
+		var b *boundExpr
 		var err error
 		if cond {
 			b, err = c.bindCond(e, sc)
@@ -71,7 +71,7 @@ func (w *rowWriter) prepare() error {
 		}
 		return rule{e: b, cols: b.leaves}, nil
 	}
-	w.defaults = make([]*bexpr, len(w.t.cols))
+	w.defaults = make([]*boundExpr, len(w.t.cols))
 	for i, col := range w.t.cols {
 		if col.computed != nil {
 			ru, err := bind(col.computed, false)
@@ -170,8 +170,8 @@ func (w *rowWriter) finish(row []Value) error {
 		}
 	}
 	for i, col := range w.t.cols {
-		if col.version {
-			row[i] = binary.BigEndian.AppendUint64(nil, w.r.s.eng.version.Add(1))
+		if col.isRowVersion {
+			row[i] = binary.BigEndian.AppendUint64(nil, w.r.s.eng.rowVersion.Add(1))
 		}
 		if row[i] == nil && !col.nullable {
 			return errf(515, "Cannot insert the value NULL into column '%s', table '%s'; column does not allow nulls. %s fails.", col.name, w.t.fullName(), w.verb).state(2).terminates()
@@ -215,7 +215,7 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 	for i, v := range row {
 		args[i] = encode(v, w.t.cols[i].t)
 	}
-	out, err := w.st.first(w.r.ctx, w.sql, args...)
+	out, err := w.st.firstRow(w.r.ctx, w.sql, args...)
 	if err != nil {
 		return 0, w.constraintError(err, row)
 	}
@@ -252,12 +252,12 @@ func (w *rowWriter) update(rowid int64, row []Value, cols []int) error {
 	return nil
 }
 
-// written returns the columns that an update writes: cols, plus computed and rowversion
+// writtenColumns returns the columns that an update writes: cols, plus computed and rowversion
 // columns.
-func (w *rowWriter) written(cols []int) []int {
+func (w *rowWriter) writtenColumns(cols []int) []int {
 	out := append([]int(nil), cols...)
 	for i, c := range w.t.cols {
-		if c.computed != nil || c.version {
+		if c.computed != nil || c.isRowVersion {
 			out = append(out, i)
 		}
 	}
@@ -334,7 +334,7 @@ func (r *runner) foreignError(st *store, t *table, verb string, row []Value) err
 				args = append(args, encode(row[c], t.cols[c].t))
 				null = null || row[c] == nil
 			}
-			found, err := st.first(r.ctx, "SELECT 1 FROM "+ref.store+" WHERE "+strings.Join(conds, " AND "), args...)
+			found, err := st.firstRow(r.ctx, "SELECT 1 FROM "+ref.store+" WHERE "+strings.Join(conds, " AND "), args...)
 			if err == nil && found == nil && !null {
 				return report(fk.name, ref, ref.cols[fk.refCols[0]].name, "FOREIGN KEY")
 			}

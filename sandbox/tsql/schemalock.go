@@ -77,9 +77,9 @@ type definitionSource struct {
 
 // lockedDefinition makes reading a definition wait for its object's lock. A query waits
 // only for the rows in which it evaluates the column.
-func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
+func (c *compiler) lockedDefinition(src *source, definition *boundExpr) *boundExpr {
 	column := func(name string) int {
-		return slices.IndexFunc(src.cols, func(col scol) bool { return col.name == name })
+		return slices.IndexFunc(src.cols, func(col sourceColumn) bool { return col.name == name })
 	}
 	from, idAt, textAt := src.definitions, column("object_id"), column("definition")
 	id := c.newLeaf(src.cols[idAt].sql, tBigInt, true)
@@ -87,7 +87,7 @@ func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
 	if at := column("parent_object_id"); at >= 0 { // a constraint is covered by its table's lock
 		lockID = c.newLeaf(src.cols[at].sql, tBigInt, true)
 	}
-	e := compose(definition.t, []*bexpr{id, lockID, definition}, func(x *ectx) (Value, error) {
+	e := compose(definition.t, []*boundExpr{id, lockID, definition}, func(x *ectx) (Value, error) {
 		object, locked := x.leaf[id.leaves[0].slot], x.leaf[lockID.leaves[0].slot]
 		if object == nil {
 			return nil, nil

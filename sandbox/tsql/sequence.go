@@ -42,25 +42,25 @@ func (p *parser) createSequence(at stmtPos, alter bool) (stmt, error) {
 	}
 	for {
 		switch {
-		case p.word("AS"):
+		case p.acceptWords("AS"):
 			s.t, err = p.dataType(1)
-		case p.word("START", "WITH"):
+		case p.acceptWords("START", "WITH"):
 			s.start, err = p.wholeNumber()
-		case p.word("RESTART"):
+		case p.acceptWords("RESTART"):
 			s.restart = true
-			if p.word("WITH") {
+			if p.acceptWords("WITH") {
 				s.start, err = p.wholeNumber()
 			}
-		case p.word("INCREMENT", "BY"):
+		case p.acceptWords("INCREMENT", "BY"):
 			s.inc, err = p.wholeNumber()
-		case p.word("MINVALUE"):
+		case p.acceptWords("MINVALUE"):
 			s.min, err = p.wholeNumber()
-		case p.word("MAXVALUE"):
+		case p.acceptWords("MAXVALUE"):
 			s.max, err = p.wholeNumber()
-		case p.word("NO", "MINVALUE"), p.word("NO", "MAXVALUE"), p.word("NO", "CYCLE"), p.word("NO", "CACHE"):
-		case p.word("CYCLE"):
+		case p.acceptWords("NO", "MINVALUE"), p.acceptWords("NO", "MAXVALUE"), p.acceptWords("NO", "CYCLE"), p.acceptWords("NO", "CACHE"):
+		case p.acceptWords("CYCLE"):
 			s.cycle = true
-		case p.word("CACHE"):
+		case p.acceptWords("CACHE"):
 			if p.cur().kind == tokInt {
 				p.advance()
 			}
@@ -166,7 +166,7 @@ func (i *identity) restart(at *int64) {
 }
 
 // bindNextValue binds NEXT VALUE FOR; each row gets a new value.
-func (c *compiler) bindNextValue(x *nextValueExpr) (*bexpr, error) {
+func (c *compiler) bindNextValue(x *nextValueExpr) (*boundExpr, error) {
 	d := c.s.database(x.name.db)
 	if d == nil {
 		return nil, errNoDatabase(x.name.db)
@@ -175,7 +175,7 @@ func (c *compiler) bindNextValue(x *nextValueExpr) (*bexpr, error) {
 	if s == nil {
 		return nil, errNoSequence(x.name.full())
 	}
-	return &bexpr{t: s.t, volatile: true, eval: func(*ectx) (Value, error) {
+	return &boundExpr{t: s.t, volatile: true, eval: func(*ectx) (Value, error) {
 		n := s.numbers.next()
 		if n < s.min || n > s.max {
 			if !s.cycle {

@@ -42,7 +42,7 @@ type Session struct {
 	declared          map[string]*declaredCursor // global cursors
 	cursorRows        int64                      // @@CURSOR_ROWS
 	fetchStatus       int64                      // @@FETCH_STATUS
-	acting            []principal                // impersonation stack; the last is current
+	impersonations    []principal                // impersonation stack; the last is current
 	role              string                     // application role set by sp_setapprole
 	gotoLabel         string
 	text              string  // the last batch

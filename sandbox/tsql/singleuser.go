@@ -18,19 +18,19 @@ type accessStmt struct {
 func (p *parser) alterDatabase(at stmtPos) (stmt, error) {
 	s := &accessStmt{stmtPos: at}
 	var err error
-	if !p.word("CURRENT") {
+	if !p.acceptWords("CURRENT") {
 		if s.name, err = p.ident(); err != nil {
 			return nil, err
 		}
 	}
 	switch {
-	case p.word("MODIFY", "NAME"):
+	case p.acceptWords("MODIFY", "NAME"):
 		if err := p.expectOp("="); err != nil {
 			return nil, err
 		}
 		name, err := p.ident()
 		return &alterDatabaseStmt{stmtPos: at, name: s.name, newName: name}, err
-	case !p.word("SET"):
+	case !p.acceptWords("SET"):
 	case p.is("SINGLE_USER"), p.is("MULTI_USER"):
 		s.single = p.advance().upper == "SINGLE_USER"
 		s.evict = p.termination()
@@ -45,8 +45,8 @@ func (p *parser) alterDatabase(at stmtPos) (stmt, error) {
 
 // termination parses the WITH clause of ALTER DATABASE, and reports whether it ends other sessions.
 func (p *parser) termination() (evict bool) {
-	if p.word("WITH") {
-		evict = p.word("ROLLBACK")
+	if p.acceptWords("WITH") {
+		evict = p.acceptWords("ROLLBACK")
 		p.advance() // IMMEDIATE, NO_WAIT
 	}
 	return evict
@@ -68,7 +68,7 @@ func (r *runner) setAccess(x *accessStmt) error {
 			return errDatabaseLocked(d)
 		}
 	}
-	d.single.Store(x.single)
+	d.singleUser.Store(x.single)
 	r.doneWithoutCount(cmdNone)
 	return nil
 }
@@ -112,9 +112,9 @@ func (e *Engine) sessionsInLocked(d *database, but *Session) (spids []int) {
 	return spids
 }
 
-// enter checks whether a session may use a database.
-func (e *Engine) enter(d *database, s *Session) error {
-	if d.single.Load() && len(e.sessionsIn(d, s)) > 0 {
+// checkDatabaseUse checks whether a session may use a database.
+func (e *Engine) checkDatabaseUse(d *database, s *Session) error {
+	if d.singleUser.Load() && len(e.sessionsIn(d, s)) > 0 {
 		return errf(924, "Database '%s' is already open and can only have one user at a time.", d.name).class(14)
 	}
 	return nil

@@ -15,14 +15,14 @@ type State struct {
 
 // State IDs.
 const (
-	stateOptions   = 0
-	stateDates     = 2
-	stateDeadlock  = 4
-	stateTimeout   = 5
-	stateIsolation = 7
-	stateBound     = 8 // state that cannot be restored on a new connection
-	stateTextSize  = 9
-	stateContext   = 11
+	stateOptions       = 0
+	stateDates         = 2
+	stateDeadlock      = 4
+	stateTimeout       = 5
+	stateIsolation     = 7
+	stateUnrecoverable = 8 // state that cannot be restored on a new connection
+	stateTextSize      = 9
+	stateContext       = 11
 )
 
 var stateFlags = map[string]uint32{
@@ -54,7 +54,7 @@ func (s *Session) States() []State {
 	if slices.ContainsFunc(s.globals, lives) || slices.ContainsFunc(s.temps, func(t tempTable) bool { return t.level == 0 }) {
 		bound |= 2
 	}
-	if s.eng.locks.any(s) {
+	if s.eng.locks.hasSessionLock(s) {
 		bound |= 4
 	}
 	if o.identityID != 0 {
@@ -69,7 +69,7 @@ func (s *Session) States() []State {
 		{stateDeadlock, []byte{byte(int8(o.deadlock))}, true},
 		{stateTimeout, le.AppendUint32(nil, uint32(int32(o.lockTimeout))), true},
 		{stateIsolation, []byte{o.isolation}, true},
-		{stateBound, []byte{bound}, bound == 0},
+		{stateUnrecoverable, []byte{bound}, bound == 0},
 		{stateTextSize, le.AppendUint32(nil, uint32(int32(o.textSize))), true},
 		{stateContext, s.context, true},
 	}
@@ -77,8 +77,8 @@ func (s *Session) States() []State {
 
 var dateOrders = []string{"mdy", "dmy", "ymd", "ydm", "myd", "dym"}
 
-// any reports whether a session holds a session-owned lock.
-func (l *appLocks) any(s *Session) bool {
+// hasSessionLock reports whether a session holds a session-owned lock.
+func (l *appLocks) hasSessionLock(s *Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, held := range l.held {

@@ -41,12 +41,12 @@ func (s *Session) open() (*store, error) {
 }
 
 func (st *store) close() error {
-	st.forget()
+	st.dropStatements()
 	return st.c.Close()
 }
 
-// forget drops all prepared statements that are not running.
-func (st *store) forget() {
+// dropStatements drops all prepared statements that are not running.
+func (st *store) dropStatements() {
 	for k, p := range st.stmts {
 		if st.running[k] {
 			continue
@@ -65,7 +65,7 @@ func (st *store) prepare(sql string) (driver.Stmt, func(), error) {
 	p, ok := st.stmts[sql]
 	if !ok {
 		if len(st.stmts) >= maxStatements {
-			st.forget()
+			st.dropStatements()
 		}
 		var err error
 		if p, err = st.c.Prepare(sql); err != nil {
@@ -109,8 +109,8 @@ func (st *store) control(sql string) error {
 	return err
 }
 
-// first returns the first row of a query, or nil.
-func (st *store) first(ctx context.Context, sql string, args ...driver.Value) (row []driver.Value, err error) {
+// firstRow returns the first row of a query, or nil.
+func (st *store) firstRow(ctx context.Context, sql string, args ...driver.Value) (row []driver.Value, err error) {
 	p, done, err := st.prepare(sql)
 	if err != nil {
 		return nil, err

@@ -20,17 +20,17 @@ func (p *parser) symmetricKey() (stmt, bool) {
 	s := &keyStmt{stmtPos: p.at(), open: p.is("OPEN")}
 	from := p.i
 	p.advance()
-	if !s.open && p.word("ALL", "SYMMETRIC", "KEYS") {
+	if !s.open && p.acceptWords("ALL", "SYMMETRIC", "KEYS") {
 		return s, true
 	}
-	if p.word("MASTER", "KEY") {
-		if s.open && p.word("DECRYPTION", "BY", "PASSWORD") {
-			p.op("=")
+	if p.acceptWords("MASTER", "KEY") {
+		if s.open && p.acceptWords("DECRYPTION", "BY", "PASSWORD") {
+			p.acceptOp("=")
 			p.advance()
 		}
 		return &nopStmt{s.stmtPos}, true
 	}
-	if !p.word("SYMMETRIC", "KEY") {
+	if !p.acceptWords("SYMMETRIC", "KEY") {
 		p.i = from
 		return nil, false
 	}
@@ -40,9 +40,9 @@ func (p *parser) symmetricKey() (stmt, bool) {
 		return nil, false
 	}
 	s.name = strings.ToLower(name)
-	if s.open && p.word("DECRYPTION", "BY") { // CERTIFICATE c, PASSWORD = 'x', ...
+	if s.open && p.acceptWords("DECRYPTION", "BY") { // CERTIFICATE c, PASSWORD = 'x', ...
 		p.advance()
-		p.op("=")
+		p.acceptOp("=")
 		p.advance()
 	}
 	return s, true

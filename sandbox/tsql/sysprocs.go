@@ -63,7 +63,7 @@ func (r *runner) parseParams(decl string) ([]procParam, error) {
 			return nil, err
 		}
 		list = append(list, prm)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
@@ -267,12 +267,12 @@ func setSessionContext(r *runner, args []procArg) (int64, error) {
 	if r.s.keys == nil {
 		r.s.keys = map[string]sessionKey{}
 	}
-	r.s.keys[key] = sessionKey{v: a[1].val, t: a[1].t, readOnly: truth(a[2].val)}
+	r.s.keys[key] = sessionKey{v: a[1].val, t: a[1].t, readOnly: toBit(a[2].val)}
 	return 0, nil
 }
 
 // result sends rows as a result set.
-func (r *runner) result(cols []scol, rows [][]Value) error {
+func (r *runner) result(cols []sourceColumn, rows [][]Value) error {
 	out := make([]Column, len(cols))
 	for i, c := range cols {
 		out[i] = Column{Name: c.name, Type: c.t.info(), Nullable: c.nullable}
@@ -292,12 +292,12 @@ func (r *runner) result(cols []scol, rows [][]Value) error {
 // colList makes columns from "name type" pairs; types are i, s (smallint), n
 // (nvarchar 128), v (varchar 254), d (datetime), b (bit), l (bigint), m
 // (nvarchar max), t (tinyint), c and c1 (char of 2 and of 1), x (varbinary).
-func colList(spec string) []scol {
+func colList(spec string) []sourceColumn {
 	types := map[string]typ{"i": tInt, "s": tSmallInt, "n": tSysName, "v": varchar(254), "d": tDateTime, "b": tBit, "l": tBigInt, "m": tNVarCharMax, "t": tTinyInt, "c": {kind: kChar, size: 2}, "c1": {kind: kChar, size: 1}, "g": tGUID, "x": varbinary(128)}
-	var cols []scol
+	var cols []sourceColumn
 	for i, f := range strings.Fields(spec) {
 		name, t, _ := strings.Cut(f, ":")
-		cols = append(cols, scol{name: name, t: types[t], nullable: true, sql: "c" + itoa(int64(i+1)), index: i})
+		cols = append(cols, sourceColumn{name: name, t: types[t], nullable: true, sql: "c" + itoa(int64(i+1)), index: i})
 	}
 	return cols
 }

@@ -94,7 +94,7 @@ var managedTypes = map[kind]Value{
 func managedColumns(r *runner, args []procArg) (int64, error) {
 	a := arrangeArgs(args, 5, "@Catalog", "@Owner", "@Table", "@Column", "@SchemaType")
 	view := r.s.eng.views["information_schema.columns"]
-	cols := append(append([]scol(nil), view.cols...), colList("CHARACTER_SET_CATALOG:n CHARACTER_SET_SCHEMA:n COLLATION_CATALOG:n IS_SPARSE:b IS_COLUMN_SET:b IS_FILESTREAM:b")...)
+	cols := append(append([]sourceColumn(nil), view.cols...), colList("CHARACTER_SET_CATALOG:n CHARACTER_SET_SCHEMA:n COLLATION_CATALOG:n IS_SPARSE:b IS_COLUMN_SET:b IS_FILESTREAM:b")...)
 	like := func(filter procArg, v Value) bool {
 		return filter.val == nil || strings.EqualFold(str(filter.val), str(v))
 	}

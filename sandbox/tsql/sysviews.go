@@ -9,7 +9,7 @@ import (
 
 // sysRows is a system view or function: its columns and how to make its rows.
 type sysRows struct {
-	cols []scol
+	cols []sourceColumn
 	rows func(s *Session) [][]Value
 	more *series
 }
@@ -27,7 +27,7 @@ func (v sysRows) with(more series) sysRows {
 	return v
 }
 
-func (v sysRows) scols() []scol { return v.cols }
+func (v sysRows) scols() []sourceColumn { return v.cols }
 
 // define creates a view from columns in colList's format. Rows may omit trailing columns, which
 // default to the value after =, to false for bits, and otherwise to NULL.
@@ -58,8 +58,8 @@ func define(cols string, rows func(s *Session) [][]Value) sysRows {
 	}}
 }
 
-// empty defines a view without rows, for a feature that this server lacks.
-func empty(cols string) sysRows { return define(cols, func(*Session) [][]Value { return nil }) }
+// emptyView defines a view without rows, for a feature that this server lacks.
+func emptyView(cols string) sysRows { return define(cols, func(*Session) [][]Value { return nil }) }
 
 const columnCols = "object_id:i name:n column_id:i system_type_id:t user_type_id:i max_length:s precision:t scale:t collation_name:n is_nullable:b is_identity:b is_computed:b default_object_id:i encryption_type:i " +
 	"is_ansi_padded:b rule_object_id:i=0 xml_collection_id:i=0 generated_always_type:t=0 graph_type:i column_encryption_key_id:i encryption_algorithm_name:n " +
@@ -146,7 +146,7 @@ func systemViews() map[string]sysRows {
 	maps.Copy(views, toolViews())
 	maps.Copy(views, sessionViews())
 	maps.Copy(views, detailViews())
-	widen(views)
+	addListedColumns(views)
 	return views
 }
 
@@ -234,7 +234,7 @@ func objectRows(s *Session) (rows [][]Value) {
 		case *proc:
 			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "P ", "SQL_STORED_PROCEDURE", x.created, x.modified, false, int64(0)})
 		case *trigger:
-			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "TR", "SQL_TRIGGER", x.created, x.modified, false, x.on})
+			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "TR", "SQL_TRIGGER", x.created, x.modified, false, x.tableID})
 		case *function:
 			code, desc := x.kind()
 			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), code, desc, x.created, x.modified, false, int64(0)})
@@ -261,7 +261,7 @@ func allObjectRows(s *Session) [][]Value {
 }
 
 // columnsOfObject lists the columns of a table or view.
-func (s *Session) columnsOfObject(o any) []scol {
+func (s *Session) columnsOfObject(o any) []sourceColumn {
 	switch x := o.(type) {
 	case *table:
 		return x.scols()

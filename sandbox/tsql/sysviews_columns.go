@@ -9,9 +9,9 @@ import (
 //go:embed library/columns.txt
 var moreColumns string
 
-// widen adds the columns in library/columns.txt to the views, and creates the views that are listed
+// addListedColumns adds the columns in library/columns.txt to the views, and creates the views that are listed
 // only there.
-func widen(views map[string]sysRows) {
+func addListedColumns(views map[string]sysRows) {
 	for _, line := range strings.Split(moreColumns, "\n") {
 		name, cols, ok := strings.Cut(line, " ")
 		if !ok || name == "#" {
@@ -20,7 +20,7 @@ func widen(views map[string]sysRows) {
 		more := define(cols, func(*Session) [][]Value { return [][]Value{nil} })
 		v, known := views[name]
 		if !known {
-			views[name] = empty(cols)
+			views[name] = emptyView(cols)
 			continue
 		}
 		narrow, constants := v.rows, more.rows(nil)[0]

@@ -7,9 +7,9 @@ import (
 
 // A constraint's object ID is derived from its table's ID.
 const (
-	constraintIDs = 1000
-	foreignFrom   = 500 // offset of foreign key IDs in a table's ID range; key IDs come before them
-	checksFrom    = 750
+	constraintIDs      = 1000
+	foreignKeyIDOffset = 500 // offset of foreign key IDs in a table's ID range; key IDs come before them
+	checkIDOffset      = 750
 )
 
 const objectCols = "name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i "
@@ -47,7 +47,7 @@ func keyViews() map[string]sysRows {
 		"sys.foreign_keys": define(objectCols+"referenced_object_id:i key_index_id:i is_disabled:b is_not_trusted:b delete_referential_action:t delete_referential_action_desc:n update_referential_action:t update_referential_action_desc:n", func(s *Session) (rows [][]Value) {
 			s.eachTable(func(t *table) {
 				for i, fk := range t.foreign {
-					rows = append(rows, append(s.constraintRow(t, fk.name, foreignFrom+i, "F ", "FOREIGN_KEY_CONSTRAINT"),
+					rows = append(rows, append(s.constraintRow(t, fk.name, foreignKeyIDOffset+i, "F ", "FOREIGN_KEY_CONSTRAINT"),
 						fk.ref, int64(1), fk.disabled, fk.untrusted, actionNumber(fk.onDelete), actionName(fk.onDelete), actionNumber(fk.onUpdate), actionName(fk.onUpdate)))
 				}
 			})
@@ -57,7 +57,7 @@ func keyViews() map[string]sysRows {
 			s.eachTable(func(t *table) {
 				for i, fk := range t.foreign {
 					for j, c := range fk.cols {
-						rows = append(rows, []Value{t.id*constraintIDs + int64(foreignFrom+i), int64(j + 1), t.id, int64(c + 1), fk.ref, int64(fk.refCols[j] + 1)})
+						rows = append(rows, []Value{t.id*constraintIDs + int64(foreignKeyIDOffset+i), int64(j + 1), t.id, int64(c + 1), fk.ref, int64(fk.refCols[j] + 1)})
 					}
 				}
 			})
@@ -67,7 +67,7 @@ func keyViews() map[string]sysRows {
 			s.eachTable(func(t *table) {
 				for i, c := range t.checks {
 					col, _ := t.col(c.col) // -1 for a table-level constraint
-					rows = append(rows, append(s.constraintRow(t, c.name, checksFrom+i, "C ", "CHECK_CONSTRAINT"), int64(col+1), c.text, c.disabled, c.untrusted))
+					rows = append(rows, append(s.constraintRow(t, c.name, checkIDOffset+i, "C ", "CHECK_CONSTRAINT"), int64(col+1), c.text, c.disabled, c.untrusted))
 				}
 			})
 			return rows
@@ -211,7 +211,7 @@ func (t *table) defaultID(col int) int64 {
 	if t == nil || t.cols[col].deflt == nil {
 		return 0
 	}
-	return t.id*constraintIDs + int64(checksFrom+len(t.checks)+col)
+	return t.id*constraintIDs + int64(checkIDOffset+len(t.checks)+col)
 }
 
 // defaultText is the definition of a column's default; the server puts numbers

@@ -131,7 +131,7 @@ func (s *Session) countRows(t *table) int64 {
 	if err != nil {
 		return 0
 	}
-	row, err := st.first(context.Background(), "SELECT count(*) FROM "+t.store)
+	row, err := st.firstRow(context.Background(), "SELECT count(*) FROM "+t.store)
 	if err != nil || len(row) == 0 {
 		return 0
 	}

@@ -95,8 +95,8 @@ func (e *Engine) textOf(v Value) Value {
 
 // sessionTable binds the table-valued functions that return the SQL text for a session
 // or a handle.
-func (c *compiler) sessionTable(x *funcTable, args []*bexpr, sc *scope) (string, bool) {
-	var cols []scol
+func (c *compiler) sessionTable(x *funcTable, args []*boundExpr, sc *scope) (string, bool) {
+	var cols []sourceColumn
 	var row func(e *Engine, v Value) []Value
 	switch x.name {
 	case "DM_EXEC_SQL_TEXT", "FN_GET_SQL":
@@ -108,7 +108,7 @@ func (c *compiler) sessionTable(x *funcTable, args []*bexpr, sc *scope) (string,
 			return []Value{"Language Event", int64(0), e.textOf(textHandle(int(num(v))))}
 		}
 	}
-	if row == nil || len(args) == 0 || !strings.EqualFold(x.of.schema, "sys") {
+	if row == nil || len(args) == 0 || !strings.EqualFold(x.writtenName.schema, "sys") {
 		return "", false
 	}
 	rows := compose(tNVarCharMax, args[:1], func(e *ectx) (Value, error) {
@@ -124,7 +124,7 @@ func (c *compiler) sessionTable(x *funcTable, args []*bexpr, sc *scope) (string,
 	})
 	alias := x.alias
 	if alias == "" {
-		alias = x.of.name
+		alias = x.writtenName.name
 	}
 	return c.addRows(sc, alias, c.sqlOf(rows), cols), true
 }

@@ -30,10 +30,10 @@ func (p *parser) createType(at stmtPos) (stmt, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.word("FROM") {
+	if p.acceptWords("FROM") {
 		return p.createAlias(at, n)
 	}
-	if !p.word("AS", "TABLE") {
+	if !p.acceptWords("AS", "TABLE") {
 		return nil, p.unexpected()
 	}
 	s := &createTypeStmt{at, n, &createTableStmt{stmtPos: at}}
@@ -66,19 +66,19 @@ func (p *parser) typeOrTable() (t typ, table *tableName, err error) {
 // param parses a parameter declaration, after its name.
 func (p *parser) param(name string) (procParam, error) {
 	prm := procParam{name: name}
-	p.word("AS")
+	p.acceptWords("AS")
 	var err error
 	if prm.t, prm.table, err = p.typeOrTable(); err != nil {
 		return prm, err
 	}
-	p.word("NULL")
-	if p.op("=") {
+	p.acceptWords("NULL")
+	if p.acceptOp("=") {
 		if prm.deflt, err = p.unary(); err != nil {
 			return prm, err
 		}
 	}
-	prm.output = p.word("OUTPUT") || p.word("OUT")
-	if !p.word("READONLY") && prm.table != nil {
+	prm.output = p.acceptWords("OUTPUT") || p.acceptWords("OUT")
+	if !p.acceptWords("READONLY") && prm.table != nil {
 		return prm, abortf(352, `The table-valued parameter "%s" must be declared with the READONLY option.`, name).class(15).line(p.line())
 	}
 	return prm, nil

@@ -48,7 +48,7 @@ func zone(s string) (*time.Location, error) {
 
 // bindAtTimeZone binds AT TIME ZONE: a time with an offset is converted to the zone, and one
 // without is interpreted as local time there.
-func bindAtTimeZone(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
+func bindAtTimeZone(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	args, err := c.bindAll(x.args, sc)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func inZone(a time.Time, z *time.Location) time.Time {
 }
 
 // offsetType is datetimeoffset with the scale of the first argument.
-func offsetType(args []*bexpr) typ {
+func offsetType(args []*boundExpr) typ {
 	t := tDateTimeOffset
 	switch a := args[0].t; a.kind {
 	case kDateTime2, kDateTimeOffset:

@@ -5,21 +5,21 @@ import "slices"
 // module holds the fields that procedures, functions and triggers share.
 type module struct {
 	dates
-	hidden bool // WITH ENCRYPTION
+	encrypted bool // WITH ENCRYPTION
 }
 
 func newModule(hidden bool) module { return module{newDates(), hidden} }
 
 // trigger runs after the statements that change a table.
 type trigger struct {
-	id     int64
-	db     *database
-	schema string
-	name   string
-	on     int64 // id of the table
-	verbs  []string
-	body   []stmt
-	text   string
+	id      int64
+	db      *database
+	schema  string
+	name    string
+	tableID int64 // id of the table
+	verbs   []string
+	body    []stmt
+	text    string
 	module
 	instead, disabled bool
 }
@@ -43,13 +43,13 @@ func (p *parser) createTrigger(at stmtPos, start int, alter, orNew bool) (stmt, 
 	if s.hidden, err = p.moduleOptions(); err != nil {
 		return nil, err
 	}
-	s.instead = p.word("INSTEAD", "OF")
-	if !s.instead && !p.word("AFTER") && !p.word("FOR") {
+	s.instead = p.acceptWords("INSTEAD", "OF")
+	if !s.instead && !p.acceptWords("AFTER") && !p.acceptWords("FOR") {
 		return nil, p.unexpected()
 	}
 	for {
 		s.verbs = append(s.verbs, p.advance().upper)
-		if !p.op(",") {
+		if !p.acceptOp(",") {
 			break
 		}
 	}
@@ -78,7 +78,7 @@ func (r *runner) createTrigger(x *createTriggerStmt) error {
 	}
 	c := r.s.eng.cat
 	g := &trigger{
-		id: c.newID(), db: t.db, schema: t.schema, name: x.name.name, on: t.id, verbs: x.verbs, body: x.body, text: x.text, module: newModule(x.hidden), instead: x.instead,
+		id: c.newID(), db: t.db, schema: t.schema, name: x.name.name, tableID: t.id, verbs: x.verbs, body: x.body, text: x.text, module: newModule(x.hidden), instead: x.instead,
 	}
 	if old, ok := c.get(g.db, g.schema, g.name).(*trigger); ok { // ALTER of an existing trigger
 		g.id, g.dates = old.id, old.dates
@@ -95,7 +95,7 @@ func (c *catalog) triggers(t *table) (all []*trigger) {
 		return nil
 	}
 	c.each(t.db, func(o any) {
-		if g, ok := o.(*trigger); ok && g.on == t.id {
+		if g, ok := o.(*trigger); ok && g.tableID == t.id {
 			all = append(all, g)
 		}
 	})
@@ -115,11 +115,11 @@ func moduleRows(s *Session) (rows [][]Value) {
 	s.eachVisible(func(o any) {
 		switch x := o.(type) {
 		case *proc:
-			add(x.id, x.text, x.hidden)
+			add(x.id, x.text, x.encrypted)
 		case *trigger:
-			add(x.id, x.text, x.hidden)
+			add(x.id, x.text, x.encrypted)
 		case *function:
-			add(x.id, x.text, x.hidden)
+			add(x.id, x.text, x.encrypted)
 		case *view:
 			add(x.id, x.text, false)
 		}
@@ -130,7 +130,7 @@ func moduleRows(s *Session) (rows [][]Value) {
 func triggerRows(s *Session) (rows [][]Value) {
 	s.eachVisible(func(o any) {
 		if g, ok := o.(*trigger); ok {
-			rows = append(rows, []Value{g.name, g.id, g.on, g.disabled, "TR", int64(1), false, g.instead, g.created, g.modified})
+			rows = append(rows, []Value{g.name, g.id, g.tableID, g.disabled, "TR", int64(1), false, g.instead, g.created, g.modified})
 		}
 	})
 	return rows

@@ -41,9 +41,9 @@ func (s *Session) viewTable(v *view) *table {
 	return t
 }
 
-// changeable is the table that a statement changes, which may be a view if it has
+// targetTableOrView is the table that a statement changes, which may be a view if it has
 // an INSTEAD OF trigger.
-func (r *runner) changeable(n tableName, verb string) (*table, error) {
+func (r *runner) targetTableOrView(n tableName, verb string) (*table, error) {
 	if _, v, err := r.s.lookup(r.f, n); err == nil && v != nil {
 		if t := r.s.viewTable(v); r.insteadOfTrigger(t, verb) != nil {
 			return t, nil
@@ -58,7 +58,7 @@ func (r *runner) insertInstead(g *trigger, t *table, x *insertStmt) error {
 	plain := t.clone()
 	for i, c := range t.cols {
 		col := *c
-		col.identity, col.nullable, col.version = false, true, false
+		col.identity, col.nullable, col.isRowVersion = false, true, false
 		plain.cols[i] = &col
 	}
 	cols, err := r.insertColumns(x, t)
@@ -103,7 +103,7 @@ func (p *parser) enableTrigger(at stmtPos, table *tableName) (stmt, error) {
 		return nil, err
 	}
 	var err error
-	if !p.word("ALL") {
+	if !p.acceptWords("ALL") {
 		if s.names, err = commaList(p, p.tableName); err != nil {
 			return nil, err
 		}

@@ -12,8 +12,8 @@ type changedRows struct {
 	set           []int // columns that an UPDATE set
 }
 
-// watch returns a collector for the rows that a statement changes, if a trigger needs them.
-func (r *runner) watch(t *table, verb string) *changedRows {
+// newChangeCollector returns a collector for the rows that a statement changes, if a trigger needs them.
+func (r *runner) newChangeCollector(t *table, verb string) *changedRows {
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.firesAfter(verb) {
 			return &changedRows{}
@@ -94,7 +94,7 @@ func (r *runner) runTrigger(g *trigger, t *table, verb string, rows *changedRows
 	db := r.s.db
 	r.s.db = g.db
 	r.triggerDepth++
-	err := r.scoped(f, func() error {
+	err := r.runInFrame(f, func() error {
 		_, err := r.block(g.body)
 		return err
 	})
@@ -119,7 +119,7 @@ func (r *runner) changedTable(t *table, name string, rows [][]Value) (*table, er
 		if err := r.createStore(st, p); err != nil {
 			return err
 		}
-		w := &rowWriter{r: r, st: st, t: p, all: true}
+		w := &rowWriter{r: r, st: st, t: p, hasAllColumns: true}
 		for _, row := range rows {
 			if _, err := w.insert(row); err != nil {
 				return err
@@ -138,7 +138,7 @@ type firing struct {
 
 // bindUpdated binds UPDATE(column), which reports in a trigger whether the statement has
 // set the column.
-func bindUpdated(c *compiler, x *funcExpr, _ *scope) (*bexpr, error) {
+func bindUpdated(c *compiler, x *funcExpr, _ *scope) (*boundExpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err
 	}

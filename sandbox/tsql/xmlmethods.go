@@ -49,7 +49,7 @@ func (p *parser) method(of expr) (expr, error) {
 	return m, p.expectOp(")")
 }
 
-func (c *compiler) bindMethod(x *methodExpr, sc *scope) (*bexpr, error) {
+func (c *compiler) bindMethod(x *methodExpr, sc *scope) (*boundExpr, error) {
 	of, err := c.bindValue(x.of, sc)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (c *compiler) bindMethod(x *methodExpr, sc *scope) (*bexpr, error) {
 	default:
 		return nil, errSyntax(x.name)
 	}
-	return compose(t, []*bexpr{of}, func(e *ectx) (Value, error) {
+	return compose(t, []*boundExpr{of}, func(e *ectx) (Value, error) {
 		v, err := of.eval(e)
 		if err != nil || v == nil {
 			return nil, err
@@ -128,7 +128,7 @@ func (p *parser) nodesTable(of expr) (tableRef, error) {
 	return f, err
 }
 
-func (c *compiler) nodesSQL(x *funcTable, args []*bexpr, sc *scope) (string, error) {
+func (c *compiler) nodesSQL(x *funcTable, args []*boundExpr, sc *scope) (string, error) {
 	if args[0].t.kind != kXML || len(x.cols) != 1 {
 		return "", errSyntax("nodes")
 	}
@@ -140,7 +140,7 @@ func (c *compiler) nodesSQL(x *funcTable, args []*bexpr, sc *scope) (string, err
 	if err != nil {
 		return "", err
 	}
-	cols := []scol{{name: x.cols[0], t: typ{kind: kXML, size: maxSize}, node: true}}
+	cols := []sourceColumn{{name: x.cols[0], t: typ{kind: kXML, size: maxSize}, node: true}}
 	rows := compose(tNVarCharMax, args[:1], func(e *ectx) (Value, error) {
 		v, err := args[0].eval(e)
 		if err != nil || v == nil {

@@ -15,7 +15,7 @@ type xmlNode struct {
 	attrs    []*xmlNode
 	children []*xmlNode
 	parent   *xmlNode
-	place    int // index among its parent's children or attributes
+	index    int // index among its parent's children or attributes
 }
 
 type xmlKind uint8
@@ -44,9 +44,9 @@ func parseXML(text string) (*xmlNode, error) {
 		}
 		switch x := t.(type) {
 		case xml.StartElement:
-			n := &xmlNode{name: xmlName(x.Name), parent: at, place: len(at.children)}
+			n := &xmlNode{name: xmlName(x.Name), parent: at, index: len(at.children)}
 			for _, a := range x.Attr {
-				n.attrs = append(n.attrs, &xmlNode{kind: xmlAttribute, name: xmlName(a.Name), value: a.Value, parent: n, place: len(n.attrs)})
+				n.attrs = append(n.attrs, &xmlNode{kind: xmlAttribute, name: xmlName(a.Name), value: a.Value, parent: n, index: len(n.attrs)})
 			}
 			at.children = append(at.children, n)
 			at = n
@@ -58,7 +58,7 @@ func parseXML(text string) (*xmlNode, error) {
 			at = at.parent
 		case xml.CharData:
 			if s := string(x); strings.TrimSpace(s) != "" {
-				at.children = append(at.children, &xmlNode{kind: xmlString, value: s, parent: at, place: len(at.children)})
+				at.children = append(at.children, &xmlNode{kind: xmlString, value: s, parent: at, index: len(at.children)})
 			}
 		}
 	}

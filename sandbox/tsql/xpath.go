@@ -136,7 +136,7 @@ func (n *xmlNavigator) moveToSibling(by int) bool {
 	if n.kind == xmlAttribute {
 		list = n.parent.attrs
 	}
-	return n.to(at(list, n.place+by))
+	return n.to(at(list, n.index+by))
 }
 
 func (n *xmlNavigator) to(o *xmlNode) bool {

@@ -36,8 +36,8 @@ var fleetDrivers = []driver{
 }
 
 const (
-	// lap limits one run of a driver's clients, because driver cases time out after five minutes.
-	lap = 3 * time.Minute
+	// maxLapDuration limits one run of a driver's clients, because driver cases time out after five minutes.
+	maxLapDuration = 3 * time.Minute
 	// fleetClients is how many busy clients a driver has, and how many idle ones.
 	fleetClients = 5
 	drainTime    = 30 * time.Second
@@ -48,7 +48,7 @@ const (
 // Applications do not notice a rolling restart of their fleet.
 func TestProgramRestartsReachNoApplication(t *testing.T) {
 	t.Parallel() // the test spends most of its time waiting
-	judgeFleet(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
+	checkFleetRestarts(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
 		if suite == "jdbc" { // allow for connections that were never idle while their node drained
 			crossed += fleetClients * f.forcedDrains
 		}
@@ -77,19 +77,19 @@ func TestProgramRestartsOutlastPools(t *testing.T) {
 // HikariCP does not validate recently used ones.
 func TestProgramKilledNodesCostRequestsUnderWay(t *testing.T) {
 	t.Parallel()
-	judgeFleet(t, syscall.SIGKILL, func(f *fleet, suite string, crossed int) int {
+	checkFleetRestarts(t, syscall.SIGKILL, func(f *fleet, suite string, crossed int) int {
 		if suite == "jdbc" {
-			return fleetClients * f.ended
+			return fleetClients * f.terminations
 		}
-		return crossed + f.ended // allow one error per killed node
+		return crossed + f.terminations // allow one error per killed node
 	})
 }
 
-// judgeFleet stops each node with a signal, and checks the drivers that can recover a
+// checkFleetRestarts stops each node with a signal, and checks the drivers that can recover a
 // connection. Their idle clients must see no errors, and their busy clients no more than
 // the callback returns. Its argument crossed is the number of requests that may have
 // raced with the close of their connection.
-func judgeFleet(t *testing.T, end syscall.Signal, most func(f *fleet, suite string, crossed int) int) {
+func checkFleetRestarts(t *testing.T, end syscall.Signal, most func(f *fleet, suite string, crossed int) int) {
 	t.Helper()
 	rounds := fleetRounds(t)
 	f := startFleet(t, drainTime, fleetDrivers)
@@ -188,12 +188,12 @@ func (c *counts) add(out []byte) error {
 }
 
 type fleet struct {
-	t       *testing.T
-	cluster *rig.Cluster
-	drivers []driver
-	drain   time.Duration
-	env     []string // environment of the drivers' programs
-	ended   int      // number of node terminations
+	t            *testing.T
+	cluster      *rig.Cluster
+	drivers      []driver
+	drain        time.Duration
+	env          []string // environment of the drivers' programs
+	terminations int      // number of node terminations
 	// forcedDrains counts the drains that had to close connections in use.
 	forcedDrains int
 }
@@ -288,7 +288,7 @@ func (f *fleet) runLap(told map[string]*counts, rounds int, end syscall.Signal) 
 		f.await(d, filepath.Join(folder, d.suite), ended[i])
 	}
 	begun := time.Now()
-	for ; done < rounds && (done == 0 || time.Since(begun) < lap*time.Duration(done)/time.Duration(done+1)); done++ {
+	for ; done < rounds && (done == 0 || time.Since(begun) < maxLapDuration*time.Duration(done)/time.Duration(done+1)); done++ {
 		for _, n := range f.cluster.Nodes {
 			f.restart(n, end)
 		}
@@ -315,7 +315,7 @@ func (f *fleet) restart(n *rig.Node, end syscall.Signal) {
 		f.t.Fatal(err)
 	}
 	took := time.Since(begun)
-	f.ended++
+	f.terminations++
 	if took > f.drain*9/10 {
 		f.forcedDrains++
 	}

@@ -151,9 +151,9 @@ func wantRefusal(t *testing.T, what string, err error, text string) {
 	}
 }
 
-// whileValid retries attempt with increasing ticket lifetimes, until an attempt
+// retryWithLongerTickets retries attempt with increasing ticket lifetimes, until an attempt
 // finishes before its tickets expire.
-func whileValid(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
+func retryWithLongerTickets(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
 	t.Helper()
 	for ; lifetime < hangTimeout; lifetime *= 2 {
 		validUntil, err := attempt(lifetime)

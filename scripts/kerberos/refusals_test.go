@@ -38,7 +38,7 @@ func testBadTokens(t *testing.T, d *domain, mode string) {
 	wantRefusal(t, "a wrong binding", s.logInWithToken(token), "bound to another TLS connection")
 
 	var expired time.Time
-	whileValid(t, 4*time.Second, func(lifetime time.Duration) (time.Time, error) {
+	retryWithLongerTickets(t, 4*time.Second, func(lifetime time.Duration) (time.Time, error) {
 		short, validUntil, expiredBy, err := s.withShortTicket(t, u.account, lifetime)
 		if expired = expiredBy; err == nil {
 			token, err = short.tickets.Token(s.spn, realmtest.TokenOptions{})

@@ -17,9 +17,9 @@ const clientsPerAccount = 100
 // pooling a connection is reused only after its client leaves, so they disconnect after each round.
 type clientGroup struct {
 	user
-	site    *site
-	stay    bool
-	clients [clientsPerAccount]client
+	site          *site
+	stayConnected bool
+	clients       [clientsPerAccount]client
 }
 
 // request sends three requests from one client, which logs in first if necessary.
@@ -32,7 +32,7 @@ func (c *clientGroup) request(i int, server string) (err error) {
 	for n := 0; n < 3 && err == nil; n++ {
 		err = c.clients[i].checkIdentity(c.loginName(), server)
 	}
-	if !c.stay {
+	if !c.stayConnected {
 		c.disconnect(i)
 	}
 	return err
@@ -49,8 +49,8 @@ func (c *clientGroup) disconnectAll() {
 	}
 }
 
-// round lets all clients send requests concurrently, and returns the distinct errors.
-func round(server string, crowds ...*clientGroup) error {
+// runRound lets all clients send requests concurrently, and returns the distinct errors.
+func runRound(server string, crowds ...*clientGroup) error {
 	var wg sync.WaitGroup
 	var distinct sync.Map
 	for i := range clientsPerAccount {
@@ -74,27 +74,27 @@ func round(server string, crowds ...*clientGroup) error {
 func testManyClients(t *testing.T, d *domain, mode string) {
 	s := d.poolingSite(t, mode)
 	s.start(t)
-	renewing, lapsing := &clientGroup{site: s, stay: mode == transaction}, &clientGroup{site: s, stay: mode == transaction}
+	renewing, lapsing := &clientGroup{site: s, stayConnected: mode == transaction}, &clientGroup{site: s, stayConnected: mode == transaction}
 	defer renewing.disconnectAll()
 	defer lapsing.disconnectAll()
 
 	// All clients log in with short-lived tickets. Then one more client of the first
 	// account logs in with a new ticket.
 	var expired time.Time
-	whileValid(t, 15*time.Second, func(lifetime time.Duration) (time.Time, error) {
+	retryWithLongerTickets(t, 15*time.Second, func(lifetime time.Duration) (time.Time, error) {
 		renewing.disconnectAll()
 		lapsing.disconnectAll()
 		renewed, other := s.newUser(t), s.newUser(t) // use new accounts, because the node remembers earlier tickets
 		first, validUntil, _, err1 := s.withShortTicket(t, renewed.account, lifetime)
 		second, _, expiredBy, err2 := s.withShortTicket(t, other.account, lifetime)
 		renewing.user, lapsing.user, expired = first, second, expiredBy
-		err := errors.Join(err1, err2, round("primary", renewing, lapsing))
+		err := errors.Join(err1, err2, runRound("primary", renewing, lapsing))
 		renewing.user = renewed
 		return validUntil, errors.Join(err, s.checkLogin(renewed, renewed.loginName()))
 	})
 	testwait.Pause(t.Context(), time.Until(expired))
 
-	if lapsing.stay {
+	if lapsing.stayConnected {
 		// The expired account's clients stay connected until the account has no server connection left.
 		s.primary.KillAll()
 		for _, c := range lapsing.clients {
@@ -107,10 +107,10 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 	}
 	lapsing.user = s.withNewTickets(t, lapsing.account)
 	before := s.primary.TotalLogins()
-	check(t, round("primary", renewing, lapsing))
+	check(t, runRound("primary", renewing, lapsing))
 
 	s.failOver(t)
-	check(t, round("replica", renewing, lapsing))
+	check(t, runRound("replica", renewing, lapsing))
 
 	logins := s.primary.TotalLogins() - before + s.replica.TotalLogins()
 	t.Logf("%d server logins in the last two rounds", logins)

@@ -17,15 +17,15 @@ const gracePeriod = 10 * time.Second
 
 // command is a program to run within a time limit.
 type command struct {
-	args  []string
-	env   []string // in addition to the inherited variables
-	limit time.Duration
+	args    []string
+	env     []string // in addition to the inherited variables
+	timeout time.Duration
 }
 
 // run runs the command in its own process group. The terminal's Ctrl-C therefore reaches it
 // only through ctx, which then stops all of its descendants.
 func (c command) run(ctx context.Context, stdout, stderr io.Writer) error {
-	ctx, cancel := withLimit(ctx, c.limit)
+	ctx, cancel := withTimeout(ctx, c.timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.args[0], c.args[1:]...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), c.env...), stdout, stderr
@@ -52,7 +52,7 @@ func (c command) output(ctx context.Context) (string, error) {
 	return strings.TrimSpace(stdout.String()), nil
 }
 
-func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+func withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 }
 
@@ -76,8 +76,8 @@ func poll(ctx context.Context, attempt func() (done bool, err error)) error {
 	}
 }
 
-// exited reports whether err is a program's own exit status, and not a timeout or an interruption.
-func exited(err error) bool {
+// isExitError reports whether err is a program's own exit status, and not a timeout or an interruption.
+func isExitError(err error) bool {
 	var exit *exec.ExitError
 	return errors.As(err, &exit)
 }

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	queryLimit  = time.Minute
-	changeLimit = 3 * time.Minute // timeout for creating or removing the container
-	pullLimit   = 30 * time.Minute
+	queryTimeout  = time.Minute
+	changeTimeout = 3 * time.Minute // timeout for creating or removing the container
+	pullTimeout   = 30 * time.Minute
 
 	minMemoryMB = 2000 // with less, SQL Server refuses to start
 	service     = "sql"
@@ -23,7 +23,7 @@ const (
 
 // checkDocker describes the Docker engine, or returns why it cannot run SQL Server.
 func checkDocker(ctx context.Context) (string, error) {
-	out, err := command{args: []string{"docker", "info", "--format", "{{json .}}"}, limit: queryLimit}.output(ctx)
+	out, err := command{args: []string{"docker", "info", "--format", "{{json .}}"}, timeout: queryTimeout}.output(ctx)
 	var info struct {
 		ServerVersion, OSType, Architecture string
 		MemTotal                            int64
@@ -77,13 +77,13 @@ func (c *container) compose(limit time.Duration, args ...string) command {
 			"docker", "compose", "--project-name", c.project,
 			"--file", "scripts/sqlserver/compose.yaml", "--env-file", "docker/.env.example",
 		}, args...),
-		env:   []string{"MSSQL_SA_PASSWORD=" + c.password, "GOSSIP_SECRET_KEY=unused"},
-		limit: limit,
+		env:     []string{"MSSQL_SA_PASSWORD=" + c.password, "GOSSIP_SECRET_KEY=unused"},
+		timeout: limit,
 	}
 }
 
 func (c *container) image(ctx context.Context) (string, error) {
-	name, err := c.compose(queryLimit, "config", "--images").output(ctx)
+	name, err := c.compose(queryTimeout, "config", "--images").output(ctx)
 	if err != nil {
 		return "", fmt.Errorf("this test needs Docker Compose 2.20 or later, but `docker compose config` failed: %w", err)
 	}
@@ -92,16 +92,16 @@ func (c *container) image(ctx context.Context) (string, error) {
 
 // create downloads the image if it is missing, and starts the container.
 func (c *container) create(ctx context.Context) (err error) {
-	if _, err := c.compose(pullLimit, "pull", "--quiet").output(ctx); err != nil {
+	if _, err := c.compose(pullTimeout, "pull", "--quiet").output(ctx); err != nil {
 		return fmt.Errorf("cannot download the image: %w", err)
 	}
 	// Do not interrupt this command: Docker could still create the container after the
 	// cleanup has run.
 	ctx = context.WithoutCancel(ctx)
-	if _, err := c.compose(changeLimit, "up", "--detach").output(ctx); err != nil {
+	if _, err := c.compose(changeTimeout, "up", "--detach").output(ctx); err != nil {
 		return fmt.Errorf("cannot start the container: %w", err)
 	}
-	if c.id, err = c.compose(queryLimit, "ps", "--all", "--quiet", service).output(ctx); err != nil {
+	if c.id, err = c.compose(queryTimeout, "ps", "--all", "--quiet", service).output(ctx); err != nil {
 		return fmt.Errorf("cannot find the container: %w", err)
 	}
 	return nil
@@ -121,7 +121,7 @@ type inspection struct {
 }
 
 func (c *container) inspect(ctx context.Context) (i inspection, err error) {
-	out, err := command{args: []string{"docker", "container", "inspect", "--format", "{{json .}}", c.id}, limit: queryLimit}.output(ctx)
+	out, err := command{args: []string{"docker", "container", "inspect", "--format", "{{json .}}", c.id}, timeout: queryTimeout}.output(ctx)
 	if err != nil {
 		return i, fmt.Errorf("cannot inspect the container: %w", err)
 	}
@@ -129,8 +129,8 @@ func (c *container) inspect(ctx context.Context) (i inspection, err error) {
 	return i, err
 }
 
-// exit returns an error if the container has stopped.
-func (i inspection) exit() error {
+// exitError returns an error if the container has stopped.
+func (i inspection) exitError() error {
 	switch {
 	case i.State.Running:
 		return nil
@@ -150,7 +150,7 @@ func (c *container) awaitHealthy(ctx context.Context) (imageID string, err error
 		}
 		imageID = i.Image
 		health := i.State.Health
-		if err := i.exit(); err != nil || health.Status == "healthy" {
+		if err := i.exitError(); err != nil || health.Status == "healthy" {
 			return true, err
 		}
 		if len(health.Log) == 0 {
@@ -163,7 +163,7 @@ func (c *container) awaitHealthy(ctx context.Context) (imageID string, err error
 
 // address returns the published address of SQL Server.
 func (c *container) address(ctx context.Context) (string, error) {
-	out, err := c.compose(queryLimit, "port", service, "1433").output(ctx)
+	out, err := c.compose(queryTimeout, "port", service, "1433").output(ctx)
 	if err != nil {
 		return "", fmt.Errorf("cannot find the published port: %w", err)
 	}
@@ -176,7 +176,7 @@ func (c *container) address(ctx context.Context) (string, error) {
 // log returns the container's log, or the reason why it is unavailable.
 func (c *container) log(ctx context.Context) string {
 	var out excerpt
-	if err := c.compose(queryLimit, "logs", "--no-color", "--no-log-prefix").run(context.WithoutCancel(ctx), &out, &out); err != nil {
+	if err := c.compose(queryTimeout, "logs", "--no-color", "--no-log-prefix").run(context.WithoutCancel(ctx), &out, &out); err != nil {
 		fmt.Fprintln(&out, "cannot read the log:", err)
 	}
 	return out.String()
@@ -184,7 +184,7 @@ func (c *container) log(ctx context.Context) string {
 
 // remove removes whatever exists of the container, its network and its volume.
 func (c *container) remove(ctx context.Context) error {
-	if _, err := c.compose(changeLimit, "down", "--volumes", "--timeout", "1").output(context.WithoutCancel(ctx)); err != nil {
+	if _, err := c.compose(changeTimeout, "down", "--volumes", "--timeout", "1").output(context.WithoutCancel(ctx)); err != nil {
 		return fmt.Errorf("run `docker compose --project-name %s down --volumes`, because the removal failed: %w", c.project, err)
 	}
 	return nil

@@ -32,7 +32,7 @@ If you accept them, run: make sqlserver ACCEPT_EULA=Y`
 func main() {
 	r := runner{goCommand: cmp.Or(os.Getenv("GO"), "go")}
 	flag.StringVar(&r.report.Sluice, "version", "devel", "version of Sluice")
-	flag.DurationVar(&r.startLimit, "start-timeout", 5*time.Minute, "maximum time for SQL Server to become ready")
+	flag.DurationVar(&r.startTimeout, "start-timeout", 5*time.Minute, "maximum time for SQL Server to become ready")
 	path := flag.String("report", time.Now().Format("bin/sqlserver-20060102-150405.md"), "file to write")
 	flag.Parse()
 
@@ -95,7 +95,7 @@ func (r *runner) prepare(ctx context.Context, reportPath string) (err error) {
 
 // selectSuites returns the requested driver suites, or all if none is requested.
 func selectSuites(ctx context.Context, requested []string) ([]string, error) {
-	out, err := command{args: []string{"bash", "scripts/drivers/run.sh", "--list"}, limit: queryLimit}.output(ctx)
+	out, err := command{args: []string{"bash", "scripts/drivers/run.sh", "--list"}, timeout: queryTimeout}.output(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the driver suites: %w", err)
 	}

@@ -272,7 +272,7 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 // The real Docker Compose resolves the configuration files, which needs no Docker engine.
 func TestProgramComposeIsolatesTheServer(t *testing.T) {
 	c := newContainer()
-	config := c.compose(queryLimit, "config", "--format", "json")
+	config := c.compose(queryTimeout, "config", "--format", "json")
 	cmd := exec.CommandContext(t.Context(), need(t, "docker-compose"), config.args[2:]...)
 	cmd.Dir = root
 	cmd.Env = append(append(cmd.Environ(), config.env...), "COMPOSE_PROJECT_NAME=sluice", "MSSQL_IMAGE=example/sql:2019", "ACCEPT_EULA=Y")

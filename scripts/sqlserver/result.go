@@ -86,7 +86,7 @@ var comparedResponses = regexp.MustCompile(`(\d+) answers compared`)
 var neverSucceeded = regexp.MustCompile(`never succeeded: .*`)
 
 func oracleResult(run *testRun) result {
-	res := run.judge("TestLeakOracle")
+	res := run.resultFor("TestLeakOracle")
 	var list strings.Builder
 	total := 0
 	for _, t := range run.tests {
@@ -117,7 +117,7 @@ var caseCounts = regexp.MustCompile(`drivers: (\d+ passed, \d+ failed, \d+ skipp
 
 func suiteResult(suite string, run *testRun) result {
 	name := "TestDriversOnExternalServer/" + suite
-	res := run.judge(name)
+	res := run.resultFor(name)
 	var modes []string
 	for _, mode := range []string{"session", "transaction"} {
 		if t := run.find(name + "/" + mode); t != nil && t.match(caseCounts) != "" {

@@ -11,20 +11,20 @@ import (
 
 // Time limits of the steps. They include compilation, and a driver's first build.
 const (
-	buildLimit  = 20 * time.Minute
-	verifyLimit = 20 * time.Minute
-	oracleLimit = 2 * time.Hour
-	suiteLimit  = 45 * time.Minute
+	buildTimeout  = 20 * time.Minute
+	verifyTimeout = 20 * time.Minute
+	oracleTimeout = 2 * time.Hour
+	suiteTimeout  = 45 * time.Minute
 )
 
 // runner runs the steps in order, and collects their results.
 type runner struct {
-	goCommand  string
-	startLimit time.Duration
-	suites     []string
-	container  *container
-	server     server
-	report     report
+	goCommand    string
+	startTimeout time.Duration
+	suites       []string
+	container    *container
+	server       server
+	report       report
 }
 
 type step struct {
@@ -76,10 +76,10 @@ func (r *runner) do(ctx context.Context, s step) status {
 // its state, the tests continue.
 func (r *runner) stillRunning(ctx context.Context) bool {
 	i, err := r.container.inspect(ctx)
-	if err != nil || i.exit() == nil {
+	if err != nil || i.exitError() == nil {
 		return true
 	}
-	r.do(ctx, step{"SQL Server keeps running", func(ctx context.Context) result { return r.serverFailure(ctx, i.exit()) }})
+	r.do(ctx, step{"SQL Server keeps running", func(ctx context.Context) result { return r.serverFailure(ctx, i.exitError()) }})
 	return false
 }
 
@@ -93,7 +93,7 @@ func (r *runner) start(ctx context.Context) result {
 	if err := r.container.create(ctx); err != nil {
 		return r.serverFailure(ctx, err)
 	}
-	ctx, cancel := withLimit(ctx, r.startLimit)
+	ctx, cancel := withTimeout(ctx, r.startTimeout)
 	defer cancel()
 	var err error
 	if r.report.ImageID, err = r.container.awaitHealthy(ctx); err != nil {
@@ -133,7 +133,7 @@ func (r *runner) verify(ctx context.Context, args ...string) result {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	sluice := filepath.Join(dir, "sluice")
-	build := command{args: []string{r.goCommand, "build", "-ldflags", "-X main.version=" + r.report.Sluice, "-o", sluice, "./cmd/node"}, limit: buildLimit}
+	build := command{args: []string{r.goCommand, "build", "-ldflags", "-X main.version=" + r.report.Sluice, "-o", sluice, "./cmd/node"}, timeout: buildTimeout}
 	if _, err := build.output(ctx); err != nil {
 		return failure(fmt.Errorf("cannot build sluice: %w", err))
 	}
@@ -141,28 +141,28 @@ func (r *runner) verify(ctx context.Context, args ...string) result {
 	var text excerpt
 	err = command{
 		// The timeout allows for a server under emulation.
-		args:  append([]string{sluice, "verify", "--timeout", "1m", "--json"}, args...),
-		env:   []string{"SQLCMDPASSWORD=" + r.server.password},
-		limit: verifyLimit,
+		args:    append([]string{sluice, "verify", "--timeout", "1m", "--json"}, args...),
+		env:     []string{"SQLCMDPASSWORD=" + r.server.password},
+		timeout: verifyTimeout,
 	}.run(ctx, &document, &text)
 	return verifyResult(document.Bytes(), text.String(), err)
 }
 
 func (r *runner) oracle(ctx context.Context) result {
-	return oracleResult(r.external(ctx, "oracle", oracleLimit))
+	return oracleResult(r.external(ctx, "oracle", oracleTimeout))
 }
 
 func (r *runner) suite(ctx context.Context, name string) result {
-	return suiteResult(name, r.external(ctx, "drivers", suiteLimit, "SUITES="+name))
+	return suiteResult(name, r.external(ctx, "drivers", suiteTimeout, "SUITES="+name))
 }
 
 // external runs one part of `make external`.
 func (r *runner) external(ctx context.Context, part string, limit time.Duration, env ...string) *testRun {
 	var run testRun
 	run.err = command{
-		args:  []string{"bash", "scripts/drivers/external.sh", part, "-json"},
-		env:   append(env, "SLUICE_TEST_SERVER="+r.server.dsn()),
-		limit: limit,
+		args:    []string{"bash", "scripts/drivers/external.sh", part, "-json"},
+		env:     append(env, "SLUICE_TEST_SERVER="+r.server.dsn()),
+		timeout: limit,
 	}.run(ctx, &run, &run)
 	return &run
 }

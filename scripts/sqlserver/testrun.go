@@ -72,9 +72,9 @@ func (r *testRun) find(name string) *test {
 	return nil
 }
 
-// judge returns the result of a run whose purpose is the named test. The run passes
+// resultFor returns the result of a run whose purpose is the named test. The run passes
 // only if that test passed, no other failed, and the command succeeded.
-func (r *testRun) judge(name string) result {
+func (r *testRun) resultFor(name string) result {
 	res := result{Status: failed}
 	var failures []string
 	for _, t := range r.tests {
@@ -90,7 +90,7 @@ func (r *testRun) judge(name string) result {
 		}
 	}
 	switch {
-	case r.err != nil && (len(failures) == 0 || !exited(r.err)):
+	case r.err != nil && (len(failures) == 0 || !isExitError(r.err)):
 		res.Summary = r.err.Error()
 	case len(failures) > 0:
 		res.Summary = "failures in " + strings.Join(failures, ", ")

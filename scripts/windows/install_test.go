@@ -13,7 +13,7 @@ import (
 func testInstallPage(t *testing.T, m *machine) {
 	s := m.newSite(t, `C:\ProgramData\Sluice`)
 	t.Cleanup(func() { logOnFailure(t, s.file("logs/sluice.log")) })
-	check(t, os.WriteFile(filepath.Join(m.native(home), "connections.txt"), []byte(connectionString(s.server)+"\r\n"), 0o600))
+	check(t, os.WriteFile(filepath.Join(m.hostPath(home), "connections.txt"), []byte(connectionString(s.server)+"\r\n"), 0o600))
 	// The page's commands in order, each with the action or check that follows it.
 	steps := []struct {
 		command string
@@ -52,7 +52,7 @@ func testInstallPage(t *testing.T, m *machine) {
 	}
 	for _, line := range installCommands(t, m) {
 		const script = `C:\install.bat`
-		check(t, os.WriteFile(m.native(script), []byte("@echo off\r\ncd /d \""+home+"\"\r\n"+line+"\r\nexit %errorlevel%\r\n"), 0o600))
+		check(t, os.WriteFile(m.hostPath(script), []byte("@echo off\r\ncd /d \""+home+"\"\r\n"+line+"\r\nexit %errorlevel%\r\n"), 0o600))
 		output, status := m.run(t, "cmd", "/c", script)
 		if status != 0 {
 			t.Fatalf("%s: exit status %d\n%s", line, status, output)
@@ -69,7 +69,7 @@ func testInstallPage(t *testing.T, m *machine) {
 
 // installCommands returns the lines of the code blocks about Windows.
 func installCommands(t *testing.T, m *machine) (lines []string) {
-	page, err := os.ReadFile(filepath.Join(m.native(home), "docs", "install.md"))
+	page, err := os.ReadFile(filepath.Join(m.hostPath(home), "docs", "install.md"))
 	check(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Install on Windows\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -72,7 +72,7 @@ func newMachine(t *testing.T) *machine {
 	unpacked := t.TempDir()
 	check(t, os.CopyFS(unpacked, archive))
 	check(t, archive.Close())
-	check(t, os.Rename(filepath.Join(unpacked, folder), m.native(home)))
+	check(t, os.Rename(filepath.Join(unpacked, folder), m.hostPath(home)))
 	return m
 }
 

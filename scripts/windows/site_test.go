@@ -45,7 +45,7 @@ func (m *machine) newSite(t *testing.T, dir string) *site {
 func (m *machine) configuredSite(t *testing.T, name string) *site {
 	s := m.newSite(t, `C:\Sluice Tests\`+name)
 	input := `C:\` + name + ".txt"
-	check(t, os.WriteFile(s.native(input), []byte(connectionString(s.server)+"\r\n"), 0o600))
+	check(t, os.WriteFile(s.hostPath(input), []byte(connectionString(s.server)+"\r\n"), 0o600))
 	s.sluice(t, "init", "--admin-token", "--dir", s.dir, input)
 	s.adapt(t)
 	return s
@@ -112,7 +112,7 @@ func (s *site) edit(t *testing.T, name string, change func(file map[string]any))
 	check(t, os.WriteFile(s.file(name), []byte("\ufeff"+strings.ReplaceAll(string(text), "\n", "\r\n")), 0o600))
 }
 
-func (s *site) file(name string) string { return filepath.Join(s.native(s.dir), name) }
+func (s *site) file(name string) string { return filepath.Join(s.hostPath(s.dir), name) }
 
 // serve runs the node in the foreground until the test ends.
 func (s *site) serve(t *testing.T) {

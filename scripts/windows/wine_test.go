@@ -82,10 +82,10 @@ func bootWine(t *testing.T) *wine {
 // awaitBoot waits until the prefix can run Go programs.
 func (w *wine) awaitBoot(t *testing.T) {
 	check(t, w.shell.AwaitReady(t.Context(), 2*hangTimeout, func() bool {
-		_, err := os.Stat(w.native(`C:\booted`))
+		_, err := os.Stat(w.hostPath(`C:\booted`))
 		return err == nil
 	}))
-	definition, library := filepath.Join(w.dir, "shim.def"), w.native(`C:\windows\system32\bcryptprimitives.dll`)
+	definition, library := filepath.Join(w.dir, "shim.def"), w.hostPath(`C:\windows\system32\bcryptprimitives.dll`)
 	if _, err := os.Stat(library); err == nil { // later versions of Wine include the library
 		return
 	}
@@ -97,8 +97,8 @@ func (w *wine) awaitBoot(t *testing.T) {
 
 func (w *wine) prefix() string { return filepath.Join(w.dir, "prefix") }
 
-// native translates a path on drive C to a path on the host.
-func (w *wine) native(path string) string {
+// hostPath translates a path on drive C to a path on the host.
+func (w *wine) hostPath(path string) string {
 	return filepath.Join(w.prefix(), "drive_c", strings.ReplaceAll(strings.TrimPrefix(path, `C:\`), `\`, "/"))
 }
 

@@ -176,9 +176,9 @@ func (m *Mux) receiveFrame(h Header) error {
 		if packet != nil && !s.closed {
 			s.packets = append(s.packets, packet)
 		}
-		s.finished = s.finished || h.Flag == Fin
+		s.peerFinished = s.peerFinished || h.Flag == Fin
 		s.changed.Broadcast()
-		m.forget(s)
+		m.removeSession(s)
 	}
 	return nil
 }
@@ -189,9 +189,9 @@ func (m *Mux) validate(h Header) error {
 	return m.state.Pass(m.side.Other(), h)
 }
 
-// forget drops a session that both sides have ended. It is called with mu held.
-func (m *Mux) forget(s *Session) {
-	if s.closed && s.finished && m.sessions[s.id] == s {
+// removeSession drops a session that both sides have ended. It is called with mu held.
+func (m *Mux) removeSession(s *Session) {
+	if s.closed && s.peerFinished && m.sessions[s.id] == s {
 		delete(m.sessions, s.id)
 	}
 }

@@ -19,7 +19,7 @@ type Session struct {
 	// Guarded by the mux's mu.
 	changed       sync.Cond
 	packets       [][]byte // received packets; the first may be partly consumed
-	finished      bool     // the other side will send nothing more
+	peerFinished  bool     // the other side will send nothing more
 	closed        bool     // closed at this end
 	readDeadline  deadline
 	writeDeadline deadline
@@ -43,7 +43,7 @@ func (s *Session) Read(b []byte) (int, error) {
 	m.mu.Lock()
 	for len(s.packets) == 0 || len(b) == 0 {
 		err := s.terminalError(&s.readDeadline)
-		if err == nil && s.finished {
+		if err == nil && s.peerFinished {
 			err = io.EOF
 		}
 		if err != nil || len(b) == 0 {
@@ -125,7 +125,7 @@ func (s *Session) send(packet []byte) error {
 		m.mu.Lock()
 		for !m.state.Sendable(s.id, m.side) {
 			err := s.terminalError(&s.writeDeadline)
-			if err == nil && s.finished {
+			if err == nil && s.peerFinished {
 				err = io.ErrClosedPipe // the peer will never reopen the flow-control window
 			}
 			if err != nil {
@@ -182,7 +182,7 @@ func (s *Session) Close() error {
 		}
 	}
 	s.changed.Broadcast()
-	m.forget(s)
+	m.removeSession(s)
 	m.mu.Unlock()
 	if !due {
 		return nil

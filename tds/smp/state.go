@@ -23,9 +23,9 @@ const (
 	// Window is how many DATA frames each side may send before the other acknowledges
 	// them. It is not negotiated: all implementations use the same value.
 	Window = 4
-	// ackAfter is the ACK threshold: an ACK is due when more than this many frames
+	// ackThreshold is the ACK threshold: an ACK is due when more than this many frames
 	// have been consumed since the window was last announced.
-	ackAfter = 2
+	ackThreshold = 2
 )
 
 // State tracks the sessions of one connection from the frames of both sides. An
@@ -41,11 +41,11 @@ type State struct {
 
 type session struct {
 	id    uint16
-	sides [2]half
+	sides [2]sideState
 }
 
-// half is the state of one side of a session.
-type half struct {
+// sideState is the state of one side of a session.
+type sideState struct {
 	seq      uint32 // sequence number of the last DATA frame
 	window   uint32 // the largest seq that this side lets the other send
 	consumed uint32 // number of the peer's DATA frames consumed; only endpoints count them
@@ -74,7 +74,7 @@ func (s *State) find(id uint16) (at int, ok bool) {
 
 // sidesOf returns both sides of a session, nil if it is not open. The pointer is valid
 // until the next session begins or ends.
-func (s *State) sidesOf(id uint16) *[2]half {
+func (s *State) sidesOf(id uint16) *[2]sideState {
 	if at, ok := s.find(id); ok {
 		return &s.sessions[at].sides
 	}
@@ -145,7 +145,7 @@ func (s *State) syn(from Side, h Header) error {
 	if s.sessions == nil {
 		s.sessions = make([]session, 0, 1)
 	}
-	s.sessions = slices.Insert(s.sessions, at, session{h.Session, [2]half{{window: h.Window}, {window: Window}}})
+	s.sessions = slices.Insert(s.sessions, at, session{h.Session, [2]sideState{{window: h.Window}, {window: Window}}})
 	return nil
 }
 
@@ -180,7 +180,7 @@ func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 		return ack, false
 	}
 	h[side].consumed++
-	if h[side].consumed+Window-h[side].window <= ackAfter {
+	if h[side].consumed+Window-h[side].window <= ackThreshold {
 		return ack, false
 	}
 	ack, err := s.frame(id, side, Ack, 0)

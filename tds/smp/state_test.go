@@ -68,7 +68,7 @@ func TestWindowWraps(t *testing.T) {
 	if _, err := s.Begin(3); err != nil {
 		t.Fatal(err)
 	}
-	*s.sidesOf(3) = [2]half{{seq: ^uint32(1), window: ^uint32(1), consumed: ^uint32(5)}, {seq: ^uint32(1), window: 1, consumed: ^uint32(0) - 2}}
+	*s.sidesOf(3) = [2]sideState{{seq: ^uint32(1), window: ^uint32(1), consumed: ^uint32(5)}, {seq: ^uint32(1), window: 1, consumed: ^uint32(0) - 2}}
 	for _, want := range []uint32{^uint32(0), 0, 1} {
 		if h, err := s.Send(3, Client, 8); err != nil || h.Seq != want {
 			t.Fatalf("%+v, %v instead of %d", h, err, want)

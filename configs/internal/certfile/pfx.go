@@ -150,7 +150,7 @@ func chainOf(key crypto.PublicKey, all []*x509.Certificate) []*x509.Certificate 
 	chain, used := []*x509.Certificate{leaf}, map[string]bool{string(leaf.Raw): true}
 	for i := 0; i < len(chain); i++ { // a cross-signed CA has several certificates
 		for _, c := range all {
-			if issued(c, chain[i]) && !used[string(c.Raw)] {
+			if isIssuerOf(c, chain[i]) && !used[string(c.Raw)] {
 				chain, used[string(c.Raw)] = append(chain, c), true
 			}
 		}
@@ -158,7 +158,7 @@ func chainOf(key crypto.PublicKey, all []*x509.Certificate) []*x509.Certificate 
 	return chain
 }
 
-// issued reports whether c names ca as its issuer. Verifying the signature is the client's job.
-func issued(ca, c *x509.Certificate) bool {
+// isIssuerOf reports whether c names ca as its issuer. Verifying the signature is the client's job.
+func isIssuerOf(ca, c *x509.Certificate) bool {
 	return bytes.Equal(ca.RawSubject, c.RawIssuer) || len(c.AuthorityKeyId) > 0 && bytes.Equal(ca.SubjectKeyId, c.AuthorityKeyId)
 }

@@ -60,7 +60,7 @@ func (*probe) Expires() time.Time { return time.Time{} }
 func (*probe) Federated() bool    { return true }
 
 func (p *probe) Begin(_ context.Context, to credential.Server, l *tds.Login7) (credential.Exchange, error) {
-	return p, federate(l, to, libraryMSAL, []byte{p.workflow})
+	return p, setFedAuth(l, to, libraryMSAL, []byte{p.workflow})
 }
 
 func (p *probe) Challenge(t tds.Token, body []byte) ([]byte, error) {

@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-func wide(s string) (b []byte) {
+func toUTF16(s string) (b []byte) {
 	for _, c := range []byte(s) {
 		b = append(b, c, 0)
 	}
@@ -29,7 +29,7 @@ func jwt(claims, signature string) string {
 }
 
 func identityOf(token string) credential.Identity {
-	id, _ := identify(wide(token), sha256.Sum256([]byte(token)))
+	id, _ := identify(toUTF16(token), sha256.Sum256([]byte(token)))
 	return id
 }
 
@@ -76,20 +76,20 @@ func TestWhichTokensShareConnections(t *testing.T) {
 	}
 }
 
-// scripted is a client's connection with a fixed input.
-type scripted struct {
+// scriptedConn is a client's connection with a fixed input.
+type scriptedConn struct {
 	net.Conn
 	in *bytes.Reader
 }
 
-func (s scripted) Read(b []byte) (int, error) { return s.in.Read(b) }
-func (scripted) Write(b []byte) (int, error)  { return len(b), nil }
-func (scripted) SetDeadline(time.Time) error  { return nil }
+func (s scriptedConn) Read(b []byte) (int, error) { return s.in.Read(b) }
+func (scriptedConn) Write(b []byte) (int, error)  { return len(b), nil }
+func (scriptedConn) SetDeadline(time.Time) error  { return nil }
 
 var verified = credential.Server{Encrypted: true, Verified: true}
 
-// challenging returns a server that responds to each probe with a challenge, and counts the probes.
-func challenging(server string, probes *int) credential.Destination {
+// challengingServer returns a server that responds to each probe with a challenge, and counts the probes.
+func challengingServer(server string, probes *int) credential.Destination {
 	return credential.Destination{Bucket: "b", Server: server, Probe: func(ctx context.Context, c credential.Credential) error {
 		*probes++
 		e, err := c.Begin(ctx, verified, new(tds.Login7))
@@ -106,13 +106,13 @@ func challenging(server string, probes *int) credential.Destination {
 func authenticate(a *Authenticator, feature, input []byte) (*credential.Login, error) {
 	return a.Authenticate(context.Background(), &credential.Client{
 		Login: &tds.Login7{Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: feature}}},
-		Conn:  scripted{in: bytes.NewReader(input)}, TLS: new(tls.ConnectionState),
-		Destination: func() (credential.Destination, error) { return challenging("s", new(int)), nil },
+		Conn:  scriptedConn{in: bytes.NewReader(input)}, TLS: new(tls.ConnectionState),
+		Destination: func() (credential.Destination, error) { return challengingServer("s", new(int)), nil },
 	})
 }
 
 func inLogin(token string) []byte {
-	return appendLengthPrefixed([]byte{librarySecurityToken << 1}, wide(token))
+	return appendLengthPrefixed([]byte{librarySecurityToken << 1}, toUTF16(token))
 }
 
 func TestAuthorityIsCachedForEachServer(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAuthorityIsCachedForEachServer(t *testing.T) {
 	}
 	probes := 0
 	for _, server := range []string{"one", "one", "two", "two"} {
-		if info, err := as.infoFor(t.Context(), challenging(server, &probes), 1); err != nil || string(info) != server {
+		if info, err := as.infoFor(t.Context(), challengingServer(server, &probes), 1); err != nil || string(info) != server {
 			t.Errorf("got %q, %v from %s", info, err, server)
 		}
 	}
@@ -171,7 +171,7 @@ func TestOversizedTokenIsRejected(t *testing.T) {
 }
 
 func inMessage(token string) []byte {
-	return tds.AppendMessage(nil, tds.PacketFedAuthToken, 0, 0, tds.DefaultPacketSize, appendLengthPrefixed(nil, appendLengthPrefixed(nil, wide(token))))
+	return tds.AppendMessage(nil, tds.PacketFedAuthToken, 0, 0, tds.DefaultPacketSize, appendLengthPrefixed(nil, appendLengthPrefixed(nil, toUTF16(token))))
 }
 
 func FuzzAuthenticate(f *testing.F) {

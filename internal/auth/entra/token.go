@@ -28,7 +28,7 @@ func (t *token) Begin(_ context.Context, to credential.Server, l *tds.Login7) (c
 		return nil, err
 	}
 	defer clear(raw)
-	return t, federate(l, to, librarySecurityToken, appendLengthPrefixed(nil, raw))
+	return t, setFedAuth(l, to, librarySecurityToken, appendLengthPrefixed(nil, raw))
 }
 
 var errNotFederated error = &credential.Error{Kind: credential.Rejected, Text: "the server does not use Entra ID authentication"}

@@ -54,10 +54,10 @@ func decodeTokenMessage(payload []byte) ([]byte, error) {
 	return data, nil
 }
 
-// federate makes l a login with a FEDAUTH feature and no other credential. It fails unless the server
+// setFedAuth makes l a login with a FEDAUTH feature and no other credential. It fails unless the server
 // is authenticated, because anyone who has a token can use it, and FEDAUTHINFO tells clients where to
 // send their own secrets.
-func federate(l *tds.Login7, to credential.Server, library byte, data []byte) error {
+func setFedAuth(l *tds.Login7, to credential.Server, library byte, data []byte) error {
 	if !to.Encrypted || !to.Verified {
 		return &credential.Error{Kind: credential.Unencrypted, Text: "an Entra ID login needs backend_tls.mode verify-full or strict"}
 	}

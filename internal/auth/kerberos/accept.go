@@ -30,7 +30,7 @@ type Client struct {
 
 	principal   principal
 	forwardable bool
-	evidence    messages.Ticket // the user's encrypted ticket, presented to the KDC for delegation
+	userTicket  messages.Ticket // the user's encrypted ticket, presented to the KDC for delegation
 }
 
 // Delegable returns an error if no KDC would delegate the client's ticket.
@@ -38,7 +38,7 @@ func (c *Client) Delegable() error {
 	if c.forwardable {
 		return nil
 	}
-	return fail(Sensitive, "the ticket of %s cannot be delegated: the account is sensitive or in Protected Users, or the client did not request a forwardable ticket (kinit -f); "+
+	return newError(Sensitive, "the ticket of %s cannot be delegated: the account is sensitive or in Protected Users, or the client did not request a forwardable ticket (kinit -f); "+
 		"otherwise put the server's own SPN in the connection string, or use auth.mode mapped", c.Name)
 }
 
@@ -71,18 +71,18 @@ func (a *Acceptor) Accept(k *Keytab, token []byte, ch Channel, now time.Time) (c
 	var auth types.Authenticator
 	if decrypt(req.EncryptedAuthenticator, sessionKey, keyusage.AP_REQ_AUTHENTICATOR, auth.Unmarshal) != nil ||
 		!c.principal.is(principal{auth.CName, auth.CRealm}) || auth.Cusec < 0 || auth.Cusec > 999999 {
-		return nil, nil, fail(InvalidToken, "the Kerberos authenticator does not match the ticket")
+		return nil, nil, newError(InvalidToken, "the Kerberos authenticator does not match the ticket")
 	}
 	sent, gssFlags, ok := parseGSSChecksum(auth.Cksum)
 	if !ok {
-		return nil, nil, fail(InvalidToken, "the Kerberos authenticator has no GSS-API checksum")
+		return nil, nil, newError(InvalidToken, "the Kerberos authenticator has no GSS-API checksum")
 	}
 	stamp := auth.CTime.Add(time.Duration(auth.Cusec) * time.Microsecond)
 	if skew := stamp.Sub(now).Abs(); skew > maxSkew {
 		return nil, nil, skewError("the client", skew)
 	}
 	if !a.replays.admit(c.Name, req.EncryptedAuthenticator.Cipher, stamp, now) {
-		return nil, nil, fail(Replay, "the Kerberos token of %s was already used; open a new connection", c.Name)
+		return nil, nil, newError(Replay, "the Kerberos token of %s was already used; open a new connection", c.Name)
 	}
 	if err := ch.check(sent); err != nil {
 		return nil, nil, err
@@ -92,7 +92,7 @@ func (a *Acceptor) Accept(k *Keytab, token []byte, ch Channel, now time.Time) (c
 	}
 	apRep, err := newAPRep(sessionKey, auth)
 	if err != nil {
-		return nil, nil, fail(InvalidToken, "cannot answer the Kerberos token: %v", err)
+		return nil, nil, newError(InvalidToken, "cannot answer the Kerberos token: %v", err)
 	}
 	return c, replyToken(apRep, mechanism), nil
 }
@@ -100,10 +100,10 @@ func (a *Acceptor) Accept(k *Keytab, token []byte, ch Channel, now time.Time) (c
 func parseRequest(token []byte) (req messages.APReq, mechanism []byte, err error) {
 	raw, mechanism, ok := parseInitial(token)
 	if !ok {
-		return req, nil, fail(NotKerberos, "the client did not send a Kerberos ticket, and probably uses NTLM")
+		return req, nil, newError(NotKerberos, "the client did not send a Kerberos ticket, and probably uses NTLM")
 	}
 	if decode(req.Unmarshal, raw) != nil {
-		return req, nil, fail(InvalidToken, "the Kerberos token is malformed")
+		return req, nil, newError(InvalidToken, "the Kerberos token is malformed")
 	}
 	return req, mechanism, nil
 }
@@ -118,11 +118,11 @@ func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, session
 	case errors.Is(err, errWrongKey):
 		return nil, sessionKey, foreignTicket(k, t)
 	case err != nil, len(part.CName.NameString) == 0, hasFlag(part.Flags, flags.Invalid):
-		return nil, sessionKey, fail(InvalidToken, "the Kerberos ticket is invalid")
+		return nil, sessionKey, newError(InvalidToken, "the Kerberos ticket is invalid")
 	case part.CName.NameString[0] == "WELLKNOWN":
-		return nil, sessionKey, fail(InvalidToken, "anonymous Kerberos tickets are not accepted")
+		return nil, sessionKey, newError(InvalidToken, "anonymous Kerberos tickets are not accepted")
 	case !isAES(part.Key.KeyType):
-		return nil, sessionKey, fail(WeakEncryption, "the session key of %s is not an AES key; enable AES on the client and for the account %s", who, k)
+		return nil, sessionKey, newError(WeakEncryption, "the session key of %s is not an AES key; enable AES on the client and for the account %s", who, k)
 	case !now.Before(part.EndTime):
 		return nil, sessionKey, expiredError(who, part.EndTime)
 	case part.StartTime.Sub(now) > maxSkew:
@@ -130,11 +130,11 @@ func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, session
 	}
 	c = &Client{
 		Name: who.String(), Expires: part.EndTime, principal: who, forwardable: hasFlag(part.Flags, flags.Forwardable),
-		evidence: encryptedOnly(t),
+		userTicket: encryptedOnly(t),
 	}
 	var logon logonName
-	if logon, c.SID, c.Groups, err = membership(part.AuthorizationData, serviceKey); err != nil {
-		return nil, sessionKey, fail(InvalidToken, "the PAC in the ticket of %s is invalid: %v", who, err)
+	if logon, c.SID, c.Groups, err = parseMembership(part.AuthorizationData, serviceKey); err != nil {
+		return nil, sessionKey, newError(InvalidToken, "the PAC in the ticket of %s is invalid: %v", who, err)
 	}
 	if logon.account != "" { // the ticket's own name may be an alias that the client chose, such as a UPN
 		c.Name = principal{types.PrincipalName{NameString: []string{logon.account}}, part.CRealm}.String()
@@ -154,9 +154,9 @@ func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, session
 func foreignTicket(k *Keytab, t messages.Ticket) error {
 	spn := t.SName.PrincipalNameString()
 	if !isAES(t.EncPart.EType) {
-		return fail(ForeignTicket, "the ticket for %.200q is not encrypted with AES; if that SPN belongs to %s, enable AES for the account", spn, k)
+		return newError(ForeignTicket, "the ticket for %.200q is not encrypted with AES; if that SPN belongs to %s, enable AES for the account", spn, k)
 	}
-	e := fail(ForeignTicket, "the ticket for %.200q (key version %d) does not match the keytab of %s (key version %d); register the SPN on that account, or replace the keytab if it is outdated",
+	e := newError(ForeignTicket, "the ticket for %.200q (key version %d) does not match the keytab of %s (key version %d); register the SPN on that account, or replace the keytab if it is outdated",
 		spn, t.EncPart.KVNO, k, k.Version())
 	e.ticket = &t
 	return e
@@ -173,11 +173,11 @@ func encryptedOnly(t messages.Ticket) messages.Ticket {
 func (ch Channel) check(sent binding) error {
 	switch {
 	case ch.TLS == nil:
-		return fail(Unencrypted, "a Kerberos login needs an encrypted connection; set Encrypt=True in the client, or tls.mode to on")
+		return newError(Unencrypted, "a Kerberos login needs an encrypted connection; set Encrypt=True in the client, or tls.mode to on")
 	case sent != binding{} && sent != clientBinding(ch.TLS):
-		return fail(WrongBinding, "the Kerberos token is bound to another TLS connection; nothing between the client and Sluice may terminate TLS")
+		return newError(WrongBinding, "the Kerberos token is bound to another TLS connection; nothing between the client and Sluice may terminate TLS")
 	case sent == binding{} && ch.RequireBinding:
-		return fail(WrongBinding, "the Kerberos token has no channel binding, which kerberos.require_channel_binding requires; use a driver that supports Extended Protection")
+		return newError(WrongBinding, "the Kerberos token has no channel binding, which kerberos.require_channel_binding requires; use a driver that supports Extended Protection")
 	}
 	return nil
 }
@@ -192,9 +192,9 @@ func newAPRep(sessionKey types.EncryptionKey, auth types.Authenticator) ([]byte,
 }
 
 func skewError(peer string, skew time.Duration) *Error {
-	return fail(ClockSkew, "the clocks of Sluice and %s differ by %v, which is more than Kerberos allows; synchronize them", peer, skew.Round(time.Second))
+	return newError(ClockSkew, "the clocks of Sluice and %s differ by %v, which is more than Kerberos allows; synchronize them", peer, skew.Round(time.Second))
 }
 
 func expiredError(who principal, at time.Time) *Error {
-	return fail(Expired, "the Kerberos ticket of %s expired at %s; obtain a new ticket and reconnect", who, at.UTC().Format(time.RFC3339))
+	return newError(Expired, "the Kerberos ticket of %s expired at %s; obtain a new ticket and reconnect", who, at.UTC().Format(time.RFC3339))
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	maxKDCWait = 30 * time.Second
-	tgtAge     = 10 * time.Minute // the account logs in to the KDC again after this long
+	maxTGTAge  = 10 * time.Minute // the account logs in to the KDC again after this long
 	cacheSize  = 4096             // capacity of the identity cache and of the ticket cache
 )
 
@@ -35,7 +35,7 @@ type Account struct {
 
 	mu         sync.Mutex
 	lastPeriod uint64
-	periods    *simplelru.LRU[string, *period] // current approval period of each identity
+	periods    *simplelru.LRU[string, *approvalPeriod] // current approval period of each identity
 	tickets    *simplelru.LRU[ticketKey, *cachedTicket]
 }
 
@@ -47,8 +47,8 @@ type settings struct {
 	problem *lastProblem
 }
 
-// period is an interval of at most ReverifyAfter in which the KDC's approval of an identity is reused.
-type period struct {
+// approvalPeriod is an interval of at most ReverifyAfter in which the KDC's approval of an identity is reused.
+type approvalPeriod struct {
 	id       uint64
 	start    time.Time
 	approved atomic.Bool // the KDC has issued a ticket
@@ -62,7 +62,7 @@ type ticketKey struct {
 // NewAccount returns an Account. It does not contact the KDC.
 func NewAccount(o Options) *Account {
 	a := &Account{}
-	a.periods, _ = simplelru.NewLRU[string, *period](cacheSize, nil) // fails only for a size of 0
+	a.periods, _ = simplelru.NewLRU[string, *approvalPeriod](cacheSize, nil) // fails only for a size of 0
 	a.tickets, _ = simplelru.NewLRU[ticketKey, *cachedTicket](cacheSize, nil)
 	a.Update(o)
 	return a
@@ -83,9 +83,9 @@ func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
 // SPN returns the service principal name of the SQL Server instance at a host and port.
 func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
 
-// period returns the user's current KDC approval period, or of the account itself if
+// currentPeriod returns the user's current KDC approval period, or of the account itself if
 // user is nil.
-func (a *Account) period(user *Client) *period {
+func (a *Account) currentPeriod(user *Client) *approvalPeriod {
 	s, now := a.settings.Load(), time.Now()
 	identity := s.Keytab.Principal()
 	if user != nil {
@@ -96,7 +96,7 @@ func (a *Account) period(user *Client) *period {
 	p, ok := a.periods.Get(identity)
 	if !ok || now.Sub(p.start) >= s.ReverifyAfter {
 		a.lastPeriod++
-		p = &period{id: a.lastPeriod, start: now}
+		p = &approvalPeriod{id: a.lastPeriod, start: now}
 		a.periods.Add(identity, p)
 	}
 	return p
@@ -105,7 +105,7 @@ func (a *Account) period(user *Client) *period {
 // refuseDuringOutage returns an error if a login during period p needs a KDC, and none is
 // reachable. The login would otherwise wait for the KDC while it occupies a slot, and an
 // open connection may have been closed to free that slot.
-func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
+func (a *Account) refuseDuringOutage(ctx context.Context, p *approvalPeriod) error {
 	s := a.settings.Load()
 	if p.approved.Load() || !s.kdcs.failing.Load() {
 		return nil
@@ -119,7 +119,7 @@ func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
 	return nil
 }
 
-func (a *Account) cached(spn string, p *period) *cachedTicket {
+func (a *Account) ticketCacheEntry(spn string, p *approvalPeriod) *cachedTicket {
 	key := ticketKey{p.id, spn}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -137,11 +137,11 @@ func (a *Account) request(ctx context.Context, spn string, user *Client) (*ticke
 		return nil, expiredError(user.principal, user.Expires)
 	}
 	s := a.settings.Load()
-	tgt, err := s.logIn(ctx, tgtAge)
+	tgt, err := s.logIn(ctx, maxTGTAge)
 	if err != nil {
 		return nil, err
 	}
-	t, err := requestTicket(ctx, s.kdcs, tgt, spn, user, a.stamp())
+	t, err := requestTicket(ctx, s.kdcs, tgt, spn, user, a.nextTimestamp())
 	return t, explainRequest(err, s.Keytab, spn, user)
 }
 
@@ -149,8 +149,8 @@ func (s *settings) logIn(ctx context.Context, maxAge time.Duration) (*ticket, er
 	return s.tgt.get(ctx, nil, maxAge, func(ctx context.Context) (*ticket, error) { return logIn(ctx, s.kdcs, s.Keytab) })
 }
 
-// stamp returns the time for an authenticator. Servers treat a repeated timestamp as a replay.
-func (a *Account) stamp() time.Time {
+// nextTimestamp returns the time for an authenticator. Servers treat a repeated timestamp as a replay.
+func (a *Account) nextTimestamp() time.Time {
 	for {
 		last, now := a.lastStamp.Load(), time.Now().UnixMicro()
 		if now <= last && last-now < time.Second.Microseconds() { // a larger gap means that the clock was set back

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	hintInterval  = 10 * time.Minute
-	diagnoseAfter = time.Minute // bounds the KDC logins that unauthenticated clients can cause
-	diagnoseWait  = 2 * time.Second
+	hintInterval     = 10 * time.Minute
+	diagnoseInterval = time.Minute // bounds the KDC logins that unauthenticated clients can cause
+	diagnoseTimeout  = 2 * time.Second
 )
 
 // Authenticator is the credential.Authenticator for Windows Authentication. Set its fields before the first use.
@@ -29,8 +29,8 @@ type Authenticator struct {
 	Mapped bool
 	Log    *slog.Logger
 
-	mu     sync.Mutex
-	hinted map[Cause]time.Time
+	mu         sync.Mutex
+	lastHintAt map[Cause]time.Time
 }
 
 // Authenticate implements credential.Authenticator. It leaves NTLM, and tickets for other accounts, to be relayed.
@@ -39,12 +39,12 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		return nil, nil
 	}
 	user, reply, err := a.Acceptor.Accept(a.Account.Keytab(), c.Login.SSPI, Channel{c.TLS, a.RequireBinding}, time.Now())
-	var p *period
+	var p *approvalPeriod
 	switch cause := CauseOf(err); {
 	case cause == NotKerberos, cause == ForeignTicket:
 		return nil, a.decline(ctx, c.Login, err)
 	case err == nil && !a.Mapped:
-		if p, err = a.Account.period(user), user.Delegable(); err == nil {
+		if p, err = a.Account.currentPeriod(user), user.Delegable(); err == nil {
 			err = a.Account.refuseDuringOutage(ctx, p)
 		}
 	}
@@ -101,9 +101,9 @@ func (a *Authenticator) diagnose(ctx context.Context, l *tds.Login7, why error) 
 		!strings.EqualFold(firstLabel(e.ticket.SName.NameString[1]), firstLabel(strings.TrimPrefix(l.ServerName, "tcp:"))) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, diagnoseWait)
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	if _, err := s.logIn(ctx, diagnoseAfter); CauseOf(err) == OutdatedKeytab {
+	if _, err := s.logIn(ctx, diagnoseInterval); CauseOf(err) == OutdatedKeytab {
 		return err
 	}
 	return nil
@@ -119,12 +119,12 @@ func firstLabel(host string) string {
 func (a *Authenticator) hintDue(c Cause) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if last, ok := a.hinted[c]; ok && time.Since(last) < hintInterval {
+	if last, ok := a.lastHintAt[c]; ok && time.Since(last) < hintInterval {
 		return false
 	}
-	if a.hinted == nil {
-		a.hinted = map[Cause]time.Time{}
+	if a.lastHintAt == nil {
+		a.lastHintAt = map[Cause]time.Time{}
 	}
-	a.hinted[c] = time.Now()
+	a.lastHintAt[c] = time.Now()
 	return true
 }

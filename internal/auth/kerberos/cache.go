@@ -47,7 +47,7 @@ func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Durati
 	case c.sem <- struct{}{}:
 		defer func() { <-c.sem }()
 	case <-ctx.Done():
-		return nil, fail(KDCUnreachable, "the KDC did not answer in time; check the domain controllers and kerberos.kdcs")
+		return nil, newError(KDCUnreachable, "the KDC did not answer in time; check the domain controllers and kerberos.kdcs")
 	}
 	switch now := time.Now(); {
 	case c.usable(now, maxAge):
@@ -77,5 +77,5 @@ func (c *cachedTicket) usable(now time.Time, maxAge time.Duration) bool {
 }
 
 func sameTicket(a, b *Client) bool {
-	return a == b || a != nil && b != nil && bytes.Equal(a.evidence.EncPart.Cipher, b.evidence.EncPart.Cipher)
+	return a == b || a != nil && b != nil && bytes.Equal(a.userTicket.EncPart.Cipher, b.userTicket.EncPart.Cipher)
 }

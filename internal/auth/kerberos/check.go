@@ -10,7 +10,7 @@ import (
 func (a *Account) CheckKeytab(ctx context.Context) error {
 	ctx, cancel := withKDCTimeout(ctx)
 	defer cancel()
-	_, err := a.settings.Load().logIn(ctx, tgtAge)
+	_, err := a.settings.Load().logIn(ctx, maxTGTAge)
 	return err
 }
 
@@ -33,7 +33,7 @@ func (a *Account) CheckDelegation(ctx context.Context, spn string) error {
 		return err
 	}
 	if _, _, err := openTicket(a.Keytab(), t.encrypted, time.Now()); err == nil {
-		return fail(WrongSPN, "the server's SPN %s is registered on Sluice's account %s; move it to SQL Server's service account", spn, a.Keytab())
+		return newError(WrongSPN, "the server's SPN %s is registered on Sluice's account %s; move it to SQL Server's service account", spn, a.Keytab())
 	}
 	return a.delegateSelf(ctx, spn)
 }
@@ -49,7 +49,7 @@ func (a *Account) explainDelegation(ctx context.Context, spn string, user *Clien
 	if CauseOf(err) != NoDelegation || a.delegateSelf(ctx, spn) != nil {
 		return err
 	}
-	return fail(Disabled, "the KDC refused to delegate %s to %s; check that the account is not disabled, locked, expired or sensitive", user.Name, spn)
+	return newError(Disabled, "the KDC refused to delegate %s to %s; check that the account is not disabled, locked, expired or sensitive", user.Name, spn)
 }
 
 func (a *Account) delegateSelf(ctx context.Context, spn string) error {
@@ -58,7 +58,7 @@ func (a *Account) delegateSelf(ctx context.Context, spn string) error {
 		return err
 	}
 	if !self.forwardable {
-		return fail(NoDelegation, "the account %s gets no forwardable tickets; it must not be sensitive or in Protected Users", a.Keytab())
+		return newError(NoDelegation, "the account %s gets no forwardable tickets; it must not be sensitive or in Protected Users", a.Keytab())
 	}
 	_, err = a.request(ctx, spn, self)
 	return err
@@ -72,7 +72,7 @@ func (a *Account) ownClient(ctx context.Context, spn string) (*Client, error) {
 	}
 	t, err := a.request(ctx, name, nil)
 	if CauseOf(err) == WrongSPN {
-		return nil, fail(WrongSPN, "clients cannot get tickets for Sluice; run setspn -S %s with the account %s", spn, k)
+		return nil, newError(WrongSPN, "clients cannot get tickets for Sluice; run setspn -S %s with the account %s", spn, k)
 	} else if err != nil {
 		return nil, err
 	}

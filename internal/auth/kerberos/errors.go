@@ -45,7 +45,7 @@ type Error struct {
 func (e *Error) Error() string { return e.text }
 func (e *Error) Unwrap() error { return e.Cause }
 
-func fail(c Cause, format string, args ...any) *Error {
+func newError(c Cause, format string, args ...any) *Error {
 	return &Error{Cause: c, text: fmt.Sprintf(format, args...)}
 }
 

@@ -67,7 +67,7 @@ func logIn(ctx context.Context, to *kdcs, k *Keytab) (t *ticket, err error) {
 			continue
 		}
 		t, err = logInWith(ctx, to, k, key.EncryptionKey)
-		switch code(err) {
+		switch refusalCode(err) {
 		case errorcode.KDC_ERR_PREAUTH_FAILED:
 			rejected = append(rejected, key.version)
 		case errorcode.KDC_ERR_ETYPE_NOSUPP, errorcode.KDC_ERR_PREAUTH_REQUIRED: // the account has no key of this type
@@ -128,7 +128,7 @@ func requestTicket(ctx context.Context, to *kdcs, tgt *ticket, spn string, user 
 	if user != nil {
 		client = user.principal
 		body.KDCOptions = bits(flags.Forwardable, optionCNameInAdditionalTicket)
-		body.AdditionalTickets = []messages.Ticket{user.evidence}
+		body.AdditionalTickets = []messages.Ticket{user.userTicket}
 		value, err := asn1.Marshal(struct {
 			Flags asn1.BitString `asn1:"explicit,tag:0"`
 		}{bits(pacOptionResourceBased)})

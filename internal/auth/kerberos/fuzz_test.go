@@ -59,7 +59,7 @@ func FuzzAuthenticator(f *testing.F) {
 func FuzzAuthorizationData(f *testing.F) {
 	f.Add(kerberostest.PAC("alice", 1001, []uint32{2001}, fuzzKey)[0].ADData)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, user, groups, _ := membership(types.AuthorizationData{{ADType: 1, ADData: data}}, fuzzKey)
+		_, user, groups, _ := parseMembership(types.AuthorizationData{{ADType: 1, ADData: data}}, fuzzKey)
 		if user != "" && (user != kerberostest.SID(1001) || len(groups) != 2 || groups[0] != kerberostest.SID(2001)) {
 			t.Fatalf("an altered PAC is accepted: %s %v", user, groups)
 		}

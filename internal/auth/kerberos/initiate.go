@@ -50,13 +50,13 @@ func (i initiator) Format(f fmt.State, _ rune) {
 func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login7) (credential.Exchange, error) {
 	// Login-only TLS protects one packet, which is smaller than many tickets.
 	if !to.Encrypted {
-		return nil, toCredentialError(fail(Unencrypted, "a Kerberos login needs an encrypted server connection; set backend_tls.mode to required or verify-full"))
+		return nil, toCredentialError(newError(Unencrypted, "a Kerberos login needs an encrypted server connection; set backend_tls.mode to required or verify-full"))
 	}
 	ctx, cancel := withKDCTimeout(ctx)
 	defer cancel()
 	spn := SPN(strings.TrimSuffix(to.Host, "."), to.Port)
-	p := i.account.period(i.user)
-	cached := i.account.cached(spn, p)
+	p := i.account.currentPeriod(i.user)
+	cached := i.account.ticketCacheEntry(spn, p)
 	t, err := cached.get(ctx, i.user, math.MaxInt64, func(ctx context.Context) (*ticket, error) {
 		t, err := i.account.request(ctx, spn, i.user)
 		if err = i.account.explainDelegation(ctx, spn, i.user, err); !errors.Is(ctx.Err(), context.Canceled) {
@@ -68,11 +68,11 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 		return nil, toCredentialError(err)
 	}
 	p.approved.Store(true)
-	stamp := i.account.stamp()
+	stamp := i.account.nextTimestamp()
 	sum := gssChecksum(uniqueBinding(to.TLS), gssMutual|gssReplay|gssSequence)
 	req, err := t.apReq(sum, stamp, keyusage.AP_REQ_AUTHENTICATOR, bits(flags.APOptionMutualRequired))
 	if err != nil {
-		return nil, toCredentialError(fail(KDCFailure, "the ticket for %s is unusable: %v", spn, err))
+		return nil, toCredentialError(newError(KDCFailure, "the ticket for %s is unusable: %v", spn, err))
 	}
 	l.OptionFlags2 |= tds.LoginIntegratedSecurity
 	l.UserName, l.Password, l.SSPI = "", "", initialToken(req)
@@ -105,7 +105,7 @@ func (p *serverProof) verify(token []byte) error {
 		if r, ok := errors.AsType[*refusal](err); ok && r.code == errorcode.KRB_AP_ERR_SKEW {
 			return skewError("the server", r.skew)
 		}
-		return fail(WrongSPN, "the server rejected the ticket (%v); check that %s is registered on SQL Server's service account", err, p.spn)
+		return newError(WrongSPN, "the server rejected the ticket (%v); check that %s is registered on SQL Server's service account", err, p.spn)
 	}
 	var rep messages.APRep
 	var part messages.EncAPRepPart
@@ -125,7 +125,7 @@ func (p *serverProof) Accepted([]tds.Feature) error {
 }
 
 func (p *serverProof) unprovenError() error {
-	return fail(ServerUnproven, "the server did not prove that it is %s; check the host, and that the SPN is registered on SQL Server's service account", p.spn)
+	return newError(ServerUnproven, "the server did not prove that it is %s; check the host, and that the SPN is registered on SQL Server's service account", p.spn)
 }
 
 // toCredentialError classifies an Error for the pooling code. Only faults of the user's own account or token

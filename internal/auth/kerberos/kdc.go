@@ -136,5 +136,5 @@ func (k *kdcs) sendTo(ctx context.Context, address string, request []byte) ([]by
 
 func (k *kdcs) unreachable(err error) *Error {
 	k.failing.Store(true)
-	return fail(KDCUnreachable, "no KDC of %s is reachable (%s); check the domain controllers and kerberos.kdcs", k.realm, strings.ReplaceAll(err.Error(), "\n", ": "))
+	return newError(KDCUnreachable, "no KDC of %s is reachable (%s); check the domain controllers and kerberos.kdcs", k.realm, strings.ReplaceAll(err.Error(), "\n", ": "))
 }

@@ -25,9 +25,9 @@ const (
 // logonName is a user's account name and the NetBIOS name of its domain.
 type logonName struct{ domain, account string }
 
-// membership returns the user's account name, SID and sorted group SIDs from a ticket's authorization
+// parseMembership returns the user's account name, SID and sorted group SIDs from a ticket's authorization
 // data. All are empty if the KDC issues no groups, as with MIT's KDC.
-func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name logonName, user string, groups []string, err error) {
+func parseMembership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name logonName, user string, groups []string, err error) {
 	raw, err := findPAC(data)
 	if raw == nil || err != nil {
 		return name, "", nil, err

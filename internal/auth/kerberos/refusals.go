@@ -24,8 +24,8 @@ func parseRefusal(raw []byte) error {
 	return &refusal{e.ErrorCode, time.Since(e.STime).Abs()}
 }
 
-// code returns the code of a refusal, or 0 for any other error.
-func code(err error) int32 {
+// refusalCode returns the code of a refusal, or 0 for any other error.
+func refusalCode(err error) int32 {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r.code
 	}
@@ -34,45 +34,45 @@ func code(err error) int32 {
 
 // isUnavailable recognizes the reply of a domain controller that is starting or shutting down.
 func isUnavailable(reply []byte) bool {
-	return code(parseRefusal(reply)) == errorcode.KDC_ERR_SVC_UNAVAILABLE
+	return refusalCode(parseRefusal(reply)) == errorcode.KDC_ERR_SVC_UNAVAILABLE
 }
 
 func outdatedKeytab(k *Keytab) *Error {
-	return fail(OutdatedKeytab, "the KDC rejected the key of %s (key version %d): the keytab is outdated; create a new keytab and reload", k, k.Version())
+	return newError(OutdatedKeytab, "the KDC rejected the key of %s (key version %d): the keytab is outdated; create a new keytab and reload", k, k.Version())
 }
 
 // explainLogin turns a failure to obtain a ticket-granting ticket into an Error.
 func explainLogin(err error, k *Keytab) error {
-	switch code(err) {
+	switch refusalCode(err) {
 	case errorcode.KDC_ERR_C_PRINCIPAL_UNKNOWN:
-		return fail(ServiceDisabled, "the KDC does not know %s; check the keytab's principal", k)
+		return newError(ServiceDisabled, "the KDC does not know %s; check the keytab's principal", k)
 	case errorcode.KDC_ERR_CLIENT_REVOKED, errorcode.KDC_ERR_NAME_EXP:
-		return fail(ServiceDisabled, "the keytab's account %s is disabled, locked or expired; enable it", k)
+		return newError(ServiceDisabled, "the keytab's account %s is disabled, locked or expired; enable it", k)
 	case errorcode.KDC_ERR_KEY_EXPIRED:
-		return fail(OutdatedKeytab, "the password of %s has expired; change it, create a new keytab and reload", k)
+		return newError(OutdatedKeytab, "the password of %s has expired; change it, create a new keytab and reload", k)
 	case errorcode.KDC_ERR_ETYPE_NOSUPP, errorcode.KDC_ERR_PREAUTH_REQUIRED:
-		return fail(WeakEncryption, "the KDC accepts none of the AES keys of %s; enable AES for the account, reset its password and create a new keytab", k)
+		return newError(WeakEncryption, "the KDC accepts none of the AES keys of %s; enable AES for the account, reset its password and create a new keytab", k)
 	}
 	return explain(err, "the login of "+k.Principal())
 }
 
 // explainRequest turns a failure to obtain a ticket for spn into an Error. user is nil without delegation.
 func explainRequest(err error, k *Keytab, spn string, user *Client) error {
-	switch code(err) {
+	switch refusalCode(err) {
 	case errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN, errorcode.KDC_ERR_MUST_USE_USER2USER:
-		return fail(WrongSPN, "the SPN %s is not registered; use the server's fully qualified name as the host, or run setspn -S %[1]s with SQL Server's service account", spn)
+		return newError(WrongSPN, "the SPN %s is not registered; use the server's fully qualified name as the host, or run setspn -S %[1]s with SQL Server's service account", spn)
 	case errorcode.KDC_ERR_PRINCIPAL_NOT_UNIQUE:
-		return fail(WrongSPN, "the SPN %s is registered on several accounts; find them with setspn -X, and keep only SQL Server's service account", spn)
+		return newError(WrongSPN, "the SPN %s is registered on several accounts; find them with setspn -X, and keep only SQL Server's service account", spn)
 	case errorcode.KDC_ERR_ETYPE_NOSUPP:
-		return fail(WeakEncryption, "the KDC cannot issue an AES session key for %s; enable AES for SQL Server's service account", spn)
+		return newError(WeakEncryption, "the KDC cannot issue an AES session key for %s; enable AES for SQL Server's service account", spn)
 	case errorcode.KDC_ERR_CLIENT_REVOKED, errorcode.KDC_ERR_C_PRINCIPAL_UNKNOWN, errorcode.KDC_ERR_NAME_EXP, errorcode.KDC_ERR_KEY_EXPIRED:
 		if user == nil {
 			return explainLogin(err, k)
 		}
-		return fail(Disabled, "the account %s is disabled, locked, expired or deleted; ask a domain administrator", user.Name)
+		return newError(Disabled, "the account %s is disabled, locked, expired or deleted; ask a domain administrator", user.Name)
 	case errorcode.KDC_ERR_BADOPTION, errorcode.KDC_ERR_POLICY:
 		if user != nil {
-			return fail(NoDelegation, "the KDC refused to delegate %s to %s; add that SPN to the services to which %s may delegate (msDS-AllowedToDelegateTo)", user.Name, spn, k)
+			return newError(NoDelegation, "the KDC refused to delegate %s to %s; add that SPN to the services to which %s may delegate (msDS-AllowedToDelegateTo)", user.Name, spn, k)
 		}
 	}
 	return explain(err, "the request for a ticket to "+spn)
@@ -85,5 +85,5 @@ func explain(err error, request string) error {
 	if r, ok := errors.AsType[*refusal](err); ok && (r.code == errorcode.KRB_AP_ERR_SKEW || r.skew > maxSkew) {
 		return skewError("the KDC", r.skew)
 	}
-	return fail(KDCFailure, "%s failed at the KDC: %v; see the domain controller's log", request, err)
+	return newError(KDCFailure, "%s failed at the KDC: %v; see the domain controller's log", request, err)
 }

@@ -46,10 +46,10 @@ func (u *Use) Add(o Use) {
 // Meter derives a Use from periodic samples, so that it adds no work to requests. The zero value
 // is ready for concurrent use.
 type Meter struct {
-	mu      sync.Mutex
-	use     Use // the measurement so far, without P99
-	levels  levels
-	counter uint64 // Sample.Requests of the last sample
+	mu           sync.Mutex
+	use          Use // the measurement so far, without P99
+	levels       demandHistogram
+	lastRequests uint64 // Sample.Requests of the last sample
 }
 
 // Record adds a sample.
@@ -57,10 +57,10 @@ func (m *Meter) Record(s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.use.Since.IsZero() {
-		m.use.Since, m.counter = s.At, s.Requests
+		m.use.Since, m.lastRequests = s.At, s.Requests
 	}
-	n := int64(s.Requests - m.counter)
-	if m.counter = s.Requests; n > 0 {
+	n := int64(s.Requests - m.lastRequests)
+	if m.lastRequests = s.Requests; n > 0 {
 		s.Demand = max(s.Demand, 1) // the requests ran between two samples, and needed a connection
 		m.use.Requests += n
 		m.levels.add(s.Demand, n)
@@ -87,11 +87,11 @@ func (m *Meter) Use() Use {
 	return u
 }
 
-// levels counts requests by how many connections were needed when they ran. Its length is bounded
+// demandHistogram counts requests by how many connections were needed when they ran. Its length is bounded
 // by the number of connected clients.
-type levels []int64
+type demandHistogram []int64
 
-func (l *levels) add(level int, requests int64) {
+func (l *demandHistogram) add(level int, requests int64) {
 	for len(*l) <= level {
 		*l = append(*l, 0)
 	}
@@ -99,7 +99,7 @@ func (l *levels) add(level int, requests int64) {
 }
 
 // p99 returns the lowest level that covers 99% of all requests.
-func (l levels) p99(all int64) (level int) {
+func (l demandHistogram) p99(all int64) (level int) {
 	for served := int64(0); level < len(l); level++ {
 		if served += l[level]; 100*served >= 99*all {
 			break

@@ -61,7 +61,7 @@ type period struct {
 	other    *app // shared entry for all applications beyond MaxApps
 	pools    pools
 	examples int
-	levels   levels
+	levels   demandHistogram
 	overhead overhead
 }
 
@@ -77,9 +77,9 @@ func (g *gauge) add(n int) bool {
 }
 
 type usage struct {
-	connected, needed, atMost, pinned gauge
-	clients, pinnedClients, requests  int64
-	peakAt                            time.Time
+	connected, needed, neededAtMost, pinned gauge
+	clients, pinnedClients, requests        int64
+	peakAt                                  time.Time
 }
 
 // move updates the gauges when one client changes from one Need to another.
@@ -88,7 +88,7 @@ func (u *usage) move(from, to Need) {
 	if u.needed.add(step(Busy)) {
 		u.peakAt = time.Now()
 	}
-	u.atMost.add(step(Unsure))
+	u.neededAtMost.add(step(Unsure))
 	u.pinned.add(step(Pinned))
 }
 
@@ -111,14 +111,14 @@ type Client struct {
 	login    Login
 
 	// Guarded by the recorder's mu.
-	period    *period
-	app       *app
-	pool      *gauge
-	need      Need
-	causes    []Cause  // the causes that currently apply
-	counted   []string // reasons for which this client was already counted in this period
-	wasPinned bool
-	closed    bool
+	period         *period
+	app            *app
+	pool           *gauge
+	need           Need
+	causes         []Cause  // the causes that currently apply
+	countedReasons []string // reasons for which this client was already counted in this period
+	wasPinned      bool
+	closed         bool
 }
 
 // Connect records a client that has logged in.
@@ -154,7 +154,7 @@ func (r *Recorder) Reset() {
 	r.period = newPeriod()
 	for c := range r.clients {
 		need, causes := c.need, c.causes
-		c.need, c.causes, c.counted, c.wasPinned = Idle, nil, nil, false
+		c.need, c.causes, c.countedReasons, c.wasPinned = Idle, nil, nil, false
 		c.join(r.period)
 		c.set(need, causes)
 	}
@@ -256,8 +256,8 @@ func (c *Client) note(cause Cause) {
 		f = &Finding{Reason: cause.Reason, Pins: cause.Pins}
 		c.app.findings[cause.Reason] = f
 	}
-	if !slices.Contains(c.counted, cause.Reason) {
-		c.counted = append(c.counted, cause.Reason)
+	if !slices.Contains(c.countedReasons, cause.Reason) {
+		c.countedReasons = append(c.countedReasons, cause.Reason)
 		f.Clients++
 	}
 	if cause.Object != "" || cause.Statement != "" {

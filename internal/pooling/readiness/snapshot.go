@@ -106,7 +106,7 @@ func (r *Recorder) copy() Snapshot {
 
 func (u *usage) snapshot() Usage {
 	return Usage{
-		Connections: u.connected.now, PeakConnections: u.connected.peak, Needed: u.needed.peak, NeededAtMost: u.atMost.peak, NeededAt: u.peakAt,
+		Connections: u.connected.now, PeakConnections: u.connected.peak, Needed: u.needed.peak, NeededAtMost: u.neededAtMost.peak, NeededAt: u.peakAt,
 		Clients: u.clients, PinnedClients: u.pinnedClients, PeakPinned: u.pinned.peak, Requests: u.requests,
 	}
 }

@@ -22,7 +22,7 @@ func asBabelfish(ask queryFunc) queryFunc {
 func TestStampNoticesAnAlterThatKeepsTheDate(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t)
-	ask := asBabelfish(e.asker(false))
+	ask := asBabelfish(e.newQueryFunc(false))
 	var old *database
 	for _, c := range []struct {
 		sql     string
@@ -46,7 +46,7 @@ func TestStampNoticesAnAlterThatKeepsTheDate(t *testing.T) {
 func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t)
-	owner := e.asker(false)
+	owner := e.newQueryFunc(false)
 	denied := func(q request) ([]string, error) {
 		return owner(request{q.kind, viewDefinition.ReplaceAllString(q.text, "0")})
 	}
@@ -55,10 +55,10 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 		want bool
 	}{
 		"owner":                  {asBabelfish(owner), true},
-		"limited login":          {asBabelfish(e.asker(true)), false},
+		"limited login":          {asBabelfish(e.newQueryFunc(true)), false},
 		"DENY on another server": {denied, false},
 	} {
-		if d, err := check(c.ask, "db", nil, true); err != nil || d.permitted != c.want {
+		if d, err := check(c.ask, "db", nil, true); err != nil || d.canViewDefinitions != c.want {
 			t.Errorf("%s: %+v, %v", name, d, err)
 		}
 		if rows, err := c.ask(fullVisibilityQuery("db")); err != nil || (fmt.Sprint(rows) == "[l1]") != c.want {
@@ -71,7 +71,7 @@ func TestDefaultSchemaOfTheCurrentDatabaseNeedsNoThreePartName(t *testing.T) {
 	t.Parallel()
 	query := schemaQuery("db")
 	query.text = strings.ReplaceAll(query.text, ".sys.sp_executesql", ".dbo.absent")
-	if rows, err := newEmulator(t).asker(false)(query); err != nil || fmt.Sprint(rows) != "[hdbo]" {
+	if rows, err := newEmulator(t).newQueryFunc(false)(query); err != nil || fmt.Sprint(rows) != "[hdbo]" {
 		t.Errorf("%q, %v", rows, err)
 	}
 }

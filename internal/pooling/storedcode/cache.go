@@ -41,18 +41,18 @@ type partition struct {
 	oldest   atomic.Uint64       // last use of the next value to evict; 0: there is none
 }
 
-// cached is a value in the cache: a View, a catalog or an entry.
-type cached interface {
+// cacheValue is a value in the cache: a View, a catalog or an entry.
+type cacheValue interface {
 	// evict removes the value from its owner and from the cache. The caller holds
 	// the library's lock.
 	evict()
 }
 
-// slot is a value's position in the cache's LRU list. The zero slot means that
+// lruSlot is a value's position in the cache's LRU list. The zero slot means that
 // the value is not cached.
-type slot struct {
+type lruSlot struct {
 	element *list.Element
-	value   cached
+	value   cacheValue
 	size    int
 	used    uint64 // Cache.clock at the last use
 }
@@ -80,7 +80,7 @@ func (c *Cache) salt() string {
 
 // put adds or resizes a value and makes it the most recently used. The caller must
 // call trim before it releases mu.
-func (p *partition) put(s *slot, v cached, size int) {
+func (p *partition) put(s *lruSlot, v cacheValue, size int) {
 	c := p.cache
 	if p.lru.Len() == 0 {
 		c.mu.Lock()
@@ -97,7 +97,7 @@ func (p *partition) put(s *slot, v cached, size int) {
 	s.size = size
 }
 
-func (p *partition) touch(s *slot) {
+func (p *partition) touch(s *lruSlot) {
 	if s.element != nil {
 		s.used = p.cache.clock.Load()
 		p.lru.MoveToFront(s.element)
@@ -105,7 +105,7 @@ func (p *partition) touch(s *slot) {
 	}
 }
 
-func (p *partition) remove(s *slot) {
+func (p *partition) remove(s *lruSlot) {
 	if s.element == nil {
 		return
 	}
@@ -113,7 +113,7 @@ func (p *partition) remove(s *slot) {
 	p.lru.Remove(s.element)
 	p.publishOldest()
 	c.bytes.Add(-int64(s.size))
-	*s = slot{}
+	*s = lruSlot{}
 	if p.lru.Len() == 0 {
 		c.mu.Lock()
 		c.partitions = slices.DeleteFunc(c.partitions, func(o *partition) bool { return o == p })
@@ -128,7 +128,7 @@ const minValues = 16
 func (p *partition) publishOldest() {
 	var used uint64
 	if p.lru.Len() > minValues {
-		used = p.lru.Back().Value.(*slot).used
+		used = p.lru.Back().Value.(*lruSlot).used
 	}
 	p.oldest.Store(used)
 }
@@ -154,7 +154,7 @@ func (p *partition) trim() {
 
 func (p *partition) evictOldest() {
 	if p.lru.Len() > minValues {
-		p.lru.Back().Value.(*slot).value.evict()
+		p.lru.Back().Value.(*lruSlot).value.evict()
 		p.cache.evictions.Add(1)
 	}
 }

@@ -38,25 +38,25 @@ type catalog struct {
 	used            atomic.Bool // used since the last routine check; never set on an evicted catalog
 
 	// The rest is guarded by the library's lock.
-	slot       slot
-	evicted    bool
-	entries    map[string]*entry // by lookup.key; they take precedence over shared summaries
-	shared     membership
-	databases  map[string]*database // databases that the entries come from; "" is the catalog's own
-	subscribed []string             // keys under which Library.affected lists this catalog
-	recheck    time.Time            // when provisional entries expire; zero: there are none
-	found      findings             // result of the last successful search
-	prefetch   prefetchState        // when to prefetch names used in other databases; reset by a code change
-	slowSearch bool                 // the last search was slow, so requests do not wait for the next one
+	slot           lruSlot
+	evicted        bool
+	entries        map[string]*entry // by lookup.key; they take precedence over shared summaries
+	shared         codeSetRef
+	databases      map[string]*database // databases that the entries come from; "" is the catalog's own
+	subscribed     []string             // keys under which Library.affected lists this catalog
+	recheckAt      time.Time            // when provisional entries expire; zero: there are none
+	searchFindings findings             // result of the last successful search
+	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
+	slowSearch     bool                 // the last search was slow, so requests do not wait for the next one
 
-	wanted       map[want]struct{} // references that the read task looks up on its next run
-	checkDue     bool              // the read task's next run also checks for code changes
-	wantsAll     bool              // the read task's next run also preloads the code (room.go)
-	readAllAt    uint64            // catalog version at which the code was last preloaded
-	read, search task
-	readers      readerChoice
-	turn         turn
-	problem      *Problem // why some of the code cannot be read
+	wanted           map[wantedRef]struct{} // references that the read task looks up on its next run
+	checkDue         bool                   // the read task's next run also checks for code changes
+	preloadDue       bool                   // the read task's next run also preloads the code (room.go)
+	preloadedVersion uint64                 // catalog version at which the code was last preloaded
+	read, search     task
+	readers          readerChoice
+	turn             turn
+	problem          *Problem // why some of the code cannot be read
 }
 
 // names holds the object names found by the last change check and definition search, in
@@ -71,8 +71,8 @@ type names struct {
 	hiddenTriggers bool // the database has triggers, and no login may read its definitions
 }
 
-// want is a reference to look up, with the view of the client that made it.
-type want struct {
+// wantedRef is a reference to look up, with the view of the client that made it.
+type wantedRef struct {
 	view *View
 	ref  statement.Reference
 }
@@ -128,7 +128,7 @@ func (c *catalog) forget(event uint64) {
 	if own := c.databases[""]; own != nil {
 		c.databases = map[string]*database{"": own.outdatedCopy()}
 	}
-	if c.turn.listed() {
+	if c.turn.inRotation() {
 		c.lib.submit(&c.read, routine)
 	}
 }
@@ -138,7 +138,7 @@ func (c *catalog) evict() {
 	l := c.lib
 	c.clear(everything)
 	c.shared.leave(l.cache())
-	c.databases, c.wanted, c.found, c.evicted = nil, nil, findings{}, true
+	c.databases, c.wanted, c.searchFindings, c.evicted = nil, nil, findings{}, true
 	c.names.Store(nil)
 	c.used.Store(false)
 	l.rotation.remove(&c.turn)
@@ -168,7 +168,7 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 			e.evict()
 		}
 	}
-	c.recheck = time.Time{}
+	c.recheckAt = time.Time{}
 	c.version.Store(c.lib.cache().versions.Add(1))
 }
 
@@ -176,7 +176,7 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 // catalog as more recently used than its entries.
 func (c *catalog) updateSize() {
 	const mapsBytes = 600 // overhead of two small Go maps, with one slot group each
-	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.found.size()
+	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.searchFindings.size()
 	for name, d := range c.databases {
 		size += slotBytes + len(name) + len(d.stamp)
 		if c.shared.set == nil || d.names != c.shared.set.tables {
@@ -190,13 +190,13 @@ func (c *catalog) updateSize() {
 // publish makes the results of the last check and search visible to requests.
 func (c *catalog) publish() {
 	own := c.databases[""]
-	current := c.found.addTo(own.names)
-	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), own.hasTriggers && !own.permitted})
+	current := c.searchFindings.addTo(own.names)
+	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), own.hasTriggers && !own.canViewDefinitions})
 }
 
 // entry is the result of a lookup, or the record of its failure.
 type entry struct {
-	slot     slot
+	slot     lruSlot
 	catalog  *catalog
 	key      string
 	module   *statement.Module // nil: the lookup failed
@@ -232,9 +232,9 @@ func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional
 	return m, a, false
 }
 
-// lacks reports whether a lookup needs a query: its result is not cached, and it
+// needsLookup reports whether a lookup needs a query: its result is not cached, and it
 // is not backing off after a failure.
-func (c *catalog) lacks(l lookup, now time.Time) bool {
+func (c *catalog) needsLookup(l lookup, now time.Time) bool {
 	key := l.key()
 	e := c.entries[key]
 	return c.shared.get(c.lib.cache(), []byte(key)) == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
@@ -281,8 +281,8 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		} else {
 			e.module, size = c.lib.part.intern(n.module)
 		}
-		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
-			c.recheck = now.Add(permissionCacheTTL)
+		if e.provisional = n.provisional; e.provisional && c.recheckAt.IsZero() {
+			c.recheckAt = now.Add(permissionCacheTTL)
 		}
 		if c.searchDue.Load() && !c.key.private() {
 			e.analysis = n.analysis

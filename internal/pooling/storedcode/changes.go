@@ -54,7 +54,7 @@ type ddl struct {
 type pendingDDL struct {
 	lib         *Library
 	uncommitted ChangeSet
-	defines     bool // the changes include code, so other sessions may see different definitions
+	changesCode bool // the changes include code, so other sessions may see different definitions
 }
 
 // record announces the code changes made by a request that ran in the given View.
@@ -64,13 +64,13 @@ func (d *ddl) record(in *View, v *statement.Verdict) {
 			d.pending = new(pendingDDL)
 		}
 		p, name := d.pending, cmp.Or(name, in.place.Database)
-		p.lib, p.defines = in.lib, p.defines || v.Defines()
+		p.lib, p.changesCode = in.lib, p.changesCode || v.Defines()
 		p.uncommitted.Add(name)
 		p.lib.ChangedByClient(name)
 	}
 }
 
-func (d *ddl) uncommittedCode() bool { return d.pending != nil && d.pending.defines }
+func (d *ddl) uncommittedCode() bool { return d.pending != nil && d.pending.changesCode }
 
 // mayHaveChanged reports whether pending DDL may concern a database; "" is the client's current one.
 func (d *ddl) mayHaveChanged(database string) bool {
@@ -100,7 +100,7 @@ func (d *ddl) TransactionEnded(open bool) {
 // no transaction is open, it clears the uncommitted changes.
 func (d *ddl) Concluded(open bool) {
 	if p := d.pending; p != nil && !open {
-		p.uncommitted, p.defines = nil, false
+		p.uncommitted, p.changesCode = nil, false
 	}
 }
 

@@ -77,7 +77,7 @@ func TestOwnUncommittedCode(t *testing.T) {
 // waiting.
 func TestStormOfDDL(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{takes: func(q query) time.Duration {
+		r.set(faults{queryDuration: func(q query) time.Duration {
 			r.stamps["db"]++
 			return 10 * ms
 		}})
@@ -104,7 +104,7 @@ func TestChangeDuringARead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(r *rig) {
-				r.set(faults{takes: always(10 * ms)})
+				r.set(faults{queryDuration: always(10 * ms)})
 				k := r.app("db")
 				k.Begin(r.lib, k.place, k.login)
 				k.Request(k.analyzeBatch("EXEC p"), false)
@@ -136,7 +136,7 @@ func TestStampsThatProveNothing(t *testing.T) {
 
 func TestSearchFindsUsesOfTheBackend(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{takes: always(10 * ms), rows: func(q query) []string {
+		r.set(faults{queryDuration: always(10 * ms), rows: func(q query) []string {
 			return map[string][]string{"search": {"bwho\x01CREATE VIEW who AS SELECT APP_NAME() a", "w app_name(", "."}}[q.kind]
 		}})
 		k := r.app("db")
@@ -259,7 +259,7 @@ func TestProblemLastsUntilAQuerySucceedsOrTheClientsHaveLeft(t *testing.T) {
 		k.expect("EXEC p", "unread")
 		c := k.view.current.Load()
 		unlock := r.lib.lock()
-		c.wanted = map[want]struct{}{{k.view, statement.Reference{Name: "t", Triggers: true}}: {}}
+		c.wanted = map[wantedRef]struct{}{{k.view, statement.Reference{Name: "t", Triggers: true}}: {}}
 		c.read.retryNow()
 		r.lib.submit(&c.read, requested)
 		unlock()

@@ -22,17 +22,17 @@ const (
 
 // database is the result of checking one database. It is immutable.
 type database struct {
-	status         status
-	missingSince   time.Time // when the database was first found not to exist
-	stamp          string
-	permitted      bool // the login has VIEW DEFINITION on the database
-	allTables      bool // the login sees every table
-	hasTriggers    bool
-	singleUser     bool // the database is offline to all but one session
-	severalSchemas bool // more than one schema contains code
-	staleDates     bool // ALTER does not update an object's date; see rowStaleDates
-	names          *statement.Names
-	namesHash      uint64 // hash of the object names
+	status             status
+	missingSince       time.Time // when the database was first found not to exist
+	stamp              string
+	canViewDefinitions bool // the login has VIEW DEFINITION on the database
+	seesAllTables      bool // the login sees every table
+	hasTriggers        bool
+	singleUser         bool // the database is offline to all but one session
+	severalSchemas     bool // more than one schema contains code
+	staleDates         bool // ALTER does not update an object's date; see rowStaleDates
+	names              *statement.Names
+	namesHash          uint64 // hash of the object names
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
@@ -48,17 +48,17 @@ func (d *database) mayReturn() bool {
 	return d.status == offline || d.status == nonexistent && time.Since(d.missingSince) < renameGracePeriod
 }
 
-// comparable reports whether an unchanged stamp (fingerprint of the code) proves that no code
+// hasReliableStamp reports whether an unchanged stamp (fingerprint of the code) proves that no code
 // has changed. It does not if the server keeps no dates, or if an object could change again
 // within the resolution of its date.
-func (d *database) comparable() bool {
+func (d *database) hasReliableStamp() bool {
 	undated := strings.HasSuffix(d.stamp, " ") && !strings.HasPrefix(d.stamp, "0 ")
 	return !undated && !strings.HasSuffix(d.stamp, recentMark)
 }
 
 // same reports whether no code has changed between two checks. o may be nil.
 func (d *database) same(o *database) bool {
-	return o != nil && o.comparable() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
+	return o != nil && o.hasReliableStamp() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.canViewDefinitions == o.canViewDefinitions && d.seesAllTables == o.seesAllTables
 }
 
 // outdatedCopy returns a copy of d that the next check treats as changed.
@@ -75,7 +75,7 @@ var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", 
 // which the caller may pass as nil. If likelyChanged is true, it reads the object names at once,
 // instead of first comparing only the stamp (fingerprint of the code).
 func check(ask queryFunc, name string, old *database, likelyChanged bool) (*database, error) {
-	withNames := old == nil || likelyChanged || old.status != readable || !old.comparable()
+	withNames := old == nil || likelyChanged || old.status != readable || !old.hasReliableStamp()
 	d, err := readStamp(ask, name, withNames)
 	if err == nil && !withNames && !d.same(old) {
 		d, err = readStamp(ask, name, true)
@@ -98,7 +98,7 @@ func readStamp(ask queryFunc, name string, withNames bool) (*database, error) {
 	}
 	rows, err := ask(stampQuery(name, list))
 	if withNames && hasNumber(err, errorLockTimeout) {
-		rows, err = ask(stampQuery(name, moreTables))
+		rows, err = ask(stampQuery(name, supersetTables))
 	}
 	if err != nil {
 		return nil, err
@@ -118,20 +118,20 @@ func readStamp(ask queryFunc, name string, withNames bool) (*database, error) {
 			return nil, err
 		}
 	}
-	_, d.permitted = findTaggedRow(rows, rowPermission)
-	_, d.allTables = findTaggedRow(rows, rowAllTables)
+	_, d.canViewDefinitions = findTaggedRow(rows, rowPermission)
+	_, d.seesAllTables = findTaggedRow(rows, rowAllTables)
 	_, d.severalSchemas = findTaggedRow(rows, rowSchemas)
 	_, d.hasTriggers = findTaggedRow(rows, rowTriggers)
 	_, triggers := findTaggedRow(rows, rowTable)
 	var tables []string
-	d.namesHash = hashOf(d.allTables)
+	d.namesHash = hashOf(d.seesAllTables)
 	for _, r := range rows {
 		if r != "" && (r[0] == rowTable || r[0] == rowCascade && triggers) {
 			tables = append(tables, r[1:])
 			d.namesHash += hashOf(r)
 		}
 	}
-	if d.names = statement.NewNames(tables, nil); !d.allTables {
+	if d.names = statement.NewNames(tables, nil); !d.seesAllTables {
 		d.names = d.names.Partial()
 	}
 	return d, nil

@@ -14,11 +14,11 @@ const MaxWait = 2 * time.Second
 // Client gives one client's requests access to stored code, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view     *View
-	event    uint64 // the last change event before the current request
-	version  uint64 // the catalog's version when the current request was analyzed
-	counted  bool   // the client is included in view.clients
-	occupies bool   // the client counts as keeping its connection; see Occupy
+	view         *View
+	event        uint64 // the last change event before the current request
+	version      uint64 // the catalog's version when the current request was analyzed
+	counted      bool   // the client is included in view.clients
+	occupiesConn bool   // the client counts as keeping its connection; see Occupy
 	ddl
 	holder *holder // nil unless the client keeps its connection until code is read
 	hidden *[]Call // the current request's calls to unreadable code; usually nil
@@ -79,7 +79,7 @@ func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 		return nil // if the request runs at all, its database is available again
 	}
 	m, hidden := k.view.summary(triggers, n, k.event)
-	if k.uncommittedCode() && (!triggers || m != nothing) {
+	if k.uncommittedCode() && (!triggers || m != noEffectSummary) {
 		return nil
 	}
 	if hidden {
@@ -127,7 +127,7 @@ func (k *Client) Stale() bool {
 // is nil if there is nothing to wait for.
 func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	refs := v.Unread()
-	if !k.depends(v, transacts) {
+	if !k.dependsOnCode(v, transacts) {
 		return nil
 	}
 	if c := k.view.current.Load(); len(refs) == 0 && c.validAt(k.event) && !c.searching.Load() {
@@ -140,8 +140,8 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	return l
 }
 
-// depends reports whether a request's analysis depends on stored code.
-func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
+// dependsOnCode reports whether a request's analysis depends on stored code.
+func (k *Client) dependsOnCode(v *statement.Verdict, transacts bool) bool {
 	mayRun := transacts || v.NamesObjects() || v.Effects&(statement.Writes|statement.Unseen) != 0
 	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
 }
@@ -160,7 +160,7 @@ type Doubt struct {
 
 // Doubt returns the information that verdict v may lack. The arguments are as for Request.
 func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
-	if !k.depends(v, transacts) {
+	if !k.dependsOnCode(v, transacts) {
 		return d
 	}
 	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's own DDL

@@ -119,7 +119,7 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 	c.sets[key] = s
 	c.growSet(s, 4*slotBytes+tables.Size()+len(m.objects)*int(unsafe.Sizeof(manifestEntry{})))
 	for _, o := range slices.Compact(similar) {
-		if o != nil && o.key.names == key.names && o.manifest.matching == m.matching {
+		if o != nil && o.key.names == key.names && o.manifest.nameMatchingHash == m.nameMatchingHash {
 			c.adopt(s, slices.Collect(maps.Values(o.analyses)))
 		}
 	}
@@ -142,8 +142,8 @@ func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manife
 	return m
 }
 
-// membership is a catalog's reference to a codeSet. The library's lock guards it.
-type membership struct {
+// codeSetRef is a catalog's reference to a codeSet. The library's lock guards it.
+type codeSetRef struct {
 	set *codeSet // nil if the catalog shares no code
 	// current is false after a code change, until the next search of the definitions. That
 	// search reuses the set's analyses of unchanged code.
@@ -151,7 +151,7 @@ type membership struct {
 }
 
 // get returns the shared analysis that applies to the catalog now, or nil.
-func (m *membership) get(c *Cache, key []byte) *analysis {
+func (m *codeSetRef) get(c *Cache, key []byte) *analysis {
 	if !m.current {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (m *membership) get(c *Cache, key []byte) *analysis {
 	return m.set.analyses[string(key)]
 }
 
-func (m *membership) len(c *Cache) int {
+func (m *codeSetRef) len(c *Cache) int {
 	if !m.current {
 		return 0
 	}
@@ -169,14 +169,14 @@ func (m *membership) len(c *Cache) int {
 	return len(m.set.analyses)
 }
 
-func (m *membership) leave(c *Cache) {
+func (m *codeSetRef) leave(c *Cache) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m.move(c, nil)
 }
 
 // move switches to another set, which may be nil. Cache.mu is held.
-func (m *membership) move(c *Cache, to *codeSet) {
+func (m *codeSetRef) move(c *Cache, to *codeSet) {
 	if to != nil {
 		to.users++
 	}
@@ -187,7 +187,7 @@ func (m *membership) move(c *Cache, to *codeSet) {
 			delete(c.sets, from.key)
 		}
 	}
-	*m = membership{to, to != nil}
+	*m = codeSetRef{to, to != nil}
 }
 
 // share attaches a catalog that has just been searched to the code set for m, or to none if m is
@@ -200,7 +200,7 @@ func (c *catalog) share(m *manifest) {
 		c.releaseEntries(nil)
 		return
 	}
-	key := newCodeKey(m.digest, &own, c.found)
+	key := newCodeKey(m.digest, &own, c.searchFindings)
 	var offered []*analysis
 	for _, e := range c.entries {
 		offered = append(offered, e.analysis)
@@ -208,11 +208,11 @@ func (c *catalog) share(m *manifest) {
 	cache.mu.Lock()
 	s := cache.sets[key]
 	if s == nil {
-		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.common])
+		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.commonCodeKey])
 	}
 	c.shared.move(cache, s)
 	if s.users > 1 {
-		c.lib.common = key
+		c.lib.commonCodeKey = key
 	}
 	adopted := cache.adopt(s, offered)
 	cache.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// sharing runs a test with three databases that have the same objects, and a client that has used each.
-func sharing(t *testing.T, f func(r *rig, k []*client), objects ...object) {
+// withSharedCode runs a test with three databases that have the same objects, and a client that has used each.
+func withSharedCode(t *testing.T, f func(r *rig, k []*client), objects ...object) {
 	t.Helper()
 	simulate(t, func(r *rig) {
 		r.digests = true
@@ -36,7 +36,7 @@ func (k *client) touch() {
 }
 
 func TestEqualCodeIsReadOnce(t *testing.T) {
-	sharing(t, func(r *rig, clients []*client) {
+	withSharedCode(t, func(r *rig, clients []*client) {
 		for _, k := range clients {
 			k.expect("EXEC p", "open_key", "INSERT t VALUES (1)", "open_key", "EXEC calm", "")
 		}
@@ -45,7 +45,7 @@ func TestEqualCodeIsReadOnce(t *testing.T) {
 }
 
 func TestOnlyChangedCodeIsReadAgain(t *testing.T) {
-	sharing(t, func(r *rig, k []*client) {
+	withSharedCode(t, func(r *rig, k []*client) {
 		k[0].expect("EXEC p", "", "EXEC other", "")
 		r.create("t1", proc("q", opensKey))
 		r.lib.Changed("t1")
@@ -58,7 +58,7 @@ func TestOnlyChangedCodeIsReadAgain(t *testing.T) {
 }
 
 func TestUnnoticedChangeDoesNotReachOtherDatabases(t *testing.T) {
-	sharing(t, func(r *rig, k []*client) {
+	withSharedCode(t, func(r *rig, k []*client) {
 		r.create("t0", proc("q", "RETURN"))
 		k[0].expect("EXEC p", "")
 		k[1].expect("EXEC p", "open_key")
@@ -67,7 +67,7 @@ func TestUnnoticedChangeDoesNotReachOtherDatabases(t *testing.T) {
 }
 
 func TestCodeThatNamesADatabaseIsNotShared(t *testing.T) {
-	sharing(t, func(r *rig, k []*client) {
+	withSharedCode(t, func(r *rig, k []*client) {
 		k[0].expect("EXEC p", "")
 		k[1].expect("EXEC p", "")
 		r.create("t0", proc("q", opensKey))
@@ -101,7 +101,7 @@ func TestSharedSummariesEqualSeparateOnes(t *testing.T) {
 		pick := func(from ...string) string { return from[random.IntN(len(from))] }
 		name := func() string { return pick("", "dbo.", "s.") + pick("a", "b", "c") }
 		call := func() string { return pick("EXEC "+name(), "EXEC "+name(), "DELETE "+name()+"_table") }
-		sharing(t, func(r *rig, clients []*client) {
+		withSharedCode(t, func(r *rig, clients []*client) {
 			for range 15 {
 				body := pick(opensKey, "SELECT 1 INTO ##t", "RETURN", call(), call()+" "+call())
 				o := []object{proc(name(), body), proc(name(), body), trigger(name()+"_table", body)}[random.IntN(3)]
@@ -129,7 +129,7 @@ func TestDefaultCacheHolds100000EqualDatabases(t *testing.T) {
 		refs = append(refs, statement.Reference{Name: fmt.Sprint("usp_OrderStep", i)})
 		objects = append(objects, proc(refs[i].Name, "SELECT 1"), trigger(fmt.Sprint("table", i), "RETURN"))
 	}
-	sharing(t, func(r *rig, first []*client) {
+	withSharedCode(t, func(r *rig, first []*client) {
 		first[0].Read(refs)
 		const sample = 20
 		before := r.lib.cache().Bytes()
@@ -153,7 +153,7 @@ func TestManifestOnTheEmulator(t *testing.T) {
 		"CREATE VIEW v AS SELECT a FROM t", "CREATE SYNONYM y FOR dbo.p",
 	}
 	e := newEmulator(t, slices.Concat(objects, []string{"USE other"}, objects)...)
-	ask := e.asker(false)
+	ask := e.newQueryFunc(false)
 	digest := func(database string) string {
 		f, err := searchWithDigest(ask, database, searchQuery(database, true), "salt")
 		if err != nil {
@@ -194,13 +194,13 @@ func TestManifestOnTheEmulator(t *testing.T) {
 
 // On a cold node, 400 tenants per second make their first request, and a query takes 25 ms.
 func TestColdNodeKeepsUpWithNewTenants(t *testing.T) {
-	sharing(t, func(r *rig, first []*client) {
+	withSharedCode(t, func(r *rig, first []*client) {
 		first[0].expect("EXEC p", "")
 		r.lib.Pool = func() (size, inUse int) {
 			r.locked(func() { inUse = r.open + 15 })
 			return 50, inUse
 		}
-		r.set(faults{takes: always(25 * time.Millisecond)})
+		r.set(faults{queryDuration: always(25 * time.Millisecond)})
 		waits := make([]time.Duration, 600)
 		var requests sync.WaitGroup
 		for i, name := range r.tenants("cold", len(waits), proc("p", "RETURN")) {

@@ -11,7 +11,7 @@ func (k *Client) Lend(login Login) {
 	unlock := v.lib.lock()
 	c := v.use(login)
 	unlock()
-	for _, t := range []*task{&c.read, &c.search, &v.askSchema} {
+	for _, t := range []*task{&c.read, &c.search, &v.schemaTask} {
 		unlock = v.lib.lock()
 		p := t.progress()
 		unlock()
@@ -42,7 +42,7 @@ func (k *Client) Check() {
 	if n := k.view.current.Load().names.Load(); n != nil {
 		if _, known := k.view.defaultSchema(n); !known {
 			unlock = l.lock()
-			p = l.submit(&k.view.askSchema, requested)
+			p = l.submit(&k.view.schemaTask, requested)
 			unlock()
 			p.wait()
 		}

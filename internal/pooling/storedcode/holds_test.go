@@ -13,9 +13,9 @@ import (
 
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
 
-// hold calls Follow for up to the given time, as an idle session does, and reports whether all the
+// followCalls calls Follow for up to the given time, as an idle session does, and reports whether all the
 // called code was read. It runs Loan queries on the given connection, unless that is nil.
-func (k *client) hold(limit time.Duration, own Conn) bool {
+func (k *client) followCalls(limit time.Duration, own Conn) bool {
 	woken, end := time.NewTimer(0), time.Now().Add(limit)
 	for {
 		k.calls = slices.DeleteFunc(k.calls, func(c Call) bool {
@@ -50,7 +50,7 @@ func TestHoldsLastUntilTheCodeIsRead(t *testing.T) {
 			for range size {
 				k := r.app("db")
 				k.run("EXEC p")
-				all.Go(func() { r.equal("read", k.hold(time.Minute+2*maxRetryDelay, nil), true) })
+				all.Go(func() { r.equal("read", k.followCalls(time.Minute+2*maxRetryDelay, nil), true) })
 			}
 			advanceTime(time.Minute)
 			r.equal("holds", r.lib.Status().Holds, size)
@@ -72,7 +72,7 @@ func TestEveryEndOfAHoldReleasesIt(t *testing.T) {
 			r.set(locked)
 			k := r.app("db")
 			k.run("EXEC p")
-			k.hold(0, nil)
+			k.followCalls(0, nil)
 			r.equal(name+": holds before", r.lib.Status().Holds, 1)
 			end(k)
 			end(k)
@@ -81,14 +81,14 @@ func TestEveryEndOfAHoldReleasesIt(t *testing.T) {
 	}
 }
 
-// starved is a login that gets no connection. If err is nil, Connect waits in the
+// starvedLogin is a login that gets no connection. If err is nil, Connect waits in the
 // queue.
-type starved struct {
+type starvedLogin struct {
 	Login
 	err error
 }
 
-func (s starved) Connect(ctx context.Context, _ string) (Conn, error) {
+func (s starvedLogin) Connect(ctx context.Context, _ string) (Conn, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
@@ -111,21 +111,21 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return c.pool, c.pool }
 			if c.bucket {
-				r.lib.SetLogin(starved{Login: r.owner("sluice")})
+				r.lib.SetLogin(starvedLogin{Login: r.owner("sluice")})
 			}
 			if c.neighbors {
 				for _, database := range r.tenants("t", 20) {
 					o := r.app(database)
-					o.Begin(r.lib, o.place, starved{Login: r.owner("other")})
+					o.Begin(r.lib, o.place, starvedLogin{Login: r.owner("other")})
 					o.Request(o.analyzeBatch("EXEC p"), false)
 				}
 			}
 			k := r.app("db")
 			own, _ := k.login.Connect(context.Background(), "")
 			defer own.Release()
-			k.login = starved{k.login, c.err}
+			k.login = starvedLogin{k.login, c.err}
 			k.run("EXEC p")
-			r.equal(name+": read", k.hold(queryTimeout/2, own), true)
+			r.equal(name+": read", k.followCalls(queryTimeout/2, own), true)
 			r.equal(name+": pins", k.analyzeBatch("EXEC p").Reasons(), "[open_key]")
 		}, proc("p", opensKey))
 	}
@@ -136,18 +136,18 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.lib.Pool = func() (int, int) { return 1, 1 }
-		r.lib.SetLogin(starved{Login: r.owner("sluice")})
+		r.lib.SetLogin(starvedLogin{Login: r.owner("sluice")})
 		login := r.owner("app")
-		login.blind = []string{"db"}
+		login.noViewDefinition = []string{"db"}
 		k := r.client(login, "db")
 		own, _ := login.Connect(context.Background(), "")
 		defer own.Release()
-		k.login = starved{Login: login}
+		k.login = starvedLogin{Login: login}
 		k.run("EXEC p")
-		r.equal("read, holds and problems", []any{k.hold(time.Minute, own), r.lib.Status().Holds, r.causes()}, "[false 1 db:connection]")
+		r.equal("read, holds and problems", []any{k.followCalls(time.Minute, own), r.lib.Status().Holds, r.causes()}, "[false 1 db:connection]")
 		r.between("queries", r.count(""), 1, 30)
 		r.lib.SetLogin(r.owner("sluice"))
-		r.equal("read with a connection", k.hold(3*queryTimeout, own), true)
+		r.equal("read with a connection", k.followCalls(3*queryTimeout, own), true)
 	}, proc("p", opensKey))
 }
 
@@ -194,7 +194,7 @@ func TestLastConnectionLeavesRoom(t *testing.T) {
 		first.Admit([]statement.Reference{{Name: "q"}}, func(bool, Pressure) bool { return true })
 		r.equal("while a client has unread code", wait(last, func() {}), "true 1s")
 		other := r.app("other")
-		other.Begin(r.lib, other.place, starved{Login: other.login})
+		other.Begin(r.lib, other.place, starvedLogin{Login: other.login})
 		r.equal("if a lookup needs it", wait(last, func() { other.Request(other.analyzeBatch("EXEC p"), true) }), "true 10ms")
 	})
 }

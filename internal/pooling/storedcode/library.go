@@ -42,18 +42,18 @@ type Library struct {
 	login     atomic.Pointer[bucketLogin]
 	stateless atomic.Pointer[[]string]
 	holders   holders
-	room      room
+	room      occupancy
 
 	// Guarded by the partition's mu.
-	part      partition
-	views     map[Place]*View
-	catalogs  map[catalogKey]*catalog
-	affected  map[string][]*catalog // catalogs to invalidate when a database changes, by its lower-case name
-	popular   popular
-	common    codeKey // key of the code set most recently found in several databases
-	scheduler scheduler
-	rotation  rotation
-	work      background
+	part          partition
+	views         map[Place]*View
+	catalogs      map[catalogKey]*catalog
+	affected      map[string][]*catalog // catalogs to invalidate when a database changes, by its lower-case name
+	popular       popularNames
+	commonCodeKey codeKey // key of the code set most recently found in several databases
+	scheduler     scheduler
+	rotation      rotation
+	work          background
 }
 
 // Place is a database as one login sees it. The same name may resolve to different objects for
@@ -130,7 +130,7 @@ func (l *Library) catalog(k catalogKey) *catalog {
 func (l *Library) Changed(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
-	l.each(database, func(c *catalog) { c.recordChange(event) })
+	l.forEachCatalog(database, func(c *catalog) { c.recordChange(event) })
 }
 
 // Reread discards everything that is known of a database, including which logins can read it, and
@@ -143,7 +143,7 @@ func (l *Library) Reread(database string) (n int) {
 			v.forget()
 		}
 	}
-	l.each(database, func(c *catalog) {
+	l.forEachCatalog(database, func(c *catalog) {
 		c.forget(event)
 		n++
 	})
@@ -155,7 +155,7 @@ func (l *Library) Reread(database string) (n int) {
 func (l *Library) Vacate(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
-	l.each(database, func(c *catalog) {
+	l.forEachCatalog(database, func(c *catalog) {
 		c.recordChange(event)
 		c.checkDue = false
 		c.used.Store(false)
@@ -163,9 +163,9 @@ func (l *Library) Vacate(database string) {
 	})
 }
 
-// each calls f for the catalogs that contain code of a database. The caller holds
+// forEachCatalog calls f for the catalogs that contain code of a database. The caller holds
 // the library's lock.
-func (l *Library) each(database string, f func(*catalog)) {
+func (l *Library) forEachCatalog(database string, f func(*catalog)) {
 	if database != AnyDatabase {
 		for _, c := range l.affected[strings.ToLower(database)] {
 			f(c)

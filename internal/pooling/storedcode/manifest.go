@@ -20,9 +20,9 @@ import (
 type manifest struct {
 	digest  string          // hash of the manifest, equal to the one that digestSelect computes
 	objects []manifestEntry // ordered by name
-	// matching is a hash of the inputs to name matching other than ASCII case: the collation, and
+	// nameMatchingHash is a hash of the inputs to name matching other than ASCII case: the collation, and
 	// the other names that it may treat as equal.
-	matching uint64
+	nameMatchingHash uint64
 }
 
 // manifestEntry is one definition in a manifest. name and schema are the nameHash values by
@@ -33,9 +33,9 @@ type manifestEntry struct {
 	called, written bool   // whether a procedure lookup (called) or a table lookup (written) finds it
 }
 
-// maxListed is the maximum number of definitions in a manifest. It keeps a typical response within
+// maxManifestEntries is the maximum number of definitions in a manifest. It keeps a typical response within
 // MaxResponse.
-const maxListed = 20_000
+const maxManifestEntries = 20_000
 
 var hashSeed = maphash.MakeSeed()
 
@@ -51,7 +51,7 @@ func contentHash(kind, schema, textHash string) uint64 {
 func contentOf(found []definition) (sum uint64) {
 	for _, d := range found {
 		textHash := ""
-		if d.shown {
+		if d.hasText {
 			textHash = fmt.Sprintf("%X", sha256.Sum256(utf16Of(d.text)))
 		}
 		sum += contentHash(d.kind, d.schema, textHash)
@@ -92,11 +92,11 @@ func manifestQuery(database string) request {
 	sys := bracket(database) + ".sys."
 	row := func(kind, schema, name, text string) string {
 		hash := "CONVERT(nvarchar(64), HASHBYTES('SHA2_256', CASE WHEN DATALENGTH(" + text + ") <= 8000 OR " + hashesLongText + " THEN " + text + " END), 2)"
-		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, "c.name", hash}, binary+", NCHAR(1), ") + ") FROM " + sys
+		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, "c.name", hash}, collateBinary+", NCHAR(1), ") + ") FROM " + sys
 	}
 	inSchema := " JOIN " + sys + "schemas c ON c.schema_id = o.schema_id"
 	// A catalog need not have its database's collation, so the first row also tests whether case matters.
-	text := "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + binary + ", COUNT(1)) AS line" +
+	text := "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + collateBinary + ", COUNT(1)) AS line" +
 		" FROM " + sys + "schemas WHERE name = N'DBO'" +
 		row("o.type", "c.name", "ISNULL(p.name, o.name)", "m.definition") + "objects o" + inSchema +
 		" LEFT JOIN " + sys + "objects p ON p.object_id = o.parent_object_id LEFT JOIN " + sys + "sql_modules m ON m.object_id = o.object_id" +
@@ -122,7 +122,7 @@ func digestSelect(database, salt string) string {
 func worthListing(digest string) bool {
 	count, _, _ := strings.Cut(digest, " ")
 	n, err := strconv.Atoi(count)
-	return err == nil && n > 1 && n <= maxListed
+	return err == nil && n > 1 && n <= maxManifestEntries
 }
 
 // readManifest fetches a manifest. It recomputes the digest from the rows, because the
@@ -133,7 +133,7 @@ func readManifest(ask queryFunc, database, salt string) (*manifest, error) {
 		return nil, err
 	}
 	collation, ran := findTaggedRow(rows, rowCollation)
-	m, sum := &manifest{matching: hashOf(collation), objects: make([]manifestEntry, 0, len(rows))}, new(big.Int)
+	m, sum := &manifest{nameMatchingHash: hashOf(collation), objects: make([]manifestEntry, 0, len(rows))}, new(big.Int)
 	for _, row := range rows {
 		hash := sha256.Sum256(utf16Of(salt + row))
 		sum.Add(sum, big.NewInt(int64(byteorder.BigEndian.Uint64(hash[:]))))
@@ -154,7 +154,7 @@ func (m *manifest) add(kind, schema, name, ownSchema, textHash string) {
 	written := slices.Contains([]string{"TR", "TA", "V", "SN", "FK", "D"}, kind)
 	m.objects = append(m.objects, manifestEntry{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), !written || kind == "SN", written})
 	if !printableASCII(schema + name) {
-		m.matching += hashOf([3]string{kind, schema, name})
+		m.nameMatchingHash += hashOf([3]string{kind, schema, name})
 	}
 }
 

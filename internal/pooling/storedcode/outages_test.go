@@ -120,7 +120,7 @@ func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
 			bucket, k, ref := r.executeOnly("sluice"), r.client(r.executeOnly("app"), "db"), statement.Reference{Name: "p"}
 			r.lib.SetLogin(bucket)
 			k.expect("EXEC p", "unseen_code")
-			r.locked(func() { bucket.blind = nil })
+			r.locked(func() { bucket.noViewDefinition = nil })
 			repair(r)
 			for range 3 {
 				k.view.request([]statement.Reference{ref}, r.lib.events.Load(), routine)
@@ -135,7 +135,7 @@ func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
 func TestLockedDefaultAffectsOnlyItsTable(t *testing.T) {
 	e := newEmulator(t, "CREATE TABLE audit (host sysname DEFAULT HOST_NAME(), n int DEFAULT 0)", "CREATE TABLE plain (a int)",
 		"CREATE TABLE locked (a int)", "BEGIN TRAN", "ALTER TABLE locked ADD CONSTRAINT zero DEFAULT 0 FOR a")
-	ask := e.asker(false)
+	ask := e.newQueryFunc(false)
 	if _, err := ask(stampQuery("db", exactTables)); !hasNumber(err, errorLockTimeout) {
 		t.Fatalf("reading all defaults: %v", err)
 	}
@@ -165,7 +165,7 @@ func TestIdleClientsCauseNoLogins(t *testing.T) {
 
 func TestLockThatACheckAvoidsIsNoProblem(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{fails: func(query) error { return map[bool]error{true: serverError(errorLockTimeout)}[r.asked[""] == 1] }})
+		r.set(faults{fails: func(query) error { return map[bool]error{true: serverError(errorLockTimeout)}[r.queryCounts[""] == 1] }})
 		r.app("db").expect("EXEC p", "open_key")
 		r.equal("problems", r.causes(), "")
 	}, proc("p", opensKey))

@@ -66,8 +66,8 @@ const (
 // views, foreign keys, which cascade, and column defaults.
 const codeTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT', 'F', 'D')"
 
-// binary is a COLLATE clause that lets columns of different collations be combined.
-const binary = " COLLATE Latin1_General_BIN2"
+// collateBinary is a COLLATE clause that lets columns of different collations be combined.
+const collateBinary = " COLLATE Latin1_General_BIN2"
 
 const (
 	unionAll  = " UNION ALL "
@@ -84,7 +84,7 @@ var sessionDefault = sync.OnceValue(func() string {
 	var conditions []string
 	for _, word := range backendWords() {
 		if !strings.Contains(word, " ") {
-			conditions = append(conditions, "LOWER(k.definition"+binary+") LIKE "+literal("%"+word+"%"))
+			conditions = append(conditions, "LOWER(k.definition"+collateBinary+") LIKE "+literal("%"+word+"%"))
 		}
 	}
 	return "(" + strings.Join(conditions, " OR ") + ")"
@@ -137,7 +137,7 @@ func fullVisibilityQuery(database string) request {
 
 func fullVisibilitySelect(database string) string {
 	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
-		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + binary
+		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + collateBinary
 }
 
 // schemaQuery asks for the login's default schema in a database, which need not be the current one.
@@ -158,9 +158,9 @@ func sumOfHashes(values ...string) string {
 type listing uint8
 
 const (
-	noTables    listing = iota
-	exactTables         // tables where a write may run code; this reads the text of column defaults
-	moreTables          // exactTables plus all tables with a default; reads no definition, so migrations cannot block it
+	noTables       listing = iota
+	exactTables            // tables where a write may run code; this reads the text of column defaults
+	supersetTables         // exactTables plus all tables with a default; reads no definition, so migrations cannot block it
 )
 
 // stampSelects returns SELECTs for a fingerprint of all stored code (the stamp), and
@@ -170,10 +170,10 @@ func stampSelects(database, sys, filter string, tables listing) string {
 	const recent = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
 	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
 	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
-		sumOfHashes("o.object_id", "o.schema_id", "CONVERT(nvarchar(30), o.modify_date, 126)", "o.name"+binary, "p.name"+binary) +
+		sumOfHashes("o.object_id", "o.schema_id", "CONVERT(nvarchar(30), o.modify_date, 126)", "o.name"+collateBinary, "p.name"+collateBinary) +
 		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recent + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
 		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE o.type IN " + codeTypes + filter +
-		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+binary) + ")" + cascades +
+		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+collateBinary) + ")" + cascades +
 		unionAll + "SELECT " + seesDefinitions(database) +
 		unionAll + "SELECT CASE WHEN " + onBabelfish + " THEN N'x' ELSE N'' END" +
 		unionAll + "SELECT CASE WHEN " + hasPermission(database, "SELECT") + " OR " + hasPermission(database, "VIEW DEFINITION") + " THEN N'a' ELSE N'' END"
@@ -181,16 +181,16 @@ func stampSelects(database, sys, filter string, tables listing) string {
 		return q
 	}
 	defaults, relevant := ".default_constraints", sessionDefault()
-	if tables == moreTables {
+	if tables == supersetTables {
 		defaults, relevant = ".objects", "k.type = 'D'"
 	}
 	return q + unionAll + "SELECT CASE WHEN MIN(schema_id) <> MAX(schema_id) THEN N'm' ELSE N'' END FROM " + sys + ".objects WHERE type IN " + codeTypes + filter +
-		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + ".objects t JOIN " + sys + ".objects p ON p.object_id = t.parent_object_id" +
+		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + collateBinary + ") FROM " + sys + ".objects t JOIN " + sys + ".objects p ON p.object_id = t.parent_object_id" +
 		" WHERE t.type IN ('TR', 'TA')" + filter +
 		unionAll + "SELECT DISTINCT N'g' FROM " + sys + ".objects WHERE type IN ('TR', 'TA')" + filter +
-		unionAll + "SELECT DISTINCT CONCAT(N't', name" + binary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
-		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + binary + ")" + cascades +
-		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
+		unionAll + "SELECT DISTINCT CONCAT(N't', name" + collateBinary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
+		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + collateBinary + ")" + cascades +
+		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + collateBinary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
 		" WHERE " + relevant + filter
 }
 
@@ -201,7 +201,7 @@ func stampQuery(database string, tables listing) request {
 // textStampQuery fingerprints the text of all definitions. It supplements the stamp on
 // servers where ALTER does not update an object's date (rowStaleDates).
 func textStampQuery(database string) request {
-	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
+	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+collateBinary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
 	return request{roundtrip.CatalogTextStamp, text}
 }
 
@@ -216,7 +216,7 @@ func diagnosisQuery(database string) request {
 func containsAny(column string, words ...string) string {
 	conditions := make([]string, len(words))
 	for i, w := range words {
-		conditions[i] = "CHARINDEX(LOWER(" + literal(w) + binary + "), LOWER(" + column + binary + ")) > 0"
+		conditions[i] = "CHARINDEX(LOWER(" + literal(w) + collateBinary + "), LOWER(" + column + collateBinary + ")) > 0"
 	}
 	return "(" + strings.Join(conditions, " OR ") + ")"
 }
@@ -226,7 +226,7 @@ func containsAny(column string, words ...string) string {
 func backendUseQuery(database string, words []string) request {
 	sys := bracket(database) + ".sys"
 	row := func(text string) string {
-		return "SELECT CONCAT(N'b', o.name" + binary + ", NCHAR(1), " + text + binary + ") FROM "
+		return "SELECT CONCAT(N'b', o.name" + collateBinary + ", NCHAR(1), " + text + collateBinary + ") FROM "
 	}
 	text := row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
 		" WHERE o.type IN ('V', 'FN', 'IF', 'TF') AND " + containsAny("m.definition", words...) + unionAll +
@@ -260,10 +260,10 @@ var loginValuesSelect = sync.OnceValues(func() (from, where string) {
 
 // definition is the text of one object.
 type definition struct {
-	kind   string // type in sys.objects, or FK for a table that a change cascades to
-	shown  bool   // the server returned the text
-	schema string
-	text   string
+	kind    string // type in sys.objects, or FK for a table that a change cascades to
+	hasText bool   // the server returned the text
+	schema  string
+	text    string
 }
 
 // definitionsQuery asks for up to maxBatch lookups in one database. Each row consists of the
@@ -320,8 +320,8 @@ func (q definitionSelects) match(object, schema string) (indexes, where string) 
 
 func (q definitionSelects) objects(object, join, types string) string {
 	indexes, where := q.match(object, "c")
-	return "SELECT CONCAT(o.type" + binary + ", CASE WHEN m.definition IS NULL AND y.base_object_name IS NULL THEN N'0' ELSE N'1' END, c.name" + binary +
-		indexes + ", NCHAR(1), m.definition" + binary + ", y.base_object_name" + binary + ")" +
+	return "SELECT CONCAT(o.type" + collateBinary + ", CASE WHEN m.definition IS NULL AND y.base_object_name IS NULL THEN N'0' ELSE N'1' END, c.name" + collateBinary +
+		indexes + ", NCHAR(1), m.definition" + collateBinary + ", y.base_object_name" + collateBinary + ")" +
 		" FROM " + q.sys + q.all + "objects o JOIN " + q.sys + "schemas c ON c.schema_id = o.schema_id" + join +
 		" LEFT JOIN " + q.sys + q.all + "sql_modules m ON m.object_id = o.object_id LEFT JOIN " + q.sys + "synonyms y ON y.object_id = o.object_id" +
 		" WHERE o.type IN " + types + where
@@ -334,11 +334,11 @@ func (q definitionSelects) writes() []string {
 	return []string{
 		q.objects("p", " JOIN "+sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
 		q.objects("o", "", "('V', 'SN')"),
-		"SELECT CONCAT(N'FK1', c.name" + binary + indexes + ", NCHAR(1), o.name" + binary + ") FROM " + sys + "foreign_keys f" +
+		"SELECT CONCAT(N'FK1', c.name" + collateBinary + indexes + ", NCHAR(1), o.name" + collateBinary + ") FROM " + sys + "foreign_keys f" +
 			" JOIN " + sys + "objects o ON o.object_id = f.parent_object_id JOIN " + sys + "schemas c ON c.schema_id = o.schema_id" +
 			" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
 			" WHERE " + cascading + where,
-		"SELECT CONCAT(N'D 1', d.name" + binary + indexes + ", NCHAR(1), k.definition" + binary + ") FROM " + sys + "default_constraints k" +
+		"SELECT CONCAT(N'D 1', d.name" + collateBinary + indexes + ", NCHAR(1), k.definition" + collateBinary + ") FROM " + sys + "default_constraints k" +
 			" JOIN " + sys + "objects p ON p.object_id = k.parent_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
 			" WHERE 1 = 1" + where, // a condition on the text could wait for the lock of another table's default
 	}
@@ -382,7 +382,7 @@ func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 		if len(fields[0]) < 3 || (n == 1) != (len(fields) == 1) {
 			return nil, false
 		}
-		d := definition{kind: strings.TrimSpace(fields[0][:2]), shown: fields[0][2] == '1', schema: fields[0][3:], text: text}
+		d := definition{kind: strings.TrimSpace(fields[0][:2]), hasText: fields[0][2] == '1', schema: fields[0][3:], text: text}
 		if n == 1 {
 			found[0] = append(found[0], d)
 		}
@@ -401,7 +401,7 @@ func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 // schema, NCHAR(1), and the name.
 func inventoryQuery(database string, limit int) request {
 	sys := bracket(database) + ".sys"
-	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
+	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + collateBinary + ", NCHAR(1), o.name" + collateBinary + ")" +
 		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
 		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
 		unionAll + "SELECT N'.'"

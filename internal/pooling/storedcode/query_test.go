@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-func (e *emulator) asker(executeOnly bool) queryFunc {
+func (e *emulator) newQueryFunc(executeOnly bool) queryFunc {
 	run := e.login(executeOnly)
 	return func(q request) ([]string, error) { return run(Batch(q.text)) }
 }
@@ -20,13 +20,13 @@ func (e *emulator) asker(executeOnly bool) queryFunc {
 func TestStampOnTheEmulator(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t, "CREATE PROC future AS RETURN", "CREATE SCHEMA s")
-	ask := e.asker(false)
+	ask := e.newQueryFunc(false)
 	synctest.Test(t, func(t *testing.T) {
 		e.exec("CREATE PROC a AS RETURN", "CREATE PROC b AS SELECT 1", "CREATE TABLE t (a int)", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN")
 		stamp := func() *database {
 			advanceTime(time.Second)
 			d, err := readStamp(ask, "db", true)
-			if err != nil || !d.comparable() || !d.permitted {
+			if err != nil || !d.hasReliableStamp() || !d.canViewDefinitions {
 				t.Fatalf("%+v: %v", d, err)
 			}
 			return d
@@ -53,7 +53,7 @@ func TestStampOnTheEmulator(t *testing.T) {
 			t.Errorf("names after the changes: %+v", d)
 		}
 		e.exec("ALTER PROC s.a AS RETURN")
-		if d, err := readStamp(ask, "db", false); err != nil || d.comparable() {
+		if d, err := readStamp(ask, "db", false); err != nil || d.hasReliableStamp() {
 			t.Errorf("right after a change: %+v, %v", d, err)
 		}
 	})
@@ -64,7 +64,7 @@ func TestQueriesOnTheEmulator(t *testing.T) {
 	long := "CREATE PROC [it's] AS /*" + strings.Repeat("x", 10_000) + "*/ RETURN"
 	e := newEmulator(t, long, "CREATE TABLE t (a int)", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN",
 		"CREATE VIEW who AS SELECT APP_NAME() a", "CREATE VIEW outside AS SELECT a FROM who", "CREATE VIEW plain AS SELECT a FROM t")
-	ask := e.asker(false)
+	ask := e.newQueryFunc(false)
 	rows, err := ask(definitionsQuery("db", []*node{
 		{lookup: newLookup(statement.Reference{Name: "IT'S"}, "dbo")},
 		{lookup: newLookup(statement.Reference{Name: "absent"}, "")},
@@ -85,7 +85,7 @@ func TestQueriesOnTheEmulator(t *testing.T) {
 	if d, err := check(ask, "nowhere", nil, true); err != nil || d.status != nonexistent {
 		t.Errorf("a database that does not exist: %+v, %v", d, err)
 	}
-	if d, err := check(e.asker(true), "db", nil, true); err != nil || d.status != readable || d.permitted {
+	if d, err := check(e.newQueryFunc(true), "db", nil, true); err != nil || d.status != readable || d.canViewDefinitions {
 		t.Errorf("a limited login: %+v, %v", d, err)
 	}
 }

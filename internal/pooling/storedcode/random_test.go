@@ -52,7 +52,7 @@ func versioned(version int) object { return proc("p", fmt.Sprintf("SELECT 1 INTO
 func (s *schedule) run() {
 	random := rand.New(rand.NewPCG(s.seed, 0))
 	s.set(faults{
-		takes: func(query) time.Duration {
+		queryDuration: func(query) time.Duration {
 			return map[bool]time.Duration{true: time.Hour, false: time.Duration(random.IntN(40)) * ms}[random.IntN(150) == 0]
 		},
 		fails: func(query) error {
@@ -66,7 +66,7 @@ func (s *schedule) run() {
 	for i := range 6 {
 		login := s.owner(fmt.Sprint("u", i%3))
 		if s.bucket {
-			login.blind = s.names
+			login.noViewDefinition = s.names
 		}
 		k := s.client(login, s.names[i%len(s.names)])
 		clients = append(clients, k)
@@ -78,7 +78,7 @@ func (s *schedule) run() {
 	s.set(faults{})
 	advanceTime(searchTimeout + 2*maxRetryDelay)
 	for _, k := range clients {
-		s.equal("unread code is read", k.hold(maxRetryDelay, nil), true)
+		s.equal("unread code is read", k.followCalls(maxRetryDelay, nil), true)
 		for _, text := range []string{"EXEC p", "EXEC caller"} {
 			s.equal("unread in the end", s.request(k, text).Unread(), "[]")
 		}
@@ -121,7 +121,7 @@ func (s *schedule) use(k *client, random *rand.Rand, end time.Time) {
 			k.place.Database = s.names[random.IntN(len(s.names))]
 		}
 		k.calls = append(k.calls, k.Ran(s.request(k, []string{"EXEC p", "EXEC caller"}[random.IntN(2)]))...)
-		k.hold(0, nil)
+		k.followCalls(0, nil)
 	}
 }
 

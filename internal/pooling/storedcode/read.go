@@ -17,26 +17,26 @@ const (
 	maxBytes   = 16 << 20 // total size of the definitions, as UTF-8
 	maxQueries = 256
 	maxBatch   = 32 // names in one query
-	// maxReadings limits the number of call graph reads for one request. Names that
+	// maxGraphReads limits the number of call graph reads for one request. Names that
 	// exceed the budget together are read one at a time.
-	maxReadings = 16
+	maxGraphReads = 16
 )
 
 // The summaries of code that changes nothing, and of a procedure that does not exist.
-var nothing, missing = statement.Nothing(), statement.Missing()
+var noEffectSummary, missingSummary = statement.Nothing(), statement.Missing()
 
 // node is a lookup in the call graph.
 type node struct {
 	lookup
-	module      *statement.Module // nil until the node is summarized, or if that fails
-	provisional bool              // see entry.provisional
-	cached      bool              // the summary (module) came from the catalog's cache
-	fetched     bool
-	failed      bool      // a query for the node has failed
-	alone       bool      // fetch this node in a separate query, not in a batch
-	optional    bool      // only prefetched; dropped if the first query does not find it
-	exists      bool      // a query has found a definition for this node
-	analysis    *analysis // shareable result; nil if the summary depends on code outside the manifest
+	module        *statement.Module // nil until the node is summarized, or if that fails
+	provisional   bool              // see entry.provisional
+	cached        bool              // the summary (module) came from the catalog's cache
+	fetched       bool
+	failed        bool      // a query for the node has failed
+	needsOwnQuery bool      // fetch this node in a separate query, not in a batch
+	optional      bool      // only prefetched; dropped if the first query does not find it
+	exists        bool      // a query has found a definition for this node
+	analysis      *analysis // shareable result; nil if the summary depends on code outside the manifest
 
 	leafSummary        *statement.Module // summary of the node's definitions that call no other code; nil if none
 	callingDefinitions []definition      // definitions to analyze again once their callees are summarized
@@ -45,15 +45,15 @@ type node struct {
 	visit
 }
 
-// reading is one read of a call graph: it fetches all code that is reachable
+// graphRead is one read of a call graph: it fetches all code that is reachable
 // from some lookups, and summarizes it.
-type reading struct {
-	source    source
-	nodes     map[lookup]*node
-	pending   []*node
-	databases map[string]*database
-	complete  map[string]bool // by database: the login sees every object
-	hidden    string          // why the first unreadable procedure cannot be read
+type graphRead struct {
+	source           source
+	nodes            map[lookup]*node
+	pending          []*node
+	databases        map[string]*database
+	fullyVisible     map[string]bool // by database: the login sees every object
+	unreadableReason string          // why the first unreadable procedure cannot be read
 
 	modules, bytes, queries int
 }
@@ -62,12 +62,12 @@ type reading struct {
 // query. If a procedure could not be read, the result "hidden" gives the reason.
 func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	size := maxBatch
-	for range maxReadings {
+	for range maxGraphReads {
 		if len(needed)+len(optional) == 0 {
 			break
 		}
 		roots := needed[:min(size, len(needed))]
-		g := &reading{source: s, nodes: map[lookup]*node{}, databases: map[string]*database{}, complete: map[string]bool{}}
+		g := &graphRead{source: s, nodes: map[lookup]*node{}, databases: map[string]*database{}, fullyVisible: map[string]bool{}}
 		g.source.ask = func(query request) ([]string, error) {
 			g.queries++
 			return s.ask(query)
@@ -76,7 +76,7 @@ func (s source) read(needed, optional []lookup) (hidden string, err error) {
 		if err := g.run(roots, optional); err != nil {
 			return hidden, err
 		}
-		if hidden = cmp.Or(hidden, g.hidden); !g.overBudget() || len(roots)+len(optional) == 1 {
+		if hidden = cmp.Or(hidden, g.unreadableReason); !g.overBudget() || len(roots)+len(optional) == 1 {
 			needed = needed[len(roots):]
 		} else if len(optional) == 0 {
 			size = 1
@@ -86,11 +86,11 @@ func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	return hidden, nil
 }
 
-func (g *reading) overBudget() bool {
+func (g *graphRead) overBudget() bool {
 	return g.modules > maxModules || g.bytes > maxBytes || g.queries > maxQueries
 }
 
-func (g *reading) run(needed, optional []lookup) error {
+func (g *graphRead) run(needed, optional []lookup) error {
 	c := g.source.catalog
 	version := c.version.Load()
 	var roots []*node
@@ -125,7 +125,7 @@ func (g *reading) run(needed, optional []lookup) error {
 }
 
 // node returns the node of a lookup, and queues it for fetching if it is not cached.
-func (g *reading) node(l lookup) *node {
+func (g *graphRead) node(l lookup) *node {
 	n := g.nodes[l]
 	if n != nil {
 		if n.optional && n.failed { // a dropped prefetch is needed after all
@@ -151,10 +151,10 @@ func (g *reading) node(l lookup) *node {
 
 // nextBatch dequeues the oldest pending node, and any others that can be fetched in the
 // same query.
-func (g *reading) nextBatch() (batch []*node) {
+func (g *graphRead) nextBatch() (batch []*node) {
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
-		fits := n == first || len(batch) < maxBatch && !n.alone && !first.alone &&
+		fits := n == first || len(batch) < maxBatch && !n.needsOwnQuery && !first.needsOwnQuery &&
 			n.database == first.database && n.systemScope() == first.systemScope()
 		if fits {
 			batch = append(batch, n)
@@ -170,7 +170,7 @@ func (g *reading) nextBatch() (batch []*node) {
 var tooManyDatabases = &database{status: inaccessible}
 
 // database returns the state of a database, or nil if the server cannot report it now.
-func (g *reading) database(name string) (*database, error) {
+func (g *graphRead) database(name string) (*database, error) {
 	d, ok := g.databases[name]
 	if ok {
 		return d, nil
@@ -183,7 +183,7 @@ func (g *reading) database(name string) (*database, error) {
 	return d, nil
 }
 
-func (g *reading) databaseName(n *node) string {
+func (g *graphRead) databaseName(n *node) string {
 	if n.scope == inMaster {
 		return "master"
 	}
@@ -192,7 +192,7 @@ func (g *reading) databaseName(n *node) string {
 
 // fetch queries the definitions of a batch of nodes, and finds the code that
 // they call.
-func (g *reading) fetch(batch []*node) error {
+func (g *graphRead) fetch(batch []*node) error {
 	d, err := g.database(batch[0].database)
 	if err != nil {
 		return err
@@ -219,7 +219,7 @@ func (g *reading) fetch(batch []*node) error {
 			n.analysis = &analysis{lookup: n.lookup, content: contentOf(found[i])}
 		}
 		found[i] = slices.DeleteFunc(found[i], plainDefault)
-		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.shown }) {
+		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.hasText }) {
 			found[i] = nil // the unreadable code is reported when a client calls it
 		}
 		n.exists = len(found[i]) > 0
@@ -251,7 +251,7 @@ func (g *reading) fetch(batch []*node) error {
 
 // retry handles a batch whose query was refused with err, or has returned malformed rows. One of the
 // objects may be locked, or they may be too long together, so each is fetched in a separate query.
-func (g *reading) retry(batch []*node, err error) {
+func (g *graphRead) retry(batch []*node, err error) {
 	if slices.ContainsFunc(batch, func(n *node) bool { return n.optional }) {
 		c := g.source.catalog
 		unlock := c.lib.lock()
@@ -261,15 +261,15 @@ func (g *reading) retry(batch []*node, err error) {
 	for _, n := range batch {
 		switch {
 		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // master is out of reach, so its procedures cannot be called either
-			n.fetched, n.leafSummary = true, missing
+			n.fetched, n.leafSummary = true, missingSummary
 		case n.scope == inMaster && isDatabaseUnavailable(err):
-			n.fetched, n.leafSummary = true, g.unreadable(n, "", "is not visible"+remedies)
+			n.fetched, n.leafSummary = true, g.unreadableSummary(n, "", "is not visible"+remedies)
 		case len(batch) > 1 && !n.optional:
-			n.alone, g.pending = true, append(g.pending, n)
+			n.needsOwnQuery, g.pending = true, append(g.pending, n)
 		case err != nil && !transient(err) && !isDatabaseUnavailable(err) && !errors.Is(err, ErrNoResult) && !n.optional:
 			n.fetched, n.provisional = true, true
 			if n.leafSummary = statement.Trusted(); !n.triggers {
-				n.leafSummary = g.unreadable(n, n.schema, "cannot be read: "+err.Error())
+				n.leafSummary = g.unreadableSummary(n, n.schema, "cannot be read: "+err.Error())
 			}
 		default:
 			n.failed = true
@@ -278,22 +278,22 @@ func (g *reading) retry(batch []*node, err error) {
 }
 
 // resolveWithoutQuery handles a node that needs no query, given the state of its database.
-func (g *reading) resolveWithoutQuery(n *node, d *database) (settled bool) {
+func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	switch {
 	case d == nil:
 		n.failed = true
 	case d == tooManyDatabases:
 		n.leafSummary = statement.Unreadable(n.database + ": the code uses too many databases")
 	case d.gone():
-		n.leafSummary = missing
+		n.leafSummary = missingSummary
 	case n.triggers && d.status == readable && !d.names.Has(utf16Of(n.name)):
-		n.leafSummary = nothing
+		n.leafSummary = noEffectSummary
 	case d.status == readable:
 		return false
 	case n.triggers:
 		n.leafSummary = statement.Trusted()
 	default:
-		n.leafSummary = g.unreadable(n, n.schema, "is not visible"+remedies)
+		n.leafSummary = g.unreadableSummary(n, n.schema, "is not visible"+remedies)
 	}
 	n.fetched = true
 	return true
@@ -301,13 +301,13 @@ func (g *reading) resolveWithoutQuery(n *node, d *database) (settled bool) {
 
 // handleAbsent handles a procedure that the query did not find. The server looks for some names among
 // its own procedures too, and then in master.
-func (g *reading) handleAbsent(n *node) error {
+func (g *graphRead) handleAbsent(n *node) error {
 	next := n.lookup
 	switch inSys := strings.EqualFold(n.schema, "sys"); {
 	case n.scope == inMaster:
 		n.provisional = true // master is not checked for changes
 	case n.scope == inSystemCode && inSys:
-		n.leafSummary = missing // every login sees the system's procedures
+		n.leafSummary = missingSummary // every login sees the system's procedures
 		return nil
 	case n.scope == inSystemCode:
 		next.scope = inMaster
@@ -326,19 +326,19 @@ func (g *reading) handleAbsent(n *node) error {
 		return nil
 	}
 	database := g.databaseName(n)
-	complete, known := g.complete[database]
-	if !known && (n.scope == inMaster || g.databases[n.database].permitted) {
+	complete, known := g.fullyVisible[database]
+	if !known && (n.scope == inMaster || g.databases[n.database].canViewDefinitions) {
 		rows, err := g.source.ask(fullVisibilityQuery(database))
 		answer, ran := findTaggedRow(rows, rowLogin)
 		if n.failed = !ran; n.failed && err != nil && !isQueryRefused(err) {
 			return err
 		}
 		if complete = answer == "1"; ran {
-			g.complete[database] = complete
+			g.fullyVisible[database] = complete
 		}
 	}
-	if n.leafSummary = missing; !complete {
-		n.leafSummary = g.unreadable(n, n.schema, "is not visible"+remedies)
+	if n.leafSummary = missingSummary; !complete {
+		n.leafSummary = g.unreadableSummary(n, n.schema, "is not visible"+remedies)
 	}
 	return nil
 }
@@ -349,8 +349,8 @@ func (n *node) alias(to *node) { n.aliases, n.edges = append(n.aliases, to), app
 // procedure.
 const remedies = "; set the bucket's username, GRANT VIEW DEFINITION, or list it in pool.stateless_procedures"
 
-// unreadable is the summary of a procedure whose text the server does not show.
-func (g *reading) unreadable(n *node, schema, why string) *statement.Module {
+// unreadableSummary is the summary of a procedure whose text the server does not show.
+func (g *graphRead) unreadableSummary(n *node, schema, why string) *statement.Module {
 	n.provisional = true
 	if g.source.catalog.lib.isStateless(g.databaseName(n), schema, n.name) {
 		return statement.Trusted()
@@ -360,24 +360,24 @@ func (g *reading) unreadable(n *node, schema, why string) *statement.Module {
 
 // add analyzes a definition for the first time, as if its callees did nothing. That
 // finds the callees, and is the final result if there are none.
-func (g *reading) add(n *node, d definition) {
+func (g *graphRead) add(n *node, d definition) {
 	g.modules++
 	g.bytes += len(d.text)
 	var m *statement.Module
 	switch {
 	case d.kind == "FN", d.kind == "FS": // functions cannot change session state
-		m = nothing
+		m = noEffectSummary
 	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // extended procedures that change state are known by name
-		m = nothing
-	case n.triggers && !d.shown:
+		m = noEffectSummary
+	case n.triggers && !d.hasText:
 		m, n.provisional = statement.Trusted(), true
-	case !d.shown || d.kind == "PC" || d.kind == "X":
+	case !d.hasText || d.kind == "PC" || d.kind == "X":
 		why := "is not T-SQL; list it in pool.stateless_procedures if it leaves no session state"
 		if d.kind != "PC" && d.kind != "X" {
 			why = "is encrypted or hidden" + remedies
 		}
-		if m = g.unreadable(n, d.schema, why); !m.Harmless() {
-			g.hidden = cmp.Or(g.hidden, d.schema+"."+n.name+": "+why)
+		if m = g.unreadableSummary(n, d.schema, why); !m.Harmless() {
+			g.unreadableReason = cmp.Or(g.unreadableReason, d.schema+"."+n.name+": "+why)
 		}
 	default:
 		callees := map[*node]bool{}
@@ -385,12 +385,12 @@ func (g *reading) add(n *node, d definition) {
 			if to := g.node(l); !callees[to] {
 				callees[to], n.edges = true, append(n.edges, to)
 			}
-			return nothing
+			return noEffectSummary
 		})
 		if len(callees) > 0 {
 			n.callingDefinitions = append(n.callingDefinitions, d)
 			return
 		}
 	}
-	n.leafSummary = either(n.leafSummary, m)
+	n.leafSummary = mergeSummaries(n.leafSummary, m)
 }

@@ -109,8 +109,8 @@ func TestSystemNames(t *testing.T) {
 		absent, inMaster string
 	}{
 		"sees master":   {account{}, "", "open_key"},
-		"blind there":   {account{blind: []string{"master"}}, "unseen_code", "unseen_code"},
-		"no user there": {account{closed: []string{"master"}}, "unseen_code", "unseen_code"},
+		"blind there":   {account{noViewDefinition: []string{"master"}}, "unseen_code", "unseen_code"},
+		"no user there": {account{noAccess: []string{"master"}}, "unseen_code", "unseen_code"},
 		"Azure":         {account{isolated: true}, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

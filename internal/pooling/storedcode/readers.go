@@ -34,11 +34,11 @@ type reader struct {
 
 // readerChoice records which logins can read a catalog. The library's lock guards it.
 type readerChoice struct {
-	user         *View     // the view that used the catalog last, preferring views with a login
-	proven       *View     // the view whose login read all definitions last time
-	byBucket     bool      // the last successful reader was the bucket's login
-	refusedUntil time.Time // skip the bucket's login until this time; it could not read an available database
-	directUntil  time.Time // log in to the database itself until this time; three-part names fail, as on Azure SQL
+	lastView       *View     // the view that used the catalog last, preferring views with a login
+	lastFullReader *View     // the view whose login read all definitions last time
+	byBucket       bool      // the last successful reader was the bucket's login
+	refusedUntil   time.Time // skip the bucket's login until this time; it could not read an available database
+	directUntil    time.Time // log in to the database itself until this time; three-part names fail, as on Azure SQL
 }
 
 // candidates returns the ways to read a catalog with the bucket's login and with
@@ -54,7 +54,7 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 			bucket = append(bucket, reader{login: b.Login, bucket: b, database: c.key.Database})
 		}
 	}
-	for _, v := range []*View{choice.proven, choice.user} {
+	for _, v := range []*View{choice.lastFullReader, choice.lastView} {
 		if v != nil && v.login != nil && (len(clients) == 0 || clients[0].view != v) {
 			clients = append(clients, reader{login: v.login, view: v, partial: c.key.private() && len(bucket) == 0 && !c.awaitsBucketLogin(now)})
 		}
@@ -142,7 +142,7 @@ func (c *catalog) recordReader(r reader, bucketWays int) {
 	choice.byBucket = r.bucket != nil
 	switch {
 	case r.bucket == nil:
-		if choice.proven = r.view; bucketWays > 0 && !c.databases[""].gone() {
+		if choice.lastFullReader = r.view; bucketWays > 0 && !c.databases[""].gone() {
 			choice.refusedUntil = now.Add(permissionCacheTTL)
 		}
 	case r.database != "" && bucketWays > 1:
@@ -159,12 +159,12 @@ func (c *catalog) assignPrivateCatalogs(limited []reader, bucketRefused bool) {
 	}
 	for _, r := range limited {
 		v := r.view
-		if choice.proven == v { // other logins must not rely on the code that this one has read
-			choice.proven = nil
+		if choice.lastFullReader == v { // other logins must not rely on the code that this one has read
+			choice.lastFullReader = nil
 			c.changedAt.Store(c.lib.events.Add(1))
 		}
-		if choice.user == v {
-			choice.user = nil
+		if choice.lastView == v {
+			choice.lastView = nil
 			c.used.Store(false)
 		}
 		v.private = true

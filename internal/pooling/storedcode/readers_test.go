@@ -36,7 +36,7 @@ func TestLimitedLogins(t *testing.T) {
 		owner.expect("EXEC p", "", "DELETE t", "open_key")
 		r.equal("the owner's writes may", owner.prepare("DELETE u").Effects&statement.Private != 0, false)
 
-		r.locked(func() { login.blind = nil })
+		r.locked(func() { login.noViewDefinition = nil })
 		advanceTime(permissionCacheTTL)
 		k.expect("EXEC p", "", "DELETE t", "open_key")
 		r.equal("problems after a grant", r.causes(), "")
@@ -45,7 +45,7 @@ func TestLimitedLogins(t *testing.T) {
 
 func TestLimitedLoginsArriveTogether(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{takes: always(ms)})
+		r.set(faults{queryDuration: always(ms)})
 		var clients sync.WaitGroup
 		for i := range 8 {
 			clients.Go(func() { r.client(r.executeOnly(fmt.Sprint("u", i)), "db").expect("EXEC p", "unseen_code") })
@@ -56,7 +56,7 @@ func TestLimitedLoginsArriveTogether(t *testing.T) {
 
 // One login's missing permissions do not affect the logins with which it has shared a catalog.
 func TestOneLoginDoesNotSpoilTheSharedCatalog(t *testing.T) {
-	for name, limited := range map[string]account{"DENY": {denied: "t"}, "another database": {blind: []string{"other"}}} {
+	for name, limited := range map[string]account{"DENY": {denied: "t"}, "another database": {noViewDefinition: []string{"other"}}} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(r *rig) {
 				r.create("other", proc("q", "RETURN"))
@@ -104,7 +104,7 @@ func TestBucketLoginLogsInToDatabases(t *testing.T) {
 }
 
 func TestBucketLoginWithoutPermission(t *testing.T) {
-	for name, login := range map[string]account{"no VIEW DEFINITION": {blind: []string{"db"}}, "no user": {closed: []string{"db"}}} {
+	for name, login := range map[string]account{"no VIEW DEFINITION": {noViewDefinition: []string{"db"}}, "no user": {noAccess: []string{"db"}}} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(r *rig) {
 				r.create("other", proc("p", "RETURN"))
@@ -116,7 +116,7 @@ func TestBucketLoginWithoutPermission(t *testing.T) {
 				r.app("db").expect("EXEC p", "")
 				advanceTime(10 * time.Minute)
 				r.between("logins to the database", strings.Count(r.attempts(), "sluice/db"), 1, 12)
-				r.locked(func() { login.blind, login.closed = nil, nil })
+				r.locked(func() { login.noViewDefinition, login.noAccess = nil, nil })
 				advanceTime(10 * time.Minute)
 				k.expect("EXEC p", "")
 			}, proc("p", "RETURN"))
@@ -164,7 +164,7 @@ func TestLastGoodAnalysisDuringAnOutage(t *testing.T) {
 	outages := map[string]faults{
 		"db:connection": {reject: func(*account, string) error { return errReset }},
 		"db:lock":       {fails: func(query) error { return serverError(errorLockTimeout) }},
-		"db:login":      {away: func(string) bool { return true }},
+		"db:login":      {isOffline: func(string) bool { return true }},
 	}
 	for cause, outage := range outages {
 		simulate(t, func(r *rig) {
@@ -233,7 +233,7 @@ func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 						check(r, fmt.Sprint(name, " for ", length, " steps after ", from), variant&1 != 0, variant&2 != 0, f)
 					}, objects...)
 				}
-				run("away", faults{away: func(string) bool { return affected() }})
+				run("away", faults{isOffline: func(string) bool { return affected() }})
 				for _, err := range temporaryErrors {
 					if length == 1 || length == 3 && transient(err) {
 						run(err.Error(), faults{fails: func(query) error { return map[bool]error{true: err}[affected()] }})

@@ -18,7 +18,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lock()
 	wanted, checkDue := c.wanted, c.checkDue
 	c.wanted, c.checkDue = nil, false
-	idle := c.evicted || c.readers.user == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
+	idle := c.evicted || c.readers.lastView == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
 		return nil
@@ -43,7 +43,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	}
 	for want := range wanted {
 		if hidden != "" {
-			want.view.report(hidden)
+			want.view.reportUnreadable(hidden)
 		}
 	}
 	return err
@@ -51,7 +51,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 
 // update checks the catalog for changes if that is due or necessary, and reads the
 // code that clients have requested.
-func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, err error) {
+func (s source) update(wanted map[wantedRef]struct{}, checkDue bool) (hidden string, err error) {
 	c := s.catalog
 	if checkDue || !c.validAt(c.lib.events.Load()) {
 		if err := s.refresh(len(wanted) > 0); err != nil {
@@ -63,7 +63,7 @@ func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, 
 
 // lookupsFor returns the requested lookups that are not cached yet, and names popular in other
 // databases that the same query may prefetch.
-func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
+func (c *catalog) lookupsFor(wanted []wantedRef) (needed, optional []lookup) {
 	defer c.lib.lock()()
 	now := time.Now()
 	for _, w := range wanted {
@@ -76,13 +76,13 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 		}
 	}
 	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
-		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.common != codeKey{}
+		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.commonCodeKey != codeKey{}
 		c.prefetch = prefetchWithLookups
 		if expectsShared { // the search will probably find the popular names in a shared code set
 			return needed, nil
 		}
 		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
-			return !c.lacks(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
+			return !c.needsLookup(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
 		})
 	}
 	return needed, optional
@@ -102,7 +102,7 @@ func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (sear
 	case errors.Is(err, ErrLoginGone):
 	case err != nil:
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
-	case partial && own != nil && own.status == readable && !own.permitted:
+	case partial && own != nil && own.status == readable && !own.canViewDefinitions:
 		c.problem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
 	case !c.searchDue.Load() || c.search.failures == 0:
 		c.problem = nil
@@ -137,7 +137,7 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 		s.worker.problem = earlier
 	}
 	unlock := s.catalog.lib.lock()
-	inUse := s.catalog.connected()
+	inUse := s.catalog.hasClients()
 	unlock()
 	wasOpen, byBucket := old != nil && old.status == readable, s.reader.bucket != nil
 	switch {
@@ -149,7 +149,7 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	case name == "" && d.status == inaccessible && (byBucket || s.reader.view.opensDatabase()),
 		d.status == inaccessible && wasOpen && !s.worker.awaited:
 		return nil, errUnavailable
-	case !d.permitted && s.needsPermission(name):
+	case !d.canViewDefinitions && s.needsPermission(name):
 		return nil, ErrPermission
 	}
 	return d, nil
@@ -213,7 +213,7 @@ func (s source) refresh(needed bool) error {
 			d := after[databaseOfKey(e.key)]
 			return !d.gone() || d == own && d.status == nonexistent
 		})
-	case announced, !c.recheck.IsZero() && begun.After(c.recheck):
+	case announced, !c.recheckAt.IsZero() && begun.After(c.recheckAt):
 		c.clear(provisionalOnly)
 	}
 	c.expectsDatabase.Store(slices.ContainsFunc(slices.Collect(maps.Values(c.databases)), (*database).mayReturn))
@@ -281,9 +281,9 @@ func (s source) database(name string) (*database, error) {
 	return d, nil
 }
 
-// popular lists the names that have most recently been read in any database of the bucket. Tenants
+// popularNames lists the names that have most recently been read in any database of the bucket. Tenants
 // tend to run the same application, so these are fetched for a database before its clients use them.
-type popular struct{ lookups []lookup }
+type popularNames struct{ lookups []lookup }
 
 // prefetchState says when a catalog prefetches the names recently read in other
 // databases.
@@ -299,7 +299,7 @@ const (
 
 const maxPopular = maxBatch - 4 // leaves room in the query for the names that are needed
 
-func (p *popular) add(l lookup) {
+func (p *popularNames) add(l lookup) {
 	p.lookups = slices.DeleteFunc(p.lookups, func(o lookup) bool { return o == l })
 	if p.lookups = append(p.lookups, l); len(p.lookups) > maxPopular {
 		p.lookups = slices.Delete(p.lookups, 0, 1)

@@ -15,13 +15,13 @@ import (
 // connection to lookups. If no other transaction ends, it begins only once no client has
 // an unread-code pin and its database's code has been preloaded.
 
-// roomWait is how long the client with the last connection waits for another transaction
+// lastConnectionWait is how long the client with the last connection waits for another transaction
 // to end. The other transactions may be waiting for this one.
-const roomWait = time.Second
+const lastConnectionWait = time.Second
 
-// room counts the connections that clients must keep, as in a transaction, so
+// occupancy counts the connections that clients must keep, as in a transaction, so
 // that one can be left free for lookups.
-type room struct {
+type occupancy struct {
 	taken   atomic.Int32
 	waived  atomic.Bool // a wait has timed out, and no connection has become free since
 	waiting atomic.Bool
@@ -30,7 +30,7 @@ type room struct {
 	changed chan struct{}
 }
 
-func (r *room) watch() <-chan struct{} {
+func (r *occupancy) watch() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.waiting.Swap(true) {
@@ -39,7 +39,7 @@ func (r *room) watch() <-chan struct{} {
 	return r.changed
 }
 
-func (r *room) notify() {
+func (r *occupancy) notify() {
 	if !r.waiting.Load() {
 		return
 	}
@@ -53,7 +53,7 @@ func (r *room) notify() {
 // Occupy records that the client keeps its connection until Vacate. Unless force is set, it returns
 // false instead if that would leave no connection for lookups.
 func (k *Client) Occupy(force bool) bool {
-	if k.occupies || k.view == nil {
+	if k.occupiesConn || k.view == nil {
 		return true
 	}
 	r := &k.view.lib.room
@@ -64,7 +64,7 @@ func (k *Client) Occupy(force bool) bool {
 			return false
 		}
 		if r.taken.CompareAndSwap(n, n+1) {
-			k.occupies = true
+			k.occupiesConn = true
 			return true
 		}
 	}
@@ -72,10 +72,10 @@ func (k *Client) Occupy(force bool) bool {
 
 // Vacate is called when the client releases its connection.
 func (k *Client) Vacate() {
-	if !k.occupies {
+	if !k.occupiesConn {
 		return
 	}
-	k.occupies = false
+	k.occupiesConn = false
 	r := &k.view.lib.room
 	size, _ := k.view.lib.pool()
 	if int(r.taken.Add(-1)) < size-1 {
@@ -93,7 +93,7 @@ const maxYields = 3
 // how often the request has already done so.
 func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 	lib := k.view.lib
-	timeout := time.NewTimer(roomWait)
+	timeout := time.NewTimer(lastConnectionWait)
 	defer timeout.Stop()
 	if lib.room.waived.Load() && yields == 0 {
 		timeout.Reset(0)
@@ -126,10 +126,10 @@ func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 func (v *View) readInAdvance() bool {
 	defer v.lib.lock()()
 	c := v.use(nil)
-	if c.readAllAt == c.version.Load() {
+	if c.preloadedVersion == c.version.Load() {
 		return false
 	}
-	c.wantsAll, c.checkDue = true, true
+	c.preloadDue, c.checkDue = true, true
 	v.lib.submit(&c.read, blocking)
 	return true
 }
@@ -160,30 +160,30 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	return answer == "1"
 }
 
-// maxInAdvance is the maximum number of procedures and tables with triggers that codeToPreload returns.
-const maxInAdvance = 200
+// maxPreloaded is the maximum number of procedures and tables with triggers that codeToPreload returns.
+const maxPreloaded = 200
 
 // codeToPreload returns the code to read before clients call it. That is needed only if no connection can
 // be kept free for lookups, as in a pool of one, and clients may be unable to lend their connection.
-func (s source) codeToPreload() (wanted []want) {
+func (s source) codeToPreload() (wanted []wantedRef) {
 	c := s.catalog
 	size, _ := c.lib.pool()
 	unlock := c.lib.lock()
-	view := c.readers.user
-	due := (c.wantsAll || size == 1 && c.prefetch == prefetchDue) && view != nil && view.login != nil
-	if c.wantsAll {
-		c.wantsAll, c.readAllAt = false, c.version.Load()
+	view := c.readers.lastView
+	due := (c.preloadDue || size == 1 && c.prefetch == prefetchDue) && view != nil && view.login != nil
+	if c.preloadDue {
+		c.preloadDue, c.preloadedVersion = false, c.version.Load()
 	}
 	unlock()
 	if lender, ok := s.reader.login.(interface{ Lends() bool }); !due || s.reader.bucket == nil && (!ok || lender.Lends()) {
 		return nil
 	}
-	rows, err := s.ask(inventoryQuery(c.key.Database, maxInAdvance))
+	rows, err := s.ask(inventoryQuery(c.key.Database, maxPreloaded))
 	if err != nil { // the code is then read on first use
 		return nil
 	}
 	for _, ref := range parseInventory(rows) {
-		wanted = append(wanted, want{view, ref}, want{view, statement.Reference{Triggers: ref.Triggers, Name: ref.Name}})
+		wanted = append(wanted, wantedRef{view, ref}, wantedRef{view, statement.Reference{Triggers: ref.Triggers, Name: ref.Name}})
 	}
 	return wanted
 }

@@ -34,13 +34,13 @@ type turn struct {
 	notBefore time.Time
 }
 
-func (t *turn) listed() bool { return t.list != nil }
+func (t *turn) inRotation() bool { return t.list != nil }
 
 // recordCheck records a successful check, routine or not.
 func (t *turn) recordCheck(begun time.Time, took time.Duration) {
 	t.last, t.confirmed = begun, begun
 	t.notBefore = begun.Add(min(checkPauseFactor*took, targetDelay))
-	if t.listed() {
+	if t.inRotation() {
 		t.list.MoveToBack(t.element)
 	}
 }
@@ -53,7 +53,7 @@ type rotation struct {
 }
 
 func (r *rotation) remove(t *turn) {
-	if t.listed() {
+	if t.inRotation() {
 		t.list.Remove(t.element)
 		t.list, t.element = nil, nil
 	}
@@ -97,7 +97,7 @@ func (l *Library) checkDelay() time.Duration {
 // the library's lock.
 func (l *Library) scheduleChecks(c *catalog) {
 	t := &c.turn
-	if t.listed() || c.names.Load() == nil {
+	if t.inRotation() || c.names.Load() == nil {
 		return
 	}
 	if !time.Now().Before(c.read.retryAt) {
@@ -188,24 +188,24 @@ func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	return l.submit(&c.read, routine).done != nil
 }
 
-// connected reports whether the View that last used the catalog still has clients. The
+// hasClients reports whether the View that last used the catalog still has clients. The
 // caller holds the library's lock.
-func (c *catalog) connected() bool {
-	user := c.readers.user
+func (c *catalog) hasClients() bool {
+	user := c.readers.lastView
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
 // runViewTurn refreshes a view's default schema. For an unused view, that is left to the
 // next request that needs it.
 func (l *Library) runViewTurn(v *View, now time.Time) bool {
-	if v.clients.Load() == 0 || !v.current.Load().turn.listed() {
+	if v.clients.Load() == 0 || !v.current.Load().turn.inRotation() {
 		l.rotation.remove(&v.turn)
 		v.schema.Store(nil)
 		return false
 	}
 	v.turn.last = now
 	v.turn.list.MoveToBack(v.turn.element)
-	return !l.paused(v.place.Database) && l.submit(&v.askSchema, routine).done != nil
+	return !l.paused(v.place.Database) && l.submit(&v.schemaTask, routine).done != nil
 }
 
 func (l *Library) paused(database string) bool { return l.Paused != nil && l.Paused(database) }

@@ -102,7 +102,7 @@ func (l *Library) submit(t *task, p priority) progress {
 	}
 	s := &l.scheduler
 	s.enqueue(t)
-	if workers, size := l.workerLimit(); s.workers < s.allowed(workers, size) && s.workers-s.busy < s.runnable(workers) {
+	if workers, size := l.workerLimit(); s.workers < s.allowedWorkers(workers, size) && s.workers-s.busy < s.runnable(workers) {
 		s.workers++
 		l.work.start((&worker{lib: l}).run)
 	}
@@ -130,16 +130,16 @@ func (s *scheduler) dequeue(t *task) {
 	}
 }
 
-// allowed returns how many workers may run. Lookups never queue behind a slow task.
-func (s *scheduler) allowed(workers, poolSize int) int {
+// allowedWorkers returns how many workers may run. Lookups never queue behind a slow task.
+func (s *scheduler) allowedWorkers(workers, poolSize int) int {
 	return max(workers, min(s.slowWorkers+1, poolSize))
 }
 
-func (s *scheduler) slowRoom(workers int) int { return max(max(workers/2, 1)-s.slowWorkers, 0) }
+func (s *scheduler) freeSlowWorkers(workers int) int { return max(max(workers/2, 1)-s.slowWorkers, 0) }
 
 // runnable returns how many queued tasks could start now.
 func (s *scheduler) runnable(workers int) int {
-	return s.queued() - max(s.slow.Len()-s.slowRoom(workers), 0)
+	return s.queued() - max(s.slow.Len()-s.freeSlowWorkers(workers), 0)
 }
 
 // lanes returns the queues, the most urgent first.
@@ -158,7 +158,7 @@ func (s *scheduler) queued() (n int) {
 // worker must exit. With several workers, one third of them serve the queue of slow tasks first,
 // so that it is not starved.
 func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
-	if s.workers > s.allowed(workers, poolSize) || s.runnable(workers) == 0 {
+	if s.workers > s.allowedWorkers(workers, poolSize) || s.runnable(workers) == 0 {
 		s.workers--
 		return nil, false
 	}

@@ -11,7 +11,7 @@ const ms = time.Millisecond
 
 func TestClientsShareQueries(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{takes: always(100 * ms)})
+		r.set(faults{queryDuration: always(100 * ms)})
 		for round, want := range []string{"open_key", "global_temp"} {
 			var clients sync.WaitGroup
 			for range 50 {
@@ -29,7 +29,7 @@ func TestKnownCodeCostsNothing(t *testing.T) {
 	simulate(t, func(r *rig) {
 		awaited := 0
 		r.lib.Queried = func(a bool) { r.locked(func() { awaited += map[bool]int{true: 1}[a] }) }
-		r.set(faults{takes: always(100 * ms)})
+		r.set(faults{queryDuration: always(100 * ms)})
 		k := r.app("db")
 		k.expect("EXEC p DELETE t", "")
 		for range 300 {
@@ -44,7 +44,7 @@ func TestDatabasesAreReadInParallel(t *testing.T) {
 	for size, workers := range map[int]int{2: 1, 3: 2, 8: 2, 40: 10} {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return size, 0 }
-			r.set(faults{takes: always(10 * ms)})
+			r.set(faults{queryDuration: always(10 * ms)})
 			searched := time.Now().Add(950 * ms) // after 90 queries, and before the first routine check
 			var clients sync.WaitGroup
 			for _, name := range r.tenants("t", 30, proc("p", opensKey)) {
@@ -62,7 +62,7 @@ func TestBacklogUsesIdleConnections(t *testing.T) {
 	for inUse, workers := range map[int]int{0: 12, 16: 4} {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return 16, inUse }
-			r.set(faults{takes: always(10 * ms)})
+			r.set(faults{queryDuration: always(10 * ms)})
 			for _, name := range r.tenants("t", 300, proc("p", "RETURN")) {
 				k := r.app(name)
 				k.Begin(r.lib, k.place, k.login)
@@ -77,7 +77,7 @@ func TestBacklogUsesIdleConnections(t *testing.T) {
 // A request waits no longer than MaxWait after the lookup began, and does not cancel the lookup.
 func TestMaxWait(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.set(faults{takes: func(q query) time.Duration { return map[string]time.Duration{"definitions": 4 * time.Second}[q.kind] }})
+		r.set(faults{queryDuration: func(q query) time.Duration { return map[string]time.Duration{"definitions": 4 * time.Second}[q.kind] }})
 		k := r.app("db")
 		k.Begin(r.lib, k.place, k.login)
 		stop := make(chan struct{})
@@ -101,9 +101,9 @@ func TestTroubleDelaysOnlyItself(t *testing.T) {
 		return func(q query) time.Duration { return map[bool]time.Duration{true: d}[bad(q) && q.kind == kind] }
 	}
 	for name, f := range map[string]faults{
-		"hanging":       {takes: takes("stamp", time.Hour)},
-		"slow searches": {takes: takes("search", 20*time.Second)},
-		"locked": {takes: takes("stamp", 100*ms), fails: func(q query) error {
+		"hanging":       {queryDuration: takes("stamp", time.Hour)},
+		"slow searches": {queryDuration: takes("search", 20*time.Second)},
+		"locked": {queryDuration: takes("stamp", 100*ms), fails: func(q query) error {
 			return map[bool]error{true: serverError(errorLockTimeout)}[bad(q)]
 		}},
 	} {
@@ -139,11 +139,11 @@ func TestRetryDuringASlowSearch(t *testing.T) {
 			return map[bool]time.Duration{true: time.Minute}[q.kind == "search" && q.database == "big"]
 		}
 		r.create("big", proc("p", "RETURN"))
-		r.set(faults{takes: slow, fails: func(q query) error { return map[string]error{"db": serverError(errorLockTimeout)}[q.database] }})
+		r.set(faults{queryDuration: slow, fails: func(q query) error { return map[string]error{"db": serverError(errorLockTimeout)}[q.database] }})
 		big, k := r.app("big"), r.app("db")
 		big.expect("EXEC p", "")
 		k.expect("EXEC p", "unread")
-		r.set(faults{takes: slow})
+		r.set(faults{queryDuration: slow})
 		advanceTime(maxRetryDelay)
 		k.expect("EXEC p", "open_key")
 		r.equal("wait in the database that is searched", big.expect("EXEC p", ""), "0s")
@@ -157,7 +157,7 @@ func TestRetryDuringASlowSearch(t *testing.T) {
 func TestQuickSearchDuringASlowOne(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.create("big")
-		r.set(faults{takes: func(q query) time.Duration {
+		r.set(faults{queryDuration: func(q query) time.Duration {
 			return map[bool]time.Duration{true: time.Minute}[q.kind == "search" && q.database == "big"]
 		}})
 		k := r.app("db")
@@ -174,7 +174,7 @@ func TestCloseEndsAllWork(t *testing.T) {
 	simulate(t, func(r *rig) {
 		failures := 0
 		r.lib.Failed = func(Problem) { r.locked(func() { failures++ }) }
-		r.set(faults{takes: always(time.Hour)})
+		r.set(faults{queryDuration: always(time.Hour)})
 		var clients sync.WaitGroup
 		for _, name := range r.tenants("t", 10) {
 			clients.Go(func() { r.app(name).expect("EXEC p", "unread") })

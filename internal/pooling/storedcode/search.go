@@ -18,9 +18,9 @@ const (
 	// maxUseQueries limits the queries that search for objects which depend on the backend
 	// indirectly, through other objects.
 	maxUseQueries = 16
-	// quickSearch is the time limit for a quick search. Requests wait for a
+	// maxQuickSearchTime is the time limit for a quick search. Requests wait for a
 	// repeated search only if the previous one was quick.
-	quickSearch = 250 * time.Millisecond
+	maxQuickSearchTime = 250 * time.Millisecond
 	// searchPauseFactor sets the pause before a slow search is repeated, as a multiple of
 	// its duration.
 	searchPauseFactor = 10
@@ -157,7 +157,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	})
 
 	defer c.lib.lock()()
-	if c.slowSearch = took > quickSearch; c.slowSearch {
+	if c.slowSearch = took > maxQuickSearchTime; c.slowSearch {
 		c.search.retryAt = time.Now().Add(searchPauseFactor * took)
 	}
 	c.search.slow = c.slowSearch || c.search.slow && !read // searches count as slow until one has finished quickly
@@ -174,8 +174,8 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if current {
 		defer c.searchDue.Store(false) // deferred, so that the findings are published first
 	}
-	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
-		c.found = found
+	if differs := !maps.Equal(found.uses, c.searchFindings.uses); differs || found.login != c.searchFindings.login {
+		c.searchFindings = found
 		c.publish()
 		if differs { // summaries depend on the findings
 			c.clear(everything)

@@ -41,31 +41,31 @@ const opensKey = "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"
 
 // server answers the catalog queries. The SQL itself is tested in query_test.go.
 type server struct {
-	mu        sync.Mutex
-	databases map[string]map[string][]object // by database, then by lower-case lookup name
-	stamps    map[string]int
-	faults    faults
-	digests   bool           // the server computes digests, so equal code is shared
-	asked     map[string]int // query counts, keyed by kind and also by kind and database
-	logins    []string       // login attempts, as user/database
-	open      int
-	peak      int // peak number of open connections
+	mu          sync.Mutex
+	databases   map[string]map[string][]object // by database, then by lower-case lookup name
+	stamps      map[string]int
+	faults      faults
+	digests     bool           // the server computes digests, so equal code is shared
+	queryCounts map[string]int // query counts, keyed by kind and also by kind and database
+	logins      []string       // login attempts, as user/database
+	open        int
+	peak        int // peak number of open connections
 }
 
 // faults configures how a server misbehaves. The functions may be nil, and run under its lock.
 type faults struct {
-	takes  func(query) time.Duration
-	fails  func(query) error
-	rows   func(query) []string // replaces a query's rows; nil: the real rows
-	away   func(database string) bool
-	reject func(a *account, database string) error
+	queryDuration func(query) time.Duration
+	fails         func(query) error
+	rows          func(query) []string // replaces a query's rows; nil: the real rows
+	isOffline     func(database string) bool
+	reject        func(a *account, database string) error
 }
 
 // query is a query as the server sees it.
 type query struct{ kind, database, sql string }
 
 func newServer(objects ...object) *server {
-	s := &server{databases: map[string]map[string][]object{"master": {}}, stamps: map[string]int{}, asked: map[string]int{}}
+	s := &server{databases: map[string]map[string][]object{"master": {}}, stamps: map[string]int{}, queryCounts: map[string]int{}}
 	s.create("db", objects...)
 	return s
 }
@@ -105,7 +105,7 @@ func (s *server) set(f faults) { s.locked(func() { s.faults = f }) }
 
 // count returns the number of queries of a kind, in one database if that is given. "" is all kinds.
 func (s *server) count(kindAndDatabase ...string) (n int) {
-	s.locked(func() { n = s.asked[strings.Join(kindAndDatabase, " ")] })
+	s.locked(func() { n = s.queryCounts[strings.Join(kindAndDatabase, " ")] })
 	return n
 }
 
@@ -120,20 +120,20 @@ func serverError(number int32) error { return &tds.ServerError{Number: number, C
 
 // account is a Login of a server. The server's lock guards its permissions.
 type account struct {
-	server       *server
-	name, schema string
-	home         string   // the database that it logs in to; unused for the bucket's login
-	blind        []string // databases in which it lacks VIEW DEFINITION
-	closed       []string // databases that it cannot open
-	denied       string   // an object that a DENY hides from it
-	isolated     bool     // a connection reaches only its own database, as on Azure SQL Database
+	server           *server
+	name, schema     string
+	home             string   // the database that it logs in to; unused for the bucket's login
+	noViewDefinition []string // databases in which it lacks VIEW DEFINITION
+	noAccess         []string // databases that it cannot open
+	denied           string   // an object that a DENY hides from it
+	isolated         bool     // a connection reaches only its own database, as on Azure SQL Database
 }
 
 func (s *server) owner(name string) *account { return &account{server: s, name: name, schema: "dbo"} }
 
 func (s *server) executeOnly(name string) *account {
 	a := s.owner(name)
-	a.blind = []string{"db", "other", "master"}
+	a.noViewDefinition = []string{"db", "other", "master"}
 	return a
 }
 
@@ -162,9 +162,9 @@ func (a *account) cannotOpen(database string) error {
 	switch s := a.server; {
 	case s.databases[database] == nil:
 		return serverError(208)
-	case s.faults.away != nil && s.faults.away(database):
+	case s.faults.isOffline != nil && s.faults.isOffline(database):
 		return serverError(942)
-	case slices.Contains(a.closed, database):
+	case slices.Contains(a.noAccess, database):
 		return serverError(916)
 	}
 	return nil
@@ -206,10 +206,10 @@ func (c *connection) Query(ctx context.Context, sql string) (rows []string, err 
 	var takes time.Duration
 	s.locked(func() {
 		for _, key := range []string{"", q.kind, q.kind + " " + q.database} {
-			s.asked[key]++
+			s.queryCounts[key]++
 		}
-		if s.faults.takes != nil {
-			takes = s.faults.takes(q)
+		if s.faults.queryDuration != nil {
+			takes = s.faults.queryDuration(q)
 		}
 		rows, err = c.answer(q)
 	})
@@ -236,7 +236,7 @@ func (c *connection) answer(q query) ([]string, error) {
 		}
 	}
 	objects, shut := maps.Clone(s.databases[q.database]), c.cannotOpen(q.database)
-	sees := !slices.Contains(c.blind, q.database)
+	sees := !slices.Contains(c.noViewDefinition, q.database)
 	delete(objects, c.denied)
 	complete := map[bool]string{true: "l1", false: "l0"}[sees && c.denied == ""]
 	switch {
@@ -272,7 +272,7 @@ func (c *connection) answer(q query) ([]string, error) {
 			rows = append(rows, definitionRows(objects, part, triggers, sees)...)
 		}
 	}
-	return append(rows, map[bool]string{true: ".v", false: "."}[!slices.Contains(c.blind, q.database)]), nil
+	return append(rows, map[bool]string{true: ".v", false: "."}[!slices.Contains(c.noViewDefinition, q.database)]), nil
 }
 
 func stampRows(objects map[string][]object, stamp int, sees, names bool) []string {

@@ -21,7 +21,7 @@ type visit struct {
 
 // solve summarizes the graph one strongly connected component at a time, callees first.
 // It returns the nodes that got a summary.
-func (g *reading) solve(roots []*node) (solved []*node) {
+func (g *graphRead) solve(roots []*node) (solved []*node) {
 	var stack []*node
 	count := 0
 	var walk func(n *node)
@@ -61,7 +61,7 @@ func (g *reading) solve(roots []*node) (solved []*node) {
 // summarize computes the summary of the nodes in one strongly connected component
 // of the call graph. It returns false if they depend on a lookup that has failed or
 // was not reached.
-func (g *reading) summarize(component []*node) bool {
+func (g *graphRead) summarize(component []*node) bool {
 	cyclic, provisional := false, false
 	for _, n := range component {
 		if !n.fetched || n.failed || slices.ContainsFunc(n.edges, func(to *node) bool { return !to.onStack && to.module == nil }) {
@@ -105,8 +105,8 @@ func completeAnalyses(component []*node) {
 
 // fixedPoint returns one summary for all members of a cycle, because each can reach
 // every other.
-func (g *reading) fixedPoint(cycle []*node) *statement.Module {
-	m := nothing
+func (g *graphRead) fixedPoint(cycle []*node) *statement.Module {
+	m := noEffectSummary
 	for range maxPasses {
 		for _, n := range cycle {
 			n.module = m
@@ -124,25 +124,25 @@ func (g *reading) fixedPoint(cycle []*node) *statement.Module {
 }
 
 // evaluate analyzes a node's definitions with the current summaries of their callees.
-func (g *reading) evaluate(n *node) *statement.Module {
+func (g *graphRead) evaluate(n *node) *statement.Module {
 	m := n.leafSummary
 	for _, to := range n.aliases {
-		m = either(m, to.module)
+		m = mergeSummaries(m, to.module)
 	}
 	for _, d := range n.callingDefinitions {
-		m = either(m, g.analyze(n, d, func(l lookup) *statement.Module {
+		m = mergeSummaries(m, g.analyze(n, d, func(l lookup) *statement.Module {
 			if to := g.nodes[l]; to != nil {
 				return to.module
 			}
 			return nil // an unknown callee pins the callers
 		}))
 	}
-	return cmp.Or(m, nothing)
+	return cmp.Or(m, noEffectSummary)
 }
 
-// either combines the summaries of two objects that one name may resolve to.
+// mergeSummaries combines the summaries of two objects that one name may resolve to.
 // The first may be nil.
-func either(a, b *statement.Module) *statement.Module {
+func mergeSummaries(a, b *statement.Module) *statement.Module {
 	if a == nil {
 		return b
 	}
@@ -151,7 +151,7 @@ func either(a, b *statement.Module) *statement.Module {
 
 // analyze summarizes one definition. The callee function supplies the summaries of the
 // code that it calls.
-func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
+func (g *graphRead) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
 	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, g.databases[n.database].names, callee}
 	if d.kind == "SN" { // a synonym's base object is resolved with the caller's default schema
 		code.schema = ""
@@ -170,11 +170,11 @@ func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.
 
 // moduleCode is the statement.Code of a definition that is being analyzed.
 type moduleCode struct {
-	own    string // the catalog's database
-	node   *node  // the node that the definition belongs to
-	schema string
-	names  *statement.Names
-	callee func(lookup) *statement.Module
+	catalogDatabase string // the catalog's database
+	node            *node  // the node that the definition belongs to
+	schema          string
+	names           *statement.Names
+	callee          func(lookup) *statement.Module
 }
 
 func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.Module {
@@ -183,14 +183,14 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 	switch ref.Database {
 	case "":
 		ref.Database = c.node.database
-	case c.own:
+	case c.catalogDatabase:
 		ref.Database, home = "", ""
 		c.node.analysis = nil // not shareable: in another database, the same text refers to different code
 	default:
 		home = ""
 	}
 	if triggers && ref.Database == c.node.database && !c.names.Has(n.Name) {
-		return nothing
+		return noEffectSummary
 	}
 	return c.callee(newLookup(ref, home))
 }

@@ -62,7 +62,7 @@ const problemRetention = time.Minute
 func (l *Library) Problems() (all []Problem) {
 	unlock := l.lock()
 	for _, c := range l.catalogs {
-		if c.problem != nil && (c.connected() || c.turn.listed() || time.Since(c.problem.At) < problemRetention) {
+		if c.problem != nil && (c.hasClients() || c.turn.inRotation() || time.Since(c.problem.At) < problemRetention) {
 			all = append(all, *c.problem)
 		}
 	}

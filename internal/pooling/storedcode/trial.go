@@ -77,11 +77,11 @@ func (t trial) stamp() error {
 	if _, err := readStamp(t.ask, t.database, false); err != nil {
 		return err
 	}
-	if err := t.expect(stampQuery(t.database, moreTables), rowStamp); err != nil {
+	if err := t.expect(stampQuery(t.database, supersetTables), rowStamp); err != nil {
 		return err
 	}
 	d, err := readStamp(t.ask, t.database, true)
-	if err == nil && !d.permitted {
+	if err == nil && !d.canViewDefinitions {
 		return ErrPermission
 	}
 	return err

@@ -24,16 +24,16 @@ type View struct {
 	hiddenReported atomic.Bool             // Library.Hidden was called
 
 	// The rest is guarded by the library's lock.
-	slot      slot
-	login     Login // a recent client's login; nil if all clients were in observe mode
-	private   bool  // no login available to the view can read all definitions
-	askSchema task
-	turn      turn
+	slot       lruSlot
+	login      Login // a recent client's login; nil if all clients were in observe mode
+	private    bool  // no login available to the view can read all definitions
+	schemaTask task
+	turn       turn
 }
 
 func newView(l *Library, p Place) *View {
 	v := &View{lib: l, place: p}
-	v.askSchema.job = (*schemaJob)(v)
+	v.schemaTask.job = (*schemaJob)(v)
 	v.attach()
 	return v
 }
@@ -57,7 +57,7 @@ func (v *View) forget() {
 	v.private = false
 	v.schema.Store(nil)
 	v.hiddenReported.Store(false)
-	v.askSchema.retryNow()
+	v.schemaTask.retryNow()
 	if c := v.current.Load(); c.key.private() {
 		c.used.Store(false) // the next request attaches the shared catalog
 	}
@@ -86,8 +86,8 @@ func (v *View) use(login Login) *catalog {
 		v.login = login
 	}
 	c := v.attach()
-	if v.login != nil || c.readers.user == nil {
-		c.readers.user = v
+	if v.login != nil || c.readers.lastView == nil {
+		c.readers.lastView = v
 	}
 	gone := c.databases[""].gone()
 	if gone && login != nil {
@@ -169,7 +169,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	if triggers && !n.current.Has(name.Name) {
-		return nothing, false
+		return noEffectSummary, false
 	}
 	schema, ok := v.defaultSchema(n)
 	if !ok && len(name.Schema) == 0 {
@@ -199,11 +199,11 @@ func (v *View) resolve(c *catalog, ref statement.Reference, now time.Time) (l lo
 	}
 	schema, ok := v.defaultSchema(n)
 	if !ok && ref.Schema == "" {
-		return l, false, &v.askSchema
+		return l, false, &v.schemaTask
 	}
 	ref.Database = ""
 	l = newLookup(ref, schema)
-	return l, c.lacks(l, now), nil
+	return l, c.needsLookup(l, now), nil
 }
 
 // progress is work that a caller can wait for. The zero value means that there is none.
@@ -243,7 +243,7 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	c, now := v.use(nil), time.Now()
 	valid := c.validAt(event)
 	reads := !valid
-	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // do not wait for the next routine check
+	if !c.recheckAt.IsZero() && now.After(c.recheckAt) && c.read.done == nil { // do not wait for the next routine check
 		c.checkDue = true
 		v.lib.submit(&c.read, routine)
 	}
@@ -260,10 +260,10 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 			}
 		}
 		if c.wanted == nil {
-			c.wanted = map[want]struct{}{}
+			c.wanted = map[wantedRef]struct{}{}
 		}
 		if reads = true; len(c.wanted) < maxWanted {
-			c.wanted[want{v, ref}] = struct{}{}
+			c.wanted[wantedRef{v, ref}] = struct{}{}
 		}
 	}
 	if reads {
@@ -281,7 +281,7 @@ func (v *View) searchProgress() progress {
 	defer v.lib.lock()()
 	p := c.search.progress()
 	if !c.search.running { // shorten the wait, or a backlog of searches would delay every first use by MaxWait
-		p.since = p.since.Add(quickSearch - MaxWait)
+		p.since = p.since.Add(maxQuickSearchTime - MaxWait)
 	}
 	return p
 }
@@ -316,8 +316,8 @@ func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	return nil
 }
 
-// report calls Library.Hidden for the view's first unreadable procedure.
-func (v *View) report(hidden string) {
+// reportUnreadable calls Library.Hidden for the view's first unreadable procedure.
+func (v *View) reportUnreadable(hidden string) {
 	if v.lib.Hidden != nil && v.place.User != "" && !v.hiddenReported.Swap(true) {
 		v.lib.Hidden(v.place, hidden)
 	}

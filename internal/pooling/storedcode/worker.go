@@ -48,7 +48,7 @@ type queryFunc func(request) (rows []string, err error)
 type worker struct {
 	lib        *Library
 	conn       Conn
-	leased     time.Time
+	leasedAt   time.Time
 	awaited    bool          // a client request needs the current task's result
 	timeout    time.Duration // query timeout of the current task
 	followUp   func()        // submits a task that follows the current one, under the lock; may be nil
@@ -96,7 +96,7 @@ func (w *worker) run(ctx context.Context) {
 // argument names the database that f reads.
 func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
 	return f(func(query request) ([]string, error) {
-		rows, err := w.ask(ctx, r, database, query)
+		rows, err := w.runQuery(ctx, r, database, query)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) && !errors.Is(err, errStarved) {
 			w.fail(r, database, err)
 		}
@@ -104,8 +104,8 @@ func (w *worker) withConnection(ctx context.Context, r reader, database string, 
 	})
 }
 
-func (w *worker) ask(ctx context.Context, r reader, database string, query request) ([]string, error) {
-	if w.conn != nil && (!w.conn.Serves(r.login, r.database) || time.Since(w.leased) > maxLease) {
+func (w *worker) runQuery(ctx context.Context, r reader, database string, query request) ([]string, error) {
+	if w.conn != nil && (!w.conn.Serves(r.login, r.database) || time.Since(w.leasedAt) > maxLease) {
 		w.release()
 	}
 	if w.conn == nil {
@@ -145,7 +145,7 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err
 	} else {
 		w.conn, err = r.login.Connect(ctx, "")
 	}
-	w.leased = time.Now()
+	w.leasedAt = time.Now()
 	if err != nil && fits { // wait for a pinned client, whose session works even if its password no longer does
 		select {
 		case <-ctx.Done():

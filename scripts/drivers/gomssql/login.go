@@ -36,7 +36,7 @@ func loginCases() []testCase {
 		testCase{name: "login/wrong-password", run: func(ctx context.Context, e endpoint) (string, error) {
 			return refusedLogin(ctx, e.dsn(func(u *url.URL, _ url.Values) { u.User = url.UserPassword(e.user, "not-"+e.password) }))
 		}},
-		testCase{name: "login/wrong-password-after-good", run: wrongAfterGood},
+		testCase{name: "login/wrong-password-after-good", run: wrongPasswordAfterLogin},
 		testCase{name: "login/unknown-user", run: func(ctx context.Context, e endpoint) (string, error) {
 			return refusedLogin(ctx, e.dsn(func(u *url.URL, _ url.Values) { u.User = url.UserPassword("no_such_user", e.password) }))
 		}},
@@ -73,8 +73,8 @@ func refusedLogin(ctx context.Context, dsn string) (string, error) {
 	return describeError(err), nil
 }
 
-// wrongAfterGood checks that a pooled connection is not reused for an unverified password.
-func wrongAfterGood(ctx context.Context, e endpoint) (string, error) {
+// wrongPasswordAfterLogin checks that a pooled connection is not reused for an unverified password.
+func wrongPasswordAfterLogin(ctx context.Context, e endpoint) (string, error) {
 	if _, err := loginAndQuery(ctx, e.dsn(nil)); err != nil {
 		return "", err
 	}

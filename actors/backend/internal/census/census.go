@@ -21,9 +21,9 @@ var (
 )
 
 const (
-	// probeEvery is the minimum interval between connection attempts to a Silent
+	// silentProbeInterval is the minimum interval between connection attempts to a Silent
 	// server while an earlier attempt has had no response.
-	probeEvery = 30 * time.Second
+	silentProbeInterval = 30 * time.Second
 	// maxServers limits how many addresses without connections the census remembers.
 	maxServers = 256
 )
@@ -45,15 +45,15 @@ type Census struct {
 
 // server is the state of one server address.
 type server struct {
-	name         string // the server name from login responses; "" if unknown or not always the same
-	ambiguous    bool
-	state        atomic.Int32 // holds a State
-	respondedAt  time.Time    // time of the latest response of any kind
-	provenAt     time.Time    // time of the latest data on a connection that has had its login response
-	nameLookups  nameLookupSchedule
-	probe        *probe    // the handshake that tests whether the server hangs; nil if there is none
-	entries      int       // number of entries at this address
-	distinctFrom []*server // servers that an operator has declared distinct from this one; see Declare
+	name               string // the server name from login responses; "" if unknown or not always the same
+	ambiguous          bool
+	state              atomic.Int32 // holds a State
+	respondedAt        time.Time    // time of the latest response of any kind
+	sessionRespondedAt time.Time    // time of the latest data on a connection that has had its login response
+	nameLookups        nameLookupSchedule
+	probe              *probe    // the handshake that tests whether the server hangs; nil if there is none
+	entries            int       // number of entries at this address
+	distinctFrom       []*server // servers that an operator has declared distinct from this one; see Declare
 }
 
 // Entry is one connection. A nil *Entry is not counted.
@@ -62,19 +62,19 @@ type Entry struct {
 	server *server
 
 	// The remaining fields are guarded by Census.mu.
-	refs         int
-	name         string // the server name from the login response
-	admittedAt   time.Time
-	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
-	loggedIn     bool                 // the login response has arrived
-	unansweredAt time.Time            // when the wait for the server's close timed out; zero until then
-	lastData     func() time.Duration // returns the time since the connection received data; negative if unknown
+	refs            int
+	name            string // the server name from the login response
+	admittedAt      time.Time
+	preLoginDone    bool                 // PRELOGIN was answered, so a login may have been sent
+	loggedIn        bool                 // the login response has arrived
+	closeTimedOutAt time.Time            // when the wait for the server's close timed out; zero until then
+	lastData        func() time.Duration // returns the time since the connection received data; negative if unknown
 }
 
-func (e *Entry) closed() bool { return !e.unansweredAt.IsZero() }
+func (e *Entry) closed() bool { return !e.closeTimedOutAt.IsZero() }
 
 // abandoned reports whether the connection was closed before it could become a session.
-func (e *Entry) abandoned() bool { return e.closed() && !e.greeted }
+func (e *Entry) abandoned() bool { return e.closed() && !e.preLoginDone }
 
 func (e *Entry) serverName() string { return cmp.Or(e.name, e.server.name) }
 
@@ -93,7 +93,7 @@ func (e *Entry) countsAt(s *server, name string) bool {
 	return !e.abandoned()
 }
 
-func (c *Census) load(s *server) (n int) {
+func (c *Census) connectionsAt(s *server) (n int) {
 	for e := range c.entries {
 		if e.countsAt(s, s.name) {
 			n++
@@ -145,7 +145,7 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	defer c.mu.Unlock()
 	s := c.server(address)
 	switch {
-	case c.load(s) < c.limit && !c.awaitsProbe(s, now):
+	case c.connectionsAt(s) < c.limit && !c.awaitsProbe(s, now):
 		return c.add(s, now), nil
 	case s.is(Silent):
 		return nil, ErrSilent
@@ -158,11 +158,11 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 // replacement until a login confirms the replacement's name.
 func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	silent := s.is(Silent)
-	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.lastUnresponsiveAt)) {
+	if !silent && (len(c.entries) < c.limit || !s.sessionRespondedAt.Before(c.lastUnresponsiveAt)) {
 		return false
 	}
 	for e := range c.entries {
-		if e.server == s && !e.loggedIn && (!e.closed() || silent && now.Sub(e.admittedAt) < probeEvery) {
+		if e.server == s && !e.loggedIn && (!e.closed() || silent && now.Sub(e.admittedAt) < silentProbeInterval) {
 			return true
 		}
 	}
@@ -230,7 +230,7 @@ func (c *Census) remove(e *Entry) {
 // Greeted records that the server has answered PRELOGIN.
 func (e *Entry) Greeted(now time.Time) {
 	e.update(func() {
-		e.greeted = true
+		e.preLoginDone = true
 		e.server.recordResponse(now)
 	})
 }
@@ -241,7 +241,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 	e.update(func() {
 		s := e.server
 		e.loggedIn, e.name, e.lastData = true, strings.ToLower(name), lastData
-		s.provenAt = now
+		s.sessionRespondedAt = now
 		s.recordResponse(now)
 		switch {
 		case name == "" || s.ambiguous:
@@ -255,7 +255,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 
 // Unanswered records that the connection was closed locally, but not by its
 // server.
-func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.unansweredAt = now }) }
+func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.closeTimedOutAt = now }) }
 
 // Answered records that the server has closed the connection.
 func (e *Entry) Answered(now time.Time) { e.update(func() { e.server.recordResponse(now) }) }

@@ -71,7 +71,7 @@ func TestSilentServerGetsOneProbe(t *testing.T) {
 	attempt.Unanswered(now.Add(timeout))
 	c.Review(false, timeout, now.Add(timeout))
 	refuses(t, c, "a", now.Add(timeout), ErrSilent)
-	now = now.Add(probeEvery)
+	now = now.Add(silentProbeInterval)
 	probe, err := c.Admit("a", now)
 	if err != nil {
 		t.Fatal(err)

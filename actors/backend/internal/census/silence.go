@@ -42,8 +42,8 @@ func (c *Census) Responsive(address string) bool {
 	return c.server(address).is(Responsive)
 }
 
-// jitter is the margin of error in the operating system's timestamp of the last received data.
-const jitter = 100 * time.Millisecond
+// timestampTolerance is the margin of error in the operating system's timestamp of the last received data.
+const timestampTolerance = 100 * time.Millisecond
 
 // Review updates the servers' states, and returns the addresses of those that have stopped
 // responding. stalled means that requests are waiting for connections that have long awaited a response.
@@ -55,9 +55,9 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 		if e.lastData == nil || e.closed() {
 			continue
 		}
-		if ago := e.lastData(); ago >= 0 && now.Add(-ago).Sub(e.server.respondedAt) > jitter {
+		if ago := e.lastData(); ago >= 0 && now.Add(-ago).Sub(e.server.respondedAt) > timestampTolerance {
 			e.server.recordResponse(now.Add(-ago))
-			e.server.provenAt = e.server.respondedAt
+			e.server.sessionRespondedAt = e.server.respondedAt
 		}
 	}
 	troubled := false
@@ -78,11 +78,11 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 // below its connection limit is tested by the next new connection. A server at its
 // limit can be assessed only by its existing connections.
 func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
-	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.load(s) >= c.limit
+	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.connectionsAt(s) >= c.limit
 	for e := range c.entries {
 		switch {
 		case e.server != s:
-		case e.abandoned() && s.respondedAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.unansweredAt) >= timeout:
+		case e.abandoned() && s.respondedAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.closeTimedOutAt) >= timeout:
 			return Silent
 		case quiet && e.loggedIn && stalled:
 			state = Stalled

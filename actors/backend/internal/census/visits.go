@@ -23,7 +23,7 @@ func (c *Census) DueVisits(addresses []string, now time.Time) (due []string) {
 	defer c.mu.Unlock()
 	for _, address := range addresses {
 		s := c.server(address)
-		if v := &s.nameLookups; s.provenAt.IsZero() && s.is(Responsive) && !now.Before(v.next) {
+		if v := &s.nameLookups; s.sessionRespondedAt.IsZero() && s.is(Responsive) && !now.Before(v.next) {
 			v.interval = min(max(2*v.interval, minNameLookupInterval), maxNameLookupInterval)
 			v.next, due = now.Add(v.interval), append(due, address)
 		}

@@ -12,7 +12,7 @@ import (
 // server has not just accepted is tried by one login at a time, and one that it has stopped
 // accepting is not tried again until a client's own login succeeds with it.
 type Lockout struct {
-	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after freshFor
+	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after recentAcceptanceWindow
 	revoked    map[Digest]*revocation
 	suspected  map[string]bool // users whose logins Suspect has delayed until the next Expire
 }
@@ -39,14 +39,14 @@ const (
 )
 
 const (
-	// freshFor is how long after a successful login a password may be used in parallel.
-	freshFor = time.Second
-	// maxTests limits how many test logins an unverified password gets if they keep
+	// recentAcceptanceWindow is how long after a successful login a password may be used in parallel.
+	recentAcceptanceWindow = time.Second
+	// maxTestLogins limits how many test logins an unverified password gets if they keep
 	// failing for unrelated reasons.
-	maxTests = 8
-	// revokedFor is how long a revocation is kept: the longest common period in
+	maxTestLogins = 8
+	// revocationTTL is how long a revocation is kept: the longest common period in
 	// which Windows counts failed logins.
-	revokedFor = 30 * time.Minute
+	revocationTTL = 30 * time.Minute
 	// maxRevokedDatabases limits the databases of one revocation; the oldest is dropped.
 	maxRevokedDatabases = 64
 )
@@ -80,7 +80,9 @@ func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 }
 
 // Fresh reports whether the server has just accepted a password.
-func (l *Lockout) Fresh(d Digest, now time.Time) bool { return now.Sub(l.acceptedAt[d]) < freshFor }
+func (l *Lockout) Fresh(d Digest, now time.Time) bool {
+	return now.Sub(l.acceptedAt[d]) < recentAcceptanceWindow
+}
 
 // ForClient returns whether and when a client's own login may be sent to the server.
 func (l *Lockout) ForClient(id ID) Permission {
@@ -148,13 +150,13 @@ func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 // MayTest reports whether a database is worth choosing for testing an unverified password.
 func (l *Lockout) MayTest(d Digest, database string) bool {
 	r, database := l.revoked[d], FoldName(database)
-	return r != nil && len(r.tests) < maxTests && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)
+	return r != nil && len(r.tests) < maxTestLogins && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)
 }
 
 // Testing records the start of a test login with an unverified password.
 func (l *Lockout) Testing(d Digest, database string) {
 	if r := l.revoked[d]; r != nil {
-		r.tests = append(r.tests[max(len(r.tests)+1-maxTests, 0):], FoldName(database))
+		r.tests = append(r.tests[max(len(r.tests)+1-maxTestLogins, 0):], FoldName(database))
 	}
 }
 
@@ -176,8 +178,8 @@ func (l *Lockout) Suspect(user string) {
 // Expire ends the delays set by Suspect, and drops old revocations. Call it every second.
 func (l *Lockout) Expire(now time.Time) {
 	clear(l.suspected)
-	maps.DeleteFunc(l.acceptedAt, func(_ Digest, at time.Time) bool { return now.Sub(at) >= freshFor })
-	maps.DeleteFunc(l.revoked, func(_ Digest, r *revocation) bool { return now.Sub(r.at) >= revokedFor })
+	maps.DeleteFunc(l.acceptedAt, func(_ Digest, at time.Time) bool { return now.Sub(at) >= recentAcceptanceWindow })
+	maps.DeleteFunc(l.revoked, func(_ Digest, r *revocation) bool { return now.Sub(r.at) >= revocationTTL })
 }
 
 // Hint returns a short hash by which other nodes, whose digests differ, can identify one of a

@@ -31,8 +31,8 @@ type sealedLogin struct {
 	stale      bool // no session referenced this login at the previous sweep
 }
 
-// maxSealed limits the stored logins; the least recently used is evicted.
-const maxSealed = 16 << 10
+// maxStoredLogins limits the stored logins; the least recently used is evicted.
+const maxStoredLogins = 16 << 10
 
 func newSealedLogins() sealedLogins {
 	// None of these calls can fail with these sizes.
@@ -41,7 +41,7 @@ func newSealedLogins() sealedLogins {
 	block, _ := aes.NewCipher(key[:])
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	newest := map[backend.Key]Digest{}
-	byID, _ := simplelru.NewLRU(maxSealed, func(id ID, _ *sealedLogin) {
+	byID, _ := simplelru.NewLRU(maxStoredLogins, func(id ID, _ *sealedLogin) {
 		if newest[id.Key] == id.Digest {
 			delete(newest, id.Key)
 		}

@@ -95,13 +95,13 @@ func TestLoginsAreSealedAndBounded(t *testing.T) {
 		id, _ := pooledLogin(fmt.Sprint("user", i), "Pa55word")
 		return id
 	}
-	for i := range maxSealed + 3 {
+	for i := range maxStoredLogins + 3 {
 		c.Retain(pooledLogin(fmt.Sprint("user", i), "Pa55word"))
 		if i == 10 {
 			c.Load(id(0))
 		}
 	}
-	if n := c.sealed.byID.Len(); n != maxSealed {
+	if n := c.sealed.byID.Len(); n != maxStoredLogins {
 		t.Errorf("%d logins", n)
 	}
 	for i, want := range []bool{true, false, false, false, true} {

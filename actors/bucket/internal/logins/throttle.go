@@ -17,10 +17,10 @@ type Attempt struct {
 // for each user and client address. A password that the server accepted recently
 // is never rejected because of other clients' failures.
 type Throttle struct {
-	maxPerSource int
-	trustFor     time.Duration
-	failures     map[group]*failures
-	acceptedAt   map[group]time.Time // time of the last successful login, by passwordGroup
+	maxPerSource   int
+	exemptDuration time.Duration
+	failures       map[group]*failures
+	acceptedAt     map[group]time.Time // time of the last successful login, by passwordGroup
 }
 
 // group is a set of attempts whose failures are counted together. It is identified
@@ -45,8 +45,8 @@ const (
 
 	minBackoff = time.Second
 	maxBackoff = 16 * time.Second
-	// forgetAfter is the time after the end of a back-off at which a group's failure count is reset.
-	forgetAfter = time.Minute
+	// failureCountTTL is the time after the end of a back-off at which a group's failure count is reset.
+	failureCountTTL = time.Minute
 	// maxGroups limits the size of each map in Throttle. A group that does not fit is not throttled.
 	maxGroups = 16 << 10
 )
@@ -60,7 +60,7 @@ func NewThrottle() *Throttle {
 // Configure sets how many logins of one user from one address may fail before
 // they are throttled (0 means unlimited), and how long an accepted password is exempt.
 func (t *Throttle) Configure(maxPerSource int, trustFor time.Duration) {
-	t.maxPerSource, t.trustFor = maxPerSource, trustFor
+	t.maxPerSource, t.exemptDuration = maxPerSource, trustFor
 }
 
 // groups yields the groups of an attempt, each with its limit of failures.
@@ -131,6 +131,6 @@ func (t *Throttle) Accepted(a Attempt, now time.Time) {
 
 // Expire drops old failures and exemptions. Call it periodically.
 func (t *Throttle) Expire(now time.Time) {
-	maps.DeleteFunc(t.failures, func(_ group, f *failures) bool { return now.Sub(f.retryAt) > forgetAfter })
-	maps.DeleteFunc(t.acceptedAt, func(_ group, at time.Time) bool { return now.Sub(at) >= t.trustFor })
+	maps.DeleteFunc(t.failures, func(_ group, f *failures) bool { return now.Sub(f.retryAt) > failureCountTTL })
+	maps.DeleteFunc(t.acceptedAt, func(_ group, at time.Time) bool { return now.Sub(at) >= t.exemptDuration })
 }

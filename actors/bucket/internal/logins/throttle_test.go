@@ -34,7 +34,7 @@ func TestSamePasswordBacksOff(t *testing.T) {
 		}
 		th.Refused(a, now)
 	}
-	now = now.Add(maxBackoff + forgetAfter + 1)
+	now = now.Add(maxBackoff + failureCountTTL + 1)
 	th.Expire(now)
 	th.Refused(a, now)
 	if th.Throttled(a, now) {

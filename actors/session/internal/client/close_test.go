@@ -11,13 +11,13 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// hastySocket is a client socket that simulates a disconnect before its Write returns.
-type hastySocket struct {
+// disconnectingSocket is a client socket that simulates a disconnect before its Write returns.
+type disconnectingSocket struct {
 	net.Conn
 	disconnect func()
 }
 
-func (s *hastySocket) Write(p []byte) (int, error) {
+func (s *disconnectingSocket) Write(p []byte) (int, error) {
 	s.disconnect()
 	return len(p), nil
 }
@@ -36,10 +36,10 @@ func TestFinalErrorIsTheCauseIfTheClientDisconnectsFirst(t *testing.T) {
 		"lost backend":  func(c *Conn) { c.BackendFailed(why, true) },
 	} {
 		near, _ := net.Pipe()
-		socket, owner := &hastySocket{Conn: near}, &closeRecorder{}
+		socket, owner := &disconnectingSocket{Conn: near}, &closeRecorder{}
 		c := idleConn(socket)
 		c.owner, c.phase, c.Bucket().Metrics.Errors = owner, phase.Login, func(string) Counter { return &count{} }
-		socket.disconnect = func() { c.readFailed(io.EOF) }
+		socket.disconnect = func() { c.handleReadError(io.EOF) }
 		end(c)
 		if !errors.Is(owner.err, why) {
 			t.Errorf("%s: the session ended with %v", name, owner.err)

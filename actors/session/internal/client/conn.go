@@ -48,20 +48,20 @@ type Conn struct {
 	timeouts atomic.Pointer[timeout.Limits] // nil: no timeouts
 	closed   atomic.Bool                    // written only with mu held
 
-	mu         sync.Mutex // lock order: mu before the lock of Usage
-	traits     Traits     // the result of service.Traits
-	phase      phase.Phase
-	movable    bool  // the client can recover its session on another node
-	gone       bool  // the client cannot be read or written any more
-	enforced   bool  // a timeout has expired the session, or interrupted it during a request
-	admitted   uint8 // messages passed to the service since the last request began, modulo 256
-	parking    parking
-	service    Service
-	phaseStart time.Duration // when the phase began, measured like all times here from the accept
-	times      phase.Times
-	cause      error // why the node ends the session; nil if it is not ending it
-	watch      watch.State
-	drain      drain.State
+	mu                sync.Mutex // lock order: mu before the lock of Usage
+	traits            Traits     // the result of service.Traits
+	phase             phase.Phase
+	movable           bool  // the client can recover its session on another node
+	gone              bool  // the client cannot be read or written any more
+	timeoutEnforced   bool  // a timeout has expired the session, or interrupted it during a request
+	messagesDelivered uint8 // messages passed to the service since the last request began, modulo 256
+	parking           parking
+	service           Service
+	phaseStart        time.Duration // when the phase began, measured like all times here from the accept
+	times             phase.Times
+	cause             error // why the node ends the session; nil if it is not ending it
+	watch             watch.State
+	drain             drain.State
 }
 
 // New returns the connection of a client that has sent nothing yet. It is not read before Run.

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxCreated limits how many of the databases that one request creates are checked
+// maxCreatedDatabaseChecks limits how many of the databases that one request creates are checked
 // for being on the wrong server. Each check may wait for the tenant directory.
-const maxCreated = 4
+const maxCreatedDatabaseChecks = 4
 
 // BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or
 // alter databases or logins, and can wait for a bounded time. payload is the request or, if
@@ -46,7 +46,7 @@ func closeIdle(c *Profile, databases []string, in string) {
 // warnOfMisplaced logs the databases that are created on a different server from the one to which
 // their logins go. If notify is set, it also begins the response with a message about each.
 func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
-	for _, database := range created[:min(len(created), maxCreated)] {
+	for _, database := range created[:min(len(created), maxCreatedDatabaseChecks)] {
 		home := c.host.Misplaced(c, database)
 		if home == "" {
 			continue

@@ -60,16 +60,16 @@ type Pass struct {
 	passedEpoch atomic.Uint32          // Gate.Epoch at the client's last successful check; 0 if there was none
 }
 
-// open reports whether nothing has changed since the client's last successful
+// isUpToDate reports whether nothing has changed since the client's last successful
 // check, so that it needs no new one.
-func (g *Pass) open() bool {
+func (g *Pass) isUpToDate() bool {
 	return g.profile.host.Gate == nil || g.passedEpoch.Load() == g.profile.host.Gate.Epoch()
 }
 
 // Check returns why a pause or a move stops a request outside a transaction, or
 // nil if the request may run.
 func (g *Pass) Check() *Verdict {
-	if g.open() {
+	if g.isUpToDate() {
 		return nil
 	}
 	v := g.profile.host.Gate.Check(g.profile, g.Subject(), g.usage.Attached())
@@ -103,11 +103,11 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 		return nil
 	}
 	w := g.loadPlaces()
-	if resets || w.finishing != 0 && w.finishing != descriptor {
+	if resets || w.finishingTransaction != 0 && w.finishingTransaction != descriptor {
 		return g.CannotFollow(v, "the client has begun another transaction on the old server")
 	}
-	if w.finishing != descriptor {
-		w.finishing = descriptor
+	if w.finishingTransaction != descriptor {
+		w.finishingTransaction = descriptor
 		g.storePlaces(w)
 	}
 	return nil

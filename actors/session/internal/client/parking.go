@@ -12,10 +12,10 @@ import (
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
 // poller then waits for the client. It is guarded by the connection's mu.
 type parking struct {
-	asked  bool        // Park has set a past read deadline to make the reading goroutine exit
-	woken  bool        // unpark was called while the reading goroutine was still exiting
-	parked bool        // no goroutine reads the client
-	ticket idle.Ticket // the registration with the poller; valid while parked is set
+	requested bool        // Park has set a past read deadline to make the reading goroutine exit
+	woken     bool        // unpark was called while the reading goroutine was still exiting
+	parked    bool        // no goroutine reads the client
+	ticket    idle.Ticket // the registration with the poller; valid while parked is set
 }
 
 // Park makes the connection give up its goroutine if the client has been idle for the given duration.
@@ -29,28 +29,28 @@ func (c *Conn) Park(now time.Time, after time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.parkDue(now, after) {
-		c.parking.asked = true
+		c.parking.requested = true
 		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
 func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
-	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after
+	return c.phase == phase.Idle && !c.parking.requested && !c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after
 }
 
 // cancelParking withdraws a pending request from Park, and reports whether there
 // was one. The caller must hold mu.
 func (c *Conn) cancelParking() bool {
-	if !c.parking.asked {
+	if !c.parking.requested {
 		return false
 	}
-	c.parking.asked = false
+	c.parking.requested = false
 	_ = c.socket.SetReadDeadline(time.Time{})
 	return true
 }
 
-// parkAsked reports whether a read failed only because Park set its deadline.
-func (c *Conn) parkAsked(err error) bool {
+// interruptedByPark reports whether a read failed only because Park set its deadline.
+func (c *Conn) interruptedByPark(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}

@@ -14,9 +14,9 @@ type places struct {
 	all     []gate.Place // the databases; if hasHome is set, the first is the login's default
 	hasHome bool
 	current string // the current database; "" means the login's database
-	// finishing is the descriptor of the transaction that was open when the client's
+	// finishingTransaction is the descriptor of the transaction that was open when the client's
 	// move was detected, which may still finish. It is 0 if there is none.
-	finishing uint64
+	finishingTransaction uint64
 }
 
 // maxPlaces bounds the databases that are tracked for one transaction, in addition
@@ -43,7 +43,7 @@ func (g *Pass) loadPlaces() places {
 
 // storePlaces replaces the client's list of databases, and forces a new check for pauses and moves.
 func (g *Pass) storePlaces(w places) {
-	if len(w.all) == 0 && w.finishing == 0 {
+	if len(w.all) == 0 && w.finishingTransaction == 0 {
 		g.places.Store(nil)
 	} else {
 		g.places.Store(&w)
@@ -105,7 +105,7 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 	var room [maxPlaces + 2]gate.Place
 	w := places{all: append(room[:0], old.home()...), hasHome: old.hasHome}
 	if keep {
-		w.all, w.finishing = append(room[:0], old.all...), old.finishing
+		w.all, w.finishingTransaction = append(room[:0], old.all...), old.finishingTransaction
 	}
 	isHome := func(name string) bool {
 		return name == "" || gate.SameName(name, g.profile.hello.database) || old.hasHome && old.index(name) == 0
@@ -125,8 +125,8 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 	if isHome(current) {
 		current = ""
 	}
-	if current != old.current || w.finishing != old.finishing || !slices.Equal(w.all, old.all) {
-		g.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishing})
+	if current != old.current || w.finishingTransaction != old.finishingTransaction || !slices.Equal(w.all, old.all) {
+		g.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishingTransaction})
 	}
 }
 

@@ -30,8 +30,8 @@ func (c *Conn) Run() {
 			if !c.dispatch(h, packet) {
 				return
 			}
-		case !c.parkAsked(err):
-			c.readFailed(err)
+		case !c.interruptedByPark(err):
+			c.handleReadError(err)
 			return
 		case c.park():
 			return
@@ -85,7 +85,7 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	case deliver:
 		return service.Receive(m)
 	case disconnect:
-		c.readFailed(nil)
+		c.handleReadError(nil)
 	case unexpected:
 		c.protocolError(h, was)
 	}
@@ -115,11 +115,11 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 		case !request && !attention:
 			return unexpected
 		// The goroutine that serves the previous request will read this request afterwards.
-		case request && (!c.traits.Pipelining || !c.Pass.open()):
+		case request && (!c.traits.Pipelining || !c.Pass.isUpToDate()):
 			c.watch.Stop()
 			return stopReading
 		}
-		c.admitted++
+		c.messagesDelivered++
 		m.At = c.acceptedAt.Add(c.phaseStart)
 		return deliver
 	}
@@ -134,7 +134,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 	}
 	now := c.Age()
 	m.Begins, m.At, m.Pause = true, c.acceptedAt.Add(now), now-c.phaseStart
-	c.admitted = 0
+	c.messagesDelivered = 0
 	c.drain.BeginExchange(c.Wire.bytesOut.Load())
 	c.setPhase(phase.Busy, now)
 	return deliver
@@ -157,8 +157,8 @@ func (c *Conn) protocolError(h tds.Header, during phase.Phase) {
 	c.Close(how, e)
 }
 
-// readFailed is called when the client cannot be read any more.
-func (c *Conn) readFailed(err error) {
+// handleReadError is called when the client cannot be read any more.
+func (c *Conn) handleReadError(err error) {
 	if errors.Is(err, io.EOF) {
 		err = nil // a normal disconnect
 	}
@@ -219,7 +219,7 @@ const (
 func (c *Conn) EndRequest(r Result) Next {
 	now, otherStreams := r.At.Sub(c.acceptedAt), c.Lane().Busy()
 	c.mu.Lock()
-	if c.traits.Pipelining && c.admitted != r.Seen && !r.Last {
+	if c.traits.Pipelining && c.messagesDelivered != r.Seen && !r.Last {
 		c.mu.Unlock()
 		return NextResponse
 	}

@@ -35,7 +35,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	if e.Idle > 0 && e.Transaction == 0 {
 		c.Usage.DropDigest()
 	}
-	d := timeout.Decide(limits, timeout.Client{Elapsed: e, Busy: busy, Cancelled: c.Wire.TimedOut(), Enforced: c.enforced}, c.host.Grace)
+	d := timeout.Decide(limits, timeout.Client{Elapsed: e, Busy: busy, Cancelled: c.Wire.TimedOut(), Enforced: c.timeoutEnforced}, c.host.Grace)
 	if d.Action == timeout.None {
 		c.mu.Unlock()
 		return
@@ -45,7 +45,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	case timeout.RollBack:
 		c.rollBack(why)
 	case timeout.Interrupt:
-		c.enforced = busy
+		c.timeoutEnforced = busy
 	}
 	c.mu.Unlock()
 	c.enforce(d.Action, service, why, func() {
@@ -62,7 +62,7 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 	case timeout.Drain:
 		if c.owner.Expired() {
 			c.mu.Lock()
-			c.enforced = true
+			c.timeoutEnforced = true
 			c.mu.Unlock()
 			record()
 		}

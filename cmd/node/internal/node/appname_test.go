@@ -57,7 +57,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 					if got == app {
 						own++
 					}
-					nodetest.Closing(t, db)
+					nodetest.MustClose(t, db)
 				}
 			}
 			st := s.Stats()

@@ -42,11 +42,11 @@ func (rb *runningBucket) setPauseFields(b configs.EffectiveBucket) {
 
 // addBucket starts a bucket's governor. It is called before Start or with mu held.
 func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
-	t, err := target(cfg, b)
+	t, err := newBackendTarget(cfg, b)
 	if err != nil {
 		return err
 	}
-	t.Connecting, t.LoggedIn = n.fleet.Connecting, n.agreement.Servers.Track(b)
+	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(b)
 	m := n.metrics.Bucket(b.ID)
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
@@ -58,7 +58,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	}}
 	rb.CodeChanges = &rb.pool.changes
 	rb.setPauseFields(b)
-	n.fleet.Govern(&gc, b)
+	n.fleet.ConfigureGovernor(&gc, b)
 	rb.Governor = bucket.Spawn(n.sessions.System, gc, &n.workers, n.poller)
 	n.fleet.Attach(b, rb.Governor, func() bool {
 		n.mu.Lock()
@@ -74,12 +74,12 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 // changeBucket applies a configuration change to a running bucket. mu must be held.
 func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	rb := n.buckets[ch.Old.ID]
-	t, err := target(now, ch.New)
+	t, err := newBackendTarget(now, ch.New)
 	if rb == nil || err != nil {
 		n.log.Error("failed to update bucket", "bucket", ch.New.ID, "err", err)
 		return
 	}
-	t.Connecting, t.LoggedIn = n.fleet.Connecting, n.agreement.Servers.Track(ch.New)
+	t.Connecting, t.LoggedIn = n.fleet.RecordServerPort, n.agreement.Servers.Track(ch.New)
 	changed := *rb
 	changed.target, changed.Username, changed.Password = t, ch.New.Username, ch.New.Password.Reveal()
 	changed.Holder = n.keytabs.Bucket(ch.New)
@@ -100,7 +100,7 @@ func (n *Node) removeBucket(id string) {
 	_ = rb.Governor.Tell(bucket.Shut{Cause: &refusal.Error{Cause: refusal.BucketRemoved, Bucket: id, Node: n.sessions.Node}})
 	n.workers.Go(rb.pool.code.Close)
 	delete(n.buckets, id)
-	n.metrics.Forget(id)
+	n.metrics.UnregisterBucket(id)
 }
 
 // minIdleLogin returns the login for a bucket's min_idle connections, or nil if the bucket has no

@@ -42,7 +42,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 // their settings.
 func (p *pool) library() *storedcode.Library {
 	p.changes.Wanted.Store(true)
-	p.metrics.ShowStoredCode(&p.code)
+	p.metrics.RegisterStoredCode(&p.code)
 	return &p.code
 }
 

@@ -193,7 +193,7 @@ func (p *clientPort) accept(l net.Listener) {
 			time.Sleep(acceptRetry)
 			continue
 		}
-		if why, tell := p.admission.checkCapacity(n.sessions.Connections(), n.backends()); why != nil {
+		if why, tell := p.admission.checkCapacity(n.sessions.Connections(), n.openBackendCount()); why != nil {
 			n.metrics.Sessions.Dropped(rejectionLabels[why.Cause]).Inc()
 			if tell {
 				n.sessions.TurnAway(c, why)

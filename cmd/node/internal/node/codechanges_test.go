@@ -85,7 +85,7 @@ func TestDDLReachesOtherNodes(t *testing.T) {
 	}
 
 	executeAll(t, direct, "ALTER"+pinningBody)
-	if rows := untilDone(t, a.Console(t, configs.RoleOperator), "FLEET REREAD DATABASE app1"); len(rows) != 2 {
+	if rows := retryCommand(t, a.Console(t, configs.RoleOperator), "FLEET REREAD DATABASE app1"); len(rows) != 2 {
 		t.Errorf("FLEET REREAD: %v", rows)
 	}
 	for _, n := range f.Nodes {
@@ -151,8 +151,8 @@ func TestDDLInSessionPoolingIsNoticed(t *testing.T) {
 					t.Errorf("%s: change noticed: %t", strings.TrimSpace(step.text), !step.want)
 				}
 			}
-			nodetest.Closing(t, c)
-			nodetest.Closing(t, db)
+			nodetest.MustClose(t, c)
+			nodetest.MustClose(t, db)
 			nodetest.Eventually(t, "the abandoned transaction is noticed", seen)
 		})
 	}

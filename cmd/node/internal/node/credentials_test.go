@@ -28,7 +28,7 @@ func TestFleetTriesAChangedPasswordOnce(t *testing.T) {
 		c := f.Config(name)
 		c.Proxy.Pooling = configs.PoolingTransaction
 		f.Start(c)
-		f.Granting()
+		f.AwaitGrants()
 	}
 	var clients []*sql.Conn
 	for _, n := range f.Nodes {

@@ -117,7 +117,7 @@ func (w *entraFixture) wantRefused(token string, number int32, changes ...func(*
 // leave disconnects a client, and waits until no connection is in use or being reset.
 func (w *entraFixture) leave(c interface{ Close() error }) {
 	w.t.Helper()
-	nodetest.Closing(w.t, c)
+	nodetest.MustClose(w.t, c)
 	nodetest.Eventually(w.t, "all connections are idle", func() bool {
 		return w.Clients() == 0 && int(w.Gauges().Idle.Load()) == w.server.Sessions()
 	})
@@ -273,9 +273,9 @@ func TestUsersApplyToIdentities(t *testing.T) {
 	}
 }
 
-// shortLived logs in with a token that expires within seconds. It tries longer lifetimes if the
+// loginWithShortLivedToken logs in with a token that expires within seconds. It tries longer lifetimes if the
 // machine is too slow for that.
-func (w *entraFixture) shortLived(g nodetest.Grant) (*tdstest.Client, string) {
+func (w *entraFixture) loginWithShortLivedToken(g nodetest.Grant) (*tdstest.Client, string) {
 	w.t.Helper()
 	for lifetime := 2 * time.Second; ; lifetime *= 2 {
 		g.Expires = time.Now().Add(lifetime)
@@ -292,7 +292,7 @@ func (w *entraFixture) shortLived(g nodetest.Grant) (*tdstest.Client, string) {
 func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 	t.Parallel()
 	w := startEntra(t, configs.PoolingTransaction)
-	c, token := w.shortLived(nodetest.Grant{User: alice})
+	c, token := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
 	wantRefusal(t, c, refusal.CredentialExpired, "has expired")
 	if _, err := c.Read(); err == nil {
 		t.Fatal("the client is still connected")
@@ -319,7 +319,7 @@ func TestTransactionOutlivesItsToken(t *testing.T) {
 		}
 		// Wait until a second, idle client is disconnected for its expired token. The same
 		// sweep has then examined the first client too.
-		idle, _ := w.shortLived(nodetest.Grant{User: alice})
+		idle, _ := w.loginWithShortLivedToken(nodetest.Grant{User: alice})
 		wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
 		wantUser(t, c, alice)
 		run(t, c, "COMMIT")
@@ -332,7 +332,7 @@ func TestClientOutlivesItsTokenWithANewerOne(t *testing.T) {
 	t.Parallel()
 	w := startEntra(t, configs.PoolingTransaction)
 	w.client(w.Issue(nodetest.Grant{User: alice, Shown: "newer"}))
-	c, token := w.shortLived(nodetest.Grant{User: alice, Shown: "older"})
+	c, token := w.loginWithShortLivedToken(nodetest.Grant{User: alice, Shown: "older"})
 	nodetest.Eventually(t, "the token has expired", func() bool { return w.Entra().Verify(token) == "" })
 	wantUser(t, c, "newer")
 	w.server.KillAll()

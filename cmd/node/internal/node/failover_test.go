@@ -316,7 +316,7 @@ func TestClientsLeaveTheSecondaryAfterAnOutage(t *testing.T) {
 			})
 			nodetest.Eventually(t, "a new client at the primary", func() bool {
 				db := n.Open(t, "app1")
-				defer nodetest.Closing(t, db)
+				defer nodetest.MustClose(t, db)
 				_, err := db.Exec(writeServerName)
 				return err == nil
 			})

@@ -56,7 +56,7 @@ func TestBucketWhoseGovernorPanics(t *testing.T) {
 	})
 	nodetest.Eventually(t, "the bucket serves again", func() bool {
 		db := n.Open(t, "app1")
-		defer nodetest.Closing(t, db)
+		defer nodetest.MustClose(t, db)
 		err := db.PingContext(t.Context())
 		if err != nil && nodetest.SQLError(err) != int32(refusal.Internal) {
 			t.Fatalf("a login is told something else than that the governor failed: %v", err)

@@ -17,9 +17,9 @@ const (
 	oldConnectionsPoll = 10 * time.Millisecond
 )
 
-// warnOfHeldSlots logs and returns a warning for each bucket whose address has just changed while its
+// warnOfOldConnections logs and returns a warning for each bucket whose address has just changed while its
 // earlier connections stay open. They keep their slots, because both addresses may lead to one server.
-func warnOfHeldSlots(old, now *configs.Config, buckets []status.Bucket, log *slog.Logger) (warnings []string) {
+func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log *slog.Logger) (warnings []string) {
 	reloaded, command := time.Now(), "CONFIRM SERVER"
 	if now.Fleet() {
 		command = "FLEET " + command

@@ -109,7 +109,7 @@ func TestHungPrimaryWithABusyPoolDoesNotBlockTheNewOne(t *testing.T) {
 	ended := occupy(t, n, clients)
 	r.promoteTwo()
 	fillPool(t, n, "two")
-	countedWithinLimit(t, n)
+	awaitLimitPerServer(t, n)
 	wake()
 	ended()
 	nodetest.Eventually(t, "the old primary's connections to close", func() bool { return r.one.Stats().Connections == 0 })
@@ -196,9 +196,9 @@ func TestSlotsOfAHungServerStayWithTheirNode(t *testing.T) {
 	r.withinLimit(t)
 }
 
-// countedWithinLimit waits until the total of open connections exceeds the limit, while the count
+// awaitLimitPerServer waits until the total of open connections exceeds the limit, while the count
 // per server equals it.
-func countedWithinLimit(t *testing.T, n *nodetest.Node) {
+func awaitLimitPerServer(t *testing.T, n *nodetest.Node) {
 	t.Helper()
 	nodetest.Eventually(t, "a full pool at both servers", func() bool {
 		m := n.Metrics(t)
@@ -237,7 +237,7 @@ func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
 			}
 			nodetest.Rows(t, admin, command)
 			fillPool(t, n, "two")
-			countedWithinLimit(t, n)
+			awaitLimitPerServer(t, n)
 			wake()
 			ended()
 			nodetest.Eventually(t, "the old server's connections to close", func() bool { return r.one.Stats().Connections == 0 })

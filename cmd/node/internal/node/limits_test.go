@@ -28,13 +28,13 @@ func TestWitness500ClientsOn20Connections(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			defer nodetest.Closing(t, db)
+			defer nodetest.MustClose(t, db)
 			conn, err := db.Conn(t.Context())
 			if err != nil {
 				t.Error("connect:", err)
 				return
 			}
-			defer nodetest.Closing(t, conn)
+			defer nodetest.MustClose(t, conn)
 			var got int
 			if err := conn.QueryRowContext(t.Context(), "WAITFOR DELAY '00:00:00.020' SELECT 42").Scan(&got); err != nil || got != 42 {
 				t.Errorf("got %d, %v", got, err)
@@ -117,7 +117,7 @@ func TestWaiterThatLeavesMakesRoom(t *testing.T) {
 	go func() {
 		db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
 		if err == nil {
-			defer nodetest.Closing(t, db)
+			defer nodetest.MustClose(t, db)
 			err = db.PingContext(ctx)
 		}
 		gone <- err

@@ -47,7 +47,7 @@ func TestClientKeepsItsDefaults(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer nodetest.Closing(t, early)
+			defer nodetest.MustClose(t, early)
 			runDirectly(t, s, "ALTER LOGIN shop WITH "+change)
 			nodetest.Rows(t, n.Console(t, configs.RoleOperator), "RECONNECT bucket-001")
 			wantDefaults(t, early, "on a new connection", oldDefaults)
@@ -84,7 +84,7 @@ func TestChangedLoginIsRetiredByAllNodes(t *testing.T) {
 				c.DefaultBucket, c.Proxy.Pooling = "bucket-001", pooling
 				nodes = append(nodes, f.Start(c))
 			}
-			f.Granting()
+			f.AwaitGrants()
 			nodetest.Eventually(t, "the nodes know each other", func() bool {
 				return nodes[0].Fleet().VacatingNodes() == 1 && nodes[1].Fleet().VacatingNodes() == 1
 			})
@@ -92,7 +92,7 @@ func TestChangedLoginIsRetiredByAllNodes(t *testing.T) {
 				for _, n := range nodes {
 					db := shopPool(t, n)
 					wantDefaults(t, db, "a new client", want)
-					nodetest.Closing(t, db)
+					nodetest.MustClose(t, db)
 				}
 			}
 			visit(oldDefaults)

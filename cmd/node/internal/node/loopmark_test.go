@@ -33,7 +33,7 @@ func TestBucketMayLeadToAnotherSluiceButNotToItsOwnFleet(t *testing.T) {
 	t.Parallel()
 	f := nodetest.NewFleet(t, 4)
 	port := f.Start(f.Config("n1")).TDS().Port
-	f.Granting()
+	f.AwaitGrants()
 	outside := nodetest.Config(nodetest.Bucket("b", f.SQL, 1, "app1"))
 	outside.Proxy.ListenPort, outside.Buckets[0].Port = nodetest.Port(t), port
 	nodetest.One[int](t, nodetest.Start(t, outside).Conn(t, "app1"), "SELECT 1")

@@ -50,7 +50,7 @@ func wantWholeResult(t *testing.T, c *tdstest.Client) {
 func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 3, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	run(t, open(), "SET DATEFIRST 3")
 	a, b, c := openLargeResult(t, open), open(), open()
 	for i := range 20 {
@@ -93,7 +93,7 @@ func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 5, 256, withoutCatalog)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a, b := openLargeResult(t, open), open()
 	run(t, b, "SET DATEFIRST 5")
 	if got := queryInt(t, b, "SELECT @@DATEFIRST"); got != "5" {
@@ -117,7 +117,7 @@ func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a, b := open(), open()
 	createLargeTable(t, a, "big")
 	run(t, b, "CREATE TABLE few (id int IDENTITY, n int) INSERT few (n) VALUES (1)")
@@ -155,7 +155,7 @@ func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 3, 4, withoutCatalog)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a, b := open(), open()
 	createLargeTable(t, a, "big")
 	run(t, b, "CREATE TABLE few (id int IDENTITY, n int)")
@@ -176,7 +176,7 @@ func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 func TestCancelsOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a := openLargeResult(t, open)
 	for _, cancel := range []func(c *tdstest.Client) error{(*tdstest.Client).Attention, (*tdstest.Client).Close} {
 		b, before := open(), s.Stats()
@@ -203,11 +203,11 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
 			t.Parallel()
 			n, s := startMARSNode(t, 2, memory)
-			createLargeTable(t, multiplexed(t, n, "app1")(), "big")
+			createLargeTable(t, loginWithMARS(t, n, "app1")(), "big")
 			var all sync.WaitGroup
 			refused := make(chan bool, 100)
 			for range 6 {
-				open := multiplexed(t, n, "app1")
+				open := loginWithMARS(t, n, "app1")
 				a, b, c := open(), open(), open()
 				all.Go(func() {
 					for range rounds {
@@ -253,13 +253,13 @@ func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
 			t.Parallel()
 			n, s := startMARSNode(t, 2, memory)
-			open := multiplexed(t, n, "app1")
+			open := loginWithMARS(t, n, "app1")
 			a, b, c := openLargeResult(t, open), open(), open()
 			begin(t, b, "SELECT n, s FROM big")
 			wantWholeResult(t, a)
 			nodetest.Eventually(t, "one connection is left", func() bool { return n.Gauges().InUse() == 1 })
 			before := s.Stats().Requests
-			if err := multiplexed(t, n, "app1")().Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
+			if err := loginWithMARS(t, n, "app1")().Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
 				t.Fatal(err)
 			}
 			nodetest.Eventually(t, "another client has it", func() bool { return s.Stats().Requests > before })
@@ -277,7 +277,7 @@ func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 func TestKilledClientLeavesNoBranch(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	openLargeResult(t, open)
 	before := s.Stats().Requests
 	if err := open().Batch("WAITFOR DELAY '00:01:00'", 0); err != nil {
@@ -293,7 +293,7 @@ func TestKilledClientLeavesNoBranch(t *testing.T) {
 func TestServerSessionOfABranchDies(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a, b := openLargeResult(t, open), open()
 	spid, err := strconv.Atoi(queryInt(t, b, "SELECT @@SPID"))
 	if err != nil {
@@ -322,7 +322,7 @@ func TestOneClientTakesFewConnections(t *testing.T) {
 	// connection became free.
 	const requests, most = 40, 1 + 2*8
 	n, s := startMARSNode(t, 2*requests, 64)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	var all sync.WaitGroup
 	for range requests {
 		c := open()

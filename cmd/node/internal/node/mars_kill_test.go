@@ -12,7 +12,7 @@ import (
 func TestClientIsFoundByTheSPIDOfAMARSRequest(t *testing.T) {
 	t.Parallel()
 	n, s := startMARSNode(t, 2, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	openLargeResult(t, open)
 	second := open()
 	where := status.Filter{{Key: "spid", Value: queryInt(t, second, "SELECT @@SPID")}}

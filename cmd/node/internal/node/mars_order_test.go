@@ -23,7 +23,7 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, _ := startMARSNode(t, 4, max(tt.memory, 4))
-			open := multiplexed(t, n, "app1")
+			open := loginWithMARS(t, n, "app1")
 			writer, reader := open(), open()
 			run(t, writer, "CREATE TABLE few (n int) INSERT few VALUES (1)")
 			if tt.memory > 0 {
@@ -47,7 +47,7 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 func TestQueriesRunConcurrentlyAfterAReset(t *testing.T) {
 	t.Parallel()
 	n, _ := startMARSNode(t, 3, 4)
-	open := multiplexed(t, n, "app1")
+	open := loginWithMARS(t, n, "app1")
 	a, b := open(), open()
 	createLargeTable(t, a, "big")
 	for _, former := range []string{"SET DATEFIRST 3", "SET DATEFIRST 4 CREATE TABLE #left (n int)"} {

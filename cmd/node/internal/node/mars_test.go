@@ -35,14 +35,14 @@ func preloginWithMARS(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreL
 	return c, answer
 }
 
-// multiplexed logs in with MARS, and returns a function that opens streams.
-func multiplexed(t *testing.T, n *nodetest.Node, database string) (open func() *tdstest.Client) {
+// loginWithMARS logs in with MARS, and returns a function that opens streams.
+func loginWithMARS(t *testing.T, n *nodetest.Node, database string) (open func() *tdstest.Client) {
 	t.Helper()
-	return resumed(t, n, database, nil)
+	return recoverWithMARS(t, n, database, nil)
 }
 
-// resumed is like multiplexed, but for a client with session recovery.
-func resumed(t *testing.T, n *nodetest.Node, database string, session *tdstest.Recovery) (open func() *tdstest.Client) {
+// recoverWithMARS is like multiplexed, but for a client with session recovery.
+func recoverWithMARS(t *testing.T, n *nodetest.Node, database string, session *tdstest.Recovery) (open func() *tdstest.Client) {
 	t.Helper()
 	c, answer := preloginWithMARS(t, n)
 	if answer.MARS != 1 {
@@ -159,7 +159,7 @@ func finish(t *testing.T, c *tdstest.Client) (size int) {
 func TestStreamsOfAClientAreOneSession(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, s *sandbox.Server) {
-		open := multiplexed(t, n, "app1")
+		open := loginWithMARS(t, n, "app1")
 		a, b := open(), open()
 		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")
@@ -194,7 +194,7 @@ func TestClientsWithMARSShareABackend(t *testing.T) {
 	n := nodetest.Start(t, c)
 	var all sync.WaitGroup
 	for range 5 {
-		open := multiplexed(t, n, "app1")
+		open := loginWithMARS(t, n, "app1")
 		for range 4 {
 			stream := open()
 			all.Go(func() {
@@ -216,7 +216,7 @@ func TestClientsWithMARSShareABackend(t *testing.T) {
 func TestAttentionMeetsItsStream(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, s *sandbox.Server) {
-		open := multiplexed(t, n, "app1")
+		open := loginWithMARS(t, n, "app1")
 		running, waiting, third := open(), open(), open()
 		run(t, third, "SELECT 0")
 		before := s.Stats().Requests
@@ -259,7 +259,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 4, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
-		open := multiplexed(t, n, "app1")
+		open := loginWithMARS(t, n, "app1")
 		a, b := open(), open()
 		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")
@@ -279,7 +279,7 @@ func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
-		open := multiplexed(t, n, "app1")
+		open := loginWithMARS(t, n, "app1")
 		a, b := open(), open()
 		createLargeTable(t, a, "big")
 		begin(t, a, "SELECT n, s FROM big")

@@ -131,7 +131,7 @@ func inBothModes(t *testing.T, test func(*testing.T, configs.PoolingMode)) {
 func TestClientsFollowTheirDatabase(t *testing.T) {
 	t.Parallel()
 	w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, nil)
-	plain, deferred, open, other, stream := w.client("app1"), w.client("app1"), w.client("app1"), w.client("app2"), multiplexed(t, w.Node, "app1")()
+	plain, deferred, open, other, stream := w.client("app1"), w.client("app1"), w.client("app1"), w.client("app2"), loginWithMARS(t, w.Node, "app1")()
 	run(t, plain, "SET DATEFIRST 3")
 	if err := deferred.TransMgr(tds.TransMgr{Type: tds.TMBegin}); err != nil {
 		t.Fatal(err)
@@ -287,7 +287,7 @@ func TestPauseHoldsRequestsOutsideTransactions(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
 		w := startTwoServers(t, mode, sandbox.Options{}, func(c *configs.Config) { c.Buckets[0].MaxConnections = 10 })
 		open, pinned, long, other, late := w.client("app2"), w.client("app1"), w.client(""), w.client("app2"), w.dial()
-		stream := multiplexed(t, w.Node, "app1")()
+		stream := loginWithMARS(t, w.Node, "app1")()
 		run(t, open, "BEGIN TRAN")
 		run(t, open, "USE app1")
 		run(t, open, "USE app2")

@@ -52,8 +52,8 @@ func writer(t *testing.T, c *sql.Conn, inTransaction bool, acknowledged *atomic.
 	return func() { stopped.Store(true); done.Wait() }
 }
 
-// untilDone repeats a command, because on a busy machine Redis or a node may answer too late.
-func untilDone(t *testing.T, console *sql.Conn, command string) (rows []map[string]string) {
+// retryCommand repeats a command, because on a busy machine Redis or a node may answer too late.
+func retryCommand(t *testing.T, console *sql.Conn, command string) (rows []map[string]string) {
 	t.Helper()
 	nodetest.Eventually(t, command+" succeeds", func() bool {
 		var err error
@@ -87,7 +87,7 @@ func TestTenantsMoveUnderWriteLoad(t *testing.T) {
 	}
 	f.Start(config("node-1", 0))
 	f.Start(config("node-2", 0))
-	f.Granting()
+	f.AwaitGrants()
 
 	acknowledged := make([]atomic.Int64, len(tenants))
 	var stops []func()
@@ -115,7 +115,7 @@ func TestTenantsMoveUnderWriteLoad(t *testing.T) {
 	console, atPause := f.Nodes[0].Console(t, configs.RoleOperator), make([]int64, len(tenants))
 	for i, tenant := range tenants {
 		progress(i)
-		if got := untilDone(t, console, "PAUSE DATABASE "+tenant); len(got) != len(f.Nodes) || got[0]["bucket"] != "old" {
+		if got := retryCommand(t, console, "PAUSE DATABASE "+tenant); len(got) != len(f.Nodes) || got[0]["bucket"] != "old" {
 			t.Fatalf("PAUSE: %v", got)
 		}
 		atPause[i] = count(from, tenant)
@@ -123,7 +123,7 @@ func TestTenantsMoveUnderWriteLoad(t *testing.T) {
 		running, lateWrite := slices.Clone(f.Nodes), make(chan error, 1)
 		if i == 0 {
 			late := f.Start(config("node-3", 0))
-			f.Granting()
+			f.AwaitGrants()
 			nodetest.Eventually(t, "the new node is ready", func() bool { return late.Status().Unready() == "" })
 			db := late.Open(t, tenant)
 			go func() {
@@ -151,7 +151,7 @@ func TestTenantsMoveUnderWriteLoad(t *testing.T) {
 		} else {
 			nodetest.Eventually(t, "the old server has no connection", func() bool { return from.Sessions() == 0 })
 		}
-		untilDone(t, f.Nodes[1].Console(t, configs.RoleOperator), "RESUME DATABASE "+tenant)
+		retryCommand(t, f.Nodes[1].Console(t, configs.RoleOperator), "RESUME DATABASE "+tenant)
 		if i == 0 {
 			if err := <-lateWrite; err != nil {
 				t.Fatal(err)
@@ -215,26 +215,26 @@ func TestNodesThatDifferAreReported(t *testing.T) {
 		return c
 	}
 	a, b := f.Start(config("node-1", from)), f.Start(config("node-2", from))
-	f.Granting()
+	f.AwaitGrants()
 	console := a.Console(t, configs.RoleAdmin)
 	const want = "nodes differ in host or port of bucket b1: node-1 vs. node-2"
 	a.Next, b.Next = config("node-1", to), config("node-2", from)
 	for _, command := range []string{"FLEET RELOAD", "FLEET RESUME b1", "RESUME"} {
 		nodetest.Eventually(t, command+" fails", func() bool {
-			untilDone(t, console, "FLEET PAUSE b1")
+			retryCommand(t, console, "FLEET PAUSE b1")
 			_, err := nodetest.QueryRows(t.Context(), console, command)
 			return err != nil && strings.Contains(err.Error(), want)
 		})
 	}
-	untilDone(t, console, "RESUME b1 FORCE")
+	retryCommand(t, console, "RESUME b1 FORCE")
 	if !testing.Short() { // this part waits for agreement.Grace
-		b.Complains(t, want)
+		b.AwaitProblem(t, want)
 		if v, _ := b.Metric(t, `proxy_routing_differs{setting="host or port of bucket b1",nodes="node-1 vs. node-2"}`); v != 1 {
 			t.Error("the metric does not name the difference")
 		}
 	}
 	b.Next = config("node-2", to)
-	untilDone(t, console, "FLEET RELOAD")
-	untilDone(t, console, "FLEET RESUME b1")
-	nodetest.Eventually(t, "the report ends", func() bool { return len(b.Status().Agreement.Lasting()) == 0 })
+	retryCommand(t, console, "FLEET RELOAD")
+	retryCommand(t, console, "FLEET RESUME b1")
+	nodetest.Eventually(t, "the report ends", func() bool { return len(b.Status().Agreement.PersistentDifferences()) == 0 })
 }

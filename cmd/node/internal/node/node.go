@@ -55,16 +55,16 @@ type Node struct {
 	changes   *codeevents.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
-	routing            *routing.Live // the routing state, whose lock also serializes reloads
-	read               func() (*configs.Config, error)
-	mu                 sync.Mutex // guards the fields that a reload changes
-	cfg                *configs.Config
-	buckets            map[string]*runningBucket
-	gauges             atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
-	keytabs            *keytabs.Set                     // written only with both the routing lock and mu held
-	entraOffer         entraoffer.Survey
-	ledgerRecoveryTime time.Duration // how long the ledger of a new fleet may take to recover
-	announcing         atomic.Int32  // number of refused-password warnings that are being sent to other nodes
+	routing             *routing.Live // the routing state, whose lock also serializes reloads
+	read                func() (*configs.Config, error)
+	mu                  sync.Mutex // guards the fields that a reload changes
+	cfg                 *configs.Config
+	buckets             map[string]*runningBucket
+	gauges              atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
+	keytabs             *keytabs.Set                     // written only with both the routing lock and mu held
+	entraOffer          entraoffer.Survey
+	ledgerRecoveryTime  time.Duration // how long the ledger of a new fleet may take to recover
+	revocationsInFlight atomic.Int32  // number of refused-password warnings that are being sent to other nodes
 
 	port          *clientPort
 	tls           clientTLS
@@ -130,7 +130,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	}
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
 	n.code.MaxBytes, n.sessions.MARS.Limit = cfg.MemoryBudgets(debug.SetMemoryLimit(-1))
-	n.metrics.ShowCodeCache(&n.code)
+	n.metrics.RegisterCodeCache(&n.code)
 	n.sessions.LetGo = n.Vacate
 	n.sessions.RetireLogin = func(id, login string) { vacateFleet(n, id, fleet.Vacancy{Login: login}) }
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
@@ -169,8 +169,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.fleet, err = fleet.New(n.cfg, fleet.Options{
-		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: version, Observe: n.metrics.Redis, Vacate: n.vacateHere,
-		Joins: n.pauses.Doubt, Predecessor: predecessor,
+		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: version, Observe: n.metrics.CountRedisCall, Vacate: n.vacateLocally,
+		Joins: n.pauses.Invalidate, Predecessor: predecessor,
 	})
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.agreement.Table, n.agreement.CallAll, n.agreement.Log = n.routing.Table, n.fleet.CallAll, n.log.Logger
-	n.fleet.HandlePublic(agreement.Topic, n.agreement.Answer)
+	n.fleet.HandlePublic(agreement.Topic, n.agreement.ServeDigest)
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
@@ -253,7 +253,7 @@ func (n *Node) activate() {
 	n.sessions.KeepTime()
 	n.port.serve()
 	n.http.serve(n.sessions.Trusts, n.log.Logger)
-	if idle := n.sockets.Unused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
+	if idle := n.sockets.CloseUnused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
 	n.background.Go(func() { n.routing.Run(n.consoleCtx) })
@@ -306,7 +306,7 @@ func (n *Node) condition() status.Condition {
 	switch {
 	case n.leaving.Load():
 		return status.Draining
-	case !n.fleet.Serving(), n.pauses.Unready() != "", n.started.Load() && !n.port.isOpen():
+	case !n.fleet.Serving(), n.pauses.NotReadyReason() != "", n.started.Load() && !n.port.isOpen():
 		return status.Outside
 	}
 	return status.OK
@@ -335,7 +335,7 @@ func (n *Node) cannotServeReason() string {
 	case !n.fleet.Serving():
 		return whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime)
 	}
-	return n.pauses.Unready()
+	return n.pauses.NotReadyReason()
 }
 
 // whyNotInFleet explains why a node is not part of its fleet. firstStart is how long the ledger of
@@ -359,7 +359,7 @@ func (n *Node) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	n.cancelConsole()
-	n.upgrade.following.Wait()
+	n.upgrade.takeoverWG.Wait()
 	n.sessions.KillAll(refusal.Draining)
 	n.closedAtServers = n.closeBuckets(ctx)
 	if n.fleet != nil {

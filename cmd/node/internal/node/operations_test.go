@@ -254,7 +254,7 @@ func TestRolesOverHTTP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer nodetest.Closing(t, resp.Body)
+		defer nodetest.MustClose(t, resp.Body)
 		return resp.StatusCode
 	}
 	as := func(user, password string) func(*http.Request) {

@@ -102,7 +102,7 @@ func TestContextInfoAfterAChangeOfClients(t *testing.T) {
 						t.Errorf("reset check %v: client %d read %s, want %d", check, i, got, tc.want)
 					}
 					run(t, c, "SET CONTEXT_INFO 0x77")
-					nodetest.Closing(t, c)
+					nodetest.MustClose(t, c)
 				}
 			})
 		}
@@ -142,7 +142,7 @@ func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
 			if tc.resets { // the driver resets the connection when it takes it from its pool
 				nodetest.One[int](t, db, "SELECT 1")
 			}
-			nodetest.Closing(t, db)
+			nodetest.MustClose(t, db)
 			mustExec(t, n.Conn(t, "app1"), "INSERT orders (a) VALUES (1)")
 		})
 	}
@@ -201,7 +201,7 @@ func TestKeptOptionsLoseNoWrites(t *testing.T) {
 					for _, text := range []string{"SET " + option + " ON", "INSERT orders VALUES (1)"} {
 						c := loginTo(t, n, login("app1"))
 						run(t, c, text)
-						nodetest.Closing(t, c)
+						nodetest.MustClose(t, c)
 					}
 				}
 				if got := nodetest.One[int](t, n.Conn(t, "app1"), "SELECT COUNT(*) FROM orders"); got != rounds {

@@ -115,7 +115,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer nodetest.Closing(t, s)
+			defer nodetest.MustClose(t, s)
 			back = time.Now()
 			nodetest.Eventually(t, "all are served again", all(&back))
 			t.Logf("all are served %v after the server's return", time.Since(back))
@@ -176,7 +176,7 @@ func TestServerWithoutRoomFromTheStart(t *testing.T) {
 		_, h := n.Health(t)
 		return h.Buckets[0].Status == "full" && h.Buckets[0].Waiting == 1
 	})
-	nodetest.Closing(t, other)
+	nodetest.MustClose(t, other)
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
@@ -191,7 +191,7 @@ func TestServerWithoutRoomButIdleConnections(t *testing.T) {
 	n := nodetest.Start(t, c)
 	first := n.Open(t, "app1")
 	nodetest.One[int](t, first, "SELECT 1")
-	nodetest.Closing(t, first)
+	nodetest.MustClose(t, first)
 	if err := n.Open(t, "app2").PingContext(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -28,7 +28,7 @@ type pool struct {
 	texts      *statement.Texts // shared by all buckets of the node
 	observed   readiness.Recorder
 	measured   readiness.Meter
-	measures   atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
+	isMeasured atomic.Bool // the bucket's use is measured for the report; see report.Observation.Measures
 }
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
@@ -43,7 +43,7 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 	j := newJudge(c, silenced, raised)
 	switch mode {
 	case configs.PoolingTransaction:
-		p.metrics.ShowPrepared(p.statements)
+		p.metrics.RegisterPrepared(p.statements)
 		j.Texts = p.texts
 		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead {
@@ -59,7 +59,7 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 			j.Code, code = statement.Unread{}, p.library()
 		}
 		return nil, &session.Observing{
-			Judge: j, Silenced: silenced, Recorder: &p.observed, IdentityHold: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasSpareConnection,
+			Judge: j, Silenced: silenced, Recorder: &p.observed, IdentityHold: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasFreeCapacity,
 			Requests: func(app string) session.Counter { return p.metrics.ObservedRequests(app) },
 			Pins:     func(app string, r statement.Reason) session.Counter { return p.metrics.ObservedPins(app, r.String()) },
 			Calls:    func(app string) session.Counter { return p.metrics.ObservedPins(app, "stored_code") },
@@ -69,15 +69,15 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 	return nil, nil
 }
 
-// hasSpareConnection reports whether the bucket is below its limit with nobody waiting.
-func (p *pool) hasSpareConnection() bool {
+// hasFreeCapacity reports whether the bucket is below its limit with nobody waiting.
+func (p *pool) hasFreeCapacity() bool {
 	g := &p.metrics.Governor.Gauges
 	return g.Waiting.Load() == 0 && g.InUse() < g.Limit.Load()
 }
 
-// poolLogins returns the function that selects a login's pooling settings. A change does not affect
+// poolingSelector returns the function that selects a login's pooling settings. A change does not affect
 // logins in progress.
-func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) (*session.TransactionSettings, *session.Observing) {
+func (n *Node) poolingSelector(c *configs.Config) func(*tds.Login7, *session.Bucket) (*session.TransactionSettings, *session.Observing) {
 	type way struct {
 		transaction *session.TransactionSettings
 		observing   *session.Observing
@@ -93,7 +93,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 			continue
 		}
 		rb.pool.checks.configure(c)
-		rb.pool.measures.Store(new(reportSettings(c, b)).Measures())
+		rb.pool.isMeasured.Store(new(reportSettings(c, b)).Measures())
 		rb.pool.code.SetStateless(c.Pool.StatelessProcedures.Names())
 		for i := -1; i < len(c.Routes); i++ {
 			if i >= 0 && (c.Routes[i].Pooling == "" && c.Routes[i].Pins == nil || !c.Routes[i].AppliesTo(id)) {

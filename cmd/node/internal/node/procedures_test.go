@@ -53,7 +53,7 @@ func TestCutOverAndRollBack(t *testing.T) {
 	if err := tx.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Closing(t, moved)
+	nodetest.MustClose(t, moved)
 	nodetest.Eventually(t, "the console lists no instance", func() bool { return clients() == 0 })
 	n.End(func() { n.Drain() })
 	nodetest.Eventually(t, "only direct connections remain", func() bool { return s.Sessions() == 2 })
@@ -91,9 +91,9 @@ func TestSwitchToTransactionPoolingAndBack(t *testing.T) {
 	}
 	stop := func(db *sql.DB, all []*sql.Conn) {
 		for _, c := range all {
-			nodetest.Closing(t, c)
+			nodetest.MustClose(t, c)
 		}
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}
 	// work checks the clients' settings, and how many of them hold a connection while idle.
 	work := func(all []*sql.Conn, holding int) {
@@ -138,7 +138,7 @@ func TestChangePasswordAndRevokeAccess(t *testing.T) {
 		before := n.Open(t, "app1", "user", "shop", "password", "first")
 		nodetest.One[int](t, before, "SELECT 1")
 		executeAll(t, dba, "ALTER LOGIN shop WITH PASSWORD = 'second'")
-		nodetest.Closing(t, before)
+		nodetest.MustClose(t, before)
 		after := n.Conn(t, "app1", "user", "shop", "password", "second")
 		nodetest.One[int](t, after, "SELECT 1")
 

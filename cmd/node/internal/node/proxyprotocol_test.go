@@ -71,7 +71,7 @@ func TestAddressesFromBalancers(t *testing.T) {
 		}
 		c.Dialer = &balancer{header: header}
 		db := sql.OpenDB(c)
-		defer nodetest.Closing(t, db)
+		defer nodetest.MustClose(t, db)
 		if err := db.QueryRowContext(t.Context(), "SELECT HOST_NAME()").Scan(&host); err != nil {
 			return "", err
 		}
@@ -106,7 +106,7 @@ func TestAddressesFromBalancers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer nodetest.Closing(t, c)
+		defer nodetest.MustClose(t, c)
 		if _, err := io.WriteString(c, proxyHeader(t, 1, proxyproto.PROXY)+"GET /health HTTP/1.0\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}

@@ -31,13 +31,13 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 	a, b := twoNodes(t, nil)
 	for _, text := range []string{manySettings, "USE app2", "SET LANGUAGE Deutsch; SET LOCK_TIMEOUT 5"} {
 		d := pooledRecoveringClient(t, a, sqlClient)
-		fresh := d.sees()
+		fresh := d.sessionState()
 		d.do(text)
 		d.Data.Current.Database, d.Data.Current.Language = "", ""
 		if err := d.resume(b); err != nil {
 			t.Fatal(err)
 		}
-		if got := d.sees(); got != fresh {
+		if got := d.sessionState(); got != fresh {
 			t.Errorf("after %q the next user sees %s, want %s", text, got, fresh)
 		}
 	}
@@ -50,7 +50,7 @@ func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 })
 	d, blocker := pooledRecoveringClient(t, b, sqlClient), pooledRecoveringClient(t, b, sqlClient)
-	fresh := d.sees()
+	fresh := d.sessionState()
 	d.do("USE app2")
 	blocker.do("BEGIN TRAN SELECT COUNT(*) FROM sys.objects")
 	if err := errors.Join(d.c.Batch("SELECT COUNT(*) FROM sys.objects", tds.StatusReset), d.c.Attention()); err != nil {
@@ -65,7 +65,7 @@ func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	d.do("SET LOCK_TIMEOUT 5")
 	d.do("SET LOCK_TIMEOUT -1")
 	if err := d.resume(a); err == nil {
-		t.Fatalf("the session was recovered as %s", d.sees())
+		t.Fatalf("the session was recovered as %s", d.sessionState())
 	}
 	nodetest.Eventually(t, "the cause is logged", func() bool { return strings.Contains(a.Log.String(), "previous user") })
 
@@ -73,7 +73,7 @@ func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	if err := d.resume(a); err != nil {
 		t.Fatal(err)
 	}
-	if got := d.sees(); got != fresh {
+	if got := d.sessionState(); got != fresh {
 		t.Errorf("the client sees %s, want %s", got, fresh)
 	}
 }
@@ -105,6 +105,6 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 	d.do(context)
 	d.login.CltIntName = sqlClient
 	if err := d.resume(b); err == nil {
-		t.Errorf("the session was recovered as %s", d.sees())
+		t.Errorf("the session was recovered as %s", d.sessionState())
 	}
 }

@@ -25,7 +25,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			}
 			a, b := start(), start()
 			first := newRecoveringClient(t, a, like)
-			fresh := first.sees()
+			fresh := first.sessionState()
 			first.do(serversSettings)
 			first.do("CREATE TABLE #t (n int)")
 			if first.Recoverable() {
@@ -38,27 +38,27 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			if got := s.Stats().TotalLogins; got != 1 {
 				t.Errorf("%d logins: the connection was not pooled", got)
 			}
-			if got := d.sees(); got != fresh || !d.Recoverable() {
+			if got := d.sessionState(); got != fresh || !d.Recoverable() {
 				t.Errorf("the next client begins with %s, recoverable %v", got, d.Recoverable())
 			}
 			if err := d.resume(b); err != nil { // recovers a session whose state is unchanged
 				t.Fatal(err)
 			}
-			if got := d.sees(); got != fresh {
+			if got := d.sessionState(); got != fresh {
 				t.Errorf("it has %s, not %s", got, fresh)
 			}
 			d.do(serversSettings)
-			want := d.sees()
+			want := d.sessionState()
 			for _, n := range []*nodetest.Node{a, b, b} {
 				if err := d.resume(n); err != nil {
 					t.Fatal(err)
 				}
-				if got := d.sees(); got != want {
+				if got := d.sessionState(); got != want {
 					t.Errorf("it has %s, not %s", got, want)
 				}
 			}
 			d.send("SELECT 1", tds.StatusReset)
-			if got := d.sees(); got != fresh {
+			if got := d.sessionState(); got != fresh {
 				t.Errorf("a reset has left %s", got)
 			}
 			_ = d.c.Close()
@@ -75,7 +75,7 @@ func TestSessionsDoNotChangeTheirPooling(t *testing.T) {
 		d := newRecoveringClient(t, way[0], "SqlClient")
 		d.do(serversSettings)
 		if err := d.resume(way[1]); err == nil {
-			t.Errorf("a client has gone on with %s", d.sees())
+			t.Errorf("a client has gone on with %s", d.sessionState())
 		}
 	}
 }

@@ -89,8 +89,8 @@ func (d *recoveringClient) resume(n *nodetest.Node) error {
 	return d.connect(n)
 }
 
-// sees queries the session's database, settings and context.
-func (d *recoveringClient) sees() string {
+// sessionState queries the session's database, settings and context.
+func (d *recoveringClient) sessionState() string {
 	d.t.Helper()
 	texts, err := tds.Texts(d.do(`SELECT CONCAT(DB_NAME(), '|', @@LANGUAGE, '|', @@DATEFIRST, '|', @@OPTIONS & 512, '|', @@LOCK_TIMEOUT, '|',
 		CONVERT(varchar(10), CONTEXT_INFO(), 2), '|', CONVERT(nvarchar(1000), SESSION_CONTEXT(N'tenant')))`).Message.Payload, tds.V74, false)
@@ -127,13 +127,13 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 		t.Run(like, func(t *testing.T) {
 			a, b := twoNodes(t, nil)
 			d := newRecoveringClient(t, a, like)
-			fresh := d.sees()
+			fresh := d.sessionState()
 			d.do("SELECT 1")
 			if d.Told != 0 {
 				t.Errorf("%d news of plain queries", d.Told)
 			}
 			d.do(manySettings)
-			want := d.sees()
+			want := d.sessionState()
 			if want == fresh || d.Told != 1 {
 				t.Fatalf("the session is %s, after %d news", want, d.Told)
 			}
@@ -142,19 +142,19 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 				if err := d.resume(n); err != nil {
 					t.Fatal(err)
 				}
-				if got := d.sees(); got != want {
+				if got := d.sessionState(); got != want {
 					t.Errorf("after recovery %d the session is %s, not %s", i+1, got, want)
 				}
 				switch i {
 				case 1:
 					d.do("EXEC sp_set_session_context N'tenant', N'" + strings.Repeat("x", 700) + "'")
-					want = d.sees()
+					want = d.sessionState()
 				case 2:
 					d.do("EXEC sp_set_session_context N'tenant', N'short'; SET LOCK_TIMEOUT 5")
-					want = d.sees()
+					want = d.sessionState()
 				case 3: // the driver's pool gives the connection to its next user
 					d.send("SELECT 1", tds.StatusReset)
-					if want = d.sees(); want != fresh {
+					if want = d.sessionState(); want != fresh {
 						t.Errorf("a reset has left %s", want)
 					}
 				}
@@ -227,11 +227,11 @@ func TestNewsBehindRowsOfAllLengths(t *testing.T) {
 			t.Fatalf("%d bytes: %d news, %d rows", n, d.Told-before, r.Rows)
 		}
 	}
-	want := d.sees()
+	want := d.sessionState()
 	if err := d.resume(b); err != nil {
 		t.Fatal(err)
 	}
-	if got := d.sees(); got != want {
+	if got := d.sessionState(); got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 }
@@ -285,11 +285,11 @@ func TestKeysChangeWithoutALoss(t *testing.T) {
 	a, b := twoNodes(t, func(c *configs.Config) { c.Recovery.Key, c.Recovery.OtherKey = anotherKey, recoveryKey })
 	d := newRecoveringClient(t, a, "SqlClient")
 	d.do(manySettings)
-	want := d.sees()
+	want := d.sessionState()
 	if err := d.resume(b); err != nil {
 		t.Fatal(err)
 	}
-	if got := d.sees(); got != want {
+	if got := d.sessionState(); got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 }
@@ -311,10 +311,10 @@ func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
 	d := &recoveringClient{t: t, Recovery: &tdstest.Recovery{}}
 	want := ""
 	for i, n := range []*nodetest.Node{a, b, a} {
-		open := resumed(t, n, "app1", d.Recovery)
+		open := recoverWithMARS(t, n, "app1", d.Recovery)
 		first, second := open(), open()
 		if d.c = second; i > 0 {
-			if got := d.sees(); got != want {
+			if got := d.sessionState(); got != want {
 				t.Errorf("after recovery %d the session is %s, not %s", i, got, want)
 			}
 		}
@@ -322,7 +322,7 @@ func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
 		d.do(manySettings)
 		d.c = second
 		d.do(fmt.Sprintf("SET LOCK_TIMEOUT %d CREATE TABLE #t (n int)", i))
-		if want = d.sees(); d.Recoverable() {
+		if want = d.sessionState(); d.Recoverable() {
 			t.Error("a session with a temporary table is recoverable")
 		}
 		d.c = first

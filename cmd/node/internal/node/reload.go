@@ -37,7 +37,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	defer n.routing.Unlock()
 	old := n.routing.Table()
 	p, err := prepareReload(n, fallbacks)
-	n.metrics.Reloaded(err)
+	n.metrics.CountReload(err)
 	n.status.ReloadRefused.Store(err != nil)
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
@@ -50,7 +50,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	replaced := accounts.Commit()
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
-	r.Warnings = append(r.Warnings, warnOfHeldSlots(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
+	r.Warnings = append(r.Warnings, warnOfOldConnections(previous, n.cfg, n.statusBuckets(), n.log.Logger)...)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}
@@ -165,14 +165,14 @@ func (n *Node) publishRouting() {
 		Mapping:      loginMapping(n.cfg, n.sessions.Credentials, n.keytabs),
 		Console:      console.New(n.consoleCtx, n.cfg, n, n.status, n.log.Logger),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
-		Pooling: n.poolLogins(n.cfg), Buckets: map[string]*session.Bucket{},
+		Pooling: n.poolingSelector(n.cfg), Buckets: map[string]*session.Bucket{},
 	}
 	var gauges []*bucket.Gauges
 	for id, b := range n.buckets {
 		r.Buckets[id], gauges = &b.Bucket, append(gauges, &b.metrics.Governor.Gauges)
 	}
 	n.gauges.Store(&gauges)
-	r.Timeouts, r.ShortestTimeout = timeouts(router), n.cfg.ShortestTimeout()
+	r.Timeouts, r.ShortestTimeout = clientTimeoutsFunc(router), n.cfg.ShortestTimeout()
 	r.Authenticators = n.authenticators()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
 	r.Terms = clientTermsFunc(router, len(r.Authenticators) > 0)

@@ -170,8 +170,8 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
-// followedElsewhere lists separate tests for remedies whose setup does not fit the attempt type.
-var followedElsewhere = map[[2]string]func(*testing.T){
+// separateRemedyTests lists separate tests for remedies whose setup does not fit the attempt type.
+var separateRemedyTests = map[[2]string]func(*testing.T){
 	{"integrated_security", "Set kerberos.keytab_file, and let the clients use Kerberos."}: TestKerberosClientsShareConnections,
 	{"federated_authentication", "Set auth.pool_entra_id: true."}:                          TestEntraClientsSharePoolsByIdentity,
 }
@@ -179,7 +179,7 @@ var followedElsewhere = map[[2]string]func(*testing.T){
 func TestEveryRemedyHasACase(t *testing.T) {
 	t.Parallel()
 	cases := map[[2]string]bool{}
-	for c := range followedElsewhere {
+	for c := range separateRemedyTests {
 		cases[c] = true
 	}
 	for _, p := range problems() {

@@ -29,9 +29,9 @@ func releasableProblem(reason, cause, text, release string, schema ...string) pr
 	return problem{reason: reason, schema: schema, cause: batches(cause), fixes: fixes{text: batches(cause, release)}}
 }
 
-// or adds a remedy to the problem. The given attempt follows that remedy, and runs instead of the
+// withRemedy adds a remedy to the problem. The given attempt follows that remedy, and runs instead of the
 // attempt that causes the problem.
-func (p problem) or(text string, instead attempt) problem {
+func (p problem) withRemedy(text string, instead attempt) problem {
 	p.fixes[text] = instead
 	return p
 }
@@ -41,17 +41,17 @@ func objectPins() []problem {
 	const static, readOnly = int32(8), int32(1)
 	return []problem{
 		releasableProblem("temp_table", "CREATE TABLE #t (a int)", "Drop the temporary table after use.", "DROP TABLE #t", "CREATE PROCEDURE p AS CREATE TABLE #t (a int)").
-			or("Create it inside the stored procedure that uses it.", batches("EXEC p")),
+			withRemedy("Create it inside the stored procedure that uses it.", batches("EXEC p")),
 		releasableProblem("global_temp", "CREATE TABLE ##t (a int)", "Drop the global temporary table after use.", "DROP TABLE ##t").
-			or("Use a permanent table.", batches("CREATE TABLE t (a int)")),
+			withRemedy("Use a permanent table.", batches("CREATE TABLE t (a int)")),
 		releasableProblem("cursor", "DECLARE c CURSOR"+cursor, "Deallocate it after use.", "DEALLOCATE c").
-			or("Declare the cursor LOCAL.", batches("DECLARE c CURSOR LOCAL"+cursor)),
+			withRemedy("Declare the cursor LOCAL.", batches("DECLARE c CURSOR LOCAL"+cursor)),
 		{
 			reason: "cursor", cause: attempt{then: func(r *trial) { r.call(tds.ProcCursorOpen, 0, nil, "SELECT 1 AS a", static, readOnly, nil) }},
 			fixes: fixes{"Run the query without a driver cursor, as a forward-only, read-only result set.": {then: func(r *trial) { r.call(tds.ProcExecuteSQL, 0, "SELECT 1 AS a") }}},
 		},
 		releasableProblem("app_lock", lock+"'Session'", "Call sp_releaseapplock after use.", "EXEC sp_releaseapplock @Resource = 'r', @LockOwner = 'Session'").
-			or("Use @LockOwner = 'Transaction'.", batches("BEGIN TRAN", lock+"'Transaction'", "COMMIT")),
+			withRemedy("Use @LockOwner = 'Transaction'.", batches("BEGIN TRAN", lock+"'Transaction'", "COMMIT")),
 		// The emulator has no XML documents, so procedures of the same names stand in.
 		releasableProblem("xml_document", "DECLARE @h int EXEC sp_xml_preparedocument @h OUTPUT, '<a/>'", "Call sp_xml_removedocument after use.", "EXEC sp_xml_removedocument 1",
 			"CREATE PROCEDURE sp_xml_preparedocument @h int OUTPUT, @text varchar(9) AS SET @h = 1", "CREATE PROCEDURE sp_xml_removedocument @h int AS RETURN 0"),
@@ -68,13 +68,13 @@ func objectPins() []problem {
 func statePins() []problem {
 	all := []problem{
 		releasableProblem("execute_as", "EXECUTE AS USER = 'ann'", "Run REVERT when the work is done.", "REVERT", "CREATE PROCEDURE p WITH EXECUTE AS 'ann' AS SELECT 1").
-			or("Use a procedure WITH EXECUTE AS.", batches("EXEC p")),
+			withRemedy("Use a procedure WITH EXECUTE AS.", batches("EXEC p")),
 		// The emulator has no sp_unsetapprole, so a procedure of that name stands in.
 		releasableProblem("app_role", "EXEC sp_setapprole 'role', 'secret', 'none', 1", "Call sp_unsetapprole when the work is done.", "EXEC sp_unsetapprole 0x01",
 			"CREATE PROCEDURE sp_unsetapprole @cookie varbinary(50) AS RETURN 0"),
 		{reason: "dtc", cause: batches("BEGIN DISTRIBUTED TRAN", "SELECT 1"), fixes: fixes{"Use a local transaction.": batches("BEGIN TRAN", "SELECT 1", "COMMIT")}},
 		releasableProblem("trace_flag", "DBCC TRACEON (4199)", "Run DBCC TRACEOFF after use.", "DBCC TRACEOFF (4199)").
-			or("Use OPTION (QUERYTRACEON).", batches("SELECT 1 OPTION (QUERYTRACEON 4199)")),
+			withRemedy("Use OPTION (QUERYTRACEON).", batches("SELECT 1 OPTION (QUERYTRACEON 4199)")),
 		releasableProblem("identity_insert", "SET IDENTITY_INSERT t ON INSERT t (id) VALUES (7)", "Run SET IDENTITY_INSERT ... OFF after the insert.", "SET IDENTITY_INSERT t OFF",
 			"CREATE TABLE t (id int IDENTITY, a int)"),
 		releasableProblem("set_option", "SET STATISTICS XML ON", "Set the option back after use.", "SET STATISTICS XML OFF"),
@@ -169,8 +169,8 @@ func gotError(cause refusal.Cause) func(*trial) bool {
 	}
 }
 
-// interject runs a batch of another client.
-func (r *trial) interject(text string) {
+// runAsOtherClient runs a batch of another client.
+func (r *trial) runAsOtherClient(text string) {
 	other := r.node.Dial(r.t)
 	if err := r.connect(other); err != nil {
 		r.t.Fatal(err)
@@ -203,18 +203,18 @@ func findings() []problem {
 			}}},
 			symptom: func(r *trial) bool {
 				before := r.mustQuery(r.Client, "SELECT @@SPID")
-				r.interject("BEGIN TRAN SELECT 1") // takes the connection, if the client has released it
+				r.runAsOtherClient("BEGIN TRAN SELECT 1") // takes the connection, if the client has released it
 				return !bytes.Equal(before.Message.Payload, r.mustQuery(r.Client, "SELECT @@SPID").Message.Payload)
 			},
 		},
 		{
 			reason: readiness.ReasonEarlierValue, cause: attempt{config: oneConnection, then: func(r *trial) {
 				r.query(r.Client, failing)
-				r.interject("SELECT 1")
+				r.runAsOtherClient("SELECT 1")
 				r.last = r.query(r.Client, "SELECT @@ERROR")
 			}},
 			fixes: fixes{"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035.": {config: oneConnection, then: func(r *trial) {
-				r.interject("SELECT 1")
+				r.runAsOtherClient("SELECT 1")
 				r.last = r.query(r.Client, failing+"SELECT @@ERROR")
 			}}},
 			symptom: gotError(refusal.ValueLost),
@@ -233,7 +233,7 @@ func nonPinReasons() []problem {
 	}
 	reconnect := func(r *trial) {
 		enable(r)
-		nodetest.Closing(r.t, r.Client)
+		nodetest.MustClose(r.t, r.Client)
 		r.Client = r.node.Dial(r.t)
 		r.loginErr = r.connect(r.Client)
 		r.mustQuery(r.Client, "SELECT 1")

@@ -123,7 +123,7 @@ func (n *Node) measureUse(ctx context.Context) {
 // left, because observed clients stay in session pooling.
 func (rb *runningBucket) sampleUse(now time.Time) {
 	p, g := rb.pool, &rb.metrics.Governor.Gauges
-	if !p.measures.Load() || p.observed.Connected() > 0 {
+	if !p.isMeasured.Load() || p.observed.Connected() > 0 {
 		p.measured.Reset()
 		return
 	}

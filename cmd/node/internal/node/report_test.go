@@ -206,7 +206,7 @@ func TestReportOfAFleet(t *testing.T) {
 		}
 		f.Start(c)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	for _, n := range f.Nodes {
 		mustRun(t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int)")
 	}

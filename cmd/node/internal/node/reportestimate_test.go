@@ -44,8 +44,8 @@ func (s *stage) clients(n int, user string) (all []*sql.Conn) {
 	return all
 }
 
-// together runs one autocommit request on each client. None ends before all have begun.
-func (s *stage) together(clients []*sql.Conn) {
+// runConcurrently runs one autocommit request on each client. None ends before all have begun.
+func (s *stage) runConcurrently(clients []*sql.Conn) {
 	const (
 		lock   = " EXEC sp_getapplock @Resource = 'barrier', @LockOwner = 'Session', @LockMode = "
 		unlock = " EXEC sp_releaseapplock @Resource = 'barrier', @LockOwner = 'Session'"
@@ -65,7 +65,7 @@ func (s *stage) together(clients []*sql.Conn) {
 func autocommitQueries(s *stage) {
 	clients := s.clients(30, nodetest.User)
 	for _, wave := range [][2]int{{0, 3}, {3, 11}, {11, 17}, {17, 24}, {24, 30}} {
-		s.together(clients[wave[0]:wave[1]])
+		s.runConcurrently(clients[wave[0]:wave[1]])
 	}
 }
 
@@ -78,7 +78,7 @@ func transactionsWithThinkTime(s *stage) {
 		nodetest.One[int](s.t, tx, "SELECT @p1", i)
 		if open = append(open, tx); len(open) == 10 {
 			if i == 20 {
-				s.together(clients[30:])
+				s.runConcurrently(clients[30:])
 			}
 			if err := open[0].Commit(); err != nil {
 				s.t.Fatal(err)
@@ -99,8 +99,8 @@ func temporaryTablesOfSeveralLogins(s *stage) {
 		mustRun(s.t, clients[3], "DROP TABLE #cart")
 		first, second = append(first, clients[2:5]...), append(second, clients[7:9]...)
 	}
-	s.together(first)
-	s.together(slices.Concat(second, first[:1]))
+	s.runConcurrently(first)
+	s.runConcurrently(slices.Concat(second, first[:1]))
 }
 
 // The estimate is within 20% of the connections that transaction pooling opens without a limit, and

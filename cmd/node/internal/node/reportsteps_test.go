@@ -65,7 +65,7 @@ func TestReportStepsCanBeFollowed(t *testing.T) {
 		t.Fatalf("while clients have session pooling:\n%s", r.Text())
 	}
 	for _, db := range observed {
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}
 	nodetest.Eventually(t, "the measurement begins", func() bool { return fetchReport(t, n, "").Buckets[0].Status == report.TooLittleData })
 	nodetest.Eventually(t, "the old clients have released their connections", func() bool { return n.InUse() == 0 })

@@ -53,7 +53,7 @@ func TestFailedResetCheckStopsSharing(t *testing.T) {
 				// Only session pooling needs the disconnect; in transaction pooling, the node must reclaim
 				// the connection itself.
 				if tc.pooling == configs.PoolingSession {
-					nodetest.Closing(t, db)
+					nodetest.MustClose(t, db)
 				}
 			}
 			if peak := s.PeakSessions(); peak != 1 {

@@ -21,8 +21,8 @@ const (
 	topicRevokedV2 = "revoked.v2"
 	// announceTimeout bounds the wait for other nodes. A node that misses the warning tries the password itself.
 	announceTimeout = 2 * time.Second
-	// maxAnnouncing limits the warnings in progress; more are dropped.
-	maxAnnouncing = 64
+	// maxRevocationsInFlight limits the warnings in progress; more are dropped.
+	maxRevocationsInFlight = 64
 )
 
 type revocation struct {
@@ -30,8 +30,8 @@ type revocation struct {
 	Bucket string `json:"bucket"`
 }
 
-// versions returns the message to send for each version of the topic.
-func (r revocation) versions() map[string]revocation {
+// messagesByTopic returns the message to send for each version of the topic.
+func (r revocation) messagesByTopic() map[string]revocation {
 	all := map[string]revocation{}
 	if r.Everywhere {
 		all[topicRevokedV2] = r
@@ -43,17 +43,17 @@ func (r revocation) versions() map[string]revocation {
 
 // announceRevoked warns the other nodes of a refused password. It does not block.
 func (n *Node) announceRevoked(r revocation) {
-	if n.announcing.Add(1) > maxAnnouncing {
-		n.announcing.Add(-1)
+	if n.revocationsInFlight.Add(1) > maxRevocationsInFlight {
+		n.revocationsInFlight.Add(-1)
 		return
 	}
 	n.workers.Go(func() {
-		defer n.announcing.Add(-1)
+		defer n.revocationsInFlight.Add(-1)
 		ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 		defer cancel()
 		var calls sync.WaitGroup
 		var failures string
-		for topic, warning := range r.versions() {
+		for topic, warning := range r.messagesByTopic() {
 			calls.Go(func() {
 				payload, err := json.Marshal(warning)
 				if err != nil {

@@ -15,7 +15,7 @@ func TestReleasedPasswordWarning(t *testing.T) {
 		t.Fatalf("got %+v, %v", r, err)
 	}
 	for _, r.Everywhere = range []bool{false, true} {
-		versions := r.versions()
+		versions := r.messagesByTopic()
 		if got, err := json.Marshal(versions["revoked.v1"]); err != nil || string(got) != released {
 			t.Errorf("version 1 is %s, %v", got, err)
 		}

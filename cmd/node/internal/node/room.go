@@ -51,9 +51,9 @@ func (r *clientAdmission) recordAcceptError(now time.Time) (log bool, more int) 
 	return true, more
 }
 
-// backends is how many connections to servers are open. It takes no lock, so that a reload does not
+// openBackendCount is how many connections to servers are open. It takes no lock, so that a reload does not
 // delay new clients.
-func (n *Node) backends() (open int) {
+func (n *Node) openBackendCount() (open int) {
 	for _, g := range *n.gauges.Load() {
 		open += int(g.Open.Load())
 	}

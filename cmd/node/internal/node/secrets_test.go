@@ -125,7 +125,7 @@ func fetch(t *testing.T, n *nodetest.Node, port, path, token string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nodetest.Closing(t, resp.Body)
+	defer nodetest.MustClose(t, resp.Body)
 	var b bytes.Buffer
 	if _, err := b.ReadFrom(resp.Body); err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func TestProgramStormOfLogins(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			defer nodetest.Closing(t, db)
+			defer nodetest.MustClose(t, db)
 			start := time.Now()
 			var one int
 			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
@@ -150,7 +150,7 @@ func TestHandshakesWaitForAPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nodetest.Closing(t, silent)
+	defer nodetest.MustClose(t, silent)
 	var wg sync.WaitGroup
 	for i := range 20 {
 		wg.Go(func() {
@@ -160,7 +160,7 @@ func TestHandshakesWaitForAPlace(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			defer nodetest.Closing(t, db)
+			defer nodetest.MustClose(t, db)
 			if err := db.PingContext(context.Background()); (err == nil) != (trusts == "true") {
 				t.Errorf("trusting the certificate %s: %v", trusts, err)
 			}

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// admissionTimeout limits the wait for admission to the fleet. It is shorter than StartWithin, so that
+	// admissionTimeout limits the wait for admission to the fleet. It is shorter than StartTimeout, so that
 	// the old process receives the reason for a failure.
-	admissionTimeout = StartWithin - 10*time.Second
+	admissionTimeout = StartTimeout - 10*time.Second
 	// idGap separates the client ids of the two processes, so that KILL cannot hit the wrong client.
 	// It exceeds the number of clients that the old process can accept while the new one starts.
 	idGap actor.ID = 1_000_000
@@ -57,7 +57,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		n.Close()
 		return nil, err
 	}
-	n.upgrade.following.Go(func() { n.completeTakeover(old) })
+	n.upgrade.takeoverWG.Go(func() { n.completeTakeover(old) })
 	return n, nil
 }
 
@@ -88,7 +88,7 @@ func (n *Node) awaitAdmission(ctx context.Context) error {
 	if !n.fleet.AwaitAdmission(ctx) {
 		return errors.New(whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime))
 	}
-	for why := n.pauses.Unready(); why != ""; why = n.pauses.Unready() {
+	for why := n.pauses.NotReadyReason(); why != ""; why = n.pauses.NotReadyReason() {
 		select {
 		case <-ctx.Done():
 			return errors.New(why)

@@ -27,7 +27,7 @@ func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client)
 	}
 	return func(who session.Client) session.Terms {
 		t := session.Terms{AddressClients: c.Clients.MaxPerAddress, AddressLogins: c.Clients.LoginsPerAddress}
-		if name, ok := tenant(c.Fairness.Tenant, who); ok {
+		if name, ok := tenantName(c.Fairness.Tenant, who); ok {
 			t.Tenant.Name = name
 			t.Tenant.Weight, t.Tenant.Most = r.AccountTerms(name, who.UserAlias)
 		}
@@ -57,8 +57,8 @@ func accountRules(r *configs.Router) []configs.UserRule {
 	return slices.DeleteFunc(slices.Clone(rules), func(u configs.UserRule) bool { return !strings.ContainsAny(u.User, `@\*?`) })
 }
 
-// tenant returns the name of a client's tenant; ok is false if there are no tenants.
-func tenant(by configs.TenantBy, who session.Client) (name string, ok bool) {
+// tenantName returns the name of a client's tenant; ok is false if there are no tenants.
+func tenantName(by configs.TenantBy, who session.Client) (name string, ok bool) {
 	switch by {
 	case configs.TenantUser:
 		name = who.User

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// timeouts returns the function that gives a session its client's timeouts, or nil if none are
+// clientTimeoutsFunc returns the function that gives a session its client's timeouts, or nil if none are
 // configured.
-func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
+func clientTimeoutsFunc(r *configs.Router) func(session.Client) *session.Timeouts {
 	c := r.Config()
 	if c.ShortestTimeout() == 0 {
 		return nil

@@ -20,8 +20,8 @@ import (
 // This file translates the configuration into the actors' own types, because they do not import
 // configs.
 
-// target returns the connection settings for a bucket's server.
-func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
+// newBackendTarget returns the connection settings for a bucket's server.
+func newBackendTarget(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
 	t := &backend.Target{
 		Bucket: b.ID, Address: b.Addr(), FailoverAddresses: b.FailoverHosts, KeepAlive: c.Proxy.ClientKeepAlive,
 		ConnectTimeout: b.ConnectionTimeout, CleanTimeout: c.Pool.CleanTimeout, ServerKeepAlive: c.Pool.ServerKeepAlive,

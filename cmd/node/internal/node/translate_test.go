@@ -20,7 +20,7 @@ func TestTargetNames(t *testing.T) {
 	} {
 		c := configs.Defaults()
 		c.Buckets = []configs.Bucket{{ID: "b", Host: tc.host, MaxConnections: 1, BackendTLS: &configs.BackendTLS{ServerName: tc.configured}}}
-		got, err := target(c, c.Effective(c.Buckets[0]))
+		got, err := newBackendTarget(c, c.Effective(c.Buckets[0]))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func TestOldServersAreAllowed(t *testing.T) {
 		{ID: "old", Host: "b", MaxConnections: 1, BackendTLS: &configs.BackendTLS{AllowSHA1: true, AllowRSAKeyExchange: true}},
 	}
 	for i, allowed := range []bool{false, true, true} {
-		got, err := target(c, c.Effective(c.Buckets[min(i, 1)]))
+		got, err := newBackendTarget(c, c.Effective(c.Buckets[min(i, 1)]))
 		if err != nil || got.SHA1 != allowed || got.RSAKeyExchange != allowed {
 			t.Errorf("%+v, %v", got, err)
 		}

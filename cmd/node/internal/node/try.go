@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
-// TriedDatabases is how many of a bucket's databases TryServer logs in to.
-const TriedDatabases = 100
+// MaxTriedDatabases is how many of a bucket's databases TryServer logs in to.
+const MaxTriedDatabases = 100
 
 // Trial is the result of TryServer.
 type Trial struct {
@@ -30,7 +30,7 @@ type Trial struct {
 // to its first databases as a node does, and runs the reset check. keytab is the bucket's Kerberos
 // credential, or nil.
 func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket, keytab *credential.Holder) (tried Trial, err error) {
-	t, err := target(c, b)
+	t, err := newBackendTarget(c, b)
 	if err != nil {
 		return tried, err
 	}
@@ -40,7 +40,7 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 			return tried, err
 		}
 	}
-	databases := b.Databases[:min(len(b.Databases), TriedDatabases)]
+	databases := b.Databases[:min(len(b.Databases), MaxTriedDatabases)]
 	if len(databases) == 0 {
 		databases = []string{""}
 	}
@@ -96,5 +96,5 @@ func probeServers(ctx context.Context, t *backend.Target, b configs.EffectiveBuc
 
 // Target returns the address and TLS settings with which a node connects to a bucket's server.
 func Target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
-	return target(c, b)
+	return newBackendTarget(c, b)
 }

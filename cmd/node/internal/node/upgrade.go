@@ -28,8 +28,8 @@ const (
 )
 
 const (
-	// StartWithin bounds how long a new process may take to become ready.
-	StartWithin = time.Minute
+	// StartTimeout bounds how long a new process may take to become ready.
+	StartTimeout = time.Minute
 	// stepTimeout bounds the other steps.
 	stepTimeout = 5 * time.Second
 )
@@ -51,7 +51,7 @@ type upgradeState struct {
 	reloads atomic.Uint64 // reloads begun since the new process was started
 
 	predecessor *handover.Link // nil unless an upgrade started this process
-	following   sync.WaitGroup // counts the goroutine that takes over from the predecessor
+	takeoverWG  sync.WaitGroup // counts the goroutine that takes over from the predecessor
 }
 
 // Errors that prevent an upgrade.
@@ -59,7 +59,7 @@ var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
 	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
 
-	errPreviousRuns = errors.New("the process of the previous upgrade has not ended")
+	errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended")
 )
 
 // Upgrade calls Options.Next, and closes Upgrading if that succeeds. Otherwise the node keeps
@@ -100,7 +100,7 @@ func (n *Node) awaitPrevious(ctx context.Context) error {
 	if n.fleet.Overlapping() {
 		n.log.Info("upgrade waits until the previous version has drained")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, n.config().ShutdownTimeout+StartWithin, errPreviousRuns)
+	ctx, cancel := context.WithTimeoutCause(ctx, n.config().ShutdownTimeout+StartTimeout, errPreviousStillRunning)
 	defer cancel()
 	return n.fleet.AwaitSettled(ctx)
 }

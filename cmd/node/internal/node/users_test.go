@@ -145,7 +145,7 @@ func TestWrongPasswordsAreHeldOff(t *testing.T) {
 					return
 				}
 				numbers := nodetest.SQLErrors(db.PingContext(context.Background()))
-				nodetest.Closing(t, db)
+				nodetest.MustClose(t, db)
 				mu.Lock()
 				for _, number := range numbers {
 					counts[number]++
@@ -184,7 +184,7 @@ func TestWrongPasswordKeepsNobodyOut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer nodetest.Closing(t, db)
+		defer nodetest.MustClose(t, db)
 		return nodetest.SQLErrors(db.PingContext(t.Context()))
 	}
 	var last []int32

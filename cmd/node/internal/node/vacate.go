@@ -33,7 +33,7 @@ func vacateFleet(n *Node, id string, v fleet.Vacancy) {
 		v.Address = rb.target.Address
 	}
 	var both sync.WaitGroup
-	both.Go(func() { n.vacateHere(v) })
+	both.Go(func() { n.vacateLocally(v) })
 	both.Go(func() { n.fleet.Vacate(v) })
 	both.Wait()
 	n.log.Debug("closed idle connections", "bucket", id, "database", v.Database, "user", v.Login)
@@ -42,8 +42,8 @@ func vacateFleet(n *Node, id string, v fleet.Vacancy) {
 // everyServer is the address that stands for all buckets.
 const everyServer = "*"
 
-// vacateHere is Vacate for this node alone. Several buckets may lead to one server.
-func (n *Node) vacateHere(v fleet.Vacancy) {
+// vacateLocally is Vacate for this node alone. Several buckets may lead to one server.
+func (n *Node) vacateLocally(v fleet.Vacancy) {
 	address := cmp.Or(v.Address, v.LoginAt)
 	var all sync.WaitGroup
 	for _, rb := range n.bucketList() {

@@ -11,22 +11,22 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// inDatabase counts the sessions in a database, from a batch that needs exclusive access.
-func inDatabase(t *testing.T, via *net.TCPAddr, database, wanted string) int {
+// countSessionsIn counts the sessions in a database, from a batch that needs exclusive access.
+func countSessionsIn(t *testing.T, via *net.TCPAddr, database, wanted string) int {
 	t.Helper()
 	db := nodetest.Open(t, nodetest.DSN(via, "master"))
-	defer nodetest.Closing(t, db)
-	return nodetest.One[int](t, db, fmt.Sprintf("SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE database_id = DB_ID('%s')", database)+notReached(wanted))
+	defer nodetest.MustClose(t, db)
+	return nodetest.One[int](t, db, fmt.Sprintf("SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE database_id = DB_ID('%s')", database)+unreachableStatement(wanted))
 }
 
-// notReached returns an IF statement that contains the given SQL but never
+// unreachableStatement returns an IF statement that contains the given SQL but never
 // executes it.
-func notReached(text string) string {
+func unreachableStatement(text string) string {
 	return " IF 1 = 0 EXEC('" + strings.ReplaceAll(text, "'", "''") + "')"
 }
 
-// leave connects a client to a database and disconnects it.
-func leave(t *testing.T, via *net.TCPAddr, database string) {
+// connectAndDisconnect connects a client to a database and disconnects it.
+func connectAndDisconnect(t *testing.T, via *net.TCPAddr, database string) {
 	t.Helper()
 	db := nodetest.Open(t, nodetest.DSN(via, database))
 	nodetest.One[int](t, db, "SELECT 1")
@@ -50,16 +50,16 @@ func TestDatabaseIsLetGo(t *testing.T) {
 			// Each case has its own database, because a vacated database stays empty for a while.
 			leaveIdle := func(database string) {
 				t.Helper()
-				leave(t, via, database)
-				nodetest.Eventually(t, "a connection is left in "+database, func() bool { return inDatabase(t, via, database, "") == 1 })
+				connectAndDisconnect(t, via, database)
+				nodetest.Eventually(t, "a connection is left in "+database, func() bool { return countSessionsIn(t, via, database, "") == 1 })
 			}
 			for i, wanted := range []string{"DROP DATABASE app1", "ALTER DATABASE [APP2] SET OFFLINE", "RESTORE DATABASE app3", "EXEC sp_renamedb 'app4', 'b'"} {
 				database := fmt.Sprint("app", i+1)
 				leaveIdle(database)
-				if got := inDatabase(t, via, database, "PRINT 'drop database "+database+"' -- "+wanted); got != 1 {
+				if got := countSessionsIn(t, via, database, "PRINT 'drop database "+database+"' -- "+wanted); got != 1 {
 					t.Errorf("%d connections after a value and a comment", got)
 				}
-				if got := inDatabase(t, via, database, wanted); got != 0 {
+				if got := countSessionsIn(t, via, database, wanted); got != 0 {
 					t.Errorf("%s meets %d connections", wanted, got)
 				}
 			}
@@ -67,7 +67,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 			for database, order := range map[string]string{"app5": "RECONNECT bucket-001 app5", "app6": "RECONNECT bucket-001"} {
 				leaveIdle(database)
 				nodetest.Rows(t, op, order)
-				if got := inDatabase(t, via, database, ""); got != 0 {
+				if got := countSessionsIn(t, via, database, ""); got != 0 {
 					t.Errorf("%d connections after %s", got, order)
 				}
 			}
@@ -102,7 +102,7 @@ func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 	nodetest.Eventually(t, "each node has a connection", func() bool {
 		open := 1
 		for _, n := range r.Nodes[1:] {
-			leave(t, n.TDS(), "app1")
+			connectAndDisconnect(t, n.TDS(), "app1")
 		}
 		for _, n := range r.Nodes[1:] {
 			idle, _ := n.Metric(t, `proxy_connections_idle{bucket_id="bucket-001"}`)
@@ -112,7 +112,7 @@ func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 		}
 		return nodetest.One[int](t, c, count) == open
 	})
-	if got := nodetest.One[int](t, c, count+notReached("DROP DATABASE app1")); got != 1 {
+	if got := nodetest.One[int](t, c, count+unreachableStatement("DROP DATABASE app1")); got != 1 {
 		t.Errorf("%d connections are in the way, the client's own among them", got)
 	}
 	if strings.Contains(r.Nodes[0].Log.String(), "timed out waiting for peers") {

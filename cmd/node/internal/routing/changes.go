@@ -32,7 +32,7 @@ var precedence = []configs.RoutedBy{configs.ByRoute, configs.ByDirectory, config
 func Compare(old, next *Table) Changes {
 	c := comparison{old: old, next: next, routes: map[configs.Login]bool{}}
 	for _, r := range next.Router.Config().Routes {
-		if ForWriters(r) {
+		if RoutesWriters(r) {
 			c.routes[sampleLogin(r)] = true
 		}
 	}
@@ -60,7 +60,7 @@ func Compare(old, next *Table) Changes {
 		}
 	}
 	for _, r := range cfg.Routes {
-		if ForWriters(r) {
+		if RoutesWriters(r) {
 			c.countRoute(sampleLogin(r), typical)
 		}
 	}
@@ -126,8 +126,10 @@ func (c Changes) Check(confirmed int) error {
 		c.FallBack, strings.Join(c.examples, ", "))
 }
 
-// ForWriters reports whether a route chooses the bucket of logins without read-only intent.
-func ForWriters(r configs.Route) bool { return r.Bucket != "" && (r.ReadOnly == nil || !*r.ReadOnly) }
+// RoutesWriters reports whether a route chooses the bucket of logins without read-only intent.
+func RoutesWriters(r configs.Route) bool {
+	return r.Bucket != "" && (r.ReadOnly == nil || !*r.ReadOnly)
+}
 
 // sampleLogin returns a login that matches a route. A pattern matches its own text.
 func sampleLogin(r configs.Route) configs.Login {

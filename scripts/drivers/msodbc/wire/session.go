@@ -18,10 +18,10 @@ import (
 // session is a connection with the state that the driver keeps for it.
 type session struct {
 	*tdstest.Client
-	autocommit bool
-	worked     bool    // a request was sent since the transaction began
-	handle     int32   // handle of the most recently prepared statement
-	outputs    []int32 // output parameters of the last response
+	autocommit      bool
+	transactionUsed bool    // a request was sent since the transaction began
+	handle          int32   // handle of the most recently prepared statement
+	outputs         []int32 // output parameters of the last response
 }
 
 // connect logs in as the driver does. With autocommit off, which is the default
@@ -85,15 +85,15 @@ func (s *session) sendTransMgr(t tds.TransMgr) (string, error) {
 // end commits or rolls back, and begins the next transaction in the same message. Like the driver,
 // it sends nothing for an empty transaction.
 func (s *session) end(how tds.TransMgrType) (string, error) {
-	if !s.worked {
+	if !s.transactionUsed {
 		return "", nil
 	}
-	s.worked = false
+	s.transactionUsed = false
 	return s.sendTransMgr(tds.TransMgr{Type: how, BeginNext: !s.autocommit})
 }
 
 func (s *session) batch(text string) (string, error) {
-	s.worked = true
+	s.transactionUsed = true
 	if err := s.Batch(text, 0); err != nil {
 		return "", err
 	}
@@ -105,7 +105,7 @@ func (s *session) call(proc tds.ProcID, options uint16, params ...param) (string
 	for _, p := range params {
 		b = p.append(b)
 	}
-	s.worked = true
+	s.transactionUsed = true
 	if err := s.RPC(tds.RPCHeader{ProcID: proc, Options: options}, b, 0); err != nil {
 		return "", err
 	}

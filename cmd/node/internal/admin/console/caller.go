@@ -15,7 +15,7 @@ type Caller struct {
 // NewCaller returns the Caller for an operator who was authenticated with the admin settings a.
 func NewCaller(a configs.Admin, who, role string) Caller {
 	c := Caller{User: who, Rank: ranks[role]}
-	if who == status.ByHTTP {
+	if who == status.HTTPUser {
 		c.Token = tokenDigest(a)
 	}
 	return c

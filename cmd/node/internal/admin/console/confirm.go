@@ -25,12 +25,12 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, badCommand("nothing was confirmed: %v", err)
 	}
-	return textResult("removals confirmed: " + strconv.Itoa(confirmed) + o.missingNames()), nil
+	return textResult("removals confirmed: " + strconv.Itoa(confirmed) + o.describePendingRemovals()), nil
 }
 
-// missingNames returns a phrase about the names that were removed from the tenant
+// describePendingRemovals returns a phrase about the names that were removed from the tenant
 // directory and still need confirmation, or "".
-func (o *operator) missingNames() string {
+func (o *operator) describePendingRemovals() string {
 	if s := o.status.Routing.Table().Directory; s != nil && s.Mapping.Missing() > 0 {
 		return "; " + s.Mapping.MissingWarning()
 	}

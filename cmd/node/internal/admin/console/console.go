@@ -175,7 +175,7 @@ func (o *operator) run(text string) (a session.ConsoleAnswer) {
 func (o *operator) runStatement(st parsedStatement, parseOnly bool, a *session.ConsoleAnswer) (session.ConsoleResult, *refusal.Error) {
 	switch st.verb {
 	case "SELECT":
-		return o.probe(st.args), nil
+		return o.runSelect(st.args), nil
 	case "EXEC", "EXECUTE", "SP_WHO", "SP_WHO2", "HELP", "?":
 		if show, ok := equivalentShow(st); ok {
 			t, err := o.show(show)
@@ -183,7 +183,7 @@ func (o *operator) runStatement(st parsedStatement, parseOnly bool, a *session.C
 		}
 		return session.ConsoleResult{Message: "the console does not run procedures"}, nil
 	case "SET":
-		return session.ConsoleResult{}, o.set(st.args)
+		return session.ConsoleResult{}, o.rejectSet(st.args)
 	}
 	st, err := parseClauses(st)
 	if err != nil {
@@ -210,11 +210,11 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 		return t, &refusal.Error{Cause: refusal.NotAllowed, Detail: fmt.Sprintf("%s requires the role %s, which user %s does not have", st.verb, role, o.user)}
 	}
 	switch {
-	case o.outdated(st):
+	case o.reachedReplacedProcess(st):
 	case o.pausesClients(st):
 		t, err = o.pauseClients(st)
 	case st.fleet:
-		t, err = o.onAllNodes(st, a)
+		t, err = o.runOnAllNodes(st, a)
 	case st.verb == "SHOW":
 		t, err = o.show(st)
 	case st.verb == "TRACE":
@@ -222,12 +222,12 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 	default:
 		t, err = o.dispatchCommand(st, a)
 	}
-	if o.outdated(st) { // check again: if an upgrade happened while the command ran, the new process may have missed it
+	if o.reachedReplacedProcess(st) { // check again: if an upgrade happened while the command ran, the new process may have missed it
 		t, err = status.Table{}, badCommand("the node has been upgraded, and this session belongs to the previous version; reconnect and repeat %s", st.verb)
 	}
 	said := []any{"command", st.String(), "user", o.user, "from", o.from, "client", o.id}
 	switch {
-	case st.lists():
+	case st.isReadOnly():
 	case err != nil:
 		o.log.Warn("console command failed", append(said, "err", err.Detail)...)
 	default:
@@ -236,10 +236,10 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 	return t, err
 }
 
-// outdated reports whether a command is meant for the node, but has reached a process that an
+// reachedReplacedProcess reports whether a command is meant for the node, but has reached a process that an
 // upgrade has replaced.
-func (o *operator) outdated(st parsedStatement) bool {
-	return o.status.Replaced.Load() && !o.remote && !st.lists() && st.verb != "KILL"
+func (o *operator) reachedReplacedProcess(st parsedStatement) bool {
+	return o.status.Replaced.Load() && !o.remote && !st.isReadOnly() && st.verb != "KILL"
 }
 
 func badCommand(format string, args ...any) *refusal.Error {

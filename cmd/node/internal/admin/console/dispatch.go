@@ -131,8 +131,8 @@ func sendToGovernors(to []status.Bucket, m bucket.Msg) *refusal.Error {
 	return nil
 }
 
-// every returns a function that reports whether f is true for all buckets.
-func every(all []status.Bucket, f func(*bucket.Gauges) bool) func() bool {
+// allBucketsMatch returns a function that reports whether f is true for all buckets.
+func allBucketsMatch(all []status.Bucket, f func(*bucket.Gauges) bool) func() bool {
 	return func() bool {
 		return !slices.ContainsFunc(all, func(b status.Bucket) bool { return !f(b.Gauges) })
 	}
@@ -150,8 +150,8 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	if err := sendToGovernors(about, bucket.Pause{}); err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectTimeout, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
-	o.wait(wait, every(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
+	o.wait(inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
+	o.wait(wait, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
 	return bucketStateTable(about, func(b status.Bucket) string {
 		n := b.Gauges.Open.Load()
 		switch {
@@ -206,7 +206,7 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectTimeout, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
+	o.wait(inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
 	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
 }
 
@@ -218,7 +218,7 @@ func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
 	if len(found) == 0 {
 		return nil
 	}
-	return badCommand("nothing was resumed, because writes could reach different servers: %.*s. Correct the files and run FLEET RELOAD, or add FORCE", maxReport, agreement.Describe(found))
+	return badCommand("nothing was resumed, because writes could reach different servers: %.*s. Correct the files and run FLEET RELOAD, or add FORCE", maxNodeListLength, agreement.Describe(found))
 }
 
 // disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.
@@ -273,7 +273,7 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	left := func(b status.Bucket) int { return o.status.Leaving(o.ctx, b) }
+	left := func(b status.Bucket) int { return o.status.CountRetiringBackends(o.ctx, b) }
 	o.wait(wait, func() bool {
 		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return left(b) > 0 })
 	})
@@ -295,9 +295,9 @@ func bucketStateTable(about []status.Bucket, result func(status.Bucket) string) 
 	return t
 }
 
-// set rejects SET with an error that tells the user to edit the configuration, so that the change also
+// rejectSet rejects SET with an error that tells the user to edit the configuration, so that the change also
 // survives a restart.
-func (o *operator) set(args []token) *refusal.Error {
+func (o *operator) rejectSet(args []token) *refusal.Error {
 	asked := args[0].text
 	for _, v := range o.status.Config().ShortValues() {
 		if !strings.EqualFold(v.Key, asked) && !strings.HasSuffix(strings.ToLower(v.Key), "."+strings.ToLower(asked)) {

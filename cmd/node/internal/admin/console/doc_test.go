@@ -33,7 +33,7 @@ func TestConsoleDoc(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := nodetest.Occupied(t)
+	n := nodetest.StartBusyNode(t)
 	nodetest.Eventually(t, "the other node has slots, and all agree", func() bool {
 		_, nodes := n.Get(t, "health", "/debug/actors?show=nodes")
 		return strings.Contains(nodes, "node-2") && strings.Count(nodes, `"difference": 0`) == strings.Count(nodes, `"difference"`)

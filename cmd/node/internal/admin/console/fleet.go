@@ -21,9 +21,9 @@ import (
 var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD", "TRACE"}
 
 const (
-	replyTimeout  = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
-	reloadTimeout = time.Minute
-	maxReport     = 1800 // maximum characters in a list of nodes; drivers truncate longer messages
+	replyTimeout      = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
+	reloadTimeout     = time.Minute
+	maxNodeListLength = 1800 // maximum characters in a list of nodes; drivers truncate longer messages
 )
 
 // outcome is one node's result of a FLEET command.
@@ -33,8 +33,8 @@ type outcome struct {
 	unresponsive bool // the node did not respond; Detail has the reason
 }
 
-// onAllNodes runs a command on every node and merges the results.
-func (o *operator) onAllNodes(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+// runOnAllNodes runs a command on every node and merges the results.
+func (o *operator) runOnAllNodes(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
 	if err := checkFleet(st); err != nil {
 		return status.Table{}, err
 	}
@@ -42,7 +42,7 @@ func (o *operator) onAllNodes(st parsedStatement, a *session.ConsoleAnswer) (sta
 	for _, t := range st.args {
 		r.Args = append(r.Args, argument{t.text, t.quoted})
 	}
-	if o.user == status.ByHTTP {
+	if o.user == status.HTTPUser {
 		r.Token = tokenDigest(o.status.Config().Admin)
 	}
 	payload, err := json.Marshal(r)
@@ -61,7 +61,7 @@ func (o *operator) onAllNodes(st parsedStatement, a *session.ConsoleAnswer) (sta
 	t, failure := merge(st, all)
 	if _, oneNode := st.where.Value("node"); failure == nil && st.verb == "RELOAD" && !oneNode {
 		if found := o.status.Agreement.Differences(o.ctx); len(found) > 0 {
-			t, failure = status.Table{}, badCommand("all nodes reloaded, but writes may reach different servers: %.*s. Correct the files, and reload again", maxReport, agreement.Describe(found))
+			t, failure = status.Table{}, badCommand("all nodes reloaded, but writes may reach different servers: %.*s. Correct the files, and reload again", maxNodeListLength, agreement.Describe(found))
 		}
 	}
 	if failure != nil {
@@ -131,11 +131,11 @@ func merge(st parsedStatement, all []outcome) (status.Table, *refusal.Error) {
 		return status.Table{}, &refusal.Error{Cause: all[0].Cause, Detail: all[0].Detail}
 	case len(done) == 0:
 		return status.Table{}, badCommand("no node confirmed FLEET %s. %s", st.verb, joinNodeMessages(failed))
-	case len(failed) > 0 && !st.lists():
+	case len(failed) > 0 && !st.isReadOnly():
 		return status.Table{}, badCommand("FLEET %s is incomplete, and nothing was undone. Not confirmed by %s. Done on %s", st.verb, joinNodeMessages(failed), joinNodeMessages(done))
 	}
-	t := mergeRows(all, st.lists())
-	t.Message = status.LeftOut(t.LeftOut)
+	t := mergeRows(all, st.isReadOnly())
+	t.Message = status.OmittedRowsMessage(t.LeftOut)
 	if len(failed) > 0 {
 		t.Message = strings.TrimSpace("No rows from " + joinNodeMessages(failed) + ". " + t.Message)
 	}
@@ -155,14 +155,14 @@ func (n outcome) summary() string {
 func joinNodeMessages(lines []string) string {
 	var b strings.Builder
 	for i, line := range lines {
-		if b.Len() > maxReport/2 {
+		if b.Len() > maxNodeListLength/2 {
 			fmt.Fprintf(&b, "; and %d more", len(lines)-i)
 			break
 		}
 		if i > 0 {
 			b.WriteString("; ")
 		}
-		fmt.Fprintf(&b, "%.*s", max(maxReport/2/len(lines)-2, 40), line)
+		fmt.Fprintf(&b, "%.*s", max(maxNodeListLength/2/len(lines)-2, 40), line)
 	}
 	return b.String()
 }

@@ -28,7 +28,7 @@ func TestFleetCommands(t *testing.T) {
 		c.Admin.Users = nodetest.ConsoleConfig().Admin.Users
 		f.Start(c)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	first, second := f.Nodes[0], f.Nodes[1]
 	op := first.Console(t, configs.RoleAdmin)
 	bystander, blocker := second.Conn(t, "app1", "app name", "bystander"), second.Conn(t, "app1", "app name", "blocker")

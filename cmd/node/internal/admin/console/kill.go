@@ -21,7 +21,7 @@ func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
 		return status.Table{}, badCommand("KILL takes either client ids or WHERE")
 	}
 	if _, ok := st.where.Value("spid"); ok {
-		if st.where, ok = o.onOneServer(st.where); !ok {
+		if st.where, ok = o.restrictToOneServer(st.where); !ok {
 			return status.Table{}, badCommand("each server has its own SPIDs: add AND bucket = '...'")
 		}
 	}
@@ -37,9 +37,9 @@ func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
 	return t, nil
 }
 
-// onOneServer restricts f to one server, so that its SPID is unambiguous. ok is false if f
+// restrictToOneServer restricts f to one server, so that its SPID is unambiguous. ok is false if f
 // does not identify a server: databases on several servers may have the same name.
-func (o *operator) onOneServer(f status.Filter) (_ status.Filter, ok bool) {
+func (o *operator) restrictToOneServer(f status.Filter) (_ status.Filter, ok bool) {
 	all := o.status.Buckets()
 	if slices.ContainsFunc(f, func(t status.Term) bool { return t.Key == "bucket" || t.Key == "client" }) ||
 		!slices.ContainsFunc(all, func(b status.Bucket) bool { return !strings.EqualFold(b.Address, all[0].Address) }) {

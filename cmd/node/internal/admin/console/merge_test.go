@@ -43,8 +43,8 @@ func TestEachNodeAppliesItsOwnRoles(t *testing.T) {
 		{request{User: "ops", Rank: 3}, 2},
 		{request{User: "ops", Rank: 1}, 1},
 		{request{User: "other", Rank: 3, Token: tokenDigest(here)}, 0},
-		{request{User: status.ByHTTP, Rank: 3, Token: tokenDigest(here)}, 3},
-		{request{User: status.ByHTTP, Rank: 3, Token: tokenDigest(configs.Admin{})}, 0},
+		{request{User: status.HTTPUser, Rank: 3, Token: tokenDigest(here)}, 3},
+		{request{User: status.HTTPUser, Rank: 3, Token: tokenDigest(configs.Admin{})}, 0},
 	} {
 		if got := c.request.rankIn(here); got != c.want {
 			t.Errorf("%s with rank %d: %d, want %d", c.request.User, c.request.Rank, got, c.want)

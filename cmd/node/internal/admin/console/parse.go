@@ -28,8 +28,8 @@ type parsedStatement struct {
 
 func (st parsedStatement) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }
 
-// lists reports whether a command only returns rows, and changes nothing for clients.
-func (st parsedStatement) lists() bool { return st.verb == "SHOW" || st.verb == "TRACE" }
+// isReadOnly reports whether a command only returns rows, and changes nothing for clients.
+func (st parsedStatement) isReadOnly() bool { return st.verb == "SHOW" || st.verb == "TRACE" }
 
 func beginsCommand(t token) bool {
 	return t.is("FLEET") || !t.quoted && roleFor(strings.ToUpper(t.text)) != ""

@@ -65,7 +65,7 @@ func FuzzParseBatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, p := range parseBatch(text) {
 			if p.verb == "SELECT" {
-				r := o.probe(p.args)
+				r := o.runSelect(p.args)
 				for _, row := range r.Rows {
 					if len(row) != len(r.Columns) {
 						t.Fatalf("%d values for %d columns", len(row), len(r.Columns))

@@ -83,7 +83,7 @@ func (o *operator) pauseClients(st parsedStatement) (status.Table, *refusal.Erro
 	if bad != nil {
 		return status.Table{}, bad
 	}
-	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Order{Pause: c.Pause, By: o.authorName(), Wait: wait, Force: c.force})
+	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Command{Pause: c.Pause, By: o.authorName(), Wait: wait, Force: c.force})
 	if err != nil {
 		return status.Table{}, badCommand("PAUSE %v: %v", c.Pause, err)
 	}
@@ -102,7 +102,7 @@ func (o *operator) pauseClients(st parsedStatement) (status.Table, *refusal.Erro
 }
 
 func (o *operator) resumeClients(c pauseCommand) (status.Table, *refusal.Error) {
-	order := pause.Resume{Pause: c.Pause, By: o.authorName(), Force: c.force}
+	order := pause.ResumeCommand{Pause: c.Pause, By: o.authorName(), Force: c.force}
 	for _, to := range c.to {
 		b, bad := o.bucket(to)
 		if bad != nil {

@@ -12,8 +12,8 @@ import (
 // This file answers the queries that drivers and tools send at login, as a server would. Unknown
 // values are NULL.
 
-// probe returns the result of a SELECT. A SELECT with a FROM clause returns no rows.
-func (o *operator) probe(args []token) session.ConsoleResult {
+// runSelect returns the result of a SELECT. A SELECT with a FROM clause returns no rows.
+func (o *operator) runSelect(args []token) session.ConsoleResult {
 	var r session.ConsoleResult
 	row := []any{}
 	for i, item := range selectItems(args) {

@@ -33,6 +33,6 @@ func (o *operator) reload(args []token) (status.Table, *refusal.Error) {
 		return status.Table{}, badCommand("RELOAD failed, keeping the current configuration: %s", strings.TrimSpace(err.Error()))
 	}
 	t := status.NewTable("result", "changed", "needs_restart", "warnings")
-	t.Add("reloaded"+o.missingNames(), status.JoinList(r.Changed), status.JoinList(r.NeedsRestart), status.JoinList(r.Warnings))
+	t.Add("reloaded"+o.describePendingRemovals(), status.JoinList(r.Changed), status.JoinList(r.NeedsRestart), status.JoinList(r.Warnings))
 	return t, nil
 }

@@ -80,7 +80,7 @@ func tokenDigest(a configs.Admin) []byte {
 // rankIn returns the operator's rank on a node with these settings: the lower of the rank
 // configured here and the rank on the calling node.
 func (r request) rankIn(a configs.Admin) int {
-	if r.User == status.ByHTTP && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
+	if r.User == status.HTTPUser && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
 		return r.Rank
 	}
 	for _, u := range a.Users {
@@ -109,7 +109,7 @@ func (o *operator) serve(r request) (status.Table, *refusal.Error) {
 	if name, ok := st.where.Value("node"); ok && !strings.EqualFold(name, o.status.Name()) {
 		return status.Table{}, nil
 	}
-	if o.rank == 0 && o.user == status.ByHTTP {
+	if o.rank == 0 && o.user == status.HTTPUser {
 		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from)
 		return status.Table{}, &refusal.Error{Cause: refusal.NotAllowed, Detail: "its admin.token differs from that of the node that received the command; give all nodes the same token"}
 	}

@@ -249,7 +249,7 @@ func TestUsersThatWaitAtTheirLogin(t *testing.T) {
 		row := nodetest.Rows(t, op, "SHOW USERS")[0]
 		return row["clients"] == "2" && row["waiting"] == "1" && row["login"] == "0"
 	})
-	nodetest.Closing(t, holder)
+	nodetest.MustClose(t, holder)
 	if err := <-next; err != nil {
 		t.Error(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// Answers holds the results of the FLEET SHOW commands from which a Snapshot is built.
-type Answers struct {
+// Responses holds the results of the FLEET SHOW commands from which a Snapshot is built.
+type Responses struct {
 	Versions, Lists, Buckets, Queue, Pauses []status.Row
 	Health, Errors, Pooling, Backends       []status.Row // some nodes, such as older ones, may have no rows here
 
@@ -20,7 +20,7 @@ type Answers struct {
 }
 
 // Add appends the tables of one node's status.Summary.
-func (a *Answers) Add(from status.NodeAnswer) {
+func (a *Responses) Add(from status.NodeAnswer) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(from.Data, &fields) != nil {
 		a.Versions = append(a.Versions, status.Row{"node": from.Node, status.NodeError: cmp.Or(from.Error, "invalid response")})

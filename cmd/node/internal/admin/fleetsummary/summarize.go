@@ -21,7 +21,7 @@ type summary struct {
 }
 
 // Summarize combines the nodes' responses.
-func Summarize(a Answers, now time.Time) Snapshot {
+func Summarize(a Responses, now time.Time) Snapshot {
 	s := summary{
 		Snapshot: Snapshot{
 			Status: ok, Time: now, Problems: []Problem{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{},
@@ -83,7 +83,7 @@ func (s *summary) node(name string) *Node {
 	return s.nodes[name]
 }
 
-const noAnswer = "no status: "
+const noResponse = "no status: "
 
 // extractNodeErrors returns the rows without a node error, and records the errors as problems.
 func (s *summary) extractNodeErrors(rows []status.Row) (kept []status.Row) {
@@ -95,14 +95,14 @@ func (s *summary) extractNodeErrors(rows []status.Row) (kept []status.Row) {
 			kept = append(kept, r)
 		case name == fleet.UnknownNodes:
 			s.addProblem("", "", why)
-		case !slices.ContainsFunc(s.Problems, func(p Problem) bool { return strings.HasPrefix(p.Text, noAnswer) && slices.Contains(p.Nodes, name) }):
-			s.addProblem(s.node(name).Name, "", noAnswer+why)
+		case !slices.ContainsFunc(s.Problems, func(p Problem) bool { return strings.HasPrefix(p.Text, noResponse) && slices.Contains(p.Nodes, name) }):
+			s.addProblem(s.node(name).Name, "", noResponse+why)
 		}
 	}
 	return kept
 }
 
-func (s *summary) addNodes(a Answers) {
+func (s *summary) addNodes(a Responses) {
 	draining := map[string]bool{} // by node; true if all of its processes are draining
 	for _, r := range s.extractNodeErrors(a.Versions) {
 		n, first := s.node(r["node"]), s.node(r["node"]).Status == Unknown

@@ -12,8 +12,8 @@ import (
 const (
 	// minRequests is how many requests a recommendation must be based on.
 	minRequests = 100
-	// shortPeriod is the minimum observation time. A shorter one has probably missed the peak load.
-	shortPeriod = 24 * time.Hour
+	// minObservationPeriod is the minimum observation time. A shorter one has probably missed the peak load.
+	minObservationPeriod = 24 * time.Hour
 )
 
 // withHeadroom adds 25%, and one connection for the bucket's own login.
@@ -60,14 +60,14 @@ func (b *Bucket) concludeObserved(now time.Time) {
 		if b.isObserved() {
 			limit += b.Unobserved
 		}
-		b.Status, b.RecommendedConnections = Ready, b.withinLimits(limit)
+		b.Status, b.RecommendedConnections = Ready, b.clampWithReserve(limit)
 		b.Summary = fmt.Sprintf("enable transaction pooling; later about max_connections %d (now %d)", b.RecommendedConnections, b.MaxConnections)
 	}
 	if b.Clients == 0 {
 		return
 	}
 	b.addNoteIf(!b.isObserved(), "The bucket is no longer in observe mode (pooling: %s). These figures are from the clients that logged in while it was.", b.Pooling)
-	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < shortPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
+	b.addNoteIf(b.isObserved() && now.Sub(b.Since) < minObservationPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
 	b.addNoteIf(b.PeakConnections >= b.MaxConnections && b.isObserved(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
 	b.addNoteIf(b.Unobserved > 1 && b.isObserved(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
 	b.addNoteIf(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
@@ -100,7 +100,7 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	if s.nowSharesDatabases {
 		keys = m.SharedKeys
 	}
-	limit := b.withinLimits(withHeadroom(m.Peak) + max(keys-1, 0))
+	limit := b.clampWithReserve(withHeadroom(m.Peak) + max(keys-1, 0))
 	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
 	case m.P99 > b.MaxConnections:
 		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
@@ -109,15 +109,15 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	default:
 		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
 	}
-	b.addNoteIf(now.Sub(m.Since) < shortPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+	b.addNoteIf(now.Sub(m.Since) < minObservationPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
 	b.addNoteIf(m.Peak > 2*m.P99, briefPeak, m.P99)
 	b.addNoteIf(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, application or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
 	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
 }
 
-// withinLimits adds the reserve to n connections, and clamps the result between min_idle and the current
+// clampWithReserve adds the reserve to n connections, and clamps the result between min_idle and the current
 // max_connections. It never raises the limit: only the DBA knows if the server can take more.
-func (b *Bucket) withinLimits(n int) int {
+func (b *Bucket) clampWithReserve(n int) int {
 	return max(min(max(n+b.Reserve, b.MinIdle), b.MaxConnections), 1)
 }
 

@@ -42,7 +42,7 @@ func (r *Report) TextFor(columns int) string {
 	}
 	r.writeMeasured(&w)
 	r.writeObserved(&w)
-	w.fold() // wrap only the text so far, because users copy commands and settings from the steps below
+	w.wrapLongLines() // wrap only the text so far, because users copy commands and settings from the steps below
 	if len(r.Steps) > 0 {
 		w.WriteString("\nRecommended configuration, in this order:\n")
 	}
@@ -204,8 +204,8 @@ func (w *page) overflows(line string) bool {
 	return utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > w.width
 }
 
-// fold wraps the overlong lines that have been written so far.
-func (w *page) fold() {
+// wrapLongLines wraps the overlong lines that have been written so far.
+func (w *page) wrapLongLines() {
 	text := w.String()
 	w.Reset()
 	for line := range strings.Lines(text) {

@@ -83,8 +83,8 @@ var orders = map[string]func(a, b actor.Info) int{
 // Actors returns the first actors of a kind, and how many more there are. It holds at most
 // q.Limit of them in memory.
 func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left int, err error) {
-	n.scans.Lock() // run one scan at a time, however many users are viewing
-	defer n.scans.Unlock()
+	n.scanMu.Lock() // run one scan at a time, however many users are viewing
+	defer n.scanMu.Unlock()
 	if by, ok := sessionOrders[q.Order]; ok && q.Kind == "session" {
 		found, left = n.sessions(ctx, q, by)
 		return found, left, nil

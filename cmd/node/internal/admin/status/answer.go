@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Answer is the response of POST /debug/console?format=json&envelope=1. Unlike plain rows it has
+// ConsoleResponse is the response of POST /debug/console?format=json&envelope=1. Unlike plain rows it has
 // the columns of empty results, messages, and the results that precede an error.
-type Answer struct {
+type ConsoleResponse struct {
 	Results []Result `json:"results"`
 	Error   string   `json:"error,omitempty"`
 	// Nodes has each node's rows or node_error, if the error is that of a FLEET command.
@@ -25,9 +25,9 @@ type Result struct {
 	Message string          `json:"message,omitempty"`
 }
 
-// NewAnswer converts a console response to its JSON form.
-func NewAnswer(a session.ConsoleAnswer) Answer {
-	out := Answer{Results: []Result{}}
+// NewConsoleResponse converts a console response to its JSON form.
+func NewConsoleResponse(a session.ConsoleAnswer) ConsoleResponse {
+	out := ConsoleResponse{Results: []Result{}}
 	for _, r := range a.Results {
 		out.Results = append(out.Results, newResult(Table(r)))
 	}

@@ -101,7 +101,7 @@ func (a *audit) newPersistent(found map[difference]int) map[difference]int {
 }
 
 const (
-	auditEvery = time.Minute
+	auditInterval = time.Minute
 	// lostAfter is how long a disconnected session may stay in one phase before it counts as leaked. It
 	// exceeds any wait for a server, unless the configured timeouts are very long.
 	lostAfter = 5 * time.Minute
@@ -109,7 +109,7 @@ const (
 
 // Audit runs periodic consistency checks until ctx ends.
 func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
-	tick := time.NewTicker(auditEvery)
+	tick := time.NewTicker(auditInterval)
 	defer tick.Stop()
 	var a audit
 	for {
@@ -126,9 +126,9 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 				now.buckets = append(now.buckets, n.inspect(ctx, b))
 			}
 		}
-		n.scans.Lock()
+		n.scanMu.Lock()
 		now.lost = n.Sessions.Lost(lostAfter)
-		n.scans.Unlock()
+		n.scanMu.Unlock()
 		for d, count := range a.newPersistent(now.differences()) {
 			n.Findings[d.what].Add(uint64(count))
 			log.Error("internal consistency check failed; please report this as a bug", "found", d.what.String(), "bucket", d.bucket, "count", count, "client", uint64(d.session))

@@ -63,7 +63,7 @@ func (n *Node) Health() Health {
 	}
 	if !n.Fleet.Alone() {
 		h.Fleet = n.Fleet.Health()
-		if all := n.Agreement.Lasting(); len(all) > 0 {
+		if all := n.Agreement.PersistentDifferences(); len(all) > 0 {
 			h.Fleet.Problems = append(h.Fleet.Problems, "writes may reach different servers: "+agreement.Describe(all))
 		}
 		h.Ledger = h.Fleet.Ledger

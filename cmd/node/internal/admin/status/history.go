@@ -22,9 +22,9 @@ type History struct {
 }
 
 const (
-	recordEvery       = 5 * time.Second
-	maxRecords        = 10 * time.Minute / recordEvery
-	rateWindowRecords = time.Minute / recordEvery
+	sampleInterval    = 5 * time.Second
+	maxRecords        = 10 * time.Minute / sampleInterval
+	rateWindowRecords = time.Minute / sampleInterval
 )
 
 // record is one sample of the node's state. Its counters are cumulative since startup.
@@ -44,7 +44,7 @@ type history struct {
 
 // Record samples the node's state into its history until ctx ends.
 func (n *Node) Record(ctx context.Context) {
-	tick := time.NewTicker(recordEvery)
+	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	for {
 		r := n.takeSample()
@@ -107,7 +107,7 @@ func (n *Node) History() History {
 
 // historyOf computes rates from the counters of consecutive records.
 func historyOf(all []record) History {
-	h := History{EveryMS: recordEvery.Milliseconds()}
+	h := History{EveryMS: sampleInterval.Milliseconds()}
 	for i, r := range all {
 		h.InUse, h.Open = append(h.InUse, float64(r.inUse)), append(h.Open, float64(r.open))
 		h.Waiting, h.Clients = append(h.Waiting, float64(r.waiting)), append(h.Clients, float64(r.clients))

@@ -26,7 +26,7 @@ func TestHistoryRate(t *testing.T) {
 		t.Errorf("without a record: %v", got)
 	}
 	for i := range 20 { // the first records are older than a minute
-		at := time.Now().Add(time.Duration(i-20) * recordEvery)
+		at := time.Now().Add(time.Duration(i-20) * sampleInterval)
 		h.records = append(h.records, record{at: at, byBucket: map[string]uint64{"b": uint64(1000 + 50*i)}})
 	}
 	if got := h.rate("b", 2000); got != 10 {

@@ -51,7 +51,7 @@ type Node struct {
 	// ReloadRefused is set from a refused reload until the next successful one.
 	ReloadRefused atomic.Bool
 
-	scans    sync.Mutex // held during a scan of all sessions
+	scanMu   sync.Mutex // held during a scan of all sessions
 	overview cachedOverview
 	history  history
 }
@@ -100,8 +100,8 @@ func (n *Node) inspect(ctx context.Context, b Bucket) bucket.Info {
 	return i
 }
 
-// Leaving counts a bucket's connections that are in use and predate the last RECONNECT.
-func (n *Node) Leaving(ctx context.Context, b Bucket) int {
+// CountRetiringBackends counts a bucket's connections that are in use and predate the last RECONNECT.
+func (n *Node) CountRetiringBackends(ctx context.Context, b Bucket) int {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return n.inspect(ctx, b).Leaving

@@ -13,36 +13,36 @@ import (
 // Overview is the response of /debug/actors without parameters, and the data of the status page.
 // Its tables are those of the console, shortened.
 type Overview struct {
-	Node      string         `json:"node"`
-	Time      time.Time      `json:"time"`
-	Status    string         `json:"status"`
-	Version   string         `json:"version"`
-	UptimeMS  int64          `json:"uptime_ms"`
-	Pooling   string         `json:"pooling"`
-	Clients   int            `json:"clients"`
-	Kinds     []Kind         `json:"kinds"`
-	Buckets   []BucketHealth `json:"buckets"`
-	List      Table          `json:"bucket_list"`
-	LeftOut   int            `json:"buckets_left_out,omitempty"`
-	Waiters   Table          `json:"waiters"`
-	Backends  Table          `json:"backends"`
-	Pins      Table          `json:"pins"`
-	Nodes     Table          `json:"nodes"`
-	Fleet     *fleet.Report  `json:"fleet,omitempty"`
-	Held      Table          `json:"held_for"`
-	Work      Table          `json:"statements"`
-	History   History        `json:"history"`
-	pauses    Table
-	errors    Table
-	madeSince time.Time
+	Node     string         `json:"node"`
+	Time     time.Time      `json:"time"`
+	Status   string         `json:"status"`
+	Version  string         `json:"version"`
+	UptimeMS int64          `json:"uptime_ms"`
+	Pooling  string         `json:"pooling"`
+	Clients  int            `json:"clients"`
+	Kinds    []Kind         `json:"kinds"`
+	Buckets  []BucketHealth `json:"buckets"`
+	List     Table          `json:"bucket_list"`
+	LeftOut  int            `json:"buckets_left_out,omitempty"`
+	Waiters  Table          `json:"waiters"`
+	Backends Table          `json:"backends"`
+	Pins     Table          `json:"pins"`
+	Nodes    Table          `json:"nodes"`
+	Fleet    *fleet.Report  `json:"fleet,omitempty"`
+	Held     Table          `json:"held_for"`
+	Work     Table          `json:"statements"`
+	History  History        `json:"history"`
+	pauses   Table
+	errors   Table
+	builtAt  time.Time
 }
 
 // cachedOverview caches the Overview briefly, so that its cost does not grow with the number of
 // viewers.
 type cachedOverview struct {
-	mu   sync.Mutex
-	last *Overview
-	took time.Duration // time taken to build the cached Overview
+	mu            sync.Mutex
+	last          *Overview
+	buildDuration time.Duration // time taken to build the cached Overview
 }
 
 const (
@@ -56,12 +56,12 @@ const (
 func (n *Node) Overview(ctx context.Context) *Overview {
 	n.overview.mu.Lock()
 	defer n.overview.mu.Unlock()
-	if o := n.overview.last; o != nil && time.Since(o.madeSince) < max(overviewTTL, overviewTTLFactor*n.overview.took) {
+	if o := n.overview.last; o != nil && time.Since(o.builtAt) < max(overviewTTL, overviewTTLFactor*n.overview.buildDuration) {
 		return o
 	}
 	start := time.Now()
 	o := n.newOverview(ctx)
-	n.overview.last, n.overview.took = o, time.Since(start)
+	n.overview.last, n.overview.buildDuration = o, time.Since(start)
 	return o
 }
 
@@ -69,7 +69,7 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	now := time.Now()
 	o := &Overview{
 		Node: n.Name(), Time: now, Version: n.Version, UptimeMS: ms(now.Sub(n.Started)), Pooling: string(n.Config().Proxy.Pooling),
-		Clients: n.Sessions.Connections(), Kinds: n.Kinds(), List: showBuckets(ctx, n, Query{}), madeSince: now, Status: string(n.Condition()),
+		Clients: n.Sessions.Connections(), Kinds: n.Kinds(), List: showBuckets(ctx, n, Query{}), builtAt: now, Status: string(n.Condition()),
 	}
 	for _, b := range n.Buckets() {
 		o.Buckets = append(o.Buckets, b.Health())

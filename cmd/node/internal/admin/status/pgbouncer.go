@@ -54,8 +54,8 @@ func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []s
 // maxUsers limits the distinct logins in a list, because clients can send any name.
 const maxUsers = 10_000
 
-// others is the label for all names beyond a list's limit.
-const others = "(others)"
+// othersLabel is the label for all names beyond a list's limit.
+const othersLabel = "(others)"
 
 func showUsers(_ context.Context, n *Node, q Query) Table {
 	type user struct {
@@ -71,12 +71,12 @@ func showUsers(_ context.Context, n *Node, q Query) Table {
 		}
 		key := strings.ToLower(s.Tenant.Login)
 		if known[key] == nil && len(known) >= maxUsers {
-			key = others
+			key = othersLabel
 		}
 		u := known[key]
 		if u == nil {
 			u = &user{name: s.Tenant.Login, in: map[string]int{}}
-			if key == others {
+			if key == othersLabel {
 				u.name = key
 			}
 			known[key] = u

@@ -110,6 +110,6 @@ func showHealth(_ context.Context, n *Node, _ Query) Table { return n.healthTabl
 
 func (n *Node) healthTable(h Health) Table {
 	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes")
-	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(n.problems(h))), JoinList(n.Fleet.Missing()))
+	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(n.problems(h))), JoinList(n.Fleet.FailedNodes()))
 	return t
 }

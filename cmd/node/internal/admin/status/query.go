@@ -25,8 +25,8 @@ const (
 	MaxRows     = 10_000
 )
 
-// ByHTTP is the user name of an HTTP caller who was admitted by the token or from loopback.
-const ByHTTP = "by HTTP"
+// HTTPUser is the user name of an HTTP caller who was admitted by the token or from loopback.
+const HTTPUser = "by HTTP"
 
 // Show returns the rows of a view that q selects. Its Message reports rows that were left out.
 func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
@@ -48,7 +48,7 @@ func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
 	if q.Limit > 0 {
 		t.truncate(q.Limit)
 	}
-	t.Message = LeftOut(t.LeftOut)
+	t.Message = OmittedRowsMessage(t.LeftOut)
 	return t, nil
 }
 
@@ -66,8 +66,8 @@ func (n *Node) resolveAliases(f Filter) Filter {
 	return f
 }
 
-// LeftOut returns the message about omitted rows, or "" if there are none.
-func LeftOut(rows int) string {
+// OmittedRowsMessage returns the message about omitted rows, or "" if there are none.
+func OmittedRowsMessage(rows int) string {
 	if rows == 0 {
 		return ""
 	}
@@ -81,8 +81,8 @@ func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) 
 	if len(q.Where) > 0 || also != nil {
 		match = func(c session.Info) bool { return q.Where.MatchesClient(c) && (also == nil || also(c)) }
 	}
-	n.scans.Lock() // run one scan at a time, however many users are viewing
-	defer n.scans.Unlock()
+	n.scanMu.Lock() // run one scan at a time, however many users are viewing
+	defer n.scanMu.Unlock()
 	found, all := n.Sessions.Find(q.Bucket, order, q.Rows, match)
 	return found, all - len(found)
 }

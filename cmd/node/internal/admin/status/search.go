@@ -23,8 +23,8 @@ const (
 	maxSearchText = 4096
 )
 
-// Found is one node's result of a Search.
-type Found struct {
+// SearchResult is one node's result of a Search.
+type SearchResult struct {
 	Clients Table `json:"clients"` // as in SHOW CLIENTS
 	LeftOut int   `json:"left_out"`
 }
@@ -73,7 +73,7 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 
 // Search returns the first clients that match. Exact matches come first, so that in a search for
 // a SPID, names that contain the number cannot crowd out the client with that SPID.
-func (n *Node) Search(ctx context.Context, s Search) Found {
+func (n *Node) Search(ctx context.Context, s Search) SearchResult {
 	whole, part := s.matchers()
 	q := Query{Rows: searchRows}
 	first, moreWhole := n.find(q, session.ByWait, whole)
@@ -81,5 +81,5 @@ func (n *Node) Search(ctx context.Context, s Search) Found {
 	all := slices.Concat(first, rest)
 	shown := all[:min(len(all), searchRows)]
 	n.explainWaits(ctx, shown)
-	return Found{clientsTable(shown), moreWhole + moreParts + len(all) - len(shown)}
+	return SearchResult{clientsTable(shown), moreWhole + moreParts + len(all) - len(shown)}
 }

@@ -72,7 +72,7 @@ func idlePools(i bucket.Info) []bucket.PoolInfo {
 	if rest <= 0 {
 		return i.Pools
 	}
-	return append(i.Pools, bucket.PoolInfo{User: others, Database: others, Idle: rest})
+	return append(i.Pools, bucket.PoolInfo{User: othersLabel, Database: othersLabel, Idle: rest})
 }
 
 func showQueue(ctx context.Context, n *Node, q Query) Table {
@@ -121,7 +121,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		if c.Wait.For == session.WaitReader {
 			unread = ms(c.Wait.Time)
 		}
-		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, pinWords(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread)
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread)
 	}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Open.Load() == 0 {
@@ -156,8 +156,8 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// pinWords returns a short description of pins.
-func pinWords(pins []session.PinInfo) string {
+// describePins returns a short description of pins.
+func describePins(pins []session.PinInfo) string {
 	words := make([]string, len(pins))
 	for i, p := range pins {
 		if words[i] = p.Reason; p.Name != "" {
@@ -197,7 +197,7 @@ func clientsTable(found []session.Info) Table {
 		if c.Wait.Position > 0 {
 			at = int64(c.Wait.Position)
 		}
-		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), at, c.Wait.Why, c.Phase, c.InTx, pinWords(c.Pins), c.Requests, ms(c.Age), spid,
+		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), at, c.Wait.Why, c.Phase, c.InTx, describePins(c.Pins), c.Requests, ms(c.Age), spid,
 			c.User, c.Database, c.App, c.Host, c.Client)
 	}
 	return t

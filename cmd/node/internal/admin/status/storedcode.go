@@ -16,8 +16,8 @@ type codeRow struct {
 	delay     time.Duration
 }
 
-// namedProblems is how many problems of each cause have a row of their own.
-const namedProblems = 5
+// maxProblemRows is how many problems of each cause have a row of their own.
+const maxProblemRows = 5
 
 var codeRemedies = map[string]string{
 	"lock":       "end the transaction that has changed objects in the database",
@@ -46,7 +46,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 			continue
 		}
 		cause := p.Cause()
-		if count[cause]++; count[cause] > namedProblems {
+		if count[cause]++; count[cause] > maxProblemRows {
 			continue
 		}
 		where := fmt.Sprintf("database %q", p.Database)
@@ -62,7 +62,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 		})
 	}
 	for _, cause := range slices.Sorted(maps.Keys(count)) {
-		if more := count[cause] - namedProblems; more > 0 {
+		if more := count[cause] - maxProblemRows; more > 0 {
 			rows = append(rows, codeRow{why: fmt.Sprintf("stored code cannot be read (%s): in %d more catalogs", cause, more), help: codeRemedies[cause]})
 		}
 	}

@@ -19,7 +19,7 @@ func TestCodeRowsAreBounded(t *testing.T) {
 	}
 	problems = append(problems, storedcode.Problem{Database: "zeta", Err: &tds.ServerError{Number: 1222}})
 	rows := codeRows(storedcode.Status{Checked: 2501, Delay: 250 * time.Second}, problems, false)
-	if len(rows) != namedProblems+3 {
+	if len(rows) != maxProblemRows+3 {
 		t.Errorf("%d rows", len(rows))
 	}
 	for _, want := range []string{"within 4m10s", `(permission): database "tenant0", login "reader"`, "in 2495 more", `(lock): database "zeta": SQL Server error 1222`} {

@@ -38,15 +38,15 @@ func millis(d time.Duration) float64 {
 
 // eachActiveClient calls f with every client that has a connection or a request.
 func (n *Node) eachActiveClient(f func(session.Doing)) {
-	n.scans.Lock()
-	defer n.scans.Unlock()
+	n.scanMu.Lock()
+	defer n.scanMu.Unlock()
 	n.Sessions.Work(f)
 }
 
 // eachClient calls f with every client that has logged in.
 func (n *Node) eachClient(f func(session.Standing)) {
-	n.scans.Lock()
-	defer n.scans.Unlock()
+	n.scanMu.Lock()
+	defer n.scanMu.Unlock()
 	n.Sessions.Census(f)
 }
 
@@ -191,9 +191,9 @@ func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	return "running a request", "SHOW STATEMENTS"
 }
 
-// recentEviction is how long SHOW POOLING recommends pool.share_databases after a connection was closed
+// evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after a connection was closed
 // to make room for one to another database.
-const recentEviction = time.Minute
+const evictionAdvicePeriod = time.Minute
 
 // showPooling lists why connections are in use.
 func showPooling(_ context.Context, n *Node, q Query) Table {
@@ -232,7 +232,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 		if idle := b.Gauges.Unused(); idle > 0 {
 			all[key{b.ID, "idle in the pool, for clients with the same login"}] = &group{backends: int(idle), help: "SHOW POOLS lists the logins"}
 		}
-		if time.Since(time.Unix(0, b.Gauges.DatabaseEvictedAt.Load())) < recentEviction {
+		if time.Since(time.Unix(0, b.Gauges.DatabaseEvictedAt.Load())) < evictionAdvicePeriod {
 			why := fmt.Sprintf("closed and reopened for the same login in another database: %d times", b.Gauges.DatabaseEvictions.Load())
 			all[key{b.ID, why}] = &group{help: "pool.share_databases: true"}
 		}
@@ -291,7 +291,7 @@ func showClient(ctx context.Context, n *Node, q Query) Table {
 	add("statement", c.Statement)
 	add("in a transaction", c.InTx)
 	for _, p := range c.Pins {
-		add("pinned", pinWords([]session.PinInfo{p})+" for "+p.For.Round(time.Millisecond).String()+": "+p.Statement)
+		add("pinned", describePins([]session.PinInfo{p})+" for "+p.For.Round(time.Millisecond).String()+": "+p.Statement)
 	}
 	add("bucket", c.Bucket)
 	add("spid at the server", c.BackendPID)

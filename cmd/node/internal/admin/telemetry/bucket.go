@@ -86,8 +86,8 @@ func (m *Metrics) Bucket(id string) *BucketMetrics {
 	m.mu.Unlock()
 	set := bucketSet{m, id}
 	b := &BucketMetrics{
-		set: set, counters: &counterCache{by: map[string]*metrics.Counter{}, set: set}, apps: &appNames{known: map[string]bool{}},
-		Pins: &pinMetrics{set: set, by: map[string]pinMetric{}},
+		set: set, counters: &counterCache{byName: map[string]*metrics.Counter{}, set: set}, apps: &appNames{known: map[string]bool{}},
+		Pins: &pinMetrics{set: set, byReason: map[string]pinMetric{}},
 	}
 	b.Governor, b.Session = set.governor(b.counters), set.session(b.counters)
 	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.AwaitingCode.Load()) })
@@ -176,9 +176,9 @@ func (b bucketSet) session(lazy *counterCache) *session.BucketMetrics {
 	return s
 }
 
-// ShowPrepared adds the metrics of a bucket's prepared statement store. Calls after the first have
+// RegisterPrepared adds the metrics of a bucket's prepared statement store. Calls after the first have
 // no effect.
-func (b *BucketMetrics) ShowPrepared(s *prepared.Store) {
+func (b *BucketMetrics) RegisterPrepared(s *prepared.Store) {
 	b.prepared.Do(func() { b.set.prepared(s) })
 }
 
@@ -193,8 +193,8 @@ func (b bucketSet) prepared(s *prepared.Store) {
 	b.gaugeOf("proxy_prepared_cache_evictions_total", "", of(func(_, _, e uint64) uint64 { return e }))
 }
 
-// Forget drops the instruments of a bucket that is no longer served.
-func (m *Metrics) Forget(id string) {
+// UnregisterBucket drops the instruments of a bucket that is no longer served.
+func (m *Metrics) UnregisterBucket(id string) {
 	m.mu.Lock()
 	names := m.names[id]
 	delete(m.names, id)

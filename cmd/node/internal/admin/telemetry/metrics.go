@@ -64,8 +64,8 @@ func NewMetrics() *Metrics {
 	return m
 }
 
-// Reloaded counts a reload of the configuration; err is why it was refused.
-func (m *Metrics) Reloaded(err error) {
+// CountReload counts a reload of the configuration; err is why it was refused.
+func (m *Metrics) CountReload(err error) {
 	if err != nil {
 		m.reloads.refused.Inc()
 		return
@@ -74,8 +74,8 @@ func (m *Metrics) Reloaded(err error) {
 	m.reloads.at.Store(time.Now().Unix())
 }
 
-// Redis counts a call to Redis.
-func (m *Metrics) Redis(operation, result string, took time.Duration) {
+// CountRedisCall counts a call to Redis.
+func (m *Metrics) CountRedisCall(operation, result string, took time.Duration) {
 	m.set.GetOrCreateCounter(fmt.Sprintf("proxy_redis_operations_total{operation=%q,status=%q}", operation, result)).Inc()
 	m.set.GetOrCreatePrometheusHistogramExt(fmt.Sprintf("proxy_redis_seconds{operation=%q}", operation), redisBounds).Update(took.Seconds())
 }
@@ -105,7 +105,7 @@ func (m *Metrics) Watch(n *status.Node) {
 		}
 	})
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
-	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.Lasting()) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.PersistentDifferences()) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeProblems(w, n.Problems()) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })

@@ -22,7 +22,7 @@ func checkBackendMetrics(t *testing.T, seen *changedFamilies) {
 	m := metricChecker{t, n, seen}
 	visit := func(options ...string) error {
 		db := n.Open(t, "app1", options...)
-		defer nodetest.Closing(t, db)
+		defer nodetest.MustClose(t, db)
 		var v int
 		return db.QueryRowContext(t.Context(), "SELECT 1").Scan(&v)
 	}
@@ -97,7 +97,7 @@ func checkIdleBackendMetrics(t *testing.T, seen *changedFamilies) {
 	m.expect("idle backends are checked", func() {
 		db := n.Open(t, "app1")
 		nodetest.One[int](t, db, "SELECT 1")
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}, metricChanges{"proxy_backend_cleans_total kind=check result=ok": "+"})
 	m.expect("a check fails", func() { s.SetFault(sandbox.Fault{Kind: sandbox.StallResponse}) }, metricChanges{
 		"proxy_backend_cleans_total kind=check result=failed": "+1", "proxy_connection_errors_total error_type=clean_failed": "+1",
@@ -108,7 +108,7 @@ func checkIdleBackendMetrics(t *testing.T, seen *changedFamilies) {
 		db := n.Open(t, "app1")
 		nodetest.One[int](t, db, "SELECT 1")
 		s.SetFault(sandbox.Fault{Kind: sandbox.StallResponse})
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}, metricChanges{
 		"proxy_backend_cleans_total kind=clean result=failed": "+1", "proxy_connection_errors_total error_type=clean_failed": "+1",
 	})
@@ -117,7 +117,7 @@ func checkIdleBackendMetrics(t *testing.T, seen *changedFamilies) {
 		db := n.Open(t, "app1")
 		nodetest.One[int](t, db, "SELECT 1")
 		s.SetFault(sandbox.Fault{Kind: sandbox.LateAnswer, Delay: 1500 * time.Millisecond})
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}, metricChanges{"proxy_connections_cleaning": "=1"})
 	s.ClearFaults()
 	m.expect("settings change", func() {

@@ -32,7 +32,7 @@ type metricChecker struct {
 // changedFamilies records the metric families that have changed.
 type changedFamilies struct {
 	mu    sync.Mutex
-	moved map[string]bool
+	names map[string]bool
 }
 
 func (a *changedFamilies) note(want metricChanges) {
@@ -41,7 +41,7 @@ func (a *changedFamilies) note(want metricChanges) {
 	defer a.mu.Unlock()
 	for key := range want {
 		name, _, _ := strings.Cut(key, " ")
-		a.moved[telemetry.FamilyOf(known, name)] = true
+		a.names[telemetry.FamilyOf(known, name)] = true
 	}
 }
 
@@ -49,11 +49,11 @@ func (m metricChecker) expect(what string, act func(), want metricChanges) {
 	m.t.Helper()
 	before := scrape(m.t, m.n)
 	act()
-	m.shows(what, before, want)
+	m.awaitChanges(what, before, want)
 }
 
-// shows waits until the metrics differ from the earlier samples as expected.
-func (m metricChecker) shows(what string, before map[string]sample, want metricChanges) {
+// awaitChanges waits until the metrics differ from the earlier samples as expected.
+func (m metricChecker) awaitChanges(what string, before map[string]sample, want metricChanges) {
 	m.t.Helper()
 	var wrong []string
 	for deadline := time.Now().Add(time.Minute); ; testwait.Pause(m.t.Context(), 10*time.Millisecond) {
@@ -161,7 +161,7 @@ var unchangedMetrics = map[string]string{
 
 // TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
 func TestEveryMetricMoves(t *testing.T) {
-	seen := &changedFamilies{moved: map[string]bool{}}
+	seen := &changedFamilies{names: map[string]bool{}}
 	t.Run("all", func(t *testing.T) { // the scenarios mostly wait, so they run in parallel
 		for name, f := range map[string]func(*testing.T, *changedFamilies){
 			"sessions": checkSessionMetrics, "queue": checkQueueMetrics, "backends": checkBackendMetrics, "idle backends": checkIdleBackendMetrics,
@@ -179,12 +179,12 @@ func TestEveryMetricMoves(t *testing.T) {
 	}
 	known := telemetry.ByFamily()
 	for _, name := range slices.Sorted(maps.Keys(known)) {
-		if strings.HasPrefix(name, "proxy_") && !seen.moved[name] && unchangedMetrics[name] == "" {
+		if strings.HasPrefix(name, "proxy_") && !seen.names[name] && unchangedMetrics[name] == "" {
 			t.Errorf("nothing here moves %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(unchangedMetrics)) {
-		if known[name].Name == "" || seen.moved[name] {
+		if known[name].Name == "" || seen.names[name] {
 			t.Errorf("%s is not to be listed as unmoved", name)
 		}
 	}
@@ -212,7 +212,7 @@ func TestGaugesOfABucketAreWired(t *testing.T) {
 func TestBucketThatIsGoneHasNoMetrics(t *testing.T) {
 	m := telemetry.NewMetrics()
 	b := m.Bucket("gone")
-	m.Forget("gone")
+	m.UnregisterBucket("gone")
 	b.Session.Errors("queue_full").Inc()
 	b.Governor.Closed("broken").Inc()
 	b.Pins.Pinned("temp_table")

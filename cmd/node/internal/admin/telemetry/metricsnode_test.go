@@ -73,7 +73,7 @@ func stall(t *testing.T, n *nodetest.Node, m metricChecker) {
 	for range 3 {
 		_ = g.Tell(bucket.Forget{User: "nobody"})
 	}
-	m.shows("three messages wait", nil, metricChanges{"proxy_actor_mailbox_depth kind=bucket": ">2"})
+	m.awaitChanges("three messages wait", nil, metricChanges{"proxy_actor_mailbox_depth kind=bucket": ">2"})
 	close(hold)
 }
 
@@ -82,7 +82,7 @@ func checkFleetMetrics(t *testing.T, seen *changedFamilies) {
 	c := r.Config("node-1")
 	r.Start(c)
 	first := metricChecker{t, r.Nodes[0], seen}
-	first.shows("one node has all", nil, metricChanges{
+	first.awaitChanges("one node has all", nil, metricChanges{
 		"proxy_fleet_limit": "=4", "proxy_gossip_members": "=1", "proxy_ledger_members": "=1", "proxy_fleet_inside": "=1",
 		"proxy_ledger_state": "=1", "proxy_ledger_valid_seconds": ">0", "proxy_instance_heartbeat": ">0", "proxy_witnesses_quorum": "=2",
 		"proxy_redis_operations_total": ">0", "proxy_redis_seconds_count": ">0", "proxy_slots_usable": "=4",
@@ -96,23 +96,23 @@ func checkFleetMetrics(t *testing.T, seen *changedFamilies) {
 	second := metricChecker{t, r.Nodes[1], seen}
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
 	stop := l.Run(6, 0)
-	first.shows("the first node uses the limit", nil, metricChanges{
+	first.awaitChanges("the first node uses the limit", nil, metricChanges{
 		"proxy_slots_owned": "=4", "proxy_connections_active": "=4", "proxy_fleet_connections_open": "=4", "proxy_fleet_slots_owned": "=4",
 	})
-	r.Granting()
+	r.AwaitGrants()
 	r.Redis.Stop(false)
 	stop()
 	other := l.Run(2, 1)
-	second.shows("the second borrows", nil, metricChanges{
+	second.awaitChanges("the second borrows", nil, metricChanges{
 		"proxy_ledger_state": "=3", "proxy_slots_borrowed": ">0", "proxy_slots_borrowed_total": ">0",
 		"proxy_fleet_connections_active": ">0",
 	})
-	first.shows("the first has lent", nil, metricChanges{"proxy_slots_lent": ">0", "proxy_slots_lent_total": ">0"})
+	first.awaitChanges("the first has lent", nil, metricChanges{"proxy_slots_lent": ">0", "proxy_slots_lent_total": ">0"})
 	other()
 	if err := r.Redis.Restart(false); err != nil {
 		t.Fatal(err)
 	}
-	first.shows("the ledger is back", nil, metricChanges{"proxy_ledger_state": "=1"})
+	first.awaitChanges("the ledger is back", nil, metricChanges{"proxy_ledger_state": "=1"})
 	checkLoweredLimitMetrics(t, r, first)
 }
 
@@ -121,7 +121,7 @@ func checkLoweredLimitMetrics(t *testing.T, r *nodetest.Fleet, first metricCheck
 	for range 4 {
 		nodetest.One[int](t, r.Nodes[0].Conn(t, "app1"), "SELECT 1")
 	}
-	first.shows("all are in use", nil, metricChanges{"proxy_connections_active": "=4"})
+	first.awaitChanges("all are in use", nil, metricChanges{"proxy_connections_active": "=4"})
 	lower := r.Config("node-1")
 	lower.Buckets[0].MaxConnections = 1
 	first.expect("the limit is lowered on one node", func() { r.Nodes[0].ReloadWith(t, lower) }, metricChanges{
@@ -138,13 +138,13 @@ func checkFenceMetrics(t *testing.T, seen *changedFamilies) {
 	r.Start(c)
 	n := r.Nodes[0]
 	m := metricChecker{t, n, seen}
-	m.shows("the node serves", nil, metricChanges{"proxy_slots_usable": "=5"})
+	m.awaitChanges("the node serves", nil, metricChanges{"proxy_slots_usable": "=5"})
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	r.SQL.SetFault(sandbox.Fault{Kind: sandbox.StallLogin, Connections: 1})
 	db := n.Open(t, "app1", "app name", "late")
 	failed := make(chan error, 1)
 	go func() { failed <- db.PingContext(t.Context()) }()
-	m.shows("a login is under way", nil, metricChanges{"proxy_connections_opening": "=1"})
+	m.awaitChanges("a login is under way", nil, metricChanges{"proxy_connections_opening": "=1"})
 	m.expect("nobody hears the node", func() { r.Redis.Stop(true) }, metricChanges{
 		"proxy_fences_total": "+1", "proxy_fleet_inside": "=0", "proxy_node_ready": "=0", "proxy_slots_usable": "=0",
 		"proxy_backend_dials_total result=called_off": "+1", "proxy_backend_closes_total reason=slot_lost": "+1",

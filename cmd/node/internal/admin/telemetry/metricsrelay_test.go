@@ -72,6 +72,6 @@ func checkRelayMetrics(t *testing.T, seen *changedFamilies) {
 	way := newGate(t, c.Redis.Addr)
 	c.Redis.Addr = way.l.Addr().String()
 	r.Start(c)
-	r.Granting()
+	r.AwaitGrants()
 	first.expect("one is cut off", way.shut, metricChanges{"proxy_ledger_relayed_total": "+"})
 }

@@ -206,7 +206,7 @@ func checkQueueMetrics(t *testing.T, seen *changedFamilies) {
 	m.expect("one waits and is served", func() {
 		waiter := ping(t.Context())
 		nodetest.Eventually(t, "it waits", func() bool { v, _ := n.Metric(t, `proxy_queue_length{bucket_id="bucket-001"}`); return v == 1 })
-		nodetest.Closing(t, holder)
+		nodetest.MustClose(t, holder)
 		if err := <-waiter; err != nil {
 			t.Error(err)
 		}

@@ -25,18 +25,18 @@ func (b *BucketMetrics) ObservedPins(app, reason string) session.Counter {
 type counterCache struct {
 	set bucketSet
 
-	mu sync.Mutex
-	by map[string]*metrics.Counter
+	mu     sync.Mutex
+	byName map[string]*metrics.Counter
 }
 
 func (c *counterCache) get(name, labels string) *metrics.Counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := name + labels
-	m := c.by[k]
+	m := c.byName[k]
 	if m == nil {
 		m = c.set.counter(name, labels)
-		c.by[k] = m
+		c.byName[k] = m
 	}
 	return m
 }
@@ -77,8 +77,8 @@ func (a *appNames) label(app string) string {
 type pinMetrics struct {
 	set bucketSet
 
-	mu sync.Mutex
-	by map[string]pinMetric
+	mu       sync.Mutex
+	byReason map[string]pinMetric
 }
 
 type pinMetric struct {
@@ -86,25 +86,25 @@ type pinMetric struct {
 	duration *metrics.PrometheusHistogram
 }
 
-func (p *pinMetrics) of(reason string) pinMetric {
+func (p *pinMetrics) forReason(reason string) pinMetric {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m, ok := p.by[reason]
+	m, ok := p.byReason[reason]
 	if !ok {
 		label := fmt.Sprintf(",pin_reason=%q", reason)
 		m.active = p.set.gaugeOf("proxy_connections_pinned", label, nil)
 		m.duration = p.set.histogram("proxy_pinning_duration_seconds", label, pinBounds)
-		p.by[reason] = m
+		p.byReason[reason] = m
 	}
 	return m
 }
 
 // Pinned implements session.PinMetrics.
-func (p *pinMetrics) Pinned(reason string) { p.of(reason).active.Inc() }
+func (p *pinMetrics) Pinned(reason string) { p.forReason(reason).active.Inc() }
 
 // Unpinned implements session.PinMetrics.
 func (p *pinMetrics) Unpinned(reason string, after time.Duration) {
-	m := p.of(reason)
+	m := p.forReason(reason)
 	m.active.Dec()
 	m.duration.Update(after.Seconds())
 }

@@ -8,15 +8,15 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// ShowCodeCache registers the metrics of the node's cache of stored code.
-func (m *Metrics) ShowCodeCache(c *storedcode.Cache) {
+// RegisterCodeCache registers the metrics of the node's cache of stored code.
+func (m *Metrics) RegisterCodeCache(c *storedcode.Cache) {
 	m.set.NewGauge("proxy_code_cache_bytes", func() float64 { return float64(c.Bytes()) })
 	m.set.NewGauge("proxy_code_cache_max_bytes", func() float64 { return float64(c.MaxBytes) })
 	m.set.NewGauge("proxy_code_cache_evictions_total", func() float64 { return float64(c.Evictions()) })
 }
 
-// ShowStoredCode registers the metrics of a bucket's stored code library. Calls after the first have no effect.
-func (b *BucketMetrics) ShowStoredCode(l *storedcode.Library) {
+// RegisterStoredCode registers the metrics of a bucket's stored code library. Calls after the first have no effect.
+func (b *BucketMetrics) RegisterStoredCode(l *storedcode.Library) {
 	b.code.Do(func() {
 		b.set.gaugeOf("proxy_code_check_delay_seconds", "", func() float64 { return l.Status().Delay.Seconds() })
 		b.set.gaugeOf("proxy_code_holds", "", func() float64 { return float64(l.Status().Holds) })

@@ -10,7 +10,7 @@ import (
 
 func TestCodeCacheMetrics(t *testing.T) {
 	m, cache := NewMetrics(), &storedcode.Cache{MaxBytes: 50_000}
-	m.ShowCodeCache(cache)
+	m.RegisterCodeCache(cache)
 	library := &storedcode.Library{Cache: cache}
 	defer library.Close()
 	for i := range 100 {

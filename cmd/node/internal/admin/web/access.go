@@ -42,7 +42,7 @@ type credentials struct {
 	token          string
 	user, password string
 	basic          bool // user and password were sent
-	other          bool // an authentication scheme other than Bearer was used, such as Basic
+	nonBearer      bool // an authentication scheme other than Bearer was used, such as Basic
 }
 
 // credentialsOf reads a request's credentials. An empty token counts as none, because scripts
@@ -56,15 +56,15 @@ func credentialsOf(r *http.Request) (c credentials) {
 		c.token = r.URL.Query().Get("token")
 	}
 	c.user, c.password, c.basic = r.BasicAuth()
-	c.other = header != ""
+	c.nonBearer = header != ""
 	return c
 }
 
-func (c credentials) any() bool { return c.token != "" || c.other }
+func (c credentials) any() bool { return c.token != "" || c.nonBearer }
 
-// include reports whether the credentials contain the given token. The token is also accepted as
+// containToken reports whether the credentials contain the given token. The token is also accepted as
 // the password of any user name, because that is all that a browser can prompt for.
-func (c credentials) include(token configs.Secret) bool {
+func (c credentials) containToken(token configs.Secret) bool {
 	want := []byte(token.Reveal())
 	return token != "" && subtle.ConstantTimeCompare([]byte(c.token), want)|subtle.ConstantTimeCompare([]byte(c.password), want) == 1
 }
@@ -72,16 +72,16 @@ func (c credentials) include(token configs.Secret) bool {
 // authenticate is the only source of roles. A caller who presents credentials gets their role, or
 // none if they are wrong. Only a caller without credentials can get a role for being local.
 func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
-	if given.include(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
-		return caller{status.ByHTTP, configs.RoleAdmin}
+	if given.containToken(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
+		return caller{status.HTTPUser, configs.RoleAdmin}
 	}
-	if users := p.Users(); given.basic && users != nil && !given.include(a.MetricsToken) {
+	if users := p.Users(); given.basic && users != nil && !given.containToken(a.MetricsToken) {
 		if role := users.Role(given.user, given.password, r.RemoteAddr); role != roleNone {
 			return caller{given.user, role}
 		}
 	}
-	if given.include(a.MetricsToken) {
-		return caller{status.ByHTTP, roleMetrics}
+	if given.containToken(a.MetricsToken) {
+		return caller{status.HTTPUser, roleMetrics}
 	}
 	return caller{}
 }
@@ -104,7 +104,7 @@ func (p *Pages) requireRole(to route) http.Handler {
 			return
 		}
 		given := credentialsOf(r)
-		if a.Token == "" && to.role != roleMetrics && !given.include(a.MetricsToken) {
+		if a.Token == "" && to.role != roleMetrics && !given.containToken(a.MetricsToken) {
 			given.token = "" // a node without a token ignores a presented token, so that one script works on all nodes
 		}
 		c := p.authenticate(r, given, a)
@@ -119,12 +119,12 @@ func (p *Pages) requireRole(to route) http.Handler {
 			w.Header().Set("WWW-Authenticate", `Basic realm="admin.users"`)
 			code = http.StatusUnauthorized
 		}
-		http.Error(w, "access denied: "+denial(c, given, a, to.role, hasUsers), code)
+		http.Error(w, "access denied: "+denialMessage(c, given, a, to.role, hasUsers), code)
 	}))
 }
 
-// denial explains why a caller lacks a role, and names only remedies that work on this node.
-func denial(c caller, given credentials, a configs.Admin, role string, hasUsers bool) string {
+// denialMessage explains why a caller lacks a role, and names only remedies that work on this node.
+func denialMessage(c caller, given credentials, a configs.Admin, role string, hasUsers bool) string {
 	var reason string
 	switch {
 	case c.has(configs.RoleStats):

@@ -22,7 +22,7 @@ func connectWaitingClient(t *testing.T, n *nodetest.Node, app string) {
 // The page loads without browser errors, and shows a new waiting client without a reload.
 func TestDebugPageInABrowser(t *testing.T) {
 	b := startChromium(t)
-	n := nodetest.Occupied(t)
+	n := nodetest.StartBusyNode(t)
 	b.open("http://" + n.Addr("health").String() + "/debug/actors")
 	for id, texts := range map[string][]string{
 		"node": {"node-1"}, "live": {"live, "}, "buckets": {"bucket-001", "reports", "paused on node-1"},

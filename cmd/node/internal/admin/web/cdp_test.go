@@ -25,7 +25,7 @@ type chromium struct {
 
 	mu             sync.Mutex
 	next           int
-	answers        map[int]chan json.RawMessage
+	responses      map[int]chan json.RawMessage
 	loggedProblems []string // problems that the page has logged
 }
 
@@ -66,7 +66,7 @@ func startChromium(t *testing.T) *chromium {
 	}
 	_ = toBrowser.Close()
 	_ = fromBrowser.Close()
-	b := &chromium{t: t, in: in, answers: map[int]chan json.RawMessage{}}
+	b := &chromium{t: t, in: in, responses: map[int]chan json.RawMessage{}}
 	read := make(chan struct{})
 	go func() { defer close(read); b.read(out) }()
 	t.Cleanup(func() {
@@ -110,8 +110,8 @@ func (b *chromium) read(out io.Reader) {
 			continue
 		}
 		b.mu.Lock()
-		if c := b.answers[m.ID]; c != nil && m.ID > 0 {
-			delete(b.answers, m.ID)
+		if c := b.responses[m.ID]; c != nil && m.ID > 0 {
+			delete(b.responses, m.ID)
 			c <- json.RawMessage(text[:len(text)-1])
 		}
 		switch m.Method {
@@ -128,7 +128,7 @@ func (b *chromium) call(method string, params, result any) {
 	b.mu.Lock()
 	b.next++
 	id := b.next
-	b.answers[id] = c
+	b.responses[id] = c
 	b.mu.Unlock()
 	m := map[string]any{"id": id, "method": method}
 	if params != nil {

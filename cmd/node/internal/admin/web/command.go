@@ -37,7 +37,7 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if q := r.URL.Query(); q.Get("format") == "json" && q.Has("envelope") {
-		writeJSON(w, code, status.NewAnswer(a))
+		writeJSON(w, code, status.NewConsoleResponse(a))
 		return
 	}
 	if r.URL.Query().Get("format") == "json" && a.Err == nil {

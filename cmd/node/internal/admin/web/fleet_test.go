@@ -42,7 +42,7 @@ func askFleet(t *testing.T, n *nodetest.Node, query string, each func(status.Nod
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nodetest.Closing(t, response.Body)
+	defer nodetest.MustClose(t, response.Body)
 	for lines := json.NewDecoder(response.Body); ; {
 		var a status.NodeAnswer
 		if err := lines.Decode(&a); errors.Is(err, io.EOF) {
@@ -62,7 +62,7 @@ func TestFleetAnswersArriveOneByOne(t *testing.T) {
 		c.Admin.Token = []configs.Secret{"shared", "shared", "another"}[i]
 		f.Start(c)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	slow, asked := f.Nodes[0], f.Nodes[1]
 	// The first node by name responds only after the caller has received both other lines.
 	nodetest.Eventually(t, "the other nodes' lines do not wait for a slow node", func() bool {

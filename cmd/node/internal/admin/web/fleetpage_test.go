@@ -62,7 +62,7 @@ func largeFleet(t *testing.T) (first, second *nodetest.Node) {
 		}
 		f.Start(c)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	for _, n := range f.Nodes {
 		nodetest.Eventually(t, "the port for clients is open", func() bool { return listens(t, n.TDS().String()) })
 	}

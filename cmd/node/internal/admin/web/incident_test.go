@@ -23,7 +23,7 @@ func fleetWithDirectory(t *testing.T) (nodes []*nodetest.Node, directories []str
 	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second
 	for _, name := range nodetest.Names(3) {
 		file := name + "-tenants.csv"
-		writeOld(t, file, "database,bucket\napp1,bucket-001\nacme,billing\nglobex,archive\n")
+		writeBackdated(t, file, "database,bucket\napp1,bucket-001\nacme,billing\nglobex,archive\n")
 		c := f.Config(name)
 		c.Gossip.Preset, c.Admin.Token, c.Proxy.QueueTimeout, c.Directory.File = configs.GossipLAN, pageToken, 10*time.Minute, file
 		archive := nodetest.Bucket("archive", f.SQL, 20)
@@ -32,15 +32,15 @@ func fleetWithDirectory(t *testing.T) (nodes []*nodetest.Node, directories []str
 		f.Start(c)
 		directories = append(directories, file)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	for _, n := range f.Nodes {
 		nodetest.Eventually(t, "the port for clients is open", func() bool { return listens(t, n.TDS().String()) })
 	}
 	return f.Nodes, directories
 }
 
-// writeOld writes a file and dates it in the past, so that it counts as completely written.
-func writeOld(t *testing.T, file, text string) {
+// writeBackdated writes a file and dates it in the past, so that it counts as completely written.
+func writeBackdated(t *testing.T, file, text string) {
 	t.Helper()
 	past := time.Now().Add(-time.Minute)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -141,7 +141,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	b.confirm("#pauses button", "Resume", "node-1: ")
 	b.awaitText("pauses", "No database, user or application is paused")
 
-	writeOld(t, directories[1], "\x00")
+	writeBackdated(t, directories[1], "\x00")
 	nodes[1].Next = nodes[1].Config
 	if nodes[1].Reload() == nil {
 		t.Error("the broken directory was accepted")

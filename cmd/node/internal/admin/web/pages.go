@@ -40,8 +40,8 @@ type Pages struct {
 	// Upgrade replaces the running version by the installed one.
 	Upgrade func(context.Context) error
 
-	waits   waitHistory
-	answers sync.Map // *latestAnswers values, kept per user and role because nodes may refuse some users
+	waits          waitHistory
+	responseCaches sync.Map // *responseCache values, kept per user and role because nodes may refuse some users
 }
 
 func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {

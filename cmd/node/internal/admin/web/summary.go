@@ -31,8 +31,8 @@ type fleetState struct {
 // response precedes the final line.
 func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	c, start, done := callerOf(r), time.Now(), make(chan struct{})
-	stored, _ := p.answers.LoadOrStore([2]string{c.name, c.role}, &latestAnswers{by: map[[2]string]datedAnswer{}})
-	latest, _ := stored.(*latestAnswers)
+	stored, _ := p.responseCaches.LoadOrStore([2]string{c.name, c.role}, &responseCache{byProcess: map[[2]string]datedResponse{}})
+	latest, _ := stored.(*responseCache)
 	latest.dropBefore(start.Add(-responseTTL))
 	go func() {
 		defer close(done)
@@ -106,39 +106,39 @@ func fillMissingTables(a status.NodeAnswer, show func(list, node string) status.
 	return a
 }
 
-// latestAnswers caches each process's latest response for one user. Rounds of queries overlap while
+// responseCache caches each process's latest response for one user. Rounds of queries overlap while
 // a node is unresponsive.
-type latestAnswers struct {
-	mu sync.Mutex
-	by map[[2]string]datedAnswer // by node and process
+type responseCache struct {
+	mu        sync.Mutex
+	byProcess map[[2]string]datedResponse // by node and process
 }
 
-type datedAnswer struct {
+type datedResponse struct {
 	status.NodeAnswer
-	asked time.Time
+	requestedAt time.Time
 }
 
-func (l *latestAnswers) put(a status.NodeAnswer, asked time.Time) {
+func (l *responseCache) put(a status.NodeAnswer, asked time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if key := [2]string{a.Node, a.Process}; !asked.Before(l.by[key].asked) {
-		l.by[key] = datedAnswer{a, asked}
+	if key := [2]string{a.Node, a.Process}; !asked.Before(l.byProcess[key].requestedAt) {
+		l.byProcess[key] = datedResponse{a, asked}
 	}
 }
 
-func (l *latestAnswers) dropBefore(t time.Time) {
+func (l *responseCache) dropBefore(t time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.by, func(_ [2]string, a datedAnswer) bool { return a.asked.Before(t) })
+	maps.DeleteFunc(l.byProcess, func(_ [2]string, a datedResponse) bool { return a.requestedAt.Before(t) })
 }
 
-func (l *latestAnswers) state(self string, complete bool) fleetState {
+func (l *responseCache) state(self string, complete bool) fleetState {
 	l.mu.Lock()
-	all := slices.SortedFunc(maps.Values(l.by), func(x, y datedAnswer) int {
+	all := slices.SortedFunc(maps.Values(l.byProcess), func(x, y datedResponse) int {
 		return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.Process, y.Process))
 	})
 	l.mu.Unlock()
-	answers, rows := []status.NodeAnswer{}, fleetsummary.Answers{Asked: self}
+	answers, rows := []status.NodeAnswer{}, fleetsummary.Responses{Asked: self}
 	for _, a := range all {
 		answers = append(answers, a.NodeAnswer)
 		rows.Add(a.NodeAnswer)

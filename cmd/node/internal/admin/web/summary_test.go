@@ -80,8 +80,8 @@ func TestExpiredCertificateIsAProblem(t *testing.T) {
 	}
 	c := nodetest.Config(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	c.TLS.Mode, c.TLS.CertFile, c.TLS.KeyFile = configs.TLSOn, filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
-	writeOld(t, c.TLS.CertFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
-	writeOld(t, c.TLS.KeyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+	writeBackdated(t, c.TLS.CertFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
+	writeBackdated(t, c.TLS.KeyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
 	code, h := nodetest.Start(t, c).Health(t)
 	if code != http.StatusOK || h.Status != "degraded" || !strings.Contains(strings.Join(h.Problems(), ""), "certificate expired at 2020-01-02") {
 		t.Errorf("/health: %d %+v", code, h)
@@ -94,7 +94,7 @@ func TestSummaryCoversOlderAndSilentNodes(t *testing.T) {
 	for _, name := range nodetest.Names(2) {
 		f.Start(f.Config(name))
 	}
-	f.Granting()
+	f.AwaitGrants()
 	asked, other := f.Nodes[0], f.Nodes[1]
 	has := func(s fleetsummary.Snapshot, text string) bool {
 		return strings.Contains(strings.Join(s.ProblemTexts(), "\n"), text)

@@ -59,7 +59,7 @@ func TestTopTenants(t *testing.T) {
 			if err := <-done; err != nil {
 				t.Error(err)
 			}
-			nodetest.Closing(t, greedy)
+			nodetest.MustClose(t, greedy)
 			nodetest.Eventually(t, "the end of the lease counts", func() bool {
 				got := topTenants(t, n, "by=use&n=1").Tenants
 				return len(got) == 1 && got[0].App == "greedy" && got[0].AtLeast >= 2.9 && got[0].Errors == 0

@@ -15,7 +15,7 @@ import (
 
 // probe is a credential.Credential that closes its connection after PRELOGIN, without logging in.
 // It is also the actor that owns the request for that connection.
-type probe struct{ answer atomic.Uint32 }
+type probe struct{ result atomic.Uint32 }
 
 func (*probe) Expires() time.Time                         { return time.Time{} }
 func (*probe) Federated() bool                            { return true }
@@ -26,12 +26,12 @@ func (p *probe) Begin(_ context.Context, to credential.Server, _ *tds.Login7) (c
 	if to.PreLogin.FedAuthRequired != 0 {
 		a = offered
 	}
-	p.answer.Store(uint32(a))
+	p.result.Store(uint32(a))
 	return nil, credential.ErrProbed
 }
 
 // probeBucket reads a server's PRELOGIN response, within the bucket's limits. It does not block.
-func probeBucket(b *session.Bucket, done func(answer)) {
+func probeBucket(b *session.Bucket, done func(probeResult)) {
 	p := new(probe)
 	owner := actor.Spawn(b.Governor.System(), "Entra ID probe", func() actor.Actor[struct{}] { return p }, actor.With())
 	login, key := backend.Request(&tds.Login7{Version: tds.V74, AppName: "Sluice"}, backend.Match{})
@@ -40,7 +40,7 @@ func probeBucket(b *session.Bucket, done func(answer)) {
 	_, r.Digest = key.Holder.Newest(time.Now())
 	finish := func() {
 		owner.Stop(nil)
-		done(answer(p.answer.Load()))
+		done(probeResult(p.result.Load()))
 	}
 	err := b.Governor.Tell(bucket.Acquire{
 		Request: r,

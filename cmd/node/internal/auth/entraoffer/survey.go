@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// firstAnswerWait is how long clients may wait for probe results, counted from the start of the first
+	// firstProbeWait is how long clients may wait for probe results, counted from the start of the first
 	// probes.
-	firstAnswerWait = 2 * time.Second
-	retryAfter      = 10 * time.Second
-	answerValidFor  = time.Hour
+	firstProbeWait = 2 * time.Second
+	retryAfter     = 10 * time.Second
+	resultTTL      = time.Hour
 )
 
 // Survey asks each server whether it offers Entra ID, when a client first needs the result. The
 // zero value is ready. It is safe for concurrent use, and has no goroutine.
 type Survey struct {
-	probe func(b *session.Bucket, done func(answer)) // if nil, probeBucket is used
+	probe func(b *session.Bucket, done func(probeResult)) // if nil, probeBucket is used
 
 	mu        sync.Mutex
 	log       *slog.Logger
@@ -33,17 +33,17 @@ type Survey struct {
 	warned    bool
 }
 
-type answer uint8
+type probeResult uint8
 
 const (
-	unknown answer = iota
+	unknown probeResult = iota
 	offered
 	notOffered
 )
 
 type server struct {
 	bucket  *session.Bucket
-	answer  answer
+	result  probeResult
 	probing bool
 	due     time.Time // time of the next probe
 }
@@ -76,7 +76,7 @@ func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log 
 // clients that use a server without Entra ID and rely on the fallback to Windows Authentication.
 func (s *Survey) offers() bool {
 	for srv, b := range s.takeDue(time.Now()) {
-		s.probe(b, func(a answer) { s.record(srv, a) })
+		s.probe(b, func(a probeResult) { s.record(srv, a) })
 	}
 	for {
 		s.mu.Lock()
@@ -105,11 +105,11 @@ func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
 	for _, srv := range s.servers {
 		first = first && srv.due.IsZero()
 		if !now.Before(srv.due) {
-			srv.probing, srv.due, due[srv] = true, now.Add(answerValidFor), srv.bucket
+			srv.probing, srv.due, due[srv] = true, now.Add(resultTTL), srv.bucket
 		}
 	}
 	if first {
-		s.waitUntil = now.Add(firstAnswerWait)
+		s.waitUntil = now.Add(firstProbeWait)
 	}
 	return due
 }
@@ -117,18 +117,18 @@ func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
 // tally returns an example bucket for each probe result, and whether a probe is in progress. mu must be held.
 func (s *Survey) tally() (example [notOffered + 1]string, pending bool) {
 	for _, srv := range s.servers {
-		example[srv.answer], pending = srv.bucket.ID, pending || srv.probing
+		example[srv.result], pending = srv.bucket.ID, pending || srv.probing
 	}
 	return example, pending
 }
 
-func (s *Survey) record(srv *server, a answer) {
+func (s *Survey) record(srv *server, a probeResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if srv.probing = false; a == unknown {
 		srv.due = time.Now().Add(retryAfter)
 	} else {
-		srv.answer = a
+		srv.result = a
 	}
 	close(s.changed)
 	s.changed = make(chan struct{})

@@ -22,7 +22,7 @@ type Client struct {
 	token, password configs.Secret
 	user            string
 
-	addressFrom, ifDenied string // hints that are added to error messages
+	addressHint, deniedHint string // hints that are added to error messages
 }
 
 // Address is the host and port of the node's /debug routes.
@@ -81,7 +81,7 @@ func (c *Client) Debug(ctx context.Context, method, path string, query url.Value
 	if e, ok := errors.AsType[*StatusError](err); ok {
 		switch e.Code {
 		case http.StatusUnauthorized, http.StatusForbidden:
-			e.text += "\n" + c.ifDenied
+			e.text += "\n" + c.deniedHint
 		case http.StatusNotFound:
 			e.text = fmt.Sprintf("%s has no %s: set --address to the node's admin.debug_addr if it has one, or the node's version is too old for this command", u.Host, path)
 		}
@@ -107,7 +107,7 @@ func (c *Client) do(req *http.Request) (Response, error) {
 			err = e.Err
 		}
 		if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
-			return Response{}, fmt.Errorf("cannot connect to %s: %w\n%s", req.URL.Host, e.Err, c.addressFrom)
+			return Response{}, fmt.Errorf("cannot connect to %s: %w\n%s", req.URL.Host, e.Err, c.addressHint)
 		}
 		if req.Method != http.MethodGet {
 			err = fmt.Errorf("%w; the node may still have run the command", err)

@@ -47,7 +47,7 @@ func configuredFor(t *testing.T, address string) configs.Sources {
 			t.Fatal(err)
 		}
 	}
-	files := Installed(dir)
+	files := ConfigFilesIn(dir)
 	return configs.Sources{Files: files, EnvFile: EnvFile(files)}
 }
 

@@ -50,9 +50,9 @@ func (c *Client) Console(ctx context.Context, text string) ([]status.Table, erro
 }
 
 func decode(r Response) (tables []status.Table, failure *CommandError, err error) {
-	var a status.Answer
+	var a status.ConsoleResponse
 	if bytes.HasPrefix(r.Body, []byte("[")) {
-		a, err = withoutEnvelope(r)
+		a, err = decodeLegacyResponse(r)
 	} else if err = json.Unmarshal(r.Body, &a); err == nil && a.Results == nil {
 		err = errors.New("it has no results")
 	}
@@ -75,9 +75,9 @@ func decode(r Response) (tables []status.Table, failure *CommandError, err error
 	return tables, failure, err
 }
 
-// withoutEnvelope reads the response of versions before 0.4.0: lists of rows, and messages in
+// decodeLegacyResponse reads the response of versions before 0.4.0: lists of rows, and messages in
 // headers that do not identify their result.
-func withoutEnvelope(r Response) (a status.Answer, err error) {
+func decodeLegacyResponse(r Response) (a status.ConsoleResponse, err error) {
 	var all []json.RawMessage
 	if err := json.Unmarshal(r.Body, &all); err != nil {
 		return a, err

@@ -35,9 +35,9 @@ type Options struct {
 	Password               configs.Secret
 }
 
-// Installed returns the configuration files of a directory, or nil if it has no buckets.yaml. It
+// ConfigFilesIn returns the configuration files of a directory, or nil if it has no buckets.yaml. It
 // includes files that cannot be read, so that the error names them.
-func Installed(dir string) []string {
+func ConfigFilesIn(dir string) []string {
 	var files []string
 	for _, name := range []string{"proxy.yaml", "buckets.yaml"} {
 		file := filepath.Join(dir, name)
@@ -65,7 +65,7 @@ func New(o Options) (*Client, error) {
 	if unread != nil && o.Chosen && o.Address == "" {
 		return nil, fmt.Errorf("%w\nto reach the node without its configuration, use --address and --token-file", unread)
 	}
-	c := &Client{user: o.User, password: o.Password, addressFrom: "start the node, or set --address or --dir"}
+	c := &Client{user: o.User, password: o.Password, addressHint: "start the node, or set --address or --dir"}
 	var err error
 	if c.debug, err = chooseAddress(o.Address, access.DebugAddr); err != nil {
 		return nil, err
@@ -75,9 +75,9 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	if o.Address == "" && unread != nil {
-		c.addressFrom = fmt.Sprintf("this is the default address, because the configuration cannot be read: %v", unread)
+		c.addressHint = fmt.Sprintf("this is the default address, because the configuration cannot be read: %v", unread)
 	} else if o.Address == "" && len(o.Sources.Files) > 0 {
-		c.addressFrom = "the address is from the configuration in " + filepath.Dir(o.Sources.Files[0]) + "; " + c.addressFrom
+		c.addressHint = "the address is from the configuration in " + filepath.Dir(o.Sources.Files[0]) + "; " + c.addressHint
 	}
 	asAdministrator, reloadWithoutToken := "run the command as root or in the service's group", "run systemctl reload sluice or send SIGHUP"
 	if runtime.GOOS == "windows" {
@@ -86,25 +86,25 @@ func New(o Options) (*Client, error) {
 	const remedy = "set " + TokenVariable + " to the node's admin.token, or use --token-file or --user"
 	switch given := os.Getenv(TokenVariable); {
 	case o.User != "":
-		c.ifDenied = "check the password and the roles of user " + o.User
+		c.deniedHint = "check the password and the roles of user " + o.User
 	case o.TokenFile != "":
-		c.ifDenied = "the token is from " + o.TokenFile
+		c.deniedHint = "the token is from " + o.TokenFile
 		c.token, err = ReadSecret(o.TokenFile)
 	case given != "":
-		c.token, c.ifDenied = configs.Secret(given), "the token is from "+TokenVariable
+		c.token, c.deniedHint = configs.Secret(given), "the token is from "+TokenVariable
 	case unread != nil || access.TokenErr != nil:
-		c.ifDenied = fmt.Sprintf("no token was sent: %v; ", cmp.Or(unread, access.TokenErr))
+		c.deniedHint = fmt.Sprintf("no token was sent: %v; ", cmp.Or(unread, access.TokenErr))
 		if errors.Is(cmp.Or(unread, access.TokenErr), fs.ErrPermission) {
-			c.ifDenied += asAdministrator + ", or "
+			c.deniedHint += asAdministrator + ", or "
 		}
-		c.ifDenied += remedy
+		c.deniedHint += remedy
 	case access.Token == "":
-		c.ifDenied = "no token was found: name the configuration with --dir, " + remedy
+		c.deniedHint = "no token was found: name the configuration with --dir, " + remedy
 	case !isConfigured:
-		c.ifDenied = fmt.Sprintf("the token in %s is sent only to %s; %s", access.TokenFrom, dialable(access.DebugAddr), remedy)
+		c.deniedHint = fmt.Sprintf("the token in %s is sent only to %s; %s", access.TokenFrom, dialable(access.DebugAddr), remedy)
 	default:
 		c.token = access.Token
-		c.ifDenied = "the token is from " + access.TokenFrom + "; if it has changed since the last reload, " + reloadWithoutToken
+		c.deniedHint = "the token is from " + access.TokenFrom + "; if it has changed since the last reload, " + reloadWithoutToken
 	}
 	return c, err
 }

@@ -174,8 +174,8 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 			if keytab := accounts.Bucket(b); keytab != nil {
 				b.Username = keytab.String()
 			}
-			if result = "logged in as " + b.Username; len(b.Databases) > node.TriedDatabases {
-				result += fmt.Sprintf(" to the first %d of %d databases", node.TriedDatabases, len(b.Databases))
+			if result = "logged in as " + b.Username; len(b.Databases) > node.MaxTriedDatabases {
+				result += fmt.Sprintf(" to the first %d of %d databases", node.MaxTriedDatabases, len(b.Databases))
 			}
 		}
 		if why := tried[i].ResetFailure; why != "" {
@@ -188,7 +188,7 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accoun
 	}
 	f.warnings = append(f.warnings, node.SameServers(buckets, tried)...)
 	failed := len(buckets) - len(passed)
-	if len(passed) > listedBuckets && !verbose {
+	if len(passed) > maxListedBuckets && !verbose {
 		passed = []string{fmt.Sprintf("buckets: ok: connected to %d of %d servers, and logged in to the %d that have a username", len(passed), len(buckets), logins)}
 	}
 	if f.passed = append(f.passed, passed...); failed > 0 {

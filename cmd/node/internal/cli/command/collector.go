@@ -15,10 +15,10 @@ import (
 // percentage, whatever the heap size, so the node sets the percentage in proportion to that rate.
 
 const (
-	// fullRate is the allocation rate, in bytes per second, at which the GC percentage reaches Go's default.
+	// defaultGCAllocRate is the allocation rate, in bytes per second, at which the GC percentage reaches Go's default.
 	// On a mostly idle node the collector scans about 400 MB per second, so it uses 2% of a core at this rate
 	// and at all lower ones.
-	fullRate = 8 << 20
+	defaultGCAllocRate = 8 << 20
 	// minHeapGrowth is the minimum heap growth between collections, in bytes.
 	minHeapGrowth = 4 << 20
 	// minGCPercent limits the cost of collection when an idle node suddenly gets busy.
@@ -33,10 +33,10 @@ const (
 
 // gcPercent returns by how much the heap may grow, in percent of the live heap.
 func gcPercent(live, perSecond uint64) int {
-	if live <= minHeapGrowth || perSecond >= fullRate {
+	if live <= minHeapGrowth || perSecond >= defaultGCAllocRate {
 		return defaultGCPercent
 	}
-	return int(max(perSecond*defaultGCPercent/fullRate, minHeapGrowth*100/live, minGCPercent))
+	return int(max(perSecond*defaultGCPercent/defaultGCAllocRate, minHeapGrowth*100/live, minGCPercent))
 }
 
 // paceCollector adjusts the GC percentage to the load until stop is called. GOGC overrides it.
@@ -59,7 +59,7 @@ func runGCPacer(ctx context.Context) {
 	defer tick.Stop()
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(heap)
-	allocated, pace := heap[1].Value.Uint64(), pace{now: defaultGCPercent, most: defaultGCPercent}
+	allocated, pace := heap[1].Value.Uint64(), gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
 	defer debug.SetGCPercent(defaultGCPercent)
 	for {
 		select {
@@ -72,7 +72,7 @@ func runGCPacer(ctx context.Context) {
 		changed, calm := pace.step(gcPercent(heap[0].Value.Uint64(), (all-allocated)/uint64(every/time.Second)))
 		allocated = all
 		if changed {
-			debug.SetGCPercent(pace.now)
+			debug.SetGCPercent(pace.percent)
 		}
 		if calm {
 			runtime.GC() // releases the stacks of exited goroutines; the next collection frees their memory
@@ -81,24 +81,24 @@ func runGCPacer(ctx context.Context) {
 	}
 }
 
-// pace tracks the GC percentage: how much the heap may grow between collections.
-type pace struct {
-	now  int
-	most int // highest percentage since memory was last released
-	wait int // seconds until memory may be released again
+// gcPacer tracks the GC percentage: how much the heap may grow between collections.
+type gcPacer struct {
+	percent             int
+	peakPercent         int // highest percentage since memory was last released
+	secondsUntilRelease int // seconds until memory may be released again
 }
 
 // step is called once per second with the target percentage. calm means that a busy period has
 // ended, so its memory can be returned to the OS.
-func (p *pace) step(want int) (changed, calm bool) {
-	if want < p.now { // decrease gradually, because the load may return
-		want = max(want, p.now/2)
+func (p *gcPacer) step(want int) (changed, calm bool) {
+	if want < p.percent { // decrease gradually, because the load may return
+		want = max(want, p.percent/2)
 	}
-	changed, p.now = want != p.now, want
-	p.most = max(p.most, want)
-	p.wait = max(p.wait-1, 0)
-	if calm = !changed && p.now <= p.most/2 && p.wait == 0; calm {
-		p.most, p.wait = p.now, releaseIntervalSeconds
+	changed, p.percent = want != p.percent, want
+	p.peakPercent = max(p.peakPercent, want)
+	p.secondsUntilRelease = max(p.secondsUntilRelease-1, 0)
+	if calm = !changed && p.percent <= p.peakPercent/2 && p.secondsUntilRelease == 0; calm {
+		p.peakPercent, p.secondsUntilRelease = p.percent, releaseIntervalSeconds
 	}
 	return changed, calm
 }

@@ -25,7 +25,7 @@ func TestHeapGrowsWithTheRateOfAllocation(t *testing.T) {
 }
 
 func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
-	p := pace{now: defaultGCPercent, most: defaultGCPercent}
+	p := gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
 	var calm []int
 	for i, want := range []int{100, 10, 10, 10, 10, 10, 11, 11, 10, 10, 40, 40, 12, 12, 12, 12} {
 		if _, now := p.step(want); now {
@@ -47,7 +47,7 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 
 // A node with a burst every few seconds does not scan its whole heap after each one.
 func TestMemoryGoesBackOnceAMinute(t *testing.T) {
-	p, calm := pace{now: defaultGCPercent, most: defaultGCPercent}, 0
+	p, calm := gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}, 0
 	for second := range 10 * releaseIntervalSeconds {
 		want := 10
 		if second%5 == 0 {

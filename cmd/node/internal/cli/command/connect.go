@@ -61,7 +61,7 @@ func (n *connection) client(c *cobra.Command) (*adminclient.Client, error) {
 	}
 	files = append(files, namedFiles(c)...)
 	if n.Chosen = len(files) > 0; !n.Chosen {
-		files = adminclient.Installed(packageDir)
+		files = adminclient.ConfigFilesIn(packageDir)
 	}
 	n.Sources = configs.Sources{Files: files, EnvFile: adminclient.EnvFile(files)}
 	if err := n.readPassword(c); err != nil {

@@ -24,13 +24,13 @@ import (
 
 // demoFleet is a demo of several nodes, with Redis, clients and a scripted scenario.
 type demoFleet struct {
-	redis  *redisd.Server
-	nodes  []*node.Node
-	out    io.Writer
-	dir    string
-	served atomic.Int64
-	failed atomic.Int64
-	hot    atomic.Int32 // the node that all clients use
+	redis      *redisd.Server
+	nodes      []*node.Node
+	out        io.Writer
+	dir        string
+	served     atomic.Int64
+	failed     atomic.Int64
+	activeNode atomic.Int32 // the node that all clients use
 }
 
 // The demo's slot protocol timings are shorter than in production, so that effects appear quickly.
@@ -103,7 +103,7 @@ func (d *demoFleet) announce() {
 	fmt.Fprintf(d.out, "redis=%s (embedded)\n\n", d.redis.Addr())
 }
 
-// client connects to the node d.hot repeatedly, and keeps a connection for a while each time.
+// client connects to the node d.activeNode repeatedly, and keeps a connection for a while each time.
 func (d *demoFleet) client(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := d.useOnce(ctx)
@@ -119,7 +119,7 @@ func (d *demoFleet) client(ctx context.Context) {
 }
 
 func (d *demoFleet) useOnce(ctx context.Context) error {
-	addr := d.nodes[d.hot.Load()].Addr("tds").(*net.TCPAddr)
+	addr := d.nodes[d.activeNode.Load()].Addr("tds").(*net.TCPAddr)
 	u := url.URL{
 		Scheme: "sqlserver", User: url.UserPassword(demoUser, demoPassword), Host: addr.String(),
 		RawQuery: url.Values{"database": {"app1"}, "encrypt": {"disable"}, "dial timeout": {"15"}}.Encode(),
@@ -154,11 +154,11 @@ func (d *demoFleet) runScenario(ctx context.Context, clients int, step time.Dura
 	say := func(format string, args ...any) { fmt.Fprintf(d.out, "\n== "+format+"\n", args...) }
 	away := false // Redis is stopped
 	acts := []func(){
-		func() { say("%d clients connect to %s only", clients, d.nodes[d.hot.Load()].Status().Name()) },
+		func() { say("%d clients connect to %s only", clients, d.nodes[d.activeNode.Load()].Status().Name()) },
 		func() { say("Redis stops"); d.redis.Stop(false); away = true },
 		func() {
-			d.hot.Store((d.hot.Load() + 1) % int32(len(d.nodes)))
-			say("with Redis down, the clients move to %s, which borrows slots", d.nodes[d.hot.Load()].Status().Name())
+			d.activeNode.Store((d.activeNode.Load() + 1) % int32(len(d.nodes)))
+			say("with Redis down, the clients move to %s, which borrows slots", d.nodes[d.activeNode.Load()].Status().Name())
 		},
 		func() {
 			say("Redis restarts with no data")

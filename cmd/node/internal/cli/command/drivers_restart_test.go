@@ -23,9 +23,9 @@ func TestDriversGoOnAfterARestart(t *testing.T) {
 		for _, encrypt := range []string{"off", "on"} {
 			t.Run(name+"/encrypt="+encrypt, func(t *testing.T) {
 				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == name })].require(t)
-				r := startRestarted(t)
+				r := startRestartableNode(t)
 				dsn := fmt.Sprintf("tds://%s:%s@%v/app1?database2=app2&encrypt=%s", nodetest.User, nodetest.Password, r.node.TDS(), encrypt)
-				out, err := r.during(driverCases(t, dsn, name, "restart/"))
+				out, err := r.runWithRestarts(driverCases(t, dsn, name, "restart/"))
 				if err != nil || !strings.Contains(out, "restarts, 0 errors") {
 					t.Errorf("%v\n%s", err, out)
 				}
@@ -36,19 +36,19 @@ func TestDriversGoOnAfterARestart(t *testing.T) {
 
 // restarted is a node that restarts at a client's request.
 type restarted struct {
-	t      *testing.T
-	server *sandbox.Server
-	node   *nodetest.Node
-	port   int                // the same across restarts
-	asked  chan chan struct{} // restart requests; the inner channel is closed when the node is back
+	t               *testing.T
+	server          *sandbox.Server
+	node            *nodetest.Node
+	port            int                // the same across restarts
+	restartRequests chan chan struct{} // restart requests; the inner channel is closed when the node is back
 }
 
-func startRestarted(t *testing.T) *restarted {
-	r := &restarted{t: t, server: nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}}), port: nodetest.Port(t), asked: make(chan chan struct{})}
+func startRestartableNode(t *testing.T) *restarted {
+	r := &restarted{t: t, server: nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}}), port: nodetest.Port(t), restartRequests: make(chan chan struct{})}
 	r.start()
 	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		back := make(chan struct{})
-		r.asked <- back
+		r.restartRequests <- back
 		<-back
 	}))
 	t.Cleanup(web.Close)
@@ -63,8 +63,8 @@ func (r *restarted) start() {
 	r.node = nodetest.Start(r.t, c)
 }
 
-// during runs a command, and restarts the node whenever the command requests it.
-func (r *restarted) during(cmd *exec.Cmd) (out string, err error) {
+// runWithRestarts runs a command, and restarts the node whenever the command requests it.
+func (r *restarted) runWithRestarts(cmd *exec.Cmd) (out string, err error) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -74,7 +74,7 @@ func (r *restarted) during(cmd *exec.Cmd) (out string, err error) {
 	}()
 	for {
 		select {
-		case back := <-r.asked:
+		case back := <-r.restartRequests:
 			r.node.End(func() { r.node.Drain() })
 			r.start()
 			close(back)

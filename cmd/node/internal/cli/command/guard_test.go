@@ -44,7 +44,7 @@ func (p *program) start() {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	defer nodetest.Closing(p.t, log)
+	defer nodetest.MustClose(p.t, log)
 	p.exited = make(chan error, 1)
 	p.cmd = exec.Command(p.binary, "serve", "--config", p.config)
 	if p.socket != nil {

@@ -108,14 +108,14 @@ func TestConfigurationOfThePackages(t *testing.T) {
 		if err := os.WriteFile(step.add, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := adminclient.Installed(dir); !slices.Equal(got, step.want) {
+		if got := adminclient.ConfigFilesIn(dir); !slices.Equal(got, step.want) {
 			t.Errorf("%v, want %v", got, step.want)
 		}
 	}
 	if err := os.Remove(proxy); err != nil {
 		t.Fatal(err)
 	}
-	if got := adminclient.Installed(dir); !slices.Equal(got, []string{buckets}) {
+	if got := adminclient.ConfigFilesIn(dir); !slices.Equal(got, []string{buckets}) {
 		t.Errorf("without proxy.yaml: %v", got)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// listedBuckets is how many buckets init and check list one by one.
-const listedBuckets = 10
+// maxListedBuckets is how many buckets init and check list one by one.
+const maxListedBuckets = 10
 
 // writeConfiguration writes buckets.yaml, its password files, and proxy.yaml if there is none. It
 // never changes an existing file.
@@ -90,10 +90,10 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 	return printNextSteps(out, dir, proxy, buckets)
 }
 
-func passwordFile(dir string, b *newBucket) string { return filepath.Join(dir, b.id+".password") }
+func passwordFile(dir string, b *plannedBucket) string { return filepath.Join(dir, b.id+".password") }
 
-func listBuckets(out io.Writer, buckets []*newBucket) {
-	for _, b := range buckets[:min(len(buckets), listedBuckets)] {
+func listBuckets(out io.Writer, buckets []*plannedBucket) {
+	for _, b := range buckets[:min(len(buckets), maxListedBuckets)] {
 		line := fmt.Sprintf("  %s: %s, %s", b.id, b.servers[0], plural(len(b.databases), "database"))
 		if len(b.servers) > 1 {
 			line += ", " + plural(len(b.servers)-1, "failover host")
@@ -103,7 +103,7 @@ func listBuckets(out io.Writer, buckets []*newBucket) {
 		}
 		fmt.Fprintln(out, status.Printable(line))
 	}
-	if more := len(buckets) - listedBuckets; more > 0 {
+	if more := len(buckets) - maxListedBuckets; more > 0 {
 		fmt.Fprintf(out, "  and %d more\n", more)
 	}
 }
@@ -134,7 +134,7 @@ buckets:
 `
 
 // bucketsFile returns the text of buckets.yaml.
-func bucketsFile(dir string, buckets []*newBucket) (string, error) {
+func bucketsFile(dir string, buckets []*plannedBucket) (string, error) {
 	var text strings.Builder
 	text.WriteString(bucketsHeader)
 	for _, b := range buckets {

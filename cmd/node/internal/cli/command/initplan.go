@@ -13,13 +13,13 @@ import (
 // plan turns connection strings into buckets. Each server becomes one bucket, however many
 // databases it has, because max_connections is the limit of the server.
 type plan struct {
-	buckets  []*newBucket
-	byServer map[string]*newBucket // keyed by both server and failover partner
+	buckets  []*plannedBucket
+	byServer map[string]*plannedBucket // keyed by both server and failover partner
 	notes    []*note
 }
 
-// newBucket is an entry of buckets.yaml.
-type newBucket struct {
+// plannedBucket is an entry of buckets.yaml.
+type plannedBucket struct {
 	id              string
 	servers         []connstring.Server // the host, then the failover hosts
 	connections     []connstring.Connection
@@ -59,9 +59,9 @@ func serverKey(s connstring.Server) string { return strings.ToLower(s.String()) 
 // add adds a connection string to the bucket of its server. Failover partners share a bucket.
 func (p *plan) add(c connstring.Connection, source string) {
 	if p.byServer == nil {
-		p.byServer = map[string]*newBucket{}
+		p.byServer = map[string]*plannedBucket{}
 	}
-	b := new(newBucket)
+	b := new(plannedBucket)
 	p.buckets = append(p.buckets, b)
 	for _, s := range []connstring.Server{c.Server, c.FailoverPartner} {
 		switch other := p.byServer[serverKey(s)]; {
@@ -80,7 +80,7 @@ func (p *plan) add(c connstring.Connection, source string) {
 }
 
 // merge moves the later of two buckets into the earlier, and returns the earlier.
-func (p *plan) merge(a, b *newBucket) *newBucket {
+func (p *plan) merge(a, b *plannedBucket) *plannedBucket {
 	i, j := slices.Index(p.buckets, a), slices.Index(p.buckets, b)
 	into, from := p.buckets[min(i, j)], p.buckets[max(i, j)]
 	p.buckets = slices.Delete(p.buckets, max(i, j), max(i, j)+1)
@@ -93,7 +93,7 @@ func (p *plan) merge(a, b *newBucket) *newBucket {
 
 // finish derives each bucket's settings from its connection strings.
 func (p *plan) finish(limit int) {
-	owners := map[string]*newBucket{} // the bucket of each database
+	owners := map[string]*plannedBucket{} // the bucket of each database
 	for i, b := range p.buckets {
 		b.id, b.limit = fmt.Sprintf("bucket-%03d", i+1), limit
 		for _, c := range b.connections {
@@ -121,7 +121,7 @@ func (p *plan) finish(limit int) {
 
 // chooseLogin gives the bucket the first login that is known to open all of its databases, because
 // check --connect and min_idle rely on that. It returns false if it had to reject all logins.
-func (b *newBucket) chooseLogin() bool {
+func (b *plannedBucket) chooseLogin() bool {
 	type access struct{ user, database string }
 	seen, databases := map[access]bool{}, map[string]int{}
 	for _, c := range b.connections {

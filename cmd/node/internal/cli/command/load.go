@@ -80,7 +80,7 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 		if mode == strict && stray != nil {
 			return nil, nil, stray // "check my.yaml" must not validate other files instead
 		}
-		if src.Files = adminclient.Installed(packageDir); src.Files == nil {
+		if src.Files = adminclient.ConfigFilesIn(packageDir); src.Files == nil {
 			return nil, nil, fmt.Errorf("%w; neither --config nor --buckets was given, and %s does not exist: run sluice init to create it", err, filepath.Join(packageDir, "buckets.yaml"))
 		}
 		if _, err := enterDir(packageDir); err != nil {
@@ -116,7 +116,7 @@ func filesInDir(c *cobra.Command, dir string) ([]string, error) {
 			dir = absolute
 		}
 	}
-	if files := adminclient.Installed(dir); files != nil {
+	if files := adminclient.ConfigFilesIn(dir); files != nil {
 		return files, nil
 	}
 	return nil, fmt.Errorf("%s does not exist", filepath.Join(dir, "buckets.yaml"))

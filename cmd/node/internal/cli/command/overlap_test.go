@@ -23,7 +23,7 @@ func TestProgramIsUpgraded(t *testing.T) {
 				edit(t, p.config, "pooling: transaction", "pooling: "+pooling)
 				edit(t, p.config, "max_connections: 5", "max_connections: 3")
 				p.start()
-				clients := startNewcomers(t, port)
+				clients := startReconnectingClients(t, port)
 				for range 3 {
 					old := openTransactions(t, port, 1)
 					install(t, p.binary)
@@ -179,7 +179,7 @@ func TestProgramKeepsServingIfTheNewVersionFails(t *testing.T) {
 		p.start()
 		serving := p.upgrade()
 		p.awaitEndOfOverlap()
-		clients, old := startNewcomers(t, port), openTransactions(t, port, 1)
+		clients, old := startReconnectingClients(t, port), openTransactions(t, port, 1)
 		fails := func(want string, flags ...string) {
 			t.Helper()
 			if err := p.tryUpgrade(t.Context(), flags...); err == nil || !strings.Contains(err.Error(), want) {

@@ -37,7 +37,7 @@ func withAndWithoutRedis(t *testing.T, test func(t *testing.T, p *program, port 
 
 func newLongDrainProgram(t *testing.T, alone bool) (*program, net.Addr) {
 	t.Helper()
-	p, port := restartable(t, alone)
+	p, port := newRestartableProgram(t, alone)
 	edit(t, p.config, "proxy: {", "proxy: {pooling: transaction, queue_timeout: 5m, ")
 	edit(t, p.config, "shutdown_timeout: 2s", fmt.Sprintf(
 		"shutdown_timeout: 10m\npool: {server_keep_alive: 2s}\nadmin: {users: [{user: ops, password: %s, roles: [admin]}]}", nodetest.Password))
@@ -158,7 +158,7 @@ func finish(t *testing.T, holders ...holder) {
 		if err := h.Commit(); err != nil {
 			t.Error(err)
 		}
-		nodetest.Closing(t, h.db)
+		nodetest.MustClose(t, h.db)
 	}
 }
 

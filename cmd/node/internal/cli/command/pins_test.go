@@ -87,7 +87,7 @@ func TestDriversDoNotPin(t *testing.T) {
 				case !ok:
 					t.Errorf("there is no pattern %s", pattern)
 					continue
-				case row.requests == 0 || row.taken == 0:
+				case row.requests == 0 || row.acquired == 0:
 					t.Errorf("%s: %+v: nothing went through the node", pattern, row)
 				case typical && row.pins > 0 && !(pattern == "transactions" && pinnedOnlyFor("transaction", row.reasons)) && !(slices.Contains(cursorDrivers, d.name) && pinnedOnlyFor("cursor", row.reasons)):
 					t.Errorf("%s pins: %v", pattern, row.reasons)
@@ -134,7 +134,7 @@ func TestIdleTransactionsHoldNoConnection(t *testing.T) {
 type pinRow struct {
 	driver, pattern string
 	requests        int // requests that the server responded to
-	taken           int // backends acquired for the requests
+	acquired        int // backends acquired for the requests
 	pins            int
 	reasons         []string
 	logins, resets  int // counted by the server
@@ -156,7 +156,7 @@ func runPattern(t *testing.T, n *nodetest.Node, dsn, suite, driver, pattern stri
 	}
 	nodetest.Eventually(t, "the client is gone", func() bool { return n.Clients() == 0 })
 	after := pinCounts(t, n)
-	row = pinRow{driver: driver, pattern: pattern, requests: after.requests - before.requests, taken: after.taken - before.taken}
+	row = pinRow{driver: driver, pattern: pattern, requests: after.requests - before.requests, acquired: after.acquired - before.acquired}
 	for r := statement.NoReason + 1; r.String() != "unknown"; r++ {
 		if p := after.pins[r.String()] - before.pins[r.String()]; p > 0 {
 			row.pins += p
@@ -167,8 +167,8 @@ func runPattern(t *testing.T, n *nodetest.Node, dsn, suite, driver, pattern stri
 }
 
 type pinCount struct {
-	requests, taken int
-	pins            map[string]int // number of pins by reason
+	requests, acquired int
+	pins               map[string]int // number of pins by reason
 }
 
 // pinCounts reads the node's metrics.
@@ -187,7 +187,7 @@ func pinCounts(t *testing.T, n *nodetest.Node) pinCount {
 		case base == "proxy_query_duration_seconds_count":
 			c.requests += int(v)
 		case base == "proxy_connections_total" && strings.Contains(labels, `status="acquired`):
-			c.taken += int(v)
+			c.acquired += int(v)
 		case base == "proxy_connections_pinned", base == "proxy_pinning_duration_seconds_count":
 			_, reason, _ := strings.Cut(labels, `pin_reason="`)
 			reason, _, _ = strings.Cut(reason, `"`)

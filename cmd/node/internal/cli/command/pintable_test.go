@@ -28,7 +28,7 @@ func writePinTable(ctx context.Context, path string, rows []pinRow, peak int) er
 	fmt.Fprintf(&b, pinTableHead, strings.TrimSpace(string(commit)), *pinsTurns)
 	for _, r := range rows {
 		reasons := strings.Join(r.reasons, ", ")
-		fmt.Fprintf(&b, "| %s | %s | %d | %d | %.0f | %.1f | %d | %.1f%% | %s |\n", r.driver, r.pattern, r.requests, r.taken,
+		fmt.Fprintf(&b, "| %s | %s | %d | %d | %.0f | %.1f | %d | %.1f%% | %s |\n", r.driver, r.pattern, r.requests, r.acquired,
 			1000*float64(r.resets)/float64(r.requests), 1000*float64(r.logins)/float64(r.requests), r.pins,
 			100*float64(r.pins)/float64(r.requests), reasons)
 	}

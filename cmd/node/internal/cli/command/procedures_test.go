@@ -103,7 +103,7 @@ func startOperatedFleet(t *testing.T, limit int) (*nodetest.Fleet, func(node int
 	}
 	f.Start(config(1))
 	f.Start(config(2))
-	f.Granting()
+	f.AwaitGrants()
 	return f, config
 }
 

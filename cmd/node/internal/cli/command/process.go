@@ -85,7 +85,7 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, node.StartWithin, fmt.Errorf("it was not ready within %v", node.StartWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, node.StartTimeout, fmt.Errorf("it was not ready within %v", node.StartTimeout))
 	defer cancel()
 	layout, err := checkBinary(ctx, path, p.args)
 	if err != nil {

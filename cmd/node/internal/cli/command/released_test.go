@@ -51,7 +51,7 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 // With version 1 of the handover protocol, the node drains before an upgrade or a rollback,
 // and refuses no client.
 func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, current []byte) {
-	main, clients := p.cmd.Process.Pid, startNewcomers(t, port)
+	main, clients := p.cmd.Process.Pid, startReconnectingClients(t, port)
 	upgradeTo := func(binary []byte) int {
 		p.installBinary(binary)
 		return p.upgrade()
@@ -76,7 +76,7 @@ func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, curren
 // With version 2 of the handover protocol, each binary serves while the previous one still has
 // an open transaction, and takes over its pauses.
 func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
-	clients := startNewcomers(t, port)
+	clients := startReconnectingClients(t, port)
 	for _, binary := range binaries {
 		p.mustCommand("PAUSE USER reports")
 		previous, held := p.status().PID, openTransactions(t, port, 1)

@@ -29,7 +29,7 @@ func tracedFleet(t *testing.T, pooling configs.PoolingMode) (second *nodetest.No
 		c.Proxy.Pooling, c.Admin.Token, c.Admin.Users = pooling, token, nodetest.ConsoleConfig().Admin.Users
 		f.Start(c)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
 		t.Fatal(err)
@@ -138,7 +138,7 @@ func TestBundle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nodetest.Closing(t, archive)
+	defer nodetest.MustClose(t, archive)
 	files := map[string]string{}
 	for _, f := range archive.File {
 		r, err := f.Open()

@@ -27,8 +27,8 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// restartable returns a program with a fixed client port. If alone is set, it has no fleet.
-func restartable(t *testing.T, alone bool) (p *program, clients net.Addr) {
+// newRestartableProgram returns a program with a fixed client port. If alone is set, it has no fleet.
+func newRestartableProgram(t *testing.T, alone bool) (p *program, clients net.Addr) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{})
 	r, err := redisd.Start("127.0.0.1:0")
@@ -59,8 +59,8 @@ func edit(t *testing.T, file, old, now string) {
 	}
 }
 
-// newcomers are clients that repeatedly connect, query and disconnect, without retries.
-type newcomers struct {
+// reconnectingClients are clients that repeatedly connect, query and disconnect, without retries.
+type reconnectingClients struct {
 	t       *testing.T
 	served  atomic.Int64
 	failed  atomic.Int64
@@ -69,14 +69,14 @@ type newcomers struct {
 	all     sync.WaitGroup
 }
 
-func startNewcomers(t *testing.T, to net.Addr) *newcomers {
+func startReconnectingClients(t *testing.T, to net.Addr) *reconnectingClients {
 	t.Helper()
 	connector, err := mssql.NewConnector(nodetest.DSN(to, "app1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	n := &newcomers{t: t, stop: stop}
+	n := &reconnectingClients{t: t, stop: stop}
 	for range 4 {
 		n.all.Go(func() {
 			for ctx.Err() == nil {
@@ -105,7 +105,7 @@ func queryOnce(c *mssql.Connector) error {
 }
 
 // end stops the clients after a thousand have been served.
-func (n *newcomers) end() {
+func (n *reconnectingClients) end() {
 	n.t.Helper()
 	nodetest.Eventually(n.t, "a thousand clients have come", func() bool { return n.served.Load() >= 1000 })
 	n.stop()
@@ -116,7 +116,7 @@ func (n *newcomers) end() {
 // Signals that are repeated during a slow drain do not kill the process as the new version starts.
 func TestProgramIsSignalledWhileItIsUpgraded(t *testing.T) {
 	t.Parallel()
-	p, _ := restartable(t, true)
+	p, _ := newRestartableProgram(t, true)
 	p.start()
 	install(t, p.binary)
 	signal := func() {
@@ -154,7 +154,7 @@ func TestProgramIsSignalledWhileItIsUpgraded(t *testing.T) {
 // A reload signal does not kill a process that is still reading its configuration.
 func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 	t.Parallel()
-	p, _ := restartable(t, true)
+	p, _ := newRestartableProgram(t, true)
 	slow := p.config + ".slow"
 	if err := syscall.Mkfifo(slow, 0o600); err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 // A node that is stopped while it drains for an upgrade does not start the new version.
 func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 	t.Parallel()
-	p, port := restartable(t, true)
+	p, port := newRestartableProgram(t, true)
 	edit(t, p.config, "shutdown_timeout", fmt.Sprintf("admin: {users: [{user: operator, password: %s, roles: [admin]}]}\nshutdown_delay: 3s\nshutdown_timeout", nodetest.Password))
 	p.start()
 	console := nodetest.Conn(t, nodetest.DSN(port, "sluice", "user", "operator"))
@@ -206,7 +206,7 @@ func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 // A node that is stopped while it checks the new binary reports no error.
 func TestProgramIsToldToEndBeforeItIsUpgraded(t *testing.T) {
 	t.Parallel()
-	p, _ := restartable(t, true)
+	p, _ := newRestartableProgram(t, true)
 	p.start()
 	asked := p.binary + ".asked"
 	next := fmt.Sprintf("#!/bin/sh\n: > %s\nexec sleep 60\n", asked)
@@ -309,7 +309,7 @@ func runs(t *testing.T, pid int, file string) bool {
 // With systemd socket activation, no client is refused during an upgrade, stop or start.
 func TestProgramWithASocketOfSystemd(t *testing.T) {
 	t.Parallel()
-	p, port := restartable(t, false)
+	p, port := newRestartableProgram(t, false)
 	l, err := net.Listen("tcp", port.String())
 	if err != nil {
 		t.Fatal(err)
@@ -317,10 +317,10 @@ func TestProgramWithASocketOfSystemd(t *testing.T) {
 	if p.socket, err = l.(*net.TCPListener).File(); err != nil {
 		t.Fatal(err)
 	}
-	defer nodetest.Closing(t, p.socket)
-	nodetest.Closing(t, l)
+	defer nodetest.MustClose(t, p.socket)
+	nodetest.MustClose(t, l)
 	p.start()
-	clients := startNewcomers(t, port)
+	clients := startReconnectingClients(t, port)
 	for range 3 {
 		p.upgrade()
 		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {

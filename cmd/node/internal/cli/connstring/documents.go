@@ -58,7 +58,7 @@ func xmlValues(text string) (values []inputLine, _ error) {
 			depth++
 			foreign := slices.ContainsFunc(t.Attr, func(a xml.Attr) bool { return a.Name.Local == "providerName" && otherProvider.MatchString(a.Value) })
 			for _, a := range t.Attr {
-				values = append(values, inputLine{number: line, text: a.Value, foreign: foreign, chosen: depth == 1 && a.Name.Local == "connectionString"})
+				values = append(values, inputLine{number: line, text: a.Value, hasOtherProvider: foreign, isCopiedElement: depth == 1 && a.Name.Local == "connectionString"})
 			}
 		case xml.EndElement:
 			depth--
@@ -160,11 +160,11 @@ var (
 // cannot use are not an error, because applications also use other databases.
 func documentEntries(values []inputLine) (entries []Entry) {
 	for _, v := range values {
-		if !v.chosen && !candidate.MatchString(v.text) {
+		if !v.isCopiedElement && !candidate.MatchString(v.text) {
 			continue
 		}
 		c, err := Parse(v.text)
-		if v.foreign || !v.chosen && otherDialect.MatchString(v.text) {
+		if v.hasOtherProvider || !v.isCopiedElement && otherDialect.MatchString(v.text) {
 			err = errProduct
 		} else if err != nil && placeholder.MatchString(v.text) {
 			err = errors.New("it contains a variable; replace that with its value")

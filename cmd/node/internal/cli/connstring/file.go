@@ -22,11 +22,11 @@ const maxFileSize = 32 << 20 // bytes
 
 // inputLine is a value in a file, with its line number.
 type inputLine struct {
-	number     int
-	text       string
-	underlined bool // a line of dashes follows, as under a column title in sqlcmd
-	foreign    bool // the value's XML element names another product's provider
-	chosen     bool // the value is the connectionString of a single XML element that the user copied from a document
+	number           int
+	text             string
+	underlined       bool // a line of dashes follows, as under a column title in sqlcmd
+	hasOtherProvider bool // the value's XML element names another product's provider
+	isCopiedElement  bool // the value is the connectionString of a single XML element that the user copied from a document
 }
 
 var (

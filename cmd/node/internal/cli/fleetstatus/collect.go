@@ -21,7 +21,7 @@ type Snapshot struct{ fleetsummary.Snapshot }
 // Collect queries all nodes through the node that c calls.
 func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	var (
-		a     fleetsummary.Answers
+		a     fleetsummary.Responses
 		local []adminclient.Row
 	)
 	failed := query(ctx, c, map[string]*[]adminclient.Row{
@@ -37,7 +37,7 @@ func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	if len(local) > 0 {
 		a.Asked = local[0]["node"]
 	}
-	if !hasAnswer(a.Health, a.Asked) {
+	if !hasResponse(a.Health, a.Asked) {
 		// Ignore errors: status 503 has a body too, and with admin.debug_addr the health port may be
 		// unknown.
 		r, _ := c.Health(ctx, "/health")
@@ -53,7 +53,7 @@ func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	return summarize(a, time.Now()), nil
 }
 
-func summarize(a fleetsummary.Answers, now time.Time) Snapshot {
+func summarize(a fleetsummary.Responses, now time.Time) Snapshot {
 	return Snapshot{fleetsummary.Summarize(a, now)}
 }
 
@@ -83,7 +83,7 @@ func explain(err error) error {
 	return err
 }
 
-func hasAnswer(rows []adminclient.Row, node string) bool {
+func hasResponse(rows []adminclient.Row, node string) bool {
 	for _, r := range rows {
 		if r["node"] == node && r[adminclient.NodeError] == "" {
 			return true

@@ -17,7 +17,7 @@ import (
 
 type (
 	row     = adminclient.Row
-	answers = fleetsummary.Answers
+	answers = fleetsummary.Responses
 )
 
 // healthy returns the responses of a healthy fleet of three nodes and 120 buckets.

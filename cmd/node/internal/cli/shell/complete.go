@@ -11,9 +11,9 @@ import (
 type vocabulary struct {
 	// usages are the words of the commands in SHOW HELP: keywords in capitals, placeholders in lower
 	// case, and optional parts in brackets.
-	usages  [][]string
-	own     [][]string // the shell's commands
-	buckets []string
+	usages        [][]string
+	shellCommands [][]string // the shell's commands
+	buckets       []string
 }
 
 // complete extends the last word of text to the candidates' common prefix, and also returns the candidates.
@@ -44,7 +44,7 @@ func (v vocabulary) complete(text string) (completed string, candidates []string
 
 // nextWords returns the words that may follow words.
 func (v vocabulary) nextWords(words []string) (next []string) {
-	for _, own := range v.own {
+	for _, own := range v.shellCommands {
 		if len(words) < len(own) && slices.EqualFunc(words, own[:len(words)], strings.EqualFold) {
 			next = append(next, own[len(words)])
 		}
@@ -55,10 +55,10 @@ func (v vocabulary) nextWords(words []string) (next []string) {
 		words = words[1:]
 	}
 	if at := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, "WHERE") }); at >= 0 {
-		return v.inFilter(words[at:])
+		return v.nextInFilter(words[at:])
 	}
 	for _, usage := range v.usages {
-		next = append(next, v.inUsage(usage, words)...)
+		next = append(next, v.nextInUsage(usage, words)...)
 	}
 	if len(words) > 1 && strings.EqualFold(words[0], "SHOW") {
 		next = append(next, "WHERE", "LIMIT")
@@ -66,7 +66,7 @@ func (v vocabulary) nextWords(words []string) (next []string) {
 	return next
 }
 
-func (v vocabulary) inFilter(words []string) []string {
+func (v vocabulary) nextInFilter(words []string) []string {
 	switch last := strings.ToUpper(words[len(words)-1]); {
 	case last == "WHERE" || last == "AND":
 		return status.FilterKeys
@@ -80,14 +80,14 @@ func (v vocabulary) inFilter(words []string) []string {
 	return []string{"AND", "LIMIT"}
 }
 
-// inUsage returns the words that may follow words in one command.
-func (v vocabulary) inUsage(usage, words []string) (next []string) {
+// nextInUsage returns the words that may follow words in one command.
+func (v vocabulary) nextInUsage(usage, words []string) (next []string) {
 	if len(usage) == 0 {
 		return nil
 	}
 	if strings.HasPrefix(usage[0], "[") {
 		end := slices.IndexFunc(usage, func(w string) bool { return strings.HasSuffix(w, "]") })
-		next = v.inUsage(usage[max(end, 0)+1:], words)
+		next = v.nextInUsage(usage[max(end, 0)+1:], words)
 	}
 	var choices []string // nil means that any word is accepted
 	switch word := strings.Trim(usage[0], "[]"); {
@@ -100,7 +100,7 @@ func (v vocabulary) inUsage(usage, words []string) (next []string) {
 		return append(next, choices...)
 	}
 	if choices == nil || slices.ContainsFunc(choices, func(c string) bool { return strings.EqualFold(c, words[0]) }) {
-		next = append(next, v.inUsage(usage[1:], words[1:])...)
+		next = append(next, v.nextInUsage(usage[1:], words[1:])...)
 	}
 	return next
 }

@@ -63,8 +63,8 @@ func (s *Shell) vocabulary(ctx context.Context) (v vocabulary) {
 		}
 	}
 	for _, format := range tableview.Formats {
-		v.own = append(v.own, []string{`\format`, format})
+		v.shellCommands = append(v.shellCommands, []string{`\format`, format})
 	}
-	v.own = append(v.own, []string{"exit"}, []string{"help"})
+	v.shellCommands = append(v.shellCommands, []string{"exit"}, []string{"help"})
 	return v
 }

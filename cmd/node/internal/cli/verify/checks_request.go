@@ -130,7 +130,7 @@ func useCheck(id, where string, send func(*client, string) response) check {
 			r := p.setup(send(p.client, p.useOther()))
 			lasts := p.setup(p.batch(readDatabase)).String() != before
 			p.require(!lasts || r.announced(tds.EnvDatabase), "the database changed without ENVCHANGE 1")
-			p.note(lasts, "the database change lasts", "the database change ends with the request")
+			p.passWithDetail(lasts, "the database change lasts", "the database change ends with the request")
 		},
 	}
 }

@@ -73,7 +73,7 @@ func resetChecks() []check {
 				p.setup(p.execute(handle, 2))
 				p.reset("SELECT 1")
 				p.require(len(p.execute(handle, 3).errors) > 0, "the handle still works after the reset")
-				p.note(p.prepare("SELECT @p + 1", 1).handle == handle, "handle numbers restart after a reset", "handle numbers continue after a reset")
+				p.passWithDetail(p.prepare("SELECT @p + 1", 1).handle == handle, "handle numbers restart after a reset", "handle numbers continue after a reset")
 			},
 		},
 		{
@@ -93,7 +93,7 @@ func resetChecks() []check {
 				before := p.change(createTemp+" "+setOptions, query)
 				r := p.setup(p.call("sp_reset_connection"))
 				p.expect("after the reset", p.batch(query), before)
-				p.note(r.announced(tds.EnvResetConnection), "the response has ENVCHANGE 18", "the response has no ENVCHANGE 18")
+				p.passWithDetail(r.announced(tds.EnvResetConnection), "the response has ENVCHANGE 18", "the response has no ENVCHANGE 18")
 			},
 		},
 		tds71,
@@ -114,7 +114,7 @@ func resetChecks() []check {
 				p.batch(seedRandom)
 				p.expect("the cleanup", p.reset("DECLARE @f float SET @f = RAND(CHECKSUM(NEWID()))"), "")
 				p.require(p.batch(readRandom).String() != seeded, "RAND() continues the seeded sequence")
-				p.note(kept, keptByReset, clearedByReset)
+				p.passWithDetail(kept, keptByReset, clearedByReset)
 			},
 		},
 	}
@@ -156,7 +156,7 @@ func cleanupCheck(id, state, set, query, cleanup string) check {
 		p.expect("after the cleanup", p.batch(query), before)
 		p.batch(set)
 		if p.batch(query).String() != before {
-			p.note(p.reset(query).String() != before, keptByReset, clearedByReset)
+			p.passWithDetail(p.reset(query).String() != before, keptByReset, clearedByReset)
 		}
 	}
 	return c

@@ -58,7 +58,7 @@ func scratchChecks() []check {
 					if acknowledged {
 						p.expect("after the reset", p.batch(query), before)
 					}
-					p.note(acknowledged, "the reset is acknowledged", "the reset is not acknowledged")
+					p.passWithDetail(acknowledged, "the reset is acknowledged", "the reset is not acknowledged")
 				}
 			},
 		}.needs(table),

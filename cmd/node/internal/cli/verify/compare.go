@@ -130,7 +130,7 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 		}
 		if got, want := pooled.responses[i].String(), direct.responses[i].String(); got != want {
 			if len(pooled.responses[i].errors) == 0 { // a wrong result without an error, which an application would not notice
-				r.remedy = wrongResults(mode)
+				r.remedy = remedyForWrongResults(mode)
 			}
 			return r.with(Failed, fmt.Sprintf("%s: got %q through Sluice, %q directly", where, got, want)), nil
 		}
@@ -138,8 +138,8 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 	return r.with(Passed, ""), nil
 }
 
-// wrongResults returns the remedy for a pooling mode that returns wrong results without an error.
-func wrongResults(mode configs.PoolingMode) remedy {
+// remedyForWrongResults returns the remedy for a pooling mode that returns wrong results without an error.
+func remedyForWrongResults(mode configs.PoolingMode) remedy {
 	if mode == configs.PoolingTransaction {
 		return sessionPooling
 	}
@@ -161,7 +161,7 @@ func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenario
 			switch got, err := sc.compare(ctx, s, o, mode, direct[i]); {
 			case err != nil:
 				return r, err
-			case got.Status == Inconclusive, got.remedy == wrongResults(mode):
+			case got.Status == Inconclusive, got.remedy == remedyForWrongResults(mode):
 				r.needsRetry = got.needsRetry
 				return r.with(got.Status, got.ID+": "+got.Detail), nil
 			}

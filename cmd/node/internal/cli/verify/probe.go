@@ -71,8 +71,8 @@ func (p *probe) change(set, query string) (before string) {
 	return before
 }
 
-// note passes the check, and records which of two supported behaviors the server has.
-func (p *probe) note(condition bool, ifTrue, ifFalse string) {
+// passWithDetail passes the check, and records which of two supported behaviors the server has.
+func (p *probe) passWithDetail(condition bool, ifTrue, ifFalse string) {
 	if !condition {
 		ifTrue = ifFalse
 	}

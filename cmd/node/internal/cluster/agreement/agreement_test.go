@@ -127,7 +127,7 @@ func TestBusyDirectory(t *testing.T) {
 			tables[0], now = read(text+"acme,sql1\n"), now.Add(c.Directory.RefreshInterval)
 			m.Poll(t.Context(), now)
 		}
-		if got := Describe(m.Lasting()); got != want {
+		if got := Describe(m.PersistentDifferences()); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -64,7 +64,7 @@ func digestOf(t *routing.Table) Digest {
 	}
 	var routes, lists, ids uint64
 	for _, r := range c.Routes {
-		if routing.ForWriters(r) {
+		if routing.RoutesWriters(r) {
 			routes = hash(fmt.Sprint(routes), r.Database, r.User, r.ServerName, r.AppName, target(r.Bucket))
 		} else {
 			replica[names[configs.FoldName(r.Bucket)]] = true

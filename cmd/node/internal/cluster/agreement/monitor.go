@@ -22,7 +22,7 @@ import (
 const Topic = "routing.digest.v1"
 
 const (
-	pollEvery    = 2 * time.Second
+	pollInterval = 2 * time.Second
 	replyTimeout = 5 * time.Second // shorter than the timeout of FLEET RESUME
 	// Grace is how long nodes may differ before that is reported. A directory gets two refresh
 	// intervals more, because nodes read it at different times.
@@ -42,10 +42,10 @@ type Monitor struct {
 	mapping *directory.Mapping
 
 	// The next two fields are used only by Poll.
-	known map[limits.Process]Digest
-	since map[string]time.Time // when each key in Difference.versions was first seen
+	known     map[limits.Process]Digest
+	firstSeen map[string]time.Time // when each key in Difference.versions was first seen
 
-	lasting atomic.Pointer[[]Difference]
+	persistent atomic.Pointer[[]Difference]
 }
 
 func (m *Monitor) ownDigest() Digest {
@@ -59,11 +59,11 @@ func (m *Monitor) ownDigest() Digest {
 	if t.Router != m.router || mapping != m.mapping {
 		m.digest, m.router, m.mapping = digestOf(t), t.Router, mapping
 	}
-	return Digest{m.digest.Settings, m.Servers.complete(m.digest.Servers)}
+	return Digest{m.digest.Settings, m.Servers.withLoginData(m.digest.Servers)}
 }
 
-// Answer handles calls to Topic by returning this node's Digest.
-func (m *Monitor) Answer(context.Context, string, []byte) ([]byte, error) {
+// ServeDigest handles calls to Topic by returning this node's Digest.
+func (m *Monitor) ServeDigest(context.Context, string, []byte) ([]byte, error) {
 	return json.Marshal(m.ownDigest())
 }
 
@@ -96,7 +96,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 			m.Poll(ctx, time.Now())
 		}
 	}
@@ -112,25 +112,25 @@ func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 			grace += 2 * m.Table().Router.Config().Directory.RefreshInterval
 		}
 		for _, v := range d.versions {
-			since[v] = cmp.Or(m.since[v], now)
+			since[v] = cmp.Or(m.firstSeen[v], now)
 			age = max(age, now.Sub(since[v]))
 		}
 		return age < grace
 	})
 	switch text := Describe(lasting); text {
-	case Describe(m.Lasting()):
+	case Describe(m.PersistentDifferences()):
 	case "":
 		m.Log.Info("routing no longer differs between nodes")
 	default:
 		m.Log.Warn("routing differs between nodes; writes may reach different servers", "differences", text)
 	}
-	m.known, m.since = known, since
-	m.lasting.Store(&lasting)
+	m.known, m.firstSeen = known, since
+	m.persistent.Store(&lasting)
 }
 
-// Lasting returns the differences that have outlasted Grace.
-func (m *Monitor) Lasting() []Difference {
-	if all := m.lasting.Load(); all != nil {
+// PersistentDifferences returns the differences that have outlasted Grace.
+func (m *Monitor) PersistentDifferences() []Difference {
+	if all := m.persistent.Load(); all != nil {
 		return *all
 	}
 	return nil

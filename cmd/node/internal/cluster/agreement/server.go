@@ -90,8 +90,8 @@ func (s *Servers) Track(b configs.EffectiveBucket) (loggedIn func(remote, name s
 	}
 }
 
-// complete returns the configured servers with their recorded former hosts, endpoints and names.
-func (s *Servers) complete(configured map[string]Server) map[string]Server {
+// withLoginData returns the configured servers with their recorded former hosts, endpoints and names.
+func (s *Servers) withLoginData(configured map[string]Server) map[string]Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := make(map[string]Server, len(configured))

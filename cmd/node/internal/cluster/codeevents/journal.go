@@ -59,8 +59,8 @@ func (j *journal) positionAt(t time.Time) uint64 {
 	return 0
 }
 
-// after returns a reader's next message, and the reader's position after receiving it.
-func (j *journal) after(position uint64) (m message, next uint64) {
+// nextMessage returns a reader's next message, and the reader's position after receiving it.
+func (j *journal) nextMessage(position uint64) (m message, next uint64) {
 	if position < j.dropped {
 		return message{All: true}, j.last
 	}

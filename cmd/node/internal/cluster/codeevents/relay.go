@@ -36,8 +36,8 @@ const (
 	deliveryWait = 100 * time.Millisecond
 	// maxBackoff is the longest pause after a failure.
 	maxBackoff = 2 * time.Second
-	// warnAfter is the number of consecutive failures after which a warning is logged.
-	warnAfter = 5
+	// warnAfterFailures is the number of consecutive failures after which a warning is logged.
+	warnAfterFailures = 5
 	// maxCatchUpAge is the maximum age of the changes that are sent to a newly seen process.
 	maxCatchUpAge = 30 * time.Second
 	// receiverTTL is how long a process's position in the journal is kept after the process was last seen.
@@ -63,15 +63,15 @@ type Network interface {
 
 // Relay sends and receives the changes of one process.
 type Relay struct {
-	network Network
-	changed func(bucket, database string)
-	log     *slog.Logger
-	wake    chan struct{}
+	network  Network
+	onChange func(bucket, database string)
+	log      *slog.Logger
+	wake     chan struct{}
 
 	mu                   sync.Mutex
 	forPeers, forSibling journal
 	receivers            map[limits.Process]*receiver
-	concluded            chan struct{} // closed and replaced whenever a message completes or fails
+	sendFinished         chan struct{} // closed and replaced whenever a message completes or fails
 }
 
 // receiver is another process. Relay.mu guards it.
@@ -86,7 +86,7 @@ type receiver struct {
 
 // New returns a Relay that calls changed for each change of another process.
 func New(network Network, changed func(bucket, database string), log *slog.Logger) *Relay {
-	return &Relay{network: network, changed: changed, log: log, wake: make(chan struct{}, 1), receivers: map[limits.Process]*receiver{}, concluded: make(chan struct{})}
+	return &Relay{network: network, onChange: changed, log: log, wake: make(chan struct{}, 1), receivers: map[limits.Process]*receiver{}, sendFinished: make(chan struct{})}
 }
 
 // Announce records a change for all other processes. It does not block.
@@ -110,7 +110,7 @@ func (r *Relay) AwaitDelivery() {
 		return to == nil || to.position < last && !to.lagging && (to.sentAt.IsZero() || time.Since(to.sentAt) < deliveryWait)
 	}
 	for slices.ContainsFunc(others, awaited) {
-		concluded := r.concluded
+		concluded := r.sendFinished
 		r.mu.Unlock()
 		select {
 		case <-concluded:
@@ -160,7 +160,7 @@ func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, er
 	}
 	for bucket, databases := range m.Databases {
 		for _, database := range databases {
-			r.changed(bucket, database)
+			r.onChange(bucket, database)
 			r.record(bucket, database, onward)
 		}
 	}
@@ -177,10 +177,10 @@ func (r *Relay) Run(ctx context.Context) {
 		others, sibling := r.network.Peers()
 		r.mu.Lock()
 		for _, p := range others {
-			r.serve(ctx, &sending, p, false)
+			r.startSend(ctx, &sending, p, false)
 		}
 		if sibling != "" {
-			r.serve(ctx, &sending, sibling, true)
+			r.startSend(ctx, &sending, sibling, true)
 		}
 		maps.DeleteFunc(r.receivers, func(_ limits.Process, to *receiver) bool { return time.Since(to.seen) > receiverTTL })
 		r.mu.Unlock()
@@ -193,8 +193,8 @@ func (r *Relay) Run(ctx context.Context) {
 	}
 }
 
-// serve starts sending the next message to a process, if one is due. mu must be held.
-func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Process, sibling bool) {
+// startSend starts sending the next message to a process, if one is due. mu must be held.
+func (r *Relay) startSend(ctx context.Context, sending *sync.WaitGroup, p limits.Process, sibling bool) {
 	j, to, now := &r.forPeers, r.receivers[p], time.Now()
 	if sibling {
 		j = &r.forSibling
@@ -206,7 +206,7 @@ func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Pro
 	if to.seen = now; to.busy || to.position == j.last {
 		return
 	}
-	m, next := j.after(to.position)
+	m, next := j.nextMessage(to.position)
 	m.Sibling, to.busy, to.sentAt = sibling, true, now
 	sending.Go(func() {
 		err := r.send(ctx, p, m)
@@ -214,7 +214,7 @@ func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Pro
 			return
 		}
 		pause, failures := r.recordResult(to, next, err)
-		if failures == warnAfter {
+		if failures == warnAfterFailures {
 			r.log.Warn("failed to tell a node about changed stored code; retrying", "peer", p.Name(), "err", err)
 		}
 		select {
@@ -242,8 +242,8 @@ func (r *Relay) send(ctx context.Context, to limits.Process, m message) error {
 func (r *Relay) recordResult(to *receiver, next uint64, err error) (pause time.Duration, failures int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	close(r.concluded)
-	r.concluded, to.sentAt, to.lagging = make(chan struct{}), time.Time{}, err != nil
+	close(r.sendFinished)
+	r.sendFinished, to.sentAt, to.lagging = make(chan struct{}), time.Time{}, err != nil
 	switch {
 	case err == nil:
 		to.position, to.failures = next, 0

@@ -33,10 +33,10 @@ const (
 const (
 	// MaxReply is the largest reply of a Handler, in bytes.
 	MaxReply = gossip.MaxReply - 1
-	// DefaultCallTime bounds a CallAll whose context has no deadline.
-	DefaultCallTime = 10 * time.Second
+	// DefaultCallTimeout bounds a CallAll whose context has no deadline.
+	DefaultCallTimeout = 10 * time.Second
 
-	maxCalling = 16 // concurrent CallAll calls; further ones wait
+	maxConcurrentCalls = 16 // concurrent CallAll calls; further ones wait
 )
 
 // The errors of a call that got no reply. After ErrNoAnswer and ErrUnreachable the node may still
@@ -76,9 +76,9 @@ type Calls struct {
 	links   func() *gossip.Links // nil before the node has joined
 	sibling func() *sibling      // nil except during an upgrade
 
-	handlers sync.Map      // maps each topic to its Handler
-	notices  sync.Map      // the set of topics that need no trusted caller
-	calling  chan struct{} // semaphore with one element for each CallAll in progress
+	handlers      sync.Map      // maps each topic to its Handler
+	publicTopics  sync.Map      // the set of topics that need no trusted caller
+	callSemaphore chan struct{} // semaphore with one element for each CallAll in progress
 }
 
 // Handle sets the handler of a topic. Call it before Start: until then other nodes
@@ -109,7 +109,7 @@ func (c *Calls) CallEach(ctx context.Context, topic string, payload []byte) iter
 func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
-		deadline = time.Now().Add(DefaultCallTime)
+		deadline = time.Now().Add(DefaultCallTimeout)
 	}
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -117,8 +117,8 @@ func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yiel
 	defer cancel()
 	release := func() {}
 	select {
-	case c.calling <- struct{}{}:
-		release = func() { <-c.calling }
+	case c.callSemaphore <- struct{}{}:
+		release = func() { <-c.callSemaphore }
 	case <-ctx.Done():
 	}
 	results := c.callees(ctx) // never empty: it includes this node

@@ -32,7 +32,7 @@ type roster struct {
 
 // callees returns a result for each node, with an error for those that cannot be called.
 func (f *Fleet) callees(ctx context.Context) []Result {
-	if f.alone {
+	if f.standalone {
 		return roster{self: f.self, sibling: f.siblingProcess(), current: true}.callees()
 	}
 	v := f.slots.View()

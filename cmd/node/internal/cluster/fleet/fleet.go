@@ -28,25 +28,25 @@ type Fleet struct {
 	// Protocol is the version of the protocol between nodes. It may be changed before Start.
 	Protocol int
 	// Strangers finds nodes that use the ledger but are not gossip members.
-	Strangers strangers
+	Strangers nonMemberDetector
 
-	log     *slog.Logger
-	self    limits.Process
-	params  limits.Params
-	alone   bool
-	version string // the binary's version
-	ledger  keeper.Ledger
-	shared  sharedLedger // the same object as ledger; nil on a standalone node
-	keeper  keeper.Ref
-	names   slotNames
-	slots   *keeper.Registry
-	gossip  atomic.Pointer[gossip.Gossip] // gossip and links are nil before Start, and on a standalone node
-	links   atomic.Pointer[gossip.Links]
-	state   *stateFile // nil on a standalone node
-	guard   *guardProcess
-	overlap overlap
+	log        *slog.Logger
+	self       limits.Process
+	params     limits.Params
+	standalone bool
+	version    string // the binary's version
+	ledger     keeper.Ledger
+	shared     sharedLedger // the same object as ledger; nil on a standalone node
+	keeper     keeper.Ref
+	names      slotNames
+	slots      *keeper.Registry
+	gossip     atomic.Pointer[gossip.Gossip] // gossip and links are nil before Start, and on a standalone node
+	links      atomic.Pointer[gossip.Links]
+	state      *stateFile // nil on a standalone node
+	guard      *guardProcess
+	overlap    overlap
 
-	declaring sync.Mutex
+	declareMu sync.Mutex
 	declared  limits.Counts // the limits last sent to the keeper
 
 	changed    chan struct{}   // signals a gossip update
@@ -55,9 +55,9 @@ type Fleet struct {
 	stopListen func() // ends the goroutine that reads gossip, and waits for it
 	background sync.WaitGroup
 
-	vacating   *vacateRequests
-	vacateHere func(Vacancy)
-	peers      peerTotals
+	vacating    *vacateRequests
+	vacateLocal func(Vacancy)
+	peers       peerTotals
 
 	mu           sync.Mutex
 	peerStatuses map[limits.Process]map[string]gossipedStatus // by process and bucket
@@ -112,9 +112,9 @@ func paramsOf(cfg *configs.Config) limits.Params {
 // New starts the keeper. The ports for other nodes open with Start.
 func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f := &Fleet{
-		log: o.Log, self: limits.NewProcess(cfg.Proxy.InstanceID, random64()), params: paramsOf(cfg), alone: !cfg.Fleet(),
+		log: o.Log, self: limits.NewProcess(cfg.Proxy.InstanceID, random64()), params: paramsOf(cfg), standalone: !cfg.Fleet(),
 		version: o.Version, Protocol: protocolVersion, changed: make(chan struct{}, 1),
-		vacating: newVacateRequests(), vacateHere: o.Vacate, peerStatuses: map[limits.Process]map[string]gossipedStatus{},
+		vacating: newVacateRequests(), vacateLocal: o.Vacate, peerStatuses: map[limits.Process]map[string]gossipedStatus{},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	if o.Predecessor != nil {
@@ -122,7 +122,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		f.self, f.params.Bootstrap = o.Predecessor.Successor, false
 	}
 	f.Calls = &Calls{
-		self: f.self, trusted: trustsPeers(cfg.Gossip), calling: make(chan struct{}, maxCalling),
+		self: f.self, trusted: trustsPeers(cfg.Gossip), callSemaphore: make(chan struct{}, maxConcurrentCalls),
 		callees: f.callees, links: f.links.Load, sibling: f.overlap.sibling.Load,
 	}
 	f.Handle(topicSibling, f.forwardToSibling)
@@ -131,7 +131,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		Send: f.send,
 	}
 	f.Strangers.After = 2*f.params.Hold + f.params.KeepAlive + 15*time.Second
-	if f.alone {
+	if f.standalone {
 		f.ledger = memoryLedger(o.Predecessor)
 	} else {
 		var err error
@@ -149,12 +149,12 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f.keeper, f.slots = keeper.Spawn(o.System, kc, o.Workers)
 	if p := o.Predecessor; p != nil {
 		// Disable the witness role, which the predecessor still has. This is early enough, because
-		// the keeper joins the ledger only after f.declare is called.
+		// the keeper joins the ledger only after f.declareLimits is called.
 		_ = f.keeper.Tell(keeper.Connected{To: false})
 		f.overlap.predecessor = p
 		f.attachSibling(p.Link, p.Process)
 	}
-	f.declare(cfg, nil)
+	f.declareLimits(cfg, nil)
 	return f, nil
 }
 
@@ -163,9 +163,9 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 // a third through another node must fit into half of the slot timeout.
 func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
-// Govern configures the governor of b to get its slots from this fleet.
-func (f *Fleet) Govern(c *bucket.Config, b configs.EffectiveBucket) {
-	name := f.names.of(b)
+// ConfigureGovernor configures the governor of b to get its slots from this fleet.
+func (f *Fleet) ConfigureGovernor(c *bucket.Config, b configs.EffectiveBucket) {
+	name := f.names.ledgerName(b)
 	c.Governed = true
 	c.Report = func(u bucket.Usage) {
 		u.Bucket = name
@@ -174,9 +174,9 @@ func (f *Fleet) Govern(c *bucket.Config, b configs.EffectiveBucket) {
 	c.Admit, c.Why = f.slots.Admit(name), f.slots.Why
 }
 
-// Connecting is called before a backend connection is made to a TCP port, so that the guard can
+// RecordServerPort is called before a backend connection is made to a TCP port, so that the guard can
 // check whether the server has seen the connection close.
-func (f *Fleet) Connecting(port int) {
+func (f *Fleet) RecordServerPort(port int) {
 	if f.state != nil {
 		f.state.notePort(port)
 	}
@@ -187,10 +187,10 @@ func (f *Fleet) Reload(cfg *configs.Config, changes configs.Diff) {
 	var limitChanged []string
 	for _, c := range changes.Changed {
 		if c.Limit {
-			limitChanged = append(limitChanged, f.names.of(c.New))
+			limitChanged = append(limitChanged, f.names.ledgerName(c.New))
 		}
 	}
-	f.declare(cfg, limitChanged)
+	f.declareLimits(cfg, limitChanged)
 	if f.state != nil {
 		f.state.reload(cfg)
 		f.logIn(cfg, changes)
@@ -217,16 +217,16 @@ func (f *Fleet) logIn(cfg *configs.Config, changes configs.Diff) {
 	}
 }
 
-// declare tells the keeper the limit of each bucket, and which of them an
+// declareLimits tells the keeper the limit of each bucket, and which of them an
 // operator has just changed.
-func (f *Fleet) declare(cfg *configs.Config, changed []string) {
+func (f *Fleet) declareLimits(cfg *configs.Config, changed []string) {
 	declared, all := limits.Counts{}, cfg.EffectiveBuckets()
-	f.names.keep(all)
+	f.names.retainOnly(all)
 	for _, b := range all {
-		declared[f.names.of(b)] = b.MaxConnections
+		declared[f.names.ledgerName(b)] = b.MaxConnections
 	}
-	f.declaring.Lock()
-	defer f.declaring.Unlock()
+	f.declareMu.Lock()
+	defer f.declareMu.Unlock()
 	f.declared = declared
 	if err := f.keeper.Tell(keeper.Configure{Declared: declared, Changed: changed}); err != nil {
 		f.log.Error("slot keeper rejected the configuration", "err", err)
@@ -237,7 +237,7 @@ func (f *Fleet) declare(cfg *configs.Config, changed []string) {
 // connections are closed by then. If the callback reports that g has crashed, its canceled logins
 // may take a moment longer to close.
 func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() bool) {
-	name := f.names.of(b)
+	name := f.names.ledgerName(b)
 	f.slots.Register(name, g)
 	f.background.Go(func() {
 		select {
@@ -262,11 +262,11 @@ func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() b
 const crashCloseDelay = 2 * time.Second
 
 // Alone reports whether the node has no fleet, and so enforces the limits by itself.
-func (f *Fleet) Alone() bool { return f.alone }
+func (f *Fleet) Alone() bool { return f.standalone }
 
 // String describes the ledger's location, for the log.
 func (f *Fleet) String() string {
-	if f.alone {
+	if f.standalone {
 		return "in memory: this node alone keeps the limits"
 	}
 	return "shared: the fleet keeps the limits together"

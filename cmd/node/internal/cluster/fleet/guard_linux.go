@@ -22,8 +22,8 @@ type guardProcess struct {
 	state *stateFile
 	ended chan struct{}
 
-	orders *os.File // the guard's standard input
-	order  guardInstructions
+	stdin        *os.File // the guard's standard input
+	instructions guardInstructions
 }
 
 // pidfdFile is the descriptor number at which a guard inherits the pidfd of the node that it watches.
@@ -55,7 +55,7 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 		orders.Close()
 		return nil, err
 	}
-	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), orders: orders, order: instructionsFor(cfg, s)}
+	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), stdin: orders, instructions: instructionsFor(cfg, s)}
 	go func() {
 		_ = cmd.Wait()
 		close(g.ended)
@@ -65,18 +65,18 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 
 // send sends the guard its current instructions, which replace the previous ones.
 func (g *guardProcess) send() error {
-	if err := g.orders.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+	if err := g.stdin.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 		return err
 	}
-	return json.NewEncoder(g.orders).Encode(g.order)
+	return json.NewEncoder(g.stdin).Encode(g.instructions)
 }
 
 // logIn sends new Redis credentials to the guard, if there is one.
 func (g *guardProcess) logIn(username, password string) error {
-	if g == nil || g.order.Redis.Username == username && g.order.Secrets[0] == password {
+	if g == nil || g.instructions.Redis.Username == username && g.instructions.Secrets[0] == password {
 		return nil
 	}
-	g.order.Redis.Username, g.order.Secrets[0] = username, password
+	g.instructions.Redis.Username, g.instructions.Secrets[0] = username, password
 	return g.send()
 }
 
@@ -87,7 +87,7 @@ func (g *guardProcess) release(hasSuccessor bool) {
 	if !hasSuccessor && !g.state.allReported() {
 		return
 	}
-	_ = g.orders.Close()
+	_ = g.stdin.Close()
 	_ = g.cmd.Process.Kill()
 	<-g.ended
 }

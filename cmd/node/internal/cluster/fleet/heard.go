@@ -19,8 +19,8 @@ type gossipedStatus struct {
 	at      time.Time
 }
 
-// others returns the other nodes that gossip considers alive.
-func (f *Fleet) others() []limits.Process {
+// livePeers returns the other nodes that gossip considers alive.
+func (f *Fleet) livePeers() []limits.Process {
 	g := f.gossip.Load()
 	if g == nil {
 		return nil
@@ -58,7 +58,7 @@ func (f *Fleet) listen(ctx context.Context) {
 }
 
 func (f *Fleet) readGossip(ctx context.Context) {
-	alive := f.others()
+	alive := f.livePeers()
 	_ = f.keeper.Tell(keeper.Peers{Processes: alive})
 	f.vacating.forget(alive)
 	f.mu.Lock()

@@ -18,7 +18,7 @@ import (
 // Start joins the other nodes. In an upgrade it only verifies that joining is possible, because the
 // old process owns the ports until TakePeers.
 func (f *Fleet) Start(cfg *configs.Config) error {
-	if f.alone {
+	if f.standalone {
 		return nil
 	}
 	var err error
@@ -96,7 +96,7 @@ func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 		Handle: func(from string, msg []byte) {
 			_ = f.keeper.Tell(keeper.Received{From: limits.Process(from), Bytes: msg}) // a full mailbox drops the message, as a network might
 			if s := f.overlap.sibling.Load(); s != nil {
-				s.nudge(s.process, msg)
+				s.sendSyncHint(s.process, msg)
 			}
 		},
 		Answer: f.serveCall,
@@ -143,7 +143,7 @@ func peerAddr(c configs.Gossip, l *gossip.Links) string {
 
 func (f *Fleet) send(to limits.Process, msg []byte) {
 	if s := f.overlap.sibling.Load(); s != nil && (to == s.process || f.links.Load() == nil) {
-		s.nudge(to, msg)
+		s.sendSyncHint(to, msg)
 		return
 	}
 	f.sendToPeer(to, msg)
@@ -157,7 +157,7 @@ func (f *Fleet) sendToPeer(to limits.Process, msg []byte) {
 	if !g.Alive(string(to)) && keeper.IsNudge(msg) {
 		// During an upgrade only one of a node's processes gossips. Send the sync hint
 		// (keeper.Nudge) to that process, which forwards it to the other one.
-		others := f.others()
+		others := f.livePeers()
 		if i := slices.IndexFunc(others, func(p limits.Process) bool { return p.Name() == to.Name() }); i >= 0 {
 			to = others[i]
 		}

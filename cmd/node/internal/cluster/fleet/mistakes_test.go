@@ -52,20 +52,20 @@ func TestMistakesOfANewNode(t *testing.T) {
 	}{
 		{"other secret key", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-key", func(c *configs.Config) { c.Gossip.SecretKey = otherKey }))
-			n.Complains(t, "key")
-			old.Complains(t, "key")
+			n.AwaitProblem(t, "key")
+			old.AwaitProblem(t, "key")
 			return n
 		}},
 		{"no secret key", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("no-key", func(c *configs.Config) { c.Gossip.SecretKey = "" }))
-			n.Complains(t, "no secret key")
-			old.Complains(t, "key")
+			n.AwaitProblem(t, "no secret key")
+			old.AwaitProblem(t, "key")
 			return n
 		}},
 		{"other cluster name", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-cluster", func(c *configs.Config) { c.Gossip.ClusterName = "elsewhere" }))
-			n.Complains(t, "cluster")
-			old.Complains(t, "cluster")
+			n.AwaitProblem(t, "cluster")
+			old.AwaitProblem(t, "cluster")
 			if code, h := n.Health(t); code != http.StatusServiceUnavailable {
 				t.Errorf("a node that found no fleet serves: %+v", h.Fleet)
 			}
@@ -75,8 +75,8 @@ func TestMistakesOfANewNode(t *testing.T) {
 			n := newcomer("other-protocol", func(*configs.Config) {})
 			n.Fleet().Protocol++
 			started(t, n)
-			n.Complains(t, "protocol version")
-			old.Complains(t, "protocol version", "other-protocol")
+			n.AwaitProblem(t, "protocol version")
+			old.AwaitProblem(t, "protocol version", "other-protocol")
 			return n
 		}},
 		{"name taken on this machine", func(t *testing.T) *nodetest.Node {
@@ -88,24 +88,24 @@ func TestMistakesOfANewNode(t *testing.T) {
 		}},
 		{"name taken elsewhere", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("node-1", func(c *configs.Config) { c.Limits.StateDir = t.TempDir() }))
-			n.Complains(t, "another running process", "node-1")
-			old.Complains(t, "another running process", "node-1")
+			n.AwaitProblem(t, "another running process", "node-1")
+			old.AwaitProblem(t, "another running process", "node-1")
 			nodetest.Eventually(t, "the second of the name is not a witness", func() bool { return n.Fleet().View().NameTaken })
 			return n
 		}},
 		{"bucket with another limit", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-limit", func(c *configs.Config) { c.Buckets[0].MaxConnections = 80 }))
-			n.Complains(t, "bucket-001", "different max_connections", "8 is in effect", "80")
-			old.Complains(t, "bucket-001", "different max_connections", "8 is in effect")
+			n.AwaitProblem(t, "bucket-001", "different max_connections", "8 is in effect", "80")
+			old.AwaitProblem(t, "bucket-001", "different max_connections", "8 is in effect")
 			return n
 		}},
 		{"other slot timeout", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-hold", func(c *configs.Config) { c.Limits.HoldTime = 2 * r.Hold }))
-			n.Complains(t, "hold=45s", "hold=1m30s")
+			n.AwaitProblem(t, "hold=45s", "hold=1m30s")
 			if _, why := n.Get(t, "health", "/health/ready"); !strings.Contains(why, "hold=45s") {
 				t.Errorf("it is not ready because: %s", why)
 			}
-			old.Complains(t, "other-hold", "different configuration")
+			old.AwaitProblem(t, "other-hold", "different configuration")
 			if code, h := n.Health(t); code != http.StatusServiceUnavailable {
 				t.Errorf("it serves: %+v", h.Fleet)
 			}
@@ -113,14 +113,14 @@ func TestMistakesOfANewNode(t *testing.T) {
 		}},
 		{"other failover lag", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-lag", func(c *configs.Config) { c.Limits.FailoverLag = 7 * time.Second }))
-			n.Complains(t, "this node with limits.failover_lag=7s")
-			old.Complains(t, "other-lag", "limits.failover_lag=7s", "this node with limits.failover_lag=0s")
+			n.AwaitProblem(t, "this node with limits.failover_lag=7s")
+			old.AwaitProblem(t, "other-lag", "limits.failover_lag=7s", "this node with limits.failover_lag=0s")
 			return n
 		}},
 		{"other witnesses", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-witnesses", func(c *configs.Config) { c.Limits.Witnesses = nil }))
-			n.Complains(t, "witnesses=node-1")
-			old.Complains(t, "other-witnesses", "different witnesses")
+			n.AwaitProblem(t, "witnesses=node-1")
+			old.AwaitProblem(t, "other-witnesses", "different witnesses")
 			if code, h := n.Health(t); code != http.StatusServiceUnavailable {
 				t.Errorf("it serves: %+v", h.Fleet)
 			}
@@ -140,20 +140,20 @@ func TestMistakesOfANewNode(t *testing.T) {
 			}
 		})
 	}
-	r.PeakWithin(8)
+	r.CheckPeak(8)
 }
 
 func TestKeyOfTheLedgerHoldsSomethingElse(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.Hurry() // the node waits for the slot timeout before it creates a ledger
+	r.UseShortTimings() // the node waits for the slot timeout before it creates a ledger
 	c := redis.NewClient(&redis.Options{Addr: r.Redis.Addr()})
-	defer nodetest.Closing(t, c)
+	defer nodetest.MustClose(t, c)
 	if err := c.Set(t.Context(), redisledger.Key("test"), "a cache", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
 	n := r.Start(r.Config("node-1"))
-	n.Complains(t, "Redis key contains other data")
+	n.AwaitProblem(t, "Redis key contains other data")
 	if code, h := n.Health(t); code != http.StatusServiceUnavailable || h.Status != "outside" {
 		t.Errorf("/health says %d, %s", code, h.Status)
 	}

@@ -18,7 +18,7 @@ type slotNames struct {
 	byName map[string]string
 }
 
-func (n *slotNames) of(b configs.EffectiveBucket) string {
+func (n *slotNames) ledgerName(b configs.EffectiveBucket) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	id := strings.ToLower(b.ID)
@@ -33,8 +33,8 @@ func (n *slotNames) of(b configs.EffectiveBucket) string {
 	return name
 }
 
-// keep removes the names of buckets that are not in the given list.
-func (n *slotNames) keep(all []configs.EffectiveBucket) {
+// retainOnly removes the names of buckets that are not in the given list.
+func (n *slotNames) retainOnly(all []configs.EffectiveBucket) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for id, name := range n.byID {

@@ -17,7 +17,7 @@ func TestRenamedBucketKeepsItsLimit(t *testing.T) {
 	c := r.Config("node-2")
 	c.Buckets[0].ID, c.Buckets[0].FormerID = "orders", c.Buckets[0].ID
 	renamed := r.Start(c)
-	r.Granting()
+	r.AwaitGrants()
 	l := r.Traffic("WAITFOR DELAY '00:00:00.100'")
 	first := l.Run(2*limit, 0)
 	nodetest.Eventually(t, "clients of the first use the limit", func() bool { return r.Nodes[0].InUse() == limit })
@@ -26,7 +26,7 @@ func TestRenamedBucketKeepsItsLimit(t *testing.T) {
 	testwait.Pause(t.Context(), time.Second) // let the load run on both nodes
 	second()
 	first()
-	r.PeakWithin(limit)
+	r.CheckPeak(limit)
 	if b := renamed.Slots(); b.Bucket != "orders" || b.Limit != limit {
 		t.Errorf("the node shows %+v", b)
 	}

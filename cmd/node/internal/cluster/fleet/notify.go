@@ -21,13 +21,13 @@ func (c *Calls) HandleNotices(topic string, h Handler) {
 // HandlePublic is like Handle, for a topic that is safe to serve to untrusted callers. Unlike a
 // notice, it has a reply.
 func (c *Calls) HandlePublic(topic string, h Handler) {
-	c.notices.Store(topic, true)
+	c.publicTopics.Store(topic, true)
 	c.Handle(topic, h)
 }
 
 func (c *Calls) isNotice(request []byte) bool {
 	topic, _, _ := bytes.Cut(request, []byte{0})
-	_, ok := c.notices.Load(string(topic))
+	_, ok := c.publicTopics.Load(string(topic))
 	return ok
 }
 

@@ -71,9 +71,9 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	if n := l.Failed.Load(); n > 0 {
 		t.Errorf("%d requests failed", n)
 	}
-	r.PeakWithin(limit)
+	r.CheckPeak(limit)
 	leaveUnderLoad(t, r, l)
-	r.PeakWithin(limit)
+	r.CheckPeak(limit)
 }
 
 // leaveUnderLoad shuts a node down while it and another node share the slots.
@@ -111,7 +111,7 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 // node early.
 func TestUnheardNodeFences(t *testing.T) {
 	r := nodetest.NewFleet(t, 5)
-	r.Hurry()
+	r.UseShortTimings()
 	r.StartAll("node-1")
 	n := r.Nodes[0]
 	ran := make(chan error, 1)

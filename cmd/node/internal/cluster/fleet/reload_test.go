@@ -39,8 +39,8 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	first.ReloadWith(t, withLimit(first, 10))
 	nodetest.Eventually(t, "ten are in use", func() bool { return first.InUse() == 10 })
 	t.Logf("raised: in use after %v", time.Since(up))
-	second.Complains(t, "different max_connections", "10 is in effect", "configured with 6")
-	first.Complains(t, "different max_connections", "10 is in effect")
+	second.AwaitProblem(t, "different max_connections", "10 is in effect", "configured with 6")
+	first.AwaitProblem(t, "different max_connections", "10 is in effect")
 	if code, h := second.Health(t); code != http.StatusOK || h.Status != "degraded" {
 		t.Errorf("with a conflict /health says %d, %s", code, h.Status)
 	}
@@ -49,7 +49,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 		nodetest.Eventually(t, "the conflict is over", func() bool { _, h := n.Health(t); return len(h.Fleet.Problems) == 0 })
 	}
 	stop()
-	r.PeakWithin(10)
+	r.CheckPeak(10)
 
 	// Eight clients are busy when the limit drops to 4.
 	var conns []*sql.DB
@@ -75,7 +75,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 		}
 	}
 	for _, c := range conns {
-		nodetest.Closing(t, c)
+		nodetest.MustClose(t, c)
 	}
 	down := time.Now()
 	nodetest.Eventually(t, "no more than four are open", func() bool { return r.SQL.Sessions() <= 4 })
@@ -118,12 +118,12 @@ func TestBucketThatComesBackCountsItsOldConnections(t *testing.T) {
 		return v == 1
 	})
 	for _, db := range old {
-		nodetest.Closing(t, db)
+		nodetest.MustClose(t, db)
 	}
 	if err := <-answered; err != nil {
 		t.Error(err)
 	}
-	r.PeakWithin(3)
+	r.CheckPeak(3)
 }
 
 // fleetPage checks /debug/actors for an idle fleet.
@@ -132,7 +132,7 @@ func fleetPage(t *testing.T, r *nodetest.Fleet) {
 	n := r.Nodes[0]
 	db := n.Open(t, "app1")
 	nodetest.One[int](t, db, "SELECT 1")
-	nodetest.Closing(t, db)
+	nodetest.MustClose(t, db)
 	var rep struct {
 		Fleet   *fleet.Report         `json:"fleet"`
 		Buckets []status.BucketHealth `json:"buckets"`
@@ -189,7 +189,7 @@ func TestRemovedBucketLeavesTheFleetViews(t *testing.T) {
 		c.Routes = []configs.Route{{AppName: "old", Bucket: "gone"}, {Bucket: "bucket-001"}}
 		r.Start(c)
 	}
-	r.Granting()
+	r.AwaitGrants()
 	first, second := r.Nodes[0], r.Nodes[1]
 	remove := func(n *nodetest.Node) {
 		c := *n.Config
@@ -215,7 +215,7 @@ func TestRemovedBucketLeavesTheFleetViews(t *testing.T) {
 	nodetest.One[int](t, client, "SELECT 1")
 	remove(first)
 	nodetest.Eventually(t, "the bucket is listed for the node that still uses it", func() bool { return first.Fleet().Buckets()["gone"].InUse == 1 && listed(first) == 3 })
-	nodetest.Closing(t, client)
+	nodetest.MustClose(t, client)
 	remove(second)
 	nodetest.Eventually(t, "no view lists the bucket", func() bool { return listed(first)+listed(second) == 0 })
 	if kept := first.Fleet().Report(t.Context()).Buckets; len(kept) != 1 || kept[0].Bucket != "bucket-001" {

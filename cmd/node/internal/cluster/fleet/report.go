@@ -65,8 +65,8 @@ func (f *Fleet) Members() int {
 	return n
 }
 
-// Missing returns the names of the nodes that have recently failed and not returned.
-func (f *Fleet) Missing() []string {
+// FailedNodes returns the names of the nodes that have recently failed and not returned.
+func (f *Fleet) FailedNodes() []string {
 	if g := f.gossip.Load(); g != nil {
 		return g.Missing()
 	}
@@ -83,7 +83,7 @@ func (f *Fleet) problems() []string {
 	if cause := f.slots.LedgerError(); cause != "" {
 		out = append(out, "ledger calls are failing: "+cause)
 	}
-	if text := f.strangersProblem(); text != "" {
+	if text := f.nonMembersProblem(); text != "" {
 		out = append(out, text)
 	}
 	if g := f.gossip.Load(); g != nil {
@@ -102,7 +102,7 @@ func (f *Fleet) problems() []string {
 
 // Serving reports whether the node may have backend connections, or can expect to soon.
 func (f *Fleet) Serving() bool {
-	if f.alone {
+	if f.standalone {
 		return true // a standalone node's ledger is in its own memory
 	}
 	v := f.slots.View()
@@ -120,7 +120,7 @@ func (f *Fleet) Serving() bool {
 // Lapsed reports whether the node's slot timeout has expired, so that other nodes may have stopped
 // counting it as a member. Unlike Serving it reads the clock, so it is also true immediately after
 // a frozen process resumes.
-func (f *Fleet) Lapsed() bool { return !f.alone && f.slots.Lapsed() }
+func (f *Fleet) Lapsed() bool { return !f.standalone && f.slots.Lapsed() }
 
 // Report describes the fleet, based on local state, gossip and a fresh ledger query.
 type Report struct {
@@ -174,7 +174,7 @@ func (f *Fleet) Report(ctx context.Context) *Report {
 			r.Nodes = append(r.Nodes, NodeReport{m.Name, m.ID, string(m.State), m.Addr, m.Info.Version, time.Since(m.Since)})
 		}
 	}
-	held, err := f.heldByLedger(ctx)
+	held, err := f.queryLedgerSlots(ctx)
 	if err != nil {
 		r.LedgerError = err.Error()
 	}
@@ -187,7 +187,7 @@ func (f *Fleet) Report(ctx context.Context) *Report {
 // Buckets returns each bucket's fleet-wide totals from gossip, without querying the ledger. It
 // returns nil for a standalone node.
 func (f *Fleet) Buckets() map[string]BucketReport {
-	if f.alone {
+	if f.standalone {
 		return nil
 	}
 	out, others := map[string]BucketReport{}, f.gossipedStatuses()
@@ -197,8 +197,8 @@ func (f *Fleet) Buckets() map[string]BucketReport {
 	return out
 }
 
-// heldByLedger queries the ledger for each process's slots. It returns nil if the query fails.
-func (f *Fleet) heldByLedger(ctx context.Context) (map[limits.Process]limits.Counts, error) {
+// queryLedgerSlots queries the ledger for each process's slots. It returns nil if the query fails.
+func (f *Fleet) queryLedgerSlots(ctx context.Context) (map[limits.Process]limits.Counts, error) {
 	reply, err := f.ledger.Do(ctx, limits.List{})
 	if err != nil {
 		return nil, err

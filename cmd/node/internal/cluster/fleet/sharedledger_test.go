@@ -17,6 +17,6 @@ func TestTwoFleetsWithOneName(t *testing.T) {
 	for _, n := range r.Nodes {
 		n.Fleet().Strangers.After = time.Second
 	}
-	r.Nodes[0].Complains(t, "not gossip members: other-1", "cluster_name")
-	r.Nodes[1].Complains(t, "not gossip members: node-1", "cluster_name")
+	r.Nodes[0].AwaitProblem(t, "not gossip members: other-1", "cluster_name")
+	r.Nodes[1].AwaitProblem(t, "not gossip members: node-1", "cluster_name")
 }

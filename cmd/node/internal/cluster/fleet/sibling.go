@@ -48,9 +48,9 @@ type nudge struct {
 	Message []byte         `json:"message"`
 }
 
-// nudge sends the sibling a sync hint (keeper.Nudge), addressed to the sibling or to another node.
+// sendSyncHint sends the sibling a sync hint (keeper.Nudge), addressed to the sibling or to another node.
 // Other messages are dropped, because their meaning depends on the sender.
-func (s *sibling) nudge(to limits.Process, msg []byte) {
+func (s *sibling) sendSyncHint(to limits.Process, msg []byte) {
 	if keeper.IsNudge(msg) {
 		s.link.Notify(kindNudge, nudge{to, msg})
 	}
@@ -86,7 +86,7 @@ func (f *Fleet) attachSibling(l *handover.Link, p limits.Process) {
 		return f.serveTrustedCall(ctx, string(p), request), nil
 	})
 	handle(l, kindVacate, func(_ context.Context, r vacateRequest) (any, error) {
-		f.vacateHere(r.Vacancy)
+		f.vacateLocal(r.Vacancy)
 		return nil, nil
 	})
 	f.overlap.unsettle()
@@ -149,12 +149,12 @@ func (f *Fleet) settleOtherState() {
 func (f *Fleet) SiblingEnded(cfg *configs.Config, closedAtServers bool) {
 	f.overlap.sibling.Store(nil)
 	f.settle(func() {
-		if f.alone {
+		if f.standalone {
 			f.reclaim(stateRecord{Boot: bootID(), Ports: serverPorts(cfg), KeepAlive: cfg.Pool.ServerKeepAlive}, closedAtServers)
 		} else {
 			f.reportOtherState()
 		}
-		f.declareAgain()
+		f.redeclareLimits()
 	})
 }
 
@@ -166,11 +166,11 @@ func (f *Fleet) settle(release func()) {
 	})
 }
 
-// declareAgain sends the configured limits to the keeper again. A limit that was edited before an
+// redeclareLimits sends the configured limits to the keeper again. A limit that was edited before an
 // upgrade takes effect when no session declares a different limit.
-func (f *Fleet) declareAgain() {
-	f.declaring.Lock()
-	defer f.declaring.Unlock()
+func (f *Fleet) redeclareLimits() {
+	f.declareMu.Lock()
+	defer f.declareMu.Unlock()
 	_ = f.keeper.Tell(keeper.Configure{Declared: f.declared})
 }
 
@@ -180,7 +180,7 @@ const reclaimPoll = 10 * time.Millisecond
 // reclaim removes all other sessions from the in-memory ledger. If that ledger was the sibling's, it is
 // rebuilt like a Redis that has lost its data: it grants nothing until those sessions are removed.
 func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
-	f.declareAgain() // makes the keeper call the ledger, and so notice that it is empty
+	f.redeclareLimits() // makes the keeper call the ledger, and so notice that it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
 		if err != nil || list.Status != limits.OK {

@@ -10,10 +10,10 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// strangers finds processes that share this fleet's ledger, and so its limits, but are not gossip
+// nonMemberDetector finds processes that share this fleet's ledger, and so its limits, but are not gossip
 // members. They belong to another fleet with the same gossip.cluster_name and Redis, or to the
 // other side of a partition.
-type strangers struct {
+type nonMemberDetector struct {
 	After time.Duration // how long a dead process stays in the ledger
 
 	mu    sync.Mutex
@@ -22,7 +22,7 @@ type strangers struct {
 
 // detect returns the names of processes that have been in the ledger for longer than a dead one would
 // be, and that are not gossip members.
-func (s *strangers) detect(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
+func (s *nonMemberDetector) detect(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	still := map[limits.Process]time.Time{}
@@ -46,8 +46,8 @@ func (s *strangers) detect(ledger []limits.Session, known map[limits.Process]boo
 	return names
 }
 
-// strangersProblem describes the strangers for /health, or returns "".
-func (f *Fleet) strangersProblem() string {
+// nonMembersProblem describes the strangers for /health, or returns "".
+func (f *Fleet) nonMembersProblem() string {
 	g := f.gossip.Load()
 	if g == nil {
 		return ""

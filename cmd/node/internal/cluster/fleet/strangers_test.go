@@ -9,7 +9,7 @@ import (
 )
 
 func TestStrangersInTheLedger(t *testing.T) {
-	s := strangers{After: time.Minute}
+	s := nonMemberDetector{After: time.Minute}
 	start := time.Now()
 	known := map[limits.Process]bool{"node-1#1": true}
 	ledger := []limits.Session{"node-1#1/1", "other-1#7/1", "other-1#7/2", "crashed#5/1"}

@@ -24,7 +24,7 @@ func unended(ports []int) (all, unheard int, err error) {
 		if err != nil {
 			return 0, 0, err
 		}
-		n, u, err := countUnended(f, ports)
+		n, u, err := countHalfClosed(f, ports)
 		f.Close()
 		if err != nil {
 			return 0, 0, err
@@ -34,13 +34,13 @@ func unended(ports []int) (all, unheard int, err error) {
 	return all, unheard, nil
 }
 
-// countUnended reads lines such as
+// countHalfClosed reads lines such as
 //
 //	0: 0100007F:C350 0100007F:0599 04 00000001:00000000 01:00000014 00000002 ...
 //
 // with the local and remote address, the state, queues, a timer and the retransmission count, all
 // in hexadecimal.
-func countUnended(r io.Reader, ports []int) (all, unheard int, err error) {
+func countHalfClosed(r io.Reader, ports []int) (all, unheard int, err error) {
 	const finWait1, finWait2 = "04", "05"
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {

@@ -27,7 +27,7 @@ func TestCountUnended(t *testing.T) {
    5: 0100007F:0599 0100007F:C354 04 00000000:00000000 01:00000000 00000000     0        0 0 1 0 100 0 0 10 0
 `
 	for want, ports := range map[[2]int][]int{{3, 1}: {1433, 1434}, {}: {1434}} {
-		if all, unheard, err := countUnended(strings.NewReader(table), ports); all != want[0] || unheard != want[1] || err != nil {
+		if all, unheard, err := countHalfClosed(strings.NewReader(table), ports); all != want[0] || unheard != want[1] || err != nil {
 			t.Errorf("%v: %d, %d unheard, %v, want %v", ports, all, unheard, err, want)
 		}
 	}
@@ -124,14 +124,14 @@ func TestDeathBehindACutIsReportedLater(t *testing.T) {
 	if _, err := theirs[0].Write([]byte("unread")); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "the data is there", func() bool { return unread(t, ours[0]) > 0 })
+	testwait.Until(t, "the data is there", func() bool { return unreadBytes(t, ours[0]) > 0 })
 	for i := range ours {
 		tdstest.Deafen(t, theirs[i], true)
 		ours[i].Close()
 	}
 	record := stateRecord{PID: 1 << 30, Started: 1, Boot: bootID(), Sessions: []limits.Session{"x"}, Ports: ports, KeepAlive: 5 * time.Second}
 	start := time.Now()
-	ctx := &pausing{Context: t.Context(), second: func() {
+	ctx := &pauseDetector{Context: t.Context(), second: func() {
 		tdstest.Deafen(t, theirs[1], false)
 		theirs[1].Close()
 	}}
@@ -143,21 +143,21 @@ func TestDeathBehindACutIsReportedLater(t *testing.T) {
 	}
 }
 
-// pausing is a context that lets a test detect each wait between two checks of the connections.
-type pausing struct {
+// pauseDetector is a context that lets a test detect each wait between two checks of the connections.
+type pauseDetector struct {
 	context.Context
 	pauses int
 	second func() // called when the second pause begins
 }
 
-func (p *pausing) Done() <-chan struct{} {
+func (p *pauseDetector) Done() <-chan struct{} {
 	if p.pauses++; p.pauses == 2 {
 		p.second()
 	}
 	return p.Context.Done()
 }
 
-func unread(t *testing.T, c net.Conn) int {
+func unreadBytes(t *testing.T, c net.Conn) int {
 	t.Helper()
 	raw, err := c.(*net.TCPConn).SyscallConn()
 	if err != nil {

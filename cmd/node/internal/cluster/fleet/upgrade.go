@@ -35,7 +35,7 @@ func accounting(cfg *configs.Config, names *slotNames) Accounting {
 		a.Ledger += fmt.Sprintf(" redis=%q db=%d master=%q state=%q", slices.Sorted(slices.Values(r.Seeds())), r.DB, r.MasterName, statePath(cfg))
 	}
 	for _, b := range cfg.EffectiveBuckets() {
-		a.Servers[names.of(b)] = strings.ToLower(b.Addr())
+		a.Servers[names.ledgerName(b)] = strings.ToLower(b.Addr())
 	}
 	return a
 }
@@ -77,7 +77,7 @@ type Predecessor struct {
 // first.
 func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link) Offer {
 	o := Offer{Process: f.self, Successor: limits.NewProcess(f.self.Name(), random64())}
-	if !f.alone {
+	if !f.standalone {
 		o.StateFile, o.GossipPort, o.PeerPort = f.state.path, cfg.Gossip.BindPort, cfg.Gossip.PeerPort
 	}
 	f.attachSibling(l, o.Successor)
@@ -163,7 +163,7 @@ const maxSeeds = 3
 // TakePeers opens the ports that the old process has released, and takes over its role as a witness.
 // It retries until ctx ends; meanwhile the process gets its slots from Redis alone.
 func (f *Fleet) TakePeers(ctx context.Context, c configs.Gossip, seeds []string) {
-	if f.alone {
+	if f.standalone {
 		return
 	}
 	for pause := lockRetry; ; pause = min(2*pause, 10*time.Second) {

@@ -52,16 +52,16 @@ const vacateTimeout = 2 * time.Second
 
 // vacateRequests tracks the requests between this node and the others.
 type vacateRequests struct {
-	mu       sync.Mutex
-	here     vacateGossip
-	last     uint64
-	answered []limits.Process // keys of here.Done, oldest first
-	others   map[limits.Process]vacateGossip
-	changed  chan struct{} // closed and replaced whenever another node's gossip value changes
+	mu           sync.Mutex
+	local        vacateGossip
+	last         uint64
+	acknowledged []limits.Process // keys of here.Done, oldest first
+	others       map[limits.Process]vacateGossip
+	changed      chan struct{} // closed and replaced whenever another node's gossip value changes
 }
 
 func newVacateRequests() *vacateRequests {
-	return &vacateRequests{others: map[limits.Process]vacateGossip{}, here: vacateGossip{Done: map[limits.Process]uint64{}}, changed: make(chan struct{})}
+	return &vacateRequests{others: map[limits.Process]vacateGossip{}, local: vacateGossip{Done: map[limits.Process]uint64{}}, changed: make(chan struct{})}
 }
 
 // add adds a request of this node and returns its number.
@@ -69,9 +69,9 @@ func (l *vacateRequests) add(v Vacancy, now time.Time) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last++
-	l.here.Asked = slices.DeleteFunc(l.here.Asked, func(a vacateRequest) bool { return now.Sub(a.at) > vacateRequestTTL })
-	l.here.Asked = append(l.here.Asked, vacateRequest{l.last, v, now})
-	l.here.Asked = l.here.Asked[max(0, len(l.here.Asked)-maxVacateRequests):]
+	l.local.Asked = slices.DeleteFunc(l.local.Asked, func(a vacateRequest) bool { return now.Sub(a.at) > vacateRequestTTL })
+	l.local.Asked = append(l.local.Asked, vacateRequest{l.last, v, now})
+	l.local.Asked = l.local.Asked[max(0, len(l.local.Asked)-maxVacateRequests):]
 	return l.last
 }
 
@@ -98,11 +98,11 @@ func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequ
 func (l *vacateRequests) markDone(from limits.Process, n uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.here.Done[from] = max(l.here.Done[from], n)
-	l.answered = append(slices.DeleteFunc(l.answered, func(p limits.Process) bool { return p == from }), from)
-	if len(l.answered) > maxVacateAcks {
-		delete(l.here.Done, l.answered[0])
-		l.answered = l.answered[1:]
+	l.local.Done[from] = max(l.local.Done[from], n)
+	l.acknowledged = append(slices.DeleteFunc(l.acknowledged, func(p limits.Process) bool { return p == from }), from)
+	if len(l.acknowledged) > maxVacateAcks {
+		delete(l.local.Done, l.acknowledged[0])
+		l.acknowledged = l.acknowledged[1:]
 	}
 }
 
@@ -131,19 +131,19 @@ func (l *vacateRequests) encode() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		b, err := json.Marshal(l.here)
+		b, err := json.Marshal(l.local)
 		switch {
 		case err != nil:
 			return []byte("{}") // unreachable
 		case len(b)+len(vacateKey) <= gossip.MaxEntry:
 			return b
-		case len(l.here.Asked) > 1:
-			l.here.Asked = l.here.Asked[1:]
-		case len(l.answered) > 0:
-			delete(l.here.Done, l.answered[0])
-			l.answered = l.answered[1:]
+		case len(l.local.Asked) > 1:
+			l.local.Asked = l.local.Asked[1:]
+		case len(l.acknowledged) > 0:
+			delete(l.local.Done, l.acknowledged[0])
+			l.acknowledged = l.acknowledged[1:]
 		default:
-			l.here.Asked = nil
+			l.local.Asked = nil
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (f *Fleet) vacateFor(ctx context.Context, from limits.Process, value []byte
 			if ctx.Err() != nil {
 				return
 			}
-			f.vacateHere(a.Vacancy)
+			f.vacateLocal(a.Vacancy)
 			f.vacateSibling(a.Vacancy)
 			f.vacating.markDone(from, a.N)
 		}
@@ -188,7 +188,7 @@ func (f *Fleet) VacatingNodes() int {
 // after a timeout.
 func (f *Fleet) Vacate(v Vacancy) {
 	f.vacateSibling(v)
-	alive := f.others()
+	alive := f.livePeers()
 	if len(alive) == 0 {
 		return
 	}

@@ -28,7 +28,7 @@ func TestVacateRequests(t *testing.T) {
 	}
 	for range 2 { // gossip delivers duplicates
 		for _, a := range does.receive("me", asks.encode()) {
-			if a.Database != "app1" || a.Address != "db:1433" || does.here.Done["me"] != 0 {
+			if a.Database != "app1" || a.Address != "db:1433" || does.local.Done["me"] != 0 {
 				t.Errorf("asked for %+v", a)
 			}
 			does.markDone("me", a.N)

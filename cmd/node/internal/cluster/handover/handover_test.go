@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func linked(t *testing.T) (a, b *Link) {
+func newLinkPair(t *testing.T) (a, b *Link) {
 	t.Helper()
 	near, far := net.Pipe()
 	a, b = NewLink(near), NewLink(far)
@@ -28,7 +28,7 @@ func linked(t *testing.T) (a, b *Link) {
 }
 
 func TestCalls(t *testing.T) {
-	a, b := linked(t)
+	a, b := newLinkPair(t)
 	b.Handle("double", func(_ context.Context, request json.RawMessage) (any, error) {
 		var n int
 		err := json.Unmarshal(request, &n)
@@ -53,7 +53,7 @@ func TestCalls(t *testing.T) {
 // A process that fails reports why and exits. The caller must get that reason, not ErrClosed.
 func TestResultOfTheLastStepArrives(t *testing.T) {
 	for range 100 {
-		a, b := linked(t)
+		a, b := newLinkPair(t)
 		go func() {
 			if done, err := b.Await(t.Context(), "prepare", nil); err == nil {
 				done(errors.New("port in use"))
@@ -70,7 +70,7 @@ func TestResultOfTheLastStepArrives(t *testing.T) {
 }
 
 func TestStepReportsWhyItWasGivenUp(t *testing.T) {
-	a, _ := linked(t)
+	a, _ := newLinkPair(t)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	tooLate := errors.New("too late")
 	cancel(tooLate)

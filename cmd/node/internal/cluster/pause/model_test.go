@@ -203,7 +203,7 @@ func (m *model) operate() {
 			}
 		}
 	default:
-		o := Resume{Pause: database(tenant), Force: m.rng.IntN(2) == 0}
+		o := ResumeCommand{Pause: database(tenant), Force: m.rng.IntN(2) == 0}
 		// The operator gives the bucket with TO, and omits it only if this node's mapping is correct.
 		if m.rng.IntN(2) == 0 || n.sessions.Routing.Load().HomeOf(o.Pause).Bucket != m.home[tenant] {
 			o.To = m.home[tenant]
@@ -293,7 +293,7 @@ func (m *model) rejoin(box *machine) {
 	m.connect(box, nil)
 	for _, n := range box.procs {
 		if n.unlisted {
-			n.Doubt()
+			n.Invalidate()
 			n.unlisted = false
 		}
 	}
@@ -373,7 +373,7 @@ func (m *model) heal() {
 	m.wait()
 	var failed error
 	for _, tenant := range modelTenants {
-		o := Resume{Pause: database(tenant)}
+		o := ResumeCommand{Pause: database(tenant)}
 		if m.copying[tenant] && m.copied[tenant] {
 			o.To = m.home[tenant]
 		}

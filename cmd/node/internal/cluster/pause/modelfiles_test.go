@@ -105,7 +105,7 @@ func (m *filesModel) restart(i int, f files) {
 	}
 	n := &filesNode{testNode: m.start(fmt.Sprint("n", i)), loggedIn: map[string]func(string, string){}}
 	n.monitor = agreement.Monitor{Table: func() *routing.Table { return n.table }, CallAll: n.CallAll, Log: slog.New(slog.DiscardHandler)}
-	n.Handle(agreement.Topic, n.monitor.Answer)
+	n.Handle(agreement.Topic, n.monitor.ServeDigest)
 	n.load(f)
 	n.polled()
 	m.fleet[i] = n
@@ -139,7 +139,7 @@ func (m *filesModel) step() {
 		wantError(m.t, m.fleet[1].pause(p), "")
 		f.listedBy[tenant] = bucket
 		m.deploy("move", f)
-		wantError(m.t, m.fleet[1].resumeAs(Resume{Pause: p, To: modelBuckets[bucket], Force: true}), "")
+		wantError(m.t, m.fleet[1].resumeAs(ResumeCommand{Pause: p, To: modelBuckets[bucket], Force: true}), "")
 	case 1:
 		f.host[bucket]++
 		m.deploy("address", f)
@@ -185,7 +185,7 @@ func (m *filesModel) check() {
 	for _, n := range m.fleet {
 		n.monitor.Poll(m.t.Context(), before)
 		n.monitor.Poll(m.t.Context(), m.now)
-		switch report := agreement.Describe(n.monitor.Lasting()); {
+		switch report := agreement.Describe(n.monitor.PersistentDifferences()); {
 		case split != "" && report == "":
 			m.fail("writes to %s reach two servers, but %s reports nothing", split, n.name)
 		case equal && report != "":

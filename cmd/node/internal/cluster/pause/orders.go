@@ -19,8 +19,8 @@ const (
 	maxName = 128
 )
 
-// Node is one node's result of a command.
-type Node struct {
+// NodeResult is one node's result of a command.
+type NodeResult struct {
 	Name string
 	session.PausedClients
 	Bucket  string // where the node routes the database; "" if nowhere, or if the pause is not of a database
@@ -53,8 +53,8 @@ func check(p session.Pause) error {
 	return nil
 }
 
-// Order is a PAUSE command.
-type Order struct {
+// Command is a PAUSE command.
+type Command struct {
 	session.Pause
 	By    string
 	Wait  time.Duration // how long to wait for running requests and open transactions
@@ -63,11 +63,11 @@ type Order struct {
 
 // Pause puts a pause in force on all nodes, and waits up to o.Wait until none of its clients runs a
 // request or has an open transaction. It may be repeated. An error says whether the pause is in force.
-func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
+func (p *Pauses) Pause(ctx context.Context, o Command) ([]NodeResult, error) {
 	if err := check(o.Pause); err != nil {
 		return nil, err
 	}
-	from, err := p.origin(ctx, o)
+	from, err := p.sourceBucket(ctx, o)
 	var warning string
 	if errors.Is(err, errOnlyFallback) {
 		warning = err.Error()
@@ -78,7 +78,7 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 		return nil, err
 	}
 	request, _ := json.Marshal(pauseRequest{p.snapshot().pauses, o.Pause, o.Wait})
-	var nodes []Node
+	var nodes []NodeResult
 	var problems []string
 	for _, r := range p.call(ctx, o.Wait+replyTimeout, topicPause, request) {
 		var reply pauseReply
@@ -87,7 +87,7 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 		} else if reply.Active > 0 {
 			problems = append(problems, fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", r.Node, reply.Active, reply.Example))
 		}
-		nodes = append(nodes, Node{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Warning: warning})
+		nodes = append(nodes, NodeResult{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Warning: warning})
 	}
 	if len(problems) > 0 {
 		return nil, fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
@@ -95,10 +95,10 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 	return nodes, nil
 }
 
-// origin returns the bucket from which a tenant may be about to move, or "" if that is uncertain.
+// sourceBucket returns the bucket from which a tenant may be about to move, or "" if that is uncertain.
 // Moving a database needs all nodes, so pausing a database fails if a node does not respond. Other
 // pauses are useful even on only some nodes.
-func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
+func (p *Pauses) sourceBucket(ctx context.Context, o Command) (string, error) {
 	switch o.Kind {
 	case session.PauseDatabase:
 	case session.PauseUser:
@@ -107,12 +107,12 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	default:
 		return "", nil
 	}
-	s := survey{silent: fleet.Failures(p.exchange(ctx, replyTimeout, o.Pause).results)}
-	if s.silent == "" {
+	s := survey{unresponsive: fleet.Failures(p.exchange(ctx, replyTimeout, o.Pause).results)}
+	if s.unresponsive == "" {
 		s = p.survey(ctx, o.Pause, true)
 	}
-	if s.silent != "" {
-		return "", fmt.Errorf("not all nodes can confirm the pause: %s", s.silent)
+	if s.unresponsive != "" {
+		return "", fmt.Errorf("not all nodes can confirm the pause: %s", s.unresponsive)
 	}
 	if s.disagreement() != nil {
 		return "", nil //nolint:nilerr // some node knows the name, and RESUME records its bucket
@@ -124,7 +124,7 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
 
 // checkName returns an error if a tenant is not known to exist, because its name may be a typo.
-func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
+func (p *Pauses) checkName(o Command, find func(string) (bool, string), mayHaveClients func() bool) error {
 	r := p.snapshot()
 	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.inForce(o.Pause) {
 		return nil
@@ -144,7 +144,7 @@ func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveCli
 
 // begin stores a pause. A repeated PAUSE gets a new serial number, because a node that the fleet has
 // since excluded may have resumed the earlier pause.
-func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
+func (p *Pauses) begin(ctx context.Context, o Command, from string) error {
 	err := p.update(ctx, record{})
 	r, now := p.snapshot(), time.Now().UTC()
 	_, recorded := r.moves.home(o.Pause)
@@ -155,8 +155,8 @@ func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
 	}
 	switch e.Serial = r.nextSerial(o.Pause, now.UnixMilli()); {
 	case err != nil, repeated:
-	case r.pauses.activeCount() >= Max:
-		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", Max)
+	case r.pauses.activeCount() >= MaxPauses:
+		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", MaxPauses)
 	case o.Kind == session.PauseDatabase && !recorded && r.moves.recorded >= MaxMoves:
 		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
 	}

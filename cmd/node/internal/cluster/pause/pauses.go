@@ -43,29 +43,29 @@ type Options struct {
 
 // Pauses is a node's copy of the fleet's pauses and moves. It is safe for concurrent use.
 type Pauses struct {
-	o         Options
-	store     sharedStore
-	copy      localCopy
-	misrouted misrouted
-	record    atomic.Pointer[record]
-	recordMu  sync.Mutex // serializes writers of record
+	o           Options
+	store       sharedStore
+	copy        localCopy
+	quarantines quarantineCache
+	record      atomic.Pointer[record]
+	recordMu    sync.Mutex // serializes writers of record
 
-	current      atomic.Bool // the node's copy of the pauses and moves is known to be up to date
-	mu           sync.Mutex
-	doubts       uint64    // how often the record was marked as possibly outdated
-	failure      error     // the error of the last attempt to bring the record up to date
-	waitingSince time.Time // when this node began to wait only for unresponsive nodes, to bring its record up to date
+	current         atomic.Bool // the node's copy of the pauses and moves is known to be up to date
+	mu              sync.Mutex
+	unverifiedCount uint64    // how often the record was marked as possibly outdated
+	failure         error     // the error of the last attempt to bring the record up to date
+	waitingSince    time.Time // when this node began to wait only for unresponsive nodes, to bring its record up to date
 }
 
 const (
-	// pollEvery is how often the store is read. A node that is not up to date checks every eagerPoll
+	// pollInterval is how often the store is read. A node that is not up to date checks every catchUpPollInterval
 	// whether it has joined the fleet, and retries unresponsive nodes after retryAfter.
-	pollEvery, retryAfter, eagerPoll = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
+	pollInterval, retryAfter, catchUpPollInterval = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
 	// repairTimeout is how long this node waits for unreachable nodes to repair the store.
-	repairTimeout = 5 * pollEvery
+	repairTimeout = 5 * pollInterval
 )
 
-var errSilentPeers = errors.New("waiting for other nodes, because Redis may have lost data")
+var errUnresponsivePeers = errors.New("waiting for other nodes, because Redis may have lost data")
 
 // Attach connects Pauses to its node. Doubt may be called before Attach. A standalone node reads
 // its pauses now; a fleet member reads them in Run.
@@ -87,17 +87,17 @@ func (p *Pauses) Attach(o Options) error {
 	o.Fleet.Handle(topicPause, p.handlePause)
 	o.Fleet.Handle(topicRoutes, p.handleRoutes)
 	if !o.Fleet.Alone() {
-		p.Doubt()
-		o.Sessions.WatchMembership(p.lapsed)
+		p.Invalidate()
+		o.Sessions.WatchMembership(p.checkSlotsExpired)
 		return nil
 	}
 	p.current.Store(true)
 	return p.update(ctx, record{})
 }
 
-// Doubt marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
+// Invalidate marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
 // fleet. The node may have missed a pause, so no request runs until it has joined and read the pauses again.
-func (p *Pauses) Doubt() {
+func (p *Pauses) Invalidate() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.markUnverified()
@@ -105,7 +105,7 @@ func (p *Pauses) Doubt() {
 
 // markUnverified marks the record as possibly outdated. mu must be held.
 func (p *Pauses) markUnverified() {
-	p.doubts++
+	p.unverifiedCount++
 	p.waitingSince = time.Time{}
 	p.current.Store(false)
 	if p.o.Sessions != nil {
@@ -113,9 +113,9 @@ func (p *Pauses) markUnverified() {
 	}
 }
 
-// lapsed reports whether other nodes may have excluded this one, and if so marks the record as possibly
+// checkSlotsExpired reports whether other nodes may have excluded this one, and if so marks the record as possibly
 // outdated. A process that was frozen would otherwise run requests before it detects its exclusion.
-func (p *Pauses) lapsed() bool {
+func (p *Pauses) checkSlotsExpired() bool {
 	if !p.o.Fleet.Lapsed() {
 		return false
 	}
@@ -127,10 +127,10 @@ func (p *Pauses) lapsed() bool {
 	return true
 }
 
-func (p *Pauses) isCurrent() bool { return !p.lapsed() && p.current.Load() }
+func (p *Pauses) isCurrent() bool { return !p.checkSlotsExpired() && p.current.Load() }
 
-// Unready returns why the node must not serve clients, "" if it may.
-func (p *Pauses) Unready() string {
+// NotReadyReason returns why the node must not serve clients, "" if it may.
+func (p *Pauses) NotReadyReason() string {
 	if p.current.Load() {
 		return ""
 	}
@@ -150,14 +150,14 @@ func (p *Pauses) Run(ctx context.Context) {
 			if member {
 				tried = doubts
 			}
-			due = time.Now().Add(pollEvery)
-			if err := p.poll(ctx); errors.Is(err, errSilentPeers) {
+			due = time.Now().Add(pollInterval)
+			if err := p.poll(ctx); errors.Is(err, errUnresponsivePeers) {
 				due = time.Now().Add(retryAfter)
 			}
 		}
 		wait := time.Until(due)
 		if !p.current.Load() {
-			wait = eagerPoll
+			wait = catchUpPollInterval
 		}
 		select {
 		case <-ctx.Done():
@@ -171,9 +171,9 @@ func (p *Pauses) Run(ctx context.Context) {
 // that PAUSE would call. A member cannot miss a pause: it either reads it from the store or receives the call.
 func (p *Pauses) membership() (doubts uint64, member bool) {
 	p.mu.Lock()
-	doubts = p.doubts
+	doubts = p.unverifiedCount
 	p.mu.Unlock()
-	return doubts, !p.lapsed() && p.o.Fleet.Serving()
+	return doubts, !p.checkSlotsExpired() && p.o.Fleet.Serving()
 }
 
 // poll reads the store, and queries other nodes if that is not enough. It returns an error if the
@@ -194,7 +194,7 @@ func (p *Pauses) poll(ctx context.Context) error {
 	if member {
 		p.settleInherited(ctx)
 	}
-	p.misrouted.logChanges(p.o.Log, p.quarantinedTenants())
+	p.quarantines.logChanges(p.o.Log, p.quarantinedTenants())
 	for _, e := range p.snapshot().pauses {
 		if !e.Resumed && e.Kind == session.PauseDatabase {
 			p.o.KeepVacant(e.Name)
@@ -212,23 +212,23 @@ func (p *Pauses) poll(ctx context.Context) error {
 func (p *Pauses) finishCatchUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if doubts != p.doubts {
+	if doubts != p.unverifiedCount {
 		return nil
 	}
 	switch {
-	case peers.current > 0, peers.unsupported > 0 && peers.behind+peers.silent == 0:
+	case peers.current > 0, peers.unsupported > 0 && peers.outdated+peers.unresponsive == 0:
 	case storeErr != nil:
-		if err, p.waitingSince = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errSilentPeers) {
+		if err, p.waitingSince = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errUnresponsivePeers) {
 			p.o.Log.Warn("failed to read the fleet's pauses; not serving clients", "err", err)
 		}
-	case peers.silent == 0:
+	case peers.unresponsive == 0:
 	case p.waitingSince.IsZero():
 		p.waitingSince = time.Now()
 		fallthrough
 	case time.Since(p.waitingSince) < repairTimeout:
-		err = errSilentPeers
+		err = errUnresponsivePeers
 	default:
-		p.o.Log.Warn("other nodes did not answer; relying on the pauses and moves in Redis", "nodes", peers.silent)
+		p.o.Log.Warn("other nodes did not answer; relying on the pauses and moves in Redis", "nodes", peers.unresponsive)
 	}
 	if p.failure = err; err == nil {
 		p.o.Sessions.DoubtPauses(nil)

@@ -47,17 +47,17 @@ func TestNodeIsNotReadyUntilItKnowsThePauses(t *testing.T) {
 	wantError(t, a.pause(app1), "")
 	b := w.start("b")
 	a.err, b.noStore = fleet.ErrUnreachable, true
-	if why := b.polled().Unready(); !strings.Contains(why, "no Redis") {
+	if why := b.polled().NotReadyReason(); !strings.Contains(why, "no Redis") {
 		t.Fatalf("without Redis and peers: %q", why)
 	}
-	if a.err = nil; b.polled().Unready() != "" {
-		t.Fatal(b.Unready())
+	if a.err = nil; b.polled().NotReadyReason() != "" {
+		t.Fatal(b.NotReadyReason())
 	}
 	wantPaused(t, 1, b)
 
-	before := b.doubts
-	b.Doubt()
-	if b.finishCatchUp(before, nil, peerCounts{current: 1}) != nil || b.Unready() == "" {
+	before := b.unverifiedCount
+	b.Invalidate()
+	if b.finishCatchUp(before, nil, peerCounts{current: 1}) != nil || b.NotReadyReason() == "" {
 		t.Error("a read from before the node was fenced counts")
 	}
 }
@@ -72,8 +72,8 @@ func TestNodeDoesNotTrustAnEmptyStoreWhilePeersAreSilent(t *testing.T) {
 		wantWrites(t, "", b.polled(), b.polled())
 		testwait.Pause(t.Context(), repairTimeout)
 		a.polled()
-		if b.polled().Unready() != "" || b.writesTo("app2") != "old" {
-			t.Errorf("a node that cannot call its peers never serves: %s", b.Unready())
+		if b.polled().NotReadyReason() != "" || b.writesTo("app2") != "old" {
+			t.Errorf("a node that cannot call its peers never serves: %s", b.NotReadyReason())
 		}
 		wantWrites(t, "", b)
 	})
@@ -85,10 +85,10 @@ func TestPauseOfAnUnknownDatabase(t *testing.T) {
 	typo := database("pap1")
 	wantError(t, a.pause(typo), `no client uses it (did you mean "app1"?)`)
 	wantPaused(t, 0, a, b)
-	_, err := a.Pause(t.Context(), Order{Pause: typo, Force: true})
+	_, err := a.Pause(t.Context(), Command{Pause: typo, Force: true})
 	wantError(t, err, "")
 	wantError(t, b.pause(typo), "") // PAUSE may be repeated
-	wantError(t, a.resumeAs(Resume{Pause: typo}), "")
+	wantError(t, a.resumeAs(ResumeCommand{Pause: typo}), "")
 	wantError(t, b.pause(typo), "") // FORCE is not needed again, because an operator has confirmed the name
 	b.routeTo("new")
 	wantError(t, a.pause(database("only on b")), "")
@@ -113,12 +113,12 @@ func TestResumeWithoutTheStore(t *testing.T) {
 func TestStateIsBounded(t *testing.T) {
 	w := &world{t: t}
 	var s state
-	for i := range Max + 2*maxResumed {
-		s = append(s, entry{Pause: session.Pause{Kind: session.PauseUser, Name: fmt.Sprint(i)}, Serial: int64(i), Resumed: i >= Max, At: time.Unix(0, 0)})
+	for i := range MaxPauses + 2*maxResumed {
+		s = append(s, entry{Pause: session.Pause{Kind: session.PauseUser, Name: fmt.Sprint(i)}, Serial: int64(i), Resumed: i >= MaxPauses, At: time.Unix(0, 0)})
 	}
 	w.pauses = s.encode()
 	a := w.start("a").polled()
-	if got := a.snapshot().pauses; len(got) != Max+maxResumed || got.activeCount() != Max || compareEntries(got[len(got)-1], s[len(s)-1]) != 0 {
+	if got := a.snapshot().pauses; len(got) != MaxPauses+maxResumed || got.activeCount() != MaxPauses || compareEntries(got[len(got)-1], s[len(s)-1]) != 0 {
 		t.Errorf("%d entries, %d paused", len(got), got.activeCount())
 	}
 	wantError(t, a.pause(app1), "the limit")

@@ -122,10 +122,10 @@ func (p *Pauses) exchange(ctx context.Context, within time.Duration, about sessi
 
 // peerCounts counts the other nodes by their result in an exchange.
 type peerCounts struct {
-	current     int // nodes that responded, and are up to date
-	behind      int // nodes that responded, but may be outdated
-	unsupported int // nodes that are too old or untrusted, and so cannot have confirmed a pause
-	silent      int
+	current      int // nodes that responded, and are up to date
+	outdated     int // nodes that responded, but may be outdated
+	unsupported  int // nodes that are too old or untrusted, and so cannot have confirmed a pause
+	unresponsive int
 }
 
 func (a exchangeResults) peers() (n peerCounts) {
@@ -136,11 +136,11 @@ func (a exchangeResults) peers() (n peerCounts) {
 			n.unsupported++
 		case errors.Is(r.Err, fleet.ErrNodesUnknown):
 		case r.Err != nil:
-			n.silent++
+			n.unresponsive++
 		case a.replies[i].Current:
 			n.current++
 		default:
-			n.behind++
+			n.outdated++
 		}
 	}
 	return n

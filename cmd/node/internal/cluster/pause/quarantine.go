@@ -20,8 +20,8 @@ type quarantinedTenant struct {
 	why    string
 }
 
-// misrouted caches the comparison of all moves with the mapping.
-type misrouted struct {
+// quarantineCache caches the comparison of all moves with the mapping.
+type quarantineCache struct {
 	mu      sync.Mutex
 	routing *session.Routing
 	digest  uint64
@@ -29,7 +29,7 @@ type misrouted struct {
 	logged  map[session.Pause]bool
 }
 
-func (c *misrouted) find(routing *session.Routing, all moves) []quarantinedTenant {
+func (c *quarantineCache) find(routing *session.Routing, all moves) []quarantinedTenant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.routing != routing || c.digest != all.digest {
@@ -50,7 +50,7 @@ func (c *misrouted) find(routing *session.Routing, all moves) []quarantinedTenan
 // maxLogged bounds the log lines about tenants that are quarantined at the same time.
 const maxLogged = 10
 
-func (c *misrouted) logChanges(log *slog.Logger, held []quarantinedTenant) {
+func (c *quarantineCache) logChanges(log *slog.Logger, held []quarantinedTenant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, lines := make(map[session.Pause]bool, len(held)), 0
@@ -75,7 +75,7 @@ func (p *Pauses) quarantinedTenants() []quarantinedTenant {
 		paused[e.Key()] = !e.Resumed
 	}
 	routing := p.o.Sessions.Routing.Load()
-	all := slices.Clone(p.misrouted.find(routing, r.moves))
+	all := slices.Clone(p.quarantines.find(routing, r.moves))
 	for tenant, who := range p.o.Sessions.Stranded() {
 		m := r.moves.byTenant[tenant]
 		if why := routing.Strands(who, m.Pause, m.Home); m.Bucket != "" && why != "" && routing.Misroutes(m.Pause, m.Home) == "" {
@@ -103,7 +103,7 @@ func (p *Pauses) List() (all []Status) {
 			all = append(all, Status{Kind: e.Kind, Name: e.Name, By: e.By, Since: e.At})
 		}
 	}
-	for _, t := range held[:min(len(held), Max)] {
+	for _, t := range held[:min(len(held), MaxPauses)] {
 		all = append(all, Status{Kind: t.Kind, Name: t.Name, By: t.By, Since: t.At, Problem: t.why + ": correct the mapping and reload, or run FORGET MOVE if the record is wrong"})
 	}
 	return all
@@ -166,7 +166,7 @@ func (p *Pauses) settleInherited(ctx context.Context) {
 	var open []move
 	var logins []session.Client
 	for _, m := range r.moves.byTenant {
-		if m.unsettled() && len(open) < Max && !r.pauses.inForce(m.Pause) {
+		if m.unsettled() && len(open) < MaxPauses && !r.pauses.inForce(m.Pause) {
 			open, logins = append(open, m), append(logins, session.LoginOf(m.Pause))
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-// Resume is a RESUME command.
-type Resume struct {
+// ResumeCommand is a RESUME command.
+type ResumeCommand struct {
 	session.Pause
 	By    string
 	To    string // the tenant's new bucket; if empty, the mapping decides
@@ -25,7 +25,7 @@ type Resume struct {
 //
 // A fleet does not need its store for this. The pause is on all nodes, and on each it ends only
 // together with the move, so a RESUME that is lost leaves the tenant paused.
-func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
+func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, error) {
 	storeErr := p.update(ctx, record{})
 	if storeErr != nil && p.o.Fleet.Alone() {
 		return nil, fmt.Errorf("the stored pauses could not be read: %w", storeErr)
@@ -37,7 +37,7 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	r := p.snapshot()
 	last, known := r.pauses.find(o.Pause)
 	if !known || last.Resumed {
-		return alreadyResumed(o, r, a, known)
+		return handleRepeatedResume(o, r, a, known)
 	}
 	// A tenant's RESUME gets the pause's serial number plus one, so it ends only this pause, however late
 	// it arrives. Other kinds of pause get a new, highest number: the oldest entries are dropped first,
@@ -93,7 +93,7 @@ func formerLocations(routing *session.Routing, was session.Home, from string, ho
 }
 
 // checkClients returns an error if the record of a move would quarantine a connected client.
-func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) error {
+func (p *Pauses) checkClients(ctx context.Context, o ResumeCommand, home session.Home) error {
 	if o.Force || home.Bucket == "" {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) 
 
 // mayHaveMoved reports whether the tenant may have moved during the pause. A move is recorded unless the
 // tenant certainly stayed; without a record, its mapping remains free to change.
-func (o Resume) mayHaveMoved(pause entry, home session.Home) bool {
+func (o ResumeCommand) mayHaveMoved(pause entry, home session.Home) bool {
 	if o.Kind == session.PauseUser { // most users are not routed by their name
 		return o.To != "" || pause.From != "" && pause.From != home.Bucket
 	}
@@ -125,7 +125,7 @@ func mappingChanged(home session.Home, pause entry) bool {
 }
 
 // destination compares the mappings of the nodes, and returns where the tenant is now.
-func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (session.Home, error) {
+func (p *Pauses) destination(ctx context.Context, o ResumeCommand, pause entry) (session.Home, error) {
 	routing := p.o.Sessions.Routing.Load()
 	home := routing.HomeOf(o.Pause)
 	if o.Force && o.To != "" {
@@ -140,8 +140,8 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 		return home, nil
 	}
 	s := p.survey(ctx, o.Pause, !o.Force)
-	if s.silent != "" && !o.Force {
-		return home, fmt.Errorf("the mapping of some nodes is unknown: %s. Wait for these nodes, or add FORCE", s.silent)
+	if s.unresponsive != "" && !o.Force {
+		return home, fmt.Errorf("the mapping of some nodes is unknown: %s. Wait for these nodes, or add FORCE", s.unresponsive)
 	}
 	if p.o.Sessions.Routing.Load().HomeOf(o.Pause) != home {
 		return home, errors.New("the mapping of this node has just changed. Repeat the command")
@@ -157,9 +157,9 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 	return home, nil
 }
 
-// alreadyResumed handles a RESUME for which no pause is in force. It never changes a record: a
+// handleRepeatedResume handles a RESUME for which no pause is in force. It never changes a record: a
 // script that repeats the command must not approve an outdated mapping.
-func alreadyResumed(o Resume, r record, a exchangeResults, known bool) ([]Node, error) {
+func handleRepeatedResume(o ResumeCommand, r record, a exchangeResults, known bool) ([]NodeResult, error) {
 	home, recorded := r.moves.home(o.Pause)
 	if o.To != "" && !strings.EqualFold(o.To, home.Bucket) {
 		return nil, fmt.Errorf("it is not paused, and no move to bucket %s is recorded; run PAUSE first", o.To)
@@ -176,9 +176,9 @@ func alreadyResumed(o Resume, r record, a exchangeResults, known bool) ([]Node, 
 	return nodes, nil
 }
 
-func (a exchangeResults) nodes(bucket string, recorded bool) (nodes []Node) {
+func (a exchangeResults) nodes(bucket string, recorded bool) (nodes []NodeResult) {
 	for i, r := range a.results {
-		nodes = append(nodes, Node{Name: r.Node, Bucket: bucket, Recorded: recorded, Held: a.replies[i].Held, Err: r.Err})
+		nodes = append(nodes, NodeResult{Name: r.Node, Bucket: bucket, Recorded: recorded, Held: a.replies[i].Held, Err: r.Err})
 	}
 	return nodes
 }
@@ -199,7 +199,7 @@ func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (
 	if err := p.update(ctx, record{moves: moves{}.with(cleared...)}); err != nil {
 		return 0, fmt.Errorf("the change could not be stored: %w", err)
 	}
-	if len(cleared) <= Max { // a longer list might not fit into a call, so nodes read it from the store instead
+	if len(cleared) <= MaxPauses { // a longer list might not fit into a call, so nodes read it from the store instead
 		p.exchange(ctx, storeTimeout, session.Pause{}, cleared...)
 	}
 	return len(cleared), nil

@@ -67,22 +67,22 @@ func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []sessi
 type survey struct {
 	// logins begins with a synthetic login in which only the paused name is set. The logins of
 	// connected clients follow, because routes may depend on other fields too.
-	logins  []session.Client
-	replies []routesReply
-	silent  string
+	logins       []session.Client
+	replies      []routesReply
+	unresponsive string
 }
 
 func (p *Pauses) survey(ctx context.Context, pause session.Pause, withClients bool) (s survey) {
 	s.logins = []session.Client{session.LoginOf(pause)}
 	if withClients {
-		if s.replies, s.silent = p.routes(ctx, pause, nil); s.silent != "" {
-			return survey{silent: s.silent}
+		if s.replies, s.unresponsive = p.routes(ctx, pause, nil); s.unresponsive != "" {
+			return survey{unresponsive: s.unresponsive}
 		}
 		for _, r := range s.replies {
 			s.logins = append(s.logins, r.Logins...)
 		}
 	}
-	s.replies, s.silent = p.routes(ctx, pause, s.logins)
+	s.replies, s.unresponsive = p.routes(ctx, pause, s.logins)
 	return s
 }
 

@@ -16,8 +16,8 @@ import (
 
 // Limits on the number of entries in a state.
 const (
-	// Max is the number of pauses that can be in force at a time.
-	Max = 256
+	// MaxPauses is the number of pauses that can be in force at a time.
+	MaxPauses = 256
 	// maxResumed is how many ended pauses are remembered, for nodes that missed their end.
 	maxResumed = 256
 )

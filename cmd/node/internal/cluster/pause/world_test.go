@@ -149,17 +149,17 @@ func database(name string) session.Pause {
 var app1 = database("app1")
 
 func (n *testNode) pause(p session.Pause) error {
-	_, err := n.Pause(n.world.t.Context(), Order{Pause: p, By: "ops"})
+	_, err := n.Pause(n.world.t.Context(), Command{Pause: p, By: "ops"})
 	return err
 }
 
-func (n *testNode) resumeAs(o Resume) error {
+func (n *testNode) resumeAs(o ResumeCommand) error {
 	_, err := n.Resume(n.world.t.Context(), o)
 	return err
 }
 
 func (n *testNode) resume(force bool) error {
-	return n.resumeAs(Resume{Pause: database("APP1 "), By: "ops", Force: force})
+	return n.resumeAs(ResumeCommand{Pause: database("APP1 "), By: "ops", Force: force})
 }
 
 // move moves app1 to a bucket on the given nodes.
@@ -193,7 +193,7 @@ func wantWrites(t *testing.T, bucket string, nodes ...*testNode) {
 	t.Helper()
 	for _, n := range nodes {
 		if got := n.writesTo("app1"); got != bucket {
-			t.Fatalf("%s writes to %q, want %q: %v, %s", n.name, got, bucket, n.List(), n.Unready())
+			t.Fatalf("%s writes to %q, want %q: %v, %s", n.name, got, bucket, n.List(), n.NotReadyReason())
 		}
 	}
 }

@@ -135,12 +135,12 @@ func (a acl) checkProtected(path string, trusted []string, name func(string) str
 		return err
 	}
 	if sids := a.untrustedWriters(trusted); sids != nil {
-		return fmt.Errorf("%s can be changed by %s; review its content, and %s", path, names(sids, name), revocation(path, sids))
+		return fmt.Errorf("%s can be changed by %s; review its content, and %s", path, joinAccountNames(sids, name), revocation(path, sids))
 	}
 	return nil
 }
 
-func names(sids []string, name func(string) string) string {
+func joinAccountNames(sids []string, name func(string) string) string {
 	var all []string
 	for _, sid := range sids {
 		all = append(all, name(sid))

@@ -17,10 +17,10 @@ const (
 
 // file is a log file with its rotated copies (parts). After any failure, the next write opens it again.
 type file struct {
-	path    string
-	maxSize int64
-	keep    int
-	rename  func(from, to string) error
+	path            string
+	maxSize         int64
+	maxRotatedFiles int
+	rename          func(from, to string) error
 
 	f         *os.File // nil if closed
 	size      int64
@@ -29,7 +29,7 @@ type file struct {
 }
 
 func newFile(path string, maxSize int64, keep int) file {
-	return file{path: path, maxSize: maxSize, keep: keep, rename: os.Rename}
+	return file{path: path, maxSize: maxSize, maxRotatedFiles: keep, rename: os.Rename}
 }
 
 // write appends p. If the file cannot be rotated, it may grow to twice its size
@@ -107,7 +107,7 @@ func (l *file) rotate() error {
 			return err
 		}
 	}
-	for _, old := range parts[:max(len(parts)+1-l.keep, 0)] {
+	for _, old := range parts[:max(len(parts)+1-l.maxRotatedFiles, 0)] {
 		_ = os.Remove(old) // if a viewer has it open, the next rotation tries again
 	}
 	return nil

@@ -43,7 +43,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	if len(w.pending)+len(p) > maxPending {
-		w.dropped += lines(p)
+		w.dropped += countLines(p)
 	} else {
 		w.pending = append(w.pending, p...)
 	}
@@ -78,7 +78,7 @@ func (w *Writer) run() {
 			continue
 		}
 		n, err := w.file.write(batch)
-		lost += lines(batch[n:])
+		lost += countLines(batch[n:])
 		switch {
 		case err != nil && !failing:
 			w.report(fmt.Sprintf("failed to write the log; lines are dropped until it works again: %v", err))
@@ -90,4 +90,4 @@ func (w *Writer) run() {
 	}
 }
 
-func lines(p []byte) int { return bytes.Count(p, []byte("\n")) }
+func countLines(p []byte) int { return bytes.Count(p, []byte("\n")) }

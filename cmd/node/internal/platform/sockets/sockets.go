@@ -126,7 +126,7 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 		// From now on, only the listener keeps the socket open.
 		s.inherited = slices.Delete(s.inherited, i, i+1)
 		defer one.file.Close()
-		if !covers(one.addr.IP, host) {
+		if !matchesHost(one.addr.IP, host) {
 			_ = one.file.Close()
 			return lc.Listen(context.Background(), "tcp", address)
 		}
@@ -138,9 +138,9 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	return &listener{l.(*net.TCPListener), lc.KeepAliveConfig}, nil
 }
 
-// covers reports whether a socket that is bound to the given IP address matches the configured
+// matchesHost reports whether a socket that is bound to the given IP address matches the configured
 // host. It does not resolve host names.
-func covers(have net.IP, host string) bool {
+func matchesHost(have net.IP, host string) bool {
 	want := net.ParseIP(host)
 	switch {
 	case host == "", want.IsUnspecified(): // Go listens on :: for 0.0.0.0
@@ -151,9 +151,9 @@ func covers(have net.IP, host string) bool {
 	return want.Equal(have)
 }
 
-// Unused closes the inherited sockets whose ports are not in the list, and returns their
+// CloseUnused closes the inherited sockets whose ports are not in the list, and returns their
 // addresses. A client that connected to one would wait forever.
-func (s *Sockets) Unused(ports ...net.Addr) (addrs []string) {
+func (s *Sockets) CloseUnused(ports ...net.Addr) (addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inherited = slices.DeleteFunc(s.inherited, func(one socket) bool {

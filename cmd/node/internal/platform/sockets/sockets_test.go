@@ -120,7 +120,7 @@ func TestSocketsThatAreNoPortOfTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if idle := s.Unused(&net.TCPAddr{Port: 1}); len(idle) != 1 || idle[0] != address {
+	if idle := s.CloseUnused(&net.TCPAddr{Port: 1}); len(idle) != 1 || idle[0] != address {
 		t.Errorf("unused are %q, not %s", idle, address)
 	}
 	if c, err := net.Dial("tcp", address); err == nil {
@@ -176,7 +176,7 @@ func TestAddressOfAnInheritedSocket(t *testing.T) {
 		{"::", "0.0.0.0", true},
 		{"::", "127.0.0.1", false},
 	} {
-		if got := covers(net.ParseIP(c.have), c.want); got != c.covers {
+		if got := matchesHost(net.ParseIP(c.have), c.want); got != c.covers {
 			t.Errorf("%s for %q: %v", c.have, c.want, got)
 		}
 	}

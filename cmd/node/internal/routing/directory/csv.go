@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// headLines is the number of lines at the start of a file that are searched for
+// maxHeaderSearchLines is the number of lines at the start of a file that are searched for
 // its header.
-const headLines = 50
+const maxHeaderSearchLines = 50
 
 // null is how SSMS and sqlcmd write NULL.
 const null = "NULL"
@@ -40,7 +40,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 	text, b := newTextReader(r), newBuilder(bucketIDs, "line")
 	rest := bufio.NewReader(text)
 	var head []string
-	for len(head) < headLines {
+	for len(head) < maxHeaderSearchLines {
 		line, err := rest.ReadString('\n')
 		if errors.Is(err, io.EOF) {
 			break
@@ -60,7 +60,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 		}
 		data.WriteByte('\n')
 	}
-	p := csvParser{layout: l, builder: b, rivals: rivalsOf(l.header, l.columns, key)}
+	p := csvParser{layout: l, builder: b, rivals: findAltNameColumns(l.header, l.columns, key)}
 	b.m.Columns = l.describe(l.header)
 	if rows := io.MultiReader(strings.NewReader(data.String()), rest); l.spaced != nil {
 		err = p.readSpaced(rows)
@@ -144,7 +144,7 @@ func (p *csvParser) addRow(line int, cells []string) error {
 			r.recordValue(name, cells[r.column])
 		}
 	}
-	err := p.add(line, compose(name), bucket)
+	err := p.add(line, normalizeNFC(name), bucket)
 	if err != nil && first {
 		return fmt.Errorf("%w; if this line is a header, name the second column bucket", err)
 	}

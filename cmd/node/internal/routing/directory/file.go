@@ -38,7 +38,7 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	if before.Size() > maxFileSize {
 		return nil, fmt.Errorf("too large: the limit is %d MiB", maxFileSize>>20)
 	}
-	if err := settle(ctx, before); err != nil {
+	if err := waitUntilSettled(ctx, before); err != nil {
 		return nil, err
 	}
 	m, parseErr := parseCSV(io.LimitReader(f, before.Size()), key, bucketIDs)
@@ -52,8 +52,8 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	return m, parseErr
 }
 
-// settle waits until the file's modification time is at least settleTime in the past.
-func settle(ctx context.Context, file os.FileInfo) error {
+// waitUntilSettled waits until the file's modification time is at least settleTime in the past.
+func waitUntilSettled(ctx context.Context, file os.FileInfo) error {
 	select {
 	case <-time.After(min(settleTime, settleTime-time.Since(file.ModTime()))):
 		return nil
@@ -77,5 +77,5 @@ func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
 		return s != nil
 	}
 	now, err := os.Stat(d.File)
-	return !sameVersion(s.file, now) && (err != nil || settle(ctx, now) == nil)
+	return !sameVersion(s.file, now) && (err != nil || waitUntilSettled(ctx, now) == nil)
 }

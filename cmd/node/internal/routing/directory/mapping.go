@@ -57,11 +57,11 @@ func (m *Mapping) Lookup(name string) (bucket string, found bool) {
 	return bucket, found
 }
 
-func keyOf(name string) string { return configs.FoldName(compose(name)) }
+func keyOf(name string) string { return configs.FoldName(normalizeNFC(name)) }
 
-// display formats a case-folded name for messages. Case folding alone leaves some letters in
+// displayName formats a case-folded name for messages. Case folding alone leaves some letters in
 // upper case.
-func display(key string) string {
+func displayName(key string) string {
 	if lower := strings.ToLower(key); configs.FoldName(lower) == key {
 		return lower
 	}
@@ -80,11 +80,11 @@ func firstNames(keys iter.Seq[string]) (first []string) {
 	return first
 }
 
-// examples quotes the first few of the given case-folded names, for a message.
-func examples(keys iter.Seq[string]) string {
+// quoteExamples quotes the first few of the given case-folded names, for a message.
+func quoteExamples(keys iter.Seq[string]) string {
 	names := firstNames(keys)
 	for i, key := range names {
-		names[i] = strconv.Quote(display(key))
+		names[i] = strconv.Quote(displayName(key))
 	}
 	return strings.Join(names, ", ")
 }
@@ -93,7 +93,7 @@ func examples(keys iter.Seq[string]) string {
 func (m *Mapping) Sample() string {
 	names := firstNames(maps.Keys(m.entries))
 	for i, key := range names {
-		names[i] = fmt.Sprintf("%q in %s", display(key), cmp.Or(m.buckets[m.entries[key].bucket], "no bucket"))
+		names[i] = fmt.Sprintf("%q in %s", displayName(key), cmp.Or(m.buckets[m.entries[key].bucket], "no bucket"))
 	}
 	return strings.Join(names, ", ")
 }
@@ -227,9 +227,9 @@ func (b *builder) finish() (*Mapping, error) {
 	return b.m, nil
 }
 
-// compose joins letters with their combining accents, which some programs store as separate
+// normalizeNFC joins letters with their combining accents, which some programs store as separate
 // characters (NFD).
-func compose(name string) string { return norm.NFC.String(name) }
+func normalizeNFC(name string) string { return norm.NFC.String(name) }
 
 // trim removes the padding of char columns, and invisible characters that come with copied text.
 func trim(s string) string {

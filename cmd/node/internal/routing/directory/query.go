@@ -97,7 +97,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		targets[i] = new(any)
 	}
 	targets[at.name], targets[at.bucket] = &name, &bucket
-	others := rivalsOf(titles, at, d.Key)
+	others := findAltNameColumns(titles, at, d.Key)
 	b := newBuilder(bucketIDs, "row")
 	b.m.Columns = at.describe(titles)
 	for row := 1; rows.Next(); row++ {
@@ -107,7 +107,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		if !name.Valid {
 			continue
 		}
-		if err := b.add(row, compose(trim(name.String)), trim(bucket.String)); err != nil {
+		if err := b.add(row, normalizeNFC(trim(name.String)), trim(bucket.String)); err != nil {
 			return nil, err
 		}
 		for i := range others {

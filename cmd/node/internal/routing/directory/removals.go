@@ -75,7 +75,7 @@ func (m *Mapping) IsMissing(name string) bool {
 func (m *Mapping) MissingNames() []string {
 	names := slices.Sorted(maps.Keys(m.missing))
 	for i, name := range names {
-		names[i] = display(name)
+		names[i] = displayName(name)
 	}
 	return names
 }
@@ -86,7 +86,7 @@ func (m *Mapping) MissingWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("missing names keep their last bucket, because their removal would send them to another server: %d, such as %s; restore them, or see SHOW REMOVALS and run CONFIRM REMOVALS %[1]d",
-		len(m.missing), examples(maps.Keys(m.missing)))
+		len(m.missing), quoteExamples(maps.Keys(m.missing)))
 }
 
 // Confirmation is an operator's consent to a removal. It covers Name if that is set, or else all

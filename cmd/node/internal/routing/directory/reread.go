@@ -13,10 +13,10 @@ const (
 	maxWait    = 3 * time.Second
 	maxWaiting = 256
 	// A read is followed by a pause of pauseFactor times its duration, within these limits.
-	pauseFactor = 4
-	minPause    = time.Second
-	failedPause = 5 * time.Second // minimum pause after a failed read
-	maxPause    = 30 * time.Second
+	pauseFactor          = 4
+	minPause             = time.Second
+	minPauseAfterFailure = 5 * time.Second // minimum pause after a failed read
+	maxPause             = 30 * time.Second
 )
 
 // Rereader reads the source for logins with unknown names. A login waits for a read that begins
@@ -102,7 +102,7 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 		err := read()
 		took = time.Since(began)
 		if pause = pauseAfter(took); err != nil {
-			pause = max(pause, failedPause)
+			pause = max(pause, minPauseAfterFailure)
 		}
 	}
 	r.mu.Lock()

@@ -35,7 +35,7 @@ func startSource(t *testing.T, takes time.Duration, result error) *slowSource {
 	return s
 }
 
-func waited(wait func()) time.Duration {
+func measureWait(wait func()) time.Duration {
 	began := time.Now()
 	if wait != nil {
 		wait()
@@ -63,7 +63,7 @@ func TestFloodOfUnknownNames(t *testing.T) {
 				for i := range 3000 { // lasts one minute of virtual time
 					logins.Go(func() {
 						before := s.begun.Load()
-						d := waited(s.Request(false))
+						d := measureWait(s.Request(false))
 						if d > maxWait || name == "hung" && i > 150 && d > 0 {
 							t.Errorf("login %d waited for %s", i, d)
 						}
@@ -140,10 +140,10 @@ func TestCommonUnlistedNamesDoNotWaitForTheRateLimit(t *testing.T) {
 		var total time.Duration
 		for i := range 1000 {
 			l := configs.Login{Database: fmt.Sprint("db", i)}
-			total += waited(d.Reread(l))
+			total += measureWait(d.Reread(l))
 			d.Accepted(l)
 		}
-		if total > commonNames*minPause {
+		if total > commonThreshold*minPause {
 			t.Errorf("the logins waited for %s", total)
 		}
 	})

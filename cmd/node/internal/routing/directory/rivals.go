@@ -8,39 +8,39 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// rivalEndings are the title suffixes of columns that may contain the name used in logins.
-var rivalEndings = map[configs.DirectoryKey][]string{
+// altNameSuffixes are the title suffixes of columns that may contain the name used in logins.
+var altNameSuffixes = map[configs.DirectoryKey][]string{
 	configs.DirectoryByDatabase:   {"database", "databasename", "db", "dbname", "catalog", "catalogname"},
 	configs.DirectoryByUser:       {"user", "username", "login", "loginname"},
 	configs.DirectoryByServerName: {"servername", "host", "hostname"},
 }
 
-// A rival is a second candidate for the name column, such as CatalogName when the chosen column has
+// A altNameColumn is a second candidate for the name column, such as CatalogName when the chosen column has
 // a generic title such as TenantName. The source is ambiguous unless the rival's values equal the
 // names, or contain duplicates and so cannot identify a tenant.
-type rival struct {
+type altNameColumn struct {
 	column        int
 	title, chosen string
 	names         map[string]string // this column's value to the row's name, both case-folded; nil after a duplicate value
 	difference    string            // the first name and value that differ; "" if there are none
 }
 
-type rivals []rival
+type rivals []altNameColumn
 
-func rivalsOf(header []string, at columns, key configs.DirectoryKey) (found rivals) {
+func findAltNameColumns(header []string, at columns, key configs.DirectoryKey) (found rivals) {
 	if len(header) <= 2 || !slices.Contains(genericTitles, plainTitle(header[at.name])) {
 		return nil
 	}
 	for i, title := range header {
-		if slices.ContainsFunc(rivalEndings[key], func(end string) bool { return strings.HasSuffix(plainTitle(title), end) }) {
-			found = append(found, rival{column: i, title: title, chosen: header[at.name], names: map[string]string{}})
+		if slices.ContainsFunc(altNameSuffixes[key], func(end string) bool { return strings.HasSuffix(plainTitle(title), end) }) {
+			found = append(found, altNameColumn{column: i, title: title, chosen: header[at.name], names: map[string]string{}})
 		}
 	}
 	return found
 }
 
 // recordValue records the rival column's value in the row of a name.
-func (r *rival) recordValue(name, value string) {
+func (r *altNameColumn) recordValue(name, value string) {
 	if r.names == nil || value == "" || value == null {
 		return
 	}

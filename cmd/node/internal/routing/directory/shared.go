@@ -36,7 +36,7 @@ func (s *State) Export() ([]byte, error) {
 // Inherit keeps the names that are in another node's Export but missing from the source, unless s
 // had its own saved copy to compare with. Call it before Commit.
 func (s *State) Inherit(c *configs.Config, load func() ([]byte, error)) error {
-	if s == nil || !s.first {
+	if s == nil || !s.noPreviousMapping {
 		return nil
 	}
 	b, err := load()

@@ -21,18 +21,18 @@ var ErrStale = errors.New("the configuration was reloaded, but the directory kee
 // State is a node's directory after one attempt to read it. It does not change once it has been
 // committed. A nil State means that no directory is configured.
 type State struct {
-	Mapping      *Mapping  // the last good mapping
-	Read         time.Time // when Mapping was last read from the source
-	Err          error     // why the latest read failed; nil if it succeeded
-	SaveErr      error     // why Mapping has no saved copy
-	Source       string    // name of the source, for messages
-	changes      Changes   // changes made by the latest read
-	key          configs.DirectoryKey
-	id, saved    string      // fingerprint of the source, and path of the copy
-	file         os.FileInfo // the source file's state before the latest read; nil without a file
-	savedCopyErr error       // why the saved copy was unusable at startup; nil if it was usable or absent
-	unsaved      bool
-	first        bool // no earlier mapping was known at the latest read
+	Mapping           *Mapping  // the last good mapping
+	Read              time.Time // when Mapping was last read from the source
+	Err               error     // why the latest read failed; nil if it succeeded
+	SaveErr           error     // why Mapping has no saved copy
+	Source            string    // name of the source, for messages
+	changes           Changes   // changes made by the latest read
+	key               configs.DirectoryKey
+	id, savedCopyPath string      // fingerprint of the source, and path of the copy
+	file              os.FileInfo // the source file's state before the latest read; nil without a file
+	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
+	unsaved           bool
+	noPreviousMapping bool // no earlier mapping was known at the latest read
 }
 
 // Next reads the source that c configures, and returns the state that follows s. If the read fails,
@@ -47,8 +47,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	if s != nil && s.id == next.id {
 		next = *s
 		next.changes, next.unsaved = Changes{}, s.SaveErr != nil
-	} else if next.saved = savedPath(c, next.id); s == nil {
-		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.saved, next.id, false)
+	} else if next.savedCopyPath = savedPath(c, next.id); s == nil {
+		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.savedCopyPath, next.id, false)
 		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
 			next.savedCopyErr = nil
 		}
@@ -68,7 +68,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	case next.Mapping != nil:
 		return &next, nil
 	case next.savedCopyErr != nil:
-		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.saved, next.savedCopyErr)
+		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.savedCopyPath, next.savedCopyErr)
 	}
 	return nil, err
 }
@@ -76,7 +76,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 // accept makes m the last good mapping, unless it removes too many names. It retains the
 // missing names from the previous mapping, which may be nil.
 func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
-	s.first = previous == nil
+	s.noPreviousMapping = previous == nil
 	changes := Changes{Added: m.Len()}
 	if s.Mapping != nil {
 		changes = m.changesFrom(s.Mapping)
@@ -98,8 +98,8 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 // Commit saves the mapping and logs what changed since the previous state. Call it before the
 // mapping is used, so that a restart never falls back to an older one.
 func (s *State) Commit(previous *State, log *slog.Logger) {
-	if previous != nil && (s == nil || s.saved != previous.saved) {
-		_ = os.Remove(previous.saved) // the old saved copy would no longer be updated
+	if previous != nil && (s == nil || s.savedCopyPath != previous.savedCopyPath) {
+		_ = os.Remove(previous.savedCopyPath) // the old saved copy would no longer be updated
 	}
 	if s == nil {
 		return
@@ -107,12 +107,12 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	if previous == nil {
 		previous = &State{}
 		if s.savedCopyErr != nil {
-			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.saved, "err", s.savedCopyErr)
+			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.savedCopyPath, "err", s.savedCopyErr)
 		}
 	}
 	if s.unsaved {
-		if s.SaveErr = save(s.saved, s.id, s.Mapping, s.Read); s.SaveErr != nil {
-			_ = os.Remove(s.saved) // the saved copy is outdated
+		if s.SaveErr = save(s.savedCopyPath, s.id, s.Mapping, s.Read); s.SaveErr != nil {
+			_ = os.Remove(s.savedCopyPath) // the saved copy is outdated
 			if previous.SaveErr == nil {
 				log.Error("failed to save directory in limits.state_dir; the next start requires the source", "err", s.SaveErr)
 			}
@@ -127,7 +127,7 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 			log.Warn(s.Source + ": " + w)
 		}
 		if n := s.Mapping.Missing(); n > 0 {
-			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", examples(maps.Keys(s.Mapping.missing)))
+			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", quoteExamples(maps.Keys(s.Mapping.missing)))
 		}
 	}
 }

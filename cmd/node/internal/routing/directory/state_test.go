@@ -114,7 +114,7 @@ func TestSavedCopyIsForOneSource(t *testing.T) {
 func TestUnusableSavedCopy(t *testing.T) {
 	c := fileConfig(t)
 	s := advance(t, nil, c, tenants(3, "b1"))
-	good, err := os.ReadFile(s.saved)
+	good, err := os.ReadFile(s.savedCopyPath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestUnusableSavedCopy(t *testing.T) {
 		{bytes.Replace(good, []byte(`"version":1`), []byte(`"version":3`), 1), "format version is 3"},
 		{bytes.Replace(good, []byte(s.id), []byte("x"), 1), "another source"},
 	} {
-		write(t, s.saved, string(tt.data))
+		write(t, s.savedCopyPath, string(tt.data))
 		write(t, c.Directory.File, "")
 		if err := CheckStart(t.Context(), c); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: %v", tt.data, err)
@@ -187,7 +187,7 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		s = advance(b, nil, c, text.String())
-		_ = os.Remove(s.saved)
+		_ = os.Remove(s.savedCopyPath)
 	}
 	var with, without runtime.MemStats
 	runtime.GC()

@@ -13,9 +13,9 @@ var (
 	misdecoded = regexp.MustCompile(`Ã[\x{a0}-\x{bf}]`)
 )
 
-// suspects are the kinds of case-folded names that are valid but probably mistakes,
+// suspectNameKinds are the kinds of case-folded names that are valid but probably mistakes,
 // because no login is likely to use them.
-var suspects = []struct {
+var suspectNameKinds = []struct {
 	matches func(name string) bool
 	problem string
 }{
@@ -32,9 +32,9 @@ func isQuoted(name string) bool {
 
 // suspectWarnings returns a warning for each kind of suspect name in m.
 func (m *Mapping) suspectWarnings() (warnings []string) {
-	found := make([][]string, len(suspects))
+	found := make([][]string, len(suspectNameKinds))
 	for name := range m.entries {
-		for i, s := range suspects {
+		for i, s := range suspectNameKinds {
 			if s.matches(name) {
 				found[i] = append(found[i], name)
 			}
@@ -42,7 +42,7 @@ func (m *Mapping) suspectWarnings() (warnings []string) {
 	}
 	for i, names := range found {
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf("names such as %s (%d in all) %s", examples(slices.Values(names)), len(names), suspects[i].problem))
+			warnings = append(warnings, fmt.Sprintf("names such as %s (%d in all) %s", quoteExamples(slices.Values(names)), len(names), suspectNameKinds[i].problem))
 		}
 	}
 	return warnings

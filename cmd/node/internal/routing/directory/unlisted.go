@@ -10,9 +10,9 @@ const (
 	// generationSize is the maximum number of names in each of Unlisted's two
 	// generations.
 	generationSize = 1 << 18
-	// commonNames is how many new names within commonWindow make unlisted names count as common.
-	commonNames  = 5
-	commonWindow = time.Minute
+	// commonThreshold is how many new names within commonWindow make unlisted names count as common.
+	commonThreshold = 5
+	commonWindow    = time.Minute
 )
 
 var nameSeed = maphash.MakeSeed()
@@ -23,7 +23,7 @@ var nameSeed = maphash.MakeSeed()
 type Unlisted struct {
 	mu            sync.Mutex
 	recent, older map[uint64]struct{}
-	added         [commonNames]time.Time // when the latest new names were added, oldest first
+	added         [commonThreshold]time.Time // when the latest new names were added, oldest first
 }
 
 // Add records a successful login.

@@ -34,7 +34,7 @@ func UsesKeytab(c msdsn.Config) bool {
 // windowsLogin returns a logged-in connection, and the settings with which the driver must use it.
 // It uses the credential in ctx, with which a running node shares its tickets, or else reads the
 // keytab.
-func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config) (*loggedIn, msdsn.Config, error) {
+func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config) (*loggedInConn, msdsn.Config, error) {
 	if credential.FromContext(ctx) == nil {
 		set, err := keytabs.Load(c, nil)
 		if err != nil {
@@ -57,7 +57,7 @@ func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config)
 		return nil, settings, err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Net.Close() }) // as closingDialer does
-	return newLoggedIn(conn, l), msdsn.Config{
+	return newLoggedInConn(conn, l), msdsn.Config{
 		Host: "127.0.0.1", Port: 1433, Protocols: []string{"tcp"}, // never dialed; an IP address avoids a DNS lookup
 		Encryption: msdsn.EncryptionDisabled, PacketSize: uint16(conn.Answer.PacketSize), DisableRetry: true,
 	}, nil
@@ -84,22 +84,22 @@ func catalogServer(c msdsn.Config) *backend.Target {
 	return t
 }
 
-// loggedIn is a connection that answers the driver's PRELOGIN and LOGIN7 itself. It is also its own dialer.
-type loggedIn struct {
+// loggedInConn is a connection that answers the driver's PRELOGIN and LOGIN7 itself. It is also its own dialer.
+type loggedInConn struct {
 	net.Conn
 	responses []byte // canned responses; the driver reads them all before its first request
 }
 
-func newLoggedIn(c *backend.Conn, l *tds.Login7) *loggedIn {
+func newLoggedInConn(c *backend.Conn, l *tds.Login7) *loggedInConn {
 	greeting := tds.PreLogin{Encryption: tds.EncryptNotSupported} // the connection is already encrypted
 	greeting.Set(tds.OptVersion, tds.OptEncryption)
 	answers := tds.AppendMessage(nil, tds.PacketReply, 0, 0, tds.DefaultPacketSize, greeting.Append(nil))
-	return &loggedIn{c.Net, tds.AppendMessage(answers, tds.PacketReply, 0, 0, tds.DefaultPacketSize, c.Answer.Append(nil, l))}
+	return &loggedInConn{c.Net, tds.AppendMessage(answers, tds.PacketReply, 0, 0, tds.DefaultPacketSize, c.Answer.Append(nil, l))}
 }
 
-func (c *loggedIn) DialContext(context.Context, string, string) (net.Conn, error) { return c, nil }
+func (c *loggedInConn) DialContext(context.Context, string, string) (net.Conn, error) { return c, nil }
 
-func (c *loggedIn) Read(b []byte) (int, error) {
+func (c *loggedInConn) Read(b []byte) (int, error) {
 	if len(c.responses) == 0 {
 		return c.Conn.Read(b)
 	}
@@ -108,7 +108,7 @@ func (c *loggedIn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (c *loggedIn) Write(b []byte) (int, error) {
+func (c *loggedInConn) Write(b []byte) (int, error) {
 	if len(c.responses) > 0 {
 		return len(b), nil
 	}

@@ -81,7 +81,7 @@ func TestOwnedStateIsDetected(t *testing.T) {
 		check(state.name, func(c *owningClient) error { return c.set(state, asBatch) }, func(c *owningClient) error { return c.checkState(state, asBatch) })
 	}
 	context := ownedStates(2)[0]
-	for i, via := range carriers {
+	for i, via := range batchSenders {
 		check(fmt.Sprint("carrier ", i), func(c *owningClient) error { return c.set(context, via) }, func(c *owningClient) error { return c.checkState(context, asBatch) })
 	}
 	check("prepared RPC", (*owningClient).prepare, func(c *owningClient) error { return c.execute(1) })
@@ -104,22 +104,22 @@ func ownedServer(t *testing.T, owners int, sessionState bool) *sandbox.Server {
 	return s
 }
 
-// A carrier sends a request that runs a batch, directly or inside other code.
-type carrier func(c *tdstest.Client, batch string) error
+// A batchSender sends a request that runs a batch, directly or inside other code.
+type batchSender func(c *tdstest.Client, batch string) error
 
 func asBatch(c *tdstest.Client, batch string) error { return c.Batch(batch, 0) }
 
-func quotedIn(format string) carrier {
+func quotedIn(format string) batchSender {
 	return func(c *tdstest.Client, batch string) error {
 		return c.Batch(fmt.Sprintf(format, "N'"+strings.ReplaceAll(batch, "'", "''")+"'"), 0)
 	}
 }
 
-func asRPC(h tds.RPCHeader) carrier {
+func asRPC(h tds.RPCHeader) batchSender {
 	return func(c *tdstest.Client, batch string) error { return c.RPC(h, longText(batch), 0) }
 }
 
-var carriers = []carrier{
+var batchSenders = []batchSender{
 	asBatch, asBatch, asBatch, asBatch,
 	quotedIn("EXEC (%s)"), quotedIn("EXEC app1.dbo.run_batch %s"), quotedIn("INSERT app1.dbo.fired VALUES (%s)"),
 	asRPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}), asRPC(tds.RPCHeader{Name: "app1.dbo.run_batch"}),
@@ -136,7 +136,7 @@ type owningClient struct {
 
 func (c *owningClient) step(states []ownedState) error {
 	_ = c.recorded.SetDeadline(time.Now().Add(responseTimeout))
-	state, via := pickRandom(c.r, states...), pickRandom(c.r, carriers...)
+	state, via := pickRandom(c.r, states...), pickRandom(c.r, batchSenders...)
 	switch n := c.r.IntN(40); {
 	case n < 13:
 		return c.set(state, via)
@@ -188,12 +188,12 @@ func (c *owningClient) response(sendErr error) (tdstest.Response, error) {
 	return r, err
 }
 
-func (c *owningClient) set(s ownedState, via carrier) error {
+func (c *owningClient) set(s ownedState, via batchSender) error {
 	_, err := c.response(via(c.client, s.set(c.owner)))
 	return err
 }
 
-func (c *owningClient) checkState(s ownedState, via carrier) error {
+func (c *owningClient) checkState(s ownedState, via batchSender) error {
 	return c.expectOnly(s.name, s.valueOf(c.owner), via(c.client, s.show))
 }
 

@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// blanked is a response with the parts masked that always differ between two servers:
+// maskedResponse is a response with the parts masked that always differ between two servers:
 // transaction descriptors, handles, generated names and session recovery data.
-type blanked struct {
+type maskedResponse struct {
 	b                []byte
 	spans            [][2]int // the blanked byte ranges
 	handle           bool
@@ -23,9 +23,9 @@ type blanked struct {
 	sessionStateSpan [2]int
 }
 
-// blank masks the server-specific parts of a response, which may be truncated.
-func blank(payload []byte, v tds.Version, handle bool) blanked {
-	x := blanked{b: bytes.Clone(payload), handle: handle, tds71: !v.AtLeast(tds.V72)}
+// maskResponse masks the server-specific parts of a response, which may be truncated.
+func maskResponse(payload []byte, v tds.Version, handle bool) maskedResponse {
+	x := maskedResponse{b: bytes.Clone(payload), handle: handle, tds71: !v.AtLeast(tds.V72)}
 	w := tds.Walker{Handler: &x}
 	w.Reset(v)
 	_ = w.Walk(x.b) // a truncated response is blanked up to its end
@@ -34,12 +34,12 @@ func blank(payload []byte, v tds.Version, handle bool) blanked {
 }
 
 // Token implements tds.Handler.
-func (x *blanked) Token(t tds.Token, body []byte, at int) error {
+func (x *maskedResponse) Token(t tds.Token, body []byte, at int) error {
 	switch {
 	case at < 0:
 	case t == tds.TokenSessionState: // precedes the last token, so nothing after it is blanked
 		x.sessionStateSpan = [2]int{at - 5, at + len(body)}
-	case t == tds.TokenEnvChange && len(body) > 2 && transactional(tds.EnvType(body[0])):
+	case t == tds.TokenEnvChange && len(body) > 2 && isTransactionChange(tds.EnvType(body[0])):
 		for i := 1; i < len(body); i += 1 + int(body[i]) {
 			x.clear(at+i+1, int(body[i]))
 		}
@@ -75,7 +75,7 @@ func withoutProcessID(r *tdstest.Response) (all []string) {
 	return all
 }
 
-func transactional(e tds.EnvType) bool {
+func isTransactionChange(e tds.EnvType) bool {
 	switch e {
 	case tds.EnvBeginTransaction, tds.EnvCommitTransaction, tds.EnvRollbackTransaction, tds.EnvTransactionEnded:
 		return true
@@ -83,26 +83,26 @@ func transactional(e tds.EnvType) bool {
 	return false
 }
 
-func (x *blanked) clear(at, n int) {
+func (x *maskedResponse) clear(at, n int) {
 	end := min(at+n, len(x.b))
 	clear(x.b[at:end])
 	x.spans = append(x.spans, [2]int{at, end})
 }
 
 // hasPrefix reports whether x begins with part.
-func (x *blanked) hasPrefix(part blanked) bool {
+func (x *maskedResponse) hasPrefix(part maskedResponse) bool {
 	if len(part.b) > len(x.b) {
 		return false
 	}
 	for i, c := range part.b {
-		if c != x.b[i] && !x.wasBlanked(i) {
+		if c != x.b[i] && !x.wasMasked(i) {
 			return false
 		}
 	}
 	return true
 }
 
-func (x *blanked) wasBlanked(i int) bool {
+func (x *maskedResponse) wasMasked(i int) bool {
 	for _, s := range x.spans {
 		if i >= s[0] && i < s[1] {
 			return true
@@ -113,7 +113,7 @@ func (x *blanked) wasBlanked(i int) bool {
 
 // endsWithAbort reports whether a response ends with an error from the node, or with the error that the
 // server sends when it terminates a session.
-func endsWithAbort(r *tdstest.Response, a *ask) bool {
+func endsWithAbort(r *tdstest.Response, a *comparedRequest) bool {
 	requested := false // the client's own fatal error has arrived, so one 596 is expected
 	for _, e := range r.Errors() {
 		requested = requested || a.fatal && e.Number == 50000
@@ -132,14 +132,14 @@ func endsWithAbort(r *tdstest.Response, a *ask) bool {
 // where it may be mistaken for the rest of the row.
 const killedMidRow = "\x54\x02\x00\x00\x01\x15"
 
-// lossFinder finds where the server's regular response ends.
-type lossFinder struct {
+// abortFinder finds where the server's regular response ends.
+type abortFinder struct {
 	version tds.Version
 	at      int
 }
 
 // Token implements tds.Handler.
-func (f *lossFinder) Token(t tds.Token, body []byte, at int) error {
+func (f *abortFinder) Token(t tds.Token, body []byte, at int) error {
 	if t != tds.TokenError || f.at >= 0 {
 		return nil
 	}
@@ -149,10 +149,10 @@ func (f *lossFinder) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// upToLoss removes the bytes that the node or a failing server has appended to a
+// trimAbortSuffix removes the bytes that the node or a failing server has appended to a
 // response.
-func upToLoss(payload []byte, v tds.Version) []byte {
-	f := lossFinder{v, -1}
+func trimAbortSuffix(payload []byte, v tds.Version) []byte {
+	f := abortFinder{v, -1}
 	w := tds.Walker{Handler: &f}
 	w.Reset(v)
 	_ = w.Walk(payload) // the payload may be truncated anywhere

@@ -18,7 +18,7 @@ func (p *player) cursorOpen() error {
 	params := append(nullParam(tds.ParamByRef), textParam("SELECT id, v FROM app1.dbo."+p.table()+" ORDER BY id")...)
 	params = append(params, intParam(pickRandom[int32](p.r, cursorStatic, cursorForward), tds.ParamByRef)...)
 	params = append(append(params, intParam(cursorReadOnly, tds.ParamByRef)...), intParam(0, tds.ParamByRef)...)
-	both, err := p.rpc(ask{what: "cursor open", handle: true}, p.systemProcHeader(tds.ProcCursorOpen), func(int) []byte { return params })
+	both, err := p.rpc(comparedRequest{what: "cursor open", handle: true}, p.systemProcHeader(tds.ProcCursorOpen), func(int) []byte { return params })
 	if err != nil || both[0].Err() != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (p *player) cursorFetch() error {
 		return nil
 	}
 	h, n := pickRandom(p.r, p.cursors...), 1+p.r.Int32N(4)
-	_, err := p.rpc(ask{what: "cursor fetch"}, p.systemProcHeader(tds.ProcCursorFetch), func(i int) []byte {
+	_, err := p.rpc(comparedRequest{what: "cursor fetch"}, p.systemProcHeader(tds.ProcCursorFetch), func(i int) []byte {
 		b := append(intParam(h[i], 0), intParam(fetchNext, 0)...)
 		return append(append(b, intParam(0, 0)...), intParam(n, 0)...)
 	})
@@ -44,7 +44,7 @@ func (p *player) cursorClose() error {
 	for len(p.cursors) > 0 {
 		h := p.cursors[0]
 		p.cursors = p.cursors[1:]
-		if _, err := p.rpc(ask{what: "cursor close"}, p.systemProcHeader(tds.ProcCursorClose), func(i int) []byte { return intParam(h[i], 0) }); err != nil {
+		if _, err := p.rpc(comparedRequest{what: "cursor close"}, p.systemProcHeader(tds.ProcCursorClose), func(i int) []byte { return intParam(h[i], 0) }); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (p *player) cursorClose() error {
 // bulk loads rows.
 func (p *player) bulk() error {
 	text := "INSERT BULK app1.dbo." + p.table() + " (v int)"
-	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	both, err := p.sendAndCompare(comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil || both[0].Err() != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (p *player) bulkRows(status tds.Status) error {
 		b = append(b, byte(tds.TokenRow), 4, byte(v), byte(i), 0, 0)
 	}
 	b = tds.Done{}.Append(b, p.login.Version)
-	_, err := p.ask(ask{what: "bulk rows", nodeResponds: status != 0, send: func(c *tdstest.Client, _ int) error { return c.Send(tds.PacketBulkLoad, status, b) }})
+	_, err := p.sendAndCompare(comparedRequest{what: "bulk rows", nodeResponds: status != 0, send: func(c *tdstest.Client, _ int) error { return c.Send(tds.PacketBulkLoad, status, b) }})
 	return err
 }
 

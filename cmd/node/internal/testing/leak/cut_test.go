@@ -29,19 +29,19 @@ func (p *player) cancel() error {
 	text := pickRandom(p.r, endless, endless, "WAITFOR DELAY '00:00:00.003' SELECT 1", "SELECT 1", manyRows(500, p.r.IntN(100)), manyRows(3000, p.r.IntN(100)),
 		fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (5) SELECT 1", p.table()))
 	p.note("cancel " + text)
-	long := p.padded(text)
+	long := p.maybePad(text)
 	s := &p.sides[0]
 	s.recorded.b = s.recorded.b[:0]
 	if err := s.client.Batch(long, 0); err != nil {
-		return p.lost(text, err)
+		return p.connectionLostError(text, err)
 	}
 	p.pause()
 	if err := s.client.Attention(); err != nil {
-		return p.lost(text, err)
+		return p.connectionLostError(text, err)
 	}
 	whole, err := readAttentionAck(s.client, text == endless)
 	if err != nil {
-		return p.lost("cancel "+text, err)
+		return p.connectionLostError("cancel "+text, err)
 	}
 	if whole == nil || text == endless {
 		p.run.exceptions.add(exceptCancelled)
@@ -50,7 +50,7 @@ func (p *player) cancel() error {
 		p.countResponse()
 		return p.renewAfterCancel()
 	}
-	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
+	a := comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
 	alone, err := p.sides[1].send(&a, 1)
 	if err != nil {
 		return err
@@ -84,9 +84,9 @@ func readAttentionAck(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 			return nil, fmt.Errorf("no DONE in %x", r.Message.Payload)
 		case d.Status&tds.DoneAttention != 0:
 			return whole, nil
-		case endsWithAbort(&r, &ask{}):
+		case endsWithAbort(&r, &comparedRequest{}):
 			return nil, r.Err()
-		case cutShort(&r):
+		case wasInterrupted(&r):
 		case must && len(r.Errors()) == 0: // not every server has WAITFOR
 			return nil, fmt.Errorf("an answer to what cannot have ended: %x", r.Message.Payload)
 		default:
@@ -96,9 +96,9 @@ func readAttentionAck(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	return nil, errors.New("no acknowledgement")
 }
 
-// cutShort reports whether an attention interrupted a response, possibly after statements that
+// wasInterrupted reports whether an attention interrupted a response, possibly after statements that
 // failed for other reasons: the last DONE has the error flag, but no ERROR of its own.
-func cutShort(r *tdstest.Response) bool {
+func wasInterrupted(r *tdstest.Response) bool {
 	if d, ok := r.Done(); !ok || d.Status&tds.DoneError == 0 {
 		return false
 	}
@@ -113,8 +113,8 @@ func cutShort(r *tdstest.Response) bool {
 	return true
 }
 
-// vanish disconnects at a random point of a login, request or response, and starts over.
-func (p *player) vanish() error {
+// disconnectAbruptly disconnects at a random point of a login, request or response, and starts over.
+func (p *player) disconnectAbruptly() error {
 	c, raw := p.sides[0].client, p.sides[0].recorded
 	texts := []string{
 		"WAITFOR DELAY '00:00:00.050' SELECT 1", "SELECT 1", "BEGIN TRAN CREATE TABLE #mine (a int) WAITFOR DELAY '00:00:30'", "SET LOCK_TIMEOUT 77",
@@ -146,20 +146,20 @@ func (p *player) vanish() error {
 		}
 	}
 	if err != nil {
-		return p.lost(text, err)
+		return p.connectionLostError(text, err)
 	}
 	if t, ok := raw.Conn.(*net.TCPConn); ok && p.r.IntN(3) == 0 {
 		_ = t.SetLinger(0)
 	}
 	_ = c.Close()
 	if p.r.IntN(3) == 0 {
-		p.vanishAtLogin()
+		p.disconnectDuringLogin()
 	}
 	return p.begin()
 }
 
-// vanishAtLogin disconnects in the middle of a login.
-func (p *player) vanishAtLogin() {
+// disconnectDuringLogin disconnects in the middle of a login.
+func (p *player) disconnectDuringLogin() {
 	raw, err := net.Dial("tcp", p.sides[0].addr)
 	if err != nil {
 		return

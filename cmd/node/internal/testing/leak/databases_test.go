@@ -5,7 +5,7 @@ import "testing"
 // Clients that log in to different databases share backends, and still get the same responses as on
 // direct connections.
 func TestLeakOracleAcrossDatabases(t *testing.T) {
-	variant(t)
+	markAsVariant(t)
 	if *flagServer != "" {
 		t.Skip("the namesakes are the sandbox's")
 	}

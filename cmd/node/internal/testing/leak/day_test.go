@@ -204,10 +204,10 @@ func (d *day) pins() string {
 }
 
 func (d *day) note(format string, args ...any) {
-	d.timeline = append(d.timeline, d.stamped(fmt.Sprintf(format, args...)))
+	d.timeline = append(d.timeline, d.withTimestamp(fmt.Sprintf(format, args...)))
 }
 
-func (d *day) stamped(text string) string {
+func (d *day) withTimestamp(text string) string {
 	return fmt.Sprintf("\n%8.3f %s", time.Since(d.began).Seconds(), text)
 }
 

@@ -22,13 +22,13 @@ var shopSchema = []string{
 	"CREATE PROC sign_in @n int AS EXEC dbo.set_tenant @n",
 	"CREATE PROC price @n int AS SELECT @n * 2",
 	"CREATE PROC checkout @n int, @archive bit = 0 AS IF @archive = 1 EXEC archive.dbo.note @n ELSE SELECT @n",
-	versioned("report", 0),
+	versionedProcedure("report", 0),
 }
 
 const auditTrigger = "CREATE TRIGGER audit_orders ON orders AFTER INSERT AS INSERT audit SELECT client, n, HOST_NAME() FROM inserted"
 
-// versioned defines a procedure whose versions leave different session state.
-func versioned(name string, version int) string {
+// versionedProcedure defines a procedure whose versions leave different session state.
+func versionedProcedure(name string, version int) string {
 	effect := []string{"", "EXEC sp_set_session_context N'a', @n ", "EXEC sp_set_session_context N'b', @n "}[version%3]
 	return fmt.Sprintf("CREATE OR ALTER PROC %s @n int AS %sSELECT %d", name, effect, version)
 }
@@ -45,7 +45,7 @@ func (d *day) install() {
 	}
 	add("shop1", append(slices.Clone(shopSchema), auditTrigger)...)
 	add("shop2", shopSchema...)
-	add("archive", versioned("note", d.r.IntN(3)))
+	add("archive", versionedProcedure("note", d.r.IntN(3)))
 	d.admin(bypass, script...)
 }
 
@@ -85,34 +85,34 @@ func (c *dayClient) runTask() (err error) {
 			return err
 		}
 	}
-	state := ask{what: "read the session state", send: batchOf("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
+	state := comparedRequest{what: "read the session state", send: batchOf("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
 		"N' a=', CAST(SESSION_CONTEXT(N'a') AS int), N' b=', CAST(SESSION_CONTEXT(N'b') AS int), N' info=', CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int))").send}
-	return c.conn.run(slices.Concat([]ask{state}, c.task(), []ask{state})...)
+	return c.conn.run(slices.Concat([]comparedRequest{state}, c.task(), []comparedRequest{state})...)
 }
 
-func (c *dayClient) task() []ask {
+func (c *dayClient) task() []comparedRequest {
 	n := 1 + c.r.Int32N(1e6)
 	write := batchOf("INSERT %s VALUES (%d, %d)", pickRandom(c.r, "orders", "orders", "visits"), c.id, n)
 	written := batchOf("SELECT CONCAT(N'audited host ', host) FROM audit WHERE client = %d AND n = %d UNION ALL "+
 		"SELECT CONCAT(COUNT(*), N' orders') FROM orders WHERE client = %[1]d UNION ALL SELECT CONCAT(COUNT(*), N' visits') FROM visits WHERE client = %[1]d", c.id, n)
 	written.what = "read the audit row and the row counts"
 	begin, end := batchOf("BEGIN TRAN"), batchOf("%s", pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
-	reset := ask{what: "reset", send: func(c *tdstest.Client, _ int) error { return c.Batch("SELECT 1", tds.StatusReset) }}
+	reset := comparedRequest{what: "reset", send: func(c *tdstest.Client, _ int) error { return c.Batch("SELECT 1", tds.StatusReset) }}
 	if len(c.conn.history) == 1 && c.r.IntN(4) > 0 { // the first task: transactions fill a cold node's pool
-		return []ask{begin, batchOf("EXEC sign_in %d", n), end}
+		return []comparedRequest{begin, batchOf("EXEC sign_in %d", n), end}
 	}
 	return pickRandom(c.r,
-		[]ask{c.call(n)},
-		[]ask{c.call(n), c.call(n + 1)},
-		[]ask{reset, c.call(n)},
-		[]ask{write, written},
-		[]ask{begin, c.call(n), c.call(n + 1), end},
-		[]ask{begin, c.call(n), write, end, written},
+		[]comparedRequest{c.call(n)},
+		[]comparedRequest{c.call(n), c.call(n + 1)},
+		[]comparedRequest{reset, c.call(n)},
+		[]comparedRequest{write, written},
+		[]comparedRequest{begin, c.call(n), c.call(n + 1), end},
+		[]comparedRequest{begin, c.call(n), write, end, written},
 	)
 }
 
 // call calls a procedure that can run now, in a batch or as an RPC.
-func (c *dayClient) call(n int32) ask {
+func (c *dayClient) call(n int32) comparedRequest {
 	name := pickRandom(c.r, "set_tenant", "set_info", "sign_in", "price", "checkout", "checkout", "report", "report")
 	switch {
 	case name == "report" && c.day.reportLocked:
@@ -123,7 +123,7 @@ func (c *dayClient) call(n int32) ask {
 	if c.r.IntN(2) == 0 {
 		return batchOf("EXEC %s %d", name, n)
 	}
-	return ask{what: fmt.Sprintf("RPC dbo.%s %d", name, n), send: func(c *tdstest.Client, _ int) error {
+	return comparedRequest{what: fmt.Sprintf("RPC dbo.%s %d", name, n), send: func(c *tdstest.Client, _ int) error {
 		return c.RPC(tds.RPCHeader{Name: "dbo." + name}, intParam(n, 0), 0)
 	}}
 }

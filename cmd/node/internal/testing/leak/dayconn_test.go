@@ -29,7 +29,7 @@ type dayConn struct {
 }
 
 func (d *day) connect(via route, login tds.Login7) (dayConn, error) {
-	c := dayConn{day: d, open: true, history: []string{d.stamped("login")}}
+	c := dayConn{day: d, open: true, history: []string{d.withTimestamp("login")}}
 	c.sides[0].addr, c.sides[1].addr = d.servers[0].Addr().String(), d.servers[1].Addr().String()
 	if via == viaNode && !*flagDayDirect {
 		c.sides[0].addr = d.node.TDS().String()
@@ -53,14 +53,14 @@ func (c *dayConn) close() {
 	}
 }
 
-func batchOf(format string, args ...any) ask {
+func batchOf(format string, args ...any) comparedRequest {
 	text := fmt.Sprintf(format, args...)
-	return ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
+	return comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
 }
 
 // run sends all requests to the direct side, where they must succeed, and then compares the
 // other side's responses. A transaction on one side thus never waits for the other side.
-func (c *dayConn) run(requests ...ask) error {
+func (c *dayConn) run(requests ...comparedRequest) error {
 	direct := make([]tdstest.Response, len(requests))
 	for i, a := range requests {
 		r, err := c.sides[1].send(&a, 1)
@@ -70,13 +70,13 @@ func (c *dayConn) run(requests ...ask) error {
 		direct[i] = r
 	}
 	for i, a := range requests {
-		c.history = append(c.history, c.day.stamped(a.what))
+		c.history = append(c.history, c.day.withTimestamp(a.what))
 		got, err := c.sides[0].send(&a, 0)
 		if err := errors.Join(err, got.Err()); err != nil {
 			return c.fail(kindOf(err), "%s\n  %v", a.what, err)
 		}
 		c.day.totals.compared.Add(1)
-		if !bytes.Equal(blank(got.Message.Payload, tds.V74, false).b, blank(direct[i].Message.Payload, tds.V74, false).b) {
+		if !bytes.Equal(maskResponse(got.Message.Payload, tds.V74, false).b, maskResponse(direct[i].Message.Payload, tds.V74, false).b) {
 			pooled, want := rowsOf(&got), rowsOf(&direct[i])
 			if pooled == want {
 				return c.fail("different tokens", "%s\n  pooled %x\n  direct %x", a.what, got.Message.Payload, direct[i].Message.Payload)

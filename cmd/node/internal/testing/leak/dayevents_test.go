@@ -84,7 +84,7 @@ func (d *day) workDisturbed() {
 		d.work(d.reload)
 	case 2:
 		if shop := pickRandom(d.r, shops...); shop != d.closedShop {
-			d.work(func() { d.admin(viaNode, "USE "+shop, versioned("unused", d.nextVersion())) })
+			d.work(func() { d.admin(viaNode, "USE "+shop, versionedProcedure("unused", d.nextVersion())) })
 		}
 	}
 	d.work()
@@ -123,7 +123,7 @@ func (d *day) withoutArchive(via route, remove, restore string) {
 // database's initial backup, with a new version of one procedure.
 func (d *day) stage(database, procedure string) {
 	d.admin(bypass, "RESTORE DATABASE staging FROM DISK = '"+database+"' WITH REPLACE", "USE staging",
-		versioned(procedure, d.nextVersion()), "USE master; BACKUP DATABASE staging TO DISK = 'staged' WITH INIT")
+		versionedProcedure(procedure, d.nextVersion()), "USE master; BACKUP DATABASE staging TO DISK = 'staged' WITH INIT")
 }
 
 func (d *day) restoreArchive() {
@@ -156,7 +156,7 @@ func (d *day) migrate() {
 	defer disconnect()
 	d.reportLocked = true
 	d.work(func() {
-		exec("USE "+shop, "BEGIN TRAN", "ALTER TABLE invoices ADD CONSTRAINT unpaid DEFAULT 0 FOR paid", versioned("report", version))
+		exec("USE "+shop, "BEGIN TRAN", "ALTER TABLE invoices ADD CONSTRAINT unpaid DEFAULT 0 FOR paid", versionedProcedure("report", version))
 	})
 	if via == bypass {
 		d.workDisturbed()

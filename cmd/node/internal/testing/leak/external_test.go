@@ -159,7 +159,7 @@ func (x *trial) administer(addr, sql string) ([]string, error) {
 
 // One server serves both sides, and has the same databases afterwards.
 func TestLeakOracleOnOneServer(t *testing.T) {
-	variant(t)
+	markAsVariant(t)
 	needsEmbedded(t, "it tests the oracle itself")
 	addr := nodetest.Server(t, sandbox.Options{}).Addr().String()
 	x := trial{clients: 3, backends: 2, steps: 40, seed: *flagSeed}

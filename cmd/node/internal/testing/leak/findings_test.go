@@ -46,12 +46,12 @@ func (f *findings) neverSucceeded() (list []string) {
 func (p *player) continueAfter(difference error) error {
 	h := &p.run.locked
 	h.mu.Lock()
-	maps.DeleteFunc(h.by, func(_ string, who int) bool { return who == p.who })
+	maps.DeleteFunc(h.by, func(_ string, who int) bool { return who == p.clientIndex })
 	h.mu.Unlock()
 
 	f := &p.run.findings
 	f.mu.Lock()
-	f.differences = append(f.differences, fmt.Sprintf("client %d, seed %d, step %s: %v\nafter %q", p.who, p.run.seed, p.step, difference, p.recent))
+	f.differences = append(f.differences, fmt.Sprintf("client %d, seed %d, step %s: %v\nafter %q", p.clientIndex, p.run.seed, p.step, difference, p.recent))
 	count := len(f.differences)
 	f.mu.Unlock()
 	if count >= maxDifferences {
@@ -64,7 +64,7 @@ func TestLeakContinuesAfterADifference(t *testing.T) {
 	needsEmbedded(t, "it tests the oracle itself")
 	x := trial{clients: 1, backends: 4, steps: 12, seed: 1}
 	x.prepare()
-	x.continues = true
+	x.continueOnDifference = true
 	x.ops = []op{
 		text("differs", func(*player) string { return "SELECT NEWID()" }),
 		text("fails", func(*player) string { return "SELECT 1/0" }),

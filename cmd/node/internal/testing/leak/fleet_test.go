@@ -26,7 +26,7 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 		b = x.twoServers(t)
 	default:
 		x.users = []account{{nodetest.User, nodetest.Password}, {"second", nodetest.Password}}
-		o := sandbox.Options{Databases: []string{"app1", "app2"}, Logins: map[string]sandbox.Login{}, Contained: namesakes}
+		o := sandbox.Options{Databases: []string{"app1", "app2"}, Logins: map[string]sandbox.Login{}, Contained: sameNameUsers}
 		for _, u := range x.users {
 			o.Logins[u.name] = sandbox.Login{Password: u.password}
 		}
@@ -50,7 +50,7 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 		a.start(f, x)
 		x.places = append(x.places, a)
 	}
-	f.Granting()
+	f.AwaitGrants()
 	return f
 }
 

@@ -10,10 +10,10 @@ import (
 
 // newRecovery returns the client's session recovery state, or nil to imitate a driver without it.
 func (p *player) newRecovery() *tdstest.Recovery {
-	if p.who%4 == 3 || !p.login.Version.AtLeast(tds.V74) {
+	if p.clientIndex%4 == 3 || !p.login.Version.AtLeast(tds.V74) {
 		return nil
 	}
-	return &tdstest.Recovery{Java: p.who%4 == 2}
+	return &tdstest.Recovery{Java: p.clientIndex%4 == 2}
 }
 
 // dropAndRecover drops the idle client's connection to the node, and recovers the session on any node.
@@ -45,7 +45,7 @@ func (p *player) recoverSession(to int) error {
 	p.note(fmt.Sprintf("go on at node %d", to))
 	_ = s.client.Close()
 	if err := p.connectToNode(to); err != nil {
-		return p.lost("recovery", err)
+		return p.connectionLostError("recovery", err)
 	}
 	p.run.recovered.Add(1)
 	if err := p.queryState(); err != nil || len(p.handles) == 0 {
@@ -67,13 +67,13 @@ func (p *player) executeLostHandle(handle int32) error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil // the error could end the open transaction
 	}
-	a := ask{what: "handle of a lost connection", send: func(c *tdstest.Client, _ int) error {
+	a := comparedRequest{what: "handle of a lost connection", send: func(c *tdstest.Client, _ int) error {
 		return c.RPC(tds.RPCHeader{ProcID: tds.ProcExecute}, append(intParam(handle, 0), intParam(1, 0)...), 0)
 	}}
 	p.note(a.what)
 	r, err := p.sides[0].send(&a, 0)
 	if err != nil || endsWithAbort(&r, &a) {
-		return p.lost(a.what, err)
+		return p.connectionLostError(a.what, err)
 	}
 	p.countResponse()
 	if e := r.Errors(); len(e) != 1 || e[0].Number != 8179 || r.Rows > 0 {

@@ -38,7 +38,7 @@ var allOps = slices.Concat(textOps, stateOps, []op{
 	{"lose", (*player).dropAndRecover},
 	{"fatal", (*player).fatal},
 	{"cancel", (*player).cancel},
-	{"vanish", (*player).vanish},
+	{"vanish", (*player).disconnectAbruptly},
 	{"prepare", (*player).prepare},
 	{"prepexec", (*player).prepexec},
 	{"prepexec-again", (*player).prepexecAgain},
@@ -137,7 +137,7 @@ var textOps = []op{
 		return fmt.Sprintf("IF @@TRANCOUNT > 0 EXEC sp_getapplock @Resource = 'r%d', @LockMode = 'Shared', @LockTimeout = 60000", p.r.IntN(3))
 	}),
 	text("global-temp", func(p *player) string {
-		name := "##" + p.named("g", p.tableGeneration)
+		name := "##" + p.objectName("g", p.tableGeneration)
 		return pickRandom(p.r, "CREATE TABLE "+name+" (a int)", "INSERT "+name+" VALUES (1)", "SELECT COUNT(*) FROM "+name, "DROP TABLE "+name, "DROP TABLE "+name)
 	}),
 	text("identity-insert", func(p *player) string {
@@ -185,8 +185,8 @@ func (p *player) set() error {
 	))
 }
 
-// tidy drops the state that pins a client, because only a few clients can stay pinned.
-func (p *player) tidy() error {
+// dropPinningState drops the state that pins a client, because only a few clients can stay pinned.
+func (p *player) dropPinningState() error {
 	if err := p.batch("SET IMPLICIT_TRANSACTIONS OFF SET ROWCOUNT 0 IF @@TRANCOUNT > 0 ROLLBACK TRAN"); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (p *player) tidy() error {
 
 func (p *player) insertIdentity() error {
 	text := fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (%d)", p.table(), p.r.IntN(100))
-	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	both, err := p.sendAndCompare(comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil || both[0].Err() != nil {
 		return err // without a row, the next batch would read an earlier batch's value
 	}
@@ -213,7 +213,7 @@ func (p *player) insertIdentity() error {
 // queryRowCount queries the row count of the previous request.
 func (p *player) queryRowCount() error {
 	text := fmt.Sprintf("SET NOCOUNT OFF "+pickRandom(p.r, "SELECT id FROM app1.dbo.%s", "UPDATE app1.dbo.%s SET v = v + 1 WHERE id < 4", "DELETE app1.dbo.%s WHERE id = 5"), p.table())
-	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	both, err := p.sendAndCompare(comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil || both[0].Err() != nil {
 		return err
 	}
@@ -246,26 +246,26 @@ func (p *player) sendTransactionRequest() error {
 	case tds.TMSave:
 		m.Name = "saved"
 	}
-	_, err := p.ask(ask{what: fmt.Sprint("transaction manager ", m.Type), send: func(c *tdstest.Client, _ int) error { return c.TransMgr(m) }})
+	_, err := p.sendAndCompare(comparedRequest{what: fmt.Sprint("transaction manager ", m.Type), send: func(c *tdstest.Client, _ int) error { return c.TransMgr(m) }})
 	return err
 }
 
 func (p *player) idleAttention() error {
-	_, err := p.ask(ask{what: "attention", send: func(c *tdstest.Client, _ int) error { return c.Attention() }})
+	_, err := p.sendAndCompare(comparedRequest{what: "attention", send: func(c *tdstest.Client, _ int) error { return c.Attention() }})
 	return err
 }
 
 // withdrawRequest aborts a request by setting the IGNORE bit in its last packet.
 func (p *player) withdrawRequest() error {
-	_, err := p.ask(ask{what: "ignored", nodeResponds: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
+	_, err := p.sendAndCompare(comparedRequest{what: "ignored", nodeResponds: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
 	return err
 }
 
 // reset resets the session, as a driver's pool does when it reuses a connection.
 func (p *player) reset() error {
 	p.handles, p.cursors = nil, nil
-	long := p.padded("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT, DB_NAME()")
-	_, err := p.ask(ask{what: "reset", reset: true, send: func(c *tdstest.Client, _ int) error {
+	long := p.maybePad("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT, DB_NAME()")
+	_, err := p.sendAndCompare(comparedRequest{what: "reset", reset: true, send: func(c *tdstest.Client, _ int) error {
 		c.Transaction = 0
 		return c.Batch(long, tds.StatusReset)
 	}})
@@ -278,8 +278,8 @@ func (p *player) reset() error {
 func (p *player) resetKeepTran() error {
 	p.handles, p.cursors = nil, nil
 	before := [2]uint64{p.sides[0].client.Transaction, p.sides[1].client.Transaction}
-	long := p.padded("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT, DB_NAME()")
-	_, err := p.ask(ask{what: "reset but for the transaction", reset: true, send: func(c *tdstest.Client, _ int) error {
+	long := p.maybePad("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT, DB_NAME()")
+	_, err := p.sendAndCompare(comparedRequest{what: "reset but for the transaction", reset: true, send: func(c *tdstest.Client, _ int) error {
 		return c.Batch(long, tds.StatusResetSkipTran)
 	}})
 	for i := range p.sides {
@@ -300,7 +300,7 @@ func (p *player) reconnect() error {
 // fatal makes the server close the connection.
 func (p *player) fatal() error {
 	const text = "RAISERROR('fatal', 20, 1) WITH LOG"
-	if _, err := p.ask(ask{what: text, fatal: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}); err != nil {
+	if _, err := p.sendAndCompare(comparedRequest{what: text, fatal: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}); err != nil {
 		return err
 	}
 	return p.reconnect()

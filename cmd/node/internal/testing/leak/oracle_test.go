@@ -64,9 +64,9 @@ type trial struct {
 	faultCounts       map[string]int  // faults, by name
 	locked            holders
 
-	exceptions counters
-	findings   findings
-	continues  bool // the run continues after a difference
+	exceptions           counters
+	findings             findings
+	continueOnDifference bool // the run continues after a difference
 
 	recovered, unrecoverable atomic.Int64 // sessions that were recovered, and that were unrecoverable
 	replaced                 int          // number of nodes replaced
@@ -94,7 +94,7 @@ func TestLeakOracle(t *testing.T) {
 
 // Clients with session recovery do not notice that nodes are replaced.
 func TestLeakOracleWithRestarts(t *testing.T) {
-	variant(t)
+	markAsVariant(t)
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, restartInterval: 300}
 	x.run(t)
 	if x.replaced == 0 || x.recovered.Load() == 0 {
@@ -104,7 +104,7 @@ func TestLeakOracleWithRestarts(t *testing.T) {
 
 // While the server misbehaves clients see errors, but never a wrong response.
 func TestLeakOracleWithFaults(t *testing.T) {
-	variant(t)
+	markAsVariant(t)
 	needsEmbedded(t, "it injects faults into the server")
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, faults: 20}
 	x.run(t)
@@ -115,14 +115,14 @@ func TestLeakOracleWithFaults(t *testing.T) {
 
 // Clients of several Entra ID identities and a SQL login never see each other's connections.
 func TestLeakOracleWithIdentities(t *testing.T) {
-	variant(t)
+	markAsVariant(t)
 	needsEmbedded(t, "the server must accept made-up tokens")
 	x := trial{clients: 16, backends: 6, steps: 100, seed: *flagSeed, tenant: new(nodetest.Tenant)}
 	x.run(t)
 }
 
-// variant marks a test as an additional run of the oracle, which only the full test suite includes.
-func variant(t *testing.T) {
+// markAsVariant marks a test as an additional run of the oracle, which only the full test suite includes.
+func markAsVariant(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("-short runs the oracle once, in TestLeakOracle")
@@ -163,7 +163,7 @@ func (x *trial) run(t *testing.T) {
 
 func (x *trial) prepare() {
 	x.counts, x.faultCounts, x.locked.by = make(map[string]int), make(map[string]int), make(map[string]int)
-	x.continues, x.findings.outcomes = external(), make(map[string]error)
+	x.continueOnDifference, x.findings.outcomes = external(), make(map[string]error)
 	x.ops = opsWithout(strings.Split(*flagSkip, ","))
 }
 

@@ -26,13 +26,13 @@ var errConnectionLost = errors.New("a fault of the server")
 // player is a client with a random program. It runs each step through the node and directly on a
 // server of the same kind, and compares the responses immediately.
 type player struct {
-	run        *trial
-	who        int
-	r          *rand.Rand
-	sides      [2]side // the connection through the node, and the direct one
-	login      tds.Login7
-	placeIndex int   // index of its node in trial.places
-	node       int32 // which of the successive nodes at that index it connected to
+	run            *trial
+	clientIndex    int
+	r              *rand.Rand
+	sides          [2]side // the connection through the node, and the direct one
+	login          tds.Login7
+	placeIndex     int   // index of its node in trial.places
+	nodeGeneration int32 // which of the successive nodes at that index it connected to
 
 	tableGeneration int        // part of the table names; incremented when their contents become unknown
 	handles         [][2]int32 // handles of prepared statements, on each side
@@ -82,7 +82,7 @@ func (h *recordingConn) payload() (p []byte) {
 }
 
 func newPlayer(x *trial, who int) *player {
-	p := &player{run: x, who: who, r: rand.New(rand.NewPCG(x.seed, uint64(who))), counts: make(map[string]int)}
+	p := &player{run: x, clientIndex: who, r: rand.New(rand.NewPCG(x.seed, uint64(who))), counts: make(map[string]int)}
 	u := x.users[0]
 	p.login = tds.Login7{AppName: "oracle", HostName: fmt.Sprintf("host%d", who), Database: "app1", OptionFlags2: tds.LoginODBC, Version: tds.V74}
 	switch who % 64 { // most clients share a pool; some have their own
@@ -133,7 +133,7 @@ func (p *player) play() error {
 			err = p.batch("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN")
 		}
 		if err == nil && p.r.IntN(6) == 0 {
-			err = p.tidy()
+			err = p.dropPinningState()
 		}
 		if err == nil {
 			err = p.leaveNode()
@@ -141,7 +141,7 @@ func (p *player) play() error {
 		if errors.Is(err, errConnectionLost) {
 			p.run.faultRestarts.Add(1)
 			err = p.begin()
-		} else if err != nil && p.run.continues {
+		} else if err != nil && p.run.continueOnDifference {
 			err = p.continueAfter(err)
 		}
 		if err != nil && !errors.Is(err, errConnectionLost) {
@@ -175,7 +175,7 @@ func (p *player) renew() error {
 	const text = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN"
 	// Run on the direct connection first. If a transaction is open only there, the player must
 	// not wait for a backend: the client that has the backend may be blocked by that transaction.
-	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
+	a := comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
 	if _, err := p.sides[1].send(&a, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
 	}
@@ -184,7 +184,7 @@ func (p *player) renew() error {
 	}
 	t := "app1.dbo." + p.table()
 	again := fmt.Sprintf("SET IDENTITY_INSERT %s OFF TRUNCATE TABLE %s INSERT %s (v) VALUES (0)", t, t, t)
-	both, err := p.ask(ask{what: again, send: func(c *tdstest.Client, _ int) error { return c.Batch(again, 0) }})
+	both, err := p.sendAndCompare(comparedRequest{what: again, send: func(c *tdstest.Client, _ int) error { return c.Batch(again, 0) }})
 	if err != nil || both[0].Err() == nil {
 		return err
 	}
@@ -204,18 +204,18 @@ func (p *player) renew() error {
 // createObjects creates the player's objects and drops those of its previous start.
 func (p *player) createObjects(old int) error {
 	if old > 0 {
-		if err := p.runUncompared(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.named("t", old))); err != nil {
+		if err := p.runUncompared(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.objectName("t", old))); err != nil {
 			return err
 		}
 	}
 	return p.batch("CREATE TABLE app1.dbo.%s (id int IDENTITY PRIMARY KEY, v int)", p.table())
 }
 
-func (p *player) named(kind string, life int) string {
-	return fmt.Sprintf("%s%d_%d%s", kind, p.who, life, p.run.tag)
+func (p *player) objectName(kind string, life int) string {
+	return fmt.Sprintf("%s%d_%d%s", kind, p.clientIndex, life, p.run.tag)
 }
 
-func (p *player) table() string { return p.named("t", p.tableGeneration) }
+func (p *player) table() string { return p.objectName("t", p.tableGeneration) }
 
 // connect opens both connections again.
 func (p *player) connect() error {
@@ -223,7 +223,7 @@ func (p *player) connect() error {
 	p.handles, p.cursors = nil, nil
 	p.sides[0].recovery = p.newRecovery()
 	if err := p.connectToNode(p.placeIndex); err != nil {
-		return p.lost("login", err)
+		return p.connectionLostError("login", err)
 	}
 	if err := p.sides[1].connect(p.login); err != nil {
 		return fmt.Errorf("login, alone: %w", err)
@@ -231,8 +231,8 @@ func (p *player) connect() error {
 	return nil
 }
 
-// lost returns the error for a lost connection to the node.
-func (p *player) lost(what string, err error) error {
+// connectionLostError returns the error for a lost connection to the node.
+func (p *player) connectionLostError(what string, err error) error {
 	switch {
 	case p.run.faults > 0:
 		p.run.exceptions.add(exceptFault)
@@ -272,8 +272,8 @@ func (s *side) connect(login tds.Login7) error {
 	return nil
 }
 
-// ask is a request, to be sent both through the node and directly.
-type ask struct {
+// comparedRequest is a request, to be sent both through the node and directly.
+type comparedRequest struct {
 	what         string
 	send         func(c *tdstest.Client, side int) error
 	handle       bool  // the response contains a handle, which differs between the sides
@@ -286,7 +286,7 @@ type ask struct {
 }
 
 // send sends a request on one side and reads the response.
-func (s *side) send(a *ask, i int) (tdstest.Response, error) {
+func (s *side) send(a *comparedRequest, i int) (tdstest.Response, error) {
 	s.recorded.b = s.recorded.b[:0]
 	_ = s.recorded.SetDeadline(time.Now().Add(responseTimeout))
 	if err := a.send(s.client, i); err != nil {
@@ -295,8 +295,8 @@ func (s *side) send(a *ask, i int) (tdstest.Response, error) {
 	return s.client.Read()
 }
 
-// ask sends a request on both sides and compares the responses.
-func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
+// sendAndCompare sends a request on both sides and compares the responses.
+func (p *player) sendAndCompare(a comparedRequest) (both [2]tdstest.Response, err error) {
 	p.note(a.what)
 	p.forgetUnbound(a.what)
 	if both[0], err = p.sides[0].send(&a, 0); err != nil || endsWithAbort(&both[0], &a) {
@@ -327,23 +327,23 @@ func (p *player) note(what string) {
 
 // compareTruncated handles a pooled response that was truncated or ends with an error from the node. Up to
 // that point, it must match the direct response.
-func (p *player) compareTruncated(a *ask, cause error) error {
-	lost := p.lost(a.what, cause)
+func (p *player) compareTruncated(a *comparedRequest, cause error) error {
+	lost := p.connectionLostError(a.what, cause)
 	if !errors.Is(lost, errConnectionLost) || a.mayDiffer || a.number != 0 {
 		return lost
 	}
-	got := upToLoss(p.sides[0].recorded.payload(), p.login.Version)
+	got := trimAbortSuffix(p.sides[0].recorded.payload(), p.login.Version)
 	alone, err := p.sides[1].send(a, 1)
 	if err != nil {
 		return fmt.Errorf("%s: alone: %w", a.what, err)
 	}
-	if want := blank(alone.Message.Payload, p.login.Version, a.handle); !want.hasPrefix(blank(got, p.login.Version, a.handle)) {
+	if want := maskResponse(alone.Message.Payload, p.login.Version, a.handle); !want.hasPrefix(maskResponse(got, p.login.Version, a.handle)) {
 		return fmt.Errorf("%s: broken off by a fault (%w)\nthrough the node %x\nalone            %x", a.what, cause, got, alone.Message.Payload)
 	}
 	return lost
 }
 
-func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
+func (p *player) compare(a *comparedRequest, both *[2]tdstest.Response) error {
 	if a.mayDiffer {
 		if !a.mayBeRefused { // insertNone checks such a response itself
 			p.run.exceptions.add(exceptUncompared)
@@ -375,7 +375,7 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 		}
 		return nil
 	}
-	through, alone := blank(both[0].Message.Payload, p.login.Version, a.handle), blank(both[1].Message.Payload, p.login.Version, a.handle)
+	through, alone := maskResponse(both[0].Message.Payload, p.login.Version, a.handle), maskResponse(both[1].Message.Payload, p.login.Version, a.handle)
 	if !bytes.Equal(through.b, alone.b) {
 		return fmt.Errorf("%s\nthrough the node %x %d rows, %v\nalone            %x %d rows, %v", a.what,
 			through.b, both[0].Rows, both[0].Errors(), alone.b, both[1].Rows, both[1].Errors())
@@ -398,19 +398,19 @@ func (p *player) inTransaction() [2]bool {
 
 func (p *player) batch(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
-	long := p.padded(text)
-	_, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(long, 0) }})
+	long := p.maybePad(text)
+	_, err := p.sendAndCompare(comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(long, 0) }})
 	return err
 }
 
 // runUncompared runs a batch without comparing the responses, which depend on earlier cancellations.
 func (p *player) runUncompared(text string) error {
-	_, err := p.ask(ask{what: text, mayDiffer: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	_, err := p.sendAndCompare(comparedRequest{what: text, mayDiffer: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	return err
 }
 
-// padded occasionally makes SQL text longer than the part of a request that a node buffers.
-func (p *player) padded(text string) string {
+// maybePad occasionally makes SQL text longer than the part of a request that a node buffers.
+func (p *player) maybePad(text string) string {
 	pad := " /*" + strings.Repeat("0123456789", 3500) + "*/ "
 	switch p.r.IntN(60) {
 	case 0:

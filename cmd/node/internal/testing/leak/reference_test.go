@@ -74,7 +74,7 @@ func (p *player) runReferenceEntry() error {
 	// Give each client its own lock names, because the two servers could grant a
 	// contested lock to different clients.
 	for _, text := range []*string{&e.sample, &e.observe, &e.undo} {
-		*text = strings.ReplaceAll(*text, "'r'", fmt.Sprintf("'r of %v%s'", p.who, p.run.tag))
+		*text = strings.ReplaceAll(*text, "'r'", fmt.Sprintf("'r of %v%s'", p.clientIndex, p.run.tag))
 	}
 	for _, text := range []string{e.sample, "SELECT 1", e.observe} {
 		if text == "" {

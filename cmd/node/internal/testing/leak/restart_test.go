@@ -38,7 +38,7 @@ func (p *player) connectToNode(to int) error {
 		if a.leaving.Load() {
 			continue
 		}
-		p.sides[0].addr, p.node = a.addr.Load().(string), a.nodes.Load()
+		p.sides[0].addr, p.nodeGeneration = a.addr.Load().(string), a.nodes.Load()
 		if err := p.sides[0].connect(p.login); err == nil || !p.nodeStopping() {
 			return err
 		}
@@ -65,7 +65,7 @@ func (x *trial) restartNodes(t *testing.T, f *nodetest.Fleet, done <-chan struct
 		f.Nodes = slices.DeleteFunc(f.Nodes, func(n *nodetest.Node) bool { return n == a.node })
 		f.Join = f.Nodes[0].Fleet().Addr()
 		a.start(f, x)
-		f.Granting()
+		f.AwaitGrants()
 		a.leaving.Store(false)
 		x.replaced++
 	}
@@ -74,7 +74,7 @@ func (x *trial) restartNodes(t *testing.T, f *nodetest.Fleet, done <-chan struct
 // nodeStopping reports whether the player's node is shutting down or has stopped.
 func (p *player) nodeStopping() bool {
 	a := p.run.places[p.placeIndex]
-	return a.leaving.Load() || a.nodes.Load() != p.node
+	return a.leaving.Load() || a.nodes.Load() != p.nodeGeneration
 }
 
 // leaveNode handles the shutdown of a player's node. A player that is idle outside a transaction
@@ -85,10 +85,10 @@ func (p *player) leaveNode() error {
 		return nil
 	}
 	if p.sides[0].client.Transaction != 0 {
-		return p.tidy()
+		return p.dropPinningState()
 	}
 	if !p.login.Version.AtLeast(tds.V72) { // TDS 7.1 does not report transactions
-		if err := p.tidy(); err != nil {
+		if err := p.dropPinningState(); err != nil {
 			return err
 		}
 	}

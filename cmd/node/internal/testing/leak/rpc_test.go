@@ -31,7 +31,7 @@ func longText(s string) []byte {
 
 func (p *player) textParam(s string) []byte {
 	if p.login.Version.AtLeast(tds.V72) {
-		if long := p.padded(s); len(long) > len(s) {
+		if long := p.maybePad(s); len(long) > len(s) {
 			return longText(long)
 		}
 	}
@@ -46,9 +46,9 @@ func textParam(s string) []byte {
 }
 
 // rpc calls a procedure. The last argument returns the encoded parameters for each side.
-func (p *player) rpc(a ask, h tds.RPCHeader, of func(side int) []byte) ([2]tdstest.Response, error) {
+func (p *player) rpc(a comparedRequest, h tds.RPCHeader, of func(side int) []byte) ([2]tdstest.Response, error) {
 	a.send = func(c *tdstest.Client, i int) error { return c.RPC(h, of(i), 0) }
-	return p.ask(a)
+	return p.sendAndCompare(a)
 }
 
 // systemProcHeader returns the header that calls a system procedure, by number or by name.
@@ -89,12 +89,12 @@ func (p *player) prepare() error {
 	text := p.statement()
 	params := append(nullParam(tds.ParamByRef), textParam("@p int")...)
 	params = append(append(params, textParam(text)...), intParam(1, 0)...)
-	both, err := p.rpc(ask{what: "prepare " + text, handle: true}, p.systemProcHeader(tds.ProcPrepare), func(int) []byte { return params })
-	return p.keep(both, err)
+	both, err := p.rpc(comparedRequest{what: "prepare " + text, handle: true}, p.systemProcHeader(tds.ProcPrepare), func(int) []byte { return params })
+	return p.storeHandle(both, err)
 }
 
-// keep stores the returned handle.
-func (p *player) keep(both [2]tdstest.Response, err error) error {
+// storeHandle stores the returned handle.
+func (p *player) storeHandle(both [2]tdstest.Response, err error) error {
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,8 @@ func (p *player) prepexec() error {
 	text := p.statement()
 	params := append(nullParam(tds.ParamByRef), textParam("@p int")...)
 	params = append(append(params, p.textParam(text)...), intParam(p.r.Int32N(100), 0)...)
-	both, err := p.rpc(ask{what: "prepexec " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(int) []byte { return params })
-	return p.keep(both, err)
+	both, err := p.rpc(comparedRequest{what: "prepexec " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(int) []byte { return params })
+	return p.storeHandle(both, err)
 }
 
 // prepexecAgain prepares and runs a statement that replaces an earlier prepared
@@ -126,10 +126,10 @@ func (p *player) prepexecAgain() error {
 	text := p.statement()
 	rest := append(textParam("@p int"), textParam(text)...)
 	rest = append(rest, intParam(p.r.Int32N(100), 0)...)
-	both, err := p.rpc(ask{what: "prepexec in place " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(i int) []byte {
+	both, err := p.rpc(comparedRequest{what: "prepexec in place " + text, handle: true}, p.systemProcHeader(tds.ProcPrepExec), func(i int) []byte {
 		return append(intParam(h[i], tds.ParamByRef), rest...)
 	})
-	return p.keep(both, err)
+	return p.storeHandle(both, err)
 }
 
 // forgetUnbound discards the prepared handles before a request that may change the database or the options
@@ -157,7 +157,7 @@ func (p *player) execute() error {
 		return nil
 	}
 	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
-	_, err := p.rpc(ask{what: "execute"}, p.systemProcHeader(tds.ProcExecute), func(i int) []byte { return append(intParam(h[i], 0), intParam(v, 0)...) })
+	_, err := p.rpc(comparedRequest{what: "execute"}, p.systemProcHeader(tds.ProcExecute), func(i int) []byte { return append(intParam(h[i], 0), intParam(v, 0)...) })
 	return err
 }
 
@@ -167,7 +167,7 @@ func (p *player) executeText() error {
 		return nil
 	}
 	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
-	_, err := p.ask(ask{what: "execute by a batch", send: func(c *tdstest.Client, i int) error {
+	_, err := p.sendAndCompare(comparedRequest{what: "execute by a batch", send: func(c *tdstest.Client, i int) error {
 		return c.Batch(fmt.Sprintf("SELECT 1 EXEC sp_execute %d, %d SELECT 2", h[i], v), 0)
 	}})
 	return err
@@ -180,7 +180,7 @@ func (p *player) executeMany() error {
 	}
 	h, v := pickRandom(p.r, p.handles...), p.r.Int32N(100)
 	middle := p.textParam("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT")
-	_, err := p.rpc(ask{what: "execute, select, execute"}, tds.RPCHeader{ProcID: tds.ProcExecute}, func(i int) []byte {
+	_, err := p.rpc(comparedRequest{what: "execute, select, execute"}, tds.RPCHeader{ProcID: tds.ProcExecute}, func(i int) []byte {
 		b := append(intParam(h[i], 0), intParam(v, 0)...)
 		b = tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(append(b, tds.RPCBatchFlag))
 		b = append(b, middle...)
@@ -195,7 +195,7 @@ func (p *player) unprepare() error {
 	if !ok {
 		return nil
 	}
-	_, err := p.rpc(ask{what: "unprepare"}, p.systemProcHeader(tds.ProcUnprepare), func(i int) []byte { return intParam(h[i], 0) })
+	_, err := p.rpc(comparedRequest{what: "unprepare"}, p.systemProcHeader(tds.ProcUnprepare), func(i int) []byte { return intParam(h[i], 0) })
 	return err
 }
 
@@ -207,7 +207,7 @@ func (p *player) executeUnknownHandle() error {
 		return nil
 	}
 	params := append(intParam(900000+p.r.Int32N(100), 0), intParam(1, 0)...)
-	_, err := p.rpc(ask{what: "stale handle", number: 8179}, tds.RPCHeader{ProcID: tds.ProcExecute}, func(int) []byte { return params })
+	_, err := p.rpc(comparedRequest{what: "stale handle", number: 8179}, tds.RPCHeader{ProcID: tds.ProcExecute}, func(int) []byte { return params })
 	return err
 }
 
@@ -215,13 +215,13 @@ func (p *player) executeSQL() error {
 	text := pickRandom(p.r, p.statement(), "SET LOCK_TIMEOUT @p SELECT @@LOCK_TIMEOUT", "SET @p = @p + 1 SELECT @p", "CREATE TABLE #inside (a int) INSERT #inside VALUES (@p) SELECT a FROM #inside")
 	params := append(p.textParam(text), textParam("@p int OUTPUT")...)
 	params = append(params, intParam(600000+p.r.Int32N(100), tds.ParamByRef)...)
-	_, err := p.rpc(ask{what: "executesql " + text}, p.systemProcHeader(tds.ProcExecuteSQL), func(int) []byte { return params })
+	_, err := p.rpc(comparedRequest{what: "executesql " + text}, p.systemProcHeader(tds.ProcExecuteSQL), func(int) []byte { return params })
 	return err
 }
 
 // procedure creates, calls or drops a stored procedure.
 func (p *player) procedure() error {
-	name := p.named("p", p.tableGeneration)
+	name := p.objectName("p", p.tableGeneration)
 	if p.r.IntN(3) == 0 {
 		if err := p.batch("USE app1"); err != nil {
 			return err
@@ -235,6 +235,6 @@ func (p *player) procedure() error {
 	if p.r.IntN(2) == 0 {
 		return p.batch("DECLARE @r int EXEC @r = app1.dbo.%s @p = %d SELECT @r", name, v)
 	}
-	_, err := p.rpc(ask{what: "procedure"}, tds.RPCHeader{Name: "app1.dbo." + name}, func(int) []byte { return intParam(v, 0) })
+	_, err := p.rpc(comparedRequest{what: "procedure"}, tds.RPCHeader{Name: "app1.dbo." + name}, func(int) []byte { return intParam(v, 0) })
 	return err
 }

@@ -32,7 +32,7 @@ func TestLeakCancelledOnOneSide(t *testing.T) {
 			if err := p.insertIdentity(); err != nil {
 				t.Fatal(err)
 			}
-			a := ask{send: func(c *tdstest.Client, _ int) error {
+			a := comparedRequest{send: func(c *tdstest.Client, _ int) error {
 				return c.Batch(fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (5)", p.table()), 0)
 			}}
 			if r, err := p.sides[side].send(&a, side); err != nil || r.Err() != nil {
@@ -70,7 +70,7 @@ func TestLeakCutShort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := cutShort(&r); got != c.want {
+		if got := wasInterrupted(&r); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -42,8 +42,8 @@ var symmetricKeys = []string{
 	"CREATE SYMMETRIC KEY k1 WITH ALGORITHM = AES_256 ENCRYPTION BY PASSWORD = " + keyPassword,
 }
 
-// namesakes are two contained users with the same name in different databases.
-var namesakes = []sandbox.ContainedUser{{Database: "app1", Name: "tenant", Password: "of the first"}, {Database: "app2", Name: "tenant", Password: "of the second"}}
+// sameNameUsers are two contained users with the same name in different databases.
+var sameNameUsers = []sandbox.ContainedUser{{Database: "app1", Name: "tenant", Password: "of the first"}, {Database: "app2", Name: "tenant", Password: "of the second"}}
 
 var stateOps = []op{
 	text("stored-code", func(p *player) string {
@@ -74,7 +74,7 @@ var stateOps = []op{
 	{"reset-cancelled", (*player).resetCancelled},
 	{"left-open", (*player).abandonTransaction},
 	{"single-user", (*player).singleUser},
-	{"namesake", (*player).namesake},
+	{"namesake", (*player).logInAsSameNameUser},
 }
 
 // installStoredCode creates the stored code on a server.
@@ -111,7 +111,7 @@ func (p *player) insertNone() error {
 		return err
 	}
 	const text = "SELECT ISNULL(CAST(SCOPE_IDENTITY() AS bigint), -1)"
-	both, err := p.ask(ask{what: text, mayDiffer: true, mayBeRefused: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	both, err := p.sendAndCompare(comparedRequest{what: text, mayDiffer: true, mayBeRefused: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil {
 		return err
 	}
@@ -155,10 +155,10 @@ func (p *player) exclusiveLock() error {
 		return "DECLARE @r int EXEC @r = sp_getapplock '" + resource + "', 'Exclusive', 'Session', 0 SELECT CONCAT(@r, ' ', DB_NAME())"
 	}
 	// The direct side has no contention: each client uses its own lock name there.
-	a := ask{what: take(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
-		return c.Batch(take(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.who)}[side])), 0)
+	a := comparedRequest{what: take(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
+		return c.Batch(take(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.clientIndex)}[side])), 0)
 	}}
-	both, err := p.ask(a)
+	both, err := p.sendAndCompare(a)
 	if err != nil || both[0].Err() != nil || both[1].Err() != nil {
 		return err
 	}
@@ -173,10 +173,10 @@ func (p *player) exclusiveLock() error {
 	if has {
 		h.mu.Lock()
 		other, taken := h.by[key]
-		h.by[key] = p.who
+		h.by[key] = p.clientIndex
 		h.mu.Unlock()
 		if taken {
-			return fmt.Errorf("clients %d and %d have the lock %s", other, p.who, key)
+			return fmt.Errorf("clients %d and %d have the lock %s", other, p.clientIndex, key)
 		}
 		if err := p.batch("SELECT %d", number); err != nil {
 			return err
@@ -188,15 +188,15 @@ func (p *player) exclusiveLock() error {
 	release := func(resource string) string {
 		return "IF APPLOCK_MODE('public', '" + resource + "', 'Session') <> 'NoLock' EXEC sp_releaseapplock '" + resource + "', 'Session'"
 	}
-	_, err = p.ask(ask{what: release(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
-		return c.Batch(release(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.who)}[side])), 0)
+	_, err = p.sendAndCompare(comparedRequest{what: release(name), mayDiffer: true, send: func(c *tdstest.Client, side int) error {
+		return c.Batch(release(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.clientIndex)}[side])), 0)
 	}})
 	return err
 }
 
 // abandonTransaction disconnects with an open transaction. Every tenth client does this.
 func (p *player) abandonTransaction() error {
-	if p.who%10 != 0 {
+	if p.clientIndex%10 != 0 {
 		return nil
 	}
 	if err := p.runUncompared("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT = 0 BEGIN TRAN UPDATE app1.dbo." + p.table() + " SET v = v"); err != nil {
@@ -210,7 +210,7 @@ func (p *player) singleUser() error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil
 	}
-	own := p.named("own", p.tableGeneration)
+	own := p.objectName("own", p.tableGeneration)
 	for _, text := range []string{
 		"CREATE DATABASE " + own, "USE " + own, "ALTER DATABASE " + own + " SET SINGLE_USER WITH ROLLBACK IMMEDIATE",
 		"SELECT DB_NAME(), DATABASEPROPERTYEX('" + own + "', 'UserAccess')", "CREATE TABLE t (a int) INSERT t VALUES (1)", "USE app1", "USE " + own,
@@ -223,13 +223,13 @@ func (p *player) singleUser() error {
 	return nil
 }
 
-// namesake logs in as a contained user, with its own password or with that of the user of the same
+// logInAsSameNameUser logs in as a contained user, with its own password or with that of the user of the same
 // name in another database.
-func (p *player) namesake() error {
+func (p *player) logInAsSameNameUser() error {
 	if p.run.pooledServer == nil || !p.run.faultFree() || p.r.IntN(4) > 0 {
 		return nil
 	}
-	who, other := pickRandom(p.r, namesakes...), pickRandom(p.r, namesakes...)
+	who, other := pickRandom(p.r, sameNameUsers...), pickRandom(p.r, sameNameUsers...)
 	login := p.login
 	login.Features = nil // removes features such as an access token
 	login.Database, login.UserName, login.Password = who.Database, who.Name, other.Password
@@ -260,18 +260,18 @@ func (p *player) resetCancelled() error {
 	if r := c.Recovery; r != nil { // like SqlClient, which does not wait for the acknowledgement
 		r.Data.Current.Database, r.Data.Current.Language = "", ""
 	}
-	if err := c.Batch(p.padded(text), tds.StatusReset); err != nil {
-		return p.lost(text, err)
+	if err := c.Batch(p.maybePad(text), tds.StatusReset); err != nil {
+		return p.connectionLostError(text, err)
 	}
 	p.pause()
 	if err := c.Attention(); err != nil {
-		return p.lost(text, err)
+		return p.connectionLostError(text, err)
 	}
 	if _, err := readAttentionAck(c, false); err != nil {
-		return p.lost("reset, cancelled", err)
+		return p.connectionLostError("reset, cancelled", err)
 	}
 	p.run.exceptions.add(exceptCancelled)
-	alone := ask{what: text, send: func(c *tdstest.Client, _ int) error {
+	alone := comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error {
 		c.Transaction = 0
 		return c.Batch(text, tds.StatusReset)
 	}}

@@ -87,8 +87,8 @@ func Begin(t *testing.T, b Beginner) *sql.Tx {
 	return tx
 }
 
-// Closing closes c and fails the test on an error. Use it with defer.
-func Closing(t *testing.T, c io.Closer) {
+// MustClose closes c and fails the test on an error. Use it with defer.
+func MustClose(t *testing.T, c io.Closer) {
 	t.Helper()
 	if err := c.Close(); err != nil {
 		t.Error(err)
@@ -109,7 +109,7 @@ func One[T any](t *testing.T, q Querier, text string, args ...any) T {
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	defer Closing(t, rows)
+	defer MustClose(t, rows)
 	for rows.Next() {
 		var v T
 		if err := rows.Scan(&v); err != nil {

@@ -57,15 +57,15 @@ func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 		StateDir: t.TempDir(), SQL: Server(t, sandbox.Options{}),
 	}
 	var err error
-	if f.Redis, err = redisd.Start(local(Port(t))); err != nil { // a reserved port, because tests restart Redis
+	if f.Redis, err = redisd.Start(loopbackAddr(Port(t))); err != nil { // a reserved port, because tests restart Redis
 		t.Fatal(err)
 	}
 	t.Cleanup(f.Redis.Close)
 	return f
 }
 
-// Hurry switches the fleet to the short timings.
-func (f *Fleet) Hurry() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat }
+// UseShortTimings switches the fleet to the short timings.
+func (f *Fleet) UseShortTimings() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat }
 
 // Config returns the configuration for a node of this fleet.
 func (f *Fleet) Config(name string) *configs.Config {
@@ -105,12 +105,12 @@ func (f *Fleet) StartAll(names ...string) {
 	for _, name := range names {
 		f.Start(f.Config(name))
 	}
-	f.Granting()
+	f.AwaitGrants()
 }
 
-// Granting waits until the nodes have formed one fleet and can be granted slots. Until then
+// AwaitGrants waits until the nodes have formed one fleet and can be granted slots. Until then
 // a node does not survive an outage of Redis.
-func (f *Fleet) Granting() {
+func (f *Fleet) AwaitGrants() {
 	f.t.Helper()
 	Eventually(f.t, "all nodes are in the fleet and may get slots", func() bool {
 		for _, n := range f.Nodes {
@@ -131,8 +131,8 @@ func Names(n int) []string {
 	return names
 }
 
-// PeakWithin fails the test if the server ever saw more than limit sessions or connections.
-func (f *Fleet) PeakWithin(limit int) {
+// CheckPeak fails the test if the server ever saw more than limit sessions or connections.
+func (f *Fleet) CheckPeak(limit int) {
 	f.t.Helper()
 	st := f.SQL.Stats()
 	f.t.Logf("witness: at most %d sessions, %d connections of %d; %d logins", st.PeakSessions, st.PeakConnections, limit, st.TotalLogins)
@@ -163,8 +163,8 @@ func (n *Node) Health(t *testing.T) (int, status.Health) {
 	return code, h
 }
 
-// Complains waits until /health shows a problem that has all of the words.
-func (n *Node) Complains(t *testing.T, words ...string) {
+// AwaitProblem waits until /health shows a problem that has all of the words.
+func (n *Node) AwaitProblem(t *testing.T, words ...string) {
 	t.Helper()
 	var h status.Health
 	found := false
@@ -189,7 +189,7 @@ func Ledger(t *testing.T, redis, cluster string) *redisledger.Ledger {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { Closing(t, l) })
+	t.Cleanup(func() { MustClose(t, l) })
 	return l
 }
 
@@ -234,7 +234,7 @@ func (l *Traffic) Run(clients, node int) (stop func()) {
 				if at < 0 {
 					at = int(l.Hot.Load())
 				}
-				if err := l.once(l.fleet.Nodes[at]); err != nil {
+				if err := l.connectAndQuery(l.fleet.Nodes[at]); err != nil {
 					l.Failed.Add(1)
 					l.t.Logf("client of node %d: %v", at+1, err)
 				} else {
@@ -248,7 +248,7 @@ func (l *Traffic) Run(clients, node int) (stop func()) {
 	return end
 }
 
-func (l *Traffic) once(n *Node) error {
+func (l *Traffic) connectAndQuery(n *Node) error {
 	db, err := sql.Open("sqlserver", DSN(n.TDS(), "app1"))
 	if err != nil {
 		return err

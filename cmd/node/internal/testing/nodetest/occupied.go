@@ -21,7 +21,7 @@ func busyFleet(t *testing.T) *Fleet {
 		c.Admin.Users = []configs.AdminUser{{User: configs.RoleAdmin, Password: Password, Roles: []string{configs.RoleAdmin}}}
 		r.Start(c)
 	}
-	r.Granting()
+	r.AwaitGrants()
 	Eventually(t, "the port for clients is open", func() bool { // the port closes temporarily if startup is slow
 		log := r.Nodes[0].Log.String()
 		return strings.Count(log, "client port closed") == strings.Count(log, "client port reopened")
@@ -29,8 +29,8 @@ func busyFleet(t *testing.T) *Fleet {
 	return r
 }
 
-// Occupied returns the first node of a busy fleet, with running, waiting and pinned clients.
-func Occupied(t *testing.T) *Node {
+// StartBusyNode returns the first node of a busy fleet, with running, waiting and pinned clients.
+func StartBusyNode(t *testing.T) *Node {
 	t.Helper()
 	n := busyFleet(t).Nodes[0]
 	ctx, cancel := context.WithCancel(t.Context())

@@ -20,11 +20,11 @@ func Port(t *testing.T) int {
 	for range 2000 {
 		port := firstPort + rand.IntN(lastPort-firstPort)
 		// Binding the same UDP port marks it as reserved for other tests.
-		mark, err := net.ListenPacket("udp", local(port))
+		mark, err := net.ListenPacket("udp", loopbackAddr(port))
 		if err != nil {
 			continue
 		}
-		l, err := net.Listen("tcp", local(port))
+		l, err := net.Listen("tcp", loopbackAddr(port))
 		if err != nil {
 			_ = mark.Close()
 			continue
@@ -37,4 +37,4 @@ func Port(t *testing.T) int {
 	return 0
 }
 
-func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
