@@ -66,7 +66,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				run     func(*testing.T, programs)
 				applies bool
 			}{
-				{"nodes are replaced one by one, and back", replacedNodes, !r.SameSlots || r == releases[len(releases)-1]},
+				{"nodes are replaced one by one, and back", replacedNodes, true},
 				{"slots of killed processes come back", killedProcesses, true},
 				{"slots of vanished machines come back", vanishedMachines, !r.SameSlots},
 				{"commands have the former flags", sameFlags, true},
