@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
-	"sluice.internal/sluice.git/cmd/node/internal/cli/shell"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -95,7 +95,7 @@ func (n *connection) readPassword(c *cobra.Command) (err error) {
 		n.Password, err = adminclient.ReadSecret(n.passwordFile)
 		return err
 	}
-	prompt := shell.NewPrompt(c.InOrStdin(), c.ErrOrStderr(), "")
+	prompt := admincmd.NewPrompt(c.InOrStdin(), c.ErrOrStderr(), "")
 	if prompt == nil {
 		return errors.New("--user requires --password-file, because standard input is not a terminal")
 	}

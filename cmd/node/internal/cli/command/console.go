@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"sluice.internal/sluice.git/cmd/node/internal/cli/shell"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
 )
 
@@ -35,11 +35,11 @@ without arguments, prompt for them. SHOW HELP lists the commands.`,
 		if *asJSON {
 			format = tableview.JSON
 		}
-		s := shell.Shell{Client: client, Timeout: n.timeout, Format: format, Columns: *columns, Out: c.OutOrStdout(), Err: c.ErrOrStderr()}
+		s := admincmd.Shell{Client: client, Timeout: n.timeout, Format: format, Columns: *columns, Out: c.OutOrStdout(), Err: c.ErrOrStderr()}
 		if len(args) > 0 {
 			return s.Run(c.Context(), strings.Join(args, " "))
 		}
-		if prompt := shell.NewPrompt(c.InOrStdin(), c.ErrOrStderr(), historyFile()); prompt != nil {
+		if prompt := admincmd.NewPrompt(c.InOrStdin(), c.ErrOrStderr(), historyFile()); prompt != nil {
 			return s.Interact(c.Context(), prompt)
 		}
 		return s.RunAll(c.Context(), c.InOrStdin())

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/cli/fleetstatus"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -119,7 +119,7 @@ func TestKillABlockerOnAnotherNode(t *testing.T) {
 	nodetest.One[int](t, f.Nodes[1].Conn(t, "app1", "app name", "reports"), "CREATE TABLE #held (a int) SELECT 1")
 	done := make(chan error, 1)
 	go func() { _, err := shop.ExecContext(t.Context(), "SELECT 1"); done <- err }()
-	var s fleetstatus.Snapshot
+	var s admincmd.Snapshot
 	nodetest.Eventually(t, "the status shows who waits and who holds", func() bool {
 		out, _ := o.try("status", "--json")
 		return json.Unmarshal([]byte(out), &s) == nil && len(s.Waiters) == 1 && len(s.Holders) == 1

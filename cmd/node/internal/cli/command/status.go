@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"sluice.internal/sluice.git/cmd/node/internal/cli/fleetstatus"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 )
 
 // errDegraded is the result of `sluice status` when it has shown problems.
@@ -34,12 +34,12 @@ there are no problems, 2 if there are, and 1 if the node could not be asked.`,
 		if err != nil {
 			return err
 		}
-		collect := func() (fleetstatus.Snapshot, error) {
+		collect := func() (admincmd.Snapshot, error) {
 			ctx, cancel := context.WithTimeout(c.Context(), n.timeout)
 			defer cancel()
-			return fleetstatus.Collect(ctx, client)
+			return admincmd.CollectStatus(ctx, client)
 		}
-		out := fleetstatus.Output{Writer: c.OutOrStdout(), All: *all, JSON: *asJSON}
+		out := admincmd.StatusOutput{Writer: c.OutOrStdout(), All: *all, JSON: *asJSON}
 		if *watch {
 			return out.Watch(c.Context(), *interval, collect)
 		}

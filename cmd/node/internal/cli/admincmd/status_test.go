@@ -1,4 +1,4 @@
-package fleetstatus
+package admincmd
 
 import (
 	"context"
@@ -130,7 +130,7 @@ func TestWatchOutlastsErrors(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var out strings.Builder
 		calls := 0
-		err := Output{Writer: &out, JSON: asJSON}.Watch(ctx, 0, func() (Snapshot, error) {
+		err := StatusOutput{Writer: &out, JSON: asJSON}.Watch(ctx, 0, func() (Snapshot, error) {
 			if calls++; calls == 1 {
 				return Snapshot{}, errors.New("refused")
 			} else if calls > 2 {

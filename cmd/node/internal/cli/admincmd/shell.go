@@ -1,5 +1,4 @@
-// Package shell is `sluice console`: it sends console commands to a node and prints the results.
-package shell
+package admincmd
 
 import (
 	"context"

@@ -1,6 +1,4 @@
-// Package fleetstatus collects and prints the summary of `sluice status`. It uses only console
-// commands, so the nodes may run different versions.
-package fleetstatus
+package admincmd
 
 import (
 	"context"
@@ -18,8 +16,8 @@ import (
 // Snapshot is a fleet's summary that can be printed.
 type Snapshot struct{ fleetsummary.Snapshot }
 
-// Collect queries all nodes through the node that c calls.
-func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
+// CollectStatus queries all nodes through the node that c calls.
+func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	var (
 		a     fleetsummary.Responses
 		local []adminclient.Row

@@ -1,4 +1,4 @@
-package fleetstatus
+package admincmd
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
-// Output prints snapshots.
-type Output struct {
+// StatusOutput prints snapshots.
+type StatusOutput struct {
 	Writer    io.Writer
 	All, JSON bool
 }
@@ -20,7 +20,7 @@ type Output struct {
 const pipedLines = 40
 
 // Print prints one snapshot.
-func (o Output) Print(s Snapshot) error {
+func (o StatusOutput) Print(s Snapshot) error {
 	if o.JSON {
 		return tableview.WriteJSON(o.Writer, s, "  ")
 	}
@@ -28,7 +28,7 @@ func (o Output) Print(s Snapshot) error {
 	return err
 }
 
-func (o Output) text(s Snapshot) string {
+func (o StatusOutput) text(s Snapshot) string {
 	switch screen := terminal.Detect(o.Writer); {
 	case o.All:
 		screen.Width = 0
@@ -41,7 +41,7 @@ func (o Output) text(s Snapshot) string {
 }
 
 // Watch prints snapshots until ctx ends. It shows errors and continues, since a node may restart.
-func (o Output) Watch(ctx context.Context, interval time.Duration, collect func() (Snapshot, error)) error {
+func (o StatusOutput) Watch(ctx context.Context, interval time.Duration, collect func() (Snapshot, error)) error {
 	for {
 		s, failure := collect()
 		if ctx.Err() == nil {
@@ -57,7 +57,7 @@ func (o Output) Watch(ctx context.Context, interval time.Duration, collect func(
 	}
 }
 
-func (o Output) refresh(s Snapshot, failure error) error {
+func (o StatusOutput) refresh(s Snapshot, failure error) error {
 	screen, now := terminal.Detect(o.Writer), time.Now()
 	var text string
 	switch {

@@ -1,4 +1,4 @@
-package fleetstatus
+package admincmd
 
 import (
 	"cmp"
