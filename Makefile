@@ -3,9 +3,12 @@
 GO ?= go
 
 # All targets compile with the flags of a release, so that they share Go's build
-# cache, also between checkouts.
+# cache, also between checkouts. Omitting DWARF data, and collecting garbage less often
+# in the compiler and linker, saves about a third of their CPU time.
+TOOL_ENV    := env GOGC=400 GOMEMLIMIT=2GiB
+BUILD_FLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=$(TOOL_ENV)'
 export CGO_ENABLED := 0
-export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+export GOFLAGS     := $(BUILD_FLAGS) $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS))
 
 # The release number, and in a Git checkout the commit: 0.3.0+912.g0123abc.
 COMMIT   = $(shell n=$$(git rev-list --count HEAD 2>/dev/null) && echo +$$n.g$$(git describe --always --exclude '*' --dirty=.dirty))
@@ -25,7 +28,7 @@ TEST = $(GO) test -vet=off -p $(PACKAGES) -parallel 8 -timeout $(TIMEOUT) $(TEST
 # The race detector needs cgo; binaries that the tests build do not. The emulator's
 # database is C translated to Go, where pointer checks take a fifth of the time and
 # find nothing. It must stay instrumented, or shared generic code reports false races.
-RACE_TEST = CGO_ENABLED=1 $(TEST) -race -gcflags='modernc.org/...=-d=checkptr=0' -shuffle=on \
+RACE_TEST = CGO_ENABLED=1 $(TEST) -race -gcflags='modernc.org/...=-dwarf=false -d=checkptr=0' -shuffle=on \
 	-exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 
 # `make program` and `make drivers` run these tests.
@@ -68,14 +71,14 @@ API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030
 ##@ Start here
 
 demo: ## pool 1,000 clients in front of an emulated server
-	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/sluice ./cmd/node
+	$(GO) build -ldflags "-w -X main.version=$(VERSION)" -o bin/sluice ./cmd/node
 	bin/sluice demo --pooling transaction --clients 1000
 
 test: ## test every feature, in a few minutes
 	$(TEST) -short -skip '$(SEPARATE)' $(PRODUCT)
 
 build: ## build bin/sluice and bin/loadgen
-	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/sluice ./cmd/node
+	$(GO) build -ldflags "-w -X main.version=$(VERSION)" -o bin/sluice ./cmd/node
 	$(GO) build -o bin/loadgen ./cmd/loadgen
 
 ##@ Checks that CI runs
@@ -114,6 +117,9 @@ typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm c
 	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
 	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
+
+bin/gotestsum:
+	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
 
 $(LINT):
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)

@@ -99,9 +99,23 @@ func ignoreInternalPaths(m *apidiff.Module) {
 	}
 }
 
-// load returns the packages of a module that other modules can import.
+// load returns the packages of a module that other modules can import. It lists them first,
+// because loading a package's types compiles it.
 func load(dir string) (*apidiff.Module, error) {
-	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName}, "./...")
+	if err != nil {
+		return nil, err
+	}
+	var public []string
+	for _, p := range all {
+		if p.Name != "main" && !isInternal(types.NewPackage(p.PkgPath, p.Name)) {
+			public = append(public, p.PkgPath)
+		}
+	}
+	if len(public) == 0 {
+		return nil, errors.New("no importable packages")
+	}
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, public...)
 	if err != nil {
 		return nil, err
 	}
@@ -110,12 +124,7 @@ func load(dir string) (*apidiff.Module, error) {
 		if len(p.Errors) > 0 {
 			return nil, p.Errors[0]
 		}
-		if p.Name != "main" && !isInternal(p.Types) {
-			m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
-		}
-	}
-	if len(m.Packages) == 0 {
-		return nil, errors.New("no importable packages")
+		m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
 	}
 	return &m, nil
 }
