@@ -30,8 +30,9 @@ func startLegacy(t *testing.T, pooled bool, limits Timeouts) (n *node, direct *t
 	return n, direct
 }
 
-// Drains and timeouts track the transactions of TDS 7.1 clients. A step that begins with + leaves a
-// transaction open, - leaves none, and ? leaves none although only the server knows that.
+// Drains and timeouts track the transactions of TDS 7.1 clients. Each step's prefix gives the state
+// after it: "+" means an open transaction, "-" means none, and "?" means none, although the node
+// cannot detect that.
 func TestTDS71TransactionsAreFollowed(t *testing.T) {
 	t.Parallel()
 	steps := []string{

@@ -6,12 +6,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Limits and texts of the internal packages. Tests check them from the outside.
+// These constants copy limits and texts of the internal packages, for black-box tests.
 const (
-	maxLogin         = 20 << 10 // bytes of a LOGIN7
-	maxLoginLegs     = 16       // messages of a relayed login
+	maxLogin         = 20 << 10 // maximum bytes of a LOGIN7
+	maxLoginLegs     = 16       // maximum messages of a relayed login
 	maxReadAhead     = 64 << 10 // bytes of a request that are read before it gets a backend
-	maxProbeResponse = 16 << 10 // bytes of the response to a probe
+	maxProbeResponse = 16 << 10 // maximum bytes of the response to a probe
 	resetAlone       = "IF 1 = 0 SELECT 1"
 	whyEmpty         = "no statement has run in its transaction yet"
 

@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
-// logEnd logs the end of a session if it failed, waited long for a backend or is in the sample,
-// or if the level is debug. Otherwise it allocates nothing.
+// logEnd logs the end of a session if it failed, waited long for a backend or is sampled
+// (Routing.ClientSample), or if the log level is debug. Otherwise it allocates nothing.
 func (s *Session) logEnd(err error) {
 	r := s.srv.Routing.Load()
 	longestWait := s.conn.Usage.Settle()
@@ -83,7 +83,7 @@ type logThrottle struct {
 // throttledLine is the last line that was logged for a reason.
 type throttledLine struct {
 	at         time.Time
-	suppressed int // the lines suppressed since then
+	suppressed int // number of lines suppressed since this one
 }
 
 // suppresses reports whether to suppress the line about a client that ended with err. If not, suppressed

@@ -267,7 +267,7 @@ func TestQueueing(t *testing.T) {
 	expectClosed(t, c)
 	_ = leaves.Close()
 	waiting(1)
-	// An attention makes no sense before the login is answered.
+	// An attention before the login response is a protocol error.
 	odd := start()
 	waiting(2)
 	if err := odd.Attention(); err != nil {

@@ -69,7 +69,7 @@ type branch struct {
 	id   actor.ID // 0 until the actor has started
 	conn *client.Conn
 	of   *Session
-	err  error // why it ended
+	err  error // why the branch ended
 }
 
 // Started implements actor.Starter.

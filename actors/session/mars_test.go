@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// smpStream is one stream of a client with MARS, without a goroutine of its own. Its reads
-// are of a known length.
+// smpStream is one stream of a client with MARS, without a goroutine of its own. Callers
+// must know how many bytes to read.
 type smpStream struct {
 	net.Conn
 	seq, got uint32

@@ -55,13 +55,13 @@ func unreadBytes(t testing.TB, port int) int {
 	return sum
 }
 
-// hasReadAllInput reports whether the node has read all that clients have sent.
+// hasReadAllInput reports whether the node has read all data that clients have sent.
 func (n *node) hasReadAllInput() bool {
 	return unreadBytes(n.t, n.listener.Addr().(*net.TCPAddr).Port) == 0
 }
 
-// A client that has not logged in costs less than 64 KiB, at whatever point it stops, including its
-// goroutine's whole stack.
+// A client that stalls at any point before its login costs less than 64 KiB, including its goroutine's
+// whole stack.
 func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 	const (
 		clients = 200
@@ -160,8 +160,8 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 }
 
 // Memory is allocated in size classes, with an 8-byte header above 512 bytes, and there can be 300,000
-// clients. A field that crosses a class costs each client 64 bytes or more, so try reordering the
-// fields first.
+// clients. A new field that pushes a struct into the next class costs each client 64 bytes or more, so
+// try reordering the fields first.
 func TestClientsFitTheirMemory(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ is, most uintptr }{

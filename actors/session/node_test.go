@@ -126,8 +126,8 @@ type setup struct {
 	roundTrips   *roundtrip.Counters
 }
 
-// abortsSilentServers frees a slot a second after its server has ignored the close. By default
-// the slot stays reserved, for minutes if the server's host responds.
+// abortsSilentServers makes the node free a slot after one second if the server ignores the
+// connection's close. By default the slot stays reserved, for minutes if the server's host responds.
 func abortsSilentServers(o *setup) { o.target.ServerKeepAlive = 0 }
 
 // rounds is how often a test repeats a random or racing step: a quarter of n under -short.
@@ -142,9 +142,9 @@ func rounds(n int) int {
 // than testwait.Timeout, so that a test fails with the node's error.
 const generousTimeout = testwait.Timeout * 3 / 4
 
-// startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere"
-// have no route. It has the shipped defaults, except that it has long timeouts, encrypts nothing
-// unless asked, and leaves the sweepers to the test: see expire and park.
+// startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere" have
+// no route. It has the shipped defaults, except that it has long timeouts, encrypts nothing unless
+// asked, and enforces timeouts and parks clients only when the test calls expire or park.
 func startNode(t testing.TB, address string, change func(*setup)) *node {
 	t.Helper()
 	d := configs.Defaults()
@@ -203,7 +203,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	if t := o.transaction; t != nil && t.StoredCode != nil {
 		t.StoredCode.Pool = func() (size, inUse int) { return o.limit, int(n.governor.Gauges.InUse()) }
 		t.QueueTimeout = o.queue.Timeout
-		if t.StoredCode.Budget == nil { // routine checks would upset the counts of resets and logins
+		if t.StoredCode.Budget == nil { // periodic code checks would change the counts of resets and logins
 			t.StoredCode.Budget = func() float64 { return 0 }
 		}
 	}
@@ -254,7 +254,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		}
 		n.srv.StopTime()
 		n.srv.Serving.Wait()
-		poller.Close() // close it first, because it may start workers
+		poller.Close() // close the poller first, because it may start workers
 		workers.Wait()
 		if c := n.srv.Connections(); c != 0 {
 			t.Errorf("%d clients are still counted", c)
@@ -265,8 +265,8 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
-// expire enforces the clients' timeouts until cond is true. None expires at another time, however
-// slowly the test's other steps run.
+// expire enforces the clients' timeouts until cond is true. Timeouts expire only during this call,
+// however slowly the test's other steps run.
 func (n *node) expire(what string, cond func() bool) {
 	n.t.Helper()
 	n.srv.KeepTime()
@@ -374,12 +374,12 @@ type tcpConn interface {
 }
 
 func (c progressConn) Read(b []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // Read reports a closed connection
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // if the connection is closed, Read fails too
 	return c.tcpConn.Read(b)
 }
 
 func (c progressConn) Write(b []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // Write reports a closed connection
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // if the connection is closed, Write fails too
 	return c.tcpConn.Write(b)
 }
 

@@ -11,7 +11,7 @@ import (
 // owner is the client.Owner of a connection: it turns calls into messages to its actor.
 type owner struct {
 	ref     Ref
-	started sync.Mutex // held until ref is set
+	started sync.Mutex // locked until ref is set
 }
 
 // start spawns the actor.
@@ -21,7 +21,8 @@ func (o *owner) start(system *actor.System, kind string, a actor.Actor[Msg]) {
 	o.ref = actor.Spawn(system, kind, func() actor.Actor[Msg] { return a }, options)
 }
 
-// awaitRef must be the actor's first call, because it may run before start has returned.
+// awaitRef waits until ref is set. The actor must call it first, because the actor may run
+// before start has returned.
 func (o *owner) awaitRef() {
 	o.started.Lock()
 	defer o.started.Unlock()

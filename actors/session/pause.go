@@ -31,17 +31,17 @@ func (s *Server) SetPauses(pauses []Pause) {
 	(*serverGate)(s).advance(func(st *gateState) { st.pauses = gate.NewSet(pauses...) })
 }
 
-// DoubtPauses makes all clients wait as if paused, because the node may not know all pauses.
-// serving reports whether the node has slots: without any, requests wait in their buckets as usual.
-// Passing nil ends the wait.
+// DoubtPauses makes all clients wait as if paused, while the node's list of pauses may be incomplete.
+// The serving callback reports whether the node has slots; if it has none, requests queue in their
+// buckets as usual. Passing nil ends the wait.
 func (s *Server) DoubtPauses(serving func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.serving = serving })
 }
 
 // PausedClients counts the clients to which a pause applies.
 type PausedClients struct {
-	// Active clients run a request or have an open transaction. Once it is 0, no paused client starts
-	// a request until the pause ends.
+	// Active counts the clients that run a request or have an open transaction. Once it is 0, no
+	// paused client starts a request until the pause ends.
 	Active  int      `json:"active"`
 	Example actor.ID `json:"example,omitempty"` // one of the Active clients
 	Waiting int      `json:"waiting"`           // clients that wait for the end of the pause
@@ -73,7 +73,7 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activit
 }
 
 // Quiesce counts the clients of a pause that is in force, and takes their requests out of the
-// buckets' queues. Its Example is the client with the oldest transaction, which the others are most
+// buckets' queues. n.Example is the client with the oldest transaction, which the others are most
 // likely to wait for.
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
 	var oldest time.Time

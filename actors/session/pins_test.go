@@ -86,7 +86,7 @@ func TestDotnetIsPooled(t *testing.T) {
 						t.Errorf("%d are still counted", got)
 					}
 				}
-				want := 2 // the first login detects the enclave
+				want := 2 // one extra login is needed to detect the enclave
 				if enclave {
 					want = 1 + clients
 				}

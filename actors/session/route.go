@@ -24,7 +24,7 @@ import (
 type pendingLogin struct {
 	login7      *tds.Login7
 	certificate *login.Certificate
-	identified  *credential.Login     // nil for a SQL login or a relayed one
+	identified  *credential.Login     // the authenticated identity; nil for a SQL login or a relayed one
 	mapped      bool                  // the server gets a configured login instead of the client's
 	credential  credential.Credential // opens a dedicated connection; nil: use the LOGIN7's credentials
 	charge      *login.Charge
@@ -81,8 +81,8 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 	return nil
 }
 
-// route finds the login's bucket, and admits the client there. A claimed name is unverified, so it
-// can only deny access.
+// route finds the login's bucket, and admits the client there. claimed is the user name sent with SSPI
+// or a token. It is unverified, so it can only deny access.
 func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Error) {
 	l := s.pending.login7
 	if b = r.Buckets[r.Route(l)]; b == nil {
@@ -203,7 +203,7 @@ func (s *Session) requestDedicated(why string) *refusal.Error {
 	if _, known := s.srv.unpooled.LoadOrStore([2]string{id, why}, true); !known {
 		s.srv.Log.Info("login cannot be pooled; using dedicated connections", "bucket", id, "why", why, "user", l.UserName, "app", l.AppName)
 	}
-	if why != backend.UnpooledRecovery { // transaction pooling recovers sessions itself
+	if why != backend.UnpooledRecovery { // this reason does not apply to transaction pooling, which has its own recovery
 		p.unpooled = why
 	}
 	p.transaction, s.state.transactionPooling = nil, false
@@ -211,7 +211,7 @@ func (s *Session) requestDedicated(why string) *refusal.Error {
 	return s.sendAcquire(&bucket.Request{Key: key, Dedicated: true})
 }
 
-// sendAcquire sends the bucket's governor the login's request.
+// sendAcquire sends the login's backend request to the bucket's governor.
 func (s *Session) sendAcquire(req *bucket.Request) *refusal.Error {
 	governor := s.conn.Bucket().Governor
 	req.Session = s.id

@@ -24,16 +24,16 @@ type Routing struct {
 	FedAuth func() bool
 	// PreferTLS12 avoids TLS 1.3, for which the channel binding of Windows clients is not known.
 	PreferTLS12 bool
-	// Placed reports whether a login's database is known to be only where Route sends it: the
-	// directory assigns it, or its bucket has changed. Other names may exist on several servers. nil
-	// means false for all logins.
+	// Placed reports whether a login's database is known to exist only in the bucket that Route
+	// returns: the directory assigns it, or its bucket has changed. Other names may exist on several
+	// servers. nil means false for all logins.
 	Placed func(*tds.Login7) bool
-	// Timeouts returns a client's timeouts, which it may share with others; nil: no client has any.
+	// Timeouts returns a client's timeouts, which several clients may share. nil means no timeouts.
 	Timeouts        func(Client) *Timeouts
 	ShortestTimeout time.Duration // the shortest timeout that Timeouts can return
 	// Terms returns a client's limits; nil: all clients are unlimited.
 	Terms        func(Client) Terms
-	Generation   uint64        // differs for each Routing
+	Generation   uint64        // identifies this Routing, so that clients can detect a reload
 	Console      Console       // nil: the node has no console
 	ClientSample int           // one in N clients is logged when it ends; 0: none
 	ClientSlow   time.Duration // a client that waited this long for a backend is always logged; 0: off
@@ -45,7 +45,7 @@ type Routing struct {
 	Directory Directory
 }
 
-// Bucket is a bucket as sessions see it.
+// Bucket holds the settings and handles of a bucket that sessions use.
 type Bucket struct {
 	ID                 string
 	Governor           bucket.Ref
@@ -54,7 +54,7 @@ type Bucket struct {
 	Metrics            *BucketMetrics
 	// Traffic adds up the cost of requests; nil: not counted.
 	Traffic *workload.Traffic
-	// Disabled is true while an operator has disabled new logins; nil: it never is.
+	// Disabled is true while an operator has disabled new logins. nil means always enabled.
 	Disabled *atomic.Bool
 	// Transaction configures transaction pooling; nil means session pooling.
 	Transaction *TransactionSettings

@@ -40,7 +40,7 @@ type Server struct {
 	ErrorStyle    refusal.Style
 	Match         backend.Match
 	Product       tds.ProductVersion // the version in PRELOGIN responses
-	LoopMark      uint32             // see tds.ServerHandshake
+	LoopMark      uint32             // detects routing loops; see tds.ServerHandshake
 	Recovery      *recovery.Keys     // seals the state for session recovery; nil disables recovery
 	Balancers     []netip.Prefix     // the peers that may send a PROXY protocol header
 	// AddressAsHost replaces the host name in a client's login with the client's address.
@@ -48,13 +48,14 @@ type Server struct {
 	// MARS limits the memory for results that clients leave unread while they send other requests.
 	MARS mars.Memory
 
-	// LetGo closes the idle connections to a database on all nodes, and waits for that for a
-	// bounded time. It may be nil.
+	// LetGo closes the idle connections to a database on all nodes, and waits a limited time until
+	// they are closed. It may be nil.
 	LetGo func(bucket, database string)
 	// RetireLogin is like LetGo, for the connections of a login.
 	RetireLogin func(bucket, login string)
 
-	// Poller waits for parked clients, and detects closed dedicated connections.
+	// Poller waits for input from parked clients (idle clients without a goroutine), and detects
+	// closed dedicated connections.
 	Poller *idle.Poller
 
 	Serving        sync.WaitGroup // goroutines that serve clients
@@ -134,8 +135,8 @@ func (s *Server) List(bucket string, order Order, n int) (found []Info, all int)
 	return s.Find(bucket, order, n, nil)
 }
 
-// Look returns the Info of the session with that id. For a branch it describes what the
-// branch does, under the id of the client's own session.
+// Look returns the Info of the session with that id. For a MARS branch it describes the branch's
+// request, but with the id of the client's main session.
 func (s *Server) Look(id actor.ID) (i Info, ok bool) {
 	if m, ok := s.sessions.get(id); ok {
 		return m.conn.Info(), true

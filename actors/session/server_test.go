@@ -17,8 +17,8 @@ func plainBegin() tdstest.Step {
 	return tdstest.Begin(tdstest.Handshake{Encryption: tds.EncryptNotSupported})
 }
 
-// handler may answer one request. Resets are answered before it is called. text is empty unless the
-// request is a batch.
+// handler handles one request to a scripted server. Resets are answered before it is called. text
+// is empty unless the request is a batch.
 type handler func(c *tdstest.ServerConn, m tds.Message, text string) error
 
 // sqlServer is a script for a server that accepts every login and answers requests with h.

@@ -20,32 +20,32 @@ type Msg interface{ sessionMsg() }
 
 // Drain makes the session end as soon as its client is idle outside a
 // transaction.
-type Drain struct{ Cause refusal.Cause } // 0 is refusal.Draining
+type Drain struct{ Cause refusal.Cause } // a Cause of 0 means refusal.Draining
 
 // Kill ends the session now.
 type Kill struct{ Cause refusal.Cause }
 
 type (
-	// loginReceived comes from the connection: the client's LOGIN7.
+	// loginReceived delivers the client's LOGIN7 from the connection.
 	loginReceived struct {
 		login       *tds.Login7
-		claimed     string // see login.Hello.Claimed
+		claimed     string // the unverified user name sent with SSPI or a token
 		certificate *login.Certificate
-		identified  *credential.Login // nil for a SQL login or a relayed one
-		refused     error             // why its authentication failed
-		reread      bool              // the login has already waited for the directory
+		identified  *credential.Login // the authenticated identity; nil for a SQL login or a relayed one
+		refused     error             // why the client's authentication failed
+		reread      bool              // the login has already waited for the tenant directory to be reread
 	}
-	// loginResumed ends the wait of a login at the gate. Without an error, the login is routed now.
+	// loginResumed ends the wait of a login at the pause gate. Without an error, the login is routed now.
 	loginResumed struct {
 		login *loginReceived
 		err   *refusal.Error
 	}
-	// granted comes from the bucket.
+	// granted is the bucket's reply to a request for a backend.
 	granted struct {
 		bucket.Grant
 		releaseLogin func(kept uint64) // releases the login that the bucket has stored for this client
 	}
-	// connEnded comes from the connection, which is closed.
+	// connEnded reports that the client's connection has closed.
 	connEnded struct {
 		how bucket.GiveBack
 		err error
@@ -89,8 +89,8 @@ type Session struct {
 	rejection *refusal.Error // the error that the login gets; nil: the login is routed as usual
 }
 
-// options are shared by all sessions. The mailbox is small, because only a broken peer causes more
-// messages at a time.
+// options are the actor options of all sessions. The mailbox is small, because only a faulty peer
+// could fill it.
 var options = actor.With(actor.Mailbox(16))
 
 // Started implements actor.Starter.

@@ -35,7 +35,7 @@ func greet(t *testing.T, c *tdstest.Client, options ...tds.PreLoginOption) {
 	}
 }
 
-// sspi returns the blob of a response that is one leg of a login.
+// sspi returns the SSPI data of one response in a multi-step login.
 func sspi(t *testing.T, r tdstest.Response, err error) string {
 	t.Helper()
 	if err != nil || len(r.Tokens) != 1 || r.Tokens[0].Kind != tds.TokenSSPI {
@@ -141,7 +141,7 @@ func TestRelayedLoginFails(t *testing.T) {
 	}
 }
 
-// A login with unlimited round trips is terminated.
+// A login that exceeds the limit on round trips is terminated.
 func TestRelayedLoginIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), func(c *tdstest.ServerConn) error {

@@ -19,8 +19,8 @@ type exchange struct {
 	request, response, masked []byte
 }
 
-// message returns a message of packets of random sizes up to max, as no driver would send it:
-// statuses, SPIDs and packet ids are arbitrary. masked is the message as a client must receive it.
+// message returns a message split into packets of random sizes up to max. Unlike a real driver's, the
+// packets have arbitrary statuses, SPIDs and ids. masked is the message as a client must receive it.
 func message(r *rand.Rand, typ tds.PacketType, size, max int, extra tds.Status) (b, masked []byte) {
 	left := size
 	for first := true; ; first = false {
@@ -252,8 +252,8 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-// Many requests arrive in pieces, more slowly than watch.After, so that watching starts and stops at
-// arbitrary points.
+// Many requests arrive in pieces, more slowly than watch.After, so that the watcher goroutine starts
+// and stops at arbitrary points.
 func TestManySlowRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Timeouts and drains act on the state of a client's transaction, so both modes must get it right
-// also when the server announces nothing.
+// Timeouts and drains act on the state of a client's transaction, so both pooling modes must
+// track it even if the server announces no change.
 func TestTransactionStateWithoutAnAnnouncement(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -46,7 +46,7 @@ func startWithSlots(t *testing.T, s *tdstest.Server, slots int, change func(*set
 		o.bucket = func(c *bucket.Config) {
 			c.Governed = true
 			c.Report = func(u bucket.Usage) {
-				if u.Slots > 0 { // the kernel's list is slow to read
+				if u.Slots > 0 { // the kernel's socket list is slow to read
 					return
 				}
 				if k := sockets(t, s); k > u.Open {
@@ -69,9 +69,9 @@ func (n *node) entitle(version uint64, slots int, force bool) {
 	}
 }
 
-// revokeTimeout limits the time until no slot is in use, whatever clients and server do. That takes less
-// than a second on an idle machine, and must fit within [limits.Params.Guard]. Other load on the
-// machine is not counted.
+// revokeTimeout is how long the node may take to stop using revoked slots, whatever clients and server
+// do. That takes less than a second on an idle machine, and must fit within [limits.Params.Guard].
+// Other load on the machine is not counted.
 const revokeTimeout = 5 * time.Second
 
 // revokeSlots takes all slots away, and waits until none is in use.

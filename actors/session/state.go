@@ -36,9 +36,9 @@ func (s stage) String() string {
 type effect interface{ effect() }
 
 type (
-	doAcquire struct{ login *loginReceived } // route, check, and ask the bucket
+	doAcquire struct{ login *loginReceived } // route and check the login, and request a backend
 	doServe   struct{ lease *bucket.Lease }
-	// doAnswerLogin answers the login, which holds no backend.
+	// doAnswerLogin sends the login response without leasing a backend.
 	doAnswerLogin struct{ answer *backend.Answer }
 	doRefuse      struct{ err error }
 	doRelease     struct {
@@ -64,7 +64,7 @@ func (doStop) effect()        {}
 // enterConsole records that the console serves the client.
 func (s *state) enterConsole() { s.stage, s.console = stageServing, true }
 
-// step makes all decisions of a session.
+// step applies a message to the session's state, and returns the effects to perform.
 func (s *state) step(m Msg) []effect {
 	switch m := m.(type) {
 	case loginReceived:

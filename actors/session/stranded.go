@@ -10,11 +10,12 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client is stranded if its login is routed to a server that its tenant has left, although the
-// tenant's name alone is routed correctly. A route by application name can cause that.
+// A client is stranded if its login is routed to a server that its tenant has left, although the rule
+// for the tenant's name is up to date. A route by application name can cause that.
 
-// isFormerHome reports whether a bucket has a server that a tenant has left. It exempts a client that
-// was sent there for its read-only intent. The intent alone does not prevent writes.
+// isFormerHome reports whether a bucket has a server that a tenant has left. It returns false if the
+// client's read-only intent determined the route. Merely declaring that intent is not enough, because
+// it does not prevent writes.
 func (r *Routing) isFormerHome(bucket string, who Client, home Home) bool {
 	b := r.Buckets[bucket]
 	if b == nil || b.ID == home.Bucket || !home.HasLeft(b.ID, b.FormerID, b.Server) || r.usesHomeServer(Home{Bucket: b.ID, Server: b.Server}, home) {
@@ -38,7 +39,8 @@ func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 	return fmt.Sprintf("%v belongs on bucket %s, but this node routes application %q of user %q to bucket %s", tenant, home.Bucket, who.App, who.User, to)
 }
 
-// stranded returns the tenant that has left a login's server, and a description, or "".
+// stranded checks whether a login is routed to a server that its tenant has left. It returns that
+// tenant and a description, which is "" otherwise.
 func (st *gateState) stranded(who Client) (Pause, string) {
 	for _, tenant := range [...]Pause{{Kind: PauseDatabase, Name: who.Database}, {Kind: PauseUser, Name: who.User}, {Kind: PauseUser, Name: who.UserAlias}} {
 		if home, moved := st.home(tenant); moved {
@@ -50,7 +52,8 @@ func (st *gateState) stranded(who Client) (Pause, string) {
 	return Pause{}, ""
 }
 
-// strandedRetention is how long a stranded client is reported after its last attempt.
+// strandedRetention is how long a client that is routed to its tenant's former server is reported
+// after its last attempt.
 const strandedRetention = 5 * time.Minute
 
 // strandedLog has the latest stranded client of each tenant. The record of moves bounds its size.

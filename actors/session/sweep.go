@@ -102,11 +102,11 @@ func (s *Server) setTimeouts(c *client.Conn) {
 const (
 	maxSweepInterval = time.Second           // the longest interval between two sweeps
 	minSweepInterval = 20 * time.Millisecond // the shortest interval between two sweeps
-	sweepsPerTimeout = 20                    // within those limits, the number of sweeps per shortest timeout
+	sweepsPerTimeout = 20                    // sweeps within the shortest timeout, subject to the two limits above
 )
 
-// sweepInterval returns the sweep interval for the shortest configured timeout, which is 0 if there is
-// none.
+// sweepInterval returns the sweep interval, given the shortest configured timeout (0 if there is
+// none).
 func sweepInterval(shortest time.Duration) time.Duration {
 	if shortest == 0 {
 		return maxSweepInterval

@@ -99,8 +99,8 @@ const (
 	rollBackFirst = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION"
 )
 
-// startSetUpAhead returns two clients with the same setting, and one connection that has been set
-// up for a third.
+// startSetUpAhead returns two clients with the same setting, and one connection whose setup batch
+// for a third such client was sent in advance.
 func startSetUpAhead(t *testing.T) (n *node, s *setupServer, a, b *tdstest.Client) {
 	t.Helper()
 	s = new(setupServer)
@@ -148,18 +148,19 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 	// A client that is its connection's only user needs only the BEGIN.
 	runSteps(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
 	s.expect(t, "SELECT 4", "commit", "BEGIN TRANSACTION", "SELECT 5", "commit", "BEGIN TRANSACTION")
-	// The spare transaction began before the client's current one, so it is replaced.
+	// The server transaction that was begun in advance predates the client's BEGIN, so it is replaced.
 	runSteps(t, a, "commit", "SELECT 6", "commit")
 	s.expect(t, rollBackFirst+thenBegin, "SELECT 6", "commit", "BEGIN TRANSACTION")
 	// Another client needs a reset first.
 	runSteps(t, b, "SELECT 7", "commit")
 	s.expect(t, "!"+rollBackFirst+"\n"+arithAbort+thenBegin, "SELECT 7", "commit", "!"+arithAbort+thenBegin)
-	// A client in autocommit mode does not run in the spare transaction.
+	// A client in autocommit mode does not run in the transaction that was begun in advance.
 	runSteps(t, n.connect(credentials()), "SELECT 8")
 	s.expect(t, "!"+rollBackFirst, "SELECT 8")
 }
 
-// No setup is sent ahead if its reset would lose a value such as @@ERROR, or the client reads one.
+// No setup is sent ahead if its reset would lose a value such as @@ERROR, or if the client reads
+// such values.
 func TestNoSetupAheadOverValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"EXEC p", "SELECT @@ROWCOUNT"} {
@@ -174,7 +175,8 @@ func TestNoSetupAheadOverValues(t *testing.T) {
 	}
 }
 
-// USE could block, and delay a next user that needs another database. A BEGIN is still sent ahead.
+// USE is not sent in advance: it could block, and delay a next client that needs another database.
+// A BEGIN still is sent in advance.
 func TestUseIsNotSentAhead(t *testing.T) {
 	t.Parallel()
 	const use = "USE [other]"
@@ -315,7 +317,8 @@ func TestSetupAheadRandom(t *testing.T) {
 				run(i, "INSERT db.dbo.t%d (b) VALUES (1), (2)")
 			default:
 				text := state
-				// One client in autocommit mode reads earlier values, and then sends nothing ahead.
+				// Only client 0 reads earlier values, and only in autocommit mode, because no setup
+				// is sent ahead for a client that has read them.
 				if i > 0 || pairs[i][0].Transaction != 0 {
 					text = strings.NewReplacer("@@ROWCOUNT", "0", "@@IDENTITY", "0").Replace(state)
 				}

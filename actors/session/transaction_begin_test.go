@@ -251,7 +251,7 @@ func TestIsolationComesWithTheBegin(t *testing.T) {
 	}
 }
 
-// A request names a deferred transaction that has already ended.
+// A request that names a deferred transaction which has already ended is refused.
 func TestStrayEmptyTransaction(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
@@ -336,7 +336,7 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 			mustBegin(t, c)
 			query(t, c, "SELECT 1")
 			n.srv.Drain()
-			query(t, c, "SELECT 1") // the session stays, whether the drain has reached it yet or not
+			query(t, c, "SELECT 1") // the session stays open, whether the drain has reached it yet or not
 			if i := n.srv.sessions.conns()[0].Info(); !i.InTx || i.EmptyTx {
 				t.Errorf("%+v", i)
 			}
@@ -466,7 +466,7 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
-	query(t, c, "CREATE TABLE #t (a int)") // so that it keeps its backend
+	query(t, c, "CREATE TABLE #t (a int)") // pins the client to its backend
 	for i := range rounds(200) {
 		mustBegin(t, c)
 		if err := c.Batch("SELECT 1", 0); err != nil {
@@ -487,11 +487,11 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 		if r := runTransMgr(t, c, tds.TransMgr{Type: tds.TMRollback}); r.Err() != nil {
 			t.Fatalf("turn %d: %v", i, r.Err())
 		}
-		query(t, c, "SELECT 1") // this would fail with error 3989 if a transaction were open that the client does not know
+		query(t, c, "SELECT 1") // fails with error 3989 if a transaction is open without the client's knowledge
 	}
 }
 
-// Type information, which ODBC drivers ask for when they connect, does not begin the
+// The query for type information, which ODBC drivers send when they connect, does not begin the
 // client's transaction. The next statement does.
 func TestTypeInformationHoldsNothing(t *testing.T) {
 	t.Parallel()

@@ -64,7 +64,7 @@ func TestTransactionCursorEnds(t *testing.T) {
 		}
 		call(t, a, tds.ProcCursorFetch, intParam(intParam(intParam(intParam(nil, cursor), 2), 0), 1))
 		call(t, a, tds.ProcCursorClose, intParam(nil, cursor))
-		query(t, b, "SELECT 1 AS one") // this needs the only backend
+		query(t, b, "SELECT 1 AS one") // succeeds only if the pool's single backend was released
 	}
 	if got := pins.get(); got != "cursor,cursor,cursor" {
 		t.Errorf("pinned: %s", got)
@@ -141,7 +141,7 @@ func call(t *testing.T, c *tdstest.Client, proc tds.ProcID, params []byte) tdste
 }
 
 // Cursor rows can arrive without metadata: ODBC, PHP and jTDS ask the server to omit it, and this
-// server does.
+// test's server complies.
 func TestCursorRowsWithoutMetadata(t *testing.T) {
 	t.Parallel()
 	const cursor = 180150003

@@ -67,7 +67,7 @@ func TestContextIsReadBack(t *testing.T) {
 				return
 			}
 			n.awaitGauges(1, 1, 0)
-			query(t, n.connect(credentials()), "CREATE TABLE #mine (a int)") // takes the backend
+			query(t, n.connect(credentials()), "CREATE TABLE #mine (a int)") // another client occupies the backend
 			query(t, c, "SELECT 1")
 			if got := strings.Join(texts(), "|"); !strings.Contains(got, "EXEC sys.sp_set_session_context N'tenant', N'a'") {
 				t.Errorf("another backend got %q", got)

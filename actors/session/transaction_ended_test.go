@@ -143,7 +143,7 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 	}
 }
 
-// State that has ended does not pin, even if no text shows that it ended. State that remains does.
+// State that has ended does not pin, even if the SQL text does not show its end. Remaining state still pins.
 func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

@@ -62,7 +62,7 @@ func TestExecuteAfterAReset(t *testing.T) {
 	}
 }
 
-// The handle is taken out of the response wherever the server's packets end, and a request
+// The server's handle is removed from the response at any packet boundaries, and a request
 // whose reset is refused is repeated on another connection.
 func TestHandleIsOmittedAcrossPackets(t *testing.T) {
 	t.Parallel()
@@ -70,7 +70,7 @@ func TestHandleIsOmittedAcrossPackets(t *testing.T) {
 		return tds.ReturnValue{Ordinal: ordinal, Status: 1, Type: intN, Value: binary.LittleEndian.AppendUint32([]byte{4}, n)}.Append(nil, tds.V74)
 	}
 	status, end := []byte{byte(tds.TokenReturnStatus), 0, 0, 0, 0}, tds.Done{Kind: tds.TokenDoneProc}.Append(nil, tds.V74)
-	splits := make(chan []int, 1) // where the packets of the next sp_prepexec's response end; nil refuses the reset
+	splits := make(chan []int, 1) // packet boundaries for the next sp_prepexec response; nil refuses the reset
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		var body []byte
 		if m.Status&tds.StatusReset != 0 {

@@ -88,7 +88,7 @@ func TestHandoffResets(t *testing.T) {
 	}
 }
 
-// A client's own reset bit serves as the handoff reset, and is verified in the same way.
+// A client's own reset bit serves as the reset between two clients, and is verified in the same way.
 func TestHandoffByTheClientsReset(t *testing.T) {
 	t.Parallel()
 	for _, ignoresResets := range []bool{false, true} {

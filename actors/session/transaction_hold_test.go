@@ -108,8 +108,8 @@ func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	eventually(t, "the backend is released", func() bool { commitAndBegin(t, c); return n.governor.Gauges.InUse() == 0 })
 }
 
-// After a change of target, neither an identity hold nor a resting lease keeps the old connection,
-// even for a request that reads its values.
+// After the bucket's server changes, a client cannot reuse its old connection through an identity
+// hold or a resumed lease, even for a request that reads that connection's values.
 func TestShortcutsYieldToANewTarget(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{"hold": "INSERT t (a) VALUES (1)", "rest": "BEGIN TRAN"} {
@@ -202,8 +202,8 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 	}
 }
 
-// A check of @@ERROR that cannot run after a failure ends the session, whichever of the two
-// requests the node has refused.
+// If a request fails and the following @@ERROR check cannot run, the session ends. That applies
+// whether the node refused the first request or the check.
 func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []string{"step", "guard", "long guard"} {

@@ -159,7 +159,7 @@ func TestTransactionServerSpeaksUnasked(t *testing.T) {
 	}
 }
 
-// Another client's handle is unknown, whichever client used the connection last.
+// A client cannot use another client's handle, whichever client used the connection last.
 func TestTransactionForeignHandle(t *testing.T) {
 	t.Parallel()
 	ran := make(chan tds.Message, 10)

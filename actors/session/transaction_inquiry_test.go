@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// stuckServer answers every request except those that stuck selects. Those are answered at an
-// attention, or never if deaf is set.
+// stuckServer answers every request except those for which stuck returns true. It answers such a
+// request only after an attention, or never if deaf is set.
 func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Message, text string) bool) tdstest.Script {
 	return resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
@@ -62,7 +62,7 @@ func TestCancelWhilePreparing(t *testing.T) {
 			n := startNode(t, srv.Addr(), transactionPooled(2))
 			c, other := n.connect(credentials()), n.connect(credentials())
 			query(t, c, "SET DATEFIRST 3")
-			query(t, other, "CREATE TABLE #mine (a int)") // takes the backend that has the setting
+			query(t, other, "CREATE TABLE #mine (a int)") // occupies the backend that has the setting
 			if err := c.Batch("SELECT 1", 0); err != nil {
 				t.Fatal(err)
 			}
@@ -156,7 +156,8 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}))
 		n := startNode(t, srv.Addr(), func(o *setup) {
 			transactionPooled(2)(o)
-			if len(text) > maxReadAhead/2 { // also the interval at which the client of an unfinished request is checked
+			// cleanTimeout is also the interval of the disconnect check during an unfinished request.
+			if len(text) > maxReadAhead/2 {
 				o.cleanTimeout = 20 * time.Millisecond
 			}
 		})

@@ -154,7 +154,7 @@ func TestTransactionIsolationAfterReset(t *testing.T) {
 					t.Fatal(err)
 				}
 			} else {
-				query(t, b, "EXEC p") // so that there is a reset
+				query(t, b, "EXEC p") // a change of clients causes a reset
 			}
 			before := len(s.texts())
 			query(t, a, "SELECT 2")

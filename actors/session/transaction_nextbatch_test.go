@@ -13,10 +13,10 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// nextBatchRead is a read of a value that the batch before it sets.
+// nextBatchRead is a test case in which one batch sets a value and the next batch reads it.
 type nextBatchRead struct {
 	name string
-	// set returns the value that read must return.
+	// set runs the first batch, and returns the expected result of the read query.
 	set       func(c *tdstest.Client, try int) (want string, err error)
 	read      string
 	mayBeLost bool

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request that ends a transaction and begins the next at another isolation level opens none at
-// the server. Whatever the client does next has that level, also on a connection that it has kept.
+// A request that ends a transaction and begins the next at another isolation level opens no transaction at
+// the server. The client's next request runs at that level, even on a connection that it has kept.
 func TestNextTransactionAtAnotherLevel(t *testing.T) {
 	t.Parallel()
 	const level = "(SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID) = %d AND @@TRANCOUNT = %d"
@@ -42,7 +42,7 @@ func TestNextTransactionAtAnotherLevel(t *testing.T) {
 				next([]tds.TransMgrType{tds.TMCommit, tds.TMRollback}[i%2], isolation)
 				assertCondition(t, c, fmt.Sprintf(level, isolation, 1))
 			}
-			// The level outlasts an empty transaction, and a request that runs outside of it.
+			// The level persists after an empty transaction, and after a request outside a transaction.
 			next(tds.TMCommit, 1)
 			next(tds.TMCommit, 0)
 			query(t, c, "sp_datatype_info 12")

@@ -211,7 +211,7 @@ func TestTransactionAttention(t *testing.T) {
 		}
 	}
 	query(t, c, "SELECT 1")
-	for range 3 { // a resting backend does not count as the client's
+	for range 3 { // the backend was released, so the node acknowledges these attentions itself
 		attention(c)
 		if got := readDoneStatuses(t, c, 1); got[0] != tds.DoneAttention {
 			t.Errorf("at rest: %v", got)
@@ -343,7 +343,8 @@ func TestTransactionLoginWithoutBackend(t *testing.T) {
 	}
 }
 
-// The loss of an idle backend affects no client. The loss of one with a transaction does.
+// The loss of an idle backend affects no client. The loss of a backend with a transaction affects
+// its client.
 func TestTransactionBackendDies(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}

@@ -199,8 +199,8 @@ func TestTransactionLongCallBeforeAnother(t *testing.T) {
 	}
 }
 
-// A batch of prepared statements that exceeds the inspected prefix gets the same response as from the
-// server itself, on a backend that has none of them.
+// A batch of prepared statement calls that is too long to buffer gets the same response as on a
+// direct connection, even if its backend has prepared none of the statements.
 func TestTransactionLongBatchOfStatements(t *testing.T) {
 	t.Parallel()
 	n, srv, pins := startPrepared(t, 2)
@@ -215,7 +215,7 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 		} {
 			handles = append(handles, rpc(t, c, tds.ProcPrepare, prepareParams(text[0], text[1])))
 		}
-		if c != direct { // the backend that has the statements is in use
+		if c != direct { // occupy the backend that has prepared the statements
 			other := n.connect(credentials())
 			query(t, other, "BEGIN TRAN")
 			query(t, other, "SELECT 1 AS one")
@@ -295,7 +295,7 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 				b = tds.RPCHeader{ProcID: tds.ProcCursorExecute}.Append(append(b, tds.RPCBatchFlag))
 			}
 			b = append(intParam(b, h), output...)
-			b = intParam(intParam(b, 0x1010), 1) // fast forward with parameters, read only
+			b = intParam(intParam(b, 0x1010), 1) // cursor options: fast forward with parameters, read only
 			b = append(b, output...)
 			b = tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: tds.Max}}.Append(b)
 			b = binary.LittleEndian.AppendUint64(b, uint64(len(value)))

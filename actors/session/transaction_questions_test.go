@@ -132,7 +132,7 @@ func TestAnnouncingModes(t *testing.T) {
 		name string
 		ack  []byte
 		mode Announcing
-		want []string // probe queries after a procedure, a BEGIN and another procedure, and the pins
+		want []string // expected probes after a procedure, a BEGIN and another procedure; then the pins
 	}{
 		{"looks like SQL Server", recovers, AskWhereDoubtful, []string{"0", "0", "1", "transaction"}},
 		{"does not", nil, AskWhereDoubtful, []string{"1", "0", "1", "transaction"}},
@@ -202,7 +202,7 @@ func TestAskingIsInterrupted(t *testing.T) {
 	n.awaitGauges(1, 1, 0)
 }
 
-// optionsServer answers ReadBack, and fails a batch that asks for an error.
+// optionsServer answers the query that reads back SET options, and fails a batch that asks for an error.
 func optionsServer(answer func(c *tdstest.ServerConn) []byte) tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		var b []byte
@@ -249,7 +249,8 @@ func TestOptionsAreReadBack(t *testing.T) {
 	}{
 		{"told", textResponse(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // in the second run, the option is already set
 		{"not set", textResponse("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
-		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""}, // the full and the narrow query, once each
+		// Two probes run: one for all options, then one for only the needed options.
+		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},
 		{"nonsense", textResponse("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},
 		{"not to be told", textResponse(nocount), "SET ROWCOUNT 7 SELECT 1/0", "set_option", 0, ""},
 		{"pinned anyway", textResponse(nocount), "SET NOCOUNT ON CREATE TABLE #t (a int) SELECT 1/0", "temp_table set_option", 0, ""},
@@ -292,7 +293,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 			}
 			n.awaitGauges(1, 1, 0)
 			other := n.connect(credentials())
-			query(t, other, "CREATE TABLE #mine (a int)") // takes the backend
+			query(t, other, "CREATE TABLE #mine (a int)") // another client occupies the backend
 			query(t, c, "SELECT 1")
 			count()
 			if replayed != tt.replay {

@@ -17,7 +17,7 @@ type quietServer struct {
 	deny bool   // the query for @@TRANCOUNT is refused
 	ack  []byte // extra tokens in the login response
 	keep bool   // a reset keeps CONTEXT_INFO
-	// babelfish gives the DONE token of a BEGIN the command 2, as recorded from Babelfish 4.3.
+	// babelfish sets CurCmd to 2 in the DONE token of a BEGIN, as recorded from Babelfish 4.3.
 	babelfish bool
 }
 

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// startUnreadable starts a node with limit backends, whose server hides the definition of the
-// procedure "sealed".
+// startUnreadable starts a node with the given connection limit. Its server hides the definition of
+// the procedure "sealed".
 func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	t.Helper()
 	o.Databases, o.Logins = []string{"db"}, map[string]sandbox.Login{"u": {Password: "p"}}
@@ -47,7 +47,7 @@ func queryWithReset(t *testing.T, c *tdstest.Client, text string) tdstest.Respon
 	return r
 }
 
-// establishResetHistory teaches the node that the clients reset their connections.
+// establishResetHistory sends enough resets for the node to expect them from the application's clients.
 func establishResetHistory(t *testing.T, n *node) {
 	t.Helper()
 	c := n.connect(credentials())
@@ -90,7 +90,7 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	establishResetHistory(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
-	query(t, b, "SELECT 1") // this waits for the only backend
+	query(t, b, "SELECT 1") // waits until the pool's single backend is reclaimed
 	if err := a.Batch("SELECT 1", 0); err != nil {
 		t.Fatal(err)
 	}

@@ -48,7 +48,8 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 	}
 }
 
-// A reported change that cannot be read back pins, unless the analyzer explains it.
+// A change that the server reports and that cannot be read back pins the client, unless the
+// analyzer predicted it.
 func TestUnreadableReportedChange(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string][]func(*setup){"": nil, "set_option": {withoutAnalysis}} {
@@ -169,7 +170,7 @@ func TestResidueIsCleared(t *testing.T) {
 	}
 }
 
-// Only a syntax error proves that nothing of a batch ran.
+// Only a syntax error proves that no statement of a batch ran.
 func TestErrorsThatProveNothingRan(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

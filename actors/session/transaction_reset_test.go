@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// leftoverStates lists state that a client's previous user can leave, each with a query that returns a row
-// if the state is visible.
+// leftoverStates lists state that the previous user of a driver's pooled connection can leave, each
+// with a query that returns a row if the state is visible.
 var leftoverStates = []struct{ name, leave, see string }{
 	{"session context", "EXEC sp_set_session_context N'tenant', N'first'", "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"},
 	{"CONTEXT_INFO", "SET CONTEXT_INFO 0x01", "SELECT 1 WHERE CONTEXT_INFO() = 0x01"},

@@ -52,7 +52,7 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	query(t, a, "SELECT 2")
 }
 
-// rowsReset is like rows, but also acknowledges a reset.
+// rowsReset is like replyOneRow, but also acknowledges a reset.
 func rowsReset(c *tdstest.ServerConn, m tds.Message) error {
 	b := tdstest.IntRows(1)(c, m)
 	if m.Status&tds.StatusReset != 0 {
@@ -118,7 +118,7 @@ func TestUnresettableBackend(t *testing.T) {
 			},
 		}
 		for i, send := range requests {
-			query(t, a, "EXEC leaves_what_nobody_knows") // so that a reset comes before the next client
+			query(t, a, "EXEC leaves_what_nobody_knows") // the next client's request will carry a reset
 			if err := send(b); err != nil {
 				t.Fatal(err)
 			}

@@ -23,14 +23,14 @@ func transactionSettings() *TransactionSettings {
 	}
 }
 
-// transactionPooled configures transaction pooling with limit backends.
+// transactionPooled configures transaction pooling with the given connection limit.
 func transactionPooled(limit int) func(*setup) {
 	return func(o *setup) { o.limit, o.transaction = limit, transactionSettings() }
 }
 
-// txServer is a scripted server with transactions: "BEGIN" and "COMMIT" as the
-// first word of a batch, or transaction-manager requests. It answers
-// everything else with a row, and "slow" when its gate opens or an attention comes.
+// txServer is a scripted server that supports transactions, through transaction-manager requests or
+// batches that start with "BEGIN" or "COMMIT". It answers other requests with a row. The slow
+// callback answers the batch "slow", for example after an attention.
 type txServer struct {
 	mu            sync.Mutex
 	last          uint64 // the last descriptor issued

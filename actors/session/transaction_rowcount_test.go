@@ -125,7 +125,7 @@ func TestRowCountInATransaction(t *testing.T) {
 }
 
 // A probe query on a backend that the client keeps does not change @@ROWCOUNT. If the count is
-// unknown, the client never gets the probe's.
+// unknown, the client never gets the probe's own row count.
 func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)

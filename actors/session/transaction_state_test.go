@@ -148,7 +148,7 @@ func TestServerStatePins(t *testing.T) {
 	step("SELECT 'BAD'", "server_state")
 	step("SELECT 1", "server_state")
 	step("CREATE TABLE #t (a int)", "server_state temp_table")
-	step("SELECT 'GOOD'", "temp_table") // a report can add a pin, but never removes the analyzer's
+	step("SELECT 'GOOD'", "temp_table") // a server report can add a pin, but never removes one that the analyzer found
 	step("DROP TABLE #t", "")
 	step("BEGIN TRAN", "") // the transaction holds the backend anyway
 	n.awaitGauges(1, 0, 1)

@@ -13,13 +13,13 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// lost stands for the error that a value of an earlier batch cannot be restored.
+// lost is the test result for the error that a value of an earlier batch cannot be restored.
 const lost = "lost"
 
-// ended stands for the same error with a severity that ends the session.
+// ended is like lost, for an error whose severity ends the session.
 const ended = "ended"
 
-// valueOrLost returns the only value in the response to a batch, or lost, or ended.
+// valueOrLost returns the only value in the response to a batch, or the constant lost or ended.
 func valueOrLost(c *tdstest.Client, text string) (string, error) {
 	r, err := c.Query(text)
 	if err != nil {
@@ -55,7 +55,8 @@ const (
 	identityTables = "CREATE TABLE t (id int IDENTITY(41, 1), a int) CREATE TABLE u (id bigint IDENTITY(-9000000000, 1), a int)"
 )
 
-// Another client takes the only backend after every step.
+// A client reads the values of its earlier batches while another client takes the only backend
+// after every step.
 func TestValuesOfEarlierBatches(t *testing.T) {
 	t.Parallel()
 	const insert = "INSERT t (a) VALUES (1)"

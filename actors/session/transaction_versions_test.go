@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Without a catalog every user procedure pins, so a call that does not pin was trusted.
+// Without a catalog every user procedure pins, so a call that does not pin was recognized as a
+// system procedure.
 func TestVersionedSystemProcedures(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(answerAll))

@@ -42,7 +42,7 @@ func TestStatementsAreCounted(t *testing.T) {
 				rpc(t, c, tds.ProcExecute, intParam(intParam(nil, h), 7))
 				counted()
 			}
-			want := map[string][2]uint64{ // calls and rows
+			want := map[string][2]uint64{ // expected numbers of calls and rows
 				"SELECT ? AS one UNION ALL SELECT ?": {2, 4}, "SELECT ? AS text": {1, 1}, "SELECT @a * ? AS r": {3, 3},
 			}
 			top, _, _ := n.srv.Metrics.Statements.Top("b1", 100, func(yield func(workload.Live)) {

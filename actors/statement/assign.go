@@ -131,8 +131,8 @@ func (s *Settings) setDatabase(name string) {
 }
 
 // datesOf returns the default date settings of a language, or 0 if they are
-// unknown. It lists only values that are certain; its purpose is to avoid
-// replays.
+// unknown. It lists only values that are certain; it serves only to avoid
+// redundant SET statements.
 func datesOf(language string) (first, format uint8) {
 	switch language {
 	case "us_english":

@@ -22,8 +22,8 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 		}
 	}
 	st.Apply(&certain, o)
-	// A pin is now uncertain only if a statement has probably released it. A counted pin stays,
-	// because that may have released only one of several acquisitions.
+	// Drop uncertain pins, because a statement has probably released them. A pin that counts
+	// acquisitions stays, because the statement may have released only one of several.
 	st.drop(func(p *Pin) bool {
 		ended := p.uncertain && (p.uncounted || !p.Reason.counted())
 		p.uncertain = false

@@ -2,8 +2,7 @@ package statement
 
 import "strings"
 
-// maxAwaiting limits the statements of a text that take values from
-// parameters.
+// maxAwaiting limits the statements per text that set context from parameters.
 const maxAwaiting = 4
 
 // pendingAssignment is a statement that sets a session context key or CONTEXT_INFO from
@@ -14,7 +13,8 @@ type pendingAssignment struct {
 	mode       keyMode
 }
 
-// paramBindings holds the statements of a text that wait for its parameters.
+// paramBindings holds the statements of a text that cannot be analyzed until its
+// parameter values arrive.
 type paramBindings struct {
 	params   bool // the text may have parameters
 	awaiting []pendingAssignment
@@ -38,9 +38,8 @@ func (r *reader) deferToParams(p pendingAssignment) bool {
 	return true
 }
 
-// awaitedParam returns the argument index for a parameter that a statement
-// waits for, and its name as the text spells it. The index is -1 for other
-// parameters.
+// awaitedParam returns the argument index for a parameter that a pendingAssignment
+// uses, and its name as the text spells it. The index is -1 for other parameters.
 func (r *reader) awaitedParam(name []byte) (int, string) {
 	if len(name) == 0 {
 		return -1, ""
@@ -66,9 +65,9 @@ func (a argument) bound(args []argument, declaration []byte) argument {
 	return a
 }
 
-// bindParams applies the pending statements of the inner text n. args holds
-// the parameters at the indexes from awaitedParam, and declaration declares
-// their types.
+// bindParams applies the pending statements of the inner text that reader n has
+// analyzed. args holds the parameters at the indexes from awaitedParam, and declaration
+// declares their types.
 func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	const both = 1<<SessionKeys | 1<<ContextInfo
 	setAgain := n.v.varied&both != 0 // a later statement of the text sets the context again

@@ -7,8 +7,8 @@ import (
 )
 
 // Functions and views change no session state, so they are not read for each request. The few whose
-// result depends on the backend are listed in Names. A text that names one of them depends on the
-// backend too.
+// result depends on the backend, for example through HOST_NAME(), are listed in Names. A text that
+// names one of them depends on the backend too.
 
 // BackendUse is a set of ways in which a result depends on the backend.
 type BackendUse uint8

@@ -6,7 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// With Judge.Blind set, no entry point may analyze, or the leak tests that rely on it prove nothing.
+// With Judge.Blind set, no method may analyze its input. Otherwise the leak tests that rely on Blind
+// would prove nothing.
 func TestBlindJudgeFindsNothing(t *testing.T) {
 	text := tds.AppendUTF16(nil, "EXEC sp_getapplock 'r', 'Shared', 'Session'")
 	call := tds.RPCHeader{Name: "sp_setapprole"}.Append(nil)

@@ -133,7 +133,7 @@ func (r *reader) getAppLock(args []argument, ok bool) {
 	}
 	name, _ := findArgument(args, "@Resource", 0).text()
 	kind := pinWithStatus
-	if r.isModule { // the response has another procedure's return status
+	if r.isModule { // inside stored code, sp_getapplock's return status does not reach the response
 		kind = pinMade
 	}
 	r.addEvent(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})

@@ -30,7 +30,7 @@ func (v *Verdict) addChanged(database string) {
 	}
 }
 
-// noteChange records a change to a database, identified by the results of reader.database.
+// noteChange records a change to a database. Its arguments are the results of reader.database.
 func (r *reader) noteChange(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)
@@ -49,7 +49,7 @@ func (r *reader) noteCalleeCatalogChange() {
 	}
 }
 
-// databaseDDL is the position in a statement that creates, alters, drops or restores a database.
+// databaseDDL is the parser's position in a statement that creates, alters, drops or restores a database.
 type databaseDDL uint8
 
 const (

@@ -13,11 +13,11 @@ type Code interface {
 	// Triggers returns the side effects of a write to a table, view or synonym,
 	// or nil if they have not been read yet.
 	Triggers(n ObjectName) *Module
-	// Names returns the objects for which Triggers is worth calling.
+	// Names returns the objects for which Triggers may return side effects.
 	Names() *Names
 }
 
-// Unread is a Code that never knows any module.
+// Unread is a Code that reports every module as not read yet.
 type Unread struct{}
 
 // Procedure implements Code.
@@ -39,8 +39,8 @@ type Reference struct {
 	Database, Schema, Name string
 }
 
-// Unread lists the stored code that the request runs and Code did not know,
-// without duplicates. Each pins the client until State.Learn.
+// Unread lists the stored code that the request runs and that has not been analyzed yet, without
+// duplicates. Each entry pins the client until State.Learn is called for it.
 func (v *Verdict) Unread() []Reference { return v.unread }
 
 // HidesErrors reports whether stored code that has not been analyzed ran inside TRY, so that it may
@@ -78,9 +78,8 @@ func (j Judge) Call(name string) *Module {
 	return r.module()
 }
 
-// MayWrite analyzes a text that names the objects which a write to a view or
-// synonym reaches: the view's definition, or a table's name. It also analyzes
-// a column default.
+// MayWrite analyzes the effects of a write through a view or synonym. text names the underlying
+// objects: it is the view's definition, or a table's name. MayWrite also analyzes a column default.
 func (j Judge) MayWrite(text string) *Module {
 	var r reader
 	r.beginStored(j)

@@ -116,7 +116,8 @@ func TestTextsWithStoredCode(t *testing.T) {
 		{"SELECT * FROM marked", ""},
 		{"INSERT t VALUES (1)", ""},
 		{"INSERT marked VALUES (1)", "unknown CONTEXT_INFO"},
-		{"INSERT INTO app.dbo.[Marked] (a) VALUES (1)", "unseen_code Marked"}, // another spelling needs another lookup
+		// A different spelling of the name needs its own lookup.
+		{"INSERT INTO app.dbo.[Marked] (a) VALUES (1)", "unseen_code Marked"},
 		{"DELETE x FROM dbo.marked AS x", "unknown CONTEXT_INFO"},
 		{"WITH c AS (SELECT * FROM marked) UPDATE c SET a = 1", "unknown CONTEXT_INFO"},
 		{"EXEC writer", "unknown CONTEXT_INFO"},

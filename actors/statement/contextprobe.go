@@ -5,10 +5,9 @@ import "sluice.internal/sluice.git/tds"
 // errReadOnlyKey is SQL Server's error for setting a read-only key of the session context.
 const errReadOnlyKey = 15664
 
-// readOnlyProbe returns statements that select the value of a session context
-// key, and then the error number of setting the key to that value, or 0. No
-// function shows whether a key is read-only. n makes the variable names unique
-// in the batch.
+// readOnlyProbe returns statements that select a session context key's value, try to set
+// the key to that value, and select the error number, or 0. No built-in function shows
+// whether a key is read-only. n makes the variable names unique in the batch.
 func readOnlyProbe(key string, n int) string {
 	k, v, e := quote("N'", key), "@v"+itoa(int64(n)), "@e"+itoa(int64(n))
 	return "SELECT SESSION_CONTEXT(" + k + ") " +

@@ -29,7 +29,8 @@ func (st *State) ContextQuestion() string {
 	if len(ask) == 0 {
 		return ""
 	}
-	// PRINT resets @@ROWCOUNT to 0, because the client could mistake 1 for its own count.
+	// PRINT resets @@ROWCOUNT to 0, because the client could mistake the probe's row
+	// count for its own.
 	return strings.Join(ask, " ") + " PRINT ''"
 }
 

@@ -37,9 +37,9 @@ func TestContextIsAskedFor(t *testing.T) {
 		[2]string{"both", "CREATE PROC both @t int, @u varbinary(128) AS SET CONTEXT_INFO @u EXEC sp_set_session_context N'tenant', @t"},
 	)}
 	for _, c := range []struct {
-		name, text, asks string // a text with 1/0 fails
+		name, text, asks string // a text that contains 1/0 is treated as failed
 		values           []tds.Value
-		replay           string // "" means that the client stays pinned
+		replay           string // expected SQL that restores the value; "": the client stays pinned
 	}{
 		{"key, by a procedure", "EXEC tenant 5", tenant, []tds.Value{five}, "EXEC sys.sp_set_session_context N'tenant', 5"},
 		{"key that had a value", "EXEC sp_set_session_context N'tenant', 4 EXEC tenant 5", tenant, []tds.Value{five}, "EXEC sys.sp_set_session_context N'tenant', 5"},

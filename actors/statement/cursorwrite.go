@@ -76,7 +76,8 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	}
 	st.applyPossibleRuns(m, Pin{Digest: "sp_cursor", uncertain: o.Errors}, o.Now)
 	for _, ref := range m.unread {
-		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // otherwise Learn applies the trigger
+		// With an unread-code pin, Learn applies the trigger later.
+		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) {
 			st.pin(UnseenCode, truncateName(ref.Name), "sp_cursor", o.Now)
 		}
 	}

@@ -12,16 +12,16 @@ import (
 // dynamicexpr.go). Values that reach an EXEC are expanded, with placeholders for
 // unknown parts (dynamichole.go), and analyzed as conditional text.
 
-// dynamicSQL names the pin for dynamic SQL that is not known.
+// dynamicSQL names the pin for dynamic SQL whose text cannot be determined.
 const dynamicSQL = "dynamic SQL"
 
 // dynamicSites describes the statements of a text that run dynamic SQL.
 type dynamicSites struct {
 	log     *variableLog // set only if the text is streamed
 	sites   int
-	siteIn  databaseRef // the database in which the dynamic SQL runs; unknown unless it is the same for all sites
-	siteTry bool        // at least one site is inside TRY
-	siteAs  bool        // at least one site may run as another user
+	siteIn  databaseRef // the database in which the dynamic SQL runs; unknown unless all statements agree
+	siteTry bool        // some of the dynamic SQL runs inside TRY
+	siteAs  bool        // some of the dynamic SQL may run as another user
 }
 
 // noteOpaqueCode records the execution of dynamic SQL, or of code that only the server
@@ -159,7 +159,8 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position)
 	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	changes := summarize(n.v.events, n.v.Effects)
 	for i := range changes {
-		if c := &changes[i]; hasPlaceholder(c.name) { // the pin can be neither ended nor probed by name
+		// The name is partly unknown, so the pin can be neither ended nor probed.
+		if c := &changes[i]; hasPlaceholder(c.name) {
 			c.name, c.ends, c.mayEnd = "", 0, false
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	openKey     = "open_key symmetric key k"
 )
 
-// dynamicCases run after DECLARE @q, @w. @p and @n are parameters.
+// dynamicCases are run after @q and @w have been declared. @p and @n are parameters.
 var dynamicCases = []row{
 	// Strings that do not flow into the executed text are ignored.
 	{"SET @q = 'SELECT n FROM t ORDER BY ' + @p EXEC (@q) PRINT 'End' RAISERROR ('Could not execute', 16, 1)", ""},
@@ -44,7 +44,7 @@ var dynamicCases = []row{
 	{"SET @q = 'SELECT 1' EXEC sys.sp_executesql;1 @statement = @q", ""},
 	{"SET @p = '' IF @n = 1 BEGIN SET @p += 'SELECT 1' EXEC (@p) END", ""},
 	{"DECLARE @a varchar(99) = '' SET @a = 'SELECT * FROM ' EXEC (@a + @p)", ""},
-	// A statement from outside the text is unknown.
+	// A statement that comes from outside the text, such as a parameter, is unknown.
 	{"IF @n = 1 SET @p = 'SELECT 1' EXEC (@p)", unknownText},
 	{"IF @n = 1 BEGIN SET @p = 'SELECT 1' BEGIN TRAN END EXEC (@p)", unknownText},
 	{"IF @n = 1 BEGIN SET @p = 'SELECT 1' END ELSE BEGIN EXEC (@p) END", unknownText},
@@ -134,7 +134,7 @@ func TestDynamicSQL(t *testing.T) {
 	}
 }
 
-// A request that exceeds the tracing limits pins, and its log is dropped.
+// A request that exceeds the tracing limits pins, and its variableLog is dropped.
 func TestDynamicSQLOfLongRequests(t *testing.T) {
 	j := Judge{Code: dynamicFakeCode()}
 	const begin, run = "DECLARE @q nvarchar(max) = 'SELECT 1' ", " EXEC (@q)"

@@ -132,7 +132,7 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 	return append(value, t.unknownOf(values...))
 }
 
-// replace returns the parts of REPLACE(text, pattern, with).
+// replace returns the parts of the result of a REPLACE call.
 func (t *tracer) replace(args [][]token) []part {
 	text, old, with := t.expression(args[0]), t.expression(args[1]), t.expression(args[2])
 	if len(old) != 1 || !old[0].literal {
@@ -205,7 +205,7 @@ func skipToColumn(toks []token) []token {
 	return toks
 }
 
-// caseResults returns the tokens starting at each result of a CASE expression.
+// caseResults returns one token slice for each result of a CASE expression, beginning at that result.
 // toks starts after the word CASE.
 func caseResults(toks []token) (results [][]token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {

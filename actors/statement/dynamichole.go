@@ -6,10 +6,10 @@ import (
 	"unicode/utf16"
 )
 
-// A placeholder represents an unexpanded value in a traced text. It is one character
-// from the two Unicode private use planes, which the lexer reads as a name. It encodes
-// the number of a variable. The second plane is used if the value continues the
-// preceding word.
+// A placeholder represents an unexpanded value in dynamic SQL that was reconstructed from
+// variables (a traced text). It is one character from the two Unicode private use planes,
+// which the lexer reads as a name. It encodes the number of a variable. The second plane is
+// used if the value continues the preceding word.
 const (
 	firstPlaceholder = 0xF0000
 	firstJoined      = 0x100000
@@ -36,13 +36,13 @@ func placeholderAt(text []byte) (variable int, joined, ok bool) {
 
 // tracing is a reader's state for text that was expanded from variables.
 type tracing struct {
-	tracer   *tracer // nil unless the text is traced
+	tracer   *tracer // nil unless the text was expanded from variables
 	midway   bool    // the next token does not begin a statement
-	gapped   bool    // the statements after this one may be left out
+	gapped   bool    // the following statements may be missing from the executed text
 	fragment bool    // the text may not be valid on its own
 }
 
-// placeholderIn reports whether a name in a traced text is not known in full.
+// placeholderIn reports whether any of the names contains a placeholder, and so is partly unknown.
 func (r *reader) placeholderIn(names ...[]byte) bool {
 	return r.tracer != nil && slices.ContainsFunc(names, func(name []byte) bool {
 		for i := 0; i < len(name); i += 2 {
@@ -54,9 +54,9 @@ func (r *reader) placeholderIn(names ...[]byte) bool {
 	})
 }
 
-// handleTracedToken examines a token of a traced text, and returns true if it needs no
-// further handling. A placeholder is assumed to contain only names and values, except
-// at the start of a statement.
+// handleTracedToken examines a token of reconstructed dynamic SQL, and returns true if it
+// needs no further handling. A placeholder is assumed to contain only names and values,
+// except at the start of a statement.
 func (r *reader) handleTracedToken(t *token) bool {
 	id, joined, ok := placeholderAt(t.text)
 	if !ok || t.kind != tokWord {

@@ -21,11 +21,11 @@ type variableLog struct {
 
 	next     loggedStatement // the statement that is being read
 	keeping  bool
-	copied   int  // offset in texts where that statement begins
+	copied   int  // offset in texts where the current statement begins
 	depth    int  // nesting of parentheses and CASE
 	guard    bool // the next statement is the body of an IF, ELSE or WHILE
-	first    bool // the next token is the statement's second
-	compares bool // the last token may precede a comparison
+	first    bool // only the statement's first token has been read
+	compares bool // the last token is an operator or a word such as WHERE, so no assignment follows
 }
 
 // loggedStatement is a statement in a variableLog.
@@ -34,7 +34,7 @@ type loggedStatement struct {
 	guarded  bool // the statement is the body of an IF, ELSE or WHILE
 	branches bool // control may branch or join between the previous statement and this one
 	blocks   int  // number of enclosing blocks
-	stayed   int  // how many of those blocks have stayed open since the previous statement; 0 after a label
+	stayed   int  // enclosing blocks that have stayed open since the previous statement; 0 after a label
 	from, to int  // the statement's range in toks
 }
 

@@ -7,7 +7,7 @@ import (
 
 // Limits on the values that are traced in one text.
 const (
-	maxVariables    = 1<<16 - 2 // the most that a placeholder can encode
+	maxVariables    = 1<<16 - 2 // the largest variable number that a placeholder can encode
 	maxNesting      = 24        // depth of parentheses and CASE in an expression
 	maxAppended     = 1 << 17   // appended parts, counted once for each value that receives them
 	maxReplacements = 16        // REPLACE calls on one variable
@@ -16,7 +16,7 @@ const (
 // Reserved variable numbers.
 const (
 	outside = 0 // a value from outside the text: a parameter, a column, a function's result
-	gap     = 1 // marks a point after which the parts may be omitted
+	gap     = 1 // marks the following parts of a value as optional
 )
 
 // part is a literal text, or the value of a variable.
@@ -36,16 +36,17 @@ type variable struct {
 
 	// These fields are used while the assignments are read.
 	declared    bool   // the text declares the variable; otherwise it is a parameter
-	initial     []part // the value in DECLARE; moved to values once it may be read
-	overwritten int    // len(values) after the last overwrite that is on every path to this point
-	region      int    // the tracer.region of its last assignment
+	initial     []part // the initial value from DECLARE; moved to values once a statement may read it
+	overwritten int    // len(values) after the last assignment that is certain to have run by this point
+	region      int    // tracer.region at the variable's last assignment
 
 	// These fields are used while the values are analyzed.
-	traced   uint16 // the uses for which the variable was queued, one bit each
+	traced   uint16 // one bit for each variableUse already queued for this variable
 	inlining bool
 }
 
-// overwrite is an assignment that runs on every path to the rest of its block.
+// overwrite is an assignment that always runs before the rest of its block, and so replaces
+// earlier values.
 type overwrite struct {
 	variable, blocks int
 	before           int // the previous value of variable.overwritten
@@ -62,7 +63,7 @@ type tracer struct {
 	variables  []variable
 	named      map[string]int
 	executed   []int // the variable of each EXEC whose text is not a literal
-	region     int   // changes wherever control may branch or join
+	region     int   // numbers the current basic block; changes wherever control may branch or join
 	overwrites []overwrite
 	appended   int
 	current    loggedStatement
@@ -87,7 +88,7 @@ func newTracer(l *variableLog) *tracer {
 	return t
 }
 
-// enter follows the control flow up to a statement.
+// enter updates the control-flow state at the start of statement s.
 func (t *tracer) enter(s loggedStatement) {
 	if t.current = s; s.branches {
 		t.region++

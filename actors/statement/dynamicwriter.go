@@ -13,13 +13,13 @@ type valueExpander struct {
 	placeholders []writtenPlaceholder
 	quoted       bool
 	depth        int
-	gap          bool // a gap precedes the next output
+	gap          bool // a gap marker (the start of optional text) must be written next
 }
 
 type writtenPlaceholder struct {
 	variable int
 	quoted   bool
-	end      int // offset in out
+	end      int // offset in valueExpander.out at which the placeholder ends
 }
 
 func (w *valueExpander) text() string { return string(w.out) }
@@ -80,7 +80,8 @@ func (w *valueExpander) writeLiteral(s string, replaced []replacement) {
 	w.quoted = w.quoted != (strings.Count(s, "'")%2 == 1)
 }
 
-// flushGap writes a pending gap. joins means that the next text may continue a word.
+// flushGap writes a pending gap marker, which starts optional text. joins means that
+// the next text may continue a word.
 func (w *valueExpander) flushGap(joins bool) {
 	if !w.gap {
 		return

@@ -159,7 +159,7 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 		{remove, Outcome{}, ""},
 		{prepare + "EXEC dbo.p", noDocument, "xml_document"}, // the failure may have been inside the procedure
 		{remove, Outcome{}, ""},
-		{prepare + prepare, noDocument, "xml_document"}, // only one of the calls may have failed
+		{prepare + prepare, noDocument, "xml_document"}, // possibly just one of the two calls failed
 	})
 	for _, text := range []string{"SET IDENTITY_INSERT t ON", "SET IDENTITY_INSERT t ON INSERT t (a) VALUES (1) SET IDENTITY_INSERT t OFF", prepare + remove} {
 		var st State
@@ -172,7 +172,8 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 	var st State
 	play(t, &st, []step{
 		{"SET IDENTITY_INSERT t ON", Outcome{}, "identity_insert .t"},
-		{"SET IDENTITY_INSERT u ON", failed, "identity_insert .t, identity_insert .u"}, // the server refuses this, because it is ON for t
+		// The server refuses this, because the option is already ON for t.
+		{"SET IDENTITY_INSERT u ON", failed, "identity_insert .t, identity_insert .u"},
 		{"SET IDENTITY_INSERT t OFF", Outcome{}, "identity_insert .u"},
 	})
 	if !st.Readable() {
@@ -180,7 +181,7 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 	}
 }
 
-// A lock in another database, or of another principal, would appear released to a probe query here.
+// A lock in another database, or of another principal, is not probed, because it would appear released.
 func TestServerIsNotAskedOfLocksElsewhere(t *testing.T) {
 	const release = " IF @x = 1 EXEC sp_releaseapplock 'a', 'Session'"
 	for _, steps := range [][]string{
@@ -237,7 +238,7 @@ func TestOthersValuesAreNotShown(t *testing.T) {
 	for _, tt := range []struct {
 		left         Effects
 		text         string
-		scope, asked bool // the text has its own scope; clients are known to read the value
+		scope, asked bool // scope: the text has its own scope; asked: clients are known to read the value
 		want         bool
 	}{
 		{left("INSERT t VALUES (1)"), "SELECT SCOPE_IDENTITY()", false, false, true},

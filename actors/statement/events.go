@@ -5,7 +5,7 @@ import "sluice.internal/sluice.git/tds"
 // Limits on the data that is kept for one request, however long it is.
 const (
 	maxEvents    = 1024 // beyond this, older events are replaced by their net effect
-	recentEvents = 256  // events that compact keeps unchanged, for undo
+	recentEvents = 256  // newest events, which compact keeps so that they can be undone
 	maxUnread    = 256  // distinct references to stored code that has not been read yet
 	maxSysname   = 128  // UTF-16 units of an identifier
 )
@@ -19,7 +19,7 @@ func (r *reader) addEvent(e event) {
 		e.loose = true // in a WHILE body without a block, one release does not undo all iterations
 	}
 	if e.kind == pinTransient && r.inTry() {
-		e.kind, e.cond, e.endedInTry = pinMade, true, r.innerTry() // the response will not show the error
+		e.kind, e.cond, e.endedInTry = pinMade, true, r.innerTry() // TRY hides the error from the response
 		e.loose = e.endedInTry == 0 || r.overflowFrames > 0
 	}
 	r.record(e)

@@ -71,8 +71,8 @@ func Wanted(payload []byte) []string {
 	return sorted(found.exclusive)
 }
 
-// mayNeedDatabase is a quick filter for the words that ExclusiveDatabases
-// looks for. It searches for B and G, which are rare in other text.
+// mayNeedDatabase is a quick filter for the words that ExclusiveDatabases looks for. It searches
+// for the letters B (DATABASE, DB) and G (LOG), which are rare in other text.
 func mayNeedDatabase(payload []byte) bool {
 	for _, letter := range []byte("bBgG") {
 		for at := 0; ; at++ {
@@ -142,12 +142,12 @@ func (d *databases) scanText(text []byte, whole bool) {
 	})
 }
 
-// maxLoginTokens covers all options of one ALTER LOGIN.
+// maxLoginTokens is enough tokens for all options of one ALTER LOGIN.
 const maxLoginTokens = 40
 
 // outdatesSessions reports whether an ALTER or DROP LOGIN makes the login's connections unfit for
-// new clients. toks starts at the login name. A password change does not count, and connected
-// clients that have the old password could not replace those connections.
+// new clients. toks starts at the login name. A password change does not count: connected clients
+// that have the old password could not open replacement connections.
 func outdatesSessions(drops bool, toks []token) bool {
 	if len(toks) == 0 || !toks[0].isName() {
 		return false
@@ -241,7 +241,7 @@ func (d *databases) scanRPC(b []byte, v tds.Version) {
 }
 
 // stringParam makes a token from a length-prefixed parameter value. A truncated value gives a token
-// that is marked lost, and that holds the beginning of the text if it is Unicode.
+// that is marked incomplete, and that holds the beginning of the text if it is Unicode.
 func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return token{kind: tokString, text: text}

@@ -96,7 +96,7 @@ func (e *runText) calls() iter.Seq2[*token, []token] {
 					toks = toks[2:] // skip "@status ="
 				}
 			case i > 0:
-				continue // only the first statement needs no EXEC
+				continue // only the first statement can call a procedure without EXEC
 			}
 			n := parseName(toks)
 			proc, rest := n.last(), toks[n.size:]
@@ -134,8 +134,8 @@ func statementOf(proc string, args []argument) *argument {
 type ExecutedCall struct {
 	// Name is the last part of the procedure's name in UTF-16LE, without quotes.
 	Name []byte
-	// From and To are the offsets of the first argument in the batch, if it is a number which can be
-	// replaced there without changing a value. Otherwise both are 0.
+	// From and To are the offsets of the first argument in the batch, if it is a number that can be
+	// replaced without altering a string that is also used as data. Otherwise both are 0.
 	From, To int
 }
 

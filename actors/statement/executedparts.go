@@ -101,8 +101,8 @@ func (v *textVariable) take() []textPart {
 	return parts
 }
 
-// concatenation parses a + b + ..., and also returns the remaining tokens. The argument
-// to is the variable that is assigned the result, or nil if the result is executed.
+// concatenation parses a + b + ..., and also returns the remaining tokens. The second argument
+// is the variable that is assigned the result, or nil if the result is executed.
 func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPart, rest []token) {
 	for len(toks) > 0 {
 		switch t := &toks[0]; {

@@ -92,7 +92,8 @@ func (r *reader) startsStatement(k keyword) bool {
 			r.expectsUpdateSet = false
 			return false
 		}
-		// ALTER DATABASE x SET, ALTER DATABASE SCOPED CONFIGURATION ... SET
+		// SET continues the statement in ALTER DATABASE x SET and in ALTER
+		// DATABASE SCOPED CONFIGURATION ... SET.
 		if r.stmt == kwAlter && r.n >= 2 && r.toks[0].kw == kwDatabase && (r.n == 2 || r.n <= 5 && r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "SCOPED")) {
 			r.alteredDatabase = r.toks[1].value()
 			if r.n > 2 || r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "CURRENT") {
@@ -102,12 +103,12 @@ func (r *reader) startsStatement(k keyword) bool {
 			return false
 		}
 	case kwIf:
-		return r.stmt != kwDrop || r.n != 1 // DROP TABLE IF EXISTS
+		return r.stmt != kwDrop || r.n != 1 // the IF of DROP TABLE IF EXISTS starts no statement
 	case kwInsert, kwUpdate, kwDelete:
 		switch r.prev {
-		case kwOn: // ON DELETE CASCADE, but not SET NOCOUNT ON DELETE
+		case kwOn: // DELETE starts a statement after SET NOCOUNT ON, but not in ON DELETE CASCADE
 			return !r.inPermissionList && (k == kwInsert || r.stmt != kwCreate && r.stmt != kwAlter)
-		case kwFor: // FOR UPDATE
+		case kwFor: // FOR UPDATE starts no statement
 			return false
 		}
 		return !r.inPermissionList
@@ -138,7 +139,7 @@ func (r *reader) startsStatement(k keyword) bool {
 	return true
 }
 
-// start begins a statement.
+// start begins the analysis of a statement whose first keyword is k.
 func (r *reader) start(k keyword) {
 	inherit := k == kwExec && r.stmt == kwInsert && r.cond
 	r.endStatement()

@@ -5,10 +5,10 @@ import "sluice.internal/sluice.git/tds"
 // Judge is the T-SQL analyzer. The zero value trusts code that it cannot see (TrustUnseen).
 type Judge struct {
 	Unseen Policy
-	Code   Code // nil if modules are unknown
+	Code   Code // summaries of stored code; nil if none are available
 	// Prepared resolves the handles of sp_execute. It may be nil.
 	Prepared Statements
-	Texts    *Texts // cache of harmless texts; may be nil
+	Texts    *Texts // cache of texts that change no session state; may be nil
 	// Lasting means that a SET in a prepared statement or in sp_executesql
 	// outlives that scope, as on Babelfish. LastingInside means the same for
 	// dynamic SQL that another text runs.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// pinUnread pins the client for stored code that ran before its definition was read, until Learn.
-// Each reference has a pin of its own.
+// pinUnread pins the client for stored code that ran before its definition was read, until Learn is
+// called. Each reference has a pin of its own.
 func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 	failed := o.Errors || v.hidesErrors
 	for i := range st.pins {
@@ -32,9 +32,9 @@ func (p *Pin) awaits(ref Reference) bool { return p.unread != nil && *p.unread =
 func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 
 // Learn applies stored code that ran before its definition was read, and drops its unread-code pin.
-// The number and order of its executions are unknown, so the result is independent of both. The
-// client is pinned for state that the code may create, and stays pinned for state that it may end.
-// A probe query checks both where possible.
+// The result is valid however often and in whatever order the code ran. The client is pinned for
+// state that the code may create, and stays pinned for state that it may end. A probe query checks
+// both where possible.
 func (st *State) Learn(ref Reference, m *Module, now time.Time) { st.LearnCall(ref, m, false, now) }
 
 // LearnCall is Learn for code that may have no unread-code pin. failed means that an error may have
@@ -56,9 +56,9 @@ func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time)
 	st.syncOptionPins(was.Digest, now)
 }
 
-// applyPossibleRuns applies code that ran any number of times. call supplies the
-// digest, whether it may have failed (uncertain), and whether it ran in the
-// current database (here).
+// applyPossibleRuns applies the effects of code that ran any number of times. The Pin named call
+// describes those runs: their digest, whether they may have failed, and whether they ran in the
+// current database.
 func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 	for i := range m.changes {
 		c := &m.changes[i]

@@ -31,12 +31,13 @@ type token struct {
 	punct      byte
 	doubled    bool // the delimiter occurs doubled inside text
 	unicode    bool // N'...'
-	incomplete bool // text is incomplete
+	incomplete bool // the text field holds only a part of the token, or nothing
 	origin     origin
 	text       []byte
 }
 
-// mode is the construct that is open at the end of a part of the text.
+// mode is the construct, such as a string or comment, that is still open at the end of a
+// chunk of text.
 type mode uint8
 
 const (
@@ -59,8 +60,8 @@ type lexer struct {
 	mode  mode
 	depth int  // nesting of block comments
 	cr    bool // the current line comment has a carriage return
-	// keep is the longest unfinished token, in bytes, that is retried with more
-	// text.
+	// keep is the maximum size, in bytes, of an unfinished token that is read again when
+	// more text arrives.
 	keep int
 	// unterminated means that a string, name or comment has no end.
 	unterminated bool
@@ -196,9 +197,9 @@ func (l *lexer) quoted(t *token, i int) {
 	l.pos = after
 }
 
-// findClosingDelimiter finds the delimiter that ends a string or name, starting at i. stop
-// is its offset and after is the offset that follows it. If there is none,
-// after is -1 and stop is where to resume when more text arrives.
+// findClosingDelimiter finds the delimiter that ends a string or name, starting at i. It
+// returns the delimiter's offset and the offset just past it. If there is no delimiter, it
+// returns the offset at which to resume when more text arrives, and -1.
 func findClosingDelimiter(b []byte, i int, end byte, final bool) (stop, after int, doubled bool) {
 	for i < len(b) {
 		n := bytes.IndexByte(b[i:], end)

@@ -22,7 +22,7 @@ const (
 	attemptNone    attemptState = iota // no attempt is in progress; the request waits for its turn
 	attemptFirst                       // the first attempt is in progress
 	attemptRetry                       // no connection was available; a retry follows
-	attemptOverdue                     // like attemptRetry, but for longer than refuseAfter
+	attemptOverdue                     // attempts have failed for longer than refuseAfter; a retry follows
 )
 
 // The pause between attempts doubles from minRetryPause to maxRetryPause. After refuseAfter, a
@@ -166,8 +166,8 @@ func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
 	b.Drop(nil)
 }
 
-// awaitsProgressingWrite reports whether queued requests wait for a write that will end without the
-// client reading anything. Such a wait is not a deadlock, however long it takes.
+// awaitsProgressingWrite reports whether queued requests wait for a data-modifying request that can
+// finish even if the client reads nothing. Such a wait is not a deadlock, however long it takes.
 func (m *Conn) awaitsProgressingWrite() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -236,8 +236,8 @@ func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *buc
 // IsBranch reports whether l is a branch.
 func (l *Lane) IsBranch() bool { return l != nil && l.branch }
 
-// AtHand hands over the lease with which a branch was started. It returns nil on later calls and on
-// the main lane.
+// AtHand returns, once, the lease with which a branch was started. It returns nil on later calls and
+// on the main lane.
 func (l *Lane) AtHand() *bucket.Lease {
 	if l == nil || !l.branch {
 		return nil
@@ -279,7 +279,7 @@ func (m *Conn) refuseMainLane() {
 	if o.stream == nil || o.answered || time.Since(o.since) < refuseAfter {
 		return
 	}
-	o.since = time.Now() // at most once per refuseAfter
+	o.since = time.Now() // restart the clock, so that this happens at most once per refuseAfter
 	m.client.Go(m.client.StopWaiting)
 }
 

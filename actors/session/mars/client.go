@@ -13,7 +13,8 @@ type Client interface {
 	Ended() bool
 	// Disconnect closes the client's socket. The goroutine that reads it ends the session.
 	Disconnect()
-	// Flushed is called after everything that the client's windows allow has been sent.
+	// Flushed is called after all frames that fit in the client's SMP receive windows have
+	// been sent.
 	Flushed()
 
 	// Version returns the TDS version of the client.

@@ -25,7 +25,7 @@ import (
 
 // Conn is the connection of a client with MARS.
 type Conn struct {
-	main   Lane // the main lane
+	main   Lane // the lane that serves queued requests one at a time
 	client Client
 	memory *Memory
 	frames packets.Conn // reads from the client
@@ -41,9 +41,9 @@ type Conn struct {
 	paused       bool   // the reader has stopped so that the client can be parked
 	contended    bool   // a stream has waited for another since the client was last parked
 	branchRan    bool   // a branch has completed a response since the last BranchRan
-	branchWrote  bool   // one of those branches was allowed to change rows
+	branchWrote  bool   // a branch completed since the last BranchRan was allowed to change rows
 	rowCount     uint16 // the row count that a branch recorded last
-	lost         Lost   // used only by the goroutine that serves the main lane
+	lost         Lost   // values lost on branches; used only by the main lane's goroutine
 	flushing     bool   // a goroutine is running sendAll
 	admits       bool   // queued requests may run on branches
 	branchLeases int8   // leases requested or held for branches; at most maxBranches
@@ -147,8 +147,8 @@ func (l *Lane) Branches() int {
 }
 
 // OthersIdleFor returns how long ago a response last made progress while the client had concurrent
-// requests. It is 0 while another lane waits for the server, and very long if there never was a
-// concurrent request.
+// requests. It is 0 while another lane waits for the server, and the maximum Duration if there
+// never was a concurrent request.
 func (l *Lane) OthersIdleFor() time.Duration {
 	if l == nil {
 		return math.MaxInt64

@@ -102,7 +102,7 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 func TestRequestsThatWaitAreBounded(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, c := newFramedConn(conn)
-	m.main.stream = new(stream) // this stream has the turn and keeps it
+	m.main.stream = new(stream) // this stream occupies the main lane, so all others must queue
 	packet := make([]byte, tds.MaxPacketSize)
 	packet[0] = byte(tds.PacketSQLBatch)
 	rowCount := bytes.Clone(packet)
@@ -128,7 +128,8 @@ type panicking struct{ net.Conn }
 func (panicking) Read([]byte) (int, error)  { panic("read") }
 func (panicking) Write([]byte) (int, error) { panic("write") }
 
-// A panic ends only its own session, and leaves locks as their holders expect them.
+// A panic ends only its own session, and leaves each mutex in the state that its
+// deferred calls expect.
 func TestPanicsInFramesAreContained(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, _ := newFramedConn(panicking{conn})

@@ -136,7 +136,7 @@ func (m *Conn) dispatch(h smp.Header, packet []byte) {
 	case smp.Fin:
 		m.handleFIN(m.streamByID(h.Session))
 	}
-	m.flush() // the window may have opened
+	m.flush() // the client's receive window may have opened
 	m.changed.Broadcast()
 }
 

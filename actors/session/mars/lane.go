@@ -21,7 +21,7 @@ import (
 type Lane struct {
 	net.Conn // the client's connection after the handshake
 	mars     *Conn
-	lease    *bucket.Lease // branch only: its server connection, until AtHand takes it
+	lease    *bucket.Lease // branch only: the backend's lease, until AtHand returns it
 
 	writing sync.Mutex // held for the duration of a Write
 
@@ -30,7 +30,7 @@ type Lane struct {
 
 	// The remaining fields are guarded by Conn.mu.
 	answered      bool // part of a response has been written in this turn
-	blocked       bool // a response packet waits for the client
+	blocked       bool // a response packet is waiting for the client to read
 	closed        bool // branch only: Close has been called
 	turn          turn
 	stream        *stream   // the stream whose turn it is, or nil
@@ -100,8 +100,8 @@ func (l *Lane) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// served reports whether l is a branch that has finished its request, so that packet
-// starts a new request, which must be queued like any other.
+// served reports whether l is a branch that has finished its request. The packet then starts
+// a new request, which must be queued like any other.
 func (l *Lane) served(packet []byte) bool {
 	return l.branch && l.answered && l.turn.over() && tds.PacketType(packet[0]) != tds.PacketAttention
 }
@@ -126,7 +126,7 @@ func (m *Conn) readLogin() (err error) {
 		m.frames.Take(h.Length)
 		return nil
 	}
-	if m.client.Ended() { // this call also makes the login's outcome visible to this goroutine
+	if m.client.Ended() { // Ended also synchronizes with the goroutine that completed the login
 		return net.ErrClosed
 	}
 	m.mu.Lock()
@@ -140,13 +140,13 @@ func (m *Conn) begin(l *Lane, s *stream) {
 	m.dequeue(s)
 	l.stream, l.turn, l.answered, l.since = s, turn{}, false, time.Now()
 	s.lane, s.attempt = l, attemptNone
-	m.admits = m.admits && l.branch // off until the service has analyzed the new request
+	m.admits = m.admits && l.branch // allow no branches until the service has analyzed the new request
 	if len(m.branches) > 0 {
 		m.changed.Broadcast() // a branch's unread response may now block this request
 	}
 }
 
-// passTurn frees the lane if its turn is over. mu must be held.
+// passTurn frees the lane if its current stream no longer needs it. mu must be held.
 func (m *Conn) passTurn(l *Lane) {
 	s := l.stream
 	if s == nil || !l.turn.over() {
@@ -281,9 +281,9 @@ func (l *Lane) await(timeout time.Duration) error {
 // needs.
 const bufferAfter = 100 * time.Millisecond
 
-// blocksOthers reports whether l's unread response blocks other requests of the client.
-// If it does not yet, again is the time until the next check, or 0 to wait for a change
-// of state.
+// blocksOthers reports whether l's unread response blocks other requests of the client. If
+// it does not yet, the second result is the time until the next check, or 0 to wait for a
+// change of state.
 func (m *Conn) blocksOthers(l *Lane, now time.Time) (blocking bool, again time.Duration) {
 	since := func(t time.Time) {
 		left := max(bufferAfter-now.Sub(t), 0)

@@ -4,7 +4,7 @@ package mars
 // will not get again. A later request that reads such state would get a plausible but
 // wrong result. A nil *Lost stands for a client without MARS.
 type Lost struct {
-	Identity bool // a branch changed rows, and no request on the main lane has since
+	Identity bool // a branch changed rows, and no main-lane request has changed any since
 	Count    bool // the last request changed rows on a branch, and its row count is unknown
 }
 

@@ -19,5 +19,5 @@ func (m *Conn) followsWrite(s *stream) bool {
 	return m.branchWriting() || slices.ContainsFunc(earlier, func(w *stream) bool { return !w.readOnly })
 }
 
-// blocksQueue reports whether waiting requests get their turn only after the lane's response.
+// blocksQueue reports whether queued requests must wait until this lane's response has ended.
 func (l *Lane) blocksQueue() bool { return !l.branch || l.writes }

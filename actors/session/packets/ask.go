@@ -10,7 +10,7 @@ import (
 // ErrNotSilent means that the peer sent data or closed the connection before the request was sent.
 var ErrNotSilent = errors.New("the server had closed the connection before the request was sent")
 
-// Asks reports whether Ask can check that the peer has sent nothing.
+// Asks reports whether Ask can check this connection for unsolicited data before sending.
 func (c *Conn) Asks() bool { return c.raw != nil && c.buf == nil }
 
 // Asker is notified when its whole message has been sent.
@@ -21,9 +21,9 @@ type Asker interface{ Sent() }
 // skipped if Asks is false. Any error means that the message was not sent completely; read errors are
 // left to Next.
 //
-// Ask avoids the empty read that Send followed by Next makes before waiting. The silent check adds
-// one read back. It lets a request move to another connection if the server has closed an idle one,
-// which is impossible after the request is sent.
+// Ask saves a system call: Send followed by Next makes one empty read before it waits. Setting silent
+// costs one read again, but detects an idle connection that the server has closed. The request can then
+// move to another connection, which is impossible once it is sent.
 func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	if !c.Asks() {
 		return c.sendAll(b, by)
@@ -61,9 +61,9 @@ type ask struct {
 	by     Asker
 }
 
-// sendRaw sends the message on the socket, and returns true if it could not send all of it. The runtime's
-// poller is already armed, so it will report any data that arrives later. look must have room for one
-// byte.
+// sendRaw sends the message on the socket, and returns true if it could not send all of it. The
+// runtime's poller is already armed, so it will report any data that arrives later. look is a scratch
+// buffer of at least one byte.
 func (a *ask) sendRaw(fd uintptr, look []byte) (over bool, err error) {
 	if a.silent {
 		if _, no := rawio.ReadFD(fd, look); no != syscall.EAGAIN {

@@ -12,7 +12,7 @@ const BufferSize = tds.MaxPacketSize + 1
 // bulkSize is the size of the buffer after ExpectBulk.
 const bulkSize = 4 * BufferSize
 
-// buffer is memory from one of the two pools.
+// buffer is a byte slice from the buffers or bulkBuffers pool.
 type buffer struct{ bytes []byte }
 
 var (

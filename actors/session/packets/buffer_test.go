@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// readerConn is a connection whose reads return as much as fits.
+// readerConn is a connection whose reads fill the caller's buffer from r.
 type readerConn struct {
 	net.Conn
 	r io.Reader

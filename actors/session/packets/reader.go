@@ -30,8 +30,8 @@ type Conn struct {
 // Attach makes c read from and write to conn.
 func (c *Conn) Attach(conn net.Conn) { c.Reattach(conn, nil) }
 
-// Reattach is like Attach, and reuses raw, the result of an earlier Reattach of the same connection to
-// any Conn. raw may be nil.
+// Reattach is like Attach, but reuses raw if it is not nil. raw must come from an earlier Reattach of
+// the same net.Conn, which may have been on another Conn.
 func (c *Conn) Reattach(conn net.Conn, raw syscall.RawConn) syscall.RawConn {
 	c.release() // discard unread data from the previous connection
 	c.conn = conn
@@ -51,7 +51,7 @@ func (c *Conn) Close() error { return c.conn.Close() }
 // Taken returns the number of bytes consumed so far, on all connections that c was attached to.
 func (c *Conn) Taken() uint64 { return c.taken.Load() }
 
-// Count adds n bytes that were read elsewhere to Taken.
+// Count adds n to the total that Taken returns, for bytes that were read outside this Conn.
 func (c *Conn) Count(n int) { c.taken.Add(uint64(n)) }
 
 // Buffered returns the bytes that have been read but not yet consumed by Take.
@@ -113,7 +113,7 @@ var ErrMalformed = errors.New("malformed packet")
 // buffered until Take consumes it.
 func (c *Conn) Next() (tds.Header, []byte, error) { return c.Await(nil) }
 
-// Await is like Next, but calls waiting before each read, unless waiting is nil.
+// Await is like Next, but runs the given callback before each read. The callback may be nil.
 func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 	for {
 		b := c.Buffered()

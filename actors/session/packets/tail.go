@@ -1,7 +1,7 @@
 package packets
 
-// KeepLast updates last, which holds the final n bytes of a message so far, with the next payload. It
-// returns the new number of bytes in last.
+// KeepLast tracks the final bytes of a message in the buffer last, which holds n bytes so far. It
+// adds the next payload, and returns the new number of bytes.
 func KeepLast(last []byte, n int, payload []byte) int {
 	if len(payload) >= len(last) {
 		return copy(last, payload[len(payload)-len(last):])

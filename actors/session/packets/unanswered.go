@@ -12,7 +12,7 @@ type Unanswered struct {
 }
 
 // Add records a message that is about to be sent. It returns false if 64 are unanswered already, which
-// no driver causes.
+// never happens with real drivers.
 func (u *Unanswered) Add(attention bool) bool {
 	if u.n == 64 {
 		return false

@@ -38,10 +38,10 @@ type idle struct {
 // Application identifies a group of clients that share a Habit.
 type Application struct{ User, Name string }
 
-// Habit records whether an application's clients reset their connections after a pause.
+// Habit records whether an application's clients reset their connections after being idle.
 type Habit struct {
 	resets       atomic.Int64 // number of requests that carried a reset
-	longestPause atomic.Int64 // longest pause before a request without a reset, in nanoseconds
+	longestPause atomic.Int64 // longest idle time before a request without a reset, in nanoseconds
 	missed       atomic.Bool  // a client returned without a reset after its connection was reclaimed
 }
 
@@ -62,7 +62,8 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	}
 	if len(c.habits) >= maxApplications {
 		for k, h := range c.habits {
-			if !h.missed.Load() { // an application with a Miss is never evicted, or another client would get the error
+			// Never evict an application that has lost state to reclaiming, or that would happen again.
+			if !h.missed.Load() {
 				delete(c.habits, k)
 				break
 			}
@@ -79,7 +80,7 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	return h
 }
 
-// Note records a request that followed a pause.
+// Note records how long a client was idle before a request, and whether the request carried a reset.
 func (h *Habit) Note(pause time.Duration, reset bool) {
 	if reset {
 		h.resets.Add(1)

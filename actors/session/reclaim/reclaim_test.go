@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Pauses without a reset raise the idle threshold. One miss ends reclaiming for the application.
+// Idle periods that end without a reset raise the idle threshold. One call of Miss ends reclaiming for
+// the application.
 func TestHabits(t *testing.T) {
 	h := new(Habit)
 	is := func(want time.Duration, known bool) {
@@ -29,7 +30,7 @@ func TestHabits(t *testing.T) {
 	is(2*time.Minute, false)
 }
 
-// When the table is full, applications evict each other, except those that have had a miss.
+// When the table is full, a new application evicts another, but never one for which Miss was called.
 func TestManyApplications(t *testing.T) {
 	var c Clients
 	named := func(n int) Application { return Application{"app", strconv.Itoa(n)} }

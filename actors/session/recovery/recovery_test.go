@@ -77,7 +77,8 @@ func TestSessionsOfAllLengths(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		// A shorter session leaves stale parts of the previous one.
+		// A shorter session state overwrites only some parts of the previous
+		// one; the rest are stale.
 		d := tds.RecoveryData{Initial: long.Initial, Current: tds.RecoveryRecord{States: states}}
 		if got, err := b.Open(d); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%d bytes became %d, %v", n, len(got), err)

@@ -13,7 +13,7 @@ type Traits struct {
 	// Otherwise such a request stays unread until the exchange has ended.
 	Pipelining bool
 	// AnswersAttentions means that the service acknowledges an idle client's attention at once, so
-	// that it begins no exchange.
+	// the attention does not begin an exchange.
 	AnswersAttentions bool
 	// AnyMessage means that a message of any type begins an exchange, not only a request.
 	AnyMessage bool
@@ -24,12 +24,12 @@ type Traits struct {
 	Console bool
 }
 
-// Service serves a client from its login response on. Its methods are called without any lock
-// of the Conn, by several goroutines.
+// Service serves a client from the login response until the disconnect. Its methods are called
+// without any lock of the Conn, by several goroutines.
 type Service interface {
 	// Traits describes the service. Its result must not change.
 	Traits() Traits
-	// Start answers the login with the bucket's grant.
+	// Start sends the login response, given the bucket's grant.
 	Start(g bucket.Grant)
 	// Receive reads and handles a message, on the goroutine that reads the client. It returns
 	// false if that goroutine must stop reading.
@@ -43,16 +43,16 @@ type Service interface {
 	// Cancel prepares to cancel the running request, and returns the function that sends the
 	// attention. It returns nil if no request can be cancelled now.
 	Cancel() (send func())
-	// Interrupt unblocks the service because the client's socket has been closed. final
-	// means that the actor has stopped, so that no answer from the bucket will arrive.
+	// Interrupt unblocks the service because the client's socket has been closed. final means that
+	// the actor has stopped, so that no reply from the bucket will arrive.
 	Interrupt(final bool)
 	// Park frees the resources that a client does not need after it has been idle for a while.
 	Park()
-	// Close is called once, before the client's socket is closed. It gives up the backend, and
-	// returns the backend's state, which may be worse than how.
+	// Close is called once, before the client's socket is closed. It stops using the backend, and returns
+	// the state in which to release it: the proposed state (how), or one that requires more cleanup.
 	Close(how bucket.GiveBack) bucket.GiveBack
-	// Finish is called after Close and the socket's close. It calls done, now or later, once the
-	// service has no open connection that the bucket does not know of.
+	// Finish is called after Close, once the client's socket is closed. It calls done, now or
+	// later, when the service has closed every connection that the bucket does not track.
 	Finish(done func())
 	// Stage names the stage of the current request, for operators; "" if that is not tracked.
 	Stage() string
@@ -65,7 +65,7 @@ type Service interface {
 type Message struct {
 	Header tds.Header
 	Packet []byte
-	// Begins means that the connection has become busy, and stays so until EndRequest.
+	// Begins means that this message begins an exchange. The connection is busy until EndRequest.
 	Begins bool
 	At     time.Time     // when the exchange began, if there is one
 	Pause  time.Duration // if Begins is set: how long the client had been idle

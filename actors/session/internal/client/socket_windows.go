@@ -14,8 +14,8 @@ func hungUp(conn net.Conn) bool { return poll(conn)&(winsock.HungUp|winsock.Fail
 // hasSent reports whether the socket has unread data.
 func hasSent(conn net.Conn) bool { return poll(conn)&winsock.Readable != 0 }
 
-// isUndelivered reports whether the peer has yet to acknowledge sent data. Windows does not count
-// data that waits for a closed window.
+// isUndelivered reports whether the peer has yet to acknowledge sent data. A zero TCP send window
+// counts too, because Windows does not report the waiting data as in flight.
 func isUndelivered(conn net.Conn) bool {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

@@ -6,11 +6,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client is stalled while the node waits for the rest of its request and nothing arrives. Any
-// data restarts the clock. Time in the queue, and time in which the server does not read, are not
-// the client's and do not count. A client is also stalled while it accepts no more of its response.
+// A client is stalled while the node waits for the rest of its request and nothing arrives. Any data
+// restarts the clock. Time in the queue, and time in which the server does not read, do not count, because
+// the client does not cause them. A client is also stalled while it accepts no more of its response.
 
-// input is the Input of a Wire. It times the waits of its reader.
+// input is the Input of a Wire. It measures how long each read waits for the client.
 type input struct{ w *Wire }
 
 func (in input) Buffered() []byte { return in.w.stream.Buffered() }
@@ -38,7 +38,8 @@ func (w *Wire) stalledFor(now time.Duration) time.Duration {
 	return 0
 }
 
-// beginWrite records the connection's age in milliseconds, which wraps around and is never 0.
+// beginWrite records and returns the start time of a write, as the connection's age in
+// milliseconds. The value wraps around and is never 0.
 func (w *Wire) beginWrite() (at uint32) {
 	at = max(uint32(w.profile.Age().Milliseconds()), 1)
 	w.writingAt.Store(at)
@@ -48,8 +49,8 @@ func (w *Wire) beginWrite() (at uint32) {
 // endWrite clears writingAt, unless a write of the next response has already replaced it.
 func (w *Wire) endWrite(at uint32) { w.writingAt.CompareAndSwap(at, 0) }
 
-// unreadFor returns how long a write has waited for the client, 0 if none does. A MARS client may
-// leave one result unread while it works on others.
+// unreadFor returns how long the current write has waited for the client to read, or 0 if no write
+// is waiting. A MARS client may leave one result unread while it works on others.
 func (w *Wire) unreadFor(now time.Duration) time.Duration {
 	at := w.writingAt.Load()
 	if at == 0 {

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request without a shape, such as one with the IGNORE bit, is not counted for the previous
-// statement.
+// A request without a statement shape (normalized text), such as one with the IGNORE bit, is
+// not counted for the previous statement.
 func TestRequestWithoutAStatement(t *testing.T) {
 	c := idleConn(nil)
 	c.Usage.Attach(new(bucket.Lease))

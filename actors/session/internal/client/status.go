@@ -23,7 +23,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	s.UserAlias = c.loadHandshake().userAlias()
 	s.Movable = c.movable && c.phase == phase.Idle && s.Transaction == 0 && !s.Draining && !c.drain.Stateful(c.sessionState())
 	c.mu.Unlock()
-	// A branch begins only while the client's own request runs, so count branches after reading the phase.
+	// A MARS branch starts only while the client's main request runs, so read the phase first.
 	s.Branches = h.lane.Branches()
 	return s
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // Terminate ends the session as a timeout would, so that the client learns the cause. TDS
-// carries an error only in a response: a running request is cancelled and gets it, and an idle
-// client's transaction is rolled back now and its next request gets it. In all other states
-// Terminate does nothing and returns false.
+// carries an error only in a response: a running request is cancelled and gets the error. An
+// idle client's transaction is rolled back now, and its next request gets the error. In all
+// other states Terminate does nothing and returns false.
 func (c *Conn) Terminate(cause refusal.Cause) bool {
 	c.mu.Lock()
 	served := c.phase.Serving()

@@ -8,13 +8,13 @@ import (
 type Client struct {
 	Bucket, User, Database, App, Server string
 	ReadOnly                            bool
-	Address                             string // set only in the lookup of Terms
+	Address                             string // the client's address; set only when looking up Terms
 	UserAlias                           string `json:",omitempty"` // DOMAIN\user, for a verified Windows account
 }
 
-// Terms are the limits of a client. The zero Terms have none.
+// Terms are the limits of a client. The zero value means unlimited.
 type Terms struct {
-	// Tenant is the unit of fair queuing. It and User may have a connection limit.
+	// Tenant is the unit of fair queuing. Tenant and User may each have a connection limit.
 	Tenant, User bucket.Tenant
 	Forbidden    bool // the user may not use the bucket or the database
 	// Certificate is the name that the client's certificate must have; {user} stands for the login.

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Nodes of different releases exchange logins before a pause ends.
+// The JSON form of a login must stay compatible, because nodes of different
+// releases send it to each other before a pause ends.
 func TestLoginFormatOfEarlierReleases(t *testing.T) {
 	type released struct {
 		Bucket, User, Database, App, Server string

@@ -22,10 +22,10 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	if limits == nil || *limits == (timeout.Limits{}) {
 		return
 	}
-	concurrent := c.Lane().Branches() > 0 // timeouts are set after the handshake
+	concurrent := c.Lane().Branches() > 0 // Lane is safe to call, because timeouts are set only after the handshake
 	unread := c.Wire.unreadFor(now.Sub(c.acceptedAt))
 	c.mu.Lock()
-	// An idle branch waits for a connection, not for its client.
+	// An idle MARS branch is waiting for a backend, so client timeouts do not apply to it.
 	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBranch() {
 		c.mu.Unlock()
 		return
@@ -80,14 +80,14 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 		c.cause = why
 		c.Wire.cancelled.Store(why)
 		c.mu.Unlock()
-		_ = c.socket.SetWriteDeadline(time.Now().Add(c.host.Grace)) // the client may be the slow side
+		_ = c.socket.SetWriteDeadline(time.Now().Add(c.host.Grace)) // the client may have stopped reading
 		record()
 		c.Go(sendAttention)
 	}
 }
 
-// elapsed returns the durations that timeouts limit. concurrent means that other MARS requests of
-// the client are running. The caller must hold mu.
+// elapsed returns the durations to compare with the client's timeouts. concurrent means that other
+// MARS requests of the client are running. The caller must hold mu.
 func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
 	e := timeout.Elapsed{Age: now, Transaction: c.tran.duration(now), Stalled: c.Wire.stalledFor(now)}
 	if sent := c.Usage.SentAt(); c.phase == phase.Busy && sent >= c.phaseStart {

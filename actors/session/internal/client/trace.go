@@ -60,7 +60,7 @@ func (l *logLimit) allow(now time.Time) (suppressed int64, ok bool) {
 	return l.suppressed.Swap(0), true
 }
 
-// LogUnparsed logs the error with which w has stopped in a response. The error names the token.
+// LogUnparsed logs the error that stopped w from parsing a response. The error names the token.
 func (c *Conn) LogUnparsed(w *tds.Walker, err error) {
 	if suppressed, ok := c.host.unparsed.allow(time.Now()); ok {
 		h := c.loadHandshake()

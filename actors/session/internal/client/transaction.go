@@ -32,7 +32,9 @@ func (c *Conn) Transaction() Transaction { return c.tran.state() }
 
 // transactionClock holds the state and the start of a transaction.
 type transactionClock struct {
-	began atomic.Int64 // the connection's age at the BEGIN, plus 1; 0: no transaction; -1: an empty one
+	// began is the connection's age at the BEGIN, plus 1. It is 0 without a transaction, and -1 for an
+	// empty transaction.
+	began atomic.Int64
 }
 
 func (t *transactionClock) set(state Transaction, now time.Duration) {
@@ -58,7 +60,7 @@ func (t *transactionClock) state() Transaction {
 
 func (t *transactionClock) open() bool { return t.began.Load() > 0 }
 
-// duration returns how long the transaction has been open: at least 1, or 0 if none is open.
+// duration returns how long the transaction has been open: at least 1 ns, or 0 if none is open.
 func (t *transactionClock) duration(now time.Duration) time.Duration {
 	began := time.Duration(t.began.Load())
 	if began <= 0 {

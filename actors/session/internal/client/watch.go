@@ -6,13 +6,13 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// Watch is called by the serving goroutine when it has read the whole request and has been waiting
-// since the given time. A second goroutine then reads the client: at once if the client has already
-// sent more, else after watch.After.
+// Watch starts to watch the client for an attention or a disconnect. The serving goroutine calls it
+// after reading the whole request, with the time at which its wait began. A second goroutine then
+// reads from the client: at once if the client has already sent more, else after watch.After.
 func (c *Conn) Watch(since time.Time) {
 	start, add := false, false
 	c.mu.Lock()
-	if !c.watch.Running() { // else the client's buffer belongs to the second goroutine
+	if !c.watch.Running() { // a running watcher goroutine owns the client's buffer
 		c.watch.Await(since.Sub(c.acceptedAt))
 		if len(c.Wire.stream.Buffered()) > 0 {
 			start = c.beginWatch()
@@ -38,7 +38,7 @@ func (c *Conn) WatchIfPending(since time.Time) {
 	}
 }
 
-// beginWatch reports whether the caller must start the second goroutine. The caller must hold mu.
+// beginWatch reports whether the caller must start the watcher goroutine. The caller must hold mu.
 func (c *Conn) beginWatch() bool {
 	if c.phase != phase.Busy || c.gone || !c.watch.Start() {
 		return false

@@ -20,10 +20,10 @@ type Wire struct {
 
 	requests  atomic.Uint64
 	bytesOut  atomic.Uint64
-	stalledAt atomic.Int64                  // the connection's age at which the wait for more of a request began; 0: not waiting
+	stalledAt atomic.Int64                  // connection age when the wait for more request data began; 0: not waiting
 	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
-	errorSent bool                          // the timeout's error was sent; owned by the response's reader
-	writingAt atomic.Uint32                 // see beginWrite; 0: no response is being written
+	errorSent bool                          // the timeout error was sent; only the response's reader uses this
+	writingAt atomic.Uint32                 // when the current write began (see beginWrite); 0: no write is in progress
 }
 
 // Input reads the client's packets. Only the goroutine that reads the client may use it.
@@ -58,7 +58,7 @@ func (w *Wire) ScanMessage(see func(payload []byte)) (attention bool) {
 	}
 }
 
-// SkipLastMessage is SkipMessage with a timeout, before the connection is closed.
+// SkipLastMessage is SkipMessage with a timeout, for use just before the connection is closed.
 func (w *Wire) SkipLastMessage() {
 	_ = w.profile.socket.SetReadDeadline(time.Now().Add(w.profile.host.Grace))
 	w.SkipMessage()

@@ -48,7 +48,7 @@ func TestEveryRefusalSaysWhere(t *testing.T) {
 	}
 }
 
-// The backend may be gone by the time that its loss is reported.
+// The loss of a backend can be reported even if the client no longer has its lease.
 func TestLossWithoutALease(t *testing.T) {
 	if e := idleConn(nil).Loss(nil, nil); e.Cause != refusal.BackendLost {
 		t.Error(e)

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Each file holds the data that a driver sends to recover a session that a release sealed with the
-// keys that the function begin uses. Never regenerate them.
+// Each file holds a driver's recovery data, as sealed by an earlier release with the keys of the
+// test helper begin. Never regenerate these files.
 func TestReleasedSessionIsRecovered(t *testing.T) {
 	for _, release := range []string{"0.3.1", "0.4.0", "0.5.0"} {
 		t.Run(release, func(t *testing.T) { recoverFile(t, "testdata/"+release+"/recovery.bin") })
@@ -31,7 +31,7 @@ func recoverFile(t *testing.T, path string) {
 	if answer.Database != "app2" || got.Language() != "Deutsch" || got.ContextInfo() != "0xAB01" || !noCount {
 		t.Errorf("the session is in %q with %+v", answer.Database, *got)
 	}
-	// Drivers ignore an update unless its sequence number continues the last one, which was 1.
+	// Drivers ignore an update unless its sequence number follows the previous number, which was 1.
 	token, err := tds.DecodeSessionState(s.AppendUpdate(nil, true, got, &defaults)[5:])
 	if err != nil || token.SeqNo != 2 {
 		t.Errorf("the next update is %+v, %v", token, err)

@@ -24,11 +24,11 @@ import (
 // Session is the recovery state that a client has been sent.
 type Session struct {
 	key           recovery.Key
-	sent          *statement.Settings // nil means the login's settings
+	sent          *statement.Settings // the settings last sent to the client; nil means the login's settings
 	seq           uint32              // SeqNo of the last SESSIONSTATE token
 	unrecoverable bool                // the client was told that its session cannot be recovered now
-	// Drivers differ in the state to which a reset returns a recovered session, so the settings are
-	// sent again after a reset.
+	// recovered means that the login resumed an earlier session. Drivers differ in how they reset such
+	// a session, so a reset sets resend, and the settings are sent again.
 	recovered, resend bool
 	pending           driver.PendingReset
 }
@@ -75,7 +75,7 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 	if err != nil {
 		return err
 	}
-	// A driver whose pool has a reset pending names the login's database and language again.
+	// If its pool has a reset pending, a driver sends the original login's database and language.
 	database, language := cmp.Or(d.Current.Database, d.Initial.Database), cmp.Or(d.Current.Language, d.Initial.Language)
 	if differ(database, settings.Database()) || differ(language, settings.Language()) {
 		if differ(database, l.Defaults.Database()) || differ(language, l.Defaults.Language()) {
@@ -95,9 +95,9 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 // differ reports whether two names are both known, and not the same.
 func differ(a, b string) bool { return a != "" && b != "" && !strings.EqualFold(a, b) }
 
-// Withholds reports whether the settings must not be recovered: session context often identifies
-// a tenant, so it is recovered only if the login will prove that the connection has not passed to
-// another user of the driver's pool. home is the login's database. s may be nil.
+// Withholds reports whether the settings must be excluded from recovery. Session context often
+// identifies a tenant. It is therefore recovered only if the recovery login will show whether the
+// driver's pool has passed the connection to another user. home is the login's database. s may be nil.
 func (s *Session) Withholds(settings *statement.Settings, home string) bool {
 	if s == nil || s.pending == driver.NeverPending || !settings.Context() {
 		return false
@@ -133,8 +133,8 @@ func resumedResponse(a *backend.Answer, d tds.RecoveryData, s *statement.Setting
 	return &resumed
 }
 
-// seal encrypts a client's settings. It names the login's own database and language, because
-// the next login may have others.
+// seal encrypts a client's settings. It stores even a default database and language explicitly, because
+// the next login may have different defaults.
 func (s *Session) seal(settings statement.Settings, defaults *statement.Settings) ([]tds.SessionStateValue, error) {
 	if settings.Database() == "" {
 		settings = settings.WithDatabase(defaults.Database())
@@ -178,8 +178,8 @@ func (s *Session) Reset() {
 	}
 }
 
-// Outdated reports whether the client needs an update. tied means that its session would be lost
-// with its connection now.
+// Outdated reports whether the client needs a recovery update. tied means that its session cannot
+// currently be recovered on a new connection.
 func (s *Session) Outdated(tied bool, settings *statement.Settings) bool {
 	return tied != s.unrecoverable || !tied && !s.isUpToDate(settings)
 }
@@ -190,7 +190,7 @@ func (s *Session) AppendUpdate(dst []byte, tied bool, settings, defaults *statem
 	if !tied && !s.isUpToDate(settings) {
 		var err error
 		if states, err = s.seal(*settings, defaults); err != nil {
-			tied = true // the settings are too large
+			tied = true // the settings are too large to be recovered
 		}
 	}
 	if tied && s.unrecoverable {

@@ -23,7 +23,7 @@ type Code interface {
 // Each call stays in the list, and keeps its unread-code pin, until the code is read and analyzed.
 type calls struct {
 	code Code
-	made *[]call // nil for most clients
+	made *[]call // the calls; nil for most clients
 }
 
 func (c *calls) list() []call {
@@ -39,9 +39,11 @@ func (c *calls) forget() { c.made = nil }
 
 type call struct {
 	storedcode.Call
-	failed  bool // the code may have been interrupted by an error, or may not exist
-	changed bool // the client has changed code before or after the call, so the called code may have been dropped
-	undone  bool // the client's change was rolled back, so the code that has run can no longer be read
+	failed bool // the code may have been interrupted by an error, or may not exist
+	// changed means that the client has run DDL before or after the call, which may have dropped the
+	// called code.
+	changed bool
+	undone  bool // the client's DDL was rolled back, so the called code can no longer be read
 	dropped bool // the client has dropped a database since, which may have contained the code
 }
 
@@ -81,7 +83,7 @@ func (c *calls) transactionEnded(rolledBack, open bool) {
 	c.code.TransactionEnded(open)
 }
 
-// anyUnread reports whether any call still awaits the first result of looking up its code.
+// anyUnread reports whether any called code has not been looked up yet.
 func (c *calls) anyUnread() bool {
 	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
 }
@@ -115,13 +117,14 @@ func (c *calls) read(o call) lookupResult {
 	return lookupResult{o, m, hidden}
 }
 
-// resolve replaces the pins of calls whose code has been read. learn applies a summary.
+// resolve ends the pins of calls whose code has been read, and calls learn to apply the effects of
+// each such call.
 func (c *calls) resolve(session *statement.State, learn func(lookupResult)) {
 	if len(c.list()) == 0 || c.code.UncommittedCode() {
 		return
 	}
 	readings := make([]lookupResult, len(c.list()))
-	// A pin covers a name, which may have run in several databases. It stays until all are resolved.
+	// One pin covers all calls of a name, in any database. It stays until all of them are resolved.
 	waiting := map[statement.Reference]bool{}
 	for i, o := range c.list() {
 		readings[i] = c.read(o)

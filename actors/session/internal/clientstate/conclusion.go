@@ -23,22 +23,24 @@ type Conclusion struct {
 	Needs   Needs
 	Now     time.Time
 
-	Reset, KeepsTransaction bool  // the client requested a reset, and to keep its transaction across it
-	NodeReset               bool  // the request carried a reset that the node added
-	Dropped                 bool  // the server has discarded the request with its reset
-	OutsideDatabase         bool  // the request is a USE that has run although the client's database is unavailable
-	Commits                 bool  // the request commits a transaction whose last request left a value
-	Prepares                bool  // the request prepares statements
-	Branch                  bool  // the backend has served one MARS request, so no value is saved
-	KeptLevel               uint8 // the isolation level before the client's reset, unless the request may set one
+	Reset, KeepsTransaction bool // whether the client requested a reset, and whether that reset keeps its transaction
+	NodeReset               bool // the request carried a reset that the node added
+	Dropped                 bool // the server has discarded the request with its reset
+	OutsideDatabase         bool // the request is a USE that has run although the client's database is unavailable
+	Commits                 bool // the request is a COMMIT during an identity hold, as after an INSERT
+	Prepares                bool // the request prepares statements
+	Branch                  bool // the request ran on a MARS branch, so values such as @@ERROR are not saved
+	// KeptLevel is the isolation level before the client's reset, for testing whether resets keep it.
+	// It is 0 if no test is needed, or if the request itself may set a level.
+	KeptLevel uint8
 
-	// Event has the facts that determine what happens to the backend. The caller sets those about the
-	// backend's health.
+	// Event has the facts that determine what happens to the backend. The caller sets the fields about
+	// the backend's health.
 	Event txstate.Event
 
 	state       *State
 	diverged    statement.Options  // options in which the backend may differ from the client
-	testedLevel uint8              // the isolation level before a reset whose effect is read back; 0: none
+	testedLevel uint8              // isolation level before a reset, to compare with the level read back; 0: no test
 	cacheMisses serverstate.Lesson // cache entries to fill once the options are read back
 }
 
@@ -63,7 +65,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	s.shareReads(c.Effects)
 	c.recordChanges(o.IsOpen)
 	if found.Reset && level != 0 && level == s.session.Settings.Level() {
-		c.diverged |= 1 << statement.Isolation // see LeftByReset
+		c.diverged |= 1 << statement.Isolation // some servers also reset the isolation level
 	}
 	s.server.SetSettings(s.session.Settings.Forget(c.diverged))
 	c.markEnvUnverified()
@@ -80,7 +82,8 @@ func (c *Conclusion) Failed() bool {
 	return c.Response.Failed || c.Response.Cancelled || c.Ignored || c.Unparsed
 }
 
-// Open reports whether a transaction is open, once the state machine knows what the response has announced.
+// Open reports whether a transaction is open. Call it after the state machine has been given the
+// response's transaction changes.
 func (c *Conclusion) Open() bool { return c.state.machine.Transaction() != 0 || c.Event.Unannounced }
 
 // CallsReset reports whether the request is an RPC of sp_reset_connection.
@@ -111,7 +114,7 @@ func (c *Conclusion) recordReset() {
 	if c.Response.Reset || c.CallsReset() {
 		c.diverged |= s.server.WrongAfterReset()
 	}
-	if c.CallsReset() && s.server.Foreign() { // the response names the connection's defaults
+	if c.CallsReset() && s.server.Foreign() { // the response reports the backend's defaults, not the client's
 		c.Response.Database, c.Response.Language = "", ""
 	}
 	if c.Response.Reset {
@@ -214,8 +217,8 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 	}
 }
 
-// recordChanges announces the client's changes of stored code again if the response has ended their
-// transaction, and applies the effects of called code that has been analyzed by now.
+// recordChanges applies the effects of called code that has been analyzed by now. If the response ended
+// a transaction in which the client changed stored code, it also announces those changes again.
 func (c *Conclusion) recordChanges(open bool) {
 	s, t := c.state, &c.Response.Transaction
 	open = open || t.Depth > 0 && !t.Changed // the server may not have announced the transaction
@@ -227,7 +230,7 @@ func (c *Conclusion) recordChanges(open bool) {
 	s.CodeRead(c.Now)
 }
 
-// raisedPin is the name of pins that only the configuration asks for.
+// raisedPin is the name of pins that exist only because of the pins.raise setting.
 const raisedPin = "pins.raise"
 
 // Decide completes Event with the pins and the identity hold.
@@ -246,6 +249,6 @@ func (c *Conclusion) Decide() {
 		s.idle.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
 	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
 		e.AwaitsNext = true
-		s.idle.grantIdentityHold(0) // the values are saved as soon as the client has its response
+		s.idle.grantIdentityHold(0) // no waiting time: save the values right after the response is sent
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Reason is why an idle client keeps its backend, or why it releases it.
 type Reason string
 
-// The reasons to keep a backend, in the order of their precedence, and those to release it.
+// The reasons to keep a backend, in order of precedence, followed by the reasons to release it.
 const (
 	NotKept        Reason = ""
 	InTransaction  Reason = "a transaction is open"
@@ -53,8 +53,8 @@ const (
 	probed
 )
 
-// grantIdentityHold allows one identity hold. Only a server's response grants one, so requests that the
-// node answers itself cannot extend it.
+// grantIdentityHold sets the duration of the next identity hold. Only a server's response grants one,
+// so requests that the node answers itself cannot extend it.
 func (i *idle) grantIdentityHold(length time.Duration) { i.identityHoldEnd = -length }
 
 // identityHoldLeft starts or continues the identity hold, and returns the time that remains.
@@ -91,7 +91,7 @@ func (s *State) Reason() Reason {
 	return AwaitsNextRead
 }
 
-// Rest describes why an idle client keeps its backend, and when it must wake.
+// Rest describes why an idle client keeps its backend, and when to call Wake next.
 type Rest struct {
 	Reason Reason
 	Since  time.Duration // the connection's age when the client became idle
@@ -99,8 +99,8 @@ type Rest struct {
 	After  time.Duration
 	// Lends means that the backend can run a catalog query without changing the client's session.
 	Lends bool
-	// Reclaimable means that only unreadable code pins the client. Such code may have taken a
-	// session-owned lock that others rely on, so the server must be one that would report the lock.
+	// Reclaimable means that only unreadable code pins the client. Such code may have taken a session-owned
+	// lock that others rely on, so this is set only if the server would report such a lock.
 	Reclaimable bool
 }
 
@@ -120,8 +120,8 @@ func (s *State) Rest(age time.Duration) Rest {
 	case len(s.calls.list()) > 0:
 		r.Wakes, r.After = true, hiddenInterval
 	}
-	// No query can preserve @@ERROR. A client that only waits for a lookup keeps that value as long as
-	// a client without a pin would.
+	// A catalog query would overwrite @@ERROR. So a client that only waits for a lookup keeps that
+	// value for the length of an identity hold, like an unpinned client.
 	waitsOnly := r.Reason == UnreadCode && age-r.Since >= s.values.HoldTime(s.login.Policy.IdentityHold)
 	r.Lends = r.Reason != InTransaction && s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
 	r.Reclaimable = r.Reason == Pinned && !s.machine.Deferred() && !s.login.Policy.PinsUnseen && s.login.Recovers && s.server.Recovery.Recoverable() &&
@@ -136,24 +136,25 @@ func (s *State) RunsCatalogQueries() bool {
 		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)
 }
 
-// Cause is why an idle client wakes.
+// Cause is the reason for a call of Wake.
 type Cause uint8
 
-// The causes.
+// The values of Cause.
 const (
 	Due       Cause = iota // Rest.After has elapsed, or a lookup has ended
-	Displaced              // a request has arrived that the identity hold may not serve
+	Displaced              // a new request may not use the backend that the identity hold keeps
 	Pressure               // other clients wait, and the driver is known to reset its connections
 )
 
 // Step is an idle client's next action. The zero value means to call Rest.
 type Step struct {
 	ReadBack bool         // call State.ReadBack
-	Reason   Reason       // if set, pass Event to the state machine
+	Reason   Reason       // why the backend may be released; if set, pass Event to the state machine
 	Event    txstate.Kind // an event that may release the backend
 }
 
-// Wake returns the next step. The caller performs it, and calls Wake again until there is none.
+// Wake returns an idle client's next step. The caller performs it, and calls Wake again until it
+// returns the zero Step.
 func (s *State) Wake(cause Cause, at Clock) Step {
 	s.CodeRead(at.Now)
 	switch reason := s.Reason(); {
@@ -188,7 +189,7 @@ func (s *State) reevaluatePins(now time.Time) bool {
 	return s.updatePins("", false, now)
 }
 
-// ShouldSave reports whether to read values from the backend before it is released.
+// ShouldSave reports whether to read values such as @@IDENTITY from the backend before it is released.
 func (s *State) ShouldSave() bool {
 	return s.login.Policy.IdentityHold > 0 && !s.outOfStep && s.session.Settings.Executes() && s.values.ShouldSave(&s.server.Values)
 }

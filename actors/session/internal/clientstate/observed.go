@@ -43,7 +43,7 @@ type Exchange struct {
 	statement.Outcome
 	Verdict *statement.Verdict // nil if the request was not analyzed
 	Manager *tds.TransMgr      // nil unless this is a transaction manager request
-	Cursor  int32              // the handle that the server has returned
+	Cursor  int32              // the cursor handle that the server has returned
 	Commits bool
 }
 
@@ -54,7 +54,7 @@ func (s *Observed) Apply(x *Exchange) (holds bool) {
 	case x.Verdict != nil:
 		s.assume(x.Verdict, x.Outcome)
 		s.session.NameCursor(x.Cursor)
-		s.session.NamePreparedCursor(0) // transaction pooling prepares it again on any connection
+		s.session.NamePreparedCursor(0) // transaction pooling could prepare the cursor again on any backend
 		s.calls.recordRequest(x.Verdict, x.Errors)
 	case x.Manager != nil:
 		s.session.ApplyManager(x.Manager, x.Outcome)
@@ -96,7 +96,7 @@ func (s *Observed) CodeRead(now time.Time) (unread []storedcode.Call) {
 	return unread
 }
 
-// ForgetCalls gives up on the code that could not be read.
+// ForgetCalls stops tracking the calls whose code could not be read.
 func (s *Observed) ForgetCalls() { s.calls.forget() }
 
 // Rest returns why transaction pooling would keep a backend, and the pins that would remain after probes.

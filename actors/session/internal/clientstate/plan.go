@@ -20,11 +20,11 @@ type Request struct {
 // settings and transaction. A plain request from a client without pins needs none.
 type Needs uint8
 
-// The mechanisms.
+// The bits of Needs.
 const (
-	NeedsLoginValues   Needs = 1 << iota // the client's own host name, application name, process id or login database
+	NeedsLoginValues   Needs = 1 << iota // the backend must match the client's login values, such as its host name
 	NeedsEarlierValues                   // identity values, @@ROWCOUNT or @@ERROR may have to be restored
-	NeedsHandles                         // prepared statements
+	NeedsHandles                         // the request uses prepared statement handles
 	NeedsStateUpdate                     // the client's settings or pins may change
 	NeedsTransaction                     // the request runs in a transaction, or may begin one
 )
@@ -39,7 +39,8 @@ func (s *State) Plan(r Request) (n Needs) {
 	if r.Type == tds.PacketTransMgr || m.Deferred() || m.Open() || v.Effects&(statement.Begins|statement.Implicit) != 0 {
 		n |= NeedsTransaction
 	}
-	// A client that cannot change backends later needs the values that any code in its database uses.
+	// A transaction or pin prevents a later change of backends. Such a client therefore needs every
+	// login value that any stored code in its database uses.
 	used := v.LoginValues() | s.login.Policy.valueUsers.Of(&s.login.Key)
 	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
@@ -62,9 +63,10 @@ func (s *State) Plan(r Request) (n Needs) {
 // Admits decides whether a client without a backend may start a request now, or must wait. If unread is
 // set, the request runs unanalyzed code; otherwise its transaction may run such code later.
 //
-// Requests with unanalyzed code leave a quarter of the pool to lookups, and one database gets at
-// most half of the rest. A backlog of lookups needs those connections more, and would prolong the
-// unread-code pin. Transactions wait only once their own database has most of the pool.
+// Requests with unanalyzed code may use three quarters of the pool, leaving the rest for lookups. One
+// database gets at most half of that share. Queued lookups reduce the share, because they need the
+// connections and would prolong each unread-code pin. A transaction waits only if its database's
+// clients with unanalyzed code already use more than half of the pool.
 func Admits(unread bool, p storedcode.Pressure) bool {
 	if unread {
 		return p.Holds+p.Database+p.Backlog < max(p.Pool-max(p.Pool/4, 1), 1)
@@ -75,7 +77,7 @@ func Admits(unread bool, p storedcode.Pressure) bool {
 // OwnValues returns the login values in which the client's backends must match it.
 func (s *State) OwnValues() statement.LoginValues { return s.ownValues }
 
-// Lacks returns the values among used in which the backend's login differs from the client's.
+// Lacks returns the subset of the given login values that differ between the client and its backend.
 func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 	if s.server == nil {
 		return 0
@@ -83,8 +85,8 @@ func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
 }
 
-// UsedLoginValues records that the client has run or sent code that uses these values. If its
-// backend lacked one, all clients with the same pool key get their own value from now on.
+// UsedLoginValues records that the client has run or sent code that uses these values. If its backend did not
+// match one of them, all clients with the same pool key get backends that match that value from now on.
 func (s *State) UsedLoginValues(used statement.LoginValues) {
 	l := s.login
 	s.ownValues |= l.Own.Detected(used)
@@ -99,9 +101,9 @@ func (s *State) MissedValue(e statement.Effects) {
 	s.shareReads(e)
 }
 
-// shareReads records for the whole application which earlier values a request reads, and makes the
-// client expect all such reads. Otherwise an application that reconnects for each page would never
-// be known to read them.
+// shareReads records which values of earlier requests, such as @@ROWCOUNT, the application reads, and
+// applies that record to this client. The record is shared, because an application that reconnects for
+// each page would otherwise never be known to read them.
 func (s *State) shareReads(e statement.Effects) {
 	l, reads := s.login, e&statement.NeedsEarlier
 	s.values.Expect(reads | l.Policy.readers.Add(application{l.Key.User, l.Key.AppName}, reads))
@@ -110,21 +112,24 @@ func (s *State) shareReads(e statement.Effects) {
 // clientValues are the login values that identify a client.
 const clientValues = statement.LoginNames | statement.LoginProcessID
 
-// Assumed returns the login values that a request must be given because it is not known whether it uses them.
+// Assumed returns the login values that a request is assumed to use because its stored code is not
+// fully analyzed.
 func Assumed(d storedcode.Doubt) statement.LoginValues {
 	switch {
 	case d.Unread:
 		return clientValues | statement.LoginDatabase
 	case d.Unsearched:
 		return clientValues
-	case d.Hidden: // may use the names, as audit triggers do. It stays hidden, so avoid a connection per process.
+	case d.Hidden:
+		// Unreadable code may use the host and application names, as audit triggers do. It will stay
+		// unreadable, so do not assume the process id, which would need a connection per process.
 		return statement.LoginNames | d.Used
 	}
 	return d.Used
 }
 
-// AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may
-// avoid a move to another backend or, if it cannot move, a wrong login value.
+// AwaitsLookup reports whether a request that has a backend should wait for its stored code to be read.
+// Waiting may avoid a move to another backend, or a wrong login value if the request cannot move.
 func (s *State) AwaitsLookup(d storedcode.Doubt) bool {
 	return (s.machine.Free() || d.Unread) && s.Lacks(Assumed(d)) != 0
 }

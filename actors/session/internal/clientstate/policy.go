@@ -19,7 +19,7 @@ type Login struct {
 	Policy   *Policy
 	Key      backend.Key
 	Own      loginvalues.Own
-	Recovers bool // the server reports state that a new login would not have
+	Recovers bool // the server reports session state changes (session recovery)
 }
 
 // Policy is the configuration and the observations that the clients of a bucket share.
@@ -31,12 +31,12 @@ type Policy struct {
 	// AlwaysAsks and NeverAsks override the detection of servers that do not announce transactions.
 	AlwaysAsks, NeverAsks bool
 	PinsUnseen            bool // the operator wants unreadable code to pin, so no backend is reclaimed
-	// Warn reports that a backend lacked one of its client's login values.
+	// Warn logs that a backend did not match one of its client's login values.
 	Warn func(text string, key *backend.Key)
 
 	readBacks      readBacks
-	levelAtReset   atomic.Int32 // see reports.go
-	narrowReadBack atomic.Bool  // see query.Prober.ReadBack
+	levelAtReset   atomic.Int32 // whether resets keep the isolation level; see levelUntested
+	narrowReadBack atomic.Bool  // read back only the needed options; see query.Prober.ReadBack
 	valueUsers     loginvalues.Users
 	readers        loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
 }

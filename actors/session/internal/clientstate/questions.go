@@ -10,20 +10,20 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An idle client outside a transaction keeps its connection only for state that exists. State
-// that is merely uncertain is settled by probe queries, before the client gets the end of the
-// response that leaves it outside a transaction.
+// An idle client outside a transaction keeps its backend only for state that really exists. Probe
+// queries check any uncertain state. They run once no transaction is open, before the client gets the
+// end of its response.
 
 // Question is a set of follow-up queries.
 type Question uint8
 
 // The follow-up queries.
 const (
-	AskState     Question = 1 << iota // Conclusion.Settle: what unread code did, and state that may have changed or ended
-	AskTranCount                      // Conclusion.AskTransaction
+	AskState     Question = 1 << iota // call Conclusion.Settle to check unanalyzed code's effects and uncertain state
+	AskTranCount                      // call Conclusion.AskTransaction to query @@TRANCOUNT
 )
 
-// notAnnounced names the pin of a transaction whose end would go unnoticed.
+// notAnnounced names the pin for a transaction whose end the server would not report.
 const notAnnounced = "transaction not announced"
 
 // announcements records whether the client's servers announce the transactions that T-SQL begins.
@@ -33,8 +33,8 @@ type announcements struct {
 	unknown bool // the last @@TRANCOUNT query was cancelled
 }
 
-// observe records a response. was means that a transaction was open before. It returns true if a
-// transaction began without an announcement.
+// observe records a response. The argument was is true if a transaction was already open. observe
+// returns true if a transaction began without an announcement.
 func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bool) {
 	switch t := &o.Response.Transaction; {
 	case o.Type != tds.PacketTransMgr && t.Changed && t.Descriptor != 0:
@@ -46,7 +46,7 @@ func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bo
 	return false
 }
 
-// Announces reports whether a transaction that a setup batch begins would be announced.
+// Announces reports whether the server would announce a transaction begun by a setup batch.
 func (s *State) Announces() bool {
 	return s.login.BeginsSpares() && !s.login.Policy.AlwaysAsks && !s.announces.missed
 }
@@ -105,7 +105,7 @@ func (c *Conclusion) transactionUncertain() bool {
 	case tds.PacketTransMgr:
 		return unannounced
 	case tds.PacketBulkLoad:
-		return true // no probe could run after INSERT BULK
+		return true // the probe was skipped, because none can run after INSERT BULK
 	}
 	may := statement.Begins | statement.Implicit | statement.Unseen | statement.Handles
 	if unannounced {
@@ -140,13 +140,14 @@ func (c *Conclusion) AskTransaction(server *query.Prober) (err error) {
 	return nil
 }
 
-// MarkedByCancel reports whether only the server's report after a cancel would pin the client.
+// MarkedByCancel reports whether the client would be pinned only because the server marked its session
+// unrecoverable after a cancel.
 func (c *Conclusion) MarkedByCancel() bool {
 	recovery := &c.state.server.Recovery
 	return c.Response.Cancelled && !c.state.Pinned() && !recovery.Recoverable() && !recovery.Off()
 }
 
-// Settle runs the probes that could remove the client's pins. No transaction is open.
+// Settle runs the probes that could remove the client's pins. No transaction may be open.
 func (c *Conclusion) Settle(server *query.Prober) (err error) {
 	s := c.state
 	if c.needsReadBack() {
@@ -166,8 +167,8 @@ func (c *Conclusion) needsReadBack() bool {
 
 // needsReadBack reports whether probe queries could remove the client's pins.
 func (s *State) needsReadBack() bool {
-	// Unread-code pins end by themselves. But with IMPLICIT_TRANSACTIONS unknown, the client's next
-	// BEGIN could not be deferred, and that transaction would then keep the backend.
+	// Unread-code pins end without a probe. But an unknown IMPLICIT_TRANSACTIONS must be read now, or
+	// the client's next BEGIN could not be deferred and would keep the backend.
 	beforeBegin := s.calls.anyUnread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
 	return (beforeBegin || s.session.Readable()) && (s.failedReadBack == 0 || s.failedReadBack != readBackChecksum(&s.session))
 }
@@ -185,7 +186,8 @@ func (s *State) ReadBack(server *query.Prober) error {
 		}
 	}
 	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
-	// Under FMTONLY and similar options a probe returns nothing. Other failures would repeat.
+	// Remember a failure, because it would repeat. FMTONLY and similar options are an exception: a
+	// probe returns nothing only while they are on.
 	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
 		s.failedReadBack = readBackChecksum(&s.session)
 	}

@@ -35,7 +35,7 @@ type State struct {
 	idle           idle
 	announces      announcements
 	revision       revision
-	failedReadBack uint32 // checksum of the read-back that has failed since the client was pinned; 0: none
+	failedReadBack uint32 // checksum of a read-back that failed during the current pin; 0: none
 	inferred       serverstate.Inferred
 	ownValues      statement.LoginValues // the login values in which backends must match the client
 	outOfStep      bool                  // a response could not be parsed
@@ -73,10 +73,11 @@ func (s *State) Impersonating() bool { return s.session.Impersonating() }
 // OutOfStep reports whether a response could not be parsed, so that nothing about the session is certain.
 func (s *State) OutOfStep() bool { return s.outOfStep }
 
-// Values returns the values that earlier requests have left. Their type maintains its own invariants.
+// Values returns the values of earlier requests, such as @@IDENTITY. The caller may update them through
+// their methods.
 func (s *State) Values() *lastvalues.Client { return &s.values }
 
-// Stateless reports whether settings are all the state that the client has.
+// Stateless reports whether the client has no session state other than its settings.
 func (s *State) Stateless() bool {
 	m := s.machine
 	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.outOfStep
@@ -121,7 +122,7 @@ func (s *State) RolledBack(now time.Time) {
 }
 
 // LoadAbandoned records that the client sends an attention instead of the rows of a bulk load. An
-// attention creates no state, so what the server reports after it does not pin.
+// attention creates no state, so the server's state report that follows it does not pin.
 func (s *State) LoadAbandoned(now time.Time) {
 	s.session.Release(statement.BulkLoad, "")
 	s.announces.unknown = s.announces.unknown || s.machine.Unannounced()
@@ -162,7 +163,8 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 	if s.login.Traits.Keeps && (s.session.Settings.Context() || s.PinnedBy(statement.SessionContext)) {
 		s.server.RequireClosing()
 	}
-	// An open transaction is not recoverable either, but it keeps the backend anyway.
+	// The server also reports an open transaction as unrecoverable. That needs no pin, because the
+	// transaction keeps the backend anyway.
 	switch doubtful := s.server.NeedsClosing() || !s.server.Recovery.Recoverable() && !open; {
 	case !doubtful:
 		s.session.Release(statement.ServerState, "")
@@ -183,10 +185,10 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 
 const anyReason = ^statement.ReasonSet(0)
 
-// noteResidue has the backend cleaned if pins with the given reasons may stand for state that a
-// reset is not known to clear. On SQL Server, that is open keys and the seed of RAND, which
-// backend.Conn.Clean clears. A server whose reset keeps some state may keep any, so its backend is
-// closed unless the reset check has passed and covers that state.
+// noteResidue marks the backend for cleaning if pins with the given reasons may represent state that
+// survives a reset. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
+// clears. If a server's reset is known to keep some state, it may keep any state. Its backend is then
+// closed, unless the reset check has passed and covers that state.
 func (s *State) noteResidue(among statement.ReasonSet) {
 	keeps := s.login.Traits.Keeps
 	if keeps {

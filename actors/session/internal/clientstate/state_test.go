@@ -67,7 +67,8 @@ const (
 	identityHold = 10 * time.Millisecond
 )
 
-// shell performs the decisions of a State, with a server that only reports transactions.
+// shell stands in for txpool: it carries out the decisions of a State. Its simulated server reports
+// only transactions.
 type shell struct {
 	State
 	library
@@ -121,7 +122,7 @@ func (s *shell) wake(cause Cause) {
 	}
 }
 
-// stayIdle lets time pass. The client wakes only when it has asked to.
+// stayIdle lets time pass. It calls Wake only at the times that Rest requests.
 func (s *shell) stayIdle(d time.Duration) {
 	end := s.age + d
 	for rest := s.Rest(s.age); rest.Wakes && s.age+rest.After <= end; rest = s.Rest(s.age) {
@@ -131,8 +132,8 @@ func (s *shell) stayIdle(d time.Duration) {
 	s.age = end
 }
 
-// In any order of requests, lookups, lost permissions and wake-ups, state is never dropped, and no pin
-// outlasts the reading of harmless code.
+// In any order of requests, lookups, lost permissions and wake-ups, state is never dropped, and
+// harmless code no longer pins once it has been read.
 func TestRandomSchedules(t *testing.T) {
 	names := []string{"plain", "other", "brief", "lasting"}
 	truth := map[string]*statement.Module{

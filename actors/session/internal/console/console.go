@@ -16,8 +16,8 @@ import (
 type Console interface {
 	// Serves reports whether a login is for the console.
 	Serves(l *tds.Login7) bool
-	// Open authenticates the login of the session with that ID, whose client is at the address from.
-	// It returns nil to reject the login.
+	// Open authenticates a login, given its session's ID and its client's address. It returns nil to
+	// reject the login.
 	Open(l *tds.Login7, id actor.ID, from string) Operator
 }
 
@@ -44,7 +44,7 @@ type Result struct {
 	Columns []tds.ResultColumn
 	Rows    [][]any
 	Message string
-	LeftOut int // rows that are not in Rows; Message reports them
+	LeftOut int // number of rows omitted from Rows; Message reports them
 }
 
 // service is the client.Service of a console client.

@@ -68,7 +68,7 @@ func (p *service) buildResponse(typ tds.PacketType, status tds.Status) (body []b
 		return tds.Done{Status: tds.DoneError}.Append(p.conn.Wire.AppendRefusal(body, err), v)
 	}
 	switch {
-	case typ == tds.PacketAttention: // the request that it was meant for has already been answered
+	case typ == tds.PacketAttention: // the request to cancel has already been answered
 		return tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, v), nil
 	case status&tds.StatusIgnore != 0:
 		return tds.Done{Status: tds.DoneError}.Append(nil, v), nil
@@ -108,7 +108,7 @@ func (p *service) badRequest(detail string) *refusal.Error {
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
 	a := p.operator.Run(text)
-	dones := len(a.Results) // an error, which may arise below, adds a last one
+	dones := len(a.Results) // DONE tokens still to write; an error adds one more
 	end := func(d tds.Done) {
 		dones--
 		if d.Kind = done; dones > 0 || dones == 0 && a.Err != nil || done != tds.TokenDone {

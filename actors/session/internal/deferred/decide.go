@@ -10,7 +10,7 @@ import (
 // Action is how the node handles a request that only begins or ends a transaction.
 type Action uint8
 
-// The actions.
+// The values of Action.
 const (
 	Forward    Action = iota // a server handles the request
 	Begin                    // the node responds that a transaction has begun
@@ -22,9 +22,10 @@ const (
 type State struct {
 	Deferred bool // the client has a transaction that no server has begun
 	Open     bool // a transaction is open on a server
-	// Named means that the request has the open transaction's descriptor, or none if none is open.
+	// Named means that the request carries the open transaction's descriptor, or no descriptor if
+	// no transaction is open.
 	Named bool
-	// MayDefer means that a later BEGIN has the same effect in this session as one now.
+	// MayDefer means that deferring the BEGIN would not change its effect in this session.
 	MayDefer bool
 }
 
@@ -44,7 +45,7 @@ func (t *Transaction) Decide(s State, m *tds.TransMgr, guarded bool) Action {
 	case !s.Named, begins && (!s.MayDefer || !valid):
 		return Forward
 	case m.Type == tds.TMBegin:
-		if s.Deferred || s.Open { // a nested transaction
+		if s.Deferred || s.Open { // the BEGIN starts a nested transaction
 			return Forward
 		}
 		return Begin
@@ -52,7 +53,7 @@ func (t *Transaction) Decide(s State, m *tds.TransMgr, guarded bool) Action {
 		return Forward
 	case s.Deferred:
 		if m.Type == tds.TMRollback && m.Name != "" && !strings.EqualFold(m.Name, t.name) {
-			return Forward // a savepoint that does not exist
+			return Forward // the ROLLBACK names a savepoint that does not exist
 		}
 		return End
 	case s.Open && m.BeginNext:

@@ -55,7 +55,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// server is a query.Runner with one result.
+// server is a query.Runner that always returns the same result.
 type server struct {
 	result query.Result
 	err    error

@@ -13,7 +13,7 @@ var lastDescriptor = func() *atomic.Uint64 {
 	return n
 }()
 
-// Mark is a position in the sequence of the clients' BEGINs.
+// Mark is a logical timestamp: it orders an event relative to the clients' BEGIN requests.
 type Mark uint64
 
 // Now returns the current Mark. Call it before a BEGIN is sent to a server.
@@ -26,8 +26,8 @@ type Spare struct {
 	Sent       Mark
 }
 
-// Fits reports whether a spare transaction can stand for t. It must not have begun before the
-// client's BEGIN, because temporal tables record a transaction's start time in its rows.
+// Fits reports whether the pre-started transaction s can be used for t. It must not have begun before
+// the client's BEGIN, because temporal tables record a transaction's start time in its rows.
 func (t *Transaction) Fits(s Spare) bool {
 	return s.Descriptor != 0 && t.Unnamed() && t.client != 0 && Mark(t.client) <= s.Sent
 }

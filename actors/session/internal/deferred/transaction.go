@@ -21,7 +21,7 @@ import (
 type Transaction struct {
 	client    uint64 // the descriptor that the client uses
 	server    uint64 // the server's descriptor; 0 until a server has begun the transaction
-	isolation byte   // 0: the session's level
+	isolation byte   // isolation level; 0 means the session's level
 	name      string
 }
 
@@ -33,7 +33,7 @@ func Requested(m *tds.TransMgr) Transaction {
 	return Transaction{isolation: m.Isolation, name: m.Name}
 }
 
-// Announce gives the transaction its descriptor, and appends the token that tells the client.
+// Announce assigns the transaction's descriptor, and appends the token that reports it to the client.
 func (t *Transaction) Announce(dst []byte, v tds.Version) []byte {
 	if !v.AtLeast(tds.V72) {
 		return dst
@@ -42,7 +42,7 @@ func (t *Transaction) Announce(dst []byte, v tds.Version) []byte {
 	return tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(t.client)}.Append(dst)
 }
 
-// AppendEnd appends the token that tells the client of the transaction's end.
+// AppendEnd appends the token that reports the transaction's end to the client.
 func (t *Transaction) AppendEnd(dst []byte, how tds.EnvType, v tds.Version) []byte {
 	if !v.AtLeast(tds.V72) {
 		return dst
@@ -82,8 +82,8 @@ func (t *Transaction) Begin(server query.Runner, v tds.Version) (begun bool, err
 	return true, err
 }
 
-// Nest begins the transaction inside an open one. That is needed when a COMMIT that was to be
-// followed by a BEGIN has only ended a nested transaction.
+// Nest begins the transaction inside an open one. That is needed when the COMMIT of a
+// commit-and-begin request has ended only a nested transaction.
 func (t *Transaction) Nest(server query.Runner, outer uint64, v tds.Version) error {
 	r, err := server.Run(t.request(outer, v))
 	if err == nil && (r.Error != nil || r.Transaction.Began) {

@@ -43,8 +43,8 @@ func (d *Translator) Unfinished(w *tds.Walker) bool {
 	return ok && t == tds.TokenEnvChange && n >= 0
 }
 
-// EnvChange translates the body of an ENVCHANGE in place. at < 0 means that it began in the held
-// packets.
+// EnvChange translates the body of an ENVCHANGE in place. A negative offset (at) means that the token
+// began in earlier packets, which are passed in held.
 func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
 	if d.client == 0 || len(body) == 0 {
 		return

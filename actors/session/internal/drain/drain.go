@@ -34,12 +34,12 @@ type State struct {
 // activeDrain is a drain in progress.
 type activeDrain struct {
 	cause        refusal.Cause
-	timerSet     bool          // the client will be checked again
+	timerSet     bool          // a timer is set to check the client again
 	deadline     time.Duration // when all clients must be disconnected; 0 means no deadline
-	disconnectBy time.Duration // when a client without state is disconnected, even if barely idle; 0 until set
+	disconnectBy time.Duration // when a stateless client is disconnected, however briefly idle; 0 until set
 }
 
-// Session is the session state that the connection knows of.
+// Session is the part of a client's session state that client.Conn tracks.
 type Session struct {
 	Pinned           bool
 	EmptyTransaction bool // a transaction is open, and nothing has run in it
@@ -74,8 +74,8 @@ func (s *State) Cause() refusal.Cause { return s.active.cause }
 // BeginExchange records how many bytes the client was sent before an exchange.
 func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
 
-// NoteRequest records a request's step. Drivers that begin transactions by SQL text chain the next
-// one with a separate request, which does not count as an explicit BEGIN.
+// NoteRequest records how a request begins or ends a transaction. Drivers that use SQL text for this
+// send a separate BEGIN after each transaction ends, which does not count as an explicit BEGIN.
 func (s *State) NoteRequest(step Step, beginsByText bool) {
 	if step == stepBegin && s.last == stepEnd && beginsByText {
 		step = stepOther
@@ -83,8 +83,7 @@ func (s *State) NoteRequest(step Step, beginsByText bool) {
 	s.last = step
 }
 
-// EndExchange records until when the backend waits for the client's next request, and whether the
-// service knows of session state.
+// EndExchange records when the identity hold ends, and whether the client has session state.
 func (s *State) EndExchange(holdUntil time.Duration, stateful bool) {
 	s.identityHoldEnd, s.stateful = holdUntil, stateful
 }
@@ -110,9 +109,9 @@ func (s *State) Overdue(c Session, now time.Duration) bool {
 }
 
 // Postpone reports whether an Active drain must leave a client alone for now. That is so while the
-// client has session state, until its driver's pause has passed, while its backend waits for its
-// next request, and while data is in transit. If timer is not 0, the caller must call TimerFired
-// after that time, and check the client again.
+// client has session state, until it has been idle long enough for its driver, during its identity
+// hold, and while data is in transit. If timer is not 0, the caller must call TimerFired after that
+// time, and check the client again.
 func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.Duration) {
 	o, stateful := s.active, s.Stateful(c.Session)
 	if o.disconnectBy == 0 && (!stateful || o.deadline == 0) {
@@ -153,7 +152,7 @@ func (s *State) requiredIdleTime(c Idle, left time.Duration) time.Duration {
 	return c.Driver.Pause()
 }
 
-// waitLimit is how long the drain waits for a good moment from now on.
+// waitLimit returns how much longer the drain may wait for a suitable moment to disconnect the client.
 func (o *activeDrain) waitLimit(d driver.DrainStyle, now time.Duration) time.Duration {
 	if o.deadline == 0 {
 		return maxWait

@@ -37,7 +37,7 @@ func TestPostpone(t *testing.T) {
 	}
 }
 
-// An explicit BEGIN counts as session state. One that only chains the next transaction does not.
+// An explicit BEGIN counts as session state. A driver's automatic BEGIN after a commit does not.
 func TestBeginIsState(t *testing.T) {
 	for beginsByText, want := range map[bool]bool{false: true, true: false} {
 		var s State

@@ -10,7 +10,7 @@ type Step uint8
 
 const (
 	stepOther Step = iota
-	stepEnd        // ends a transaction, and may chain the next, as drivers do with autocommit off
+	stepEnd        // ends a transaction, and may begin the next, as drivers do with autocommit off
 	stepBegin
 )
 

@@ -51,8 +51,8 @@ const (
 	DrainByReset
 )
 
-// How long a client must be idle before a drain disconnects it. HikariCP measures its half
-// second from another moment than the node does, hence the margin.
+// How long a client must be idle before a drain disconnects it. LongPause exceeds HikariCP's half-second
+// validation threshold by a margin, because HikariCP measures idle time from a different moment.
 const (
 	ShortPause = 25 * time.Millisecond
 	LongPause  = 2 * time.Second
@@ -96,8 +96,8 @@ type PendingReset byte
 const (
 	// NeverPending is for drivers that are not known to send resets.
 	NeverPending PendingReset = iota
-	// PendingInLoginDatabase is for SqlClient and JDBC, which then name the login's database
-	// again. A login that names another one has no reset pending.
+	// PendingInLoginDatabase is for SqlClient and JDBC, whose recovery login names the original
+	// database if a reset is pending. A login that names another database has no reset pending.
 	PendingInLoginDatabase
 	// PendingUnseen is for drivers whose login does not show whether a reset is pending.
 	PendingUnseen
@@ -117,7 +117,7 @@ func PendingResetOf(l *tds.Login7) PendingReset {
 // IsValidationQuery reports whether a packet is the whole query by which Java's pools validate
 // a connection at checkout.
 func IsValidationQuery(h tds.Header, packet []byte, v tds.Version) bool {
-	const longest = 80 // bytes, including all headers
+	const longest = 80 // maximum size of the query in bytes, including all headers
 	if h.Type != tds.PacketSQLBatch || !h.EOM() || len(packet) > longest {
 		return false
 	}

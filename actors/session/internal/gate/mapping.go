@@ -28,13 +28,13 @@ func (p Place) System() bool { return slices.Contains(systemDatabases, fold(p.Na
 
 // Evidence indicates that a database exists on one server only.
 type Evidence struct {
-	Recorded bool // the fleet has recorded its move
-	Placed   bool // the directory assigns it, or a reload has changed its bucket
+	Recorded bool // the fleet has recorded a move of the database
+	Placed   bool // the directory assigns the database, or a reload has changed its bucket
 }
 
-// Elsewhere returns the bucket that the mapping names for the database, if the database is not on
-// the given bucket. The mapping alone does not show that, because every server may have a database
-// of that name, such as one for logs.
+// Elsewhere reports whether the database is on a bucket other than the given one, and returns the
+// bucket that the mapping names. It needs evidence besides the mapping, because every server may have a
+// database of the same name, such as one for logs.
 func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved bool) {
 	if p.System() {
 		return "", false
@@ -46,7 +46,7 @@ func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved
 // Home is the bucket to which a tenant has moved.
 type Home struct {
 	Bucket string `json:"bucket,omitempty"`
-	// Server is the address that the bucket had at the move. It identifies the bucket if its id differs.
+	// Server is the address that the bucket had at the move. It identifies the bucket even under another id.
 	Server string `json:"server,omitempty"`
 	// Left has the ids and addresses of the buckets that the tenant has left, in lower case and
 	// separated by spaces. It is empty if they are not known.
@@ -61,11 +61,11 @@ func (h Home) HasLeft(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })
 }
 
-// Homes returns the recorded home of the database or user that a pause would select.
+// Homes returns the recorded home of a tenant. The Pause only names the tenant's database or user.
 type Homes func(Pause) (Home, bool)
 
-// Holds reports whether a bucket leads to the tenant's data. current is the node's present version of
-// the home bucket, which may have another ID or address, or the zero Home if there is none.
+// Holds reports whether a bucket has the tenant's data. current is the home bucket as this node now
+// configures it, which may have another ID or address, or the zero Home if there is none.
 func (h Home) Holds(bucket, current Home) bool {
 	if current.Bucket != "" {
 		h = current

@@ -66,7 +66,7 @@ type Client struct {
 	Others    []Place // the login's default database, and those that the client has entered with USE
 }
 
-// Tenants returns the databases and the user of a client, as pauses would name them.
+// Tenants returns the databases and the user of a client, each in the form of a Pause.
 func (c *Client) Tenants() []Pause {
 	all := []Pause{{Database, c.Database}, {User, c.User}}
 	if c.UserAlias != "" {

@@ -1,11 +1,13 @@
 package lastvalues
 
-// Backend records which of its current client's values a server session has. The zero value is a
-// session that has just logged in.
+// Backend records which of the client's values, such as @@IDENTITY, a server session has. The zero
+// value is a session that has just logged in.
 type Backend struct {
-	requestSeq    uint64 // number of the client's last request if nothing has run here since; else 0 or an older number
+	// requestSeq equals Client.requestSeq if nothing has run on this backend since the client's last
+	// request. Otherwise it is 0 or an older number.
+	requestSeq    uint64
 	identity      heldIdentities
-	writes        uint32 // how many of the client's writes the identity values here account for
+	writes        uint32 // the value of Client.writes that this backend's identity values reflect
 	wrongRowCount bool   // @@ROWCOUNT and @@ERROR are not those of the client's last request
 	resetDue      bool   // the next message resets the session
 }

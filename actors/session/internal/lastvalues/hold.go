@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// After a request, its backend may be kept for a moment (the identity hold), in case the next
-// request reads a value. Outside a transaction or pin, Serves alone decides whether that request
-// may use the backend without asking the bucket.
+// After a request, its backend may be kept for a moment (the identity hold), in case the next request
+// reads a value such as @@IDENTITY. Outside a transaction or pin, Serves alone decides whether that
+// request may use the backend without asking the bucket.
 
-// unsavableHoldFactor extends the identity hold for a value that the client is known to read, and
-// that cannot be saved. The default duration then covers a round trip between continents.
+// unsavableHoldFactor multiplies the identity hold if the client is known to read a value that cannot
+// be saved. The default identity hold then covers an intercontinental round trip.
 const unsavableHoldFactor = 25
 
 // maxOvertakes is how many requests an identity hold can serve ahead of waiting clients, before its
@@ -34,12 +34,12 @@ func (c *Client) HoldTime(configured time.Duration) time.Duration {
 // Acquired records that the bucket has given the client a backend.
 func (c *Client) Acquired() { c.overtakes = 0 }
 
-// Serves reports whether a held backend may serve a request. If not, the identity hold must end,
-// and the request must ask the bucket.
+// Serves reports whether the backend of an identity hold may serve a request. If not, the identity hold
+// must end, and the request must ask the bucket.
 //
-// A backend that the bucket does not want serves any request, like a resting lease. One that it is about
-// to close serves none. Otherwise one request that reads an earlier value may overtake the waiting clients,
-// and a few more if their value would be lost.
+// If the bucket does not need the backend, it serves any request. If the bucket is about to close it,
+// it serves none. If other clients wait for it, one request that reads an earlier value may go ahead of
+// them, and a few more requests may if their value would otherwise be lost.
 func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
 	if claim == bucket.Unclaimed {
 		return true

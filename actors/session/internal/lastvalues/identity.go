@@ -17,15 +17,15 @@ type identity struct {
 	version uint64
 	value   string // "" is NULL; valid unless unsaved
 	unsaved bool   // only the backend that holds this version has the value
-	// partial means that the version was made on a backend that lacked the previous one. NULL there
-	// may mean that the previous value still applies.
+	// partial means that this version was created on a backend that lacked the previous version. If
+	// that backend returns NULL, the previous value may still apply.
 	partial bool
 }
 
 // heldIdentities are the versions that a backend holds; 0 is the NULL that a reset leaves.
 type heldIdentities [2]uint64
 
-// identityEffects are the effects of requests that read and that change each value.
+// identityEffects lists, for each identity value, the effect flags of requests that read or change it.
 var identityEffects = [2]struct {
 	needs, changes statement.Effects
 	name           Lost
@@ -85,7 +85,7 @@ func (ids *identities) save(read query.Identities, held *heldIdentities) {
 // saved returns the values to restore, with NULL for those that are lost.
 func (ids *identities) saved() query.Identities { return query.Identities{ids[0].value, ids[1].value} }
 
-// recordRestored notes the values that a backend has returned after they were set.
+// recordRestored records the identity values that were read back from a backend after restoring them.
 func (ids *identities) recordRestored(read query.Identities, held *heldIdentities) {
 	for i, v := range ids {
 		switch {

@@ -29,16 +29,18 @@ func (v Lost) Error() string { return string(v) + " cannot be restored" }
 
 // Client is the state of one client. Use New to create it.
 type Client struct {
-	identity       *identities       // nil until a request may have changed the identity values
-	requestSeq     uint64            // number of the last request
-	writes         uint32            // counts the requests that may have written
-	pastEffects    statement.Effects // accumulated effects: the application's reads, the client's Inserts, and ownReads
+	identity   *identities // nil until a request may have changed the identity values
+	requestSeq uint64      // number of the last request
+	writes     uint32      // counts the requests that may have written
+	// pastEffects accumulates the values that the application reads, and this client's Inserts and
+	// ownReads flags.
+	pastEffects    statement.Effects
 	last           lastStatement
 	overtakes      uint8 // requests that the identity hold has served ahead of waiting clients
 	holdEndedEarly bool  // the identity hold has ended early since the last request ran
 }
 
-// ownReads marks the habits of a client that has itself read a value of an earlier request.
+// ownReads is set in Client.pastEffects once the client itself has read a value of an earlier request.
 const ownReads = statement.ReadsLast
 
 // New returns the state of a client that has just logged in.
@@ -66,9 +68,9 @@ func (c *Client) noteReads(e statement.Effects) {
 	}
 }
 
-// Expect adds values that clients of the same application read. They are saved, or their backend is
-// kept if that is impossible. Unlike the client's own reads, they do not cause an identity hold
-// after every request.
+// Expect records which values other clients of the same application read. These values are saved, or
+// the backend is kept if that is impossible. Unlike the client's own reads, they do not cause an
+// identity hold after every request.
 func (c *Client) Expect(reads statement.Effects) { c.pastEffects |= reads & statement.NeedsEarlier }
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.
@@ -87,10 +89,10 @@ type Outcome struct {
 	Response *response.Summary
 	Effects  statement.Effects
 	Type     tds.PacketType
-	Analyzed bool // Effects is complete
+	Analyzed bool // the request was fully analyzed, so Effects is complete
 	Ignored  bool // the server was told to discard the request
-	Unparsed bool // Response is incomplete
-	OneCall  bool // it is an RPC request with a single call
+	Unparsed bool // the response could not be parsed, so Response is incomplete
+	OneCall  bool // the request is an RPC with a single call
 	NoCount  bool // NOCOUNT may have been ON
 }
 
@@ -141,7 +143,7 @@ func (c *Client) recordIdentity(b *Backend, o *Outcome) {
 func (c *Client) RowCount() query.RowCount { return c.last.rows }
 
 // IsReader reports whether the client has ever read a value of an earlier request, or is expected to
-// read one that only its backend can keep.
+// read a value that cannot be restored on another backend.
 func (c *Client) IsReader() bool {
 	return c.pastEffects&ownReads != 0 || c.readsUnsavable()
 }

@@ -173,8 +173,8 @@ func randomStep(r *rand.Rand, n int) step {
 	return st
 }
 
-// In any order of requests, backends and claims, a request reads the right value or is refused, and
-// an identity hold overtakes waiting clients only for a read, and only a few times.
+// In any order of requests, backends and claims, a request reads the right value or is refused, and an
+// identity hold lets a request skip the queue only to read such a value, and only a few times.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	var right, refused, overtakes int
@@ -218,7 +218,8 @@ func TestRandomSchedules(t *testing.T) {
 	}
 }
 
-// A client loops while others always wait and take every released backend.
+// A client that sends requests in a loop yields its backend to waiting clients, and still reads the
+// right values.
 func TestLoopsYieldAndKeepTheirValues(t *testing.T) {
 	t.Parallel()
 	insert, fail := step{inserts: inBatch, id: "7", rows: 1}, step{fails: true}
@@ -286,7 +287,7 @@ func TestSavesOnlyWhatMayHaveChanged(t *testing.T) {
 	}
 }
 
-// Trusted code gets the identity values that the identity hold would have kept for it.
+// Trusted code still gets the client's identity values after the identity hold has ended early.
 func TestTrustedCodeAfterAYield(t *testing.T) {
 	t.Parallel()
 	g, s := newRig(t), new(server)

@@ -51,13 +51,14 @@ func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
 		return statement.NeedsEarlier
 	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.holdEndedEarly:
 		return needsIdentities
-	case r.Effects&statement.Identity != 0: // it may leave the identity values unchanged for a later read
+	case r.Effects&statement.Identity != 0: // if the request generates no identity, a later one may read the old values
 		return c.pastEffects & needsIdentities
 	}
 	return 0
 }
 
-// unrestorable returns which of @@ERROR and @@ROWCOUNT is among reads and cannot be set, or "".
+// unrestorable returns @@ERROR or @@ROWCOUNT if the given effects read it and it cannot be restored.
+// Otherwise it returns "".
 func (c *Client) unrestorable(r *Request, reads statement.Effects) Lost {
 	unsafe := r.Fragile && (r.Open || r.Settings.MayBe(statement.ImplicitTransactions, false))
 	switch {
@@ -98,7 +99,7 @@ func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
 // RestoreIdentity gives the backend the client's identity values, if the request may read them. It
 // returns a Lost if the request is known to read a value that cannot be restored.
 func (c *Client) RestoreIdentity(b *Backend, r *Request, server Server) error {
-	if c.identity == nil { // the values are NULL, as on any backend that the client can have
+	if c.identity == nil { // the values are NULL, and already are on any backend that the client gets
 		return nil
 	}
 	needs := r.needs()
@@ -168,8 +169,8 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 	return false, LostRowCount
 }
 
-// ShouldSave reports whether the backend has the only copy of a value that is worth a query before
-// the backend is released.
+// ShouldSave reports whether to query the backend before its release, because it has the only copy of
+// a value that the client may need.
 func (c *Client) ShouldSave(b *Backend) bool {
 	unsaved := c.identity.unsavedIn(&b.identity)
 	switch {
@@ -178,8 +179,8 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	case c.last.failed || c.last.tooManyRows: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
 		return unsaved && c.pastEffects&readsIdentities != 0
 	}
-	// Few clients read the identity values that triggers and procedures generate, so the others do not
-	// pay for a query, unless their identity hold has ended early.
+	// Few clients read the identity values that triggers and procedures generate. Skip the query for
+	// all other clients, unless their identity hold has ended early.
 	return unsaved && (c.holdEndedEarly || c.pastEffects&(statement.Inserts|readsIdentities) != 0) ||
 		c.pastEffects&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.isCurrent(b)
 }
@@ -206,7 +207,7 @@ func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
 	return nil
 }
 
-// SaveRowCount reads @@ROWCOUNT if only the backend has it. No transaction is open.
+// SaveRowCount reads @@ROWCOUNT if only the backend has it. No transaction may be open.
 func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
 	if c.last.rows == 0 && c.isCurrent(b) {
 		c.last.rows, err = server.RowCount()

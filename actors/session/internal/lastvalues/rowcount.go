@@ -11,7 +11,7 @@ type lastStatement struct {
 	rows        query.RowCount
 	tooManyRows bool // @@ROWCOUNT may be too large to restore
 	failed      bool // the request had an error or was cancelled
-	raised      bool // see response.Summary.Raised
+	raised      bool // a RAISERROR message may have set @@ERROR; see response.Summary.Raised
 	refused     bool // the node has answered a later request with an error, which no backend has seen
 }
 
@@ -41,12 +41,12 @@ func (l lastStatement) after(o *Outcome) lastStatement {
 	case a.HidesCount && sets:
 	case a.Rows == 0 && e&statement.Writes != 0: // NOCOUNT may be the server's default
 	case sets && e&statement.Uncounted == 0, !sets && l == noRows && a.Rows == 0:
-		next.rows = noRows.rows // statements without a count, such as PRINT, set it to 0
+		next.rows = noRows.rows // statements without a count, such as PRINT, set @@ROWCOUNT to 0
 	}
 	return next
 }
 
-// setsLast reports whether statements of the request have run that set @@ROWCOUNT and @@ERROR.
+// setsLast reports whether the request has run any statement that sets @@ROWCOUNT and @@ERROR.
 func (o *Outcome) setsLast() bool {
 	a := o.Response
 	if o.Ignored || a.Cancelled || o.Type == tds.PacketTransMgr {

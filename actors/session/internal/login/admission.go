@@ -15,8 +15,8 @@ import (
 // maxRateLimiters bounds the users and addresses whose logins are counted.
 const maxRateLimiters = 64 << 10
 
-// Admission enforces the limits on clients and on logins per second of users and addresses. The
-// zero value is ready, and it is safe for concurrent use.
+// Admission enforces the per-user and per-address limits on clients and on logins per second. The zero
+// value is ready for concurrent use.
 type Admission struct {
 	mu      sync.Mutex
 	clients map[string]int
@@ -91,9 +91,9 @@ func tooManyLogins(of, setting string, perSecond int) *refusal.Error {
 	return &refusal.Error{Cause: refusal.TooManyLogins, Detail: fmt.Sprintf("%s is %d for %s", setting, perSecond, of)}
 }
 
-// Charge is a login's claim on its user's login rate, which only accepted logins consume. An address
-// whose last login for the user was refused is charged only after a success, and has a separate rate
-// limit until then. It therefore cannot lock the user out on other hosts.
+// Charge tracks one login's use of its user's login rate limit. Only accepted logins count against that
+// limit. After a refused login, an address has a separate rate limit for that user, and is charged only
+// after a success. It therefore cannot lock the user out on other hosts.
 type Charge struct {
 	user, source string
 	perSecond    int

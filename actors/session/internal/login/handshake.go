@@ -21,8 +21,8 @@ const (
 	handshakeBudget = 16 << 10
 )
 
-// unencryptedLoginWait is how long a client that was told to encrypt may take to send its login
-// unencrypted anyway, and so get an error message.
+// unencryptedLoginWait is how long the node waits for an unencrypted login from a client that was told
+// to encrypt, so that it can reply with an error message.
 const unencryptedLoginWait = time.Second
 
 // Offer holds the protocol options that a node offers to clients.
@@ -33,8 +33,8 @@ type Offer struct {
 	MARS        bool
 	TLS         *TLS
 	PreferTLS12 bool           // TLS 1.3 is only for clients that lack TLS 1.2
-	FedAuth     func() bool    // see tds.ServerHandshake
-	LoopMark    uint32         // see tds.ServerHandshake
+	FedAuth     func() bool    // reports whether to offer Entra ID; see tds.ServerHandshake
+	LoopMark    uint32         // detects routing loops; see tds.ServerHandshake
 	Balancers   []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
@@ -52,8 +52,8 @@ type Hello struct {
 	Certificate *Certificate
 }
 
-// Handshake reads up to the client's LOGIN7. With an error, Hello has what is known so far. It
-// has a Login then only if the client sent it unencrypted although encryption is required.
+// Handshake reads up to the client's LOGIN7. After an error, hello has the data received so far, and
+// hello.Login is set only if the client sent its login unencrypted although encryption is required.
 func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err error) {
 	_ = socket.SetDeadline(deadline)
 	var head [tds.HeaderSize]byte

@@ -21,7 +21,9 @@ type Account struct {
 	BackendUser, BackendPassword string        // if empty, the bucket's credentials are used
 	Buckets                      []string      // the buckets that the account may use; empty means all
 
-	Principal, Group string             // one of them selects an identity, instead of a user name and Password
+	// If either is set, the account matches an authenticated identity instead of a user name and
+	// Password.
+	Principal, Group string
 	BackendHolder    *credential.Holder // if set, it replaces BackendUser and BackendPassword
 }
 
@@ -38,8 +40,8 @@ type Target struct {
 	Holder                     *credential.Holder // if set, it replaces Username and Password
 }
 
-// Map verifies a login by a Mapping, and replaces its credentials by those for the server. It returns
-// their Holder if they are not a password. identified is nil for a login with a password.
+// Map verifies a login by a Mapping, and replaces its credentials by those for the server. It returns a
+// Holder if the server credentials are not a password. identified is nil for a login with a password.
 func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login, to Target, shown *Certificate) (*credential.Holder, *refusal.Error) {
 	var a Account
 	var ok bool
@@ -98,7 +100,7 @@ func (m *Mapping) byIdentity(id *credential.Identity) (Account, bool) {
 }
 
 func (a *Account) hasPrincipal(name string) bool {
-	// Equal lengths keep other letters that fold to ASCII, such as the Kelvin sign, from matching.
+	// The length check stops non-ASCII letters that fold to ASCII, such as the Kelvin sign, from matching.
 	return name != "" && len(a.Principal) == len(name) && strings.EqualFold(a.Principal, name)
 }
 

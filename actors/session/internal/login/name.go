@@ -7,7 +7,7 @@ import "sluice.internal/sluice.git/tds"
 // server which ignores the token cannot accept a SQL login that the node treats as nameless.
 func dropUnverifiedName(l *tds.Login7) (claimed string) {
 	if !l.Integrated() {
-		l.SSPI = nil // a server might prefer it to the password
+		l.SSPI = nil // a server might prefer the SSPI data to the password
 		if _, federated := l.Feature(tds.FeatureFedAuth); !federated {
 			return ""
 		}

@@ -17,8 +17,8 @@ const loginBufferSize = 20 << 10
 
 var loginBuffers = sync.Pool{New: func() any { return new([loginBufferSize]byte) }}
 
-// largeLogins limits how many logins above that size are read at once, to 16 MiB in all. They carry
-// the Kerberos tickets of users who are in many groups.
+// largeLogins limits how many logins larger than loginBufferSize are read at once, to 16 MiB in
+// all. They carry the Kerberos tickets of users who are in many groups.
 var largeLogins = make(chan struct{}, 128)
 
 // readLogin reads a LOGIN7. A large one waits for its buffer until the deadline.
@@ -48,7 +48,7 @@ func readLogin(conn io.Reader, deadline time.Time) (*tds.Login7, error) {
 		defer loginBuffers.Put(pooled)
 		buf = pooled[:]
 	}
-	defer clear(buf) // it held a password
+	defer clear(buf) // the buffer contains a password
 	l, err := tds.ReadLogin7(io.MultiReader(bytes.NewReader(head[:read]), conn), buf[:0], len(buf))
 	if err != nil {
 		return nil, err

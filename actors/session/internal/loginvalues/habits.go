@@ -7,7 +7,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
-// maxUsers bounds Habits. The least recently changed entry is evicted.
+// maxUsers limits the groups in a Habits. The least recently changed entry is evicted.
 const maxUsers = 4096
 
 // Habits records which values each group of clients has used, as a bit set. The zero value is ready

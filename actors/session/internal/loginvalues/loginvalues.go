@@ -2,9 +2,9 @@
 // name or process id, in transaction pooling. These values are fixed at a backend's login, so they
 // cannot be restored.
 //
-// A client that uses such a value gets only backends with its own value from then on. A transaction
-// or a pin can keep a client on another backend at its first use. That request is refused, and all
-// clients with the same pool key then get their own value in advance.
+// A client that uses such a value gets only backends that match it from then on. If a transaction
+// or pin keeps the client on a mismatched backend at the first use, that request is refused. All
+// clients with the same pool key then get matching backends from the start.
 package loginvalues
 
 import (
@@ -18,7 +18,7 @@ import (
 type Own struct {
 	host      string
 	process   uint32
-	firstHost bool                  // a shared backend that is opened for the client logs in with its host name
+	firstHost bool                  // a shared backend opened for this client logs in with the client's host name
 	detect    statement.LoginValues // the values that the client's backends must match once it uses them
 }
 
@@ -40,7 +40,7 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	return o
 }
 
-// Detected returns the values among used for which the client gets matching backends.
+// Detected returns the subset of the given values for which the client gets matching backends.
 func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { return used & o.detect }
 
 // Request fills in r so that the bucket grants a backend with the values in needs.
@@ -57,8 +57,8 @@ func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
 	r.OwnAppName = needs&statement.LoginAppName != 0
 }
 
-// Lacking returns the values among used in which a backend differs from the client. key is the
-// client's pool key, and has is the backend's pool key.
+// Lacking returns the subset of the given values that differ between a client and a backend. The
+// second and third arguments are the pool keys of the client and the backend.
 func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) statement.LoginValues {
 	if used &= o.detect; used == 0 {
 		return 0
@@ -75,8 +75,8 @@ func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) stateme
 	return used
 }
 
-// Users are the pool keys of a bucket whose clients get their own values in advance. The zero value
-// is ready for concurrent use.
+// Users records the pool keys of a bucket whose clients always get backends with matching login
+// values. The zero value is ready for concurrent use.
 type Users struct {
 	keys Habits[backend.Key, statement.LoginValues]
 }
@@ -90,10 +90,11 @@ var warnings = [...]struct {
 	{statement.LoginProcessID, "HOST_ID() was called on a shared connection; this application now gets connections with its own process id"},
 }
 
-// Of returns the values that the clients with a pool key get in advance.
+// Of returns the login values that backends must always match for clients with pool key k.
 func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(*k) }
 
-// Add records that a backend lacked its client's values. It returns a warning for each new one.
+// Add records that a backend did not match these login values of its client. It returns a warning
+// for each value that was not recorded before.
 func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
 	added := lacked &^ u.keys.Add(*k, lacked)
 	for _, w := range warnings {

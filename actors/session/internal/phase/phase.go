@@ -9,7 +9,7 @@ import "time"
 // Phase is a stage in a connection's life cycle.
 type Phase uint8
 
-// The phases.
+// The values of Phase.
 const (
 	Login      Phase = iota // the handshake, and the wait for a backend
 	LoginRelay              // a login of several messages is being relayed

@@ -140,7 +140,7 @@ func (l *List) EndDedicated(metrics Metrics) {
 	}
 }
 
-// count reports the reasons that have ended and begun, each once.
+// count updates the metrics once for each pin reason that has ended or begun.
 func count(m Metrics, was, is []Info) {
 	if m == nil {
 		return

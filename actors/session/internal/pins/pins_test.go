@@ -31,7 +31,8 @@ func TestEachReasonIsCountedOnce(t *testing.T) {
 	}
 }
 
-// The log line about a session is written after Close.
+// The dedicated connection is still reported after Close, because the session's
+// log line is written then.
 func TestDedicatedConnectionOutlastsClose(t *testing.T) {
 	var l List
 	var got events

@@ -46,8 +46,8 @@ func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (id
 }
 
 // SetIdentities sets the identity values of a session with the given settings and transaction, and
-// returns the values that the session has afterwards. No documentation promises that the method
-// works, so the caller must compare them. A NULL SCOPE_IDENTITY() is left as it is.
+// returns the values that the session has afterwards. The technique is undocumented, so the caller
+// must compare the result with ids. A NULL SCOPE_IDENTITY() is left as it is.
 func (p Prober) SetIdentities(ids Identities, s *statement.Settings, transaction uint64) (Identities, error) {
 	text := ""
 	if ids[ScopeIdentity] != "" {

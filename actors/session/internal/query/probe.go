@@ -97,8 +97,8 @@ func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 // ReadBack reads the options and context values that are not known, and asks whether uncertain pins
 // still exist. State that the server does not return keeps its pin. No transaction may be open.
 //
-// One query reads all options, so that the server compiles few texts. If it fails, a second names
-// only those that are needed. narrow records that this helped, and the first query is then skipped.
+// One query reads all options, so that the server compiles few texts. If it fails, a second query reads only
+// the needed options. If that succeeds, narrow is set, and later calls skip the first query.
 func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	if err := p.readContext(state); err != nil {
 		return err

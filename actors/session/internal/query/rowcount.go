@@ -43,7 +43,7 @@ func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint6
 	return err == nil && r.Err() == nil, err
 }
 
-// Batch returns the text that leaves this value in @@ROWCOUNT, and no error.
+// Batch returns SQL that sets @@ROWCOUNT to this value and @@ERROR to 0.
 func (n RowCount) Batch() string {
 	if n == 1 {
 		return "DECLARE @n int SELECT @n = 1 WHERE 1 = 0"

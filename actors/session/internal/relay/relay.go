@@ -22,10 +22,10 @@ type Follower interface {
 	// Send passes the chunk on. It returns false if the session has ended.
 	Send(c Chunk) bool
 	// Sent is called when a whole message has been forwarded. done means that the response is
-	// complete, and again is then the result of Run.
+	// complete, and Run then returns the second result (again).
 	Sent() (done, again bool)
-	// Broken is called when the server cannot be read, or Received has failed. started means that
-	// the client has a part of the current message. again is the result of Run.
+	// Broken is called when the server cannot be read, or Received has failed. started means that the
+	// client has a part of the current message. Run returns Broken's result.
 	Broken(started bool, err error) (again bool)
 }
 
@@ -48,8 +48,8 @@ type Message struct {
 // message's other tokens could not be parsed.
 func (m *Message) FinalDone(v tds.Version) (tds.Done, bool) { return tds.FinalDone(m.tail[:m.n], v) }
 
-// Run relays what the server sends until the Follower is done. m is scratch space, and count
-// counts packets.
+// Run relays the server's packets until the Follower is done. m is scratch space, and count counts
+// packets.
 func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	*m = Message{}
 	for {

@@ -37,7 +37,7 @@ type Status struct {
 	Pins  *pins.Snapshot // never nil
 
 	Requests, BytesIn, BytesOut uint64
-	Branches                    int // MARS requests that run concurrently with the connection's own
+	Branches                    int // number of MARS requests running concurrently with the main request
 
 	Console          bool // the node itself serves the client
 	LeasesPerRequest bool // the client uses transaction pooling
@@ -123,7 +123,7 @@ func (s Status) Standing() (st Standing, ok bool) {
 	return st, !s.Console
 }
 
-// Doing returns what the client uses a backend for; ok is false if it needs none.
+// Doing returns why the client holds or awaits a backend; ok is false if it does neither.
 func (s Status) Doing() (d Doing, ok bool) {
 	u := &s.Usage
 	if s.Tenant.Bucket == "" || s.Phase == phase.Done || !u.Attached && u.Statement.Shape == nil {
@@ -157,7 +157,7 @@ func (s Status) Activity() Activity {
 func (s Status) LogAttrs(id actor.ID, address, reason string) []slog.Attr {
 	t, w, ms := s.Times, s.Usage.Waits, Milliseconds
 	running := t.Busy
-	if s.LeasesPerRequest { // queue waits are then part of the request time
+	if s.LeasesPerRequest { // in transaction pooling, the busy time includes waits for a backend
 		running = max(running-w.Queued-w.Connecting, 0)
 	}
 	attrs := []slog.Attr{

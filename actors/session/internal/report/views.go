@@ -24,9 +24,9 @@ type Info struct {
 	Host       string        `json:"host,omitempty"`
 	BackendPID uint16        `json:"backend_spid,omitempty"`
 	Warm       bool          `json:"warm"`
-	Waited     time.Duration `json:"waited_ns"` // the wait for the current backend
+	Waited     time.Duration `json:"waited_ns"` // how long the client waited for its current backend
 	Requests   uint64        `json:"requests"`
-	InTx       bool          `json:"in_transaction"` // counts only a transaction in which something has run
+	InTx       bool          `json:"in_transaction"` // a transaction is open, and a statement has run in it
 	EmptyTx    bool          `json:"empty_transaction,omitempty"`
 	Age        time.Duration `json:"age_ns"`
 	// Wait is what the session waits for now, and for how long.
@@ -82,8 +82,8 @@ type Standing struct {
 	InTransaction time.Duration
 	// Pinned is the age of the oldest pin, 0 if there is none.
 	Pinned time.Duration
-	// Waited and Held are the lease times that have not been added to Metrics.Tenants yet, including
-	// those of the current lease.
+	// Waited and Held are the times spent waiting for and holding backends that have not been added
+	// to Metrics.Tenants yet. They include the current lease.
 	Waited, Held time.Duration
 }
 
@@ -95,7 +95,7 @@ type Doing struct {
 	InTx      bool
 	Idle      bool
 	Has       bool          // the client has a backend
-	Held      time.Duration // how long it has had the backend
+	Held      time.Duration // how long the client has had the backend
 	Pool      bool          // the client is in transaction pooling
 	// ClientWait is how long the node has waited for the next request if Idle is set, or else for
 	// the client to read its result.
@@ -104,7 +104,7 @@ type Doing struct {
 
 // Activity is the part of a client's state that matters to a pause.
 type Activity struct {
-	Active  bool // the client has a request that has passed the gate, or an open transaction
-	Waiting bool // the client waits at the gate
+	Active  bool // the client has an open transaction, or a request that is past the pause check
+	Waiting bool // the client waits for a pause to end
 	Holds   bool // the client has a backend
 }

@@ -39,10 +39,10 @@ func (f Format) Begin(w *tds.Walker, h tds.Handler) {
 
 // Summary accumulates the information from a response's tokens.
 type Summary struct {
-	Failed    bool             // an ERROR token, or a DONE with an error bit
+	Failed    bool             // there was an ERROR token, or a DONE with an error bit
 	Error     *tds.ServerError // the first error; nil if there was none
 	Fatal     bool             // the server closes the connection after one of the errors
-	RoleError int32            // the last error for which NotPrimary holds; 0 if there was none
+	RoleError int32            // the last error for which NotPrimary is true; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
 	Reset     bool             // a reset was acknowledged
 	// Raised means that a RAISERROR message arrived, and no row count followed it. WITH SETERROR such
@@ -52,8 +52,8 @@ type Summary struct {
 	Rows      uint64 // the sum of all row counts
 	LastCount uint64 // row count of the last statement; valid if Counted is set
 	Counted   bool
-	// HidesCount means that the last statement is a call or a query, so it may set @@ROWCOUNT even
-	// without Counted.
+	// HidesCount means that the last statement is a call or a query, so it may set @@ROWCOUNT even if
+	// Counted is false.
 	HidesCount bool
 
 	Transaction Transaction

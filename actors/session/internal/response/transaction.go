@@ -12,7 +12,7 @@ type Transaction struct {
 	Distributed bool
 
 	// These fields come from DONE tokens, which arrive even without announcements, as in TDS 7.1.
-	Depth   int  // transactions begun and not ended
+	Depth   int  // number of transactions begun and not yet ended
 	Ended   bool // a COMMIT or ROLLBACK has run
 	Aborted bool // a ROLLBACK has run
 }

@@ -9,12 +9,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An owner that releases a session may send the setup that the next owner is likely to need, so
-// that the round trip passes while the connection is idle. Nobody waits for the response: the next
-// owner reads it first, or else backend.Conn.Clean does.
+// A client that releases a session may send, in advance, the setup batch that the next owner is likely
+// to need. The round trip then happens while the connection is idle. The sender does not wait for the
+// response: the next owner reads it first, or else backend.Conn.Clean does.
 //
-// A wrong guess costs time but never isolation. A reset stays due until a client has read the
-// acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
+// A wrong guess costs time but never breaks isolation between clients. A reset stays due until a client has
+// read the acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
 // ahead: USE waits for a lock on one tenant's database, and the next owner may be another tenant.
 
 // setupAhead describes a setup batch whose response is unread.
@@ -34,10 +34,10 @@ func (a setupAhead) kind() roundtrip.Kind {
 	return roundtrip.SetupBatch
 }
 
-// checkouts is the recent ownership history of a session, from which guess predicts the next owner.
+// checkouts is the recent ownership history of a session, from which predictSetup predicts the next owner.
 type checkouts struct {
 	lastFingerprint uint64 // settings fingerprint of the last client that took the session over from another
-	repeated        bool   // the last two such clients had the same settings, and no reset was sent ahead since
+	repeated        bool   // the last two new owners had the same settings, and no reset was sent ahead since
 	resumed         bool   // the current owner was also the previous one
 }
 
@@ -55,8 +55,9 @@ func Print(settings *statement.Settings, begins bool) uint64 {
 	return settings.Fingerprint()
 }
 
-// predictSetup decides what to send ahead. It guesses that two clients in a row with the same settings are
-// followed by a third, and that a client which has resumed its own session will do so again.
+// predictSetup decides whether to send a reset and a BEGIN in advance. It assumes that two consecutive
+// clients with the same settings are followed by a third, and that a client which has resumed its own
+// session will do so again.
 func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
 	values := s.owner.Values
 	switch {
@@ -65,7 +66,7 @@ func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (r
 	case !s.Has(settings) || s.spare.Descriptor != 0:
 		return false, false // the owner's request has not run
 	case values.IsReader():
-		return false, false // the server's own values are better than restored ones
+		return false, false // the client reads values such as @@ROWCOUNT, so leave them on the server
 	case s.checkouts.repeated && s.checkouts.lastFingerprint == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
 		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
 		return resets, resets && wantsBegin
@@ -76,15 +77,15 @@ func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (r
 // Departure describes an owner that releases its session.
 type Departure struct {
 	Settings *statement.Settings
-	// Begins reports whether the owner's next request could adopt a spare transaction in a session
-	// with the given settings.
+	// Begins reports whether the owner's next request could adopt a transaction begun in advance
+	// (deferred.Spare) in a session with the given settings.
 	Begins func(*statement.Settings) bool
 	// Idle means that the session is likely to stay idle for a moment.
 	Idle bool
 }
 
-// SendAhead stores the fingerprint by which the bucket chooses a released session, and sends the next
-// setup if it can predict one. After an error the connection is broken.
+// SendAhead sends the next owner's setup batch in advance, if it can predict one. It also stores the
+// fingerprint by which the bucket matches the session to a client. After an error the connection is broken.
 func (l *Link) SendAhead(d Departure) error {
 	s := l.Session
 	shared := &s.conn.Session
@@ -110,7 +111,7 @@ func (l *Link) SendAhead(d Departure) error {
 		count(l.Meters.Resets)
 		count(l.Meters.Replays)
 	} else {
-		shared.Print = ^shared.Print // another client would still need a reset
+		shared.Print = ^shared.Print // do not match other clients, which would still need a reset
 	}
 	s.Values.Queried(false)
 	shared.Unread = true
@@ -150,7 +151,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 		return err
 	case ahead.resets && !resetDone(&result.Summary, s.owner.Login.Format.Version):
 		return ErrNotReset
-	case result.Failed: // the request's own setup runs instead, and reports any lasting error
+	case result.Failed: // the request's own setup runs instead, and reports the error if it recurs
 		s.RequireReset()
 	case ahead.begins && s.spare.Descriptor == 0:
 		return ErrSpareUnknown
@@ -161,7 +162,8 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 	return nil
 }
 
-// takeAhead returns the setup whose response is about to be read, and counts its round trip.
+// takeAhead returns the setup batch that was sent in advance, before its response is read, and counts
+// its round trip.
 func (s *Session) takeAhead(waited bool) setupAhead {
 	ahead := s.ahead
 	ahead.trips.Count(ahead.kind().Purpose(), waited)

@@ -34,7 +34,7 @@ func ProtocolOf(a *backend.Answer) (p Protocol) {
 	return p
 }
 
-// Serves reports whether a connection with p can serve a client. Its packets may be smaller than the
+// Serves reports whether a connection with protocol p can serve a client. Its packets may be smaller than the
 // client's: requests are split again, and a server need not fill its packets (MS-TDS 2.2.3.1.3).
 func (p Protocol) Serves(client Protocol) bool {
 	return p.encoding == client.encoding && binary.BigEndian.Uint16(p.packetSize[:]) <= binary.BigEndian.Uint16(client.packetSize[:])
@@ -98,7 +98,7 @@ func (s *Session) afterReset() statement.Settings {
 	return left
 }
 
-// lacksLanguage reports whether a reset has replaced the language of want with the connection's default.
+// lacksLanguage reports whether a reset has replaced the wanted language with the connection's default.
 func (s *Session) lacksLanguage(want *statement.Settings) bool {
 	return s.differingDefaults.Has(statement.Language) && !want.Unknown().Has(statement.Language) &&
 		(s.needsReset || s.settings.Unknown().Has(statement.Language) || s.settings.Language() != want.Language())

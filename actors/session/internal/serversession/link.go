@@ -31,11 +31,11 @@ type Wire interface {
 
 // Supervisor limits the duration of the node's queries, and receives their results.
 type Supervisor interface {
-	// Begin is called before a query is sent, or before the response to one that was sent ahead is
-	// read. It sets the Wire's read deadline. An error prevents the query.
+	// Begin is called before sending a query, or before reading the response to a query that was
+	// sent in advance. It sets the Wire's read deadline. An error prevents the query.
 	Begin(sends bool) error
-	// Overdue is called at the read deadline. It sets the next one, or returns an error to give up.
-	// cancel asks for an attention, and cancelled says whether one was sent.
+	// Overdue is called when the read deadline expires. It sets a new deadline, or returns an error to give
+	// up. cancelled means that an attention was already sent; the result cancel requests one.
 	Overdue(cancelled bool) (cancel bool, err error)
 	// End follows each successful Begin. resets means that the query has carried a reset.
 	End(kind roundtrip.Kind, result *query.Result, resets bool, err error)
@@ -61,7 +61,7 @@ type Link struct {
 	Walker     *tds.Walker // reusable parser
 	Supervisor Supervisor
 	Meters     Meters
-	Awaited    bool // a request of the owner waits for the queries
+	Awaited    bool // a client request is waiting for these queries
 
 	in queryResponse
 }
@@ -192,7 +192,7 @@ func (l *Link) handleDeadline(cancelled *bool) error {
 	return l.Wire.Send(tds.AppendAttention(nil))
 }
 
-// resetDone reports whether the complete response to a message with the reset bit proves the reset.
+// resetDone reports whether a complete response confirms the reset that its request carried.
 func resetDone(found *response.Summary, v tds.Version) bool {
 	return found.Reset || !response.AcknowledgesResets(v) && !found.RefusedReset(v)
 }

@@ -21,7 +21,7 @@ const EmptyBatch = "IF 1 = 0 SELECT 1"
 var (
 	// ErrSettingsRefused wraps the server's error for a setup batch.
 	ErrSettingsRefused = errors.New("session: the server rejected the session settings")
-	// ErrNotEntered means that a Foreign session is not known to be in its owner's database.
+	// ErrNotEntered means that the server did not confirm the switch to the owner's database; see Link.Enter.
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 
@@ -60,8 +60,8 @@ func (s *Session) primaryCheck(from *statement.Settings) string {
 	return backend.PrimaryCheck(s.owner.Database)
 }
 
-// setupBatch returns the request that rolls back a spare transaction, if there is one, runs sql,
-// and may begin a new one.
+// setupBatch returns a request that rolls back any unused transaction (old), runs sql, and optionally
+// begins a new transaction in advance.
 func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) query.Request {
 	kind, parts := roundtrip.SetupBatch, make([]string, 0, 3)
 	if old.Descriptor != 0 {
@@ -77,8 +77,8 @@ func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) quer
 	return query.Request{Kind: kind, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v)}
 }
 
-// Apply runs a batch from Plan, or EmptyBatch. If begins is true, the batch also begins a spare
-// transaction.
+// Apply runs a batch from Plan, or EmptyBatch. If begins is true, the batch also begins a transaction
+// in advance (see spare.go).
 func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 	s := l.Session
 	if s.needsReset {
@@ -125,16 +125,16 @@ func ClosedDatabase(err error) *tds.ServerError {
 	return nil
 }
 
-// InDatabase reports whether a request would run in the database and language of want. If that
-// database is unknown, the owner's own USE has selected it, so it is correct.
+// InDatabase reports whether a request would run in the wanted database and language. If that database
+// is unknown, the owner's own USE has selected it, so it is correct.
 func (s *Session) InDatabase(want *statement.Settings) bool {
 	has := &s.settings
 	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
 }
 
-// Enter switches a Foreign session to the database and language of want. transaction is the descriptor
-// of the open transaction, or 0. reset has the status bits of the owner's own reset, if that must come
-// first. wasReset reports whether the server has done the reset, even after an error.
+// Enter switches a session with different login defaults (see Foreign) to the wanted database and language.
+// transaction is the descriptor of the open transaction, or 0. reset has the status bits of the owner's own
+// reset, if that must come first. wasReset reports whether the server has done the reset, even after an error.
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)
@@ -187,7 +187,8 @@ func (l *Link) RestoreLevel(transaction uint64) error {
 		return nil
 	}
 	level := statement.Settings{}.WithIsolation(s.pendingLevel)
-	sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{}) // every level has a SET
+	// Replay cannot fail, because every level has a SET statement.
+	sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{})
 	q := query.Batch(roundtrip.IsolationLevel, sql, l.version())
 	if transaction != 0 {
 		tds.SetTransaction(q.Body, transaction)

@@ -53,14 +53,14 @@ type Session struct {
 
 	conn              *backend.Conn
 	owner             Owner
-	settings          statement.Settings // as of the last response, before any reset that is due
-	differingDefaults statement.Options  // see compareDefaults
+	settings          statement.Settings // the settings after the last response, ignoring any pending reset
+	differingDefaults statement.Options  // options whose defaults differ between connection and owner
 	needsReset        bool               // the next message must carry the reset bit
 	needsCleaning     bool               // the bucket must run backend.Conn.Clean when it gets the connection
 	neutral           bool               // the connection logged in to a database other than its owner's
 	pendingLevel      uint8              // an isolation level that is still to be set on the server; 0: none
-	spare             deferred.Spare     // see spare.go
-	ahead             setupAhead         // valid while conn.Session.Unread is set
+	spare             deferred.Spare     // a transaction begun in advance; see spare.go
+	ahead             setupAhead         // the setup sent in advance; valid while conn.Session.Unread is set
 	checkouts         checkouts
 }
 
@@ -74,8 +74,8 @@ func Of(c *backend.Conn, statements *prepared.Store) *Session {
 	return s
 }
 
-// Claim makes a client the owner, and requires a reset if another owner has used the session. want are
-// the settings that the client's request needs.
+// Claim makes a client the owner, and requires a reset if another owner has used the session. want
+// holds the settings that the client's request needs.
 func (s *Session) Claim(o Owner, want *statement.Settings) {
 	c := s.conn
 	resumed := c.Session.Owner == o.ID && s.owner.User == o.User
@@ -100,14 +100,14 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 	o.Values.TakeOver(&s.Values)
 }
 
-// SetUser records that the owner's own reset reaches this session.
+// SetUser updates Owner.User when the client's own reset is sent to this session.
 func (s *Session) SetUser(user uint32) { s.owner.User = user }
 
 // Neutral reports whether the connection has logged in to backend.NeutralDatabase instead of its
 // owner's database.
 func (s *Session) Neutral() bool { return s.neutral }
 
-// Routed reports whether the connection is neutral, and its server is one of several.
+// Routed reports whether the connection logged in to the neutral database on one of several servers.
 func (s *Session) Routed() bool { return s.conn.Key.Server != "" }
 
 // Has reports whether the session has exactly these settings, with no reset due.
@@ -174,8 +174,8 @@ func (s *Session) Report(t tds.Token, body []byte) error {
 	return nil
 }
 
-// Detach updates the connection's fields that the bucket reads, and returns the state in which to
-// release it: how, or Used (clean it) or Broken (close it) if the session requires that.
+// Detach updates the connection's fields that the bucket reads, and returns the state in which to release it.
+// That is the proposed state (how), or Used (clean it) or Broken (close it) if the session requires that.
 func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 	shared := &s.conn.Session
 	shared.Transaction = s.spare.Descriptor

@@ -23,7 +23,7 @@ type server struct {
 	receivedBatches []string // "reset: " precedes a batch with the reset bit
 	replies         [][]byte // the tokens of each response; nil: no response until an attention
 	buffer          []byte
-	omitsResetAck   bool // it does not acknowledge resets
+	omitsResetAck   bool // the server does not acknowledge resets
 	ended           []error
 }
 

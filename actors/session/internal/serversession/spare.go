@@ -28,17 +28,17 @@ func (l *Login) BeginsSpares() bool {
 	return l.Format.Version.AtLeast(tds.V72) && !l.Traits.Silent && !l.Traits.Leaves() && !l.Traits.Uncounted
 }
 
-// Spare returns the spare transaction. Its descriptor is 0 if there is none.
+// Spare returns the transaction that was begun in advance. Its descriptor is 0 if there is none.
 func (s *Session) Spare() deferred.Spare { return s.spare }
 
-// TakeSpare returns the spare transaction, and transfers it to the owner.
+// TakeSpare returns the transaction that was begun in advance, and transfers it to the owner.
 func (s *Session) TakeSpare() (spare deferred.Spare) {
 	spare, s.spare = s.spare, deferred.Spare{}
 	return spare
 }
 
-// noteSpare records what a response reports about the spare transaction. sent marks when the request
-// was sent.
+// noteSpare records whether a response began or ended the spare (pre-started) transaction. sent
+// marks when the request was sent.
 func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
 	switch t := &result.Transaction; {
 	case t.Opened():
@@ -48,7 +48,7 @@ func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
 	}
 }
 
-// DropSpare rolls back the spare transaction, if there is one.
+// DropSpare rolls back the transaction that was begun in advance, if there is one.
 func (l *Link) DropSpare() error {
 	s := l.Session
 	if s.spare.Descriptor == 0 {
@@ -64,8 +64,8 @@ func (l *Link) DropSpare() error {
 	return err
 }
 
-// dropSpareBefore calls DropSpare, unless q carries the spare transaction's descriptor. Only a batch
-// that rolls the transaction back does so.
+// dropSpareBefore calls DropSpare before q is sent, unless q itself rolls the transaction back. Only
+// such a batch carries that transaction's descriptor.
 func (l *Link) dropSpareBefore(q *query.Request) error {
 	spare := l.Session.spare.Descriptor
 	if spare == 0 {

@@ -23,7 +23,7 @@ func (l *Link) VerifyReset() error {
 		err = s.conn.VerifyCleanup(result.Payload)
 	}
 	if err != nil {
-		s.RequireReset() // a cancelled batch proves nothing
+		s.RequireReset() // a cancelled batch does not confirm the reset
 		return err
 	}
 	s.settings = statement.Settings{}

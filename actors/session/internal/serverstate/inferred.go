@@ -7,8 +7,8 @@ import "sluice.internal/sluice.git/actors/statement"
 // and each value would then have to be restored at every checkout.
 //
 // When the server reports that the options are as at login again, these values are dropped. That is
-// correct whichever options the report covers. A covered option has the login's value, and a change of
-// any other could only be known from the client's SQL, which Changed records.
+// correct even if the report covers only some options. A covered option has the login's value. A
+// change of any other option is detected only from the client's SQL, and Changed records it.
 type Inferred uint16
 
 // readableFlags are the options that SESSIONSTATE id 0 is assumed to cover.

@@ -69,7 +69,7 @@ func NewTracker(features []tds.Feature) Tracker {
 	var t Tracker
 	for _, f := range features {
 		if f.ID == tds.FeatureSessionRecovery {
-			t.login, _ = tds.DecodeSessionStates(f.Data) // if they cannot be decoded, every change is read back
+			t.login, _ = tds.DecodeSessionStates(f.Data) // if the states cannot be decoded, every change is read back
 		}
 	}
 	return t
@@ -95,7 +95,7 @@ func (t *Tracker) Reset() {
 // Clear records that the session is back in its login state.
 func (t *Tracker) Clear() { t.changes, t.unverified = t.changes[:0], 0 }
 
-// Pending reports whether Check has anything to do.
+// Pending reports whether any reported change or unverified option awaits Check.
 func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.unverified != 0 }
 
 // Check returns the client's settings, given the predicted ones, and forgets the reports. The
@@ -143,7 +143,7 @@ func (t *Tracker) atLogin(c change) (same, listed bool) {
 	return i >= 0 && bytes.Equal(t.login[i].Value, c.value), i >= 0
 }
 
-// unexplained returns the options to forget for a state that ReadBack does not return.
+// unexplained returns the options to mark as unknown after a reported change that cannot be read back.
 func (t *Tracker) unexplained(c change, predicted *statement.Settings) statement.Options {
 	states := func(o statement.Options) bool {
 		return statement.Settings{}.Adopt(*predicted, o) != statement.Settings{}
@@ -160,7 +160,8 @@ func (t *Tracker) unexplained(c change, predicted *statement.Settings) statement
 		if !states(1 << statement.DeadlockPriority) {
 			return 1 << statement.DeadlockPriority
 		}
-	// An unrecoverable state pins by itself. A state that the login did not list is not a setting.
+	// An unrecoverable state already pins the client. A state that the login response did not list
+	// is not a setting.
 	case c.recoverable && listed && !states(unlisted):
 		return 1 << statement.OtherOption
 	}

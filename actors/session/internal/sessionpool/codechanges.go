@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients
-// rely: when the response ends, and again when the transaction does.
+// changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients rely.
+// It reports once when the response ends, and again when the transaction ends.
 type changeWatch struct {
 	// carried is the scanner's state in the middle of a request, else nil. The goroutine that reads
 	// the client owns it.
@@ -63,7 +63,7 @@ func (w *changeWatch) scanRequest(c *client.Conn, packets []byte) {
 	}
 }
 
-// otherDatabases returns the databases that a request of one packet changes by name.
+// otherDatabases returns the databases that a single-packet request names and changes.
 func otherDatabases(packet []byte, version tds.Version) []string {
 	payload := packet[tds.HeaderSize:]
 	headers, err := tds.DecodeAllHeaders(payload, version)
@@ -102,9 +102,9 @@ func (w *changeWatch) recordDatabase(database string) {
 	}
 }
 
-// onResponseEnd is called before the client gets the end of a response. last means that no other request
-// is outstanding, changed that the server has announced the beginning or end of a transaction, and
-// ended that a COMMIT or ROLLBACK has run, perhaps a nested one.
+// onResponseEnd is called before the client gets the end of a response. last means that no other
+// request is outstanding. changed means that the server has announced the beginning or end of a
+// transaction. ended means that a COMMIT or ROLLBACK has run, perhaps a nested one.
 func (w *changeWatch) onResponseEnd(c *client.Conn, last, changed, ended bool) {
 	p := w.pending.Load()
 	if p == nil {

@@ -20,10 +20,10 @@ const (
 	switching          // ENABLE or DISABLE
 	permission         // GRANT, DENY or REVOKE
 	restoring          // RESTORE
-	table              // a definition of a table, whose name follows
+	table              // CREATE, ALTER or DROP TABLE; the table's name follows
 )
 
-// pack returns the last eight letters of a word as ddlWords keeps them.
+// pack packs the last eight letters of a word into the format of ddlWords.word.
 func pack(word string) (packed uint64) {
 	for i := range len(word) {
 		packed = packed<<8 | uint64(word[i])

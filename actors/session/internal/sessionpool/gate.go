@@ -11,20 +11,21 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request that waits at the gate (see package client) is taken out of the client's buffer, so that
-// the second goroutine can read what follows. That goroutine only reports an attention or a
-// disconnect, and handles it once the request has been sent or dropped.
+// A request that waits at the pause gate (see package client) is moved out of the client's buffer, so
+// that the watcher goroutine can read further messages. The watcher only signals an attention or a
+// disconnect at first, and handles it once the request has been sent or dropped.
 
 const resetBits = tds.StatusReset | tds.StatusResetSkipTran
 
-// checkGate returns the verdict on a request that may not run now, or the error that ends the session.
+// checkGate returns the pause gate's verdict on a request that may not run now, or the error that ends
+// the session.
 func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	h, v := &m.Header, p.format.Version
 	if p.pendingReset != 0 && h.Type != tds.PacketBulkLoad {
 		h.Status |= p.pendingReset
 		m.Packet[1], p.pendingReset = byte(h.Status), 0
 	}
-	if !m.Begins { // the connection passes on a pipelined request only while the gate is open
+	if !m.Begins { // a pipelined request gets here only while the pause gate is open
 		return nil, nil
 	}
 	payload, open := m.Packet[tds.HeaderSize:h.Length], p.conn.Transaction() == client.OpenTransaction
@@ -52,8 +53,8 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
 }
 
-// heldRequest is the client.Input of a request that has waited at the gate. It returns the buffered
-// packets first, and then reads from the client.
+// heldRequest is the client.Input of a request that has waited at the pause gate. It returns the
+// buffered packets first, and then reads from the client.
 type heldRequest struct {
 	client.Input
 	packets []byte
@@ -114,8 +115,8 @@ func (p *Pool) input() client.Input {
 	return p.conn.Wire.Input()
 }
 
-// awaitHeld makes the second goroutine wait until no request is held. If cancel is set, the held
-// request is canceled.
+// awaitHeld blocks the watcher goroutine until the request at the pause gate has been sent or dropped.
+// If cancel is set, that request is canceled.
 func (p *Pool) awaitHeld(cancel bool) {
 	r := p.held.Load()
 	if r == nil {
@@ -133,8 +134,8 @@ func (p *Pool) releaseHeld() {
 	}
 }
 
-// stopAtGate serves a request that may not run now. It returns true if this goroutine is to read
-// the client again.
+// stopAtGate delays or refuses a request that the pause gate has stopped. It returns true if this
+// goroutine must resume reading from the client.
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
 	r := &heldRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
 	p.mu.Lock()
@@ -142,7 +143,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	p.mu.Unlock()
 	p.held.Store(r)
 	defer func() {
-		if p.held.Load() == r { // otherwise the second goroutine may already be serving another request
+		if p.held.Load() == r { // otherwise the watcher goroutine may already be serving another request
 			p.releaseHeld()
 		}
 	}()
@@ -169,8 +170,8 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	return p.forwardRequest(m)
 }
 
-// dropHeld ends the exchange of a request that is not sent: with an error, or without one because
-// the client has cancelled it or left.
+// dropHeld ends a paused request without sending it to the server. The client gets an error, unless it
+// has cancelled the request or disconnected.
 func (p *Pool) dropHeld(m client.Message, r *heldRequest, why *refusal.Error) (again bool) {
 	typ, c := m.Header.Type, p.conn
 	if why == nil && (c.Closed() || c.Left()) {

@@ -17,12 +17,12 @@ import (
 // counts as open.
 type legacyTransaction struct {
 	depth    uint16
-	outer    uint16 // depth before the current statement of the batch, or the current RPC
+	outer    uint16 // transaction depth before the current batch statement or RPC
 	implicit bool   // IMPLICIT_TRANSACTIONS may be on, under which no token shows a BEGIN
 	saved    bool   // the transaction may have a savepoint
-	mayWrite bool   // the request calls code that may write, which NOCOUNT hides
-	named    bool   // the request may roll back to a name
-	guarded  bool   // the request ends the transaction if there is one, and has not done so yet
+	mayWrite bool   // the request calls code that may write; NOCOUNT would hide such writes
+	named    bool   // the request may roll back to a savepoint or a named transaction
+	guarded  bool   // the request's IF @@TRANCOUNT > 0 COMMIT or ROLLBACK has not run yet
 }
 
 // Commands in DONE tokens.

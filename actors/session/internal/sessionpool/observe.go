@@ -22,8 +22,8 @@ type Observing struct {
 	Judge    statement.Judge // if Judge.Code is set, Calls counts procedure calls
 	Requests func(app string) client.Counter
 	Pins     func(app string, r statement.Reason) client.Counter
-	Unpooled func(app, reason string) client.Counter // clients that would not be pooled at all
-	Calls    func(app string) client.Counter         // clients that have called stored procedures
+	Unpooled func(app, reason string) client.Counter // counts clients that would not be pooled at all
+	Calls    func(app string) client.Counter         // counts clients that have called stored procedures
 	Silenced statement.ReasonSet                     // the reasons that are not counted
 
 	Recorder *readiness.Recorder // nil: only the counters are kept
@@ -33,7 +33,7 @@ type Observing struct {
 	//
 	// Deprecated: set IdentityHold.
 	Linger time.Duration
-	// StoredCode replaces Judge.Code while it has the bucket's login; it may be nil.
+	// StoredCode replaces Judge.Code while it can read code with the bucket's own login. It may be nil.
 	StoredCode *storedcode.Library
 	// Code is used if StoredCode is nil.
 	//
@@ -56,7 +56,7 @@ type observer struct {
 	config   *Observing
 	conn     *client.Conn
 	app      string
-	unpooled string // see Login; such a client's requests are not analyzed
+	unpooled string // why the client would not be pooled; if set, its requests are not analyzed
 
 	mu       sync.Mutex
 	record   *readiness.Client
@@ -66,7 +66,8 @@ type observer struct {
 	code     observedCode
 	prepared observedStatements
 	running  bool
-	// onlyBegun is client.EmptyTransaction for TDS 7.1, where the connection does not track that.
+	// onlyBegun means that nothing has run in the open transaction. It is needed for TDS 7.1,
+	// where the connection does not track client.EmptyTransaction.
 	onlyBegun bool
 	closed    bool
 	timer     *time.Timer // calls wake
@@ -125,11 +126,11 @@ func (w *observer) conclude(o statement.Outcome) {
 	if r.analyzed {
 		x.Verdict, x.Cursor = &r.verdict, w.concludeHandles()
 		if pinsFor(&r.verdict, statement.SessionContext) || pinsFor(&r.verdict, statement.SetOption) {
-			r.cost.Queries++ // for the query that reads the state back
+			r.cost.Queries++ // transaction pooling would read the state back
 		}
 	}
 	if w.state.Apply(&x) {
-		r.cost.Queries++ // for the query that saves the values
+		r.cost.Queries++ // transaction pooling would save values such as @@IDENTITY
 	}
 	if r.analyzed {
 		w.noteCode(&r.verdict)
@@ -140,7 +141,7 @@ func (w *observer) conclude(o statement.Outcome) {
 	w.publish()
 }
 
-// wake is called at the end of the identity hold, and of a lookup.
+// wake is called when the identity hold or a stored-code lookup ends.
 func (w *observer) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -168,7 +169,7 @@ func (w *observer) publish() {
 	if w.running || w.closed {
 		return
 	}
-	if hold, _ := w.state.Rest(w.conn.Age()); hold.Wakes { // must come first, because a lookup may need the timer sooner
+	if hold, _ := w.state.Rest(w.conn.Age()); hold.Wakes { // must precede readCode, which may set an earlier timer
 		w.timer.Reset(hold.After)
 	}
 	w.readCode()
@@ -185,7 +186,7 @@ func (w *observer) publish() {
 		}
 	}
 	w.counted = reasons
-	// State that begins and ends inside a transaction costs no connection.
+	// A pin that begins and ends inside a transaction does not keep the connection any longer.
 	switch {
 	case len(causes) > 0 && rest.Reason == clientstate.Pinned:
 		w.record.Set(readiness.Pinned, causes)
@@ -203,7 +204,7 @@ func (w *observer) publish() {
 func objectOf(p statement.Pin) string {
 	switch p.Reason {
 	case statement.TempTable, statement.GlobalTemp, statement.SetOption, statement.IdentityInsert, statement.UnseenCode:
-		name, _, _ := strings.Cut(p.Name, "; ") // a remedy may follow
+		name, _, _ := strings.Cut(p.Name, "; ") // drop any advice that follows the name
 		return name
 	}
 	return ""

@@ -30,7 +30,7 @@ type Login struct {
 	// Unpooled is the reason why transaction pooling would not pool this login, or "" if it would.
 	Unpooled string
 
-	// The state of a relayed login, guarded by Pool.mu.
+	// These fields hold the state of a relayed login. Pool.mu guards them.
 	token  []byte // the client's Entra ID token message
 	finish func() // callback of a Finish call, deferred until Pool.opening is false
 }
@@ -59,11 +59,11 @@ type Pool struct {
 	held atomic.Pointer[heldRequest] // the request that waits at the pause gate, or is being sent after that wait
 
 	mu            sync.Mutex
-	backend       *backend.Conn      // from the lease, or dialed within its slot
+	backend       *backend.Conn      // the lease's pooled connection, or a dedicated one opened in its slot
 	unanswered    packets.Unanswered // the messages that the server has not answered yet
 	handles       *handleShapes      // nil until the client prepares a statement
 	laterMessages uint8              // number of further client messages since the exchange began
-	busy          bool               // the login or an exchange is in progress, and its reader notices a dead server
+	busy          bool               // a login or exchange is in progress, so its reader will detect a lost server
 	sent          bool               // the server has the whole request that began the exchange
 	onlyBegins    bool               // the last request does nothing but begin a transaction
 	outOfSync     bool               // an attention was sent with several requests outstanding, so it is unknown which it cancelled
@@ -72,7 +72,7 @@ type Pool struct {
 	used          bool               // something was sent to the backend
 	succeeded     bool               // at least one request has succeeded
 	failed        bool               // at least one request has failed
-	opening       bool               // a relayed login holds a socket that Close cannot reach; implies login != nil
+	opening       bool               // a relayed login is opening a socket that Close cannot close; implies login != nil
 	closed        bool
 	legacy        legacyTransaction // used only before TDS 7.2
 	prior         priorState

@@ -44,7 +44,7 @@ func dialedAddress(name string) (to tds.Routing, ok bool) {
 	return tds.Routing{Server: host, Port: uint16(n)}, err == nil && n != 0 && host != ""
 }
 
-// withRouting returns a login response with every server address replaced by the argument to.
+// withRouting returns a login response with every server address replaced by the given address.
 func withRouting(payload []byte, v tds.Version, to tds.Routing) (out []byte, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)

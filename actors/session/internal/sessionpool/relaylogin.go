@@ -37,7 +37,7 @@ type loginRelay struct {
 	challenged         bool         // the client has received an SSPI message, which binds its security context to that server
 	usesCachedRedirect bool         // the login uses the cached redirect target of an earlier login
 	redirectResponse   tds.Message  // the response with the redirect
-	pendingResponse    *tds.Message // response to a login with from.Credential, not processed yet
+	pendingResponse    *tds.Message // unprocessed response to a login that used Login.Credential
 }
 
 func (p *Pool) relayLogin(from *Login) {
@@ -50,7 +50,7 @@ func (p *Pool) relayLogin(from *Login) {
 	}
 	r := loginRelay{Pool: p, from: from, search: p.lease.Target.Search(from.Login7)}
 	if err := r.run(ctx); err != nil {
-		if r.usesCachedRedirect { // the routing may have changed
+		if r.usesCachedRedirect { // the cached redirect may be out of date
 			p.lease.Target.Redirects().Set(from.Login7, nil)
 		}
 		p.endRelay(err)
@@ -94,7 +94,7 @@ func (r *loginRelay) run(ctx context.Context) error {
 			r.lease.Freed()
 			return r.relayFailed(err)
 		}
-		r.lease.Opened(nil) // if the slot is lost from now on, ctx ends the next dial
+		r.lease.Opened(nil) // no socket to abort now; losing the slot cancels the next dial through ctx
 		if by = (time.Time{}); to == nil {
 			address = r.begin()
 		} else {
@@ -192,12 +192,13 @@ func (r *loginRelay) read(conn *backend.Conn, timeout time.Duration) (tds.Messag
 	_ = conn.Net.SetReadDeadline(time.Now().Add(timeout))
 	m, err := tds.ReadMessage(conn.Net, nil, tds.MaxLogin7Payload)
 	if err == nil { // after an error, keep the deadline: a close may have set it
-		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last leg immediately
+		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last login message immediately
 	}
 	return m, err
 }
 
-// reopen takes the connection back from the session. It returns false if the session has ended.
+// reopen takes ownership of the connection back from the session, so that the login can try another
+// server. It returns false if the session has ended.
 func (p *Pool) reopen() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

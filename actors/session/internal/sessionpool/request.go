@@ -29,7 +29,7 @@ func (p *Pool) Receive(m client.Message) bool {
 	return p.forwardRequest(m)
 }
 
-// forwardRequest forwards a request that has passed the gate.
+// forwardRequest forwards a request that has passed the pause gate.
 func (p *Pool) forwardRequest(m client.Message) bool {
 	h := m.Header
 	// Some drivers send their next request right after an attention. The protocol allows pipelining in
@@ -176,16 +176,17 @@ func (p *Pool) recordStatement(s client.Statement, began time.Time, onlyBegins b
 	p.conn.Running(s, began)
 }
 
-// forward sends a client message to the server, and returns false on failure. If awaits is set,
-// this goroutine reads the response next, and Sent is called. overlaps means that another goroutine
-// is reading a response.
+// forward sends a client message to the server, and returns false on failure. If awaits is true, this
+// goroutine reads the response next, and Pool.Sent is called. overlaps means that another goroutine is
+// reading a response.
 func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 	typ, in := h.Type, p.input()
 	p.words.begin(h.Status)
 	for {
 		p.conn.Wire.CountPacket(h.Type)
 		if h.Type == tds.PacketAttention && typ.IsRequest() {
-			// The client abandons an unfinished message. One acknowledgement covers it and the attention.
+			// The client cancels an unfinished message. The server sends one acknowledgement for both
+			// the message and the attention.
 			client.Inc(p.conn.Bucket().Metrics.Cancels)
 			p.mu.Lock()
 			p.noteAttention(false)
@@ -256,7 +257,7 @@ func (p *Pool) Sent() {
 // it. While another goroutine relays a response, only that goroutine may write to the client.
 func (p *Pool) sendFailed(whole, overlaps bool, err error) {
 	if overlaps {
-		p.backend.Abort() // wakes the reader
+		p.backend.Abort() // unblocks the goroutine that reads the response
 		return
 	}
 	if !whole && !p.conn.Closed() {

@@ -155,7 +155,7 @@ func (f *follower) Sent() (done, again bool) {
 		p.mu.Unlock()
 		return false, false
 	}
-	p.outOfSync = p.outOfSync || p.dead || len(p.server.Buffered()) > 0 // unsolicited bytes
+	p.outOfSync = p.outOfSync || p.dead || len(p.server.Buffered()) > 0 // buffered bytes are unsolicited
 	p.busy, p.sent = false, false
 	seen, unsure, dead, discard := p.laterMessages, p.outOfSync, p.dead, p.discard
 	p.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The input is the end of an RPC response, in the form that servers send.
+// The test input is the end of an RPC response, in SQL Server's format.
 func TestRowsAndHandleOfACall(t *testing.T) {
 	handle := func(name string, n byte) []byte {
 		return tds.ReturnValue{Name: name, Status: 1, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}, Value: []byte{4, n, 0, 0, 0}}.Append(nil, tds.V74)

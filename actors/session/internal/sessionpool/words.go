@@ -29,7 +29,7 @@ const (
 
 func (w *wordWatch) has(what uint32) bool { return w.found.Load()&what != 0 }
 
-// Each name has one underscore.
+// Each of these names has exactly one underscore, which scan searches for.
 const (
 	contextName   = "session_context"
 	insertName    = "identity_insert"
@@ -89,8 +89,8 @@ func index(b []byte, c byte, from int) int {
 	return -1
 }
 
-// hasName reports whether name occurs in b with name[mark] at b[at]. It ignores case, and
-// accepts one or two bytes per letter.
+// hasName reports whether b contains name, aligned so that name[mark] falls on b[at]. It ignores
+// case, and accepts one or two bytes per letter.
 func hasName(b []byte, at int, name string, mark int) bool {
 	if from := at - 2*mark; from >= 0 && utf16word.HasPrefix(b[from:], name) {
 		return true

@@ -26,7 +26,7 @@ func LogsStatement(l *Limits) bool {
 type Elapsed struct {
 	Idle        time.Duration
 	Running     time.Duration // time since the server received the whole request
-	Transaction time.Duration // counts only a transaction in which something has run
+	Transaction time.Duration // age of the transaction; 0 if nothing has run in it
 	Age         time.Duration
 	Stalled     time.Duration // time since the last data of an unfinished request
 	Unread      time.Duration // time since the client last accepted a part of a pending response
@@ -43,11 +43,11 @@ type Client struct {
 // Action is the action to take when a timeout expires.
 type Action uint8
 
-// The actions.
+// The values of Action.
 const (
 	None      Action = iota
 	Drain            // disconnect outside a transaction
-	RollBack         // take the backend away from an idle client
+	RollBack         // roll back an idle client's transaction, and release its backend
 	Interrupt        // disconnect now
 	Cancel           // cancel the running request, and disconnect after its response
 )
@@ -66,14 +66,15 @@ func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	if stall := l.stalled(c.Elapsed); stall != 0 && action != RollBack {
 		return Decision{Interrupt, stall, "the client stopped sending in the middle of a request"}
 	}
-	idle := Limits{IdleTransaction: l.IdleTransaction, ClientIdle: l.ClientIdle} // Query already counts this time
+	// The query timeout already covers this time.
+	idle := Limits{IdleTransaction: l.IdleTransaction, ClientIdle: l.ClientIdle}
 	if stall := idle.stalled(Elapsed{Stalled: c.Unread, Transaction: c.Transaction}); stall != 0 {
 		return Decision{Interrupt, stall, "the client stopped reading its result"}
 	}
 	return Decision{Action: action, Cause: cause}
 }
 
-// action returns the action for an expired timeout. by is the time since it expired.
+// action returns the action for an expired timeout. The second argument is the time since it expired.
 func (c *Client) action(cause refusal.Cause, by, grace time.Duration) Action {
 	switch {
 	case cause == 0, cause == refusal.SessionExpired && c.Enforced:

@@ -24,7 +24,7 @@ func (t *trial) prepare() {
 	const forwardOnly, readOnly = 4, 1
 	r, cursor := t.call(&handles, tds.ProcCursorPrepExec, output(), output(), t.text(""), t.text("SELECT 1 AS n"), integer(forwardOnly), integer(readOnly), output())
 	if r.Error != nil || cursor == 0 {
-		return // a client cannot prepare cursors either
+		return // clients cannot prepare cursors on this server either
 	}
 	t.runStep("a prepared cursor", func() {
 		reset()

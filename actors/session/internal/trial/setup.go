@@ -76,8 +76,8 @@ func (t *trial) attention() {
 	t.expect("after the cancel", "SELECT 1", "1")
 }
 
-// eachWrapping calls step as for an ordinary client, and then as for one with IMPLICIT_TRANSACTIONS ON,
-// whose queries are wrapped so that they leave no transaction open.
+// eachWrapping calls step twice: with default settings, and with IMPLICIT_TRANSACTIONS ON. In the
+// second case the node wraps its queries, so that they leave no transaction open.
 func (t *trial) eachWrapping(step func(*statement.Settings)) {
 	step(&t.state.Settings)
 	if t.login.Traits.Leaves() || t.login.Traits.Uncounted || !t.attempt("SET IMPLICIT_TRANSACTIONS ON") {

@@ -19,7 +19,7 @@ func (t *trial) deferBegin(m tds.TransMgr) *deferred.Transaction {
 	return &tran
 }
 
-// eachEnd starts two transactions with begin. Like a driver, it commits one and rolls back the other.
+// eachEnd calls begin twice. Like a driver, it commits one transaction and rolls back the other.
 func (t *trial) eachEnd(begin func() *deferred.Transaction) {
 	for _, end := range []struct {
 		name string

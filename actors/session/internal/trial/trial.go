@@ -84,7 +84,7 @@ type trial struct {
 
 	timings  *roundtrip.Timings
 	began    time.Time // when the current request began
-	asClient bool      // the current request is the client's
+	asClient bool      // the current request simulates the client, not the node
 	err      error
 }
 
@@ -186,7 +186,7 @@ func (t *trial) scalar(r query.Result) (string, error) {
 	return tds.ScalarText(r.Payload, t.conn.Version, false)
 }
 
-// runStep runs step, and labels the trial's first error with what if it occurs in that step.
+// runStep calls step. If the trial's first error occurs there, runStep adds the given label to it.
 func (t *trial) runStep(what string, step func()) {
 	if t.err != nil {
 		return

@@ -21,7 +21,7 @@ type checkout struct {
 	r *request
 }
 
-// acquire passes the gate and waits for stored code to be read. It then resumes the client's last
+// acquire waits for any pause to end, and for stored code to be read. It then resumes the client's last
 // lease if no other client has needed it, or else asks the bucket for a backend and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
@@ -52,7 +52,7 @@ func (w checkout) acquire() txstate.Decision {
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
-		r.decideNeeds() // other clients' requests may have shown meanwhile that this client needs its own login values
+		r.decideNeeds() // during the wait, other clients may have shown that login values must match
 	}
 	r.watchClient(now)
 	if g.Lease == nil {
@@ -81,7 +81,7 @@ func (w checkout) requestBackend(req *bucket.Request, assumed statement.LoginVal
 // send sends the bucket a request whose login fields are already set, and waits for the reply.
 func (w checkout) send(req *bucket.Request) bucket.Grant {
 	c := w.c
-	if req.Trusted { // a login to another server negotiates again
+	if req.Trusted { // not set for a login to another server, which negotiates features again
 		req.Negotiated = c.login.answer.Value().features
 	}
 	c.conn.Charge(req)
@@ -169,7 +169,7 @@ func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 type acquisition struct {
 	request *bucket.Request
 	owner   client.Owner
-	refused *refusal.Error // why the wait was aborted; guarded by control
+	refused *refusal.Error // why the wait was aborted; guarded by control.mu
 
 	replied      atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
 	grant        bucket.Grant

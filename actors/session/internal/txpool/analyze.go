@@ -98,8 +98,8 @@ func (r *request) analyzeBeginning(j statement.Judge) {
 // One pass over an RPC request serves both the analyzer and package prepared. The buffered part is
 // parsed before a backend is acquired, and the rest of a long request while it is forwarded.
 
-// readCalls parses the buffered part of an RPC request for the analyzer and for rpc. rpc is nil if the
-// request has been parsed before.
+// readCalls parses the buffered part of an RPC request for the analyzer, and records its prepared
+// statement calls in rpc. rpc is nil if the request has been parsed before.
 func (r *request) readCalls(j statement.Judge, rpc *prepared.Request) {
 	j.Prepared = r
 	r.beginScan(j, statement.RPCBody)

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file connects package deferred to requests.
+// This file defers a client's BEGIN TRANSACTION until its first statement, using package deferred.
 
 // transactionRequest parses a request that only begins or ends a transaction. ok is false if the
 // request does anything else.
@@ -148,9 +148,9 @@ func (w preparation) canAdopt() bool {
 	return w.c.tran.Fits(w.s.Spare()) && !w.r.msg.reset && w.s.Has(want) && w.c.canUsePlainBegin(want)
 }
 
-// beginsDeferred reports whether the request begins the client's deferred transaction at the
-// server. A driver's query for type information does not, or a client that has only connected
-// would hold a connection.
+// beginsDeferred reports whether the request begins the client's deferred transaction at the server. A
+// driver's query for type information does not begin it. Otherwise a client would hold a backend just
+// by connecting.
 func (w preparation) beginsDeferred() bool {
 	r := w.r
 	switch {

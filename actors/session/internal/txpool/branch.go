@@ -14,7 +14,7 @@ import (
 // branch serves the second one: a separate Client, with the client's login and settings, that lasts
 // for one request.
 
-// changesData are the effects of requests that write, which no later request may overtake.
+// changesData are the effects of requests that write. No later request may start before such a request ends.
 const changesData = statement.Writes | statement.Identity | statement.Inserts | statement.BatchIdentity | statement.Private
 
 // allowsBranches reports whether the request leaves both data and the session unchanged.
@@ -43,7 +43,7 @@ func (c *Client) offerBranches(r *request) {
 	}
 }
 
-// stopBranches makes further requests of the client wait for their turn.
+// stopBranches stops further MARS requests of the client from running concurrently.
 func (c *Client) stopBranches() {
 	lane := c.conn.Lane()
 	if lane == nil {
@@ -84,8 +84,8 @@ type branch struct {
 	assumed     statement.LoginValues
 }
 
-// Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the gate:
-// the request then gets its turn on the client's main lane.
+// Acquire implements mars.Branch. It waits neither for other clients' backends nor for a pause to end.
+// The request then waits for its turn on the client's main lane.
 func (b branch) Acquire() *bucket.Lease {
 	c := b.client
 	if c.conn.Pass.Check() != nil {
@@ -154,8 +154,8 @@ func (r *request) fitsBranch(writes bool) bool {
 	return true
 }
 
-// readsLostValue reports whether the request reads an identity value or row count that only a branch's
-// backend had.
+// readsLostValue reports whether the request reads an identity value or row count that was lost with a
+// MARS branch's backend.
 func (r *request) readsLostValue(l *mars.Lost) bool {
 	e := r.effects()
 	return l != nil && (l.Identity && e&(statement.ReadsScopeIdentity|statement.ReadsRemembered) != 0 || l.Count && e&statement.ReadsLast != 0)

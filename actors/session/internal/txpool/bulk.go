@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// After INSERT BULK the server waits for rows although no request is running. A driver whose
-// data source fails sends an attention instead, and the server must get it.
+// After INSERT BULK the server waits for rows although no request is running. A driver whose data
+// source fails sends an attention instead, and the server must receive that attention.
 
 // answerAttention answers an attention that arrived while no request was running.
 func (c *Client) answerAttention() {

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// attention, ClientLost, Cancel and sendAttention may run concurrently with a request. They reach its
-// state only through control.
+// The methods attention, ClientLost, Cancel and sendAttention may run concurrently with a request.
+// They access its state only through Client.control.
 
 // attention handles an attention (cancel) from the client. It forwards the attention if the server has
 // the whole request, and acknowledges it if the client is idle. Otherwise the goroutine that serves

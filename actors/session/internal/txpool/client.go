@@ -32,21 +32,23 @@ type Client struct {
 	owner   ownership
 	control control
 
-	// Only the goroutine that holds owner may use the remaining fields.
-	machine    txstate.Machine // copy of control.machine as of the owner's last step
-	lease      *bucket.Lease   // nil without a backend
-	server     *packets.Conn   // the leased connection
-	resting    *bucket.Lease   // a released lease that can be resumed until another client needs it
-	state      clientstate.State
-	timer      *time.Timer             // wakes the idler; nil until it is first needed
-	habit      *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
-	code       storedcode.Client       // the client's view of the bucket's stored code
-	recovery   *clientrecovery.Session // nil: the client has no session recovery
-	handles    prepared.Handles
-	tran       deferred.Transaction
-	resets     resets
-	sharesFrom uint32 // connection age in seconds from which neutral backends are allowed again; see stopSharing
-	listed     bool   // the client is listed in Settings.Idle
+	// Only the goroutine that has acquired Client.owner may use the remaining fields.
+	machine  txstate.Machine // copy of control.machine as of the owner's last step
+	lease    *bucket.Lease   // nil without a backend
+	server   *packets.Conn   // the leased connection
+	resting  *bucket.Lease   // a released lease that can be resumed until another client needs it
+	state    clientstate.State
+	timer    *time.Timer             // calls idler.onTimer; nil until it is first needed
+	habit    *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
+	code     storedcode.Client       // the client's view of the bucket's stored code
+	recovery *clientrecovery.Session // nil: the client has no session recovery
+	handles  prepared.Handles
+	tran     deferred.Transaction
+	resets   resets
+	// sharesFrom is the connection age, in seconds, from which the client may again use backends that
+	// are shared across databases. See stopSharing.
+	sharesFrom uint32
+	listed     bool // the client is listed in Settings.Idle
 }
 
 // New returns the service of a client whose login the bucket has verified.
@@ -109,7 +111,9 @@ func (c *Client) publishPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
 	d, c.machine = c.control.step(e)
 	switch {
-	case c.machine.Stage() == txstate.Over: // keep the last value: after a timeout, the connection outlives its transaction
+	case c.machine.Stage() == txstate.Over:
+		// Keep the recorded transaction state: after a timeout, the connection outlives its
+		// transaction.
 	case c.machine.Open() || c.state.OutOfStep():
 		c.conn.SetTransaction(client.OpenTransaction)
 	case c.machine.Deferred():
@@ -157,7 +161,7 @@ func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
 		idler{c}.stop()
 		c.handles.Close()
 		c.code.Close()
-		if how == bucket.Unused { // a backend that is still held cannot be unused
+		if how == bucket.Unused { // if the client still holds a backend, it has been used, so close it
 			c.release(bucket.Broken, c.conn.Now())
 		} else {
 			c.release(how, c.conn.Now())

@@ -15,9 +15,9 @@ import (
 )
 
 // This file connects package storedcode to requests. Code is "unread" if the node does not have its
-// definition yet. A request waits for definitions before it acquires a backend. If they are late it
-// may run without them. Its client then keeps the backend until they are read (the unread-code pin;
-// see idle.go).
+// definition yet. A request waits for definitions before it acquires a backend. If the lookup is slow,
+// the request may run without them. Its client then keeps the backend until they are read (the
+// unread-code pin; see idle.go).
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
@@ -61,8 +61,8 @@ func (r *request) mayRunCode() bool {
 	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
 }
 
-// mayTieToBackend reports whether the request may tie the client to its backend, so that statements which v
-// does not cover must run there too.
+// mayTieToBackend reports whether the request may keep the client on its backend, so that later
+// statements, which verdict v does not cover, must run there too.
 func (r *request) mayTieToBackend(v *statement.Verdict) bool {
 	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
 }
@@ -86,9 +86,9 @@ func (r *request) analysisGaps() storedcode.Doubt {
 	return r.client.code.Doubt(v, r.mayTieToBackend(v))
 }
 
-// analysisGapsInRest describes the gaps in verdict v of a long request that has been sent except for its
-// last packet. The request cannot change backends, so this waits for the definitions of stored code
-// that may use a login value which the backend lacks.
+// analysisGapsInRest is analysisGaps for a long request with verdict v, of which all but the last
+// packet has been sent. The request cannot change backends. So if its stored code may use a login value
+// that the backend does not match, this waits for the code's definitions.
 func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 	c := r.client
 	if !r.mayRunCode() {
@@ -118,7 +118,7 @@ func (r *request) awaitLookup(deadline time.Time) error {
 	return nil
 }
 
-// await calls wait. An attention or a disconnect signals stop, as for a queued request.
+// await calls wait, and signals its stop channel if the client sends an attention or disconnects.
 func (r *request) await(wait func(stop <-chan struct{})) error {
 	c := r.client
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
@@ -213,8 +213,8 @@ func (w checkout) admitted() bool {
 	return w.c.code.Admit(unread, clientstate.Admits)
 }
 
-// waitWithBackend is how long a request waits for a lookup before it moves to another backend. The
-// lookup may need the request's connection.
+// waitWithBackend is how long a request that holds a backend waits for a lookup before it moves to
+// another backend. The wait is short, because the lookup may need that connection.
 const waitWithBackend = 250 * time.Millisecond
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
@@ -236,9 +236,9 @@ func (w preparation) updateAnalysis() error {
 	return nil
 }
 
-// readBeforeRunning delays a request that cannot change backends, while stored code that has not
-// been analyzed may use a login value that the backend lacks. All connections may be in this state,
-// so it runs catalog queries that cannot get another connection.
+// readBeforeRunning delays a request that cannot change backends until its stored code is analyzed, if
+// that code may use a login value that the backend does not match. Every connection may be held by such
+// a request, so it also runs catalog queries that cannot get another connection.
 func (w preparation) readBeforeRunning() error {
 	c, r := w.c, w.r
 	awaits := func() bool {

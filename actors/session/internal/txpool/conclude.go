@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// conclusion is the step after a response has been read completely, and before the client gets its
-// last packets. It passes the response to the client's state, and runs the queries that the state
-// requires.
+// conclusion is the step after a response has been read completely, and before the client gets its last
+// packets. It passes the response to the client's state, and runs the queries that are needed to
+// determine that state.
 type conclusion struct {
 	clientstate.Conclusion
 	c *Client
@@ -30,9 +30,9 @@ func (r *request) newConclusion() conclusion {
 	}}
 }
 
-// keptLevel returns the isolation level before the request's reset, if reading the level back would
-// show whether resets preserve it, and otherwise 0. The request must set no level, not even the
-// current one.
+// keptLevel returns the isolation level before the request's reset, so that the node can test whether
+// resets preserve it. It returns 0 if no test is needed or possible. A test is impossible if the
+// request sets any level, even the current one.
 func (r *request) keptLevel() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
@@ -48,7 +48,7 @@ func (r *request) keptLevel() uint8 {
 	return a.want.Level()
 }
 
-// conclude runs the step, and returns what to do with the backend.
+// conclude records the session state after the response, and returns what to do with the backend.
 func (w *conclusion) conclude() txstate.Decision {
 	c, r := w.c, w.r
 	c.lease.Conn.Session.Measured(w.Now.Sub(r.run.sent))
@@ -110,7 +110,7 @@ func (w *conclusion) record() {
 	wrote := c.state.Apply(&w.Conclusion)
 	lane.Counted(uint16(c.state.Values().RowCount()))
 	lane.Lost().Ended(wrote)
-	if w.CallsReset() && !w.Failed() && w.OneCall { // else later calls may have prepared statements
+	if w.CallsReset() && !w.Failed() && w.OneCall { // with several calls, a later one may have prepared statements
 		c.handles.Reset()
 	}
 	switch t := &w.Response.Transaction; {
@@ -142,8 +142,8 @@ func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err 
 	return err
 }
 
-// readCode reads stored code that the client ran before it was analyzed, if unread-code pins occupy
-// all connections. No other request can start until the code is read.
+// readCode reads the unanalyzed stored code that the client has run, if unread-code pins occupy all
+// connections. In that case no other request can start until the code is read.
 func (w *conclusion) readCode() error {
 	c := w.c
 	if !c.state.CodeRead(w.Now) || !c.state.RunsCatalogQueries() || !c.state.Values().SurvivesQuery() {

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 )
 
-// control is the only state that other goroutines share with the one that serves a request. Each
-// method is one transition, and none blocks or does I/O beyond setting a deadline.
+// control holds all state that the goroutine serving a request shares with other goroutines. Each
+// method is one state transition. No method blocks or does I/O, except to set a deadline.
 type control struct {
 	mu      sync.Mutex
 	machine txstate.Machine
@@ -24,7 +24,7 @@ type control struct {
 	cancel     bool // an attention was sent or will be, and is not acknowledged yet
 	querying   bool // the message is the node's own query, not the client's request
 	deadline   bool // a read deadline is set on the backend
-	graceGiven bool // the node's query was given time to finish before an attention
+	graceGiven bool // the node's query has had its grace period, and may now be cancelled
 
 	stopped bool // the session's actor has stopped
 	broken  bool // the session has ended, and its backend must be closed
@@ -144,8 +144,8 @@ func (c *control) notRun(stale bool) (txstate.Decision, txstate.Machine) {
 }
 
 // beginQuery records that the node is about to send a query. It returns false if the query would
-// prepare for a request that was cancelled or whose client has disconnected. poll is when the reader
-// must check the client itself; it is zero if another goroutine watches the client.
+// prepare for a request that was cancelled or whose client has disconnected. poll is when the caller
+// must check whether the client has disconnected; it is zero if another goroutine watches the client.
 func (c *control) beginQuery(poll time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,8 +173,8 @@ func (c *control) endQuery() {
 const cancelGrace = time.Second
 
 // queryOverdue decides what to do when reading a query's response reaches its deadline. cancelled
-// means that an attention was already sent. cancel asks for one, and ok is false if the node must stop
-// waiting for the server.
+// means that an attention was already sent. The result cancel asks the caller to send one, and ok is
+// false if the node must stop waiting for the server.
 func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,7 +187,8 @@ func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool)
 		c.graceGiven = true
 	case !cancelled:
 		cancel = true
-	case !m.Left() && (probing || m.Kept() && !m.Free()): // a transaction would be lost with the backend
+	case !m.Left() && (probing || m.Kept() && !m.Free()):
+		// Keep waiting, because closing the backend could lose a transaction.
 		next = time.Time{}
 	default:
 		return false, false

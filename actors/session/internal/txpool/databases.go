@@ -18,17 +18,17 @@ import (
 // With pool.share_databases a client uses neutral backends, which have logged in to
 // backend.NeutralDatabase. Four rules keep its requests in its own database:
 //
-//   - A reset puts a neutral backend in the neutral database, and a request is sent only after
-//     the server has confirmed a USE of the client's.
+//   - A reset puts a neutral backend in the neutral database, and a request is sent only after the
+//     server has confirmed a USE of the client's database.
 //   - A request therefore never carries a reset. The node sends that first, with the USE.
 //   - With failover hosts, the batch with that USE also checks that the server is the database's
 //     primary. The bucket's choice of a server is only a prediction.
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
 //     its own database for a while, and gets the server's response to those logins.
 
-// unsharedFor is how long a client avoids neutral backends after one has failed it. After a
-// database has moved to another listed server, unsharedAfterMove applies, because one login locates
-// the database for all clients.
+// unsharedFor is how long a client avoids neutral backends after a failure on one. The shorter
+// unsharedAfterMove applies if its database has moved to another listed server, because one login
+// locates the database for all clients.
 const (
 	unsharedFor       = time.Minute
 	unsharedAfterMove = 2 * time.Second
@@ -37,14 +37,14 @@ const (
 // never is the value of Client.sharesFrom for a client that has stopped sharing permanently.
 const never = math.MaxUint32
 
-// mayShare reports whether the client may use neutral backends. A branch does not, because it could not
-// fall back to another backend.
+// mayShare reports whether the client may use neutral backends, which are shared across databases. A
+// MARS branch may not, because it could not fall back to another backend.
 func (w checkout) mayShare() bool {
 	c := w.c
 	return !c.conn.Lane().IsBranch() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
 }
 
-// stopSharing makes the client use backends of its own database for a while.
+// stopSharing makes the client use only backends that log in to its own database, for the given duration.
 func (c *Client) stopSharing(while time.Duration, why error) {
 	c.sharesFrom = uint32((c.conn.Age() + while) / time.Second)
 	c.conn.Host().Log.Debug("database cannot use a shared connection; logging in to it directly",
@@ -63,7 +63,8 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	}
 }
 
-// preferNeutral makes a request ask for a neutral backend, if the client may use one.
+// preferNeutral makes a request ask for a neutral backend (one shared across databases), if the client
+// may use one.
 func (w checkout) preferNeutral(req *bucket.Request) {
 	if w.c.login.answer.Value().shareable && w.mayShare() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
@@ -154,8 +155,8 @@ func (w preparation) returnToDatabase() error {
 	return err
 }
 
-// finishReset records that the backend has had the reset which the request asks for. The request is
-// sent without the reset bit, and its response starts with the acknowledgement.
+// finishReset records that the client's reset was already sent separately. The request is sent without
+// the reset bit, and its response starts with the acknowledgement.
 func (w preparation) finishReset() {
 	c, r := w.c, w.r
 	if c.machine.Open() && !r.msg.keepsTransaction() {

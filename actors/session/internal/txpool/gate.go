@@ -14,12 +14,12 @@ import (
 
 // The gate (see package client) delays requests during a pause, and redirects those whose database
 // has moved. A request passes the gate before it asks for a backend, and again when it has one,
-// because it may have been queued for a long time. A branch passes it in Acquire.
+// because it may have been queued for a long time. A MARS branch passes it in Acquire.
 
-// errRequeue withdraws a request from the bucket's queue, so that it passes the gate again.
+// errRequeue withdraws a request from the bucket's queue, so that it is checked for pauses and moves again.
 var errRequeue = &refusal.Error{Cause: refusal.Internal, Detail: "requeued"}
 
-// Requeue makes a request that is queued for a backend pass the gate again.
+// Requeue makes a request that is queued for a backend check again for pauses and moves.
 func (c *Client) Requeue() {
 	if !c.conn.Lane().IsBranch() {
 		c.control.stopWaiting(errRequeue)
@@ -89,13 +89,13 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	return nil, bucket.ErrWithdrawn
 }
 
-// gateError reports that the gate refused a request. The client keeps its backend.
+// gateError reports that the pause gate refused a request. The client keeps its backend.
 type gateError struct{ why *refusal.Error }
 
 func (e gateError) Error() string { return e.why.Error() }
 
-// recheckGate checks the gate for a client that has a backend. It returns errPostponed if the client
-// can release the backend, and then wait or move without it.
+// recheckGate checks again for pauses and moves once the client has a backend. It returns
+// errPostponed if the client can release the backend, and then wait or move without it.
 func (w preparation) recheckGate() error {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBranch() {

@@ -124,8 +124,8 @@ func (r *request) scope() prepared.Scope {
 	return prepared.Scope{Database: r.analysis.want.Database(), Settings: r.analysis.want.Fingerprint()}
 }
 
-// planToken passes a token of the response to the plan, and omits the token if it returns a handle
-// that the client has not asked for.
+// planToken passes a token of the response to the request's prepared.Plan, and omits the token if it
+// returns a handle that the client has not asked for.
 func (f *relayedResponse) planToken(t tds.Token, body []byte, at int) error {
 	if err := f.r.plan.Token(t, body, at); err != nil {
 		return err

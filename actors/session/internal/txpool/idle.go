@@ -162,7 +162,8 @@ func (w idler) GiveWay(since time.Time) {
 	})
 }
 
-// noteHabit records whether a request carries a reset. A connection's first request counts only if it does.
+// noteHabit records in the application's reset history whether a request carries a reset. A
+// connection's first request is recorded only if it carries one.
 func (w idler) noteHabit(r *request, first bool) {
 	idle := w.c.settings.Idle
 	if w.c.habit == nil && idle != nil {
@@ -194,7 +195,8 @@ func (w idler) admit(r *request) {
 		return
 	}
 	reads := r.valuesRequest(r.verdictSoFar())
-	// A request waits for stored code without a backend, unless it reads an earlier request's value.
+	// A request gives up the backend while its stored code is read, unless it needs a value of an
+	// earlier request.
 	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.admitted())
 	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
 		w.wake(clientstate.Displaced)

@@ -21,7 +21,7 @@ import (
 // The node's own queries run over a serversession.Link. During a request they may take as long as
 // the client waits, because they may need a lock. Between requests they have a deadline.
 
-// openLink points a link at the client's backend.
+// openLink initializes l to run the node's queries on the client's backend.
 func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
 	m := c.conn.Bucket().Metrics
 	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), c.server, c.lease.Conn.Answer.PacketSize, walker, by
@@ -104,7 +104,8 @@ const idleQueryTimeout = 5 * time.Second
 
 var errIdleTimeout = errors.New("session: the server did not answer a query in time")
 
-// idleLink runs the node's queries while the client has no request. It is its own supervisor.
+// idleLink runs the node's queries while the client has no request. It also implements
+// serversession.Supervisor for them.
 type idleLink struct {
 	serversession.Link
 	client  *Client

@@ -19,7 +19,7 @@ type Login struct {
 	Key    backend.Key
 	Digest bucket.Digest
 	Match  backend.Match // the rules from which Key was made
-	// Kept identifies the credentials that the bucket keeps until the session ends; 0: none.
+	// Kept is the ID of the credentials that the bucket stores until the session ends; 0: none.
 	Kept uint64
 	// Recovery has the keys that seal the client's state; nil: it gets no session recovery.
 	Recovery recovery.Bound
@@ -30,7 +30,7 @@ type Login struct {
 // moves to another bucket.
 type backendLogin struct {
 	clientstate.Login
-	pending       *Login // nil after Start
+	pending       *Login // the login to answer; nil after Start
 	governor      bucket.Ref
 	digest        bucket.Digest
 	storedLoginID uint64
@@ -42,7 +42,7 @@ type loginResponse struct {
 	features  string // copy of backend.Answer.Negotiated
 	checksum  uint32 // checksum of the login response fields that the client relies on
 	protocol  serversession.Protocol
-	shareable bool // neutral backends can serve this login
+	shareable bool // backends that are shared across databases can serve this login
 }
 
 // recordResponse records the session properties that the server's login response reports.

@@ -71,8 +71,8 @@ func (r *request) readRest(payload []byte, last bool) {
 	}
 }
 
-// checkRest refuses a request that turns out to read a value which its backend lacks. The server
-// has all but the last packet, whose IGNORE bit makes it discard the request (MS-TDS 2.2.1.7).
+// checkRest refuses a long request if its streamed part reads a value that the backend lacks. The last packet
+// has not been sent yet, so setting its IGNORE bit makes the server discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
 	r.run.analysisGaps = r.analysisGapsInRest(&v)

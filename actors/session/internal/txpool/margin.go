@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// willPin reports whether the request is known to leave its client pinned. Stored code that has not
-// been analyzed might not pin, and a bulk load or a transaction ends with the client's operation.
+// willPin reports whether the request is known to leave its client pinned. Unanalyzed stored code does not
+// count, because it might not pin. Nor does a bulk load or a transaction, which is temporary.
 func (r *request) willPin() bool {
 	v := r.verdictSoFar()
 	if !v.Pins() {
@@ -18,7 +18,7 @@ func (r *request) willPin() bool {
 }
 
 // leaveMargin returns errPostponed if the request would pin one of the bucket's last unpinned
-// connections, and the client did not acquire it for a pin.
+// connections, unless the bucket granted that connection for pinning.
 func (w preparation) leaveMargin() error {
 	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.verdictSoFar()) {
 		return nil

@@ -23,7 +23,7 @@ var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
 // message is the buffered part of a client's request.
 type message struct {
 	envelope
-	large *largeBuffer                        // allocated only if the payload exceeds small, because many requests may be queued
+	large *largeBuffer                        // allocated only for a payload above smallPayload, because many requests may be queued
 	small [tds.HeaderSize + smallPayload]byte // room for a header, followed by the payload
 }
 
@@ -38,7 +38,7 @@ type envelope struct {
 	complete          bool          // the client has sent its last packet
 	ignored           bool          // the last packet has the IGNORE bit
 	abandoned         bool          // an attention arrived before the end of the message
-	ackPending        bool          // that attention must be acknowledged after the node's response
+	ackPending        bool          // the interrupting attention must be acknowledged after the node's response
 	reset             bool          // the message asks for a reset
 	hasNodeDescriptor bool          // the message has a transaction descriptor that the node issued
 	start             time.Time     // when the message arrived
@@ -58,7 +58,7 @@ func (m *message) payload() []byte { return m.packet()[tds.HeaderSize:] }
 // body returns the payload after ALL_HEADERS.
 func (m *message) body() []byte { return m.payload()[m.headers.Size:] }
 
-// setPayload replaces the payload with b, starting at offset at. The result is truncated to
+// setPayload replaces the payload from the given offset on with b. The result is truncated to
 // maxBuffered.
 func (m *message) setPayload(at int, b []byte) {
 	if m.large == nil && at+len(b) > smallPayload {

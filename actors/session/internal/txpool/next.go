@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// nextTransaction is a transaction that the client begins in the request that ends another. The
-// server gets only the COMMIT or ROLLBACK. Its response is buffered, so that the node can add the
-// tokens that announce the new transaction.
+// nextTransaction is a transaction that the client begins in the same request that ends the
+// previous one. The server gets only the COMMIT or ROLLBACK. Its response is buffered, so that
+// the node can add the tokens that announce the new transaction.
 type nextTransaction struct {
 	wanted bool
 	tran   deferred.Transaction

@@ -17,9 +17,9 @@ type omissions struct {
 // cut is a byte range to remove from a packet's payload.
 type cut struct{ from, to int }
 
-// omitSessionState omits a SESSIONSTATE token whose body has size bytes and starts at offset at.
+// omitSessionState omits a SESSIONSTATE token, given the size and offset of its body.
 func (o *omissions) omitSessionState(size, at int) {
-	const head = 1 + 4 // type and length
+	const head = 1 + 4 // bytes of the token's type and length fields
 	c := cut{max(at-head, 0), at + size}
 	if at < 0 { // the token began in an earlier packet; omit only the remainder
 		c = cut{0, head + size - o.state}
@@ -38,9 +38,9 @@ func (o *omissions) omitPartialState(w *tds.Walker, n int) {
 	o.cuts, o.state = append(o.cuts, cut{n - tail, n}), o.state+tail
 }
 
-// strip removes the cuts from the packet at b[at:], whose header is h, by shifting the preceding bytes
-// of b[from:] forward. It returns the number of bytes removed. A packet that becomes empty is removed
-// too, unless it ends the message.
+// strip removes the omitted byte ranges from the packet at b[at:], whose header is h, by shifting the
+// preceding bytes of b[from:] forward. It returns the number of bytes removed. A packet that becomes
+// empty is removed too, unless it ends the message.
 func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	if len(o.cuts) == 0 {
 		return 0

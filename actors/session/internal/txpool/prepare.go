@@ -45,12 +45,12 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
 	case err != nil:
 		if errors.Is(err, serversession.ErrSpareUnknown) {
-			c.state.NotAnnounced() // the next backend gets a BEGIN of its own, which every server announces
+			c.state.NotAnnounced() // send a separate BEGIN request next time, which every server announces
 		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
-		// Stale failures do not count against the retry limit. A server error counts, because other
-		// backends would refuse the same settings. State kept from an earlier client does not count.
+		// Stale failures do not count against the retry limit. They include a backend that kept an earlier
+		// client's state. A server error does count, because other backends would refuse the same settings.
 		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.backendIsStale() && !query.IsServerError(err)})
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
@@ -64,7 +64,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 // errPostponed makes a request give its backend back and acquire another.
 var errPostponed = errors.New("session: the request needs another connection")
 
-// preparation is the sequence of steps before a backend gets a request.
+// preparation holds the state of the steps that make a backend ready for a request.
 type preparation struct {
 	c    *Client
 	r    *request
@@ -72,8 +72,8 @@ type preparation struct {
 	link *serversession.Link
 }
 
-// makeReady runs the steps. If answer is not nil, it is the whole response to the request, and
-// rolledBack means that the client's transaction has ended with it.
+// makeReady runs the preparation steps. If answer is not nil, it is the whole response to the request,
+// and rolledBack means that the client's transaction has ended with it.
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
 	if err = w.updateAnalysis(); err == nil {
@@ -114,7 +114,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	return answer, rolledBack, err
 }
 
-// restoreSession gives the backend the client's database and settings, unless the gate stops the request.
+// restoreSession gives the backend the client's database and settings, unless the pause gate stops the request.
 func (w preparation) restoreSession() (answer []byte, err error) {
 	r := w.r
 	if r.run.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.answer.Value().protocol) {
@@ -175,7 +175,7 @@ func (w preparation) restoreSettings() error {
 		return w.link.Apply(s.Plan(want, 0), want, true)
 	}
 	err := w.link.Apply(sql, want, false)
-	if byBegin != 0 { // the BEGIN may not happen
+	if byBegin != 0 { // the BEGIN that would set the isolation level may never be sent
 		s.ForgetLevel()
 	}
 	return err

@@ -2,7 +2,7 @@ package txpool
 
 import "sluice.internal/sluice.git/tds"
 
-// This file puts the updates of package clientrecovery into responses.
+// This file inserts session recovery updates (package clientrecovery) into responses.
 
 // isUnrecoverable reports whether the client's session could not be recovered on a new connection.
 func (c *Client) isUnrecoverable(r *request) bool {
@@ -40,8 +40,8 @@ func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
 	return append(c.recovery.AppendUpdate(tokens[:at], c.isUnrecoverable(r), c.state.Settings(), &c.login.Base), done[:]...)
 }
 
-// mayContainFinalDone reports whether a packet that is not the last of its message may have a part of the
-// final DONE, and so must wait for the next one.
+// mayContainFinalDone reports whether a non-final packet may contain part of the response's final DONE
+// token. Such a packet is withheld until the next one arrives.
 func (f *relayedResponse) mayContainFinalDone(payload []byte) bool {
 	c := f.r.client
 	if c.recovery == nil {

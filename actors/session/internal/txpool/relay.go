@@ -81,7 +81,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 // sendBuffered sends a request that is fully buffered.
 func (r *request) sendBuffered(b []byte) error {
 	server := r.client.server
-	if !server.Asks() { // else Ask checks the backend without another system call
+	if !server.Asks() { // otherwise Ask checks that the backend is alive, which saves a system call
 		if err := r.checkAlive(); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ type relayedResponse struct {
 	translator deferred.Translator
 	held       heldPackets
 	start      time.Time        // when the request was sent
-	last       packets.Held     // the end of the response, from its arrival until sendLast
+	last       packets.Held     // the last packets of the response, withheld until sendLast
 	writtenAt  time.Time        // when the end of the response was written to the client
 	prefixed   bool             // the response must start by reporting that a reset ended a transaction
 	unparsable bool             // the tokens cannot be parsed any more
@@ -203,9 +203,10 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 // resetAcknowledged handles ENVCHANGE 18 (reset acknowledgement), and reports whether it is hidden
 // from the client.
 func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
-	const head = 3 // token and length
+	const head = 3 // bytes of the token's type and length fields
 	r := f.r
-	if !r.msg.keepsTransaction() && !r.ourReset() { // no transaction is open when a backend changes clients
+	// The node's own reset ends no transaction: none is open when a backend changes clients.
+	if !r.msg.keepsTransaction() && !r.ourReset() {
 		f.summary.Transaction.End()
 	}
 	if hidden = r.ourReset() || f.prefixed; hidden && at >= head {

@@ -48,8 +48,8 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 }
 
 // leaveSession readies the server session for its next client. It returns the state in which to
-// release the backend: how, or Used (clean it) or Broken (close it) if the remaining session state
-// requires that.
+// release the backend. That is the proposed state (how), or Used (clean it) or Broken (close it) if
+// the remaining session state requires that.
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	c.code.Vacate()
 	if !c.state.Detach(how == bucket.Used) {
@@ -72,14 +72,14 @@ func (c *Client) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release 
 	return bucket.Release{Session: c.conn.Owner().ID(), Lease: l, How: how}
 }
 
-// checkReleaseError handles the result of sending a release.
+// checkReleaseError handles a failure to send the bucket a release message.
 func (c *Client) checkReleaseError(err error) {
 	if err != nil { // the bucket reclaims the leases of a stopped actor
 		c.conn.Owner().Stop(c.conn.Error(refusal.Internal, nil, "failed to release the server connection"))
 	}
 }
 
-// resume returns the resting lease, or nil if it is no longer available to the client.
+// resume takes back the lease that the client last released, or returns nil if it is no longer available.
 func (c *Client) resume(now time.Time) *bucket.Lease {
 	l := c.resting
 	if c.resting = nil; l == nil || !l.Resume(now) {

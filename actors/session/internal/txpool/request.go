@@ -27,20 +27,20 @@ type request struct {
 	trace    requestTrace
 
 	calls    tds.RPCWalker    // reads the calls of an RPC request
-	rpc      prepared.Request // the calls' use of prepared statements
+	rpc      prepared.Request // how the RPC calls use prepared statements
 	manager  tds.TransMgr     // the decoded transaction-manager request
 	plan     prepared.Plan
 	next     nextTransaction
 	response relayedResponse
 	queries  serversession.Link // runs the node's own queries; see request.link
 
-	scan *statement.Scan // large, so allocated only to analyze an RPC request or a long request
+	scan *statement.Scan // allocated only for an RPC or a long request, because a Scan is large
 }
 
 // analysis is the predicted effect of a request on its session.
 type analysis struct {
 	verdict statement.Verdict
-	known   bool               // verdict is set
+	known   bool               // the request was analyzed, so verdict is valid
 	want    statement.Settings // the settings that the backend must have
 	pin     prepared.Pin       // the pin that prepared statements require, if any
 	handles bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
@@ -62,12 +62,12 @@ type backendRun struct {
 	fatal           bool         // a long request was refused with an error that ends the session
 	refusal         []byte       // error tokens for a long request that the server was told to ignore
 	sent            time.Time    // when the request was completely sent
-	prober          query.Prober // see request.prober
+	prober          query.Prober // storage for the result of request.prober
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
 	yields       int                   // how often the request has given up a backend for a lookup
-	yieldedAt    time.Time             // when it first gave one up
+	yieldedAt    time.Time             // when the request first gave up a backend
 }
 
 var (

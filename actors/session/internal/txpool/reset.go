@@ -13,7 +13,7 @@ import (
 
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
-	count      uint32     // identifies the connection's current user
+	count      uint32     // number of resets so far; identifies the connection's current user
 	pending    tds.Status // a reset that has not been sent to the client's backend yet
 	rolledBack uint64     // descriptor of a transaction ended by a reset, until the client is notified
 }
@@ -62,8 +62,9 @@ func (s *resets) appendRollback(dst []byte) []byte {
 	return dst
 }
 
-// responsePrefix returns the tokens to send before the server's response: the reset acknowledgement,
-// which is removed from the response itself, and the rollback of a transaction unknown to the server.
+// responsePrefix returns the tokens to send before the server's response. They acknowledge the reset,
+// and report the rollback of a transaction that the server does not know. The server's own
+// acknowledgement is removed from its response.
 func (s *resets) responsePrefix(r *request) (b []byte) {
 	r.response.prefixed = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {

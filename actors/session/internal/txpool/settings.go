@@ -37,7 +37,7 @@ type Settings struct {
 	//
 	// Deprecated: set IdentityHold.
 	Linger time.Duration
-	Pins   client.PinMetrics // nil: not counted
+	Pins   client.PinMetrics // pin metrics; nil: pins are not counted
 	// Transactions selects how to treat a server that might not announce transactions.
 	Transactions Announcing
 	// Silenced lists reasons that do not pin. Raised lists kinds of requests that pin although their

@@ -1,12 +1,12 @@
 package txpool
 
 // growStack grows a new goroutine's stack before it serves a request, which needs more than a
-// goroutine starts with. Copying the stack is cheap now, and costly deep inside the request.
-// Goroutines are new after a slow response (client.Conn.Watch), after parking and for timers.
+// goroutine starts with. Copying the stack is cheap now, and costly deep inside the request. New
+// goroutines are started after a slow response (client.Conn.Watch), after parking and for timers.
 //
 //go:noinline
 func growStack(use bool) (sum byte) {
-	if !use { // the prologue has already reserved the frame
+	if !use { // the function prologue has already grown the stack
 		return 0
 	}
 	var room [10 << 10]byte

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file connects package lastvalues to requests, and refuses requests that would read a wrong
-// value.
+// This file restores values such as @@IDENTITY (package lastvalues), and refuses requests that would
+// read a wrong value.
 
 // These values are fixed at a backend's login, so they cannot be restored.
 const (

@@ -13,11 +13,12 @@ const (
 	// A waiting request reclaims a backend from an idle client at intervals that grow from
 	// reclaimFirst to reclaimLast. The pause gives the last reclaimed backend time to be reset.
 	reclaimFirst, reclaimLast = 5 * time.Millisecond, 200 * time.Millisecond
-	// watchWaiting is how long a request waits before its client is watched. Most requests are served
-	// earlier, and a second goroutine costs more than their wait.
+	// watchWaiting is how long a request waits before a goroutine starts to watch its client for an attention
+	// or disconnect. Most requests are served sooner, and so avoid the cost of that goroutine.
 	watchWaiting = 60 * time.Millisecond
-	// checksBeforeWatch is the number of checks that are due before watchWaiting. They are skipped if
-	// there is no backend to reclaim, so that a busy queue does not fire the timer every millisecond.
+	// checksBeforeWatch is the number of checks that fall within the first watchWaiting of a wait.
+	// They are skipped if there is no backend to reclaim, so that a busy queue does not fire the timer
+	// every millisecond.
 	checksBeforeWatch = 4
 )
 
@@ -31,7 +32,7 @@ type waitTimer struct {
 	mu     sync.Mutex
 	timer  *time.Timer
 	at     time.Time   // when the timer fires; zero if it is not set
-	queues [7][]waiter // indexed by the number of checks; each is ordered by due time
+	queues [7][]waiter // queues[n] has the waiters checked n times, ordered by due time
 }
 
 // waiter is a queue entry for a request that waits, or has stopped waiting.
@@ -70,7 +71,7 @@ func (w *waitTimer) set(at, now time.Time) {
 		return
 	}
 	w.at = at
-	after := max(at.Sub(now), time.Millisecond) // batch checks that are due close together
+	after := max(at.Sub(now), time.Millisecond) // combine checks that are due within a millisecond
 	if w.timer == nil {
 		w.timer = time.AfterFunc(after, w.fire)
 	} else {

@@ -40,8 +40,8 @@ func (w *reclaimLog) clients(n int) *reclaim.Clients {
 	return idle
 }
 
-// While a request waits, connections are reclaimed at growing intervals, and the watch
-// of its client starts once. Neither happens after the request has stopped waiting.
+// While a request waits, connections are reclaimed at growing intervals, and its client's
+// watcher is started once. Neither happens after the request has stopped waiting.
 func TestPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTimer

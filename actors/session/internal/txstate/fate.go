@@ -5,7 +5,7 @@ import "sluice.internal/sluice.git/actors/bucket"
 // Fate says whether a backend is kept, released, cleaned or closed after a response, and why.
 type Fate uint8
 
-// The fates, in the order of their precedence.
+// The values of Fate, in order of precedence.
 const (
 	ClosedOutOfSync Fate = iota
 	CleanedClientLeft
@@ -60,7 +60,7 @@ var fates = [...]struct {
 	Released:           {"it holds no state of the client", true, false, bucket.Known},
 }
 
-// String returns the reason.
+// String returns the reason for the fate.
 func (f Fate) String() string { return fates[f].reason }
 
 // Abnormal reports whether the backend is closed or cleaned.

@@ -18,7 +18,7 @@ type Machine struct {
 	awaitsNext     bool  // identity hold: the next request may read a value such as @@IDENTITY
 	suspect        bool  // the last response requires cleaning the backend before another client gets it
 	failing        bool  // the last response requires closing the backend
-	cancel         bool  // an attention waits for its acknowledgement
+	cancel         bool  // the client's attention has not been acknowledged yet
 	left           bool  // the client is gone
 	failedBackends uint8 // number of backends that could not be prepared for the current request
 }
@@ -128,7 +128,7 @@ type Event struct {
 // Action is the operation that the caller must perform after an event.
 type Action uint8
 
-// The actions.
+// The values of Action.
 const (
 	ActNone     Action = iota
 	ActAcquire         // ask the bucket for a backend

@@ -138,7 +138,7 @@ func replay(t *testing.T, file []byte) []byte {
 }
 
 // For any sequence of events, a Machine reports correctly whether it holds a backend,
-// and never hands another client a backend that still has its own client's state.
+// and never hands another client a backend that still has this client's state.
 func TestMachineRandom(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 9))

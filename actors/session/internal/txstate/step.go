@@ -215,7 +215,7 @@ func (m *Machine) onWritten() Decision {
 		return Decision{}
 	case m.left:
 		return m.end(bucket.Used, ActEnd)
-	case m.cancel: // EvWritten follows again after the acknowledgement
+	case m.cancel: // another EvWritten follows once the attention is acknowledged
 		m.cancel = false
 		return Decision{Act: ActAck}
 	}

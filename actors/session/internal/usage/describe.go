@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Shapes of requests that have no text.
+// Statement shapes (labels for statistics) of requests that have no SQL text.
 var (
 	shapeBegin    = workload.Named("(begin of a transaction)")
 	shapeCommit   = workload.Named("(commit)")
@@ -23,8 +23,8 @@ var (
 // Statement identifies the SQL that a request runs.
 type Statement struct {
 	Shape    *workload.Shape // nil if the statement is not counted
-	Handle   int32           // set for sp_execute; the service may know a better Shape for it
-	Prepares bool            // the response has a handle for Shape
+	Handle   int32           // the handle of an sp_execute call, by which the service may find a more specific Shape
+	Prepares bool            // the request prepares the statement, so its response returns a handle
 	Digest   string          // the text that timeouts log; "" if not needed
 }
 

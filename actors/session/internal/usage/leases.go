@@ -10,11 +10,11 @@ import (
 type Backend struct {
 	SPID   uint16
 	Warm   bool          // the backend was reused from the pool
-	Waited time.Duration // how long the client waited for it
-	Held   time.Duration // how long the client has had it
+	Waited time.Duration // how long the client waited for the backend
+	Held   time.Duration // how long the client has had the backend
 }
 
-// backend is the client's current lease, and the cost of earlier ones.
+// backend holds the client's current lease, and the wait and usage times of earlier leases.
 type backend struct {
 	since  time.Duration // when the client got the backend
 	waited time.Duration
@@ -26,17 +26,17 @@ type backend struct {
 	leases   uint8 // number of leases in the pending cost; at most flushCount
 	attached bool
 	warm     bool
-	charged  bool // Detach charges the current lease
+	charged  bool // Detach must add the current lease's times to the Account
 	closed   bool // the Meter is closed, so no later flush will happen
 }
 
 type leaseCost struct{ waited, held time.Duration }
 
-// Attach records that the client has a backend from now on. Detach charges the lease.
+// Attach records that the client has a backend from now on. Detach adds the lease's times to the Account.
 func (m *Meter) Attach(l *bucket.Lease) { m.attach(l, true) }
 
-// AttachForSession is Attach for a lease that outlives the client's connection. Its owner charges
-// it with ChargeLease.
+// AttachForSession is Attach for a lease that outlives the client's connection. The lease's owner
+// must account for it with ChargeLease.
 func (m *Meter) AttachForSession(l *bucket.Lease) { m.attach(l, false) }
 
 func (m *Meter) attach(l *bucket.Lease, charged bool) {
@@ -82,7 +82,8 @@ func (m *Meter) Detach(at time.Time) {
 	}
 }
 
-// ChargeLease charges a lease that ends now, and that Detach does not charge.
+// ChargeLease adds the times of a lease that ends now to the Account. It is for leases that Detach
+// does not account for.
 func (m *Meter) ChargeLease(l *bucket.Lease) { m.account.AddLeases(l.Waited, time.Since(l.Granted)) }
 
 // flush returns and clears the cost that has not been added to the Account; ok is false if there is

@@ -75,11 +75,12 @@ type Reading struct {
 	Attached bool    // the client has a backend
 	Backend  Backend // zero unless Attached
 
-	// Waited and Held are the cost of leases not yet added to the Account, including the current one.
+	// Waited and Held are the times spent waiting for and holding backends that are not yet in the
+	// Account, including the current lease.
 	Waited, Held time.Duration
 
-	// Statement is the statement for which the client holds or awaits a backend. It has no Shape if
-	// there is none, and never a Bucket or Who.
+	// Statement is the statement for which the client holds or awaits a backend. Its Shape is nil if
+	// there is no such statement. Its Bucket and Who fields are never set.
 	Statement workload.Live
 }
 

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/internal/trace"
 )
 
-// A statement is charged for a backend from the start of its request until the client starts the
-// next request or releases the backend.
+// Backend time is attributed to a statement from the start of its request until the client starts
+// the next request or releases the backend.
 
 // lastStatement is the client's last request.
 type lastStatement struct {
@@ -17,7 +17,7 @@ type lastStatement struct {
 	digest       string          // see Statement.Digest; kept from an earlier request if this one has none
 	since        time.Duration   // when the statement entered its current state
 	queuedBefore time.Duration   // the client's total time in the queue when the request began
-	pending      *pendingSum     // cost of shape not yet added to the Account; may be nil
+	pending      *pendingSum     // the statement's cost not yet added to the Account; may be nil
 	state        statementState
 	pinnedBefore bool // the client was pinned when the request began
 }
@@ -30,7 +30,8 @@ const (
 	statementHolds                       // the statement has finished, and the client still has the backend
 )
 
-// pendingSum collects the cost of one shape, because most clients repeat a few statements.
+// pendingSum accumulates the cost of consecutive runs of one statement, because most clients
+// repeat a few statements.
 type pendingSum struct {
 	workload.Sum
 	flushedAt time.Duration
@@ -53,7 +54,7 @@ type Update struct {
 	spid uint16
 }
 
-// Line describes the request that EndStatement has ended.
+// Line returns the trace line for the request that EndStatement has ended.
 func (u *Update) Line() trace.Line {
 	l := trace.Line{SPID: u.spid, Waited: u.took - u.cost.Served, Served: u.cost.Served}
 	if u.ran != nil {

@@ -11,8 +11,8 @@ import (
 // long. Most responses arrive sooner.
 const After = 20 * time.Millisecond
 
-// State tracks the watcher (the second goroutine) of one client. It has no lock of its own: the
-// watcher takes over from the first goroutine in the same step in which the connection becomes idle.
+// State tracks the watcher (the second goroutine) of one client. It relies on the connection's lock,
+// so that the connection becomes idle and the watcher takes over reading in one atomic step.
 type State struct {
 	since    time.Duration // when the wait for the response began; valid if awaiting is set
 	awaiting bool          // a response is awaited and no goroutine reads the client
@@ -81,9 +81,9 @@ type Client interface {
 type Timer struct {
 	mu       sync.Mutex
 	timer    *time.Timer
-	armed    bool // true from the call of arm until fire ends
+	armed    bool // a check is scheduled or running
 	clients  []Client
-	checking []Client // owned by fire
+	checking []Client // the clients being checked; used only by fire
 }
 
 // Add makes the timer check a client until CheckWatch returns false.

@@ -28,7 +28,7 @@ func TestOnlyASlowResponseIsWatched(t *testing.T) {
 	}
 }
 
-// thrice is a Client that wants three checks.
+// thrice is a Client that asks to be checked three times.
 type thrice struct{ checks atomic.Int32 }
 
 func (c *thrice) CheckWatch() bool { return c.checks.Add(1) < 3 }
