@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/limits"
-	"sluice.internal/sluice.git/limits/redisledger"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
@@ -179,7 +179,7 @@ buckets: [{id: bucket-001, host: %s, port: %d, databases: [app1], max_connection
 }
 
 // awaitSlotOwner waits until the node's only ledger session owns all slots, and returns that session.
-func awaitSlotOwner(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
+func awaitSlotOwner(t *testing.T, l keeper.Ledger) (s limits.Session) {
 	t.Helper()
 	nodetest.Eventually(t, "one session owns the slots", func() bool {
 		all := nodetest.SessionsOf(t, l, "node-1")

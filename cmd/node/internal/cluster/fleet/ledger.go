@@ -18,12 +18,26 @@ type sharedLedger interface {
 	// LogIn changes the login that is used from now on, if the store accepts it.
 	LogIn(ctx context.Context, username, password string) error
 	// Register returns a handle to a named value that all nodes share, stored alongside the ledger.
-	Register(name string) *redisledger.Register
+	Register(name string) Register
 	Close() error
 }
 
+// Register is a compare-and-swap value that all nodes share.
+type Register interface {
+	// Load returns the value, which is empty at first. The caller must not change it.
+	Load(ctx context.Context) ([]byte, error)
+	// Swap replaces the value. It returns false if the stored value differs from old.
+	Swap(ctx context.Context, old, next []byte) (bool, error)
+}
+
+// redisLedger is the sharedLedger in Redis. Keep Redis types out of Fleet's fields and signatures:
+// each package that can reach them compiles 1,500 of the library's method wrappers again.
+type redisLedger struct{ *redisledger.Ledger }
+
+func (l redisLedger) Register(name string) Register { return l.Ledger.Register(name) }
+
 // Register returns a handle to a named value that all nodes share. The node must not be standalone.
-func (f *Fleet) Register(name string) *redisledger.Register { return f.shared.Register(name) }
+func (f *Fleet) Register(name string) Register { return f.shared.Register(name) }
 
 // announceJoins wraps the keeper's Remember callback, so that the function joins is called before
 // each new ledger session is used.
@@ -50,7 +64,7 @@ func openLedger(cfg *configs.Config, observe func(operation, status string, took
 	if err != nil {
 		return nil, err
 	}
-	return l, nil
+	return redisLedger{l}, nil
 }
 
 // redisConfig returns the ledger's connection settings.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -183,7 +184,7 @@ func (n *Node) AwaitProblem(t *testing.T, words ...string) {
 }
 
 // Ledger opens a fleet's ledger without joining the fleet.
-func Ledger(t *testing.T, redis, cluster string) *redisledger.Ledger {
+func Ledger(t *testing.T, redis, cluster string) keeper.Ledger {
 	t.Helper()
 	l, err := redisledger.Open(redisledger.Config{Addrs: []string{redis}, Key: redisledger.Key(cluster)})
 	if err != nil {
@@ -194,7 +195,7 @@ func Ledger(t *testing.T, redis, cluster string) *redisledger.Ledger {
 }
 
 // SessionsOf returns the ledger's sessions for a node name.
-func SessionsOf(t *testing.T, l *redisledger.Ledger, name string) map[limits.Session]limits.State {
+func SessionsOf(t *testing.T, l keeper.Ledger, name string) map[limits.Session]limits.State {
 	t.Helper()
 	reply, err := l.Do(t.Context(), limits.List{})
 	if err != nil {
