@@ -19,14 +19,14 @@ type Directory interface {
 // awaitDirectory delays a login, at most once, if it may belong to a new tenant. The login is routed
 // afterwards.
 func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
-	if r.Directory == nil || m.reread {
+	if r.Directory == nil || m.waitedForDirectory {
 		return false
 	}
 	wait := r.Directory.Reread(m.login)
 	if wait == nil {
 		return false
 	}
-	m.reread = true
+	m.waitedForDirectory = true
 	s.conn.Go(func() {
 		wait()
 		s.tell(loginResumed{login: m}, nil)

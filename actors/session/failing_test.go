@@ -18,7 +18,7 @@ func TestBackendThatFailsForEverybody(t *testing.T) {
 			return loop(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 				spoilt = spoilt || strings.HasPrefix(text, "BULK")
 				if !spoilt {
-					return rowsReset(c, m)
+					return replyOneRowWithReset(c, m)
 				}
 				var b []byte
 				if m.Status&tds.StatusReset != 0 {

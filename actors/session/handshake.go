@@ -57,7 +57,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 		hello.Login.HostName, _, _ = net.SplitHostPort(from.String())
 	}
 	conn.Greeted(greeting)
-	if s.ref.Tell(loginReceived{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate, identified: identified, refused: refused}) != nil {
+	if s.ref.Tell(loginReceived{login: hello.Login, claimedUser: hello.Claimed, certificate: hello.Certificate, identified: identified, refused: refused}) != nil {
 		conn.Close(bucket.Unused, errors.New("the node is shutting down"))
 		return
 	}

@@ -12,7 +12,7 @@ const (
 	maxLoginLegs     = 16       // maximum messages of a relayed login
 	maxReadAhead     = 64 << 10 // bytes of a request that are read before it gets a backend
 	maxProbeResponse = 16 << 10 // maximum bytes of the response to a probe
-	resetAlone       = "IF 1 = 0 SELECT 1"
+	emptyResetBatch  = "IF 1 = 0 SELECT 1"
 	whyEmpty         = "no statement has run in its transaction yet"
 
 	dbLibrary = "DB-Library"

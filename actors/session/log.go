@@ -25,7 +25,7 @@ func (s *Session) logEnd(err error) {
 	case suppress:
 	case err != nil, r.ClientSlow > 0 && longestWait >= r.ClientSlow:
 		level = slog.LevelInfo
-	case r.ClientSample > 0 && s.srv.finished.Add(1)%uint64(r.ClientSample) == 0:
+	case r.ClientSample > 0 && s.srv.endedSessions.Add(1)%uint64(r.ClientSample) == 0:
 		level = slog.LevelInfo
 	}
 	if s.srv.Log.Enabled(context.Background(), level) {

@@ -52,7 +52,7 @@ func (m *marsClient) Branch(lane *mars.Lane, request []byte) mars.Branch {
 	if !ok {
 		return nil
 	}
-	b := &branch{of: (*Session)(m)}
+	b := &branch{parent: (*Session)(m)}
 	if b.conn = m.conn.Branch(&b.owner, lane); b.conn == nil {
 		return nil
 	}
@@ -66,17 +66,17 @@ func (m *marsClient) Branch(lane *mars.Lane, request []byte) mars.Branch {
 // branch is the actor of a MARS request that runs concurrently with another request of the same client.
 type branch struct {
 	owner
-	id   actor.ID // 0 until the actor has started
-	conn *client.Conn
-	of   *Session
-	err  error // why the branch ended
+	id     actor.ID // 0 until the actor has started
+	conn   *client.Conn
+	parent *Session
+	err    error // why the branch ended
 }
 
 // Started implements actor.Starter.
 func (b *branch) Started(c *actor.Context[Msg]) {
 	b.awaitRef()
 	b.id = c.Self().ID()
-	b.of.srv.branches.add(c.Self(), b.conn)
+	b.parent.srv.branches.add(c.Self(), b.conn)
 }
 
 // Receive implements actor.Actor.
@@ -91,7 +91,7 @@ func (b *branch) Receive(c *actor.Context[Msg], m Msg) {
 	case backendDied:
 		b.conn.Go(func() { b.conn.Service().BackendLost(m.lease) })
 	case Kill:
-		_ = b.of.ref.Tell(m)
+		_ = b.parent.ref.Tell(m)
 	}
 }
 
@@ -99,14 +99,14 @@ func (b *branch) Receive(c *actor.Context[Msg], m Msg) {
 // disconnected, because it would otherwise wait forever.
 func (b *branch) Stopped(reason error) {
 	b.conn.Abandon(reason)
-	b.of.srv.branches.remove(b.id)
+	b.parent.srv.branches.remove(b.id)
 	err := cmp.Or(b.err, reason)
 	if unanswered := b.conn.Lane().Leave(); unanswered && err == nil {
 		err = b.conn.Error(refusal.Internal, nil, "")
 	}
 	if err != nil {
-		b.of.conn.Interrupt(err)
+		b.parent.conn.Interrupt(err)
 	} else {
-		b.of.conn.Merge(b.conn)
+		b.parent.conn.Merge(b.conn)
 	}
 }

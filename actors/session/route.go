@@ -53,7 +53,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loginReceived) {
 	default:
 		s.pending = &pendingLogin{login7: l, certificate: m.certificate, identified: m.identified}
 		var b *Bucket
-		if b, err = s.route(r, m.claimed); err == nil {
+		if b, err = s.route(r, m.claimedUser); err == nil {
 			err = s.requestBackend(r, b)
 		}
 	}
@@ -200,7 +200,7 @@ func (s *Session) requestDedicated(why string) *refusal.Error {
 	if p.observing != nil {
 		p.observing.Unpooled(l.AppName, why).Inc()
 	}
-	if _, known := s.srv.unpooled.LoadOrStore([2]string{id, why}, true); !known {
+	if _, known := s.srv.loggedUnpooled.LoadOrStore([2]string{id, why}, true); !known {
 		s.srv.Log.Info("login cannot be pooled; using dedicated connections", "bucket", id, "why", why, "user", l.UserName, "app", l.AppName)
 	}
 	if why != backend.UnpooledRecovery { // this reason does not apply to transaction pooling, which has its own recovery

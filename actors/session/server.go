@@ -69,10 +69,10 @@ type Server struct {
 	logThrottle    logThrottle
 	parkingSweeper atomic.Pointer[sweeper]
 	timeoutSweeper atomic.Pointer[sweeper]
-	finished       atomic.Uint64 // counts ended sessions, for Routing.ClientSample
+	endedSessions  atomic.Uint64 // counts ended sessions, for Routing.ClientSample
 	unavailable    atomic.Pointer[string]
 	drainBy        atomic.Pointer[time.Time]
-	unpooled       sync.Map // the buckets and reasons for which a dedicated connection was logged
+	loggedUnpooled sync.Map // the buckets and reasons for which a dedicated connection was logged
 	conns          atomic.Int64
 
 	hostOnce sync.Once

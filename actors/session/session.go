@@ -28,12 +28,12 @@ type Kill struct{ Cause refusal.Cause }
 type (
 	// loginReceived delivers the client's LOGIN7 from the connection.
 	loginReceived struct {
-		login       *tds.Login7
-		claimed     string // the unverified user name sent with SSPI or a token
-		certificate *login.Certificate
-		identified  *credential.Login // the authenticated identity; nil for a SQL login or a relayed one
-		refused     error             // why the client's authentication failed
-		reread      bool              // the login has already waited for the tenant directory to be reread
+		login              *tds.Login7
+		claimedUser        string // the unverified user name sent with SSPI or a token
+		certificate        *login.Certificate
+		identified         *credential.Login // the authenticated identity; nil for a SQL login or a relayed one
+		refused            error             // why the client's authentication failed
+		waitedForDirectory bool              // the login has already waited for the tenant directory to be reread
 	}
 	// loginResumed ends the wait of a login at the pause gate. Without an error, the login is routed now.
 	loginResumed struct {

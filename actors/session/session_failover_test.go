@@ -22,7 +22,7 @@ func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 	n := startNode(t, first.Addr(), func(o *setup) { o.limit = 1 })
 	for _, principal := range []*tdstest.Server{first, partner} {
 		c := n.dial()
-		greet(t, c)
+		sendPreLogin(t, c)
 		r, err := c.SendLogin(integrated())
 		if err != nil || r.Err() != nil || len(r.EnvChanges(tds.EnvMirrorPartner)) > 0 {
 			t.Fatal(err, r.Err(), r.EnvChanges(tds.EnvMirrorPartner))

@@ -25,8 +25,8 @@ func integrated() tds.Login7 {
 	}
 }
 
-// greet sends a PRELOGIN.
-func greet(t *testing.T, c *tdstest.Client, options ...tds.PreLoginOption) {
+// sendPreLogin sends a PRELOGIN.
+func sendPreLogin(t *testing.T, c *tdstest.Client, options ...tds.PreLoginOption) {
 	t.Helper()
 	p := tds.PreLogin{Encryption: tds.EncryptNotSupported, FedAuthRequired: 1}
 	p.Set(append(options, tds.OptVersion, tds.OptEncryption)...)
@@ -53,7 +53,7 @@ func TestRelayedLogin(t *testing.T) {
 	n := startNode(t, s.Addr(), nil)
 	for round := 1; round <= 2; round++ {
 		c := n.dial()
-		greet(t, c)
+		sendPreLogin(t, c)
 		r, err := c.SendLogin(integrated())
 		if got := sspi(t, r, err); got != "challenge" {
 			t.Errorf("got %q", got)
@@ -101,7 +101,7 @@ func TestRelayedLoginRefused(t *testing.T) {
 	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginFail(words)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
-	greet(t, c)
+	sendPreLogin(t, c)
 	r, err := c.SendLogin(integrated())
 	sspi(t, r, err)
 	if err := c.Send(tds.PacketSSPI, 0, []byte("response")); err != nil {
@@ -130,7 +130,7 @@ func TestRelayedLoginFails(t *testing.T) {
 			s := newServer(t, tc.script)
 			n := startNode(t, s.Addr(), nil)
 			c := n.dial()
-			greet(t, c)
+			sendPreLogin(t, c)
 			r, err := c.SendLogin(integrated())
 			if err != nil || !slices.Equal(errorNumbers(r), []int32{tc.number}) {
 				t.Fatalf("got %v, %v", errorNumbers(r), err)
@@ -156,7 +156,7 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 	}})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
-	greet(t, c)
+	sendPreLogin(t, c)
 	r, err := c.SendLogin(integrated())
 	for legs := 1; ; legs++ {
 		if err != nil || legs > maxLoginLegs+1 {
@@ -198,7 +198,7 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 					o.target.ConnectTimeout = timeout
 				})
 				c := n.dial()
-				greet(t, c)
+				sendPreLogin(t, c)
 				l := integrated()
 				if err := c.Send(tds.PacketLogin7, 0, l.Append(nil)); err != nil {
 					t.Fatal(err)
@@ -222,7 +222,7 @@ func TestRelayedLoginKilled(t *testing.T) {
 	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
-	greet(t, c)
+	sendPreLogin(t, c)
 	r, err := c.SendLogin(integrated())
 	sspi(t, r, err)
 	n.srv.KillAll(refusal.Killed)
@@ -236,7 +236,7 @@ func TestRelayedLoginDrained(t *testing.T) {
 	s := newServer(t, tdstest.Script{plainBegin(), sspiStep("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
-	greet(t, c)
+	sendPreLogin(t, c)
 	r, err := c.SendLogin(integrated())
 	sspi(t, r, err)
 	n.srv.Drain()
@@ -257,7 +257,7 @@ func TestFederatedLogin(t *testing.T) {
 	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
-	greet(t, c, tds.OptFedAuthRequired)
+	sendPreLogin(t, c, tds.OptFedAuthRequired)
 	l := tds.Login7{Version: tds.V74, Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{0x03, 1, 2, 3}}}}
 	if r, err := c.SendLogin(l); err != nil || r.Err() != nil {
 		t.Fatalf("%v, %v", r.Err(), err)

@@ -26,7 +26,7 @@ func TestRelayedLoginFollowsRedirects(t *testing.T) {
 	n := startNode(t, first.Addr(), func(o *setup) { o.limit = 1 })
 	c, l := n.dial(), integrated()
 	l.SSPI = bytes.Repeat([]byte{7}, 48000)
-	greet(t, c)
+	sendPreLogin(t, c)
 	if r, err := c.SendLogin(l); err != nil || r.Err() != nil {
 		t.Fatal(err, r.Err())
 	}
@@ -82,7 +82,7 @@ func ntlmLogin(t *testing.T, n *node, serverName string) (*tdstest.Client, tdste
 	t.Helper()
 	c, l := n.dial(), integrated()
 	l.ServerName = serverName
-	greet(t, c)
+	sendPreLogin(t, c)
 	r, err := c.SendLogin(l)
 	sspi(t, r, err)
 	if err := c.Send(tds.PacketSSPI, 0, []byte("response")); err != nil {

@@ -58,11 +58,11 @@ func startWithSlots(t *testing.T, s *tdstest.Server, slots int, change func(*set
 			change(o)
 		}
 	})
-	n.entitle(1, slots, false)
+	n.setSlots(1, slots, false)
 	return n
 }
 
-func (n *node) entitle(version uint64, slots int, force bool) {
+func (n *node) setSlots(version uint64, slots int, force bool) {
 	n.t.Helper()
 	if err := n.srv.Routing.Load().Buckets["b1"].Governor.Tell(bucket.Entitle{Version: version, Slots: slots, Force: force}); err != nil {
 		n.t.Fatal(err)
@@ -78,7 +78,7 @@ const revokeTimeout = 5 * time.Second
 func (n *node) revokeSlots() {
 	n.t.Helper()
 	began, withheld := time.Now(), tdstest.Withheld()
-	n.entitle(100, 0, true)
+	n.setSlots(100, 0, true)
 	eventually(n.t, "all slots are free", func() bool {
 		g := &n.governor.Gauges
 		return g.Open.Load() == 0 && g.Slots.Load() == 0
@@ -149,7 +149,7 @@ func TestSlotLost(t *testing.T) {
 				t.Errorf("counted %d times, with others %d", k, n.errors.total())
 			}
 			// Once the slots are restored, requests are served again.
-			n.entitle(101, 1, false)
+			n.setSlots(101, 1, false)
 			query(t, connect(), "SELECT n")
 		})
 	}
@@ -198,7 +198,7 @@ func TestSlotLostWhileDialling(t *testing.T) {
 				}})
 				n := startWithSlots(t, s, 1, nil)
 				c := n.dial()
-				greet(t, c)
+				sendPreLogin(t, c)
 				answer := make(chan []int32, 1)
 				go func() {
 					l := pooledLogin()
@@ -227,7 +227,7 @@ func TestSlotLostWithAnOwnConnection(t *testing.T) {
 	t.Parallel()
 	relayed := func(t *testing.T, n *node) *tdstest.Client {
 		c := n.dial()
-		greet(t, c)
+		sendPreLogin(t, c)
 		r, err := c.SendLogin(integrated())
 		if got := sspi(t, r, err); got != "challenge" {
 			t.Fatalf("got %q", got)
@@ -299,7 +299,7 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 				l = integrated()
 			}
 			c := n.dial()
-			greet(t, c)
+			sendPreLogin(t, c)
 			if r, err := c.SendLogin(l); err != nil || r.Err() != nil {
 				t.Fatal(r.Err(), err)
 			}
@@ -330,7 +330,7 @@ func TestNoRightToDial(t *testing.T) {
 	})
 	for _, l := range []tds.Login7{pooledLogin(), integrated()} {
 		c := n.dial()
-		greet(t, c)
+		sendPreLogin(t, c)
 		r, err := c.SendLogin(l)
 		if err != nil || !slices.Equal(errorNumbers(r), []int32{40613, 50016}) {
 			t.Errorf("got %v, %v", errorNumbers(r), err)

@@ -79,7 +79,7 @@ func TestCursorThatWasCancelled(t *testing.T) {
 		begun := make(chan struct{}, 1)
 		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 			if m.Type != tds.PacketRPC {
-				return rowsReset(c, m)
+				return replyOneRowWithReset(c, m)
 			}
 			begun <- struct{}{}
 			return untilAttention(c, nil)
@@ -151,7 +151,7 @@ func TestCursorRowsWithoutMetadata(t *testing.T) {
 	server := func() string {
 		return newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 			if m.Type != tds.PacketRPC {
-				return rowsReset(c, m)
+				return replyOneRowWithReset(c, m)
 			}
 			headers, err := tds.DecodeAllHeaders(m.Payload, c.Version)
 			if err != nil {

@@ -12,15 +12,15 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// killer is a server that kills a session once, instead of answering a request that contains a given
+// killingServer is a server that kills a session once, instead of answering a request that contains a given
 // word.
-type killer struct {
+type killingServer struct {
 	mu            sync.Mutex
 	word          string
 	receivedWords []string // the words received from the node and the clients, in order
 }
 
-func (k *killer) script() tdstest.Script {
+func (k *killingServer) script() tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketTransMgr {
 			text = "begin"
@@ -48,18 +48,18 @@ func (k *killer) script() tdstest.Script {
 		case m.Type == tds.PacketTransMgr:
 			return c.Reply(tds.Done{}.Append(tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(9)}.Append(nil), c.Version))
 		}
-		return rowsReset(c, m)
+		return replyOneRowWithReset(c, m)
 	})
 }
 
 // kill kills the next session that receives word.
-func (k *killer) kill(word string) {
+func (k *killingServer) kill(word string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.word, k.receivedWords = word, nil
 }
 
-func (k *killer) all() []string {
+func (k *killingServer) all() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.receivedWords)
@@ -77,7 +77,7 @@ func TestEndedWhilePreparing(t *testing.T) {
 		{"a begin", "begin", "SELECT 1", []string{"begin", "begin"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			k := &killer{}
+			k := &killingServer{}
 			n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
 			a, b := n.connect(credentials()), n.connect(credentials())
 			switch c.kill {
@@ -107,7 +107,7 @@ func TestEndedWhilePreparing(t *testing.T) {
 func TestEndedInACatalogQuery(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"SELECT 1", "CREATE TABLE #t (a int)"} {
-		k, code := &killer{}, new(storedcode.Library)
+		k, code := &killingServer{}, new(storedcode.Library)
 		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
 			transactionPooled(2)(o)
 			o.transaction.StoredCode = code
@@ -128,7 +128,7 @@ func TestEndedInACatalogQuery(t *testing.T) {
 func TestEndedWithStateWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
-		k := &killer{}
+		k := &killingServer{}
 		n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
 		a := n.connect(credentials())
 		query(t, a, "CREATE TABLE #t (a int)")
@@ -177,7 +177,7 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if !strings.Contains(text, "<a>") {
-			return rowsReset(c, m)
+			return replyOneRowWithReset(c, m)
 		}
 		e := tds.ServerError{Number: 6602, State: 2, Class: 16, Text: "The error description is 'The following tags were not closed: a.'.", Proc: "sp_xml_preparedocument"}
 		return c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version))

@@ -66,7 +66,7 @@ func TestHandoffResets(t *testing.T) {
 		},
 		"a long request": {
 			[]step{{0, "SELECT 1"}, {1, longText("SELECT 2")}},
-			[]string{"SELECT 1", "!" + resetAlone, longText("SELECT 2")},
+			[]string{"SELECT 1", "!" + emptyResetBatch, longText("SELECT 2")},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -23,7 +23,7 @@ func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Mess
 		case stuck(c, m, text):
 			return nil
 		case m.Type == tds.PacketRPC:
-			return c.Reply(preparedAs(c, 7))
+			return c.Reply(responseWithHandle(c, 7))
 		case text == "BEGIN TRAN":
 			b := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(9)}.Append(nil)
 			return c.Reply(tds.Done{CurCmd: tds.CurCmdBegin}.Append(b, c.Version))
@@ -32,8 +32,8 @@ func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Mess
 	})
 }
 
-// preparedAs returns a response with a handle, for sp_prepare and for calls that also execute.
-func preparedAs(c *tdstest.ServerConn, handle int32) []byte {
+// responseWithHandle returns a response with a handle, for sp_prepare and for calls that also execute.
+func responseWithHandle(c *tdstest.ServerConn, handle int32) []byte {
 	b := []byte{byte(tds.TokenReturnStatus), 0, 0, 0, 0}
 	b = tds.ReturnValue{Status: tds.ParamByRef, Type: intN, Value: binary.LittleEndian.AppendUint32([]byte{4}, uint32(handle))}.Append(b, c.Version)
 	return tds.Done{Kind: tds.TokenDoneProc, CurCmd: tds.CurCmdExecute}.Append(b, c.Version)

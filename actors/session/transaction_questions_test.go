@@ -16,7 +16,7 @@ import (
 func TestSilentTransactions(t *testing.T) {
 	t.Parallel()
 	const asked = " | SELECT @@TRANCOUNT"
-	s := &quietServer{}
+	s := &unannouncingServer{}
 	n := startQuiet(t, s, AskWhereDoubtful)
 	c := s.connect(n)
 	step := func(text, ran, want string) {
@@ -77,7 +77,7 @@ func TestContextOutlivesReset(t *testing.T) {
 	t.Parallel()
 	recovers := tds.FeatureExtAck{Features: []tds.Feature{{ID: tds.FeatureSessionRecovery}}}.Append(nil)
 	for _, text := range []string{"SET CONTEXT_INFO 0x0102", "EXEC sp_set_session_context N'k', N'v'", "EXEC sp_set_session_context @k, N'v'"} {
-		s := &quietServer{keep: true}
+		s := &unannouncingServer{keep: true}
 		n := startQuiet(t, s, AskWhereDoubtful)
 		c := n.connect(credentials())
 		query(t, c, text)
@@ -97,7 +97,7 @@ func TestContextOutlivesReset(t *testing.T) {
 		n.awaitNoClients()
 		n.awaitGauges(0, 0, 0) // the connection is closed, not reused
 	}
-	n := startQuiet(t, &quietServer{ack: recovers}, AskWhereDoubtful)
+	n := startQuiet(t, &unannouncingServer{ack: recovers}, AskWhereDoubtful)
 	c := n.connect(credentials())
 	query(t, c, "SET CONTEXT_INFO 0x0102")
 	if got := pinReasons(n); got != "" {
@@ -109,7 +109,7 @@ func TestContextOutlivesReset(t *testing.T) {
 // If the probe query returns no result, a transaction is assumed to be open.
 func TestSilentTransactionsUntold(t *testing.T) {
 	t.Parallel()
-	s := &quietServer{}
+	s := &unannouncingServer{}
 	n := startQuiet(t, s, AskWhereDoubtful)
 	c := s.connect(n)
 	s.deny = true
@@ -140,7 +140,7 @@ func TestAnnouncingModes(t *testing.T) {
 		{"never", nil, AskNever, []string{"0", "0", "0", "out_of_step"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := &quietServer{ack: tt.ack}
+			s := &unannouncingServer{ack: tt.ack}
 			n := startQuiet(t, s, tt.mode)
 			c := s.connect(n)
 			var got []string
@@ -306,7 +306,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 // No probe query runs between INSERT BULK and its rows, which the server would then reject.
 func TestNothingIsAskedInABulkLoad(t *testing.T) {
 	t.Parallel()
-	s := &quietServer{}
+	s := &unannouncingServer{}
 	n := startQuiet(t, s, AskAlways)
 	c := s.connect(n)
 	if r, err := c.Query("EXEC begins INSERT BULK t (a int)"); err != nil || r.Err() != nil {
@@ -332,7 +332,7 @@ func TestNothingIsAskedInABulkLoad(t *testing.T) {
 // Babelfish ignores or rejects an isolation level after a transaction's first query.
 func TestNoProbeBetweenBeginAndIsolationLevel(t *testing.T) {
 	t.Parallel()
-	s := &quietServer{babelfish: true}
+	s := &unannouncingServer{babelfish: true}
 	n := startQuiet(t, s, AskWhereDoubtful)
 	c := s.connect(n)
 	for _, text := range []string{"BEGIN TRANSACTION;", "SET NOCOUNT ON", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"} {

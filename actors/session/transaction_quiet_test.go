@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// quietServer is a scripted server that reveals T-SQL transactions only in DONE tokens,
+// unannouncingServer is a scripted server that reveals T-SQL transactions only in DONE tokens,
 // and not at all inside procedures. It records the requests of all its connections.
-type quietServer struct {
+type unannouncingServer struct {
 	mu   sync.Mutex
 	ran  []string
 	deny bool   // the query for @@TRANCOUNT is refused
@@ -21,7 +21,7 @@ type quietServer struct {
 	babelfish bool
 }
 
-func (s *quietServer) texts() string {
+func (s *unannouncingServer) texts() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := strings.Join(s.ran, " | ")
@@ -29,7 +29,7 @@ func (s *quietServer) texts() string {
 	return all
 }
 
-func (s *quietServer) script() tdstest.Script {
+func (s *unannouncingServer) script() tdstest.Script {
 	greet := tdstest.LoginOK([]byte{}) // acknowledges no features
 	if s.ack != nil {
 		greet = tdstest.LoginOK(s.ack)
@@ -82,14 +82,14 @@ func (s *quietServer) script() tdstest.Script {
 }
 
 // connect logs a client in, and drops the node's probe queries from the record.
-func (s *quietServer) connect(n *node) *tdstest.Client {
+func (s *unannouncingServer) connect(n *node) *tdstest.Client {
 	n.t.Helper()
 	c := n.connect(credentials())
 	s.texts()
 	return c
 }
 
-func startQuiet(t *testing.T, s *quietServer, mode Announcing) *node {
+func startQuiet(t *testing.T, s *unannouncingServer, mode Announcing) *node {
 	t.Helper()
 	srv := newServer(t, s.script())
 	return startNode(t, srv.Addr(), func(o *setup) {

@@ -24,7 +24,7 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	killed := make(chan struct{})
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if text != "killed" {
-			return rowsReset(c, m)
+			return replyOneRowWithReset(c, m)
 		}
 		<-killed
 		if err := reply(tds.DoneError)(c); err != nil {
@@ -52,8 +52,8 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	query(t, a, "SELECT 2")
 }
 
-// rowsReset is like replyOneRow, but also acknowledges a reset.
-func rowsReset(c *tdstest.ServerConn, m tds.Message) error {
+// replyOneRowWithReset is like replyOneRow, but also acknowledges a reset.
+func replyOneRowWithReset(c *tdstest.ServerConn, m tds.Message) error {
 	b := tdstest.IntRows(1)(c, m)
 	if m.Status&tds.StatusReset != 0 {
 		b = append(tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil), b...)
@@ -97,7 +97,7 @@ func TestUnresettableBackend(t *testing.T) {
 					return ignoreDisconnect(c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)))
 				}
 				if m.Type == tds.PacketRPC {
-					err = c.Reply(append(head, preparedAs(c, 7)...))
+					err = c.Reply(append(head, responseWithHandle(c, 7)...))
 				} else {
 					err = c.Reply(append(head, tdstest.IntRows(1)(c, m)...))
 				}
@@ -141,7 +141,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			case m.Type == tds.PacketAttention: // the driver cancels the rest of the response
 				return tdstest.AcknowledgeAttention(c)
 			}
-			return rowsReset(c, m)
+			return replyOneRowWithReset(c, m)
 		}))
 		n := startNode(t, srv.Addr(), change)
 		db, err := sql.Open("sqlserver", "sqlserver://u:p@"+n.addr()+"?database=db&encrypt=disable")

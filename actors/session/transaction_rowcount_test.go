@@ -195,7 +195,7 @@ func TestRowCountOfWhatWasNotRun(t *testing.T) {
 	prepared := 0
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		if m.Type != tds.PacketRPC {
-			return rowsReset(c, m)
+			return replyOneRowWithReset(c, m)
 		}
 		if prepared++; prepared > 1 {
 			e := tds.ServerError{Number: 8180, State: 1, Class: 16, Text: "Statement(s) could not be prepared."}

@@ -2,8 +2,8 @@ package statement
 
 import "strings"
 
-// maxAwaiting limits the statements per text that set context from parameters.
-const maxAwaiting = 4
+// maxPendingAssignments limits the statements per text that set context from parameters.
+const maxPendingAssignments = 4
 
 // pendingAssignment is a statement that sets a session context key or CONTEXT_INFO from
 // parameters of its sp_executesql call. The parameters arrive after the text.
@@ -25,7 +25,7 @@ type paramBindings struct {
 // statements must be pending assignments too. It returns false if the value cannot be
 // known.
 func (r *reader) deferToParams(p pendingAssignment) bool {
-	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxAwaiting {
+	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxPendingAssignments {
 		return false
 	}
 	for _, a := range [...]*argument{&p.key, &p.value} {
@@ -54,9 +54,9 @@ func (r *reader) awaitedParam(name []byte) (int, string) {
 	return -1, ""
 }
 
-// bound returns the argument with the value of its parameter, converted to the declared
+// withParamValue returns the argument with the value of its parameter, converted to the declared
 // type.
-func (a argument) bound(args []argument, declaration []byte) argument {
+func (a argument) withParamValue(args []argument, declaration []byte) argument {
 	for _, arg := range args {
 		if a.name != "" && equalFold(arg.name, a.name) {
 			return argument{value: arg.value.convertTo(declaredType(declaration, a.name))}
@@ -73,7 +73,7 @@ func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	setAgain := n.v.varied&both != 0 // a later statement of the text sets the context again
 	for i := range n.awaiting {
 		p := &n.awaiting[i]
-		key, value := p.key.bound(args, declaration), p.value.bound(args, declaration)
+		key, value := p.key.withParamValue(args, declaration), p.value.withParamValue(args, declaration)
 		switch {
 		case p.option == ContextInfo:
 			next := r.v.Settings

@@ -102,8 +102,8 @@ func (r *reader) resetConnectionCall(firstRPC bool) {
 	r.assign(&next, false)
 }
 
-// inMsdb classifies a procedure that is a system procedure only in msdb.
-func (r *reader) inMsdb() procedure {
+// classifyMsdbProcedure classifies a procedure that is a system procedure only in msdb.
+func (r *reader) classifyMsdbProcedure() procedure {
 	n, ok := r.qualifyName(r.callee)
 	if ok && equalsWord(n.Database, "MSDB") {
 		return procHarmless

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// carriedVersion is the version of the serialized settings. Settings move
+// serializedVersion is the version of the serialized settings. Settings move
 // between nodes with their client, and a fleet may mix releases, so any
 // addition needs a new version. A node rejects a version that it does not
 // know.
-const carriedVersion = 1
+const serializedVersion = 1
 
-// carriedFlags lists the ON/OFF options in the order of their serialized bits.
-var carriedFlags = [...]Option{
+// serializedFlags lists the ON/OFF options in the order of their serialized bits.
+var serializedFlags = [...]Option{
 	AnsiNulls, AnsiPadding, AnsiWarnings, ArithAbort, ArithIgnore, ConcatNullYieldsNull, NumericRoundAbort, QuotedIdentifier,
 	CursorCloseOnCommit, AnsiNullDfltOn, AnsiNullDfltOff, NoCount, XactAbort, ImplicitTransactions, RemoteProcTransactions, ResultSetCaching,
 }
@@ -31,13 +31,13 @@ var ErrNotCarried = errors.New("statement: settings cannot be restored")
 
 // AppendCarried serializes settings for another node. It fails for settings
 // that the format cannot represent: an unknown option, an option that is ON and
-// not in carriedFlags, or a read-only session context key.
+// not in serializedFlags, or a read-only session context key.
 func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	if s.unknown != 0 || s.on&offAtLogin != 0 || hasReadOnly(s.keys) {
 		return dst, ErrNotCarried
 	}
 	known, on := uint16(0), uint16(0)
-	for bit, o := range carriedFlags {
+	for bit, o := range serializedFlags {
 		if s.known.Has(o) {
 			known |= 1 << bit
 		}
@@ -52,14 +52,14 @@ func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	if s.known.Has(CostLimit) {
 		values |= carriesCostLimit
 	}
-	dst = binary.LittleEndian.AppendUint16(append(dst, carriedVersion), known)
+	dst = binary.LittleEndian.AppendUint16(append(dst, serializedVersion), known)
 	dst = binary.LittleEndian.AppendUint16(dst, on)
 	dst = append(dst, values, s.isolation, s.dateFirst, s.dateFormat, byte(s.deadlock))
 	for _, n := range [...]int32{s.lockTimeout, s.textSize, s.rowCount, s.costLimit} {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(n))
 	}
 	for _, text := range [...]string{s.database, s.language, s.contextInfo, s.keys} {
-		if len(text) > maxCarriedText {
+		if len(text) > maxSerializedText {
 			return dst, ErrNotCarried
 		}
 		dst = append(binary.LittleEndian.AppendUint16(dst, uint16(len(text))), text...)
@@ -67,18 +67,18 @@ func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// maxCarriedText limits each string, in bytes. The longest is the session
+// maxSerializedText limits each string, in bytes. The longest is the session
 // context.
-const maxCarriedText = 2 * maxContextBytes
+const maxSerializedText = 2 * maxContextBytes
 
 // ParseCarried parses the output of AppendCarried, which must fill b exactly.
 func ParseCarried(b []byte) (s Settings, err error) {
 	const fixed = 1 + 2 + 2 + 5 + 4*4
-	if len(b) < fixed || b[0] != carriedVersion {
+	if len(b) < fixed || b[0] != serializedVersion {
 		return s, fmt.Errorf("%w: %d bytes", ErrNotCarried, len(b))
 	}
 	known, on := binary.LittleEndian.Uint16(b[1:]), binary.LittleEndian.Uint16(b[3:])
-	for bit, o := range carriedFlags {
+	for bit, o := range serializedFlags {
 		s.known |= Options(known>>bit&1) << o
 		s.on |= Options(on>>bit&1) << o
 	}
@@ -110,7 +110,7 @@ func (s *Settings) valid() bool {
 	case s.on&^s.known != 0, s.isolation == ReadCommitted || int(s.isolation) >= len(isolationNames),
 		s.dateFirst > 7, int(s.dateFormat) > len(dateFormats), s.deadlock < -10 || s.deadlock > 10,
 		!s.known.Has(LockTimeout) && s.lockTimeout != 0, !s.known.Has(CostLimit) && s.costLimit != 0,
-		len(s.database) > maxCarriedText || len(s.language) > maxCarriedText || len(s.keys) > maxContextBytes:
+		len(s.database) > maxSerializedText || len(s.language) > maxSerializedText || len(s.keys) > maxContextBytes:
 		return false
 	}
 	if digits, ok := strings.CutPrefix(s.contextInfo, "0x"); s.contextInfo != "" && (!ok || strings.Trim(digits, "0123456789ABCDEF") != "") {

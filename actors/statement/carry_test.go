@@ -76,7 +76,7 @@ func TestUnsoundSettingsAreRefused(t *testing.T) {
 		"keys without an end":           func(s *Settings) { s.keys = "tenant" },
 		"keys out of order":             func(s *Settings) { s.keys = "b" + keyEnd + "1" + valueEnd + "a" + keyEnd + "1" },
 		"a key twice":                   func(s *Settings) { s.keys = "a" + keyEnd + "1" + valueEnd + "a" + keyEnd + "2" },
-		"a long database":               func(s *Settings) { s.database = strings.Repeat("d", maxCarriedText+1) },
+		"a long database":               func(s *Settings) { s.database = strings.Repeat("d", maxSerializedText+1) },
 	} {
 		s := Settings{}
 		spoil(&s)

@@ -17,11 +17,11 @@ const dynamicSQL = "dynamic SQL"
 
 // dynamicSites describes the statements of a text that run dynamic SQL.
 type dynamicSites struct {
-	log     *variableLog // set only if the text is streamed
-	sites   int
-	siteIn  databaseRef // the database in which the dynamic SQL runs; unknown unless all statements agree
-	siteTry bool        // some of the dynamic SQL runs inside TRY
-	siteAs  bool        // some of the dynamic SQL may run as another user
+	log              *variableLog // set only if the text is streamed
+	sites            int
+	siteDatabase     databaseRef // the database in which the dynamic SQL runs; unknown unless all statements agree
+	siteInTry        bool        // some of the dynamic SQL runs inside TRY
+	siteImpersonates bool        // some of the dynamic SQL may run as another user
 }
 
 // noteOpaqueCode records the execution of dynamic SQL, or of code that only the server
@@ -32,9 +32,9 @@ func (r *reader) noteOpaqueCode(what string) {
 		return
 	}
 	in := r.calleeDatabase()
-	in.unknown = in.unknown || r.sites > 0 && (r.siteIn.unknown || !bytes.Equal(in.name, r.siteIn.name))
-	r.siteIn = in
-	r.siteTry, r.siteAs = r.siteTry || r.inTry(), r.siteAs || r.impersonations > 0
+	in.unknown = in.unknown || r.sites > 0 && (r.siteDatabase.unknown || !bytes.Equal(in.name, r.siteDatabase.name))
+	r.siteDatabase = in
+	r.siteInTry, r.siteImpersonates = r.siteInTry || r.inTry(), r.siteImpersonates || r.impersonations > 0
 	r.sites++
 	r.runsDynamic = true
 }
@@ -75,7 +75,7 @@ func (t *tracer) enqueueStart(id int, first bool) {
 
 func (t *tracer) enqueue(u variableUse) {
 	bit := uint16(1) << (uint8(u.at) + 3*uint8(u.before))
-	if v := &t.variables[u.variable]; v.traced&bit == 0 && u.variable != gap {
+	if v := &t.variables[u.variable]; v.traced&bit == 0 && u.variable != gapMarker {
 		v.traced |= bit
 		t.queue = append(t.queue, u)
 	}
@@ -102,11 +102,11 @@ func (r *reader) analyzeDynamicSQL() {
 		t.enqueue(variableUse{id, atStart, textEnd})
 	}
 	n := new(reader)
-	r.inEndedTry = r.siteTry
+	r.inEndedTry = r.siteInTry
 	for i := 0; i < len(t.queue); i++ {
 		u := t.queue[i]
 		v := &t.variables[u.variable]
-		if u.at != atMiddle && (v.outside || len(v.values) == 0) {
+		if u.at != atMiddle && (v.mayBeExternal || len(v.values) == 0) {
 			r.pinForUnknownCode(dynamicSQL)
 		}
 		for _, value := range v.values {
@@ -143,7 +143,7 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 	}
 	for _, h := range w.placeholders {
 		if !h.quoted || calls || n.lex.unterminated { // otherwise the placeholder is part of a string value
-			t.enqueue(variableUse{h.variable, atMiddle, w.after(h, end, u.before)})
+			t.enqueue(variableUse{h.variable, atMiddle, w.classifyFollowing(h, end, u.before)})
 		}
 	}
 }
@@ -152,8 +152,8 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position)
 	r.initInnerReader(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
 	n.mayHaveExited, n.textMayRepeat, n.beforeFirstStatement = true, true, at == atStart // the fragment may run any number of times
-	n.databaseOverride = r.siteIn
-	if r.siteAs {
+	n.databaseOverride = r.siteDatabase
+	if r.siteImpersonates {
 		n.impersonations = 1
 	}
 	n.analyzeWhole(tds.AppendUTF16(nil, text))

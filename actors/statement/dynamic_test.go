@@ -170,8 +170,8 @@ func TestDynamicSQLThatDoubles(t *testing.T) {
 	}
 }
 
-// sameInParts checks that a streamed text gets the same analysis as the whole text.
-func sameInParts(t *testing.T, j Judge, text string) {
+// checkStreamedAnalysis checks that a streamed text gets the same analysis as the whole text.
+func checkStreamedAnalysis(t *testing.T, j Judge, text string) {
 	t.Helper()
 	whole := j.Batch(u16(text), true, Settings{})
 	parts := inParts(j.NewScan(BatchText, Settings{}), BatchText, u16(text), 20, rand.New(rand.NewPCG(1, 2)))
@@ -191,7 +191,7 @@ func TestDynamicSQLThatIsDamaged(t *testing.T) {
 		for range 1 + rnd.IntN(4) {
 			text[rnd.IntN(len(text))] = []string{"", other[rnd.IntN(len(other))]}[rnd.IntN(2)]
 		}
-		sameInParts(t, j, "DECLARE @q nvarchar(max), @w nvarchar(max) EXEC (@q) "+strings.Join(text, " "))
+		checkStreamedAnalysis(t, j, "DECLARE @q nvarchar(max), @w nvarchar(max) EXEC (@q) "+strings.Join(text, " "))
 	}
 }
 
@@ -200,5 +200,7 @@ func FuzzDynamicSQL(f *testing.F) {
 		f.Add("DECLARE @q nvarchar(max), @w nvarchar(max) " + c.text)
 	}
 	j := Judge{Code: dynamicFakeCode()}
-	f.Fuzz(func(t *testing.T, text string) { sameInParts(t, j, text[:min(len(text), maxPartialTokenBytes/4)]) })
+	f.Fuzz(func(t *testing.T, text string) {
+		checkStreamedAnalysis(t, j, text[:min(len(text), maxPartialTokenBytes/4)])
+	})
 }

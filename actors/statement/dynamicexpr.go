@@ -60,7 +60,7 @@ func (t *tracer) term(value []part, toks []token) []part {
 	case first.kind == tokVar && len(toks) == 1:
 		return append(value, part{variable: t.markRead(t.variable(first))})
 	case first.kw == kwCase:
-		return append(value, t.either(caseResults(toks[1:])))
+		return append(value, t.anyOf(caseResults(toks[1:])))
 	case first.is('('):
 		return append(value, t.expression(skipToColumn(parenContents(toks)))...)
 	case first.kind == tokWord && len(toks) > 1 && toks[1].is('('):
@@ -74,7 +74,7 @@ func (t *tracer) term(value []part, toks []token) []part {
 			}
 		}
 	}
-	return append(value, part{variable: outside})
+	return append(value, part{variable: externalValue})
 }
 
 // function appends the parts of a function's result.
@@ -90,22 +90,22 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 		value = append(value, t.expression(args[0])...)
 		if name == "STUFF" || name == "STRING_AGG" {
 			if more := t.expression(args[len(args)-1]); !isBlank(more) {
-				value = append(append(value, part{variable: gap}), more...)
+				value = append(append(value, part{variable: gapMarker}), more...)
 			}
 		}
 		return value
 	case "CONVERT", "TRY_CONVERT":
 		return append(value, t.expression(args[min(1, len(args)-1)])...)
 	case "ISNULL", "COALESCE":
-		return append(value, t.either(args))
+		return append(value, t.anyOf(args))
 	case "IIF", "CHOOSE":
-		return append(value, t.either(args[1:]))
+		return append(value, t.anyOf(args[1:]))
 	case "QUOTENAME":
 		marks := "[]"
 		if last := args[len(args)-1]; len(args) == 2 && len(last) == 1 && last[0].value() == "'" {
 			marks = "''"
 		}
-		return append(value, part{text: marks[:1], literal: true}, part{variable: outside}, part{text: marks[1:], literal: true})
+		return append(value, part{text: marks[:1], literal: true}, part{variable: externalValue}, part{text: marks[1:], literal: true})
 	case "SPACE":
 		return append(value, part{text: " ", literal: true})
 	case "CHAR", "NCHAR":
@@ -120,8 +120,8 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 		}
 	case "FORMATMESSAGE":
 		if len(args[0]) == 1 && args[0][0].kind == tokString {
-			format := t.anonymous(t.expression(args[0]))
-			t.addReplacement(format, "%s", t.either(args[1:]).variable)
+			format := t.newAnonymousVariable(t.expression(args[0]))
+			t.addReplacement(format, "%s", t.anyOf(args[1:]).variable)
 			return append(value, part{variable: format})
 		}
 	}
@@ -136,15 +136,15 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 func (t *tracer) replace(args [][]token) []part {
 	text, old, with := t.expression(args[0]), t.expression(args[1]), t.expression(args[2])
 	if len(old) != 1 || !old[0].literal {
-		return append(append(text, part{variable: gap}), with...)
+		return append(append(text, part{variable: gapMarker}), with...)
 	}
 	if strings.Trim(old[0].text, "'\"[] \t\r\n") == "" {
 		return text // this REPLACE only escapes quotes or cleans up white space
 	}
 	if len(text) != 1 || text[0].literal {
-		text = []part{{variable: t.anonymous(text)}}
+		text = []part{{variable: t.newAnonymousVariable(text)}}
 	}
-	t.addReplacement(text[0].variable, old[0].text, t.anonymous(with))
+	t.addReplacement(text[0].variable, old[0].text, t.newAnonymousVariable(with))
 	return text
 }
 
@@ -161,24 +161,24 @@ func (t *tracer) addReplacement(id int, placeholder string, with int) {
 		t.overLimit = true
 		return
 	}
-	with = t.anonymous([]part{{variable: with}})
+	with = t.newAnonymousVariable([]part{{variable: with}})
 	t.variables[id].replaced = append(t.variables[id].replaced, replacement{placeholder, with})
 }
 
-// either returns a part that has the value of any one of the expressions.
-func (t *tracer) either(expressions [][]token) part {
+// anyOf returns a part that has the value of any one of the expressions.
+func (t *tracer) anyOf(expressions [][]token) part {
 	values := make([][]part, len(expressions))
 	for i, e := range expressions {
 		values[i] = t.expression(e)
 	}
-	return part{variable: t.anonymous(values...)}
+	return part{variable: t.newAnonymousVariable(values...)}
 }
 
 // unknownOf returns a part whose value is unknown but may contain the given
 // values.
 func (t *tracer) unknownOf(values ...[]part) part {
-	id := t.anonymous(values...)
-	t.variables[id].outside = true
+	id := t.newAnonymousVariable(values...)
+	t.variables[id].mayBeExternal = true
 	return part{variable: id}
 }
 

@@ -22,7 +22,7 @@ func hasPlaceholder(s string) bool { return strings.ContainsFunc(s, isPlaceholde
 // withoutPlaceholders replaces the characters of a literal that would be read as a variable's
 // placeholder.
 func withoutPlaceholders(s string) string {
-	return strings.Map(func(c rune) rune { return min(c, firstPlaceholder+outside) }, s)
+	return strings.Map(func(c rune) rune { return min(c, firstPlaceholder+externalValue) }, s)
 }
 
 // placeholderAt returns the placeholder at the start of UTF-16LE text.
@@ -36,10 +36,10 @@ func placeholderAt(text []byte) (variable int, joined, ok bool) {
 
 // tracing is a reader's state for text that was expanded from variables.
 type tracing struct {
-	tracer   *tracer // nil unless the text was expanded from variables
-	midway   bool    // the next token does not begin a statement
-	gapped   bool    // the following statements may be missing from the executed text
-	fragment bool    // the text may not be valid on its own
+	tracer       *tracer // nil unless the text was expanded from variables
+	midStatement bool    // the next token does not begin a statement
+	restOptional bool    // the following statements may be missing from the executed text
+	fragment     bool    // the text may not be valid on its own
 }
 
 // placeholderIn reports whether any of the names contains a placeholder, and so is partly unknown.
@@ -64,10 +64,10 @@ func (r *reader) handleTracedToken(t *token) bool {
 		case kwExec, kwOpen, kwDeclare, kwCreate, kwDBCC, kwUse:
 			r.paren = 0 // a placeholder may have closed the open parentheses
 		}
-		r.midway = !t.is(';') && t.kw != kwBegin && t.kw != kwTry && t.kw != kwCatch
+		r.midStatement = !t.is(';') && t.kw != kwBegin && t.kw != kwTry && t.kw != kwCatch
 		return false
 	}
-	r.gapped = r.gapped || id == gap
+	r.restOptional = r.restOptional || id == gapMarker
 	switch {
 	case joined && r.into == 2:
 		r.target.text = slices.Concat(r.target.text, t.text)
@@ -76,15 +76,15 @@ func (r *reader) handleTracedToken(t *token) bool {
 		last := &r.toks[r.n-1]
 		last.text = slices.Concat(last.text, t.text)
 		return true
-	case !r.midway, r.stmt == kwUse && r.n == 1, r.stmt == kwSet && (r.prev == kwOn || r.prev == kwOff):
-		if id != gap {
+	case !r.midStatement, r.stmt == kwUse && r.n == 1, r.stmt == kwSet && (r.prev == kwOn || r.prev == kwOff):
+		if id != gapMarker {
 			r.tracer.enqueueStart(id, r.beforeFirstStatement)
-			r.midway = !r.tracer.variables[id].blank
-			r.beforeFirstStatement = r.beforeFirstStatement && !r.midway
+			r.midStatement = !r.tracer.variables[id].blank
+			r.beforeFirstStatement = r.beforeFirstStatement && !r.midStatement
 		}
 		return true
-	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.isBareCall && id == gap,
-		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
+	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.isBareCall && id == gapMarker,
+		r.stmt == kwOpen && r.n == 0 && id != externalValue && !r.tracer.variables[id].isName(),
 		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
 		r.pinForUnknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
 	}

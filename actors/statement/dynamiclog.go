@@ -19,23 +19,23 @@ type variableLog struct {
 	texts      []byte // copies of the tokens' texts
 	full       bool   // the limit was exceeded and the log is incomplete
 
-	next     loggedStatement // the statement that is being read
-	keeping  bool
-	copied   int  // offset in texts where the current statement begins
-	depth    int  // nesting of parentheses and CASE
-	guard    bool // the next statement is the body of an IF, ELSE or WHILE
-	first    bool // only the statement's first token has been read
-	compares bool // the last token is an operator or a word such as WHERE, so no assignment follows
+	next              loggedStatement // the statement that is being read
+	keeping           bool
+	textsStart        int  // offset in texts where the current statement begins
+	depth             int  // nesting of parentheses and CASE
+	nextIsConditional bool // the next statement is the body of an IF, ELSE or WHILE
+	afterFirstToken   bool // only the statement's first token has been read
+	compares          bool // the last token is an operator or a word such as WHERE, so no assignment follows
 }
 
 // loggedStatement is a statement in a variableLog.
 type loggedStatement struct {
-	kind     keyword
-	guarded  bool // the statement is the body of an IF, ELSE or WHILE
-	branches bool // control may branch or join between the previous statement and this one
-	blocks   int  // number of enclosing blocks
-	stayed   int  // enclosing blocks that have stayed open since the previous statement; 0 after a label
-	from, to int  // the statement's range in toks
+	kind            keyword
+	guarded         bool // the statement is the body of an IF, ELSE or WHILE
+	branches        bool // control may branch or join between the previous statement and this one
+	blocks          int  // number of enclosing blocks
+	blocksStillOpen int  // enclosing blocks that have stayed open since the previous statement; 0 after a label
+	from, to        int  // the statement's range in toks
 }
 
 // size returns the approximate memory of the log, in bytes.
@@ -49,10 +49,10 @@ func (l *variableLog) add(t *token) {
 		return
 	}
 	s := &l.next
-	if l.first && s.kind == kwBegin && (t.kw == kwTransaction || t.kw == kwDistributed || t.kw == kwDialog || t.kw == kwConversation) {
+	if l.afterFirstToken && s.kind == kwBegin && (t.kw == kwTransaction || t.kw == kwDistributed || t.kw == kwDialog || t.kw == kwConversation) {
 		s.blocks-- // the preceding BEGIN did not open a block
 	}
-	l.first = false
+	l.afterFirstToken = false
 	switch {
 	case t.is('(') || t.kw == kwCase:
 		l.depth++
@@ -67,7 +67,7 @@ func (l *variableLog) add(t *token) {
 		return
 	case t.is(':'):
 		l.begin(noKeyword)
-		s.branches, s.stayed = true, math.MinInt
+		s.branches, s.blocksStillOpen = true, math.MinInt
 		return
 	case t.kind == tokVar && !l.compares && s.kind != kwIf && s.kind != kwWhile:
 		l.keeping = true
@@ -84,21 +84,21 @@ func (l *variableLog) begin(k keyword) {
 	s := &l.next
 	if s.to = len(l.toks); l.keeping && assignsOrExecutes(s.kind, l.toks[s.from:]) {
 		l.statements = append(l.statements, *s)
-		s.from, s.branches, s.stayed, l.copied = s.to, false, s.blocks, len(l.texts)
+		s.from, s.branches, s.blocksStillOpen, l.textsStart = s.to, false, s.blocks, len(l.texts)
 	}
-	l.toks, l.texts = l.toks[:s.from], l.texts[:l.copied]
+	l.toks, l.texts = l.toks[:s.from], l.texts[:l.textsStart]
 	s.kind, s.branches = k, s.branches || s.guarded
-	s.guarded, l.guard = l.guard, l.guard && k == noKeyword
-	l.keeping, l.compares, l.first = k == kwExec, false, true
+	s.guarded, l.nextIsConditional = l.nextIsConditional, l.nextIsConditional && k == noKeyword
+	l.keeping, l.compares, l.afterFirstToken = k == kwExec, false, true
 	switch k {
 	case kwIf, kwElse, kwWhile:
-		l.guard, s.branches = true, true
+		l.nextIsConditional, s.branches = true, true
 	case kwBegin:
 		s.blocks++
 		s.branches = true
 	case kwEnd:
 		s.blocks--
-		s.branches, s.stayed = true, min(s.stayed, s.blocks)
+		s.branches, s.blocksStillOpen = true, min(s.blocksStillOpen, s.blocks)
 	case kwGoto, kwBreak, kwContinue:
 		s.branches = true
 	}

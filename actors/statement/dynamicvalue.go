@@ -15,8 +15,8 @@ const (
 
 // Reserved variable numbers.
 const (
-	outside = 0 // a value from outside the text: a parameter, a column, a function's result
-	gap     = 1 // marks the following parts of a value as optional
+	externalValue = 0 // a value from outside the text: a parameter, a column, a function's result
+	gapMarker     = 1 // marks the following parts of a value as optional
 )
 
 // part is a literal text, or the value of a variable.
@@ -29,10 +29,10 @@ type part struct {
 // variable is the set of values that a variable, or an expression with
 // alternatives, may hold anywhere in a text.
 type variable struct {
-	values   [][]part // each element is an assignment, followed by the parts appended to it
-	outside  bool     // the variable may also hold a value from outside the text
-	blank    bool     // a value may be white space only
-	replaced []replacement
+	values        [][]part // each element is an assignment, followed by the parts appended to it
+	mayBeExternal bool     // the variable may also hold a value from outside the text
+	blank         bool     // a value may be white space only
+	replaced      []replacement
 
 	// These fields are used while the assignments are read.
 	declared    bool   // the text declares the variable; otherwise it is a parameter
@@ -76,7 +76,7 @@ type tracer struct {
 
 func newTracer(l *variableLog) *tracer {
 	l.begin(noKeyword)
-	t := &tracer{variables: []variable{outside: {outside: true}, gap: {}}, named: map[string]int{}, overLimit: l.full, region: 1}
+	t := &tracer{variables: []variable{externalValue: {mayBeExternal: true}, gapMarker: {}}, named: map[string]int{}, overLimit: l.full, region: 1}
 	for _, s := range l.statements {
 		t.enter(s)
 		t.statement(s.kind, l.toks[s.from:s.to])
@@ -93,7 +93,7 @@ func (t *tracer) enter(s loggedStatement) {
 	if t.current = s; s.branches {
 		t.region++
 	}
-	for n := len(t.overwrites); n > 0 && t.overwrites[n-1].blocks > s.stayed; n-- {
+	for n := len(t.overwrites); n > 0 && t.overwrites[n-1].blocks > s.blocksStillOpen; n-- {
 		t.variables[t.overwrites[n-1].variable].overwritten = t.overwrites[n-1].before
 		t.overwrites = t.overwrites[:n-1]
 	}
@@ -103,18 +103,18 @@ func (t *tracer) statement(k keyword, toks []token) {
 	switch k {
 	case kwExec:
 		if text := executedText(toks); len(text) > 0 {
-			t.executed = append(t.executed, t.anonymous(t.expression(text)))
+			t.executed = append(t.executed, t.newAnonymousVariable(t.expression(text)))
 			t.region++ // text that is appended later is not part of this execution
 		}
 		for i := 1; i < len(toks); i++ {
 			if isOutput(&toks[i]) && toks[i-1].kind == tokVar {
-				t.variables[t.variable(&toks[i-1])].outside = true
+				t.variables[t.variable(&toks[i-1])].mayBeExternal = true
 			}
 		}
 	case kwFetch:
 		for i := range toks {
 			if toks[i].kind == tokVar {
-				t.variables[t.variable(&toks[i])].outside = true
+				t.variables[t.variable(&toks[i])].mayBeExternal = true
 			}
 		}
 	case kwDeclare:
@@ -160,13 +160,13 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 	}
 	v := &t.variables[t.markRead(id)]
 	switch {
-	case len(v.values) == 0 && v.outside:
-		v.values = [][]part{{{variable: outside}}}
+	case len(v.values) == 0 && v.mayBeExternal:
+		v.values = [][]part{{{variable: externalValue}}}
 	case len(v.values) == 0:
 		v.values = [][]part{nil}
 	}
 	if v.region != t.region {
-		value, v.region = slices.Insert(value, 0, part{variable: gap}), t.region
+		value, v.region = slices.Insert(value, 0, part{variable: gapMarker}), t.region
 	}
 	for i := max(v.overwritten-1, 0); i < len(v.values) && !t.overLimit; i++ {
 		v.values[i] = append(v.values[i], value...)
@@ -181,7 +181,7 @@ func (t *tracer) markRead(id int) int {
 	switch v := &t.variables[id]; {
 	case v.overwritten > 0:
 	case !v.declared:
-		v.outside = true
+		v.mayBeExternal = true
 	case v.initial != nil:
 		v.values, v.initial = slices.Insert(v.values, 0, v.initial), nil
 	}
@@ -190,7 +190,7 @@ func (t *tracer) markRead(id int) int {
 
 // mayBeBlank reports whether a value is blank without its optional parts.
 func mayBeBlank(value []part) bool {
-	if at := slices.Index(value, part{variable: gap}); at >= 0 {
+	if at := slices.Index(value, part{variable: gapMarker}); at >= 0 {
 		value = value[:at]
 	}
 	return isBlank(value)
@@ -210,16 +210,16 @@ func (t *tracer) variable(name *token) int {
 	return id
 }
 
-// anonymous makes a variable for an expression that has one of the given
+// newAnonymousVariable makes a variable for an expression that has one of the given
 // values.
-func (t *tracer) anonymous(values ...[]part) int {
+func (t *tracer) newAnonymousVariable(values ...[]part) int {
 	return t.newVariable(variable{values: values, declared: true})
 }
 
 func (t *tracer) newVariable(v variable) int {
 	if len(t.variables) >= maxVariables {
 		t.overLimit = true
-		return outside
+		return externalValue
 	}
 	t.variables = append(t.variables, v)
 	return len(t.variables) - 1

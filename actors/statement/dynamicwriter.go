@@ -34,7 +34,7 @@ func (w *valueExpander) writeVariable(id int, value []part) {
 		switch {
 		case p.literal:
 			w.writeLiteral(p.text, t.variables[id].replaced)
-		case p.variable == gap:
+		case p.variable == gapMarker:
 			w.gap = len(w.out) > 0
 		case len(t.variables[id].replaced) > 0 && len(t.variables[p.variable].replaced) == 0:
 			t.variables[p.variable].replaced = t.variables[id].replaced // the replacements also apply to the variable's parts
@@ -50,7 +50,7 @@ func (w *valueExpander) writeVariable(id int, value []part) {
 // writeValue expands a variable that has exactly one value, and writes a placeholder
 // otherwise.
 func (w *valueExpander) writeValue(id int) {
-	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.outside && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
+	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.mayBeExternal && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
 		w.writeVariable(id, v.values[0])
 		return
 	}
@@ -89,7 +89,7 @@ func (w *valueExpander) flushGap(joins bool) {
 	if w.gap = false; !joins {
 		w.out = append(w.out, ' ')
 	}
-	w.writePlaceholder(gap)
+	w.writePlaceholder(gapMarker)
 	w.out = append(w.out, '\n') // the next text is code even if a comment was left open
 }
 
@@ -101,9 +101,9 @@ func (w *valueExpander) writePlaceholder(id int) {
 	w.out = append(utf8.AppendRune(w.out, c), ' ')
 }
 
-// after classifies the text that follows placeholder h. The enclosing value ends at
+// classifyFollowing classifies the text that follows placeholder h. The enclosing value ends at
 // offset end, and rest classifies the text after that value.
-func (w *valueExpander) after(h writtenPlaceholder, end int, rest followingText) followingText {
+func (w *valueExpander) classifyFollowing(h writtenPlaceholder, end int, rest followingText) followingText {
 	if h.end >= end {
 		return rest
 	}

@@ -25,7 +25,7 @@ func FuzzLexer(f *testing.F) {
 	addTexts(f)
 	f.Fuzz(func(t *testing.T, b []byte, _ uint64) {
 		b = b[:len(b)&^1]
-		l := lexer{b: b, final: true, keep: 64}
+		l := lexer{b: b, final: true, maxRetryBytes: 64}
 		var tok token
 		for last := 0; ; last = l.pos {
 			l.next(&tok)

@@ -60,9 +60,9 @@ type lexer struct {
 	mode  mode
 	depth int  // nesting of block comments
 	cr    bool // the current line comment has a carriage return
-	// keep is the maximum size, in bytes, of an unfinished token that is read again when
+	// maxRetryBytes is the maximum size, in bytes, of an unfinished token that is read again when
 	// more text arrives.
-	keep int
+	maxRetryBytes int
 	// unterminated means that a string, name or comment has no end.
 	unterminated bool
 	// ambiguous means that servers may read some of the text in different ways.
@@ -178,7 +178,7 @@ func (l *lexer) quoted(t *token, i int) {
 	start := i + 2
 	stop, after, doubled := findClosingDelimiter(l.b, start, end, l.final)
 	if after < 0 {
-		if !l.final && len(l.b)-l.pos <= l.keep {
+		if !l.final && len(l.b)-l.pos <= l.maxRetryBytes {
 			t.kind = tokCut
 			return
 		}
@@ -231,9 +231,9 @@ func findClosingDelimiter(b []byte, i int, end byte, final bool) (stop, after in
 func (l *lexer) resume(t *token) bool {
 	switch l.mode {
 	case modeLine:
-		return l.line()
+		return l.skipLineComment()
 	case modeComment:
-		return l.comment(t)
+		return l.skipBlockComment(t)
 	case modeWord:
 		for l.pos+1 < len(l.b) && partOfName(l.b, l.pos) {
 			l.pos += 2
@@ -271,9 +271,9 @@ func partOfName(b []byte, i int) bool {
 	return upper[b[i]] != 0
 }
 
-// line skips a line comment. Text after a lone carriage return is ambiguous,
+// skipLineComment skips a line comment. Text after a lone carriage return is ambiguous,
 // because a server may or may not end the comment there.
-func (l *lexer) line() bool {
+func (l *lexer) skipLineComment() bool {
 	b := l.b
 	for i := l.pos; i+1 < len(b); i += 2 {
 		c := b[i]
@@ -294,8 +294,8 @@ func (l *lexer) line() bool {
 	return false
 }
 
-// comment skips the rest of a block comment. Such comments nest.
-func (l *lexer) comment(t *token) bool {
+// skipBlockComment skips the rest of a block comment. Such comments nest.
+func (l *lexer) skipBlockComment(t *token) bool {
 	b := l.b
 	i := l.pos
 	for i+1 < len(b) {
@@ -357,7 +357,7 @@ func (l *lexer) word(t *token) {
 		i += 2
 	}
 	if i+1 >= len(b) && !l.final {
-		if i-start <= l.keep {
+		if i-start <= l.maxRetryBytes {
 			t.kind = tokCut
 			return
 		}

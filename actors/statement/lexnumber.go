@@ -32,7 +32,7 @@ func (l *lexer) readNumber(t *token) {
 		}
 	}
 	if i+7 >= len(b) && !l.final { // an exponent may follow in the next part of the input
-		if i-start <= l.keep {
+		if i-start <= l.maxRetryBytes {
 			t.kind = tokCut
 			return
 		}

@@ -39,7 +39,7 @@ func unversionedName(name string, schema []byte) string {
 func (r *reader) classifyCallee(name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:
-		return r.inMsdb()
+		return r.classifyMsdbProcedure()
 	case p == procUser && harmlessProcedures[unversionedName(strings.ToLower(name), r.callee.Schema)] == procHarmless:
 		return procHarmless
 	default:

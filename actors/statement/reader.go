@@ -138,7 +138,7 @@ func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 	r.j, r.nested, r.level = j, nested, level
 	r.v.Settings, r.v.initial = s, s
 	r.beforeFirstStatement = true
-	r.lex.keep = maxPartialTokenBytes
+	r.lex.maxRetryBytes = maxPartialTokenBytes
 }
 
 // run analyzes the available tokens.

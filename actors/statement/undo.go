@@ -9,9 +9,9 @@ package statement
 func (r *reader) noteEarlyExit(k keyword) {
 	r.nextBlockIsLoop = k == kwWhile
 	switch {
-	case k == kwReturn, k == kwGoto, r.gapped:
+	case k == kwReturn, k == kwGoto, r.restOptional:
 		r.markNotUndoable(&r.undoableFrom)
-		r.gapped = false
+		r.restOptional = false
 	case k == kwBreak, k == kwContinue:
 		from := &r.undoableFrom
 		for i := range r.frames[:r.frameCount] {

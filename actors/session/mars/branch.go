@@ -41,7 +41,7 @@ func (l *Lane) Admit(may bool) {
 	m := l.mars
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.admits = may; may {
+	if m.allowsBranches = may; may {
 		for _, s := range m.waiting {
 			m.startBranchAttempt(s)
 		}
@@ -52,12 +52,12 @@ func (l *Lane) Admit(may bool) {
 func (l *Lane) Admits() bool {
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	return l.mars.admits
+	return l.mars.allowsBranches
 }
 
 // startBranchAttempt starts an attempt to run a complete queued request on a branch. mu must be held.
 func (m *Conn) startBranchAttempt(s *stream) {
-	if !m.admits || s.attempt != attemptNone || m.main.stream == nil || m.main.turn.over() || !m.hasCompleteRequest(s) {
+	if !m.allowsBranches || s.attempt != attemptNone || m.main.stream == nil || m.main.turn.isOver() || !m.hasCompleteRequest(s) {
 		return
 	}
 	s.attempt = attemptFirst
@@ -209,14 +209,14 @@ func (m *Conn) recordAttempt(s *stream, first *byte, is attemptState) bool {
 		s.attempt = is
 	}
 	m.changed.Broadcast()
-	return waits && m.admits
+	return waits && m.allowsBranches
 }
 
 // serveBranch serves a request on the leased connection. It drops the lease if the
 // request has left the queue or may no longer run concurrently.
 func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *bucket.Lease) {
 	m.mu.Lock()
-	may := m.admits && m.stillQueued(s, first) && !m.followsWrite(s)
+	may := m.allowsBranches && m.stillQueued(s, first) && !m.followsWrite(s)
 	if may {
 		m.begin(l, s)
 		l.lease = lease

@@ -31,30 +31,30 @@ type Conn struct {
 	frames packets.Conn // reads from the client
 	head   smp.Header   // header of a partly read frame; Flag is 0 between frames
 
-	sending sync.Mutex // held while a frame is built and written
+	sendMu sync.Mutex // held while a frame is built and written
 
-	mu           sync.Mutex
-	changed      sync.Cond
-	framed       bool   // login is over, and the client sends SMP frames
-	receiving    bool   // a goroutine is reading frames; there is at most one
-	awake        bool   // parking was canceled, so the reader ignores one expired deadline
-	paused       bool   // the reader has stopped so that the client can be parked
-	contended    bool   // a stream has waited for another since the client was last parked
-	branchRan    bool   // a branch has completed a response since the last BranchRan
-	branchWrote  bool   // a branch completed since the last BranchRan was allowed to change rows
-	rowCount     uint16 // the row count that a branch recorded last
-	lost         Lost   // values lost on branches; used only by the main lane's goroutine
-	flushing     bool   // a goroutine is running sendAll
-	admits       bool   // queued requests may run on branches
-	branchLeases int8   // leases requested or held for branches; at most maxBranches
-	state        smp.State
-	streams      []*stream // streams that are open or have packets left
-	waiting      []*stream // streams that wait for their turn, in FIFO order
-	branches     []*Lane   // branches that have started and not yet called Leave
-	control      []smp.Header
-	advancedAt   time.Duration // when a concurrent response last made progress; see OthersIdleFor
-	buffered     int           // bytes of buffered responses; also counted in the Memory budget
-	err          error         // once set, the client can no longer be read
+	mu              sync.Mutex
+	changed         sync.Cond
+	framed          bool   // login is over, and the client sends SMP frames
+	receiving       bool   // a goroutine is reading frames; there is at most one
+	parkingCanceled bool   // parking was canceled, so the reader ignores one expired deadline
+	paused          bool   // the reader has stopped so that the client can be parked
+	contended       bool   // a stream has waited for another since the client was last parked
+	branchRan       bool   // a branch has completed a response since the last BranchRan
+	branchWrote     bool   // a branch completed since the last BranchRan was allowed to change rows
+	rowCount        uint16 // the row count that a branch recorded last
+	lost            Lost   // values lost on branches; used only by the main lane's goroutine
+	flushing        bool   // a goroutine is running sendAll
+	allowsBranches  bool   // queued requests may run on branches
+	branchLeases    int8   // leases requested or held for branches; at most maxBranches
+	state           smp.State
+	streams         []*stream // streams that are open or have packets left
+	waiting         []*stream // streams that wait for their turn, in FIFO order
+	branches        []*Lane   // branches that have started and not yet called Leave
+	control         []smp.Header
+	advancedAt      time.Duration // when a concurrent response last made progress; see OthersIdleFor
+	buffered        int           // bytes of buffered responses; also counted in the Memory budget
+	err             error         // once set, the client can no longer be read
 }
 
 // stream is an SMP session.
@@ -77,9 +77,9 @@ type stream struct {
 const (
 	// maxStreams is how many streams a client may have open.
 	maxStreams = 512
-	// maxControl limits the control frames (ACK and FIN) queued for a client that does
+	// maxControlFrames limits the control frames (ACK and FIN) queued for a client that does
 	// not read.
-	maxControl = 16 * maxStreams
+	maxControlFrames = 16 * maxStreams
 	// maxQueuedBytes limits the total bytes of a client's queued requests. Only hundreds of
 	// large requests at once reach it.
 	maxQueuedBytes = 4 << 20
@@ -117,10 +117,10 @@ func (m *Conn) idle() bool {
 	return len(m.waiting) == 0 && m.buffered == 0 && len(m.branches) == 0
 }
 
-// listen starts a dedicated goroutine that reads frames until the client is parked.
-func (m *Conn) listen() {
+// startReader starts a dedicated goroutine that reads frames until the client is parked.
+func (m *Conn) startReader() {
 	if m.framed && m.err == nil && !m.receiving {
-		m.receiving, m.awake, m.paused = true, false, false
+		m.receiving, m.parkingCanceled, m.paused = true, false, false
 		m.client.Go(m.receive)
 	}
 }
@@ -177,7 +177,7 @@ func (l *Lane) StayAwake() {
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	l.mars.paused, l.mars.awake = false, l.mars.receiving
+	l.mars.paused, l.mars.parkingCanceled = false, l.mars.receiving
 }
 
 // Rest reports whether the client can be parked, and if so frees the state that only an active

@@ -67,7 +67,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("a request on a branch waits for a client that is gone")
 	}
-	if held := m.memory.held.Load(); held != 0 {
+	if held := m.memory.usedBytes.Load(); held != 0 {
 		t.Errorf("%d bytes are held for nobody", held)
 	}
 }
@@ -78,7 +78,7 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 	m, _ := newFramedConn(conn)
 	m.flushing = true // simulates a blocked write to a client that does not read
 	var b []byte
-	for range 2 * maxControl {
+	for range 2 * maxControlFrames {
 		b = smp.Header{Flag: smp.Syn, Length: smp.HeaderSize, Window: smp.Window}.Append(b)
 		b = smp.Header{Flag: smp.Fin, Length: smp.HeaderSize, Window: smp.Window}.Append(b)
 	}
@@ -93,7 +93,7 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 	}
 	_ = conn.Close()
 	writing.Wait()
-	if !errors.Is(err, smp.ErrProtocol) || len(m.control) > maxControl+1 {
+	if !errors.Is(err, smp.ErrProtocol) || len(m.control) > maxControlFrames+1 {
 		t.Errorf("%v, with %d frames", err, len(m.control))
 	}
 }
@@ -151,10 +151,10 @@ func TestPanicsInFramesAreContained(t *testing.T) {
 			}()
 			f()
 		}()
-		if !m.mu.TryLock() || !m.sending.TryLock() {
+		if !m.mu.TryLock() || !m.sendMu.TryLock() {
 			t.Fatalf("a panic of a %s leaves a lock", what)
 		}
-		m.sending.Unlock()
+		m.sendMu.Unlock()
 		m.mu.Unlock()
 	}
 }

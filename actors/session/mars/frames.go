@@ -18,13 +18,13 @@ import (
 // other, a dedicated goroutine reads. mu must be held.
 func (m *Conn) awaitInput(l *Lane) {
 	if l.branch || !m.idle() {
-		m.listen()
+		m.startReader()
 	}
 	if m.receiving || m.err != nil {
 		m.changed.Wait()
 		return
 	}
-	m.receiving, m.awake = true, false
+	m.receiving, m.parkingCanceled = true, false
 	err := m.readUnlocked()
 	if m.receiving = false; err != nil {
 		m.readFailed(err)
@@ -47,8 +47,8 @@ func (m *Conn) receive() {
 			continue
 		}
 		m.mu.Lock()
-		again := m.awake && errors.Is(err, os.ErrDeadlineExceeded)
-		if m.receiving, m.awake = again, false; !again {
+		again := m.parkingCanceled && errors.Is(err, os.ErrDeadlineExceeded)
+		if m.receiving, m.parkingCanceled = again, false; !again {
 			m.readFailed(err)
 		}
 		m.changed.Broadcast()
@@ -67,7 +67,7 @@ func (m *Conn) readFailed(err error) {
 		return
 	}
 	m.err = err
-	m.memory.held.Add(int64(-m.buffered))
+	m.memory.usedBytes.Add(int64(-m.buffered))
 	m.buffered = 0
 }
 
@@ -82,7 +82,7 @@ func (m *Conn) readFrame() error {
 		h, err := smp.ParseHeader(m.frames.Buffered())
 		if err == nil {
 			m.mu.Lock()
-			if err = m.state.Pass(smp.Client, h); err == nil && len(m.control) > maxControl {
+			if err = m.state.Pass(smp.Client, h); err == nil && len(m.control) > maxControlFrames {
 				err = fmt.Errorf("%w: the client opens and closes MARS sessions without reading responses", smp.ErrProtocol)
 			}
 			m.mu.Unlock()
@@ -287,7 +287,7 @@ func (m *Conn) reply(s *stream, body []byte) {
 		if err != nil {
 			return // unreachable: Message returns valid packets
 		}
-		m.account(h.Length)
+		m.addBufferedBytes(h.Length)
 		s.out = append(s.out, msg[:h.Length])
 		msg = msg[h.Length:]
 	}
@@ -298,7 +298,7 @@ func (m *Conn) reply(s *stream, body []byte) {
 func (m *Conn) handleFIN(s *stream) {
 	s.closed = true
 	for _, packet := range s.out {
-		m.account(-len(packet))
+		m.addBufferedBytes(-len(packet))
 	}
 	s.out = nil
 	l := s.lane
@@ -328,15 +328,15 @@ func (m *Conn) endStream(s *stream) {
 func (m *Conn) reserve(n int) bool {
 	ok := m.memory.allows(m.buffered, n)
 	if ok {
-		m.account(n)
+		m.addBufferedBytes(n)
 	}
 	return ok
 }
 
-func (m *Conn) account(n int) {
+func (m *Conn) addBufferedBytes(n int) {
 	if m.err == nil {
 		m.buffered += n
-		m.memory.held.Add(int64(n))
+		m.memory.usedBytes.Add(int64(n))
 	}
 }
 

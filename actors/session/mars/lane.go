@@ -23,7 +23,7 @@ type Lane struct {
 	mars     *Conn
 	lease    *bucket.Lease // branch only: the backend's lease, until AtHand returns it
 
-	writing sync.Mutex // held for the duration of a Write
+	writeMu sync.Mutex // held for the duration of a Write
 
 	branch bool // false for the main lane
 	writes bool // branch only: the request may change rows
@@ -35,7 +35,7 @@ type Lane struct {
 	turn          turn
 	stream        *stream   // the stream whose turn it is, or nil
 	since         time.Time // when the turn began
-	part          []byte    // unread rest of the current packet
+	unreadPacket  []byte    // unread rest of the current packet
 	writeDeadline time.Time // write deadline; zero means none
 }
 
@@ -62,7 +62,7 @@ func (l *Lane) Read(b []byte) (int, error) {
 	m := l.mars
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for len(l.part) == 0 {
+	for len(l.unreadPacket) == 0 {
 		if !m.framed {
 			if err := m.readLogin(); err != nil {
 				return 0, err
@@ -73,13 +73,13 @@ func (l *Lane) Read(b []byte) (int, error) {
 			m.begin(l, m.waiting[0])
 		}
 		switch s := l.stream; {
-		case s != nil && len(s.in) > 0 && !l.served(s.in[0]):
-			l.part = s.in[0]
+		case s != nil && len(s.in) > 0 && !l.isFinishedBranch(s.in[0]):
+			l.unreadPacket = s.in[0]
 			s.in = slices.Delete(s.in, 0, 1)
-			m.advanceWindow(s, l.part)
-			l.turn.recordRequest(l.part)
+			m.advanceWindow(s, l.unreadPacket)
+			l.turn.recordRequest(l.unreadPacket)
 			if m.contended || !m.receiving && len(m.frames.Buffered()) > 0 {
-				m.listen()
+				m.startReader()
 			}
 			m.passTurn(l)
 		case m.err != nil:
@@ -95,15 +95,15 @@ func (l *Lane) Read(b []byte) (int, error) {
 			m.awaitInput(l)
 		}
 	}
-	n := copy(b, l.part)
-	l.part = l.part[n:]
+	n := copy(b, l.unreadPacket)
+	l.unreadPacket = l.unreadPacket[n:]
 	return n, nil
 }
 
-// served reports whether l is a branch that has finished its request. The packet then starts
+// isFinishedBranch reports whether l is a branch that has finished its request. The packet then starts
 // a new request, which must be queued like any other.
-func (l *Lane) served(packet []byte) bool {
-	return l.branch && l.answered && l.turn.over() && tds.PacketType(packet[0]) != tds.PacketAttention
+func (l *Lane) isFinishedBranch(packet []byte) bool {
+	return l.branch && l.answered && l.turn.isOver() && tds.PacketType(packet[0]) != tds.PacketAttention
 }
 
 // readLogin stores the next login packet in the main lane's part field, or detects the first
@@ -122,7 +122,7 @@ func (m *Conn) readLogin() (err error) {
 		if err != nil {
 			return err
 		}
-		m.main.part = bytes.Clone(packet)
+		m.main.unreadPacket = bytes.Clone(packet)
 		m.frames.Take(h.Length)
 		return nil
 	}
@@ -140,7 +140,7 @@ func (m *Conn) begin(l *Lane, s *stream) {
 	m.dequeue(s)
 	l.stream, l.turn, l.answered, l.since = s, turn{}, false, time.Now()
 	s.lane, s.attempt = l, attemptNone
-	m.admits = m.admits && l.branch // allow no branches until the service has analyzed the new request
+	m.allowsBranches = m.allowsBranches && l.branch // allow no branches until the service has analyzed the new request
 	if len(m.branches) > 0 {
 		m.changed.Broadcast() // a branch's unread response may now block this request
 	}
@@ -149,7 +149,7 @@ func (m *Conn) begin(l *Lane, s *stream) {
 // passTurn frees the lane if its current stream no longer needs it. mu must be held.
 func (m *Conn) passTurn(l *Lane) {
 	s := l.stream
-	if s == nil || !l.turn.over() {
+	if s == nil || !l.turn.isOver() {
 		return
 	}
 	l.stream, s.lane = nil, nil
@@ -173,8 +173,8 @@ func (l *Lane) Write(b []byte) (n int, err error) {
 	if !framed {
 		return l.Conn.Write(b)
 	}
-	l.writing.Lock()
-	defer l.writing.Unlock()
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
 	for n < len(b) {
 		h, err := tds.ParseHeader(b[n:])
 		if err == nil && h.Length > len(b)-n {
@@ -221,7 +221,7 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 			}
 			continue
 		}
-		m.listen() // a reader must receive the window update
+		m.startReader() // a reader must receive the window update
 		blocking, again := m.blocksOthers(l, time.Now())
 		switch {
 		case blocking && m.reserve(len(packet)):

@@ -7,7 +7,7 @@ func TestLargeResultsLeaveRoomForSmallOnes(t *testing.T) {
 	m := Memory{Limit: 256 << 20}
 	fill := func() (held int) {
 		for ; m.allows(held, packet); held += packet {
-			m.held.Add(packet)
+			m.usedBytes.Add(packet)
 		}
 		return held
 	}
@@ -17,7 +17,7 @@ func TestLargeResultsLeaveRoomForSmallOnes(t *testing.T) {
 	for range 7 {
 		fill()
 	}
-	if got := fill(); got < 1<<20 || m.held.Load() > int64(m.Limit) {
-		t.Errorf("after eight large results a client buffers %d bytes, and all hold %d", got, m.held.Load())
+	if got := fill(); got < 1<<20 || m.usedBytes.Load() > int64(m.Limit) {
+		t.Errorf("after eight large results a client buffers %d bytes, and all hold %d", got, m.usedBytes.Load())
 	}
 }

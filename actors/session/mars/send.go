@@ -12,8 +12,8 @@ import (
 func (m *Conn) sendNow(s *stream, packet []byte) (sent bool, err error) {
 	m.mu.Unlock()
 	defer m.mu.Lock()
-	m.sending.Lock()
-	defer m.sending.Unlock()
+	m.sendMu.Lock()
+	defer m.sendMu.Unlock()
 	m.mu.Lock()
 	if len(s.out) > 0 || !m.state.Sendable(s.id, smp.Server) {
 		m.mu.Unlock()
@@ -30,7 +30,7 @@ func (m *Conn) sendNow(s *stream, packet []byte) (sent bool, err error) {
 // frameBuffers is shared, so that an idle client holds no frame buffer.
 var frameBuffers = sync.Pool{New: func() any { return new([smp.MaxFrame]byte) }}
 
-// write sends a frame. m.sending must be held.
+// write sends a frame. m.sendMu must be held.
 func (m *Conn) write(h smp.Header, packet []byte) error {
 	b := frameBuffers.Get().(*[smp.MaxFrame]byte)
 	defer frameBuffers.Put(b)
@@ -64,8 +64,8 @@ func (m *Conn) sendAll() {
 // sendNext sends one queued frame, and returns false if there is none to send. mu must
 // not be held.
 func (m *Conn) sendNext() bool {
-	m.sending.Lock()
-	defer m.sending.Unlock()
+	m.sendMu.Lock()
+	defer m.sendMu.Unlock()
 	m.mu.Lock()
 	s, ready := m.sendable()
 	if !ready || m.err != nil {
@@ -82,7 +82,7 @@ func (m *Conn) sendNext() bool {
 	} else {
 		packet = s.out[0]
 		s.out = slices.Delete(s.out, 0, 1)
-		m.account(-len(packet))
+		m.addBufferedBytes(-len(packet))
 		h, err = m.state.Send(s.id, smp.Server, len(packet))
 		m.changed.Broadcast()
 	}

@@ -49,8 +49,8 @@ func (t *turn) recordResponse(packet []byte, v tds.Version) {
 	t.ntail = 0
 }
 
-// over reports whether the stream no longer needs the server connection.
-func (t *turn) over() bool { return t.unanswered.None() && !t.reading && !t.awaitsBulkRows }
+// isOver reports whether the stream no longer needs the server connection.
+func (t *turn) isOver() bool { return t.unanswered.None() && !t.reading && !t.awaitsBulkRows }
 
 // setSingleRequest sets OutstandingRequestCount to 1 in a request's transaction descriptor
 // header (MS-TDS 2.2.5.3.2), because the server sees one request at a time.

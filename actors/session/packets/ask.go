@@ -29,13 +29,13 @@ func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 		return c.sendAll(b, by)
 	}
 	op := reads.Get().(*readOp)
-	op.ask = ask{b, silent, by}
+	op.ask = pendingSend{b, silent, by}
 	_ = c.raw.Read(op.read)
 	rest, err := op.ask.rest, op.err
 	if op.buf != nil {
 		c.buf, c.from, c.to = op.buf, 0, int32(op.n)
 	}
-	op.buf, op.err, op.ask = nil, nil, ask{}
+	op.buf, op.err, op.ask = nil, nil, pendingSend{}
 	reads.Put(op)
 	switch {
 	case len(rest) == 0:
@@ -54,18 +54,18 @@ func (c *Conn) sendAll(b []byte, by Asker) error {
 	return err
 }
 
-// ask is the message that a readOp sends before it reads.
-type ask struct {
-	rest   []byte
-	silent bool
-	by     Asker
+// pendingSend is the message that a readOp sends before it reads.
+type pendingSend struct {
+	rest             []byte
+	checkUnsolicited bool
+	by               Asker
 }
 
 // sendRaw sends the message on the socket, and returns true if it could not send all of it. The
 // runtime's poller is already armed, so it will report any data that arrives later. look is a scratch
 // buffer of at least one byte.
-func (a *ask) sendRaw(fd uintptr, look []byte) (over bool, err error) {
-	if a.silent {
+func (a *pendingSend) sendRaw(fd uintptr, look []byte) (over bool, err error) {
+	if a.checkUnsolicited {
 		if _, no := rawio.ReadFD(fd, look); no != syscall.EAGAIN {
 			return true, ErrNotSilent
 		}

@@ -192,7 +192,7 @@ type readOp struct {
 	read func(fd uintptr) bool
 	head [tds.HeaderSize]byte
 
-	ask ask // set if the read is part of Ask
+	ask pendingSend // set if the read is part of Ask
 }
 
 var reads = sync.Pool{New: func() any {

@@ -25,9 +25,9 @@ type Client interface {
 type Clients struct {
 	Least time.Duration // minimum idle time before a client's connection is reclaimed; 0 means 1 second
 
-	mu     sync.Mutex
-	kept   map[Client]idle
-	habits map[Application]*Habit
+	mu          sync.Mutex
+	idleClients map[Client]idle
+	habits      map[Application]*Habit
 }
 
 type idle struct {
@@ -40,9 +40,9 @@ type Application struct{ User, Name string }
 
 // Habit records whether an application's clients reset their connections after being idle.
 type Habit struct {
-	resets       atomic.Int64 // number of requests that carried a reset
-	longestPause atomic.Int64 // longest idle time before a request without a reset, in nanoseconds
-	missed       atomic.Bool  // a client returned without a reset after its connection was reclaimed
+	resets                  atomic.Int64 // number of requests that carried a reset
+	longestIdleWithoutReset atomic.Int64 // longest idle time before a request without a reset, in nanoseconds
+	missed                  atomic.Bool  // a client returned without a reset after its connection was reclaimed
 }
 
 // EnoughResets is how many resets an application must have sent before its habit counts as known.
@@ -87,8 +87,8 @@ func (h *Habit) Note(pause time.Duration, reset bool) {
 		return
 	}
 	for {
-		longest := h.longestPause.Load()
-		if int64(pause) <= longest || h.longestPause.CompareAndSwap(longest, int64(pause)) {
+		longest := h.longestIdleWithoutReset.Load()
+		if int64(pause) <= longest || h.longestIdleWithoutReset.CompareAndSwap(longest, int64(pause)) {
 			return
 		}
 	}
@@ -101,31 +101,31 @@ func (h *Habit) Miss() (first bool) { return !h.missed.Swap(true) }
 // idleThreshold returns the idle time after which a client is expected to return with a reset.
 // known is false after a call of Miss, or if there have been too few resets.
 func (h *Habit) idleThreshold(least time.Duration) (d time.Duration, known bool) {
-	return max(least, 2*time.Duration(h.longestPause.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
+	return max(least, 2*time.Duration(h.longestIdleWithoutReset.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
 }
 
 // Add adds a client that has become idle.
 func (c *Clients) Add(client Client, h *Habit, since time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.kept == nil {
-		c.kept = map[Client]idle{}
+	if c.idleClients == nil {
+		c.idleClients = map[Client]idle{}
 	}
-	c.kept[client] = idle{since, h}
+	c.idleClients[client] = idle{since, h}
 }
 
 // Remove removes a client that is not idle any more.
 func (c *Clients) Remove(client Client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.kept, client)
+	delete(c.idleClients, client)
 }
 
 // Empty reports whether no client is listed.
 func (c *Clients) Empty() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.kept) == 0
+	return len(c.idleClients) == 0
 }
 
 // Reclaim takes back the connection of the longest-idle client that is expected to return with a
@@ -135,12 +135,12 @@ func (c *Clients) Reclaim(now time.Time) (found bool) {
 	var since time.Time
 	least := cmp.Or(c.Least, defaultMinIdle)
 	c.mu.Lock()
-	for client, i := range c.kept {
+	for client, i := range c.idleClients {
 		if d, known := i.habit.idleThreshold(least); known && now.Sub(i.since) > d && (longest == nil || i.since.Before(since)) {
 			longest, since = client, i.since
 		}
 	}
-	delete(c.kept, longest)
+	delete(c.idleClients, longest)
 	c.mu.Unlock()
 	if longest == nil {
 		return false

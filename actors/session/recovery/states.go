@@ -13,7 +13,7 @@ import (
 const (
 	unrecoverableID = 0xD0 // ID of the state that marks the session unrecoverable; its value is the last SeqNo
 	partID          = 0xD1 // ID of the first part of the sealed session
-	parts           = 16   // maximum number of parts
+	maxParts        = 16   // maximum number of parts
 	partLen         = 128  // bytes in each part
 	headLen         = 2    // bytes at the start of the first part that hold the total length
 )
@@ -24,7 +24,7 @@ var ErrTooLong = errors.New("recovery: the session state is too large")
 // Seal encrypts a session and returns it as state values.
 func (k *Key) Seal(session []byte) ([]tds.SessionStateValue, error) {
 	size := headLen + len(session) + overhead
-	if size > parts*partLen {
+	if size > maxParts*partLen {
 		return nil, ErrTooLong
 	}
 	b := make([]byte, headLen, (size+partLen-1)/partLen*partLen)
@@ -47,7 +47,7 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 	var sealed []byte
 	for i, size := 0, headLen; len(sealed) < size; i++ {
 		v, ok := d.State(partID + byte(i))
-		if !ok || i == parts || len(v) != partLen {
+		if !ok || i == maxParts || len(v) != partLen {
 			return nil, ErrForeign
 		}
 		if sealed = append(sealed, v...); i == 0 {

@@ -105,7 +105,7 @@ func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 	if c.Closed() {
 		return
 	}
-	if why := c.Wire.cancelled.Load(); why != nil { // the server did not acknowledge the cancel
+	if why := c.Wire.timeoutError.Load(); why != nil { // the server did not acknowledge the cancel
 		if notify && !c.Wire.errorSent {
 			c.Wire.Fatal(why)
 		}

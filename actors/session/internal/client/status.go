@@ -11,7 +11,7 @@ import (
 func (c *Conn) Status(now time.Time) report.Status {
 	age, h := now.Sub(c.acceptedAt), c.loadHandshake()
 	s := report.Status{
-		At: now, Age: age, Tenant: account{&c.Profile}.tenant(), Host: h.host, Unread: c.Wire.unreadFor(age),
+		At: now, Age: age, Tenant: account{&c.Profile}.tenant(), Host: h.host, Unread: c.Wire.writeBlockedFor(age),
 		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
 	}
 	c.mu.Lock()

@@ -23,7 +23,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 		return
 	}
 	concurrent := c.Lane().Branches() > 0 // Lane is safe to call, because timeouts are set only after the handshake
-	unread := c.Wire.unreadFor(now.Sub(c.acceptedAt))
+	unread := c.Wire.writeBlockedFor(now.Sub(c.acceptedAt))
 	c.mu.Lock()
 	// An idle MARS branch is waiting for a backend, so client timeouts do not apply to it.
 	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBranch() {
@@ -67,7 +67,7 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 			record()
 		}
 	case timeout.Interrupt:
-		if c.Wire.cancelled.Swap(why) == nil {
+		if c.Wire.timeoutError.Swap(why) == nil {
 			record()
 		}
 		c.Go(func() { c.Interrupt(why) })
@@ -78,7 +78,7 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 		}
 		c.mu.Lock()
 		c.cause = why
-		c.Wire.cancelled.Store(why)
+		c.Wire.timeoutError.Store(why)
 		c.mu.Unlock()
 		_ = c.socket.SetWriteDeadline(time.Now().Add(c.host.Grace)) // the client may have stopped reading
 		record()
@@ -116,7 +116,7 @@ func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement st
 // caller must hold mu.
 func (c *Conn) rollBack(why *refusal.Error) {
 	c.traits = Traits{AnyMessage: true, LeasesPerRequest: c.traits.LeasesPerRequest}
-	r := &rolledBack{conn: c, previous: c.service, traits: c.traits, why: why, released: make(chan struct{})}
+	r := &rolledBackService{conn: c, previous: c.service, traits: c.traits, why: why, released: make(chan struct{})}
 	c.service, c.movable = r, false
 	c.tran.set(NoTransaction, 0)
 	c.Wire.endStall()
@@ -131,9 +131,9 @@ func (c *Conn) rollBack(why *refusal.Error) {
 	})
 }
 
-// rolledBack is the service after rollBack. It answers the next request with the reason, and
+// rolledBackService is the service after rollBack. It answers the next request with the reason, and
 // closes the connection so that no driver's pool keeps it.
-type rolledBack struct {
+type rolledBackService struct {
 	NoService
 	conn     *Conn
 	previous Service
@@ -142,22 +142,24 @@ type rolledBack struct {
 	released chan struct{} // closed when the actor has been told the state of the backend
 }
 
-func (r *rolledBack) Traits() Traits { return r.traits }
+func (r *rolledBackService) Traits() Traits { return r.traits }
 
-func (r *rolledBack) Receive(Message) bool {
+func (r *rolledBackService) Receive(Message) bool {
 	r.conn.Wire.SkipLastMessage()
 	r.conn.Wire.Fatal(r.why)
 	r.conn.Close(bucket.Unused, r.why)
 	return false
 }
 
-func (r *rolledBack) ClientLost(err error, _ bool) { r.conn.Close(bucket.Unused, ClientLost(err)) }
+func (r *rolledBackService) ClientLost(err error, _ bool) {
+	r.conn.Close(bucket.Unused, ClientLost(err))
+}
 
-func (r *rolledBack) Interrupt(final bool) { r.previous.Interrupt(final) }
+func (r *rolledBackService) Interrupt(final bool) { r.previous.Interrupt(final) }
 
 // Finish waits for the rollback. Otherwise the actor could release the backend as unused, with its
 // transaction open.
-func (r *rolledBack) Finish(done func()) {
+func (r *rolledBackService) Finish(done func()) {
 	<-r.released
 	done()
 }

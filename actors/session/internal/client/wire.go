@@ -18,12 +18,12 @@ type Wire struct {
 	profile *Profile
 	stream  packets.Conn // the packet stream, on top of TLS and MARS
 
-	requests  atomic.Uint64
-	bytesOut  atomic.Uint64
-	stalledAt atomic.Int64                  // connection age when the wait for more request data began; 0: not waiting
-	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
-	errorSent bool                          // the timeout error was sent; only the response's reader uses this
-	writingAt atomic.Uint32                 // when the current write began (see beginWrite); 0: no write is in progress
+	requests     atomic.Uint64
+	bytesOut     atomic.Uint64
+	stalledAt    atomic.Int64                  // connection age when the wait for more request data began; 0: not waiting
+	timeoutError atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
+	errorSent    bool                          // the timeout error was sent; only the response's reader uses this
+	writingAt    atomic.Uint32                 // when the current write began (see beginWrite); 0: no write is in progress
 }
 
 // Input reads the client's packets. Only the goroutine that reads the client may use it.
@@ -67,7 +67,7 @@ func (w *Wire) SkipLastMessage() {
 // Forward sends whole packets of a response; eom means that a message ends with them. If a
 // timeout has cancelled the request, the timeout's error ends the response.
 func (w *Wire) Forward(packets []byte, eom bool) error {
-	if why := w.cancelled.Load(); why != nil && (eom || w.errorSent) {
+	if why := w.timeoutError.Load(); why != nil && (eom || w.errorSent) {
 		if w.errorSent { // drop the rest, which only acknowledges the node's attention
 			return nil
 		}
@@ -181,7 +181,7 @@ func (w *Wire) sendInfo(text string) {
 
 // TimedOut reports whether a timeout has cancelled the running request. Forward then needs the
 // whole last packets of the response in one call.
-func (w *Wire) TimedOut() bool { return w.cancelled.Load() != nil }
+func (w *Wire) TimedOut() bool { return w.timeoutError.Load() != nil }
 
 // CountRequest counts a request of the client, and returns how many it has sent.
 func (w *Wire) CountRequest(typ tds.PacketType) uint64 {

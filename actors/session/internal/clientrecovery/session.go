@@ -24,13 +24,13 @@ import (
 // Session is the recovery state that a client has been sent.
 type Session struct {
 	key           recovery.Key
-	sent          *statement.Settings // the settings last sent to the client; nil means the login's settings
+	sentSettings  *statement.Settings // the settings last sent to the client; nil means the login's settings
 	seq           uint32              // SeqNo of the last SESSIONSTATE token
 	unrecoverable bool                // the client was told that its session cannot be recovered now
 	// recovered means that the login resumed an earlier session. Drivers differ in how they reset such
 	// a session, so a reset sets resend, and the settings are sent again.
 	recovered, resend bool
-	pending           driver.PendingReset
+	pendingReset      driver.PendingReset
 }
 
 // ErrNotTheUsers means that a session may belong to the previous user of a pooled connection.
@@ -47,7 +47,7 @@ type Login struct {
 // Begin starts recovery for a login. If the client is recovering a session, its settings are restored
 // into state. Begin returns the login response and the feature to acknowledge.
 func Begin(l Login, state *statement.State) (*Session, *backend.Answer, tds.Feature, error) {
-	s, answer := &Session{key: l.Keys[0], pending: driver.PendingResetOf(l.Login7)}, l.Answer
+	s, answer := &Session{key: l.Keys[0], pendingReset: driver.PendingResetOf(l.Login7)}, l.Answer
 	if data, _ := l.Login7.Feature(tds.FeatureSessionRecovery); len(data) > 0 {
 		d, err := tds.DecodeRecoveryData(data)
 		if err == nil {
@@ -77,8 +77,8 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 	}
 	// If its pool has a reset pending, a driver sends the original login's database and language.
 	database, language := cmp.Or(d.Current.Database, d.Initial.Database), cmp.Or(d.Current.Language, d.Initial.Language)
-	if differ(database, settings.Database()) || differ(language, settings.Language()) {
-		if differ(database, l.Defaults.Database()) || differ(language, l.Defaults.Language()) {
+	if namesDiffer(database, settings.Database()) || namesDiffer(language, settings.Language()) {
+		if namesDiffer(database, l.Defaults.Database()) || namesDiffer(language, l.Defaults.Language()) {
 			return ErrNotTheUsers
 		}
 		settings = settings.AfterReset()
@@ -92,17 +92,17 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 	return nil
 }
 
-// differ reports whether two names are both known, and not the same.
-func differ(a, b string) bool { return a != "" && b != "" && !strings.EqualFold(a, b) }
+// namesDiffer reports whether two names are both known, and not the same.
+func namesDiffer(a, b string) bool { return a != "" && b != "" && !strings.EqualFold(a, b) }
 
 // Withholds reports whether the settings must be excluded from recovery. Session context often
 // identifies a tenant. It is therefore recovered only if the recovery login will show whether the
 // driver's pool has passed the connection to another user. home is the login's database. s may be nil.
 func (s *Session) Withholds(settings *statement.Settings, home string) bool {
-	if s == nil || s.pending == driver.NeverPending || !settings.Context() {
+	if s == nil || s.pendingReset == driver.NeverPending || !settings.Context() {
 		return false
 	}
-	return s.pending == driver.PendingUnseen || !differ(settings.Database(), home)
+	return s.pendingReset == driver.PendingUnseen || !namesDiffer(settings.Database(), home)
 }
 
 // resumedResponse returns a login response with the database, language and collation of the session
@@ -150,17 +150,17 @@ func (s *Session) seal(settings statement.Settings, defaults *statement.Settings
 }
 
 func (s *Session) record(settings *statement.Settings) {
-	if s.sent = nil; *settings != (statement.Settings{}) { // most clients keep their login's settings
+	if s.sentSettings = nil; *settings != (statement.Settings{}) { // most clients keep their login's settings
 		sent := *settings
-		s.sent = &sent
+		s.sentSettings = &sent
 	}
 }
 
 func (s *Session) isUpToDate(settings *statement.Settings) bool {
-	if s.sent == nil {
+	if s.sentSettings == nil {
 		return !s.resend && *settings == statement.Settings{}
 	}
-	return !s.resend && *s.sent == *settings
+	return !s.resend && *s.sentSettings == *settings
 }
 
 // Rekey seals the client's state with other keys from now on. s may be nil.
@@ -173,8 +173,8 @@ func (s *Session) Rekey(keys recovery.Bound) {
 // Reset records that the client was told of a reset. s may be nil.
 func (s *Session) Reset() {
 	if s != nil {
-		s.sent, s.unrecoverable, s.resend = nil, false, s.recovered
-		s.pending = max(s.pending, driver.PendingInLoginDatabase)
+		s.sentSettings, s.unrecoverable, s.resend = nil, false, s.recovered
+		s.pendingReset = max(s.pendingReset, driver.PendingInLoginDatabase)
 	}
 }
 

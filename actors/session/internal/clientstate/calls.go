@@ -22,36 +22,36 @@ type Code interface {
 // calls lists the stored code that has run in the client's session, and whose effect is not known.
 // Each call stays in the list, and keeps its unread-code pin, until the code is read and analyzed.
 type calls struct {
-	code Code
-	made *[]call // the calls; nil for most clients
+	code    Code
+	entries *[]call // the calls; nil for most clients
 }
 
 func (c *calls) list() []call {
-	if c.made == nil {
+	if c.entries == nil {
 		return nil
 	}
-	return *c.made
+	return *c.entries
 }
 
-func (c *calls) add(o call) { c.made = new(append(c.list(), o)) }
+func (c *calls) add(o call) { c.entries = new(append(c.list(), o)) }
 
-func (c *calls) forget() { c.made = nil }
+func (c *calls) forget() { c.entries = nil }
 
 type call struct {
 	storedcode.Call
 	failed bool // the code may have been interrupted by an error, or may not exist
-	// changed means that the client has run DDL before or after the call, which may have dropped the
+	// codeChanged means that the client has run DDL before or after the call, which may have dropped the
 	// called code.
-	changed bool
-	undone  bool // the client's DDL was rolled back, so the called code can no longer be read
-	dropped bool // the client has dropped a database since, which may have contained the code
+	codeChanged      bool
+	changeRolledBack bool // the client's DDL was rolled back, so the called code can no longer be read
+	databaseDropped  bool // the client has dropped a database since, which may have contained the code
 }
 
 // maxCalls bounds the calls that are tracked for one client.
 const maxCalls = 256
 
-// ownCode names the pin for code that cannot be analyzed because the client itself has changed code.
-const ownCode = "a procedure that the transaction may have created"
+// changedCodePin names the pin for code that cannot be analyzed because the client itself has changed code.
+const changedCodePin = "a procedure that the transaction may have created"
 
 // recordRequest records a request, and reports whether the list had room for its calls.
 func (c *calls) recordRequest(v *statement.Verdict, failed bool) (complete bool) {
@@ -68,7 +68,7 @@ func (c *calls) recordRequest(v *statement.Verdict, failed bool) (complete bool)
 	}
 	for i := range c.list() {
 		o := &c.list()[i]
-		o.changed, o.dropped = o.changed || v.Defines() || c.code.UncommittedCode(), o.dropped || v.DropsDatabase()
+		o.codeChanged, o.databaseDropped = o.codeChanged || v.Defines() || c.code.UncommittedCode(), o.databaseDropped || v.DropsDatabase()
 	}
 	return complete
 }
@@ -77,7 +77,7 @@ func (c *calls) recordRequest(v *statement.Verdict, failed bool) (complete bool)
 func (c *calls) transactionEnded(rolledBack, open bool) {
 	if rolledBack && c.code.UncommittedCode() {
 		for i := range c.list() {
-			c.list()[i].undone = c.list()[i].changed
+			c.list()[i].changeRolledBack = c.list()[i].codeChanged
 		}
 	}
 	c.code.TransactionEnded(open)
@@ -105,11 +105,11 @@ type lookupResult struct {
 func (c *calls) read(o call) lookupResult {
 	m, hidden := c.code.Summary(o.Call)
 	switch {
-	case o.dropped && (m == nil || hidden || m.CallsMissing()):
+	case o.databaseDropped && (m == nil || hidden || m.CallsMissing()):
 		m, hidden = statement.Unreadable(o.Ref.Name+" ran before its database was dropped"), false
 	case m == nil:
-	case o.changed && m.CallsMissing(), o.undone && (!o.Ref.Triggers || !m.Same(statement.Nothing())):
-		m, hidden = statement.Unreadable(ownCode), false
+	case o.codeChanged && m.CallsMissing(), o.changeRolledBack && (!o.Ref.Triggers || !m.Same(statement.Nothing())):
+		m, hidden = statement.Unreadable(changedCodePin), false
 	// Code that has run but is missing now may reappear when its database is available again.
 	case o.Hidden != nil && (m.Same(o.Hidden) || !o.failed && m.Same(statement.Missing())):
 		m = nil
@@ -165,7 +165,7 @@ func (s *State) CodeRead(now time.Time) (unread bool) {
 	s.calls.resolve(&s.session, func(r lookupResult) {
 		s.UsedLoginValues(r.summary.LoginValues())
 		s.session.LearnCall(r.Ref, r.summary, r.failed, now)
-		s.revision = revised
+		s.revision = pinsRevised
 	})
 	return s.calls.anyUnread()
 }

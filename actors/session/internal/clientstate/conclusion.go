@@ -124,7 +124,7 @@ func (c *Conclusion) recordReset() {
 		s.Reset(c.KeepsTransaction, c.Now)
 	}
 	if c.CallsReset() {
-		s.noteResidue(anyReason)
+		s.requireCleanupFor(anyReason)
 		if !c.Failed() {
 			s.server.Recovery.Reset()
 			s.calls.forget()
@@ -209,7 +209,7 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 		c.pin(statement.OutOfStep, "")
 	}
 	if s.announces.observe(&c.Outcome, o.WasOpen) && (s.login.Policy.NeverAsks || s.login.Traits.Uncounted) {
-		c.pin(statement.OutOfStep, notAnnounced)
+		c.pin(statement.OutOfStep, unannouncedTransactionPin)
 	}
 	if c.Response.Reset && !c.Reset && !c.NodeReset && (!c.CallsReset() || o.Errors) {
 		c.pin(statement.NotUnderstood, "reset")
@@ -236,7 +236,7 @@ const raisedPin = "pins.raise"
 // Decide completes Event with the pins and the identity hold.
 func (c *Conclusion) Decide() {
 	s, e, policy := c.state, &c.Event, c.state.login.Policy
-	s.outOfStep, s.revision = c.Unparsed, settled
+	s.parseFailed, s.revision = c.Unparsed, pinsUpToDate
 	if policy.Raised.Has(statement.SetOption) && s.session.Settings != (statement.Settings{}) {
 		c.pin(statement.SetOption, raisedPin)
 	}

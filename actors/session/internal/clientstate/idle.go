@@ -26,8 +26,8 @@ const (
 
 // A client retries its code lookups at these intervals, because lookups pause after a failure.
 const (
-	unreadInterval = 250 * time.Millisecond
-	hiddenInterval = time.Second
+	unreadCodeRetryInterval = 250 * time.Millisecond
+	hiddenCodeRetryInterval = time.Second
 )
 
 // Clock is a point in time, both absolute and as the connection's age, which is cheaper to store.
@@ -44,13 +44,13 @@ type idle struct {
 	since           time.Duration // the connection's age at the end of the last request
 }
 
-// revision tracks the re-evaluation of pins after stored code has been analyzed.
-type revision uint8
+// pinRevision tracks the re-evaluation of pins after stored code has been analyzed.
+type pinRevision uint8
 
 const (
-	settled revision = iota
-	revised
-	probed
+	pinsUpToDate pinRevision = iota
+	pinsRevised
+	pinsProbed
 )
 
 // grantIdentityHold sets the duration of the next identity hold. Only a server's response grants one,
@@ -113,12 +113,12 @@ func (s *State) Rest(age time.Duration) Rest {
 	case r.Reason == AwaitsNextRead:
 		r.Wakes, r.After = s.machine.AwaitsNext(), s.idle.identityHoldLeft(age)
 		return r
-	case r.Reason != InTransaction && (s.revision != settled || !s.Pinned()):
+	case r.Reason != InTransaction && (s.revision != pinsUpToDate || !s.Pinned()):
 		r.Wakes = true
 	case s.calls.anyUnread():
-		r.Wakes, r.After = true, unreadInterval
+		r.Wakes, r.After = true, unreadCodeRetryInterval
 	case len(s.calls.list()) > 0:
-		r.Wakes, r.After = true, hiddenInterval
+		r.Wakes, r.After = true, hiddenCodeRetryInterval
 	}
 	// A catalog query would overwrite @@ERROR. So a client that only waits for a lookup keeps that
 	// value for the length of an identity hold, like an unpinned client.
@@ -132,7 +132,7 @@ func (s *State) Rest(age time.Duration) Rest {
 // RunsCatalogQueries reports whether a catalog query would run with the login's permissions, return
 // its rows, and leave no SET options behind.
 func (s *State) RunsCatalogQueries() bool {
-	return !s.outOfStep && !s.login.Traits.Leaves() && s.session.Settings.Executes() &&
+	return !s.parseFailed && !s.login.Traits.Leaves() && s.session.Settings.Executes() &&
 		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)
 }
 
@@ -163,8 +163,8 @@ func (s *State) Wake(cause Cause, at Clock) Step {
 		if s.machine.AwaitsNext() && (cause == Displaced || s.idle.identityHoldLeft(at.Age) == 0) {
 			return Step{Reason: HoldEnded, Event: txstate.EvHoldOver}
 		}
-	case s.revision == revised && s.needsReadBack() && !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery()):
-		s.revision = probed
+	case s.revision == pinsRevised && s.needsReadBack() && !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery()):
+		s.revision = pinsProbed
 		return Step{ReadBack: true}
 	case !s.reevaluatePins(at.Now):
 		return Step{Reason: Unpinned, Event: txstate.EvUnpinned}
@@ -178,10 +178,10 @@ func (s *State) Wake(cause Cause, at Clock) Step {
 
 // reevaluatePins updates the pins after code has been read, and reports whether one remains.
 func (s *State) reevaluatePins(now time.Time) bool {
-	if s.revision == settled {
+	if s.revision == pinsUpToDate {
 		return s.Pinned()
 	}
-	s.revision = settled
+	s.revision = pinsUpToDate
 	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // the only settings that stored code can change
 	had := s.server.Settings()
 	s.session.Settle(s.session.Settings.Relative(s.login.Base), now)
@@ -191,5 +191,5 @@ func (s *State) reevaluatePins(now time.Time) bool {
 
 // ShouldSave reports whether to read values such as @@IDENTITY from the backend before it is released.
 func (s *State) ShouldSave() bool {
-	return s.login.Policy.IdentityHold > 0 && !s.outOfStep && s.session.Settings.Executes() && s.values.ShouldSave(&s.server.Values)
+	return s.login.Policy.IdentityHold > 0 && !s.parseFailed && s.session.Settings.Executes() && s.values.ShouldSave(&s.server.Values)
 }

@@ -14,8 +14,8 @@ import (
 // assumes the most likely probe results, and that unanalyzed code leaves no state.
 type Observed struct {
 	policy *Policy
-	// applied is called with the verdict on each request and each piece of stored code.
-	applied func(*statement.Verdict)
+	// onApply is called with the verdict on each request and each piece of stored code.
+	onApply func(*statement.Verdict)
 
 	session         statement.State
 	values          lastvalues.Client
@@ -26,7 +26,7 @@ type Observed struct {
 
 // Observe returns the state of a client that has just logged in.
 func Observe(policy *Policy, code Code, applied func(*statement.Verdict)) Observed {
-	return Observed{policy: policy, applied: applied, calls: calls{code: code}, values: lastvalues.New()}
+	return Observed{policy: policy, onApply: applied, calls: calls{code: code}, values: lastvalues.New()}
 }
 
 // Settings returns the client's settings.
@@ -77,7 +77,7 @@ func (s *Observed) assume(v *statement.Verdict, o statement.Outcome) {
 	s.session.Silence(s.policy.Silenced)
 	if !o.NotCompiled {
 		s.values.Missed(v.Effects)
-		s.applied(v)
+		s.onApply(v)
 	}
 }
 

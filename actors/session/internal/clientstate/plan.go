@@ -106,7 +106,7 @@ func (s *State) MissedValue(e statement.Effects) {
 // each page would otherwise never be known to read them.
 func (s *State) shareReads(e statement.Effects) {
 	l, reads := s.login, e&statement.NeedsEarlier
-	s.values.Expect(reads | l.Policy.readers.Add(application{l.Key.User, l.Key.AppName}, reads))
+	s.values.Expect(reads | l.Policy.valuesReadByApp.Add(application{l.Key.User, l.Key.AppName}, reads))
 }
 
 // clientValues are the login values that identify a client.

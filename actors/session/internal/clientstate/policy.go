@@ -34,11 +34,11 @@ type Policy struct {
 	// Warn logs that a backend did not match one of its client's login values.
 	Warn func(text string, key *backend.Key)
 
-	readBacks      readBacks
-	levelAtReset   atomic.Int32 // whether resets keep the isolation level; see levelUntested
-	narrowReadBack atomic.Bool  // read back only the needed options; see query.Prober.ReadBack
-	valueUsers     loginvalues.Users
-	readers        loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
+	readBacks       readBacks
+	levelAtReset    atomic.Int32 // whether resets keep the isolation level; see levelUntested
+	narrowReadBack  atomic.Bool  // read back only the needed options; see query.Prober.ReadBack
+	valueUsers      loginvalues.Users
+	valuesReadByApp loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
 }
 
 // application identifies clients that probably run the same code.

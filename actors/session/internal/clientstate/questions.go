@@ -23,8 +23,8 @@ const (
 	AskTranCount                      // call Conclusion.AskTransaction to query @@TRANCOUNT
 )
 
-// notAnnounced names the pin for a transaction whose end the server would not report.
-const notAnnounced = "transaction not announced"
+// unannouncedTransactionPin names the pin for a transaction whose end the server would not report.
+const unannouncedTransactionPin = "transaction not announced"
 
 // announcements records whether the client's servers announce the transactions that T-SQL begins.
 type announcements struct {

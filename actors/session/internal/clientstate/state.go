@@ -34,11 +34,11 @@ type State struct {
 	calls          calls
 	idle           idle
 	announces      announcements
-	revision       revision
+	revision       pinRevision
 	failedReadBack uint32 // checksum of a read-back that failed during the current pin; 0: none
 	inferred       serverstate.Inferred
 	ownValues      statement.LoginValues // the login values in which backends must match the client
-	outOfStep      bool                  // a response could not be parsed
+	parseFailed    bool                  // a response could not be parsed
 	reclaimed      bool                  // the backend was released, possibly with session state
 }
 
@@ -71,7 +71,7 @@ func (s *State) PinnedBy(reasons ...statement.Reason) bool {
 func (s *State) Impersonating() bool { return s.session.Impersonating() }
 
 // OutOfStep reports whether a response could not be parsed, so that nothing about the session is certain.
-func (s *State) OutOfStep() bool { return s.outOfStep }
+func (s *State) OutOfStep() bool { return s.parseFailed }
 
 // Values returns the values of earlier requests, such as @@IDENTITY. The caller may update them through
 // their methods.
@@ -80,7 +80,7 @@ func (s *State) Values() *lastvalues.Client { return &s.values }
 // Stateless reports whether the client has no session state other than its settings.
 func (s *State) Stateless() bool {
 	m := s.machine
-	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.outOfStep
+	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.parseFailed
 }
 
 // Attach makes the client the owner of a server session, for a request that needs the settings in want.
@@ -94,10 +94,10 @@ func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, 
 // The result is false if a reset would not restore the login state.
 func (s *State) Detach(abandoned bool) (reusable bool) {
 	if abandoned {
-		s.noteResidue(anyReason)
+		s.requireCleanupFor(anyReason)
 	}
 	s.server = nil
-	return !abandoned || !s.outOfStep && !s.session.Lasting()
+	return !abandoned || !s.parseFailed && !s.session.Lasting()
 }
 
 // SetIsolation records the isolation level of the client's BEGIN; 0 means unchanged. The level
@@ -134,7 +134,7 @@ func (s *State) LoadAbandoned(now time.Time) {
 // OutlivesReset reports whether there may be state that a reset does not end.
 func (s *State) OutlivesReset() bool {
 	left := s.session.Settings.AfterReset()
-	return s.outOfStep || left.Unfollowed() != 0 || s.PinnedBy(statement.ExecuteAs, statement.AppRole, statement.DTC)
+	return s.parseFailed || left.Unfollowed() != 0 || s.PinnedBy(statement.ExecuteAs, statement.AppRole, statement.DTC)
 }
 
 // Reset applies a reset that the client has asked for. keepsTransaction means that the server has
@@ -143,7 +143,7 @@ func (s *State) Reset(keepsTransaction bool, now time.Time) {
 	// Servers do not announce every transaction, for example to TDS 7.1 clients.
 	unannounced := keepsTransaction && s.machine.Transaction() == 0 && s.Pinned()
 	if s.server != nil {
-		s.noteResidue(anyReason)
+		s.requireCleanupFor(anyReason)
 	}
 	s.session.Settings = s.login.Policy.AfterReset(s.session.Settings)
 	s.session.Reset()
@@ -152,7 +152,7 @@ func (s *State) Reset(keepsTransaction bool, now time.Time) {
 	case unannounced && s.machine.Unannounced():
 		s.session.Pin(statement.Transaction, "", "", now)
 	case unannounced:
-		s.session.Pin(statement.OutOfStep, notAnnounced, "", now)
+		s.session.Pin(statement.OutOfStep, unannouncedTransactionPin, "", now)
 	}
 }
 
@@ -172,7 +172,7 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 		s.session.Pin(statement.ServerState, "", digest, now)
 	}
 	silenced := s.login.Policy.Silenced
-	s.noteResidue(silenced &^ statement.SetOf(statement.UnseenCode))
+	s.requireCleanupFor(silenced &^ statement.SetOf(statement.UnseenCode))
 	s.session.Silence(silenced)
 	if !s.Pinned() {
 		s.failedReadBack = 0
@@ -185,11 +185,11 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 
 const anyReason = ^statement.ReasonSet(0)
 
-// noteResidue marks the backend for cleaning if pins with the given reasons may represent state that
+// requireCleanupFor marks the backend for cleaning if pins with the given reasons may represent state that
 // survives a reset. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
 // clears. If a server's reset is known to keep some state, it may keep any state. Its backend is then
 // closed, unless the reset check has passed and covers that state.
-func (s *State) noteResidue(among statement.ReasonSet) {
+func (s *State) requireCleanupFor(among statement.ReasonSet) {
 	keeps := s.login.Traits.Keeps
 	if keeps {
 		among &^= statement.SetOf(statement.Transaction, statement.BulkLoad)

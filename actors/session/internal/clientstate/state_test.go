@@ -67,17 +67,17 @@ const (
 	identityHold = 10 * time.Millisecond
 )
 
-// shell stands in for txpool: it carries out the decisions of a State. Its simulated server reports
+// stateDriver stands in for txpool: it carries out the decisions of a State. Its simulated server reports
 // only transactions.
-type shell struct {
+type stateDriver struct {
 	State
 	library
 	fsm txstate.Machine
 	age time.Duration
 }
 
-func newShell() *shell {
-	s := &shell{library: library{summaries: map[string]*statement.Module{}}}
+func newShell() *stateDriver {
+	s := &stateDriver{library: library{summaries: map[string]*statement.Module{}}}
 	login := &Login{Policy: &Policy{IdentityHold: identityHold}, Recovers: true}
 	login.Format.Version = tds.V74
 	login.Own = loginvalues.Of(&tds.Login7{HostName: "web1"}, &login.Key, &backend.Match{DetectHost: true})
@@ -85,7 +85,7 @@ func newShell() *shell {
 	return s
 }
 
-func (s *shell) step(e txstate.Event) txstate.Decision {
+func (s *stateDriver) step(e txstate.Event) txstate.Decision {
 	d := s.fsm.Step(e)
 	if d.Release {
 		s.Detach(d.How == bucket.Used)
@@ -93,7 +93,7 @@ func (s *shell) step(e txstate.Event) txstate.Decision {
 	return d
 }
 
-func (s *shell) run(text string, failed bool) {
+func (s *stateDriver) run(text string, failed bool) {
 	v := statement.Judge{Code: &s.library}.Batch(tds.AppendUTF16(nil, text), true, *s.Settings())
 	c := Conclusion{Verdict: &v, Plan: new(prepared.Plan), Needs: s.Plan(Request{Verdict: &v, Type: tds.PacketSQLBatch, Analyzed: true, Complete: true})}
 	c.Outcome = lastvalues.Outcome{Response: &response.Summary{Failed: failed}, Effects: v.Effects, Type: tds.PacketSQLBatch, Analyzed: true}
@@ -114,7 +114,7 @@ func (s *shell) run(text string, failed bool) {
 	s.Finished(s.age)
 }
 
-func (s *shell) wake(cause Cause) {
+func (s *stateDriver) wake(cause Cause) {
 	for step := s.Wake(cause, Clock{Age: s.age}); step != (Step{}); step = s.Wake(cause, Clock{Age: s.age}) {
 		if step.Reason != "" {
 			s.step(txstate.Event{Kind: step.Event})
@@ -123,7 +123,7 @@ func (s *shell) wake(cause Cause) {
 }
 
 // stayIdle lets time pass. It calls Wake only at the times that Rest requests.
-func (s *shell) stayIdle(d time.Duration) {
+func (s *stateDriver) stayIdle(d time.Duration) {
 	end := s.age + d
 	for rest := s.Rest(s.age); rest.Wakes && s.age+rest.After <= end; rest = s.Rest(s.age) {
 		s.age += rest.After
@@ -176,7 +176,7 @@ func TestRandomSchedules(t *testing.T) {
 		}
 		s.run("COMMIT", false)
 		s.summaries = truth
-		s.stayIdle(hiddenInterval + identityHold)
+		s.stayIdle(hiddenCodeRetryInterval + identityHold)
 		if s.fsm.Held() != hasState || s.PinnedBy(statement.UnseenCode) || s.Rest(s.age).Wakes {
 			t.Fatalf("seed %d: state %v, but %+v with pins %v", seed, hasState, s.Rest(s.age), s.Pins())
 		}
@@ -189,12 +189,12 @@ func TestRandomSchedules(t *testing.T) {
 
 // Code that is missing now may have left state while it existed.
 func TestCodeThatHasGoneKeepsItsPin(t *testing.T) {
-	for name, before := range map[string]func(*shell){
-		"the client has dropped it": func(s *shell) {
+	for name, before := range map[string]func(*stateDriver){
+		"the client has dropped it": func(s *stateDriver) {
 			s.run("EXEC p", false)
 			s.run("DROP PROCEDURE p", false)
 		},
-		"its database is offline": func(s *shell) {
+		"its database is offline": func(s *stateDriver) {
 			s.summaries["p"] = statement.Unreadable("hidden")
 			s.run("EXEC p", false)
 		},

@@ -50,12 +50,12 @@ type Result struct {
 // service is the client.Service of a console client.
 type service struct {
 	client.NoService
-	conn       *client.Conn
-	operator   Operator
-	requestBuf []byte // payload of the request that is being read
-	statements map[int32]string
-	lastHandle int32
-	trans      uint64 // descriptor of the last transaction; transactions have no effect
+	conn           *client.Conn
+	operator       Operator
+	requestBuf     []byte // payload of the request that is being read
+	statements     map[int32]string
+	lastHandle     int32
+	lastDescriptor uint64 // descriptor of the last transaction; transactions have no effect
 }
 
 // Serve answers a login that Console.Open has accepted. product is the SQL Server version that

@@ -228,10 +228,10 @@ func (p *service) handleTransMgr(dst []byte, m tds.TransMgr) []byte {
 	v := p.conn.Version()
 	done := tds.Done{CurCmd: tds.CurCmdNone}
 	begin := func() {
-		p.trans++
-		dst = tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(p.trans)}.Append(dst)
+		p.lastDescriptor++
+		dst = tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(p.lastDescriptor)}.Append(dst)
 	}
-	switch old := tds.TransactionBytes(p.trans); m.Type {
+	switch old := tds.TransactionBytes(p.lastDescriptor); m.Type {
 	case tds.TMBegin:
 		begin()
 	case tds.TMCommit:

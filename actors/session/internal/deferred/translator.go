@@ -10,9 +10,9 @@ import (
 // Translator replaces the server's descriptor with the client's while a response is relayed. The zero
 // value changes nothing.
 type Translator struct {
-	client, server uint64 // client is 0 if nothing needs to be translated
-	payload        []byte // payload of the current packet
-	gathered       int    // bytes of the current token that came in earlier packets
+	client, server    uint64 // client is 0 if nothing needs to be translated
+	payload           []byte // payload of the current packet
+	earlierTokenBytes int    // bytes of the current token that came in earlier packets
 }
 
 // Translator returns the Translator for a response while a transaction is open at the server.
@@ -28,9 +28,9 @@ func (d *Translator) Packet(w *tds.Walker, payload []byte) {
 	if d.client == 0 {
 		return
 	}
-	d.payload, d.gathered = payload, 0
+	d.payload, d.earlierTokenBytes = payload, 0
 	if t, n, ok := w.Gathering(); ok && t == tds.TokenEnvChange {
-		d.gathered = n
+		d.earlierTokenBytes = n
 	}
 }
 
@@ -70,7 +70,7 @@ func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
 func (d *Translator) overwrite(off int, b []byte, held []packets.Held) {
 	const length = 2 // size of the length field before the body
 	for i, v := range b {
-		n := off + i + length - d.gathered // offset relative to the current payload
+		n := off + i + length - d.earlierTokenBytes // offset relative to the current payload
 		if n >= 0 {
 			d.payload[n] = v
 			continue

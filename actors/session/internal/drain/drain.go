@@ -28,7 +28,7 @@ type State struct {
 	bytesBefore     uint64        // bytes sent to the client before its last request
 	identityHoldEnd time.Duration // when the client's identity hold ends
 	stateful        bool          // the service has reported state that a reconnect would lose
-	last            Step
+	lastStep        Step
 }
 
 // activeDrain is a drain in progress.
@@ -77,10 +77,10 @@ func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
 // NoteRequest records how a request begins or ends a transaction. Drivers that use SQL text for this
 // send a separate BEGIN after each transaction ends, which does not count as an explicit BEGIN.
 func (s *State) NoteRequest(step Step, beginsByText bool) {
-	if step == stepBegin && s.last == stepEnd && beginsByText {
+	if step == stepBegin && s.lastStep == stepEnd && beginsByText {
 		step = stepOther
 	}
-	s.last = step
+	s.lastStep = step
 }
 
 // EndExchange records when the identity hold ends, and whether the client has session state.
@@ -90,12 +90,12 @@ func (s *State) EndExchange(holdUntil time.Duration, stateful bool) {
 
 // Stateful reports whether the application would lose state if it were disconnected.
 func (s *State) Stateful(c Session) bool {
-	return s.stateful || c.Pinned || s.last == stepBegin && c.EmptyTransaction
+	return s.stateful || c.Pinned || s.lastStep == stepBegin && c.EmptyTransaction
 }
 
-// limit returns when the client is disconnected, however briefly it has been idle, or 0 if that is
+// disconnectDeadline returns when the client is disconnected, however briefly it has been idle, or 0 if that is
 // not known yet.
-func (s *State) limit(c Session) time.Duration {
+func (s *State) disconnectDeadline(c Session) time.Duration {
 	if s.active.deadline != 0 && s.Stateful(c) {
 		return max(s.active.deadline-deadlineMargin, 1)
 	}
@@ -104,7 +104,7 @@ func (s *State) limit(c Session) time.Duration {
 
 // Overdue reports whether an Active drain must disconnect the client right after its response.
 func (s *State) Overdue(c Session, now time.Duration) bool {
-	limit := s.limit(c)
+	limit := s.disconnectDeadline(c)
 	return limit != 0 && now > limit
 }
 
@@ -117,7 +117,7 @@ func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.
 	if o.disconnectBy == 0 && (!stateful || o.deadline == 0) {
 		o.disconnectBy = now + o.waitLimit(c.Driver, now)
 	}
-	limit := s.limit(c.Session)
+	limit := s.disconnectDeadline(c.Session)
 	left := c.Since + s.requiredIdleTime(c, limit-now) - now
 	switch {
 	case stateful:

@@ -17,8 +17,8 @@ type Place struct {
 // "" if there is none.
 type Mapping func(database string) (bucket string)
 
-// unlisted is a name that only a catch-all rule matches.
-const unlisted = "\x00"
+// unlistedDatabase is a name that only a catch-all rule matches.
+const unlistedDatabase = "\x00"
 
 // systemDatabases exist on every server, so they never move.
 var systemDatabases = []string{"master", "tempdb", "msdb", "model"}
@@ -40,7 +40,7 @@ func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved
 		return "", false
 	}
 	to = m(p.Name)
-	return to, to != "" && to != bucket && (p.Local || e.Recorded || e.Placed && to != m(unlisted))
+	return to, to != "" && to != bucket && (p.Local || e.Recorded || e.Placed && to != m(unlistedDatabase))
 }
 
 // Home is the bucket to which a tenant has moved.

@@ -15,9 +15,9 @@ import (
 // be saved. The default identity hold then covers an intercontinental round trip.
 const unsavableHoldFactor = 25
 
-// maxOvertakes is how many requests an identity hold can serve ahead of waiting clients, before its
+// maxQueueSkips is how many requests an identity hold can serve ahead of waiting clients, before its
 // client must queue again.
-const maxOvertakes = 4
+const maxQueueSkips = 4
 
 // Holds reports whether an identity hold follows a request. leftValue means that the request may
 // have left a value that clients commonly read next, such as an identity or an error number.
@@ -32,7 +32,7 @@ func (c *Client) HoldTime(configured time.Duration) time.Duration {
 }
 
 // Acquired records that the bucket has given the client a backend.
-func (c *Client) Acquired() { c.overtakes = 0 }
+func (c *Client) Acquired() { c.queueSkips = 0 }
 
 // Serves reports whether the backend of an identity hold may serve a request. If not, the identity hold
 // must end, and the request must ask the bucket.
@@ -44,8 +44,8 @@ func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
 	if claim == bucket.Unclaimed {
 		return true
 	}
-	if claim == bucket.Wanted && (c.overtakes == 0 && r.needs() != 0 || c.overtakes < maxOvertakes && c.wouldLose(b, r)) {
-		c.overtakes++
+	if claim == bucket.Wanted && (c.queueSkips == 0 && r.needs() != 0 || c.queueSkips < maxQueueSkips && c.wouldLose(b, r)) {
+		c.queueSkips++
 		return true
 	}
 	c.holdEndedEarly = true

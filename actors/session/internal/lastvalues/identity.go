@@ -22,8 +22,8 @@ type identity struct {
 	partial bool
 }
 
-// heldIdentities are the versions that a backend holds; 0 is the NULL that a reset leaves.
-type heldIdentities [2]uint64
+// identityVersions are the versions that a backend holds; 0 is the NULL that a reset leaves.
+type identityVersions [2]uint64
 
 // identityEffects lists, for each identity value, the effect flags of requests that read or change it.
 var identityEffects = [2]struct {
@@ -40,7 +40,7 @@ func (v *identity) isAvailableIn(held uint64) bool {
 }
 
 // record notes that a request with effects e has run on a backend.
-func (ids *identities) record(e statement.Effects, turn uint64, held *heldIdentities) {
+func (ids *identities) record(e statement.Effects, turn uint64, held *identityVersions) {
 	for i := range ids {
 		if e&identityEffects[i].changes != 0 {
 			ids[i] = identity{version: turn, unsaved: true, partial: !ids[i].isAvailableIn(held[i])}
@@ -57,7 +57,7 @@ func lostIdentities(turn uint64) *identities {
 }
 
 // unsavedIn reports whether a backend has the only copy of a value.
-func (ids *identities) unsavedIn(held *heldIdentities) bool {
+func (ids *identities) unsavedIn(held *identityVersions) bool {
 	if ids == nil {
 		return false
 	}
@@ -70,7 +70,7 @@ func (ids *identities) unsavedIn(held *heldIdentities) bool {
 }
 
 // save stores the values that were read from a backend.
-func (ids *identities) save(read query.Identities, held *heldIdentities) {
+func (ids *identities) save(read query.Identities, held *identityVersions) {
 	for i, v := range ids {
 		switch {
 		case !v.unsaved || held[i] != v.version:
@@ -86,7 +86,7 @@ func (ids *identities) save(read query.Identities, held *heldIdentities) {
 func (ids *identities) saved() query.Identities { return query.Identities{ids[0].value, ids[1].value} }
 
 // recordRestored records the identity values that were read back from a backend after restoring them.
-func (ids *identities) recordRestored(read query.Identities, held *heldIdentities) {
+func (ids *identities) recordRestored(read query.Identities, held *identityVersions) {
 	for i, v := range ids {
 		switch {
 		case !v.unsaved && read[i] == v.value:
@@ -104,7 +104,7 @@ const unknownVersion = ^uint64(0)
 
 // missing returns a value that a request needs and a backend lacks, or "". restorable reports
 // whether any such value is saved.
-func (ids *identities) missing(needs statement.Effects, held *heldIdentities) (name Lost, restorable bool) {
+func (ids *identities) missing(needs statement.Effects, held *identityVersions) (name Lost, restorable bool) {
 	if ids == nil {
 		return "", false
 	}

@@ -36,7 +36,7 @@ type Client struct {
 	// ownReads flags.
 	pastEffects    statement.Effects
 	last           lastStatement
-	overtakes      uint8 // requests that the identity hold has served ahead of waiting clients
+	queueSkips     uint8 // requests that the identity hold has served ahead of waiting clients
 	holdEndedEarly bool  // the identity hold has ended early since the last request ran
 }
 
@@ -99,7 +99,7 @@ type Outcome struct {
 // Record notes which values a request has left on a backend. It reports whether the request may
 // have written.
 func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
-	if o.setsLast() {
+	if o.setsRowCountAndError() {
 		b.wrongRowCount = false
 	} else if b.requestSeq != c.requestSeq {
 		b.wrongRowCount = true
@@ -112,7 +112,7 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 		c.writes++
 		b.writes = c.writes
 	}
-	c.last, c.holdEndedEarly = c.last.after(o), false
+	c.last, c.holdEndedEarly = c.last.afterRequest(o), false
 	c.noteReads(o.Effects)
 	c.pastEffects |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
 	c.recordIdentity(b, o)
@@ -128,7 +128,7 @@ func (c *Client) recordIdentity(b *Backend, o *Outcome) {
 		e = statement.Identity | statement.BatchIdentity
 	}
 	if e&statement.Resets != 0 && !o.Response.Failed {
-		c.identity, b.identity = nil, heldIdentities{}
+		c.identity, b.identity = nil, identityVersions{}
 	}
 	if e&statement.Identity == 0 {
 		return

@@ -90,10 +90,10 @@ func (st *step) apply(v *values) {
 
 // rig drives a Client as txpool does, and compares the values that it reads with a dedicated session's.
 type rig struct {
-	t       *testing.T
-	c       Client
-	private values
-	refused bool // the last request was refused
+	t         *testing.T
+	c         Client
+	dedicated values
+	refused   bool // the last request was refused
 }
 
 func newRig(t *testing.T) *rig { return &rig{t: t, c: New()} }
@@ -139,13 +139,13 @@ func (g *rig) run(s *server, st step) Lost {
 	if lost := g.c.Missing(&s.Backend, r, has); err != nil || lost != "" {
 		g.t.Fatalf("%+v: error %v, missing %q", st, err, lost)
 	}
-	want := g.private
+	want := g.dedicated
 	if st.reads&statement.NeedsScopeIdentity != 0 && s.ids[0] != want.ids[0] || st.reads&statement.NeedsIdentity != 0 && s.ids[1] != want.ids[1] ||
 		st.reads&statement.NeedsRowCount != 0 && s.rows != want.rows || st.reads&statement.NeedsError != 0 && s.failed != (want.failed || g.refused) {
 		g.t.Fatalf("%+v reads %+v, want %+v", st, s.values, want)
 	}
 	st.apply(&s.values)
-	st.apply(&g.private)
+	st.apply(&g.dedicated)
 	g.refused = false
 	found := response.Summary{Failed: st.fails, Counted: !st.noCount, HidesCount: st.noCount, Rows: st.rows, LastCount: st.rows}
 	g.c.Record(&s.Backend, &Outcome{Response: &found, Effects: r.Effects, Type: tds.PacketSQLBatch, Analyzed: true, NoCount: st.noCount})
@@ -195,7 +195,7 @@ func TestRandomSchedules(t *testing.T) {
 				held = nil
 			case claim != bucket.Unclaimed:
 				overtakes++
-				if overtaken++; claim == bucket.Revoking || st.reads == 0 || overtaken > maxOvertakes {
+				if overtaken++; claim == bucket.Revoking || st.reads == 0 || overtaken > maxQueueSkips {
 					t.Fatalf("seed %d: overtake %d by %+v under claim %d", seed, overtaken, st, claim)
 				}
 			}
@@ -263,8 +263,8 @@ func TestUnsavableValueCannotRenewTheHoldForever(t *testing.T) {
 	if got := g.c.HoldTime(time.Millisecond); got != unsavableHoldFactor*time.Millisecond {
 		t.Errorf("the hold is %v", got)
 	}
-	for i := range maxOvertakes + 1 {
-		if got := g.c.Serves(&s.Backend, st.request(), bucket.Wanted); got != (i < maxOvertakes) {
+	for i := range maxQueueSkips + 1 {
+		if got := g.c.Serves(&s.Backend, st.request(), bucket.Wanted); got != (i < maxQueueSkips) {
 			t.Fatalf("request %d is served: %v", i, got)
 		}
 		g.mustRun(s, st)
@@ -300,7 +300,7 @@ func TestTrustedCodeAfterAYield(t *testing.T) {
 	g.release(s)
 	lend(s)
 	g.acquire(s)
-	if err := g.c.RestoreIdentity(&s.Backend, call, s); err != nil || s.ids != g.private.ids {
+	if err := g.c.RestoreIdentity(&s.Backend, call, s); err != nil || s.ids != g.dedicated.ids {
 		t.Errorf("got %v, %v", s.ids, err)
 	}
 }

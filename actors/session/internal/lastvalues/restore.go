@@ -29,9 +29,9 @@ type Request struct {
 }
 
 const (
-	needsLast       = statement.NeedsRowCount | statement.NeedsError
-	needsIdentities = statement.NeedsIdentity | statement.NeedsScopeIdentity
-	readsIdentities = needsIdentities | statement.MayNeedIdentity
+	needsRowCountOrError = statement.NeedsRowCount | statement.NeedsError
+	needsIdentities      = statement.NeedsIdentity | statement.NeedsScopeIdentity
+	readsIdentities      = needsIdentities | statement.MayNeedIdentity
 )
 
 // needs returns the values of earlier requests that the request is known to read.
@@ -129,7 +129,7 @@ func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, s
 	}
 	read, err := server.SetIdentities(ids.saved(), r.Settings, r.Transaction)
 	if err != nil {
-		*held = heldIdentities{unknownVersion, unknownVersion}
+		*held = identityVersions{unknownVersion, unknownVersion}
 		return err
 	}
 	ids.recordRestored(read, held)
@@ -140,7 +140,7 @@ func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, s
 // them, and reports whether the backend has that @@ROWCOUNT. It returns a Lost if the request reads
 // a value that cannot be restored. No other query may follow it.
 func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
-	reads := r.needs() & needsLast
+	reads := r.needs() & needsRowCountOrError
 	switch {
 	case c.lacksError(b, reads):
 		return false, LostError

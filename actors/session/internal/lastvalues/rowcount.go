@@ -21,9 +21,9 @@ func (l lastStatement) hasError() bool { return l.failed || l.raised }
 // noRows is the state of a new session, and after a transaction has begun or ended.
 var noRows = lastStatement{rows: query.CountOf(0)}
 
-// after returns the state after a request.
-func (l lastStatement) after(o *Outcome) lastStatement {
-	a, e, sets := o.Response, o.Effects, o.setsLast()
+// afterRequest returns the state after a request.
+func (l lastStatement) afterRequest(o *Outcome) lastStatement {
+	a, e, sets := o.Response, o.Effects, o.setsRowCountAndError()
 	switch {
 	case o.Ignored:
 		return l
@@ -46,8 +46,8 @@ func (l lastStatement) after(o *Outcome) lastStatement {
 	return next
 }
 
-// setsLast reports whether the request has run any statement that sets @@ROWCOUNT and @@ERROR.
-func (o *Outcome) setsLast() bool {
+// setsRowCountAndError reports whether the request has run any statement that sets @@ROWCOUNT and @@ERROR.
+func (o *Outcome) setsRowCountAndError() bool {
 	a := o.Response
 	if o.Ignored || a.Cancelled || o.Type == tds.PacketTransMgr {
 		return false

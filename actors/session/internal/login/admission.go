@@ -34,7 +34,7 @@ func (who Applicant) Check(t *client.Terms) *refusal.Error {
 	switch {
 	case t.Forbidden:
 		return &refusal.Error{Cause: refusal.BucketForbidden, Detail: fmt.Sprintf("user %q, database %q", who.User, who.Database)}
-	case !who.Certificate.isFor(t.Certificate, who.User):
+	case !who.Certificate.matchesRule(t.Certificate, who.User):
 		return who.Certificate.refusal(who.User)
 	}
 	return nil

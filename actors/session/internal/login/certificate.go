@@ -26,9 +26,9 @@ func certificateOf(c *x509.Certificate) *Certificate {
 	return shown
 }
 
-// isFor reports whether the certificate has the name that rule requires; {user} stands for the login
+// matchesRule reports whether the certificate has the name that rule requires; {user} stands for the login
 // name. An empty rule accepts any certificate, or none.
-func (c *Certificate) isFor(rule, user string) bool {
+func (c *Certificate) matchesRule(rule, user string) bool {
 	if rule == "" {
 		return true
 	}

@@ -16,9 +16,9 @@ import (
 // A client that has not logged in must cost less than 64 KiB. crypto/tls holds up to 30 KiB of its
 // input, and its goroutine's stack takes 8 KiB.
 const (
-	// handshakeBudget bounds the bytes of a TLS handshake. A ClientHello has about 2 KB, and a
+	// maxHandshakeBytes bounds the bytes of a TLS handshake. A ClientHello has about 2 KB, and a
 	// certificate with its chain up to 8 KB.
-	handshakeBudget = 16 << 10
+	maxHandshakeBytes = 16 << 10
 )
 
 // unencryptedLoginWait is how long the node waits for an unencrypted login from a client that was told
@@ -57,11 +57,11 @@ type Hello struct {
 func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err error) {
 	_ = socket.SetDeadline(deadline)
 	var head [tds.HeaderSize]byte
-	if head, hello.From, err = firstBytes(socket, o.Balancers); err != nil {
+	if head, hello.From, err = readFirstBytes(socket, o.Balancers); err != nil {
 		return hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
-	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: handshakeBudget, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
+	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}

@@ -60,7 +60,7 @@ func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login
 	if !ok || !a.mayUse(to.Bucket) {
 		return nil, &refusal.Error{Cause: refusal.LoginRejected, Detail: fmt.Sprintf("user %q", l.UserName)}
 	}
-	if !shown.isFor(a.Certificate, l.UserName) {
+	if !shown.matchesRule(a.Certificate, l.UserName) {
 		return nil, shown.refusal(l.UserName)
 	}
 	return a.apply(l, to), nil

@@ -24,7 +24,7 @@ func TestLoginHasOneWayToAuthenticate(t *testing.T) {
 
 func TestCertificateForTheUserNeedsAName(t *testing.T) {
 	c := &Certificate{names: []string{"app-"}}
-	if c.isFor("app-{user}", "") || !c.isFor("app-", "") {
+	if c.matchesRule("app-{user}", "") || !c.matchesRule("app-", "") {
 		t.Error("only a rule without {user} can accept a client without a name")
 	}
 }

@@ -15,13 +15,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// firstBytes reads the first bytes that the client itself has sent. A trusted load balancer may
+// readFirstBytes reads the first bytes that the client itself has sent. A trusted load balancer may
 // have put a PROXY protocol header before them, with the client's address.
-func firstBytes(socket net.Conn, balancers []netip.Prefix) (head [tds.HeaderSize]byte, from *net.TCPAddr, err error) {
+func readFirstBytes(socket net.Conn, balancers []netip.Prefix) (head [tds.HeaderSize]byte, from *net.TCPAddr, err error) {
 	if _, err := io.ReadFull(socket, head[:]); err != nil || !Trusts(balancers, socket.RemoteAddr()) {
 		return head, nil, err
 	}
-	header, err := proxyHeader(head[:], socket)
+	header, err := readProxyHeader(head[:], socket)
 	if err != nil || header == nil {
 		return head, nil, err
 	}
@@ -41,9 +41,9 @@ const maxProxyLine = 107
 
 var lineEnd = []byte{'\n'}
 
-// proxyHeader reads the rest of a PROXY protocol header that begins with head, and no more. It returns
+// readProxyHeader reads the rest of a PROXY protocol header that begins with head, and no more. It returns
 // nil if head does not begin a header.
-func proxyHeader(head []byte, r io.Reader) ([]byte, error) {
+func readProxyHeader(head []byte, r io.Reader) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(head, proxyproto.SIGV1):
 		header := append(make([]byte, 0, maxProxyLine), head...)

@@ -22,7 +22,7 @@ func FuzzProxyHeader(f *testing.F) {
 			return
 		}
 		rest := bytes.NewReader(b[tds.HeaderSize:])
-		header, err := proxyHeader(b[:tds.HeaderSize:tds.HeaderSize], rest)
+		header, err := readProxyHeader(b[:tds.HeaderSize:tds.HeaderSize], rest)
 		if err != nil {
 			return
 		}

@@ -7,13 +7,13 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
-// maxUsers limits the groups in a Habits. The least recently changed entry is evicted.
-const maxUsers = 4096
+// maxGroups limits the groups in a Habits. The least recently changed entry is evicted.
+const maxGroups = 4096
 
 // Habits records which values each group of clients has used, as a bit set. The zero value is ready
 // for concurrent use.
 type Habits[K comparable, Set ~uint8 | ~uint16 | ~uint32 | ~uint64] struct {
-	adding sync.Mutex
+	addMu  sync.Mutex
 	groups atomic.Pointer[lru.Cache[K, Set]] // nil until the first group is added
 }
 
@@ -30,10 +30,10 @@ func (h *Habits[K, Set]) Add(group K, used Set) (known Set) {
 	if known = h.Of(group); used&^known == 0 {
 		return known
 	}
-	h.adding.Lock()
-	defer h.adding.Unlock()
+	h.addMu.Lock()
+	defer h.addMu.Unlock()
 	if h.groups.Load() == nil {
-		groups, _ := lru.New[K, Set](maxUsers) // fails only for a size below 1
+		groups, _ := lru.New[K, Set](maxGroups) // fails only for a size below 1
 		h.groups.Store(groups)
 	}
 	known = h.Of(group)

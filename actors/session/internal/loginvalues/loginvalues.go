@@ -16,16 +16,16 @@ import (
 
 // Own holds a client's login values that are not part of its pool key. It is immutable.
 type Own struct {
-	host      string
-	process   uint32
-	firstHost bool                  // a shared backend opened for this client logs in with the client's host name
-	detect    statement.LoginValues // the values that the client's backends must match once it uses them
+	host              string
+	process           uint32
+	opensWithHostName bool                  // a shared backend opened for this client logs in with the client's host name
+	detect            statement.LoginValues // the values that the client's backends must match once it uses them
 }
 
 // Of returns the values of a login whose pool key was made with the matching rules m.
 func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	if !m.HostName {
-		o.host, o.firstHost = l.HostName, m.FirstHost
+		o.host, o.opensWithHostName = l.HostName, m.FirstHost
 	}
 	if m.DetectHost && o.host != "" {
 		o.detect |= statement.LoginHostName
@@ -48,7 +48,7 @@ func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
 	switch {
 	case needs&statement.LoginHostName != 0:
 		r.HostName, r.Key.HostName = o.host, o.host
-	case o.firstHost:
+	case o.opensWithHostName:
 		r.HostName = o.host
 	}
 	if needs&statement.LoginProcessID != 0 {

@@ -31,7 +31,7 @@ func (p Prober) Values(transaction uint64) (Identities, RowCount, error) {
 }
 
 func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (ids Identities, rows RowCount, err error) {
-	answer, err := p.valueIn(kind, transaction, text)
+	answer, err := p.queryValueIn(kind, transaction, text)
 	if err != nil {
 		return ids, 0, err
 	}

@@ -35,12 +35,12 @@ func (p Prober) run(kind roundtrip.Kind, text string, keep int) (Result, error) 
 	return p.Server.Run(p.batchIn(kind, 0, text, keep))
 }
 
-// value runs a batch that returns one value, outside a transaction.
-func (p Prober) value(kind roundtrip.Kind, text string) (string, error) {
-	return p.valueIn(kind, 0, text)
+// queryValue runs a batch that returns one value, outside a transaction.
+func (p Prober) queryValue(kind roundtrip.Kind, text string) (string, error) {
+	return p.queryValueIn(kind, 0, text)
 }
 
-func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (string, error) {
+func (p Prober) queryValueIn(kind roundtrip.Kind, transaction uint64, text string) (string, error) {
 	r, err := p.Server.Run(p.batchIn(kind, transaction, text, maxResult))
 	switch {
 	case err != nil:
@@ -78,19 +78,19 @@ func Answered(err error) bool {
 
 const tranCount = "SELECT @@TRANCOUNT"
 
-// tranCountKept is like tranCount, but restores @@ROWCOUNT for the next request in the transaction.
-var tranCountKept = "DECLARE @r int, @n int SELECT @r = @@ROWCOUNT " + tranCount +
+// tranCountKeepingRowCount is like tranCount, but restores @@ROWCOUNT for the next request in the transaction.
+var tranCountKeepingRowCount = "DECLARE @r int, @n int SELECT @r = @@ROWCOUNT " + tranCount +
 	" IF @@TRANCOUNT > 0 SELECT TOP (@r) @n = 1 FROM " + rowSource(MaxRows)
 
 // InTransaction asks whether a transaction is open. With keepRowCount it tries to leave @@ROWCOUNT
 // unchanged inside a transaction, and kept reports success.
 func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 	if keepRowCount {
-		if n, err := p.value(roundtrip.TranCountKept, tranCountKept); !IsServerError(err) {
+		if n, err := p.queryValue(roundtrip.TranCountKept, tranCountKeepingRowCount); !IsServerError(err) {
 			return n != "0", err == nil && n != "0", err
 		}
 	}
-	n, err := p.value(roundtrip.TranCount, tranCount)
+	n, err := p.queryValue(roundtrip.TranCount, tranCount)
 	return n != "0", false, err
 }
 
@@ -104,7 +104,7 @@ func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 		return err
 	}
 	ask := func(kind roundtrip.Kind, text string, recall func(string, time.Time) error) error {
-		answer, err := p.value(kind, withImplicitCommit(text, &state.Settings))
+		answer, err := p.queryValue(kind, withImplicitCommit(text, &state.Settings))
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func CountOf(rows uint64) RowCount {
 
 // RowCount reads @@ROWCOUNT.
 func (p Prober) RowCount() (RowCount, error) {
-	text, err := p.valueIn(roundtrip.SaveRowCount, 0, "SELECT @@ROWCOUNT")
+	text, err := p.queryValueIn(roundtrip.SaveRowCount, 0, "SELECT @@ROWCOUNT")
 	if n, notNumber := strconv.ParseUint(text, 10, 64); err == nil && notNumber == nil {
 		return CountOf(n), nil
 	}

@@ -53,7 +53,7 @@ func (m *Message) FinalDone(v tds.Version) (tds.Done, bool) { return tds.FinalDo
 func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	*m = Message{}
 	for {
-		c, err := next(server, f, m, count)
+		c, err := readChunk(server, f, m, count)
 		if err == nil {
 			c, err = f.Received(c, m)
 		}
@@ -79,10 +79,10 @@ func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() })
 	}
 }
 
-// next reads until at least one whole packet is buffered, and returns all buffered packets, up to
+// readChunk reads until at least one whole packet is buffered, and returns all buffered packets, up to
 // the end of the message. It clears all status bits but EOM, because some drivers treat any bit as
 // the end of the message.
-func next(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (c Chunk, err error) {
+func readChunk(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (c Chunk, err error) {
 	h, _, err := server.Next()
 	if err != nil {
 		return c, err

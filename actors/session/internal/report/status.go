@@ -82,7 +82,7 @@ func (s Status) Wait() Wait {
 		w.For, w.Time = WaitReader, s.Unread
 	case s.Phase == phase.Idle:
 		if w.For = WaitClient; s.EmptyTransaction {
-			w.Why = whyEmpty
+			w.Why = emptyTransactionReason
 		}
 	case s.Console:
 		w.For = WaitConsole

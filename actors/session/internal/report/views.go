@@ -49,7 +49,7 @@ type Wait struct {
 	For  string        `json:"for"` // one of the Wait constants
 	Time time.Duration `json:"time_ns"`
 	// Why and Position explain a wait for a backend; position 1 is served next. Callers get them
-	// from the bucket's governor. For WaitClient, Why may be whyEmpty.
+	// from the bucket's governor. For WaitClient, Why may be emptyTransactionReason.
 	Why      string `json:"why,omitempty"`
 	Position int    `json:"position,omitempty"`
 }
@@ -66,9 +66,9 @@ const (
 	WaitResume  = "operator: RESUME"
 )
 
-// whyEmpty describes a client that is idle in a transaction in which nothing has run. It holds no
+// emptyTransactionReason describes a client that is idle in a transaction in which nothing has run. It holds no
 // backend.
-const whyEmpty = "no statement has run in its transaction yet"
+const emptyTransactionReason = "no statement has run in its transaction yet"
 
 // BucketID is the bucket the session belongs to, "" before its login is routed.
 func (i Info) BucketID() string { return i.Bucket }

@@ -62,7 +62,7 @@ type Summary struct {
 	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
-	dones       int
+	doneCount   int
 	nested      bool // the error may be from a procedure or dynamic SQL
 	sawDoneProc bool // there was a DONEPROC
 }
@@ -70,8 +70,8 @@ type Summary struct {
 // fatalClass is the lowest severity of errors that end the connection.
 const fatalClass = 20
 
-// firstRaisable is the lowest message number that RAISERROR accepts.
-const firstRaisable = 13000
+// minRaiserrorNumber is the lowest message number that RAISERROR accepts.
+const minRaiserrorNumber = 13000
 
 // Add records a token. Its arguments are those of a tds.Handler.
 func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
@@ -94,7 +94,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 		s.nested = s.nested || e.Proc != ""
 		s.NoDocument = s.NoDocument || strings.HasSuffix(e.Proc, "sp_xml_preparedocument")
 	case tds.TokenInfo:
-		s.Raised = s.Raised || len(body) >= 4 && binary.LittleEndian.Uint32(body) >= firstRaisable
+		s.Raised = s.Raised || len(body) >= 4 && binary.LittleEndian.Uint32(body) >= minRaiserrorNumber
 	case tds.TokenReturnStatus:
 		if len(body) >= 4 {
 			s.ReturnStatus = int32(binary.LittleEndian.Uint32(body))
@@ -110,7 +110,7 @@ func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 }
 
 func (s *Summary) recordDone(t tds.Token, d tds.Done) {
-	s.dones++
+	s.doneCount++
 	s.Failed = s.Failed || d.Status&(tds.DoneError|tds.DoneServerError) != 0
 	s.Cancelled = s.Cancelled || d.Status&tds.DoneAttention != 0
 	s.nested, s.sawDoneProc = s.nested || d.Status&tds.DoneError == 0, s.sawDoneProc || t == tds.TokenDoneProc
@@ -162,7 +162,7 @@ func (s *Summary) Number() int32 {
 func (s *Summary) NotCompiled(request tds.PacketType) bool {
 	switch s.Number() {
 	case 102, 103, 105, 111, 113, 137, 156, 170, 319:
-		return s.dones == 1 && !s.nested && !s.Cancelled && s.sawDoneProc == (request == tds.PacketRPC)
+		return s.doneCount == 1 && !s.nested && !s.Cancelled && s.sawDoneProc == (request == tds.PacketRPC)
 	}
 	return false
 }

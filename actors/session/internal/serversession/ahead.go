@@ -34,16 +34,16 @@ func (a setupAhead) kind() roundtrip.Kind {
 	return roundtrip.SetupBatch
 }
 
-// checkouts is the recent ownership history of a session, from which predictSetup predicts the next owner.
-type checkouts struct {
-	lastFingerprint uint64 // settings fingerprint of the last client that took the session over from another
-	repeated        bool   // the last two new owners had the same settings, and no reset was sent ahead since
-	resumed         bool   // the current owner was also the previous one
+// ownerHistory is the recent ownership history of a session, from which predictSetup predicts the next owner.
+type ownerHistory struct {
+	lastFingerprint  uint64 // settings fingerprint of the last client that took the session over from another
+	settingsRepeated bool   // the last two new owners had the same settings, and no reset was sent ahead since
+	resumed          bool   // the current owner was also the previous one
 }
 
-// handOver records that a client with the given settings has taken the session over.
-func (c *checkouts) handOver(settings uint64) {
-	*c = checkouts{lastFingerprint: settings, repeated: settings == c.lastFingerprint}
+// recordNewOwner records that a client with the given settings has taken the session over.
+func (c *ownerHistory) recordNewOwner(settings uint64) {
+	*c = ownerHistory{lastFingerprint: settings, settingsRepeated: settings == c.lastFingerprint}
 }
 
 // Print returns a fingerprint of the settings and of whether the client needs a BEGIN. The bucket uses
@@ -67,7 +67,7 @@ func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (r
 		return false, false // the owner's request has not run
 	case values.IsReader():
 		return false, false // the client reads values such as @@ROWCOUNT, so leave them on the server
-	case s.checkouts.repeated && s.checkouts.lastFingerprint == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
+	case s.checkouts.settingsRepeated && s.checkouts.lastFingerprint == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
 		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
 		return resets, resets && wantsBegin
 	}
@@ -103,10 +103,10 @@ func (l *Link) SendAhead(d Departure) error {
 	sql, status := "", tds.Status(0)
 	if resets {
 		var ok bool
-		if sql, ok = statement.Replay(s.afterReset(), s.settings, s.owner.Login.Base); !ok || sql == "" && !begins {
+		if sql, ok = statement.Replay(s.settingsAfterReset(), s.settings, s.owner.Login.Base); !ok || sql == "" && !begins {
 			return nil
 		}
-		status, s.checkouts.repeated = tds.StatusReset, false
+		status, s.checkouts.settingsRepeated = tds.StatusReset, false
 		s.RequireReset()
 		count(l.Meters.Resets)
 		count(l.Meters.Replays)
@@ -149,7 +149,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 	switch {
 	case err != nil:
 		return err
-	case ahead.resets && !resetDone(&result.Summary, s.owner.Login.Format.Version):
+	case ahead.resets && !confirmsReset(&result.Summary, s.owner.Login.Format.Version):
 		return ErrNotReset
 	case result.Failed: // the request's own setup runs instead, and reports the error if it recurs
 		s.RequireReset()

@@ -89,8 +89,8 @@ func (s *Session) keepsDatabase() bool {
 	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || (s.differingDefaults | s.settings.Unknown()).Has(statement.Database))
 }
 
-// afterReset returns the settings that a reset would leave.
-func (s *Session) afterReset() statement.Settings {
+// settingsAfterReset returns the settings that a reset would leave.
+func (s *Session) settingsAfterReset() statement.Settings {
 	left := s.withDefaults(s.settings.LeftByReset())
 	if s.keepsDatabase() {
 		return left.Forget(1 << statement.Database)

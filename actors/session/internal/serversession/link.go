@@ -102,7 +102,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	}
 	switch {
 	case !resets:
-	case l.in.Reset, err == nil && resetDone(&l.in.Summary, l.version()):
+	case l.in.Reset, err == nil && confirmsReset(&l.in.Summary, l.version()):
 		s.ResetAcknowledged()
 		s.Values.Queried(selects)
 	case err == nil:
@@ -192,8 +192,8 @@ func (l *Link) handleDeadline(cancelled *bool) error {
 	return l.Wire.Send(tds.AppendAttention(nil))
 }
 
-// resetDone reports whether a complete response confirms the reset that its request carried.
-func resetDone(found *response.Summary, v tds.Version) bool {
+// confirmsReset reports whether a complete response confirms the reset that its request carried.
+func confirmsReset(found *response.Summary, v tds.Version) bool {
 	return found.Reset || !response.AcknowledgesResets(v) && !found.RefusedReset(v)
 }
 

@@ -45,7 +45,7 @@ func (s *Session) Plan(want *statement.Settings, isolation byte) string {
 // nextSettings returns the settings that the session has when its next message runs.
 func (s *Session) nextSettings() statement.Settings {
 	if s.needsReset {
-		return s.afterReset()
+		return s.settingsAfterReset()
 	}
 	return s.settings
 }
@@ -146,7 +146,7 @@ func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Sta
 	if !ok {
 		return false, ErrNotEntered
 	}
-	from := s.afterReset()
+	from := s.settingsAfterReset()
 	q := query.Batch(roundtrip.EnterDatabase, use+s.primaryCheck(&from), l.version())
 	tds.SetTransaction(q.Body, transaction)
 	if q.Reset = reset; reset != 0 {

@@ -61,7 +61,7 @@ type Session struct {
 	pendingLevel      uint8              // an isolation level that is still to be set on the server; 0: none
 	spare             deferred.Spare     // a transaction begun in advance; see spare.go
 	ahead             setupAhead         // the setup sent in advance; valid while conn.Session.Unread is set
-	checkouts         checkouts
+	checkouts         ownerHistory
 }
 
 // Of returns the session of a connection, and creates it on first use.
@@ -94,7 +94,7 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 		s.settings = s.withDefaults(s.settings)
 	}
 	if c.Session.Owner != o.ID {
-		s.checkouts.handOver(want.Fingerprint())
+		s.checkouts.recordNewOwner(want.Fingerprint())
 	}
 	c.Session.Owner = o.ID
 	o.Values.TakeOver(&s.Values)
@@ -146,7 +146,7 @@ func (s *Session) Key() *backend.Key { return &s.conn.Key }
 
 // ResetAcknowledged records that the server has reset the session.
 func (s *Session) ResetAcknowledged() {
-	s.needsReset, s.settings = false, s.afterReset()
+	s.needsReset, s.settings = false, s.settingsAfterReset()
 	s.owner.Values.BackendReset(&s.Values)
 }
 

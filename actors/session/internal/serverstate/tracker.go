@@ -44,8 +44,8 @@ func readableOptions(id byte) statement.Options {
 	return 0
 }
 
-// unlisted are the options that a state id of unknown meaning may stand for.
-const unlisted = 1<<statement.Isolation - 1<<statement.RemoteProcTransactions | 1<<statement.RowCount | 1<<statement.CostLimit
+// unknownStateOptions are the options that a state id of unknown meaning may stand for.
+const unknownStateOptions = 1<<statement.Isolation - 1<<statement.RemoteProcTransactions | 1<<statement.RowCount | 1<<statement.CostLimit
 
 // maxValue bounds the stored bytes of a value. CONTEXT_INFO, the longest known one, has 128 bytes.
 const maxValue = 256
@@ -107,10 +107,10 @@ func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login 
 	for _, c := range t.changes {
 		options := readableOptions(c.id)
 		if options == 0 {
-			s = s.Forget(t.unexplained(c, &predicted))
+			s = s.Forget(t.unexplainedOptions(c, &predicted))
 			continue
 		}
-		atLogin, _ := t.atLogin(c)
+		atLogin, _ := t.hasLoginValue(c)
 		if atLogin && c.id == idFlags {
 			s = inferred.drop(s)
 		}
@@ -136,19 +136,19 @@ func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login 
 	return s, lesson
 }
 
-// atLogin reports whether a state has the value that the login gave it, and whether the login
+// hasLoginValue reports whether a state has the value that the login gave it, and whether the login
 // listed it.
-func (t *Tracker) atLogin(c change) (same, listed bool) {
+func (t *Tracker) hasLoginValue(c change) (same, listed bool) {
 	i := slices.IndexFunc(t.login, func(v tds.SessionStateValue) bool { return v.ID == c.id })
 	return i >= 0 && bytes.Equal(t.login[i].Value, c.value), i >= 0
 }
 
-// unexplained returns the options to mark as unknown after a reported change that cannot be read back.
-func (t *Tracker) unexplained(c change, predicted *statement.Settings) statement.Options {
+// unexplainedOptions returns the options to mark as unknown after a reported change that cannot be read back.
+func (t *Tracker) unexplainedOptions(c change, predicted *statement.Settings) statement.Options {
 	states := func(o statement.Options) bool {
 		return statement.Settings{}.Adopt(*predicted, o) != statement.Settings{}
 	}
-	atLogin, listed := t.atLogin(c)
+	atLogin, listed := t.hasLoginValue(c)
 	switch {
 	case c.id == idContextInfo:
 		digits := strings.ToUpper(hex.EncodeToString(c.value))
@@ -162,7 +162,7 @@ func (t *Tracker) unexplained(c change, predicted *statement.Settings) statement
 		}
 	// An unrecoverable state already pins the client. A state that the login response did not list
 	// is not a setting.
-	case c.recoverable && listed && !states(unlisted):
+	case c.recoverable && listed && !states(unknownStateOptions):
 		return 1 << statement.OtherOption
 	}
 	return 0

@@ -16,10 +16,10 @@ import (
 // changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients rely.
 // It reports once when the response ends, and again when the transaction ends.
 type changeWatch struct {
-	// carried is the scanner's state in the middle of a request, else nil. The goroutine that reads
+	// partialScan is the scanner's state in the middle of a request, else nil. The goroutine that reads
 	// the client owns it.
-	carried *ddlWords
-	pending atomic.Pointer[changes]
+	partialScan *ddlScanner
+	pending     atomic.Pointer[changes]
 }
 
 // changes lists a client's DDL changes that are not complete yet. It is allocated at the client's
@@ -35,9 +35,9 @@ func (w *changeWatch) scanRequest(c *client.Conn, packets []byte) {
 	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
 		return
 	}
-	words, first := ddlWords{}, w.carried == nil
-	if w.carried != nil {
-		words = *w.carried
+	words, first := ddlScanner{}, w.partialScan == nil
+	if w.partialScan != nil {
+		words = *w.partialScan
 	}
 	for len(packets) >= tds.HeaderSize {
 		n, last := int(binary.BigEndian.Uint16(packets[2:])), tds.Status(packets[1])&tds.StatusEOM != 0
@@ -53,13 +53,13 @@ func (w *changeWatch) scanRequest(c *client.Conn, packets []byte) {
 			w.begin(append(others, cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase)))
 		}
 		if last {
-			words = ddlWords{}
+			words = ddlScanner{}
 		}
 		packets, first = packets[n:], last
 	}
-	w.carried = nil
+	w.partialScan = nil
 	if !first {
-		w.carried = new(words)
+		w.partialScan = new(words)
 	}
 }
 

@@ -22,8 +22,8 @@ func TestDDLIsFoundAcrossWrites(t *testing.T) {
 		w.scanRequest(conn, first)
 		w.scanRequest(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, text[cut:]))
 		w.onResponseEnd(conn, true, false, false)
-		if reported != 1 || w.carried != nil {
-			t.Errorf("cut at byte %d: %d reports, state %v", cut, reported, w.carried)
+		if reported != 1 || w.partialScan != nil {
+			t.Errorf("cut at byte %d: %d reports, state %v", cut, reported, w.partialScan)
 		}
 	}
 }

@@ -1,9 +1,9 @@
 package sessionpool
 
-// ddlWords finds statements that may change stored code or the permission to read it, in a stream
+// ddlScanner finds statements that may change stored code or the permission to read it, in a stream
 // of bytes. It skips zero bytes, so it reads ASCII and UTF-16 at any offset, including dynamic SQL
 // and parameters. It needs two words, such as ALTER PROCEDURE, because single ones are common in data.
-type ddlWords struct {
+type ddlScanner struct {
 	word         uint64 // the last eight letters of the current word, in lower case
 	verb         ddlVerb
 	commentStart byte // the previous byte, if it may begin a comment
@@ -15,15 +15,15 @@ type ddlWords struct {
 type ddlVerb uint8
 
 const (
-	noVerb     ddlVerb = iota
-	definition         // CREATE, ALTER or DROP
-	switching          // ENABLE or DISABLE
-	permission         // GRANT, DENY or REVOKE
-	restoring          // RESTORE
-	table              // CREATE, ALTER or DROP TABLE; the table's name follows
+	noVerb            ddlVerb = iota
+	verbDefine                // CREATE, ALTER or DROP
+	verbEnableDisable         // ENABLE or DISABLE
+	verbPermission            // GRANT, DENY or REVOKE
+	verbRestore               // RESTORE
+	verbTable                 // CREATE, ALTER or DROP TABLE; the table's name follows
 )
 
-// pack packs the last eight letters of a word into the format of ddlWords.word.
+// pack packs the last eight letters of a word into the format of ddlScanner.word.
 func pack(word string) (packed uint64) {
 	for i := range len(word) {
 		packed = packed<<8 | uint64(word[i])
@@ -41,10 +41,10 @@ func packAll(words ...string) map[uint64]bool {
 
 // secondWords lists, for each verb, the second words that complete a match.
 var secondWords = [...]map[uint64]bool{
-	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization", "database"),
-	switching:  packAll("trigger"),
-	restoring:  packAll("database", "log"),
-	permission: packAll("all", "alter", "connect", "control", "delete", "exec", "execute", "insert", "references", "select", "update", "view"),
+	verbDefine:        packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization", "database"),
+	verbEnableDisable: packAll("trigger"),
+	verbRestore:       packAll("database", "log"),
+	verbPermission:    packAll("all", "alter", "connect", "control", "delete", "exec", "execute", "insert", "references", "select", "update", "view"),
 }
 
 var (
@@ -58,7 +58,7 @@ var (
 )
 
 // scan reads the next bytes of a request, and reports whether they complete a match.
-func (d *ddlWords) scan(b []byte) (found bool) {
+func (d *ddlScanner) scan(b []byte) (found bool) {
 	word := d.word
 	for _, c := range b {
 		switch {
@@ -80,9 +80,9 @@ func (d *ddlWords) scan(b []byte) (found bool) {
 }
 
 // end reports whether the end of a request completes a match.
-func (d *ddlWords) end() bool { return d.word != 0 && d.endWord(d.word) }
+func (d *ddlScanner) end() bool { return d.word != 0 && d.endWord(d.word) }
 
-func (d *ddlWords) endWord(word uint64) bool {
+func (d *ddlScanner) endWord(word uint64) bool {
 	after := d.verb
 	switch d.commentStart = 0; {
 	case word == wordRename, word == wordRoleMember:
@@ -90,12 +90,12 @@ func (d *ddlWords) endWord(word uint64) bool {
 	case word == wordRenameDB, word == wordAttach, word == wordAttachFile:
 		d.databases = true
 		return true
-	case after == table:
+	case after == verbTable:
 		return word != wordIf && word != wordExists
-	case after == definition && word == wordTable:
-		d.verb = table
+	case after == verbDefine && word == wordTable:
+		d.verb = verbTable
 	case after != noVerb && secondWords[after][word]:
-		d.databases = d.databases || after == restoring || word == wordDatabase
+		d.databases = d.databases || after == verbRestore || word == wordDatabase
 		return true
 	default:
 		d.verb = verbOf(word)
@@ -109,27 +109,27 @@ func verbOf(word uint64) ddlVerb {
 	const four, five, six, seven = 1<<32 - 1, 1<<40 - 1, 1<<48 - 1, 1<<56 - 1
 	switch {
 	case word&six == wordCreate, word&five == wordAlter, word&four == wordDrop:
-		return definition
+		return verbDefine
 	case word&six == wordEnable, word&seven == wordDisable:
-		return switching
+		return verbEnableDisable
 	case word&five == wordGrant, word&four == wordDeny, word&six == wordRevoke:
-		return permission
+		return verbPermission
 	case word&seven == wordRestore:
-		return restoring
+		return verbRestore
 	}
 	return noVerb
 }
 
 // separator handles a non-letter byte after a verb. A comment counts as a match.
-func (d *ddlWords) separator(c byte) bool {
+func (d *ddlScanner) separator(c byte) bool {
 	sign := d.commentStart
 	switch d.commentStart = 0; {
 	case sign == '/' && c == '*', sign == '-' && c == '-':
 		return true
 	case c == '/', c == '-':
 		d.commentStart = c
-	case c <= ' ', d.verb == table && (c == '[' || c == '"'):
-	case d.verb == table && c != '#':
+	case c <= ' ', d.verb == verbTable && (c == '[' || c == '"'):
+	case d.verb == verbTable && c != '#':
 		return true
 	default:
 		d.verb = noVerb

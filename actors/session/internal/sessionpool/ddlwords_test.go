@@ -33,7 +33,7 @@ func TestDDLWords(t *testing.T) {
 	} {
 		for _, b := range [][]byte{[]byte(text), tds.AppendUTF16([]byte{0xe7}, text)} {
 			for cut := range len(b) {
-				var d ddlWords
+				var d ddlScanner
 				if got := d.scan(b[:cut]) || d.scan(b[cut:]) || d.end(); got != want {
 					t.Errorf("%q, split at %d: %t", text, cut, got)
 					break

@@ -53,9 +53,9 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
 }
 
-// heldRequest is the client.Input of a request that has waited at the pause gate. It returns the
+// pausedRequest is the client.Input of a request that has waited at the pause gate. It returns the
 // buffered packets first, and then reads from the client.
-type heldRequest struct {
+type pausedRequest struct {
 	client.Input
 	packets []byte
 	whole   bool // packets holds the whole request
@@ -65,11 +65,11 @@ type heldRequest struct {
 	done      chan struct{} // closed when the request was sent or dropped
 }
 
-// maxHeld bounds the packets of a heldRequest, in bytes. It is the most that Pool.passing can count.
-const maxHeld = 1<<16 - 1
+// maxPausedBytes bounds the packets of a pausedRequest, in bytes. It is the most that Pool.forwardingBytes can count.
+const maxPausedBytes = 1<<16 - 1
 
 // Next implements client.Input.
-func (r *heldRequest) Next() (tds.Header, []byte, error) {
+func (r *pausedRequest) Next() (tds.Header, []byte, error) {
 	if len(r.packets) == 0 {
 		return r.Input.Next()
 	}
@@ -78,7 +78,7 @@ func (r *heldRequest) Next() (tds.Header, []byte, error) {
 }
 
 // Buffered implements client.Input.
-func (r *heldRequest) Buffered() []byte {
+func (r *pausedRequest) Buffered() []byte {
 	if len(r.packets) == 0 {
 		return r.Input.Buffered()
 	}
@@ -86,7 +86,7 @@ func (r *heldRequest) Buffered() []byte {
 }
 
 // Take implements client.Input.
-func (r *heldRequest) Take(n int) {
+func (r *pausedRequest) Take(n int) {
 	if len(r.packets) == 0 {
 		r.Input.Take(n)
 	} else {
@@ -94,11 +94,11 @@ func (r *heldRequest) Take(n int) {
 	}
 }
 
-// read buffers the packets of a request of type typ, up to maxHeld bytes.
-func (r *heldRequest) read(typ tds.PacketType) error {
+// read buffers the packets of a request of type typ, up to maxPausedBytes bytes.
+func (r *pausedRequest) read(typ tds.PacketType) error {
 	for !r.whole {
 		h, packet, err := r.Input.Next()
-		if err != nil || h.Type != typ || len(r.packets)+h.Length > maxHeld {
+		if err != nil || h.Type != typ || len(r.packets)+h.Length > maxPausedBytes {
 			return err
 		}
 		r.packets, r.whole = append(r.packets, packet[:h.Length]...), h.EOM()
@@ -109,16 +109,16 @@ func (r *heldRequest) read(typ tds.PacketType) error {
 
 // input returns the packets of the request that is being forwarded.
 func (p *Pool) input() client.Input {
-	if r := p.held.Load(); r != nil {
+	if r := p.paused.Load(); r != nil {
 		return r
 	}
 	return p.conn.Wire.Input()
 }
 
-// awaitHeld blocks the watcher goroutine until the request at the pause gate has been sent or dropped.
+// awaitPausedRequest blocks the watcher goroutine until the request at the pause gate has been sent or dropped.
 // If cancel is set, that request is canceled.
-func (p *Pool) awaitHeld(cancel bool) {
-	r := p.held.Load()
+func (p *Pool) awaitPausedRequest(cancel bool) {
+	r := p.paused.Load()
 	if r == nil {
 		return
 	}
@@ -128,8 +128,8 @@ func (p *Pool) awaitHeld(cancel bool) {
 	<-r.done
 }
 
-func (p *Pool) releaseHeld() {
-	if r := p.held.Load(); r != nil && p.held.CompareAndSwap(r, nil) {
+func (p *Pool) releasePausedRequest() {
+	if r := p.paused.Load(); r != nil && p.paused.CompareAndSwap(r, nil) {
 		close(r.done)
 	}
 }
@@ -137,14 +137,14 @@ func (p *Pool) releaseHeld() {
 // stopAtGate delays or refuses a request that the pause gate has stopped. It returns true if this
 // goroutine must resume reading from the client.
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
-	r := &heldRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
+	r := &pausedRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
 	p.mu.Lock()
 	p.recordMessage(m)
 	p.mu.Unlock()
-	p.held.Store(r)
+	p.paused.Store(r)
 	defer func() {
-		if p.held.Load() == r { // otherwise the watcher goroutine may already be serving another request
-			p.releaseHeld()
+		if p.paused.Load() == r { // otherwise the watcher goroutine may already be serving another request
+			p.releasePausedRequest()
 		}
 	}()
 	if err := r.read(m.Header.Type); err != nil {
@@ -157,22 +157,22 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 		}
 		var err error
 		if v, err = p.conn.AwaitResume(v, m.At, r.wake); err != nil && !errors.As(err, &why) {
-			return p.dropHeld(m, r, nil)
+			return p.dropPausedRequest(m, r, nil)
 		}
 	}
 	if why == nil && v != nil {
 		why = p.conn.Pass.CannotFollow(v, "the client keeps its server connection for the whole session")
 	}
 	if why != nil {
-		return p.dropHeld(m, r, why)
+		return p.dropPausedRequest(m, r, why)
 	}
 	m.Packet = r.packets[:m.Header.Length]
 	return p.forwardRequest(m)
 }
 
-// dropHeld ends a paused request without sending it to the server. The client gets an error, unless it
+// dropPausedRequest ends a paused request without sending it to the server. The client gets an error, unless it
 // has cancelled the request or disconnected.
-func (p *Pool) dropHeld(m client.Message, r *heldRequest, why *refusal.Error) (again bool) {
+func (p *Pool) dropPausedRequest(m client.Message, r *pausedRequest, why *refusal.Error) (again bool) {
 	typ, c := m.Header.Type, p.conn
 	if why == nil && (c.Closed() || c.Left()) {
 		c.Close(bucket.Used, nil)
@@ -213,7 +213,7 @@ func (p *Pool) dropHeld(m client.Message, r *heldRequest, why *refusal.Error) (a
 		c.BackendFailed(c.Loss(p.lease, nil), false)
 		return false
 	}
-	p.releaseHeld()
+	p.releasePausedRequest()
 	next := c.EndRequest(client.Result{At: c.Now(), Failed: true, Stateful: p.words.has(foundState)})
 	if next == client.NextResponse { // the server acknowledges the attention
 		return p.relay()

@@ -16,13 +16,13 @@ import (
 // commands that DONE tokens name and on error messages. If its state is uncertain, a transaction
 // counts as open.
 type legacyTransaction struct {
-	depth    uint16
-	outer    uint16 // transaction depth before the current batch statement or RPC
-	implicit bool   // IMPLICIT_TRANSACTIONS may be on, under which no token shows a BEGIN
-	saved    bool   // the transaction may have a savepoint
-	mayWrite bool   // the request calls code that may write; NOCOUNT would hide such writes
-	named    bool   // the request may roll back to a savepoint or a named transaction
-	guarded  bool   // the request's IF @@TRANCOUNT > 0 COMMIT or ROLLBACK has not run yet
+	depth            uint16
+	outerDepth       uint16 // transaction depth before the current batch statement or RPC
+	implicit         bool   // IMPLICIT_TRANSACTIONS may be on, under which no token shows a BEGIN
+	mayHaveSavepoint bool   // the transaction may have a savepoint
+	mayWrite         bool   // the request calls code that may write; NOCOUNT would hide such writes
+	rollsBackToName  bool   // the request may roll back to a savepoint or a named transaction
+	endsIfOpen       bool   // the request's IF @@TRANCOUNT > 0 COMMIT or ROLLBACK has not run yet
 }
 
 // Commands in DONE tokens.
@@ -35,8 +35,8 @@ const (
 
 func (t *legacyTransaction) recordDone(d tds.Done) {
 	failed := d.Status&(tds.DoneError|tds.DoneAttention) != 0
-	if t.guarded && !failed && (d.CurCmd == tds.CurCmdBegin || d.Status&tds.DoneMore == 0) && d.CurCmd != tds.CurCmdCommit {
-		t.depth, t.guarded = 0, false
+	if t.endsIfOpen && !failed && (d.CurCmd == tds.CurCmdBegin || d.Status&tds.DoneMore == 0) && d.CurCmd != tds.CurCmdCommit {
+		t.depth, t.endsIfOpen = 0, false
 	}
 	switch d.CurCmd {
 	case tds.CurCmdExecute:
@@ -53,17 +53,17 @@ func (t *legacyTransaction) recordDone(d tds.Done) {
 			t.depth++
 		}
 	case tds.CurCmdCommit:
-		t.depth, t.guarded = max(t.depth, 1)-1, false
+		t.depth, t.endsIfOpen = max(t.depth, 1)-1, false
 	case tds.CurCmdAbort:
 		switch {
 		case d.Kind == tds.TokenDoneInProc: // error 266 follows if the procedure has ended its caller's transaction
-			t.depth = min(t.depth, t.outer)
-		case !failed && (!t.saved || !t.named):
+			t.depth = min(t.depth, t.outerDepth)
+		case !failed && (!t.mayHaveSavepoint || !t.rollsBackToName):
 			t.depth = 0
 		}
 	}
 	if d.Kind != tds.TokenDoneInProc {
-		t.outer = t.depth
+		t.outerDepth = t.depth
 	}
 }
 
@@ -104,9 +104,9 @@ func (p *Pool) inspectLegacyRequest(h tds.Header, payload []byte) {
 		}
 		before := t.implicit && h.Status&(tds.StatusReset|tds.StatusResetSkipTran) == 0
 		t.implicit = v.Settings.MayBe(statement.ImplicitTransactions, before)
-		t.saved = t.saved && t.depth > 0 || v.Effects&statement.Saves != 0
+		t.mayHaveSavepoint = t.mayHaveSavepoint && t.depth > 0 || v.Effects&statement.Saves != 0
 		t.mayWrite = executes || v.Effects&(statement.Writes|statement.Cut) != 0
-		t.outer, t.named, t.guarded = t.depth, v.RollsBackToName() || !h.EOM(), guarded
+		t.outerDepth, t.rollsBackToName, t.endsIfOpen = t.depth, v.RollsBackToName() || !h.EOM(), guarded
 	})
 }
 

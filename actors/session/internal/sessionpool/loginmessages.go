@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// outcome summarizes a server's message during a login. If it neither accepts nor refuses the
+// loginOutcome summarizes a server's message during a login. If it neither accepts nor refuses the
 // login, the client sends the next message.
-type outcome struct {
+type loginOutcome struct {
 	accepted  bool
 	asksToken bool // the message has a FEDAUTHINFO token
 	routing   *tds.Routing
@@ -18,7 +18,7 @@ type outcome struct {
 	database  string
 }
 
-func readOutcome(payload []byte, v tds.Version) (o outcome, err error) {
+func readOutcome(payload []byte, v tds.Version) (o loginOutcome, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)
 		if err != nil {

@@ -66,11 +66,11 @@ type observer struct {
 	code     observedCode
 	prepared observedStatements
 	running  bool
-	// onlyBegun means that nothing has run in the open transaction. It is needed for TDS 7.1,
+	// emptyTransaction means that nothing has run in the open transaction. It is needed for TDS 7.1,
 	// where the connection does not track client.EmptyTransaction.
-	onlyBegun bool
-	closed    bool
-	timer     *time.Timer // calls wake
+	emptyTransaction bool
+	closed           bool
+	timer            *time.Timer // calls wake
 }
 
 func newObserver(conn *client.Conn, l *Login) *observer {
@@ -109,14 +109,14 @@ func (w *observer) close() {
 func (w *observer) onResponseEnd(s *response.Summary, rolledBack bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.conclude(statement.Outcome{
+	w.finishRequest(statement.Outcome{
 		NotCompiled: s.NotCompiled(w.current.typ), RolledBack: rolledBack, ReturnStatus: s.ReturnStatus, NoDocument: s.NoDocument,
 		Errors: s.Failed || s.Cancelled,
 	})
 }
 
-// conclude applies the effects of the current request, if there is one.
-func (w *observer) conclude(o statement.Outcome) {
+// finishRequest applies the effects of the current request, if there is one.
+func (w *observer) finishRequest(o statement.Outcome) {
 	if !w.running {
 		return
 	}
@@ -124,7 +124,7 @@ func (w *observer) conclude(o statement.Outcome) {
 	o.Now, o.WasOpen, o.IsOpen = time.Now(), r.wasOpen, w.inTransaction()
 	x := clientstate.Exchange{Outcome: o, Manager: r.manager, Commits: r.commits}
 	if r.analyzed {
-		x.Verdict, x.Cursor = &r.verdict, w.concludeHandles()
+		x.Verdict, x.Cursor = &r.verdict, w.recordHandles()
 		if pinsFor(&r.verdict, statement.SessionContext) || pinsFor(&r.verdict, statement.SetOption) {
 			r.cost.Queries++ // transaction pooling would read the state back
 		}
@@ -161,7 +161,7 @@ func (w *observer) noteFindings(v *statement.Verdict) {
 // inTransaction reports whether a transaction would hold a connection. Transaction pooling defers
 // one in which nothing has run yet.
 func (w *observer) inTransaction() bool {
-	return w.conn.Transaction() == client.OpenTransaction && !w.onlyBegun
+	return w.conn.Transaction() == client.OpenTransaction && !w.emptyTransaction
 }
 
 // publish counts new pins, and records whether the client would hold a connection now.

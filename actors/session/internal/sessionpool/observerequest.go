@@ -49,7 +49,7 @@ func (w *observer) beginRequest(h tds.Header, packet []byte, v tds.Version) {
 		w.record.Request(false)
 		return
 	}
-	w.conclude(statement.Outcome{}) // this request was pipelined after another
+	w.finishRequest(statement.Outcome{}) // this request was pipelined after another
 	w.state.CodeRead(time.Now())
 	if h.Status&resetBits != 0 {
 		w.state.Reset()
@@ -64,7 +64,7 @@ func (w *observer) beginRequest(h tds.Header, packet []byte, v tds.Version) {
 	r.typ, r.wasOpen, w.running = h.Type, w.conn.Transaction() == client.OpenTransaction, true
 	r.began, r.cost = time.Now(), w.checkoutCost(controls)
 	r.commits = controls && m.Type == tds.TMCommit && w.inTransaction()
-	w.onlyBegun = controls && (m.BeginNext || m.Type == tds.TMBegin && !r.wasOpen) && !v.AtLeast(tds.V72)
+	w.emptyTransaction = controls && (m.BeginNext || m.Type == tds.TMBegin && !r.wasOpen) && !v.AtLeast(tds.V72)
 	if controls && h.Type == tds.PacketTransMgr {
 		r.manager = &m
 	}
@@ -97,7 +97,7 @@ func (w *observer) beginRequest(h tds.Header, packet []byte, v tds.Version) {
 // checkoutCost returns the work that transaction pooling would do before a request. It assumes a
 // busy pool, in which another client has used the connection meanwhile.
 func (w *observer) checkoutCost(controls bool) readiness.Cost {
-	deferredBegin := w.onlyBegun || w.conn.Transaction() == client.EmptyTransaction
+	deferredBegin := w.emptyTransaction || w.conn.Transaction() == client.EmptyTransaction
 	return readiness.Cost{
 		Checkout: !controls && !w.inTransaction() && w.counted == 0,
 		Setup:    deferredBegin || w.state.Settings() != statement.Settings{},
@@ -155,8 +155,8 @@ func pinsFor(v *statement.Verdict, reason statement.Reason) bool {
 
 // observedStatements are the texts that a client has prepared, keyed by server handle.
 type observedStatements struct {
-	by    map[int32]*statement.PreparedText
-	bytes int
+	byHandle map[int32]*statement.PreparedText
+	bytes    int
 }
 
 // maxPreparedBytes limits the prepared texts per client. Executions of other statements are not analyzed.
@@ -169,16 +169,16 @@ func preparedSize(t *statement.PreparedText) int {
 
 func (s *observedStatements) add(handle int32, t *statement.PreparedText) {
 	s.remove(handle)
-	if s.by == nil || s.bytes+preparedSize(t) > maxPreparedBytes {
-		*s = observedStatements{by: map[int32]*statement.PreparedText{}}
+	if s.byHandle == nil || s.bytes+preparedSize(t) > maxPreparedBytes {
+		*s = observedStatements{byHandle: map[int32]*statement.PreparedText{}}
 	}
-	s.by[handle], s.bytes = t, s.bytes+preparedSize(t)
+	s.byHandle[handle], s.bytes = t, s.bytes+preparedSize(t)
 }
 
 func (s *observedStatements) remove(handle int32) {
-	if t := s.by[handle]; t != nil {
+	if t := s.byHandle[handle]; t != nil {
 		s.bytes -= preparedSize(t)
-		delete(s.by, handle)
+		delete(s.byHandle, handle)
 	}
 }
 
@@ -205,7 +205,7 @@ func (w *observer) readCalls(payload, body []byte, whole bool, v tds.Version) {
 	for i := range calls.Len() {
 		switch c := calls.At(i); c.Proc {
 		case tds.ProcExecute, tds.ProcCursorExecute:
-			if r.runs[i] = w.prepared.by[c.Handle.Value]; r.runs[i] != nil && r.digest == "" {
+			if r.runs[i] = w.prepared.byHandle[c.Handle.Value]; r.runs[i] != nil && r.digest == "" {
 				r.describe(r.runs[i].Text)
 			}
 		case tds.ProcUnprepare, tds.ProcCursorUnprepare:
@@ -227,9 +227,9 @@ func (w *observer) recordOutputParam(n int32) {
 	}
 }
 
-// concludeHandles stores a prepared statement under the handle that the server returned. It returns
+// recordHandles stores a prepared statement under the handle that the server returned. It returns
 // the handle of a cursor that the request opened, if any.
-func (w *observer) concludeHandles() (cursor int32) {
+func (w *observer) recordHandles() (cursor int32) {
 	r := &w.current
 	var handles [2]int32
 	copy(handles[:], r.outputHandles)

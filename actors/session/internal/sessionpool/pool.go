@@ -50,13 +50,13 @@ type Pool struct {
 	observer *observer // nil: transaction pooling is not observed
 
 	// Owned by the goroutine that reads the client.
-	words        wordWatch
-	pendingReset tds.Status // reset bits of a dropped request, which the next request must carry
-	passing      uint16     // bytes of the client's buffer that are being sent to the server
+	words           stateWordScanner
+	pendingReset    tds.Status // reset bits of a dropped request, which the next request must carry
+	forwardingBytes uint16     // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch
 
-	held atomic.Pointer[heldRequest] // the request that waits at the pause gate, or is being sent after that wait
+	paused atomic.Pointer[pausedRequest] // the request that waits at the pause gate, or is being sent after that wait
 
 	mu            sync.Mutex
 	backend       *backend.Conn      // the lease's pooled connection, or a dedicated one opened in its slot
@@ -166,7 +166,7 @@ func (p *Pool) BackendLost(*bucket.Lease) {
 
 // ClientLost implements client.Service.
 func (p *Pool) ClientLost(err error, busy bool) {
-	p.awaitHeld(true)
+	p.awaitPausedRequest(true)
 	if busy {
 		p.abandonResponse()
 	} else {

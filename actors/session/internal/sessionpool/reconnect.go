@@ -16,9 +16,9 @@ var errReconnects = errors.New("the server redirected an NTLM login, and the cli
 // for the first server, so the client must log in again, and the node then goes straight to the
 // second server. The client is routed back to the address that it dialed, or else gets an error.
 func (r *loginRelay) reconnect(to *tds.Routing) error {
-	r.lease.Target.Redirects().Set(r.from.Login7, to)
+	r.lease.Target.Redirects().Set(r.clientLogin.Login7, to)
 	r.usesCachedRedirect = false
-	back, known := dialedAddress(r.from.Login7.ServerName)
+	back, known := dialedAddress(r.clientLogin.Login7.ServerName)
 	if !known {
 		return r.relayFailed(fmt.Errorf("the server redirected an NTLM login to %s; reconnect, add the port to the server name, or use Kerberos", to.Server))
 	}

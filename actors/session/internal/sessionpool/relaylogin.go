@@ -29,7 +29,7 @@ const secondFactorTimeout = 2 * time.Minute
 // accepts or refuses the login.
 type loginRelay struct {
 	*Pool
-	from               *Login
+	clientLogin        *Login
 	login7             tds.Login7
 	search             *backend.Search
 	target             *backend.Target // the server that is being tried
@@ -48,7 +48,7 @@ func (p *Pool) relayLogin(from *Login) {
 		p.endRelay(err)
 		return
 	}
-	r := loginRelay{Pool: p, from: from, search: p.lease.Target.Search(from.Login7)}
+	r := loginRelay{Pool: p, clientLogin: from, search: p.lease.Target.Search(from.Login7)}
 	if err := r.run(ctx); err != nil {
 		if r.usesCachedRedirect { // the cached redirect may be out of date
 			p.lease.Target.Redirects().Set(from.Login7, nil)
@@ -87,7 +87,7 @@ func (r *loginRelay) run(ctx context.Context) error {
 		case redirects == maxRedirects:
 			return r.relayFailed(fmt.Errorf("more than %d redirects", maxRedirects))
 		}
-		if !r.reopen() {
+		if !r.takeBackConnection() {
 			return nil
 		}
 		if err := r.wire.GiveWay(); err != nil {
@@ -105,7 +105,7 @@ func (r *loginRelay) run(ctx context.Context) error {
 
 // begin builds the LOGIN7 for the current target, and returns the target's address.
 func (r *loginRelay) begin() string {
-	r.login7 = relayedLogin(r.from.Login7, r.from.Recovery)
+	r.login7 = relayedLogin(r.clientLogin.Login7, r.clientLogin.Recovery)
 	r.login7.ServerName = r.target.LoginName()
 	return r.target.Address
 }
@@ -162,7 +162,7 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 	} else if conn = w.Conn(r.conn.Version()); r.attach(conn) {
 		r.wire = w
 		r.openingDone() // from here on, Finish closes the connection
-		if r.from.Credential == nil {
+		if r.clientLogin.Credential == nil {
 			r.conn.RelayLogin()
 		}
 		return conn, nil
@@ -174,11 +174,11 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 
 // sendLogin sends the client's own LOGIN7, or completes the login with its credential.
 func (r *loginRelay) sendLogin(ctx context.Context, w *backend.Wire) error {
-	if r.from.Credential == nil {
+	if r.clientLogin.Credential == nil {
 		echoFedAuth(&r.login7, w.PreLogin)
 		return w.SendLogin(&r.login7)
 	}
-	m, err := w.LogIn(ctx, r.login7, r.from.Credential)
+	m, err := w.LogIn(ctx, r.login7, r.clientLogin.Credential)
 	r.pendingResponse = &m
 	return err
 }
@@ -197,9 +197,9 @@ func (r *loginRelay) read(conn *backend.Conn, timeout time.Duration) (tds.Messag
 	return m, err
 }
 
-// reopen takes ownership of the connection back from the session, so that the login can try another
+// takeBackConnection takes ownership of the connection back from the session, so that the login can try another
 // server. It returns false if the session has ended.
-func (p *Pool) reopen() bool {
+func (p *Pool) takeBackConnection() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.conn.Closed() {
@@ -211,7 +211,7 @@ func (p *Pool) reopen() bool {
 
 // exchange relays the server's messages until the login is accepted, fails or is redirected.
 func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
-	timeout := r.from.Timeout
+	timeout := r.clientLogin.Timeout
 	for range maxLoginLegs {
 		m, err := r.read(conn, timeout)
 		if err != nil {
@@ -258,7 +258,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 
 func (r *loginRelay) completeLogin(conn *backend.Conn, m tds.Message, features []tds.Feature) {
 	p := r.Pool // the Watch callback must not capture r, which holds the credentials
-	if hello := r.from.Login7; hello.NewPassword != "" {
+	if hello := r.clientLogin.Login7; hello.NewPassword != "" {
 		// If this message is lost, the old password keeps working until reverify_after.
 		_ = p.conn.Bucket().Governor.Tell(bucket.Forget{User: hello.UserName})
 	}
@@ -267,18 +267,18 @@ func (r *loginRelay) completeLogin(conn *backend.Conn, m tds.Message, features [
 		conn.Watch(p.conn.Host().Poller, func() { p.conn.Owner().BackendDied(p.lease) })
 	}
 	p.mu.Unlock()
-	p.accept(r.from, features, client.Acceptance{Tokens: m.Payload, SPID: m.SPID, Movable: r.from.Recovery})
+	p.accept(r.clientLogin, features, client.Acceptance{Tokens: m.Payload, SPID: m.SPID, Movable: r.clientLogin.Recovery})
 }
 
 func (r *loginRelay) savedToken() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.from.token
+	return r.clientLogin.token
 }
 
-// forwardLeg forwards a client's SSPI or token message to the server. It saves a token, because the
+// forwardLoginMessage forwards a client's SSPI or token message to the server. It saves a token, because the
 // next server asks for it after a redirect.
-func (p *Pool) forwardLeg(typ tds.PacketType) bool {
+func (p *Pool) forwardLoginMessage(typ tds.PacketType) bool {
 	var message []byte
 	for in, eom := p.conn.Wire.Input(), false; !eom; {
 		h, packet, err := in.Next()

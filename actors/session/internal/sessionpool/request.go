@@ -15,13 +15,13 @@ import (
 func (p *Pool) Receive(m client.Message) bool {
 	h := m.Header
 	if !m.Begins {
-		p.awaitHeld(h.Type == tds.PacketAttention)
+		p.awaitPausedRequest(h.Type == tds.PacketAttention)
 	}
 	if h.Type == tds.PacketAttention {
 		return p.forwardAttention(m)
 	}
 	if !h.Type.IsRequest() { // an SSPI or token message of a relayed login
-		return p.forwardLeg(h.Type)
+		return p.forwardLoginMessage(h.Type)
 	}
 	if v, err := p.checkGate(&m); v != nil || err != nil {
 		return p.stopAtGate(m, v, err)
@@ -75,7 +75,7 @@ func (p *Pool) forwardAttention(m client.Message) bool {
 	if !m.Begins {
 		return true
 	}
-	p.passing = 0
+	p.forwardingBytes = 0
 	p.Sent()
 	return p.relay()
 }
@@ -142,8 +142,8 @@ func transactionOf(h tds.Header, payload []byte, headers tds.AllHeaders, v tds.V
 
 // handleShapes are the statements that the client has prepared, keyed by server handle.
 type handleShapes struct {
-	by      map[int32]*workload.Shape
-	pending *workload.Shape // the statement whose handle the response will return
+	byHandle map[int32]*workload.Shape
+	pending  *workload.Shape // the statement whose handle the response will return
 }
 
 // maxHandleShapes limits the handles per client. Statistics do not name evicted statements.
@@ -153,10 +153,10 @@ func (h *handleShapes) storePending(handle int32) {
 	if h == nil || h.pending == nil {
 		return
 	}
-	if len(h.by) >= maxHandleShapes || h.by == nil {
-		h.by = map[int32]*workload.Shape{}
+	if len(h.byHandle) >= maxHandleShapes || h.byHandle == nil {
+		h.byHandle = map[int32]*workload.Shape{}
 	}
-	h.by[handle], h.pending = h.pending, nil
+	h.byHandle[handle], h.pending = h.pending, nil
 }
 
 func (p *Pool) recordStatement(s client.Statement, began time.Time, onlyBegins bool) {
@@ -168,7 +168,7 @@ func (p *Pool) recordStatement(s client.Statement, began time.Time, onlyBegins b
 	if h := p.handles; h != nil {
 		if h.pending = nil; s.Prepares {
 			h.pending = s.Shape
-		} else if shape := h.by[s.Handle]; shape != nil {
+		} else if shape := h.byHandle[s.Handle]; shape != nil {
 			s.Shape = shape
 		}
 	}
@@ -207,7 +207,7 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 		}
 		var err error
 		if eom && awaits {
-			p.passing = uint16(len(b))
+			p.forwardingBytes = uint16(len(b))
 			err = p.server.Ask(b, false, p)
 		} else if err = p.server.Send(b); err == nil {
 			in.Take(len(b))
@@ -243,14 +243,14 @@ func (p *Pool) bufferedPackets(h tds.Header) (packets []byte, eom bool) {
 
 // Sent implements packets.Asker.
 func (p *Pool) Sent() {
-	p.input().Take(int(p.passing))
+	p.input().Take(int(p.forwardingBytes))
 	p.mu.Lock()
 	p.sent = true
 	p.mu.Unlock()
 	now := p.conn.Now()
 	p.conn.Usage.RequestSent(now)
 	p.conn.Watch(now)
-	p.releaseHeld()
+	p.releasePausedRequest()
 }
 
 // sendFailed handles a request that could not be sent; whole means that the client has sent all of

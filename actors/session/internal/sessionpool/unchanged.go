@@ -26,14 +26,14 @@ func priorStateOf(h tds.Header, payload []byte, v tds.Version, last client.Trans
 		return priorState{}
 	case headers.Transaction == 0:
 		return priorState{client.NoTransaction, true}
-	case last == client.EmptyTransaction && h.EOM() && onlyDescribesServer(h.Type, payload, headers.Size, v):
+	case last == client.EmptyTransaction && h.EOM() && isTypeInfoQuery(h.Type, payload, headers.Size, v):
 		return priorState{client.EmptyTransaction, true}
 	}
 	return priorState{client.OpenTransaction, true}
 }
 
-// onlyDescribesServer reports whether a request is a driver's query for type information.
-func onlyDescribesServer(typ tds.PacketType, payload []byte, headers int, v tds.Version) bool {
+// isTypeInfoQuery reports whether a request is a driver's query for type information.
+func isTypeInfoQuery(typ tds.PacketType, payload []byte, headers int, v tds.Version) bool {
 	if typ != tds.PacketRPC {
 		return typ == tds.PacketSQLBatch && statement.OnlyDescribesServer(payload[headers:])
 	}

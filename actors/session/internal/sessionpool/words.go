@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// wordWatch scans the requests of session pooling, which are not parsed, for words that
+// stateWordScanner scans the requests of session pooling, which are not parsed, for words that
 // indicate session state. A false match costs only time.
-type wordWatch struct {
+type stateWordScanner struct {
 	found atomic.Uint32                                      // a set of foundContext and foundState
 	last  [2*max(len(contextName), len(insertName)) - 1]byte // the end of the previous payload, for a word that spans two packets
 	n     uint8
@@ -27,26 +27,26 @@ const (
 	foundState
 )
 
-func (w *wordWatch) has(what uint32) bool { return w.found.Load()&what != 0 }
+func (w *stateWordScanner) has(what uint32) bool { return w.found.Load()&what != 0 }
 
 // Each of these names has exactly one underscore, which scan searches for.
 const (
 	contextName   = "session_context"
 	insertName    = "identity_insert"
 	settingName   = "set_config"
-	configureName = "babelfish_conf" // part of sp_babelfish_configure that fits in wordWatch.last
+	configureName = "babelfish_conf" // part of sp_babelfish_configure that fits in stateWordScanner.last
 	lockName      = "sp_getapplock"
 )
 
 // begin is called before the first packet of a request.
-func (w *wordWatch) begin(status tds.Status) {
+func (w *stateWordScanner) begin(status tds.Status) {
 	if w.n = 0; status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		w.found.And(foundContext)
 	}
 }
 
 // scanPackets scans whole packets of a request.
-func (w *wordWatch) scanPackets(packets []byte) {
+func (w *stateWordScanner) scanPackets(packets []byte) {
 	for len(packets) >= tds.HeaderSize {
 		n := int(binary.BigEndian.Uint16(packets[2:]))
 		w.scanPayload(packets[tds.HeaderSize:n])
@@ -54,7 +54,7 @@ func (w *wordWatch) scanPackets(packets []byte) {
 	}
 }
 
-func (w *wordWatch) scanPayload(b []byte) {
+func (w *stateWordScanner) scanPayload(b []byte) {
 	if w.n > 0 {
 		var seam [2 * len(w.last)]byte
 		n := copy(seam[:], w.last[:w.n])
@@ -65,7 +65,7 @@ func (w *wordWatch) scanPayload(b []byte) {
 	w.n = uint8(packets.KeepLast(w.last[:], int(w.n), b))
 }
 
-func (w *wordWatch) scan(b []byte) {
+func (w *stateWordScanner) scan(b []byte) {
 	for at := index(b, '_', 0); at >= 0; at = index(b, '_', at+1) {
 		if hasName(b, at, contextName, len("session")) || hasName(b, at, insertName, len("identity")) ||
 			hasName(b, at, settingName, len("set")) || hasName(b, at, configureName, len("babelfish")) {

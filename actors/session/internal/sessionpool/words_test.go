@@ -34,7 +34,7 @@ func TestWordWatch(t *testing.T) {
 					packets = append(tds.Header{Type: tds.PacketSQLBatch, Length: tds.HeaderSize + n}.Append(packets), rest[:n]...)
 					rest = rest[n:]
 				}
-				var w wordWatch
+				var w stateWordScanner
 				w.begin(0)
 				w.scanPackets(packets)
 				if got := w.has(foundContext); got != tc.want {
@@ -47,7 +47,7 @@ func TestWordWatch(t *testing.T) {
 
 // A name that is split between the end of one request and the start of the next does not match.
 func TestWordWatchOfTwoRequests(t *testing.T) {
-	var w wordWatch
+	var w stateWordScanner
 	for _, part := range []string{"SELECT 'session", "_context'"} {
 		w.begin(0)
 		w.scanPackets(append(tds.Header{Length: tds.HeaderSize + len(part)}.Append(nil), part...))
@@ -66,7 +66,7 @@ func TestWordWatchSeesStateUntilAReset(t *testing.T) {
 	} {
 		b := tds.AppendUTF16(nil, text)
 		for cut := range b {
-			var w wordWatch
+			var w stateWordScanner
 			w.scanPayload(b[:cut])
 			w.scanPayload(b[cut:])
 			w.begin(0)

@@ -63,12 +63,12 @@ type Decision struct {
 func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	cause, by := l.exceeded(c.Elapsed)
 	action := c.action(cause, by, grace)
-	if stall := l.stalled(c.Elapsed); stall != 0 && action != RollBack {
+	if stall := l.exceededByStall(c.Elapsed); stall != 0 && action != RollBack {
 		return Decision{Interrupt, stall, "the client stopped sending in the middle of a request"}
 	}
 	// The query timeout already covers this time.
 	idle := Limits{IdleTransaction: l.IdleTransaction, ClientIdle: l.ClientIdle}
-	if stall := idle.stalled(Elapsed{Stalled: c.Unread, Transaction: c.Transaction}); stall != 0 {
+	if stall := idle.exceededByStall(Elapsed{Stalled: c.Unread, Transaction: c.Transaction}); stall != 0 {
 		return Decision{Interrupt, stall, "the client stopped reading its result"}
 	}
 	return Decision{Action: action, Cause: cause}
@@ -112,9 +112,9 @@ func (l *Limits) exceeded(e Elapsed) (cause refusal.Cause, by time.Duration) {
 	return 0, 0
 }
 
-// stalled returns the timeout that a stalled client has exceeded, 0 if none. Such a client is
+// exceededByStall returns the timeout that a stalled client has exceeded, 0 if none. Such a client is
 // idle in the middle of a request, so both idle and request timeouts apply.
-func (l *Limits) stalled(e Elapsed) refusal.Cause {
+func (l *Limits) exceededByStall(e Elapsed) refusal.Cause {
 	cause, limit := refusal.Cause(0), time.Duration(0)
 	consider := func(c refusal.Cause, d time.Duration) {
 		if d > 0 && (limit == 0 || d < limit) {

@@ -48,7 +48,7 @@ func TestWhichTimeoutEndsAStall(t *testing.T) {
 		"but not in a transaction":      {Limits{ClientIdle: 2}, Elapsed{Stalled: 3, Transaction: 3}, 0},
 		"a client that has not stalled": {Limits{Query: 1}, Elapsed{Age: long}, 0},
 	} {
-		if got := tt.limits.stalled(tt.e); got != tt.want {
+		if got := tt.limits.exceededByStall(tt.e); got != tt.want {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
 		}
 	}

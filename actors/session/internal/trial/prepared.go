@@ -16,19 +16,19 @@ func (t *trial) prepare() {
 	reset := func() { t.must(t.link.ApplyAfterReset(&t.state.Settings)) }
 	statement := t.prepareStatement(&handles)
 	reset()
-	r, _ := t.call(&handles, tds.ProcExecute, integer(statement), argument(2))
+	r, _ := t.call(&handles, tds.ProcExecute, intParam(statement), argument(2))
 	got, err := t.scalar(r)
 	t.must(err)
 	t.require(got == "102", "the statement returned %q, expected 102", got)
 
 	const forwardOnly, readOnly = 4, 1
-	r, cursor := t.call(&handles, tds.ProcCursorPrepExec, output(), output(), t.text(""), t.text("SELECT 1 AS n"), integer(forwardOnly), integer(readOnly), output())
+	r, cursor := t.call(&handles, tds.ProcCursorPrepExec, outputParam(), outputParam(), t.textParam(""), t.textParam("SELECT 1 AS n"), intParam(forwardOnly), intParam(readOnly), outputParam())
 	if r.Error != nil || cursor == 0 {
 		return // clients cannot prepare cursors on this server either
 	}
 	t.runStep("a prepared cursor", func() {
 		reset()
-		r, _ = t.call(&handles, tds.ProcCursorExecute, integer(cursor), output(), integer(forwardOnly), integer(readOnly), output())
+		r, _ = t.call(&handles, tds.ProcCursorExecute, intParam(cursor), outputParam(), intParam(forwardOnly), intParam(readOnly), outputParam())
 		t.must(r.Err())
 	})
 }
@@ -37,7 +37,7 @@ func (t *trial) prepare() {
 func (t *trial) unprepare() {
 	handles := t.store.NewHandles()
 	t.prepareStatement(&handles)
-	t.call(&handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 200"), argument(1))
+	t.call(&handles, tds.ProcPrepExec, outputParam(), t.textParam("@p int"), t.textParam("SELECT @p + 200"), argument(1))
 	t.session.Prepared.Due()
 	body := t.session.Prepared.Cleanup(nil, t.conn.Version)
 	t.require(body != nil, "the server returned no handle")
@@ -46,7 +46,7 @@ func (t *trial) unprepare() {
 }
 
 func (t *trial) prepareStatement(handles *prepared.Handles) int32 {
-	r, handle := t.call(handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 100"), argument(1))
+	r, handle := t.call(handles, tds.ProcPrepExec, outputParam(), t.textParam("@p int"), t.textParam("SELECT @p + 100"), argument(1))
 	if r.Error != nil {
 		t.must(roundtrip.NotSent("the server rejects sp_prepexec: " + r.Error.Error()))
 	}
@@ -106,15 +106,15 @@ func (o *firstOutput) Token(t tds.Token, body []byte, _ int) error {
 	return err
 }
 
-// text encodes an nvarchar(4000) parameter.
-func (t *trial) text(s string) []byte {
+// textParam encodes an nvarchar(4000) parameter.
+func (t *trial) textParam(s string) []byte {
 	typ := tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000}
 	copy(typ.Collation[:], t.conn.Answer.Collation)
 	u := tds.AppendUTF16(nil, s)
 	return append(binary.LittleEndian.AppendUint16(tds.ParamHeader{Type: typ}.Append(nil), uint16(len(u))), u...)
 }
 
-func integer(n int32) []byte { return namedInteger("", n) }
+func intParam(n int32) []byte { return namedInteger("", n) }
 
 // argument encodes the parameter @p of a statement. Babelfish needs its name.
 func argument(n int32) []byte { return namedInteger("@p", n) }
@@ -123,7 +123,7 @@ func namedInteger(name string, n int32) []byte {
 	return binary.LittleEndian.AppendUint32(append(tds.ParamHeader{Name: name, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}.Append(nil), 4), uint32(n))
 }
 
-// output encodes an int output parameter that is NULL.
-func output() []byte {
+// outputParam encodes an int output parameter that is NULL.
+func outputParam() []byte {
 	return append(tds.ParamHeader{Status: tds.ParamByRef, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}.Append(nil), 0)
 }

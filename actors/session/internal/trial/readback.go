@@ -17,7 +17,7 @@ func (t *trial) readBack(narrow bool) {
 		t.require(isNarrow.Load() == narrow, "%w", statement.ErrReadBack)
 	}
 	t.run(setOptions + " SET XACT_ABORT ON")
-	t.eachWrapping(func(s *statement.Settings) {
+	t.eachImplicitMode(func(s *statement.Settings) {
 		before := *s
 		const lost = 1<<statement.DateFirst | 1<<statement.LockTimeout | 1<<statement.XactAbort
 		t.state.Settle(s.Forget(lost|1<<statement.Language|1<<statement.Isolation|1<<statement.Database), time.Now())
@@ -59,7 +59,7 @@ func (t *trial) pinnedBy(r statement.Reason) bool {
 func (t *trial) readContext() {
 	t.run(setContextInfo)
 	hasKeys := t.attempt(setKey) && t.attempt(setReadOnlyKey)
-	t.eachWrapping(func(s *statement.Settings) {
+	t.eachImplicitMode(func(s *statement.Settings) {
 		now := time.Now()
 		t.state.Settle(s.Adopt(statement.Settings{}, 1<<statement.SessionKeys).Forget(1<<statement.ContextInfo), now)
 		if hasKeys {

@@ -76,9 +76,9 @@ func (t *trial) attention() {
 	t.expect("after the cancel", "SELECT 1", "1")
 }
 
-// eachWrapping calls step twice: with default settings, and with IMPLICIT_TRANSACTIONS ON. In the
+// eachImplicitMode calls step twice: with default settings, and with IMPLICIT_TRANSACTIONS ON. In the
 // second case the node wraps its queries, so that they leave no transaction open.
-func (t *trial) eachWrapping(step func(*statement.Settings)) {
+func (t *trial) eachImplicitMode(step func(*statement.Settings)) {
 	step(&t.state.Settings)
 	if t.login.Traits.Leaves() || t.login.Traits.Uncounted || !t.attempt("SET IMPLICIT_TRANSACTIONS ON") {
 		return

@@ -19,8 +19,8 @@ func (t *trial) deferBegin(m tds.TransMgr) *deferred.Transaction {
 	return &tran
 }
 
-// eachEnd calls begin twice. Like a driver, it commits one transaction and rolls back the other.
-func (t *trial) eachEnd(begin func() *deferred.Transaction) {
+// commitAndRollBack calls begin twice. Like a driver, it commits one transaction and rolls back the other.
+func (t *trial) commitAndRollBack(begin func() *deferred.Transaction) {
 	for _, end := range []struct {
 		name string
 		typ  tds.TransMgrType
@@ -63,7 +63,7 @@ func (t *trial) beginInSetup() {
 func (t *trial) setupBegin() {
 	t.needSpares()
 	t.run(setOptions)
-	t.eachEnd(func() *deferred.Transaction {
+	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
 		t.beginInSetup()
 		return t.adopt(tran)
@@ -73,7 +73,7 @@ func (t *trial) setupBegin() {
 func (t *trial) beginAhead() {
 	t.needSpares()
 	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
-	t.eachEnd(func() *deferred.Transaction {
+	t.commitAndRollBack(func() *deferred.Transaction {
 		tran := t.deferBegin(tds.TransMgr{})
 		if t.err == nil {
 			t.must(t.link.SendAhead(serversession.Departure{Settings: &t.state.Settings, Idle: true, Begins: func(*statement.Settings) bool { return true }}))
@@ -99,9 +99,9 @@ func (t *trial) beginDeferred(m tds.TransMgr) *deferred.Transaction {
 }
 
 func (t *trial) begin() {
-	t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
+	t.commitAndRollBack(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
 	if !t.login.Traits.OneLevel {
-		t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{Isolation: otherLevel}) })
+		t.commitAndRollBack(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{Isolation: otherLevel}) })
 	}
 }
 

@@ -21,7 +21,7 @@ func (t *trial) saveIdentity() {
 }
 
 func (t *trial) restoreIdentity() {
-	t.eachWrapping(func(s *statement.Settings) {
+	t.eachImplicitMode(func(s *statement.Settings) {
 		for _, want := range []query.Identities{{"7", "7"}, {"8", "9"}, {"5", ""}} {
 			got, err := t.link.Prober().SetIdentities(want, s, 0)
 			t.must(err)
@@ -38,7 +38,7 @@ func (t *trial) saveRowCount() {
 }
 
 func (t *trial) restoreRowCount() {
-	t.eachWrapping(func(s *statement.Settings) {
+	t.eachImplicitMode(func(s *statement.Settings) {
 		for _, rows := range []uint64{0, 123} {
 			_, err := t.link.Prober().SetRowCount(query.CountOf(rows), s, 0)
 			t.must(err)

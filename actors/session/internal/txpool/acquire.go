@@ -72,7 +72,7 @@ func (w checkout) requestBackend(req *bucket.Request, assumed statement.LoginVal
 		w.preferNeutral(req)
 	}
 	g := w.send(req)
-	if other := avoidingDefault(req, g.Err); other != nil && w.mayShare() {
+	if other := neutralFallbackRequest(req, g.Err); other != nil && w.mayShare() {
 		return w.send(other)
 	}
 	return g

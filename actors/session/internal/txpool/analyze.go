@@ -34,7 +34,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 				return d.Answer
 			}
 			r.analysis.pin = d.Pin
-			r.analysis.inText = d.Uses && c.handles.Len() > 0
+			r.analysis.handlesInText = d.Uses && c.handles.Len() > 0
 			if d.Text != "" {
 				r.msg.replaceText(tds.AppendUTF16(nil, d.Text))
 			}
@@ -92,7 +92,7 @@ func (r *request) analyzeBeginning(j statement.Judge) {
 	}
 	r.beginScan(j, statement.BatchText)
 	r.scan.Add(r.msg.body())
-	r.analysis.scans = true
+	r.analysis.streamed = true
 }
 
 // One pass over an RPC request serves both the analyzer and package prepared. The buffered part is
@@ -103,7 +103,7 @@ func (r *request) analyzeBeginning(j statement.Judge) {
 func (r *request) readCalls(j statement.Judge, rpc *prepared.Request) {
 	j.Prepared = r
 	r.beginScan(j, statement.RPCBody)
-	r.analysis.scans = !r.msg.complete
+	r.analysis.streamed = !r.msg.complete
 	if rpc != nil {
 		rpc.Begin(r.msg.headers, r.msg.complete, j.Version)
 	}
@@ -127,7 +127,7 @@ func (r *request) Runs(i int) *statement.PreparedText {
 // finishCallScan ends the scan of a request that has been read completely, and stores the verdict.
 func (r *request) finishCallScan() {
 	r.analysis.verdict, r.analysis.known = r.scan.End(), true
-	if !r.analysis.scans {
+	if !r.analysis.streamed {
 		r.freeScan()
 	}
 	if r.analysis.verdict.Effects&statement.Handles != 0 && !r.handlesKnown() {
@@ -158,7 +158,7 @@ func (r *request) handlesKnown() bool {
 
 // verdictSoFar returns the verdict, which for a long request covers only the part scanned so far.
 func (r *request) verdictSoFar() *statement.Verdict {
-	if !r.analysis.scans {
+	if !r.analysis.streamed {
 		return &r.analysis.verdict
 	}
 	v := r.scan.Peek()
@@ -171,8 +171,8 @@ func (r *request) effects() statement.Effects { return r.verdictSoFar().Effects 
 // decideNeeds sets r.needs. Later steps skip the mechanisms that are not in that set.
 func (r *request) decideNeeds() {
 	a := &r.analysis
-	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.known && !a.scans, Complete: r.msg.complete, Reset: r.msg.reset})
-	if a.handles || a.inText {
+	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.known && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset})
+	if a.handles || a.handlesInText {
 		r.needs |= clientstate.NeedsHandles
 	}
 }

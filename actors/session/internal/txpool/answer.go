@@ -15,9 +15,9 @@ func (c *Client) respond(r *request, tokens []byte) {
 	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
 }
 
-// acknowledge answers an attention that was not forwarded to a server. Any goroutine may call it while
+// acknowledgeAttention answers an attention that was not forwarded to a server. Any goroutine may call it while
 // the client is idle.
-func (c *Client) acknowledge() {
+func (c *Client) acknowledgeAttention() {
 	c.checkWriteError(c.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.conn.Version())))
 }
 
@@ -25,7 +25,7 @@ func (c *Client) acknowledge() {
 // the session.
 func (c *Client) refuse(r *request, err error) bool {
 	if why, ok := errors.AsType[*refusal.Error](err); ok {
-		if fatal := r.fatalIfGuard(why, r.effects()); fatal != why {
+		if fatal := r.fatalIfErrorCheck(why, r.effects()); fatal != why {
 			err = fatal
 		}
 	}

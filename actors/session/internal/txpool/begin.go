@@ -70,7 +70,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 	case deferred.Forward:
 		return nil
 	case deferred.EndAndNext:
-		r.splitOffNext(&m)
+		r.splitOffBegin(&m)
 		return nil
 	}
 	if r.msg.reset {
@@ -114,7 +114,7 @@ func (c *Client) translateDescriptor(r *request) {
 		c.resets.rolledBack, _ = c.tran.Descriptors()
 		c.tran = deferred.Transaction{}
 	}
-	if r.response.prefixed = c.resets.rolledBack != 0; r.response.prefixed && r.msg.headers.Transaction == c.resets.rolledBack {
+	if r.response.needsPrefix = c.resets.rolledBack != 0; r.response.needsPrefix && r.msg.headers.Transaction == c.resets.rolledBack {
 		r.msg.setTransaction(0)
 	}
 	ours, servers := c.tran.Descriptors()

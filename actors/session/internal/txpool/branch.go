@@ -143,7 +143,7 @@ func (r *request) fitsBranch(writes bool) bool {
 		may |= changesData | statement.Remembered
 	}
 	j := &r.analysis
-	if !j.known || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.inText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
+	if !j.known || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.handlesInText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
 		return false
 	}
 	for i := range r.rpc.Len() {

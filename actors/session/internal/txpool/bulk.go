@@ -13,7 +13,7 @@ import (
 // answerAttention answers an attention that arrived while no request was running.
 func (c *Client) answerAttention() {
 	if c.lease == nil || !c.state.PinnedBy(statement.BulkLoad) {
-		c.acknowledge()
+		c.acknowledgeAttention()
 		return
 	}
 	c.state.LoadAbandoned(c.conn.Now())

@@ -12,10 +12,10 @@ import (
 // The methods attention, ClientLost, Cancel and sendAttention may run concurrently with a request.
 // They access its state only through Client.control.
 
-// attention handles an attention (cancel) from the client. It forwards the attention if the server has
+// handleAttention handles an attention (cancel) from the client. It forwards the attention if the server has
 // the whole request, and acknowledges it if the client is idle. Otherwise the goroutine that serves
 // the request acts on it.
-func (c *Client) attention(size int) {
+func (c *Client) handleAttention(size int) {
 	d, cancel := c.control.interrupt(txstate.EvAttention, 0)
 	c.takeAttention(size)
 	if cancel != nil {

@@ -41,7 +41,7 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 		}
 	}
 	conn, err := catalogconn.Lease(ctx, l.client.governor, request())
-	if other := avoidingDefault(request(), err); other != nil {
+	if other := neutralFallbackRequest(request(), err); other != nil {
 		return catalogconn.Lease(ctx, l.client.governor, other)
 	}
 	return conn, err

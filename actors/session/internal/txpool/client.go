@@ -33,22 +33,22 @@ type Client struct {
 	control control
 
 	// Only the goroutine that has acquired Client.owner may use the remaining fields.
-	machine  txstate.Machine // copy of control.machine as of the owner's last step
-	lease    *bucket.Lease   // nil without a backend
-	server   *packets.Conn   // the leased connection
-	resting  *bucket.Lease   // a released lease that can be resumed until another client needs it
-	state    clientstate.State
-	timer    *time.Timer             // calls idler.onTimer; nil until it is first needed
-	habit    *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
-	code     storedcode.Client       // the client's view of the bucket's stored code
-	recovery *clientrecovery.Session // nil: the client has no session recovery
-	handles  prepared.Handles
-	tran     deferred.Transaction
-	resets   resets
+	machine        txstate.Machine // copy of control.machine as of the owner's last step
+	lease          *bucket.Lease   // nil without a backend
+	server         *packets.Conn   // the leased connection
+	resumableLease *bucket.Lease   // a released lease that can be resumed until another client needs it
+	state          clientstate.State
+	timer          *time.Timer             // calls idler.onTimer; nil until it is first needed
+	resetHistory   *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
+	code           storedcode.Client       // the client's view of the bucket's stored code
+	recovery       *clientrecovery.Session // nil: the client has no session recovery
+	handles        prepared.Handles
+	tran           deferred.Transaction
+	resets         resets
 	// sharesFrom is the connection age, in seconds, from which the client may again use backends that
 	// are shared across databases. See stopSharing.
-	sharesFrom uint32
-	listed     bool // the client is listed in Settings.Idle
+	sharesFrom          uint32
+	listedAsReclaimable bool // the client is listed in Settings.Idle
 }
 
 // New returns the service of a client whose login the bucket has verified.

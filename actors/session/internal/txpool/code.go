@@ -49,7 +49,7 @@ func (r *request) analyzeAgain(afterLookup bool) {
 		c.code.Rewind(event)
 	}
 	switch {
-	case r.analysis.scans:
+	case r.analysis.streamed:
 		r.analyzeBeginning(j)
 	case r.analysis.known:
 		r.analyzeWhole(j)
@@ -164,7 +164,7 @@ func (w checkout) awaitCode() error {
 	if err := r.awaitLookup(begun.Add(storedcode.MaxWait)); err != nil {
 		return err
 	}
-	if !w.admitted() {
+	if !w.isAdmitted() {
 		if err := w.awaitAdmission(begun); err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (w checkout) awaitAdmission(begun time.Time) error {
 		conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, time.Now()) // counts as time in the queue
 		waiting.Add(-1)
 	}()
-	for admitted := false; !admitted; admitted = w.admitted() {
+	for admitted := false; !admitted; admitted = w.isAdmitted() {
 		if e := r.codeTimeout(begun); e != nil {
 			return e
 		}
@@ -205,7 +205,7 @@ func (r *request) codeTimeout(since time.Time) *refusal.Error {
 	return e
 }
 
-func (w checkout) admitted() bool {
+func (w checkout) isAdmitted() bool {
 	unread := w.r.verdictSoFar().Unread()
 	if len(unread) == 0 && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
 		return true
@@ -213,9 +213,9 @@ func (w checkout) admitted() bool {
 	return w.c.code.Admit(unread, clientstate.Admits)
 }
 
-// waitWithBackend is how long a request that holds a backend waits for a lookup before it moves to
+// lookupWaitWithBackend is how long a request that holds a backend waits for a lookup before it moves to
 // another backend. The wait is short, because the lookup may need that connection.
-const waitWithBackend = 250 * time.Millisecond
+const lookupWaitWithBackend = 250 * time.Millisecond
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
 func (w preparation) updateAnalysis() error {
@@ -229,7 +229,7 @@ func (w preparation) updateAnalysis() error {
 	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.analysisGaps) {
 		return nil
 	}
-	if r.awaitLookup(time.Now().Add(waitWithBackend)) != nil {
+	if r.awaitLookup(time.Now().Add(lookupWaitWithBackend)) != nil {
 		return query.ErrCancelled
 	}
 	r.run.analysisGaps = r.analysisGaps()
@@ -260,7 +260,7 @@ func (w preparation) readBeforeRunning() error {
 			return gateError{e}
 		}
 		if late = c.code.Precede(r.verdictSoFar().Unread(), wake); late {
-			if err := w.lendOrWait(woken); err != nil {
+			if err := w.runCatalogQueryOrWait(woken); err != nil {
 				return err
 			}
 		}
@@ -269,8 +269,8 @@ func (w preparation) readBeforeRunning() error {
 	return nil
 }
 
-// lendOrWait runs a catalog query that needs the request's connection, or else waits for progress.
-func (w preparation) lendOrWait(progress <-chan struct{}) error {
+// runCatalogQueryOrWait runs a catalog query that needs the request's connection, or else waits for progress.
+func (w preparation) runCatalogQueryOrWait(progress <-chan struct{}) error {
 	c, r := w.c, w.r
 	if c.state.RunsCatalogQueries() && !w.queryWouldInterfere(r.verdictSoFar()) {
 		if loan := c.code.TakeLoan(); loan != nil {
@@ -287,9 +287,9 @@ func (w preparation) lendOrWait(progress <-chan struct{}) error {
 	return nil
 }
 
-// leaveRoom delays a request that would tie up the last connection of the pool, unless its client
+// leaveConnectionForLookups delays a request that would tie up the last connection of the pool, unless its client
 // could read stored code on that connection. It returns errPostponed if a lookup needs the connection.
-func (w preparation) leaveRoom() error {
+func (w preparation) leaveConnectionForLookups() error {
 	c, r, v := w.c, w.r, w.r.verdictSoFar()
 	if !r.mayRunCode() || !r.mayTieToBackend(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {
 		return nil

@@ -26,14 +26,14 @@ func (r *request) newConclusion() conclusion {
 	return conclusion{c: c, r: r, Conclusion: clientstate.Conclusion{
 		Outcome: r.valuesOutcome(), Verdict: &a.verdict, Manager: &r.manager, Plan: &r.plan, Pin: a.pin, Needs: r.needs, Now: c.conn.Now(),
 		Reset: r.msg.reset, KeepsTransaction: r.msg.keepsTransaction(), NodeReset: r.run.resetsFirst, Dropped: r.resetWasDiscarded(),
-		OutsideDatabase: r.run.outsideDatabase, Commits: a.commits, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.keptLevel(),
+		OutsideDatabase: r.run.outsideDatabase, Commits: a.commits, Prepares: r.prepares(), Branch: c.conn.Lane().IsBranch(), KeptLevel: r.levelBeforeReset(),
 	}}
 }
 
-// keptLevel returns the isolation level before the request's reset, so that the node can test whether
+// levelBeforeReset returns the isolation level before the request's reset, so that the node can test whether
 // resets preserve it. It returns 0 if no test is needed or possible. A test is impossible if the
 // request sets any level, even the current one.
-func (r *request) keptLevel() uint8 {
+func (r *request) levelBeforeReset() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
 		!a.known || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
@@ -55,14 +55,14 @@ func (w *conclusion) conclude() txstate.Decision {
 	w.assessBackend()
 	w.record()
 	questions := w.Questions()
-	if nests := w.Open() && r.nextFollows() && !w.Response.Cancelled; nests || questions != 0 {
+	if nests := w.Open() && r.mustBeginNext() && !w.Response.Cancelled; nests || questions != 0 {
 		if err := w.runProbes(questions, nests); !query.Answered(err) {
 			c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 			w.Event.OutOfSync = true
 		}
 		w.Now = c.conn.Now()
 	}
-	if !w.Open() && r.nextFollows() {
+	if !w.Open() && r.mustBeginNext() {
 		r.next.tokens = c.deferBegin(nil, r.next.tran)
 	}
 	w.Decide()
@@ -90,7 +90,7 @@ func (w *conclusion) assessBackend() {
 	}
 	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.unparsable && !w.Dropped
 	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // the pinned client would never reach the primary
-	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.surplus
+	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.hasTrailingData
 	// A query fails without an error token if its session was killed; the server disconnects soon after.
 	e.Suspect = found.Failed && found.Error == nil && !found.Cancelled && !r.msg.ignored
 	e.Suspect = e.Suspect || found.Failed && c.login.Traits.Leaves()
@@ -152,7 +152,7 @@ func (w *conclusion) readCode() error {
 	woken, deadline := &acquisition{signal: make(chan struct{}, 1)}, w.Now.Add(storedcode.MaxWait)
 	for c.state.CodeRead(w.Now) && c.code.Follow(c.state.Calls(), woken.notify) && c.settings.library().Exhausted() && time.Now().Before(deadline) {
 		if loan := c.code.TakeLoan(); loan != nil {
-			if err := c.idleLink(storedcode.MaxWait).lend(loan); !query.Answered(err) {
+			if err := c.idleLink(storedcode.MaxWait).runCatalogQuery(loan); !query.Answered(err) {
 				return err
 			}
 		}

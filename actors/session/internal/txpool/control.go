@@ -20,11 +20,11 @@ type control struct {
 	shared  *sharedState // state for concurrent MARS requests; nil if none may run
 
 	// These fields describe the message that is being sent or executed.
-	sent       bool // the server has the whole message, so an attention may follow
-	cancel     bool // an attention was sent or will be, and is not acknowledged yet
-	querying   bool // the message is the node's own query, not the client's request
-	deadline   bool // a read deadline is set on the backend
-	graceGiven bool // the node's query has had its grace period, and may now be cancelled
+	sent             bool // the server has the whole message, so an attention may follow
+	attentionPending bool // an attention was sent or will be, and is not acknowledged yet
+	querying         bool // the message is the node's own query, not the client's request
+	hasDeadline      bool // a read deadline is set on the backend
+	graceGiven       bool // the node's query has had its grace period, and may now be cancelled
 
 	stopped bool // the session's actor has stopped
 	broken  bool // the session has ended, and its backend must be closed
@@ -36,7 +36,7 @@ func (c *control) step(e txstate.Event) (txstate.Decision, txstate.Machine) {
 	defer c.mu.Unlock()
 	d := c.machine.Step(e)
 	if d.Act == txstate.ActSend {
-		c.sent, c.cancel = false, false
+		c.sent, c.attentionPending = false, false
 	}
 	return d, c.machine
 }
@@ -53,7 +53,7 @@ func (c *control) current() txstate.Machine {
 func (c *control) setBackend(b *backend.Conn) (broken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.backend, c.deadline = b, false
+	c.backend, c.hasDeadline = b, false
 	return c.broken
 }
 
@@ -75,10 +75,10 @@ func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.D
 		c.setDeadline(time.Now().Add(grace))
 		fallthrough
 	case txstate.ActForward:
-		if c.sent && !c.cancel { // one acknowledgement answers repeated attentions
+		if c.sent && !c.attentionPending { // one acknowledgement answers repeated attentions
 			cancel = c.backend
 		}
-		c.cancel = true
+		c.attentionPending = true
 	}
 	return d, cancel
 }
@@ -87,8 +87,8 @@ var longAgo = time.Unix(1, 0)
 
 // setDeadline sets the backend's read deadline, or clears it if t is zero. The caller must hold mu.
 func (c *control) setDeadline(t time.Time) {
-	if c.deadline || !t.IsZero() {
-		c.deadline = !t.IsZero()
+	if c.hasDeadline || !t.IsZero() {
+		c.hasDeadline = !t.IsZero()
 		_ = c.backend.Net.SetReadDeadline(t)
 	}
 }
@@ -98,10 +98,10 @@ func (c *control) setDeadline(t time.Time) {
 func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.machine.Stage() != txstate.Running || !c.sent || c.cancel {
+	if c.machine.Stage() != txstate.Running || !c.sent || c.attentionPending {
 		return nil
 	}
-	c.cancel = true
+	c.attentionPending = true
 	c.setDeadline(time.Now().Add(grace))
 	return c.backend
 }
@@ -111,8 +111,8 @@ func (c *control) timeOut(grace time.Duration) *backend.Conn {
 func (c *control) requestSent(cancelled bool) (attention bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	attention = c.cancel && !c.sent && !cancelled
-	c.sent, c.cancel = true, c.cancel || cancelled
+	attention = c.attentionPending && !c.sent && !cancelled
+	c.sent, c.attentionPending = true, c.attentionPending || cancelled
 	return attention
 }
 
@@ -120,7 +120,7 @@ func (c *control) requestSent(cancelled bool) (attention bool) {
 func (c *control) cancelling() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cancel
+	return c.attentionPending
 }
 
 // messageRead records the end of a response message, which may acknowledge an attention. Once the
@@ -128,19 +128,19 @@ func (c *control) cancelling() bool {
 func (c *control) messageRead(acknowledges bool) (cancelled, over bool, m txstate.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	cancelled, c.cancel = c.cancel, c.cancel && !acknowledges
-	if !c.cancel {
+	cancelled, c.attentionPending = c.attentionPending, c.attentionPending && !acknowledges
+	if !c.attentionPending {
 		c.setDeadline(time.Time{})
 		c.machine.Step(txstate.Event{Kind: txstate.EvResponseRead})
 	}
-	return cancelled, !c.cancel, c.machine
+	return cancelled, !c.attentionPending, c.machine
 }
 
-// notRun records that the server has not started the request.
-func (c *control) notRun(stale bool) (txstate.Decision, txstate.Machine) {
+// recordNotRun records that the server has not started the request.
+func (c *control) recordNotRun(stale bool) (txstate.Decision, txstate.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Stale: stale, Cancelled: c.cancel}), c.machine
+	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Stale: stale, Cancelled: c.attentionPending}), c.machine
 }
 
 // beginQuery records that the node is about to send a query. It returns false if the query would

@@ -26,16 +26,16 @@ import (
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
 //     its own database for a while, and gets the server's response to those logins.
 
-// unsharedFor is how long a client avoids neutral backends after a failure on one. The shorter
-// unsharedAfterMove applies if its database has moved to another listed server, because one login
+// sharingBackoff is how long a client avoids neutral backends after a failure on one. The shorter
+// sharingBackoffAfterMove applies if its database has moved to another listed server, because one login
 // locates the database for all clients.
 const (
-	unsharedFor       = time.Minute
-	unsharedAfterMove = 2 * time.Second
+	sharingBackoff          = time.Minute
+	sharingBackoffAfterMove = 2 * time.Second
 )
 
-// never is the value of Client.sharesFrom for a client that has stopped sharing permanently.
-const never = math.MaxUint32
+// neverShares is the value of Client.sharesFrom for a client that has stopped sharing permanently.
+const neverShares = math.MaxUint32
 
 // mayShare reports whether the client may use neutral backends, which are shared across databases. A
 // MARS branch may not, because it could not fall back to another backend.
@@ -57,9 +57,9 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	c.lease.Conn.ReportRoleError(number, c.login.Key.Database)
 	switch why := fmt.Errorf("error %d", number); {
 	case s.Routed():
-		c.stopSharing(unsharedAfterMove, why)
+		c.stopSharing(sharingBackoffAfterMove, why)
 	case s.Neutral():
-		c.stopSharing(unsharedFor, why)
+		c.stopSharing(sharingBackoff, why)
 	}
 }
 
@@ -71,9 +71,9 @@ func (w checkout) preferNeutral(req *bucket.Request) {
 	}
 }
 
-// avoidingDefault returns a request for a neutral backend if req has failed because the login's default
+// neutralFallbackRequest returns a request for a neutral backend if req has failed because the login's default
 // database cannot be opened, and otherwise nil. That default may have changed since the client logged in.
-func avoidingDefault(req *bucket.Request, err error) *bucket.Request {
+func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 	const cannotOpen, cannotOpenDefault = 4060, 4064
 	refused, ok := errors.AsType[*backend.LoginError](err)
 	if !ok || req.Key.Database != "" || len(refused.Errors) == 0 || refused.Errors[0].Number != cannotOpen && refused.Errors[0].Number != cannotOpenDefault {
@@ -93,7 +93,7 @@ func (w checkout) sharingRefused(req *bucket.Request, err error) bool {
 	if req.LoginDatabase == "" || !errors.As(err, &refused) {
 		return false
 	}
-	c.stopSharing(unsharedFor, err)
+	c.stopSharing(sharingBackoff, err)
 	return true
 }
 
@@ -109,7 +109,7 @@ func (w preparation) leaveNeutral(err error) error {
 	if e, ok := errors.AsType[*tds.ServerError](err); ok && backend.RoleErrorOf(e) != 0 {
 		w.c.reportRoleError(w.s, backend.RoleErrorOf(e))
 	} else {
-		w.c.stopSharing(unsharedFor, err)
+		w.c.stopSharing(sharingBackoff, err)
 	}
 	return errPostponed
 }
@@ -130,7 +130,7 @@ func (w preparation) prepareForeign() (answer []byte, err error) {
 		if w.s.Neutral() {
 			return nil, w.leaveNeutral(err)
 		}
-		answer, err = w.answerIfClosed(err)
+		answer, err = w.respondIfDatabaseUnavailable(err)
 	}
 	if err == nil && answer == nil && r.msg.reset { // Session.Claim has required a reset, and restoreSettings has sent it
 		w.finishReset()
@@ -168,5 +168,5 @@ func (w preparation) finishReset() {
 	c.state.Reset(r.msg.keepsTransaction(), c.conn.Now())
 	c.recovery.Reset()
 	w.s.SetUser(c.resets.count)
-	r.msg.reset, r.run.resetAhead, r.response.prefixed = false, true, true
+	r.msg.reset, r.run.resetAhead, r.response.needsPrefix = false, true, true
 }

@@ -116,7 +116,7 @@ func (w checkout) move(id string) error {
 	}
 	c.login.dropStoredLogin(from)
 	c.login, c.settings, c.handles.Server = login, to.Settings, server
-	login.Policy, c.habit = to.Settings.policyFor(c.conn), nil
+	login.Policy, c.resetHistory = to.Settings.policyFor(c.conn), nil
 	c.state.Moved(&login.Login)
 	c.recovery.Rekey(to.Recovery)
 	r.analyzeAgain(false)

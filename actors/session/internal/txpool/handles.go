@@ -61,7 +61,7 @@ func (w preparation) rewriteText() error {
 	var out []byte
 	done := 0
 	for _, h := range prepared.TextHandles(text) {
-		real, ok, err := w.realHandle(h.Number)
+		real, ok, err := w.serverHandle(h.Number)
 		if err != nil {
 			return err
 		}
@@ -78,9 +78,9 @@ func (w preparation) rewriteText() error {
 	return nil
 }
 
-// realHandle returns the backend's handle for a client's handle, and prepares the statement if
+// serverHandle returns the backend's handle for a client's handle, and prepares the statement if
 // necessary. ok is false if the client has no such statement, or if the server refuses to prepare it.
-func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
+func (w preparation) serverHandle(number int32) (real int32, ok bool, err error) {
 	c, r, s := w.c, w.r, w.s
 	// Plan an sp_execute call that is never sent, to obtain its translated handle.
 	head := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}

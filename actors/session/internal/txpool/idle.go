@@ -37,9 +37,9 @@ func (w idler) scheduleWake() clientstate.Rest {
 	} else {
 		c.code.Unfollow()
 	}
-	if rest.Reclaimable && w.c.habit != nil {
-		w.c.listed = true
-		c.settings.Idle.Add(w, w.c.habit, c.conn.Born().Add(rest.Since))
+	if rest.Reclaimable && w.c.resetHistory != nil {
+		w.c.listedAsReclaimable = true
+		c.settings.Idle.Add(w, w.c.resetHistory, c.conn.Born().Add(rest.Since))
 	}
 	return rest
 }
@@ -70,7 +70,7 @@ func (w idler) wakeIn(d time.Duration) {
 }
 
 func (w idler) onTimer() {
-	if w.wake(clientstate.Due) && w.lend() {
+	if w.wake(clientstate.Due) && w.runCatalogQuery() {
 		w.scheduleWake()
 	}
 }
@@ -130,15 +130,15 @@ func (w idler) release(how bucket.GiveBack) {
 	c.releaseIdle(how)
 }
 
-// lend uses the client's backend for a catalog query that can get no other connection. It returns
+// runCatalogQuery uses the client's backend for a catalog query that can get no other connection. It returns
 // false if the session has ended.
-func (w idler) lend() bool {
+func (w idler) runCatalogQuery() bool {
 	c := w.c
 	if c.lease == nil || !c.state.Rest(c.conn.Age()).Lends {
 		return true
 	}
 	loan := c.code.TakeLoan()
-	return loan == nil || w.checkQueryError(c.idleLink(loan.Timeout).lend(loan))
+	return loan == nil || w.checkQueryError(c.idleLink(loan.Timeout).runCatalogQuery(loan))
 }
 
 // stop stops the timer and removes the client from the reclaimable list. Lookups continue.
@@ -146,8 +146,8 @@ func (w idler) stop() {
 	if w.c.timer != nil {
 		w.c.timer.Stop()
 	}
-	if w.c.listed {
-		w.c.listed = false
+	if w.c.listedAsReclaimable {
+		w.c.listedAsReclaimable = false
 		w.c.settings.Idle.Remove(w)
 	}
 }
@@ -156,22 +156,22 @@ func (w idler) stop() {
 func (w idler) GiveWay(since time.Time) {
 	c := w.c
 	c.owner.submit(func() {
-		if w.c.listed && c.state.Rest(c.conn.Age()).Since == since.Sub(c.conn.Born()) && w.wake(clientstate.Pressure) {
+		if w.c.listedAsReclaimable && c.state.Rest(c.conn.Age()).Since == since.Sub(c.conn.Born()) && w.wake(clientstate.Pressure) {
 			w.scheduleWake()
 		}
 	})
 }
 
-// noteHabit records in the application's reset history whether a request carries a reset. A
+// recordResetHistory records in the application's reset history whether a request carries a reset. A
 // connection's first request is recorded only if it carries one.
-func (w idler) noteHabit(r *request, first bool) {
+func (w idler) recordResetHistory(r *request, first bool) {
 	idle := w.c.settings.Idle
-	if w.c.habit == nil && idle != nil {
+	if w.c.resetHistory == nil && idle != nil {
 		who := w.c.conn.Client()
-		w.c.habit = idle.HabitOf(reclaim.Application{User: who.User, Name: who.App})
+		w.c.resetHistory = idle.HabitOf(reclaim.Application{User: who.User, Name: who.App})
 	}
-	if w.c.habit != nil && (r.msg.reset || !first) {
-		w.c.habit.Note(r.msg.idleBefore, r.msg.reset)
+	if w.c.resetHistory != nil && (r.msg.reset || !first) {
+		w.c.resetHistory.Note(r.msg.idleBefore, r.msg.reset)
 	}
 }
 
@@ -179,7 +179,7 @@ func (w idler) noteHabit(r *request, first bool) {
 // backend was reclaimed.
 func (w idler) refuseReclaimed(r *request) {
 	c := w.c
-	if who := c.conn.Client(); w.c.habit.Miss() {
+	if who := c.conn.Client(); w.c.resetHistory.Miss() {
 		c.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
 			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.idleBefore, "remedy", "GRANT VIEW DEFINITION")
 	}
@@ -188,8 +188,8 @@ func (w idler) refuseReclaimed(r *request) {
 	c.conn.Close(bucket.Used, e)
 }
 
-// admit ends the identity hold unless the held backend may serve the request that has just arrived.
-func (w idler) admit(r *request) {
+// endHoldUnlessUsable ends the identity hold unless the held backend may serve the request that has just arrived.
+func (w idler) endHoldUnlessUsable(r *request) {
 	c := w.c
 	if c.state.Reason() != clientstate.AwaitsNextRead {
 		return
@@ -197,7 +197,7 @@ func (w idler) admit(r *request) {
 	reads := r.valuesRequest(r.verdictSoFar())
 	// A request gives up the backend while its stored code is read, unless it needs a value of an
 	// earlier request.
-	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.admitted())
+	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.isAdmitted())
 	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
 		w.wake(clientstate.Displaced)
 	}

@@ -43,8 +43,8 @@ func (r *request) prober() *query.Prober {
 
 // checkAlive verifies, at most once, that a newly acquired backend is still connected.
 func (r *request) checkAlive() error {
-	unchecked := r.run.unchecked
-	if r.run.unchecked = false; unchecked && !r.client.lease.Conn.Alive() {
+	unchecked := r.run.needsLivenessCheck
+	if r.run.needsLivenessCheck = false; unchecked && !r.client.lease.Conn.Alive() {
 		return packets.ErrNotSilent
 	}
 	return nil
@@ -53,7 +53,7 @@ func (r *request) checkAlive() error {
 // requestSupervisor cancels the node's query when the client stops waiting for its request.
 type requestSupervisor request
 
-var errSilent = errors.New("session: the server did not acknowledge a cancellation")
+var errServerUnresponsive = errors.New("session: the server did not acknowledge a cancellation")
 
 // Begin implements serversession.Supervisor.
 func (s *requestSupervisor) Begin(sends bool) error {
@@ -87,7 +87,7 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 	}
 	cancel, ok := c.control.queryOverdue(cancelled, s.pollAt())
 	if !ok {
-		return false, errSilent
+		return false, errServerUnresponsive
 	}
 	return cancel, nil
 }
@@ -108,11 +108,11 @@ var errIdleTimeout = errors.New("session: the server did not answer a query in t
 // serversession.Supervisor for them.
 type idleLink struct {
 	serversession.Link
-	client  *Client
-	timeout time.Duration
-	lent    bool // the link runs a catalog query
-	walker  tds.Walker
-	prober  query.Prober
+	client         *Client
+	timeout        time.Duration
+	inCatalogQuery bool // the link runs a catalog query
+	walker         tds.Walker
+	prober         query.Prober
 }
 
 var idleLinks = sync.Pool{New: func() any { return new(idleLink) }}
@@ -126,7 +126,7 @@ func (c *Client) idleLink(timeout time.Duration) *idleLink {
 }
 
 func (l *idleLink) close() {
-	l.Link, l.client, l.lent = serversession.Link{}, nil, false
+	l.Link, l.client, l.inCatalogQuery = serversession.Link{}, nil, false
 	idleLinks.Put(l)
 }
 
@@ -137,31 +137,31 @@ func (l *idleLink) Begin(bool) error {
 
 // Overdue implements serversession.Supervisor.
 func (l *idleLink) Overdue(cancelled bool) (cancel bool, err error) {
-	if cancelled || !l.lent {
+	if cancelled || !l.inCatalogQuery {
 		return false, errIdleTimeout
 	}
-	return true, l.client.lease.Conn.Net.SetReadDeadline(time.Now().Add(lentCancelTimeout))
+	return true, l.client.lease.Conn.Net.SetReadDeadline(time.Now().Add(catalogCancelTimeout))
 }
 
 // End implements serversession.Supervisor.
 func (l *idleLink) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
-	if !l.lent { // storedcode.Library reports failed catalog queries itself
+	if !l.inCatalogQuery { // storedcode.Library reports failed catalog queries itself
 		l.client.reportQuery(kind.Purpose(), result, resets, err)
 	}
 }
 
-// lentCancelTimeout is how long a server may take to acknowledge that a catalog query was
+// catalogCancelTimeout is how long a server may take to acknowledge that a catalog query was
 // cancelled. If it expires, the client loses its session.
-const lentCancelTimeout = time.Minute
+const catalogCancelTimeout = time.Minute
 
-var errOddResult = errors.New("session: the client's options have changed the result of a catalog query")
+var errUnexpectedResult = errors.New("session: the client's options have changed the result of a catalog query")
 
-// lend runs a catalog query in the client's session, and closes the link. The query's options end with
+// runCatalogQuery runs a catalog query in the client's session, and closes the link. The query's options end with
 // its scope, it generates no identity value, and @@ROWCOUNT is saved for a request that reads it.
-func (l *idleLink) lend(loan *storedcode.Loan) error {
+func (l *idleLink) runCatalogQuery(loan *storedcode.Loan) error {
 	defer l.close()
-	l.lent = true
+	l.inCatalogQuery = true
 	if err := l.client.state.Values().SaveRowCount(&l.Session.Values, &l.prober); !query.Answered(err) {
 		loan.Return(nil, err)
 		return err
@@ -182,7 +182,7 @@ func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, ba
 	case errors.Is(err, query.ErrCancelled):
 		loan.Return(nil, context.DeadlineExceeded)
 	case errors.Is(err, tds.ErrNotScalar):
-		loan.Return(nil, errOddResult)
+		loan.Return(nil, errUnexpectedResult)
 	case err == nil && !whole:
 		loan.Return(nil, storedcode.ErrTooLong)
 	default:

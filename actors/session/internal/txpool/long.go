@@ -63,10 +63,10 @@ func (r *request) readRest(payload []byte, last bool) {
 				r.plan.Take(&r.calls)
 			}
 		}
-	case r.analysis.scans:
+	case r.analysis.streamed:
 		r.scan.Add(payload)
 	}
-	if last && r.analysis.scans && !r.msg.ignored {
+	if last && r.analysis.streamed && !r.msg.ignored {
 		r.checkRest()
 	}
 }
@@ -76,7 +76,7 @@ func (r *request) readRest(payload []byte, last bool) {
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
 	r.run.analysisGaps = r.analysisGapsInRest(&v)
-	lost := r.lostInRest(&v)
+	lost := r.lostValueInRemainder(&v)
 	if lost == "" {
 		return
 	}
@@ -90,7 +90,7 @@ func (r *request) checkRest() {
 
 // markDiscarded records that the server discards a partly forwarded request without running it.
 func (r *request) markDiscarded() {
-	r.msg.complete, r.msg.ignored, r.analysis.scans, r.analysis.handles, r.analysis.pin = true, true, false, false, ""
+	r.msg.complete, r.msg.ignored, r.analysis.streamed, r.analysis.handles, r.analysis.pin = true, true, false, false, ""
 	r.analysis.verdict, r.analysis.known = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
 }
 

@@ -17,9 +17,9 @@ func (r *request) willPin() bool {
 	return slices.ContainsFunc(v.Reasons(), func(reason statement.Reason) bool { return !exempt.Has(reason) })
 }
 
-// leaveMargin returns errPostponed if the request would pin one of the bucket's last unpinned
+// enforcePinMargin returns errPostponed if the request would pin one of the bucket's last unpinned
 // connections, unless the bucket granted that connection for pinning.
-func (w preparation) leaveMargin() error {
+func (w preparation) enforcePinMargin() error {
 	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.verdictSoFar()) {
 		return nil
 	}

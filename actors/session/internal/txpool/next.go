@@ -22,8 +22,8 @@ type nextTransaction struct {
 	done     int    // offset of the last DONE in response
 }
 
-// splitOffNext removes the BEGIN from a request that ends a transaction and begins the next.
-func (r *request) splitOffNext(m *statement.TransactionText) {
+// splitOffBegin removes the BEGIN from a request that ends a transaction and begins the next.
+func (r *request) splitOffBegin(m *statement.TransactionText) {
 	r.next.wanted, r.next.tran = true, deferred.Requested(&m.TransMgr)
 	if r.msg.typ == tds.PacketSQLBatch {
 		r.msg.replaceText(r.msg.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
@@ -36,8 +36,8 @@ func (r *request) splitOffNext(m *statement.TransactionText) {
 	r.manager.BeginNext, r.manager.Isolation = false, 0
 }
 
-// nextFollows reports whether the next transaction must begin after this response.
-func (r *request) nextFollows() bool {
+// mustBeginNext reports whether the next transaction must begin after this response.
+func (r *request) mustBeginNext() bool {
 	return r.next.wanted && !r.response.summary.Failed && !r.response.unparsable && !r.client.machine.Left()
 }
 

@@ -10,8 +10,8 @@ import (
 // omissions are the parts of a response that the client does not get: the acknowledgement of a
 // reset that the client did not ask for, and the server's SESSIONSTATE tokens.
 type omissions struct {
-	cuts  []cut // ranges to remove from the current payload
-	state int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
+	cuts              []cut // ranges to remove from the current payload
+	partialStateBytes int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
 }
 
 // cut is a byte range to remove from a packet's payload.
@@ -22,9 +22,9 @@ func (o *omissions) omitSessionState(size, at int) {
 	const head = 1 + 4 // bytes of the token's type and length fields
 	c := cut{max(at-head, 0), at + size}
 	if at < 0 { // the token began in an earlier packet; omit only the remainder
-		c = cut{0, head + size - o.state}
+		c = cut{0, head + size - o.partialStateBytes}
 	}
-	o.cuts, o.state = append(o.cuts, c), 0
+	o.cuts, o.partialStateBytes = append(o.cuts, c), 0
 }
 
 // omitPartialState omits an unfinished SESSIONSTATE token at the end of the n-byte payload that w has just
@@ -34,8 +34,8 @@ func (o *omissions) omitPartialState(w *tds.Walker, n int) {
 	if !ok || t != tds.TokenSessionState {
 		return
 	}
-	tail := 1 + fed - o.state
-	o.cuts, o.state = append(o.cuts, cut{n - tail, n}), o.state+tail
+	tail := 1 + fed - o.partialStateBytes
+	o.cuts, o.partialStateBytes = append(o.cuts, cut{n - tail, n}), o.partialStateBytes+tail
 }
 
 // strip removes the omitted byte ranges from the packet at b[at:], whose header is h, by shifting the

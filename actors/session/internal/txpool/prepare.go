@@ -22,7 +22,7 @@ import (
 // needs. If a reset is due and no query here has carried it, the request carries it (resetsFirst).
 func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.fresh = !c.machine.Kept()
-	r.run.unchecked = r.run.fresh
+	r.run.needsLivenessCheck = r.run.fresh
 	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
 	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
@@ -55,7 +55,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
 	}
-	if r.run.resetsFirst = w.s.NeedsReset(); r.ourReset() {
+	if r.run.resetsFirst = w.s.NeedsReset(); r.carriesNodeReset() {
 		client.Inc(c.conn.Bucket().Metrics.Resets)
 	}
 	return c.stepKind(txstate.EvReady)
@@ -86,10 +86,10 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		err = w.requireLoginValues()
 	}
 	if err == nil && answer == nil {
-		err = w.leaveMargin()
+		err = w.enforcePinMargin()
 	}
 	if err == nil && answer == nil {
-		err = w.leaveRoom()
+		err = w.leaveConnectionForLookups()
 	}
 	if err == nil && answer == nil && w.c.machine.Deferred() {
 		answer, err = w.beginTransaction()
@@ -139,7 +139,7 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 	case w.s.Foreign():
 		return w.prepareForeign()
 	case r.run.fresh:
-		return w.answerIfClosed(w.restoreSettings())
+		return w.respondIfDatabaseUnavailable(w.restoreSettings())
 	}
 	return nil, nil
 }
@@ -165,7 +165,7 @@ func (w preparation) restoreSettings() error {
 			return err
 		}
 	}
-	if sql == "" && s.NeedsReset() && w.needsResetAlone() {
+	if sql == "" && s.NeedsReset() && w.needsSeparateReset() {
 		sql = serversession.EmptyBatch
 	}
 	switch {
@@ -181,9 +181,9 @@ func (w preparation) restoreSettings() error {
 	return err
 }
 
-// answerIfClosed turns an error of restoreSettings into a response if the client's database is
+// respondIfDatabaseUnavailable turns an error of restoreSettings into a response if the client's database is
 // unavailable.
-func (w preparation) answerIfClosed(err error) ([]byte, error) {
+func (w preparation) respondIfDatabaseUnavailable(err error) ([]byte, error) {
 	r, v, want := w.r, w.c.conn.Version(), &w.r.analysis.want
 	why := serversession.ClosedDatabase(err)
 	if why == nil {
@@ -201,10 +201,10 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	return client.FailedDone(r.msg.typ).Append(why.Append(nil, v), v), nil
 }
 
-// needsResetAlone reports whether a reset that is due needs a batch of its own. A long request
+// needsSeparateReset reports whether a reset that is due needs a batch of its own. A long request
 // cannot be repeated if the reset fails, some servers need statements after a reset, and a backend
 // with other login defaults needs the client's defaults between the reset and the request.
-func (w preparation) needsResetAlone() bool {
+func (w preparation) needsSeparateReset() bool {
 	r := w.r
 	return !r.msg.complete || w.s.Foreign() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
 }
@@ -219,7 +219,7 @@ func (w preparation) requireLoginValues() error {
 	case needsDatabase && !c.machine.Free():
 		return lostLoginDatabase
 	case needsDatabase:
-		c.sharesFrom = never
+		c.sharesFrom = neverShares
 	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
 		run.assumed |= assumed
 	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():

@@ -32,14 +32,14 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	case r.run.fatal:
 		return next, !c.refuse(r, r.err)
 	case serverErr != nil && !r.run.long:
-		return c.notRun(r, serverErr), false
+		return c.handleNotRun(r, serverErr), false
 	case serverErr != nil:
 		c.skipRest(r)
 		c.conn.BackendFailed(c.conn.Loss(c.lease, serverErr), true)
 		return next, true
 	}
 	again := relay.Run(c.server, f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
-	return f.after, !again
+	return f.nextDecision, !again
 }
 
 // transmit sends the buffered part of the request to the server, and streams any remainder from the
@@ -48,7 +48,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	m, size := &r.msg, r.client.lease.Conn.Answer.PacketSize
 	status := m.status &^ (tds.StatusEOM | tds.StatusReset | tds.StatusResetSkipTran)
 	switch {
-	case r.ourReset():
+	case r.carriesNodeReset():
 		status |= tds.StatusReset
 		r.traceBatch("reset")
 	default:
@@ -68,7 +68,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 		return nil, r.sendBuffered(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.msg.payload()))
 	}
 	clientErr, serverErr = r.transmitLong(status)
-	if r.analysis.scans && m.complete {
+	if r.analysis.streamed && m.complete {
 		r.finishCallScan()
 	}
 	if clientErr == nil && serverErr == nil {
@@ -86,7 +86,7 @@ func (r *request) sendBuffered(b []byte) error {
 			return err
 		}
 	}
-	return server.Ask(b, r.run.unchecked, r)
+	return server.Ask(b, r.run.needsLivenessCheck, r)
 }
 
 // Sent implements packets.Asker. It is called when the server has all of the request.
@@ -105,32 +105,32 @@ func (r *request) Sent() {
 // errNotRun means that the server has refused the request's reset, and so has not run it.
 var errNotRun = errors.New("session: the server did not run the request")
 
-// notRun handles a request that the server has not started, so that another backend may serve it.
-func (c *Client) notRun(r *request, err error) (d txstate.Decision) {
+// handleNotRun handles a request that the server has not started, so that another backend may serve it.
+func (c *Client) handleNotRun(r *request, err error) (d txstate.Decision) {
 	c.stopBranches()
 	r.err = c.conn.Loss(c.lease, err)
 	r.plan.NotRun()
 	r.response.summary, r.run.resetsFirst, r.response.unparsable, r.next.response = response.Summary{}, false, false, nil
-	d, c.machine = c.control.notRun(r.backendIsStale())
+	d, c.machine = c.control.recordNotRun(r.backendIsStale())
 	return d
 }
 
 // relayedResponse is the relay.Follower of a request.
 type relayedResponse struct {
-	r          *request
-	summary    response.Summary
-	walker     tds.Walker
-	message    relay.Message
-	omitted    omissions
-	translator deferred.Translator
-	held       heldPackets
-	start      time.Time        // when the request was sent
-	last       packets.Held     // the last packets of the response, withheld until sendLast
-	writtenAt  time.Time        // when the end of the response was written to the client
-	prefixed   bool             // the response must start by reporting that a reset ended a transaction
-	unparsable bool             // the tokens cannot be parsed any more
-	surplus    bool             // the server has sent data after the end of the response
-	after      txstate.Decision // the action to take when the relay has stopped
+	r               *request
+	summary         response.Summary
+	walker          tds.Walker
+	message         relay.Message
+	omitted         omissions
+	translator      deferred.Translator
+	held            heldPackets
+	start           time.Time        // when the request was sent
+	last            packets.Held     // the last packets of the response, withheld until sendLast
+	writtenAt       time.Time        // when the end of the response was written to the client
+	needsPrefix     bool             // the response must start by reporting that a reset ended a transaction
+	unparsable      bool             // the tokens cannot be parsed any more
+	hasTrailingData bool             // the server has sent data after the end of the response
+	nextDecision    txstate.Decision // the action to take when the relay has stopped
 }
 
 // Follow implements relay.Follower. It parses the packet, and removes tokens hidden from the client.
@@ -206,10 +206,10 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	const head = 3 // bytes of the token's type and length fields
 	r := f.r
 	// The node's own reset ends no transaction: none is open when a backend changes clients.
-	if !r.msg.keepsTransaction() && !r.ourReset() {
+	if !r.msg.keepsTransaction() && !r.carriesNodeReset() {
 		f.summary.Transaction.End()
 	}
-	if hidden = r.ourReset() || f.prefixed; hidden && at >= head {
+	if hidden = r.carriesNodeReset() || f.needsPrefix; hidden && at >= head {
 		f.omitted.cuts = append(f.omitted.cuts, cut{at - head, at + size})
 	}
 	return hidden
@@ -232,8 +232,8 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	var cancelled bool
 	cancelled, chunk.Stop, c.machine = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
 	if f.summary.Cancelled = f.summary.Cancelled || cancelled; chunk.Stop {
-		f.surplus = len(c.server.Buffered()) > chunk.To
-		f.last, f.after = c.server.Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
+		f.hasTrailingData = len(c.server.Buffered()) > chunk.To
+		f.last, f.nextDecision = c.server.Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
 	}
 	return chunk, nil
 }
@@ -287,7 +287,7 @@ func (f *relayedResponse) sendLast() {
 func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
 	var prefix []byte
-	if f.prefixed && (eom || !r.next.wanted) {
+	if f.needsPrefix && (eom || !r.next.wanted) {
 		prefix = c.resets.responsePrefix(r)
 	}
 	if r.run.refusal != nil {
@@ -322,7 +322,7 @@ func (f *relayedResponse) Sent() (done, again bool) { return false, true }
 func (f *relayedResponse) Broken(started bool, err error) (again bool) {
 	c := f.r.client
 	if errors.Is(err, errNotRun) {
-		f.after = c.notRun(f.r, serversession.ErrNotReset)
+		f.nextDecision = c.handleNotRun(f.r, serversession.ErrNotReset)
 		return true
 	}
 	c.conn.BackendFailed(c.conn.Loss(c.lease, err), !started)

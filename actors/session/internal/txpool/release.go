@@ -17,7 +17,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	switch l, how := c.detach(how, now); {
 	case l == nil:
 	case how == bucket.Known && !serversession.WasResetAhead(l.Conn) && !c.conn.Lane().IsBranch() && !c.machine.Left() && l.Rest(now):
-		c.resting = l
+		c.resumableLease = l
 	default:
 		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
 	}
@@ -81,8 +81,8 @@ func (c *Client) checkReleaseError(err error) {
 
 // resume takes back the lease that the client last released, or returns nil if it is no longer available.
 func (c *Client) resume(now time.Time) *bucket.Lease {
-	l := c.resting
-	if c.resting = nil; l == nil || !l.Resume(now) {
+	l := c.resumableLease
+	if c.resumableLease = nil; l == nil || !l.Resume(now) {
 		return nil
 	}
 	return l

@@ -39,30 +39,30 @@ type request struct {
 
 // analysis is the predicted effect of a request on its session.
 type analysis struct {
-	verdict statement.Verdict
-	known   bool               // the request was analyzed, so verdict is valid
-	want    statement.Settings // the settings that the backend must have
-	pin     prepared.Pin       // the pin that prepared statements require, if any
-	handles bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
-	inText  bool               // the batch text refers to prepared statement handles
-	scans   bool               // the request is too long to buffer, so scan analyzes it while it is sent
-	commits bool               // the request is a COMMIT during an identity hold, as after an INSERT
+	verdict       statement.Verdict
+	known         bool               // the request was analyzed, so verdict is valid
+	want          statement.Settings // the settings that the backend must have
+	pin           prepared.Pin       // the pin that prepared statements require, if any
+	handles       bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
+	handlesInText bool               // the batch text refers to prepared statement handles
+	streamed      bool               // the request is too long to buffer, so scan analyzes it while it is sent
+	commits       bool               // the request is a COMMIT during an identity hold, as after an INSERT
 }
 
 // backendRun is the state of a request's execution on a backend.
 type backendRun struct {
-	fresh           bool         // the backend was acquired for this request
-	lookedUp        bool         // the request has waited for stored code to be read
-	unchecked       bool         // the backend's liveness check is still due
-	resetsFirst     bool         // the backend needs a reset, which the request carries
-	resetAhead      bool         // the client's reset was sent before the request; see finishReset
-	outsideDatabase bool         // the request is a USE that runs although the client's database is unavailable
-	long            bool         // the request was longer than the buffer when it was sent
-	hasRowCount     bool         // the backend has the @@ROWCOUNT of the client's last request
-	fatal           bool         // a long request was refused with an error that ends the session
-	refusal         []byte       // error tokens for a long request that the server was told to ignore
-	sent            time.Time    // when the request was completely sent
-	prober          query.Prober // storage for the result of request.prober
+	fresh              bool         // the backend was acquired for this request
+	lookedUp           bool         // the request has waited for stored code to be read
+	needsLivenessCheck bool         // the backend's liveness check is still due
+	resetsFirst        bool         // the backend needs a reset, which the request carries
+	resetAhead         bool         // the client's reset was sent before the request; see finishReset
+	outsideDatabase    bool         // the request is a USE that runs although the client's database is unavailable
+	long               bool         // the request was longer than the buffer when it was sent
+	hasRowCount        bool         // the backend has the @@ROWCOUNT of the client's last request
+	fatal              bool         // a long request was refused with an error that ends the session
+	refusal            []byte       // error tokens for a long request that the server was told to ignore
+	sent               time.Time    // when the request was completely sent
+	prober             query.Prober // storage for the result of request.prober
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
@@ -110,9 +110,9 @@ func (r *request) free() {
 	r.client, r.err, r.next, r.trace = nil, nil, nextTransaction{}, requestTrace{}
 	f := &r.response
 	f.summary, f.held, f.translator, f.omitted = response.Summary{}, nil, deferred.Translator{}, omissions{cuts: f.omitted.cuts[:0]}
-	f.writtenAt, f.prefixed, f.unparsable, f.surplus = time.Time{}, false, false, false
+	f.writtenAt, f.needsPrefix, f.unparsable, f.hasTrailingData = time.Time{}, false, false, false
 	requests.Put(r)
 }
 
-// ourReset reports whether the request carries a reset that the client did not ask for.
-func (r *request) ourReset() bool { return r.run.resetsFirst && !r.msg.reset }
+// carriesNodeReset reports whether the request carries a reset that the client did not ask for.
+func (r *request) carriesNodeReset() bool { return r.run.resetsFirst && !r.msg.reset }

@@ -66,7 +66,7 @@ func (s *resets) appendRollback(dst []byte) []byte {
 // and report the rollback of a transaction that the server does not know. The server's own
 // acknowledgement is removed from its response.
 func (s *resets) responsePrefix(r *request) (b []byte) {
-	r.response.prefixed = false
+	r.response.needsPrefix = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
 		b = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	}

@@ -17,7 +17,7 @@ import (
 // An attention may arrive on a second goroutine while a request is being served.
 func (c *Client) Receive(m client.Message) (again bool) {
 	if m.Header.Type == tds.PacketAttention {
-		c.attention(m.Header.Length)
+		c.handleAttention(m.Header.Length)
 		return true
 	}
 	growStack(false)
@@ -42,7 +42,7 @@ func (c *Client) serve(r *request) bool {
 	// load.
 	if r.msg.abandoned && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
 		c.takeAttention(tds.HeaderSize)
-		c.acknowledge()
+		c.acknowledgeAttention()
 		return true
 	}
 	if !c.state.Arrived(r.msg.reset) {
@@ -64,7 +64,7 @@ func (c *Client) serve(r *request) bool {
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
 	r.decideNeeds()
-	idler{c}.admit(r)
+	idler{c}.endHoldUnlessUsable(r)
 	c.conn.Running(r.describe(), r.msg.start)
 	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.payload(), r.msg.complete, false)
 	return c.carryOut(r, c.step(txstate.Event{
@@ -149,7 +149,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 // client.
 func (c *Client) endRequest(r *request) bool {
 	if r.msg.ackPending {
-		c.acknowledge()
+		c.acknowledgeAttention()
 	}
 	c.stopBranches()
 	r.plan.End()
@@ -164,7 +164,7 @@ func (c *Client) endRequest(r *request) bool {
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: idler{c}.begin(at), Stateful: c.withholdsContext()}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
 	if c.conn.Tracing() {
-		r.explain(&result)
+		r.addTraceDetails(&result)
 	}
 	return c.conn.EndRequest(result) == client.NextRead
 }
@@ -186,7 +186,7 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 		c.state.Values().Reset()
 		lane.Lost().Reset()
 	}
-	idler{c}.noteHabit(r, c.conn.Wire.CountRequest(h.Type) == 1)
+	idler{c}.recordResetHistory(r, c.conn.Wire.CountRequest(h.Type) == 1)
 	if err := r.msg.read(c.conn); err != nil {
 		return err
 	}

@@ -22,9 +22,9 @@ type requestTrace struct {
 	statement string
 }
 
-// explain adds the parts of a trace line that only transaction pooling has. It omits the names of
+// addTraceDetails adds the parts of a trace line that only transaction pooling has. It omits the names of
 // pins, which may be literals.
-func (r *request) explain(result *client.Result) {
+func (r *request) addTraceDetails(result *client.Result) {
 	c := r.client
 	result.Statement, result.Batches, result.Error = r.trace.statement, strings.Join(r.trace.batches, ", "), r.response.summary.Number()
 	if e, ok := errors.AsType[*refusal.Error](r.err); ok && e != nil {

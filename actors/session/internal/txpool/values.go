@@ -72,9 +72,9 @@ func (w preparation) moveToOtherBackend() error {
 	return errPostponed
 }
 
-// lostInRest returns a value that the backend lacks although a long request reads it, or "". The
+// lostValueInRemainder returns a value that the backend lacks although a long request reads it, or "". The
 // request has verdict v, and is already partly sent, so nothing can be restored.
-func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
+func (r *request) lostValueInRemainder(v *statement.Verdict) lastvalues.Lost {
 	c, s := r.client, r.client.session()
 	switch {
 	case !r.analysis.want.Executes():
@@ -99,25 +99,25 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 		c.state.UsedLoginValues(verdict.LoginValues() | r.run.analysisGaps.Used)
 		why = c.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
 	case lostLoginDatabase:
-		c.sharesFrom = never
+		c.sharesFrom = neverShares
 		why = c.conn.Error(refusal.ValueLost, nil, "ORIGINAL_DB_NAME() would return the wrong database on a connection that several databases share; retry after the transaction ends, or set pool.share_databases to false")
 	default:
 		why = c.conn.Error(refusal.ValueLost, nil, string(v)+" of an earlier batch cannot be restored; read "+string(v)+" in the batch that sets it, raise pool.identity_hold, or use session pooling")
 	}
 	why.Fatal = v == lastvalues.LostError
-	return r.fatalIfGuard(why, e)
+	return r.fatalIfErrorCheck(why, e)
 }
 
-// fatalIfGuard returns the error that refuses a request with effects e. If the request checks
+// fatalIfErrorCheck returns the error that refuses a request with effects e. If the request checks
 // @@ERROR after a failure, the error ends the session: tools such as sqlcmd continue after other
 // errors, and would run the step that the check guards.
-func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal.Error {
+func (r *request) fatalIfErrorCheck(why *refusal.Error, e statement.Effects) *refusal.Error {
 	if why.Closes() || r.msg.reset || !r.client.state.Values().ReadsFailure(statement.NeedsError) {
 		return why
 	}
-	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the @@ERROR check may be in the unread part of the request
+	if !r.msg.complete && r.analysis.streamed && r.msg.typ == tds.PacketSQLBatch { // the @@ERROR check may be in the unread part of the request
 		r.msg.ackPending, r.msg.complete = r.client.conn.Wire.ScanMessage(r.scan.Add), true
-		r.analysis.verdict, r.analysis.scans = r.scan.End(), false
+		r.analysis.verdict, r.analysis.streamed = r.scan.End(), false
 		e |= r.analysis.verdict.Effects
 	}
 	if e&statement.NeedsError == 0 {
@@ -131,7 +131,7 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 // refuse answers a request with an error of the node during the prepare step.
 func (w preparation) refuse(why *refusal.Error) txstate.Decision {
 	c, r := w.c, w.r
-	why = r.fatalIfGuard(why, r.effects())
+	why = r.fatalIfErrorCheck(why, r.effects())
 	r.err = why
 	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // after a refused bulk load, the server would keep waiting for rows
 		tokens, _ := c.conn.Wire.ReportError(why)

@@ -11,12 +11,12 @@ import (
 
 const (
 	// A waiting request reclaims a backend from an idle client at intervals that grow from
-	// reclaimFirst to reclaimLast. The pause gives the last reclaimed backend time to be reset.
-	reclaimFirst, reclaimLast = 5 * time.Millisecond, 200 * time.Millisecond
-	// watchWaiting is how long a request waits before a goroutine starts to watch its client for an attention
+	// minReclaimInterval to maxReclaimInterval. The pause gives the last reclaimed backend time to be reset.
+	minReclaimInterval, maxReclaimInterval = 5 * time.Millisecond, 200 * time.Millisecond
+	// watchDelay is how long a request waits before a goroutine starts to watch its client for an attention
 	// or disconnect. Most requests are served sooner, and so avoid the cost of that goroutine.
-	watchWaiting = 60 * time.Millisecond
-	// checksBeforeWatch is the number of checks that fall within the first watchWaiting of a wait.
+	watchDelay = 60 * time.Millisecond
+	// checksBeforeWatch is the number of checks that fall within the first watchDelay of a wait.
 	// They are skipped if there is no backend to reclaim, so that a busy queue does not fire the timer
 	// every millisecond.
 	checksBeforeWatch = 4
@@ -38,7 +38,7 @@ type waitTimer struct {
 // waiter is a queue entry for a request that waits, or has stopped waiting.
 type waiter struct {
 	a       *acquisition
-	nth     uint64 // value of a.waits when this wait began; the wait is over once they differ
+	waitSeq uint64 // value of a.waits when this wait began; the wait is over once they differ
 	request *bucket.Request
 	idle    *reclaim.Clients // clients whose backends may be reclaimed; nil: none
 	since   time.Time
@@ -48,7 +48,7 @@ type waiter struct {
 
 func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
 	now := time.Now()
-	r := waiter{a: a, nth: a.waits.Load(), request: a.request, idle: idle, since: now}
+	r := waiter{a: a, waitSeq: a.waits.Load(), request: a.request, idle: idle, since: now}
 	if idle == nil || idle.Empty() {
 		r.checks = checksBeforeWatch
 	}
@@ -59,7 +59,7 @@ func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
 
 // add schedules a waiter's next check. The caller must hold mu.
 func (w *waitTimer) add(r waiter, now time.Time) {
-	r.due = now.Add(min(reclaimFirst<<r.checks, reclaimLast))
+	r.due = now.Add(min(minReclaimInterval<<r.checks, maxReclaimInterval))
 	queue := &w.queues[min(r.checks, len(w.queues)-1)]
 	*queue = append(*queue, r)
 	w.set(r.due, now)
@@ -89,15 +89,15 @@ func (w *waitTimer) fire() {
 	}
 }
 
-// demand is the number of waiting requests that may reclaim a backend from one set of idle clients.
-type demand struct {
+// reclaimDemand is the number of waiting requests that may reclaim a backend from one set of idle clients.
+type reclaimDemand struct {
 	idle     *reclaim.Clients
 	requests int
 }
 
 // checkDue checks the waiters that are due, and returns how many backends to reclaim: one for each
 // waiter.
-func (w *waitTimer) checkDue(now time.Time) (all []demand) {
+func (w *waitTimer) checkDue(now time.Time) (all []reclaimDemand) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.at = time.Time{}
@@ -105,20 +105,20 @@ func (w *waitTimer) checkDue(now time.Time) (all []demand) {
 		n := 0
 		for ; n < len(w.queues[i]); n++ {
 			r := w.queues[i][n]
-			if r.a.waits.Load() != r.nth { // the request has stopped waiting
+			if r.a.waits.Load() != r.waitSeq { // the request has stopped waiting
 				continue
 			}
 			if r.due.After(now) {
 				break
 			}
-			if now.Sub(r.since) >= watchWaiting && !r.a.needsWatch.Swap(true) {
+			if now.Sub(r.since) >= watchDelay && !r.a.needsWatch.Swap(true) {
 				r.a.notify()
 			}
 			// A request that waits for a new connection's login needs no reclaimed backend.
 			if r.idle != nil && r.request.Opening() == 0 {
-				at := slices.IndexFunc(all, func(d demand) bool { return d.idle == r.idle })
+				at := slices.IndexFunc(all, func(d reclaimDemand) bool { return d.idle == r.idle })
 				if at < 0 {
-					at, all = len(all), append(all, demand{idle: r.idle})
+					at, all = len(all), append(all, reclaimDemand{idle: r.idle})
 				}
 				all[at].requests++
 			}

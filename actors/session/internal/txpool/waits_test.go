@@ -64,7 +64,7 @@ func TestPatience(t *testing.T) {
 		got.mu.Unlock()
 
 		a := waiting()
-		<-time.After(watchWaiting)
+		<-time.After(watchDelay)
 		if len(a.signal) > 0 {
 			t.Error("the client is watched too early")
 		}
@@ -99,7 +99,7 @@ func TestPatienceOfMany(t *testing.T) {
 			w.begin(a, idle)
 			all = append(all, a)
 		}
-		<-time.After(2 * reclaimFirst)
+		<-time.After(2 * minReclaimInterval)
 		for _, a := range all {
 			a.waits.Add(1)
 		}
@@ -125,11 +125,11 @@ func TestFirstCheckIsEarlyOnlyWithIdleClients(t *testing.T) {
 			w.mu.Lock()
 			first := w.at.Sub(start)
 			w.mu.Unlock()
-			if (first < watchWaiting) != c.early {
+			if (first < watchDelay) != c.early {
 				t.Errorf("first check after %v, want early: %v", first, c.early)
 			}
 			<-a.signal
-			if after := time.Since(start); !a.needsWatch.Load() || after < watchWaiting || after > 2*watchWaiting {
+			if after := time.Since(start); !a.needsWatch.Load() || after < watchDelay || after > 2*watchDelay {
 				t.Errorf("watched after %v: %v", after, a.needsWatch.Load())
 			}
 			a.waits.Add(1)

@@ -29,7 +29,7 @@ func (m *Machine) Fate(e *Event) Fate {
 	switch {
 	case e.OutOfSync:
 		return ClosedOutOfSync
-	case m.left:
+	case m.clientGone:
 		return CleanedClientLeft
 	case m.tran != 0 || unannounced:
 		return KeptInTransaction

@@ -8,11 +8,11 @@ import (
 
 // Each condition in the list takes precedence over the later ones.
 func TestPrecedenceOfFates(t *testing.T) {
-	m := Machine{left: true, tran: 1}
+	m := Machine{clientGone: true, tran: 1}
 	e := Event{Kind: EvDone, OutOfSync: true, Pinned: true, AwaitsNext: true, Failing: true, Suspect: true}
 	for want, withdraw := range []func(){
 		ClosedOutOfSync:    func() { e.OutOfSync = false },
-		CleanedClientLeft:  func() { m.left = false },
+		CleanedClientLeft:  func() { m.clientGone = false },
 		KeptInTransaction:  func() { m.tran = 0 },
 		KeptPinned:         func() { e.Pinned = false },
 		HeldForNextRequest: func() { e.AwaitsNext = false },

@@ -7,30 +7,30 @@ import "sluice.internal/sluice.git/actors/bucket"
 
 // Machine is the state of one client. The zero value is an idle client without a backend.
 type Machine struct {
-	tran           uint64 // descriptor of the open transaction, 0 if there is none
-	stage          Stage
-	held           bool  // the session has a backend
-	kept           bool  // the session had the backend before the current request
-	unannounced    bool  // a transaction is open that the server does not announce
-	deferred       bool  // the client has a transaction that no server has begun
-	begun          bool  // the deferred transaction was begun for the current request
-	pinned         bool  // the backend holds state of the client
-	awaitsNext     bool  // identity hold: the next request may read a value such as @@IDENTITY
-	suspect        bool  // the last response requires cleaning the backend before another client gets it
-	failing        bool  // the last response requires closing the backend
-	cancel         bool  // the client's attention has not been acknowledged yet
-	left           bool  // the client is gone
-	failedBackends uint8 // number of backends that could not be prepared for the current request
+	tran             uint64 // descriptor of the open transaction, 0 if there is none
+	stage            Stage
+	hasBackend       bool  // the session has a backend
+	hadBackend       bool  // the session had the backend before the current request
+	unannounced      bool  // a transaction is open that the server does not announce
+	deferred         bool  // the client has a transaction that no server has begun
+	begun            bool  // the deferred transaction was begun for the current request
+	pinned           bool  // the backend holds state of the client
+	inIdentityHold   bool  // identity hold: the next request may read a value such as @@IDENTITY
+	suspect          bool  // the last response requires cleaning the backend before another client gets it
+	failing          bool  // the last response requires closing the backend
+	attentionPending bool  // the client's attention has not been acknowledged yet
+	clientGone       bool  // the client is gone
+	failedBackends   uint8 // number of backends that could not be prepared for the current request
 }
 
 // Stage returns the stage of the current request.
 func (m *Machine) Stage() Stage { return m.stage }
 
 // Held reports whether the session has a backend, for any reason.
-func (m *Machine) Held() bool { return m.held }
+func (m *Machine) Held() bool { return m.hasBackend }
 
 // Kept reports whether the session had its backend before the current request.
-func (m *Machine) Kept() bool { return m.kept }
+func (m *Machine) Kept() bool { return m.hadBackend }
 
 // Transaction returns the server's descriptor of the open transaction, 0 if it announced none.
 func (m *Machine) Transaction() uint64 { return m.tran }
@@ -48,17 +48,17 @@ func (m *Machine) Deferred() bool { return m.deferred }
 func (m *Machine) Pinned() bool { return m.pinned }
 
 // AwaitsNext reports whether the backend is kept for the client's next request (identity hold).
-func (m *Machine) AwaitsNext() bool { return m.awaitsNext }
+func (m *Machine) AwaitsNext() bool { return m.inIdentityHold }
 
 // Free reports whether the client could release its backend without losing a pin or a transaction. A
 // transaction in which nothing has run yet can be begun on another backend.
 func (m *Machine) Free() bool { return !m.pinned && (m.begun || !m.Open()) }
 
 // Left reports whether the client is gone.
-func (m *Machine) Left() bool { return m.left }
+func (m *Machine) Left() bool { return m.clientGone }
 
 // Wanted reports whether the client still waits for the result of its request.
-func (m *Machine) Wanted() bool { return !m.cancel && !m.left }
+func (m *Machine) Wanted() bool { return !m.attentionPending && !m.clientGone }
 
 // Stage is the step that a request has reached.
 type Stage uint8

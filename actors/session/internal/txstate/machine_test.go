@@ -72,7 +72,7 @@ func (l *Machine) String() string {
 	for _, f := range []struct {
 		on   bool
 		name string
-	}{{l.held, "held"}, {l.tran != 0, fmt.Sprint("transaction ", l.tran)}, {l.unannounced, "silent transaction"}, {l.deferred, "late transaction"}, {l.begun, "begun for the request"}, {l.pinned, "pinned"}, {l.awaitsNext, "awaits next"}, {l.cancel, "cancelled"}, {l.left, "client gone"}} {
+	}{{l.hasBackend, "held"}, {l.tran != 0, fmt.Sprint("transaction ", l.tran)}, {l.unannounced, "silent transaction"}, {l.deferred, "late transaction"}, {l.begun, "begun for the request"}, {l.pinned, "pinned"}, {l.inIdentityHold, "awaits next"}, {l.attentionPending, "cancelled"}, {l.clientGone, "client gone"}} {
 		if f.on {
 			s += ", " + f.name
 		}
@@ -153,7 +153,7 @@ func TestMachineRandom(t *testing.T) {
 			if e.Kind == EvDeferred && (m.Open() || m.stage != Idle && m.stage != Running) {
 				continue // there is one transaction at a time
 			}
-			if e.Kind == EvNotRun && m.Open() && !m.begun && !m.kept {
+			if e.Kind == EvNotRun && m.Open() && !m.begun && !m.hadBackend {
 				continue // a request that did not run cannot have begun a transaction
 			}
 			if e.Kind == EvReady && m.deferred {
@@ -183,10 +183,10 @@ func TestMachineRandom(t *testing.T) {
 					t.Fatalf("seed %d: %v after %+v in the middle of a response", seed, d, e)
 				}
 			}
-			if m.held != holds {
-				t.Fatalf("seed %d: held is %v after %+v (%v)", seed, m.held, e, d)
+			if m.hasBackend != holds {
+				t.Fatalf("seed %d: held is %v after %+v (%v)", seed, m.hasBackend, e, d)
 			}
-			if m.stage == Idle && !m.held && m.Open() {
+			if m.stage == Idle && !m.hasBackend && m.Open() {
 				t.Fatalf("seed %d: a transaction without a backend after %+v", seed, e)
 			}
 			if m.deferred && m.Open() {

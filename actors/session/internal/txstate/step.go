@@ -43,7 +43,7 @@ func (m *Machine) Step(e Event) Decision {
 	case EvDied:
 		return m.onDied()
 	case EvClosed:
-		m.stage, m.left = Over, true
+		m.stage, m.clientGone = Over, true
 	case EvPostponed:
 		return m.onPostponed()
 	case EvHoldOver, EvUnpinned:
@@ -64,8 +64,8 @@ func (m *Machine) release(how bucket.GiveBack, then Action) Decision {
 	case m.suspect && how != bucket.Broken:
 		how = bucket.Used
 	}
-	had := m.held
-	m.held, m.awaitsNext, m.suspect, m.failing = false, false, false, false
+	had := m.hasBackend
+	m.hasBackend, m.inIdentityHold, m.suspect, m.failing = false, false, false, false
 	return Decision{Act: then, Release: had, How: how}
 }
 
@@ -79,15 +79,15 @@ func (m *Machine) onRequest(e Event) Decision {
 	switch {
 	case m.stage != Idle:
 		return Decision{}
-	case e.Ignored && !(e.Bulk && m.held): // a server that waits for bulk rows must get the message
+	case e.Ignored && !(e.Bulk && m.hasBackend): // a server that waits for bulk rows must get the message
 		return Decision{Act: ActIgnored}
 	case e.Transaction != 0 && e.Transaction != m.tran:
 		return Decision{Act: ActStray}
-	case e.Bulk && !m.held:
+	case e.Bulk && !m.hasBackend:
 		return m.end(bucket.Used, ActProtocol)
 	}
-	m.failedBackends, m.cancel, m.kept = 0, false, m.held
-	if m.held {
+	m.failedBackends, m.attentionPending, m.hadBackend = 0, false, m.hasBackend
+	if m.hasBackend {
 		m.stage = Preparing
 		return Decision{Act: ActPrepare}
 	}
@@ -99,11 +99,11 @@ func (m *Machine) onGranted() Decision {
 	if m.stage != Waiting {
 		return Decision{Release: true, How: bucket.Unused}
 	}
-	m.held = true
+	m.hasBackend = true
 	switch {
-	case m.left:
+	case m.clientGone:
 		return m.end(bucket.Unused, ActEnd)
-	case m.cancel:
+	case m.attentionPending:
 		return m.drop(bucket.Unused)
 	}
 	m.stage = Preparing
@@ -114,9 +114,9 @@ func (m *Machine) onRefused() Decision {
 	switch {
 	case m.stage != Waiting:
 		return Decision{}
-	case m.left:
+	case m.clientGone:
 		return m.end(bucket.Unused, ActEnd)
-	case m.cancel:
+	case m.attentionPending:
 		return m.drop(bucket.Unused)
 	}
 	m.stage = Replying
@@ -125,8 +125,8 @@ func (m *Machine) onRefused() Decision {
 
 // drop abandons a request that was cancelled before it was sent.
 func (m *Machine) drop(how bucket.GiveBack) Decision {
-	m.stage, m.cancel = Replying, false
-	if m.kept && m.held && (m.pinned || !m.begun) {
+	m.stage, m.attentionPending = Replying, false
+	if m.hadBackend && m.hasBackend && (m.pinned || !m.begun) {
 		m.begun = false
 		return Decision{Act: ActDropped}
 	}
@@ -135,41 +135,41 @@ func (m *Machine) drop(how bucket.GiveBack) Decision {
 
 func (m *Machine) onReady(e Event) Decision {
 	how := bucket.Known
-	if e.Interrupted || m.left && m.kept {
+	if e.Interrupted || m.clientGone && m.hadBackend {
 		how = bucket.Used
 	}
 	switch {
 	case m.stage != Preparing:
 		return Decision{}
-	case m.left:
+	case m.clientGone:
 		return m.end(how, ActEnd)
-	case m.cancel:
+	case m.attentionPending:
 		return m.drop(how)
 	}
-	m.stage, m.awaitsNext = Running, false
+	m.stage, m.inIdentityHold = Running, false
 	return Decision{Act: ActSend}
 }
 
-// maxFailed limits the backends whose preparation may fail for one request.
-const maxFailed = 2
+// maxFailedBackends limits the backends whose preparation may fail for one request.
+const maxFailedBackends = 2
 
 func (m *Machine) onUnready(e Event) Decision {
 	switch {
 	case m.stage != Preparing:
 		return Decision{}
-	case m.left:
+	case m.clientGone:
 		return m.end(bucket.Broken, ActEnd)
-	case m.kept && !m.Free():
+	case m.hadBackend && !m.Free():
 		return m.end(bucket.Broken, ActCut)
-	case m.cancel:
-		m.kept = false
+	case m.attentionPending:
+		m.hadBackend = false
 		return m.drop(bucket.Broken)
 	}
-	m.kept = false
+	m.hadBackend = false
 	if !e.Stale { // stale connections are few, so retrying them is bounded
 		m.failedBackends++
 	}
-	if m.failedBackends < maxFailed {
+	if m.failedBackends < maxFailedBackends {
 		m.stage = Waiting
 		return m.release(bucket.Broken, ActAcquire)
 	}
@@ -182,8 +182,8 @@ func (m *Machine) onNotRun(e Event) Decision {
 	if m.stage != Running {
 		return Decision{}
 	}
-	m.stage, m.cancel = Preparing, m.cancel || e.Cancelled
-	if m.kept && !m.left {
+	m.stage, m.attentionPending = Preparing, m.attentionPending || e.Cancelled
+	if m.hadBackend && !m.clientGone {
 		return m.end(bucket.Broken, ActCut)
 	}
 	return m.onUnready(e)
@@ -198,7 +198,7 @@ func (m *Machine) onDone(e Event) Decision {
 	if fate.ends {
 		return m.end(fate.how, ActEnd)
 	}
-	m.stage, m.pinned, m.awaitsNext, m.begun = Replying, e.Pinned, e.AwaitsNext, false
+	m.stage, m.pinned, m.inIdentityHold, m.begun = Replying, e.Pinned, e.AwaitsNext, false
 	if e.Kind == EvDone {
 		m.unannounced, m.suspect, m.failing = e.Unannounced, e.Suspect, e.Failing
 	}
@@ -213,10 +213,10 @@ func (m *Machine) onWritten() Decision {
 	switch {
 	case m.stage != Replying:
 		return Decision{}
-	case m.left:
+	case m.clientGone:
 		return m.end(bucket.Used, ActEnd)
-	case m.cancel: // another EvWritten follows once the attention is acknowledged
-		m.cancel = false
+	case m.attentionPending: // another EvWritten follows once the attention is acknowledged
+		m.attentionPending = false
 		return Decision{Act: ActAck}
 	}
 	m.stage = Idle
@@ -230,29 +230,29 @@ func (m *Machine) onAttention() Decision {
 	case Running:
 		return Decision{Act: ActForward}
 	case Waiting:
-		if !m.cancel && !m.left {
-			m.cancel = true
+		if !m.attentionPending && !m.clientGone {
+			m.attentionPending = true
 			return Decision{Act: ActWithdraw}
 		}
 	case Preparing, Concluding:
-		m.cancel = true
+		m.attentionPending = true
 		return Decision{Act: ActBreakOff}
 	case Replying:
-		m.cancel = true
+		m.attentionPending = true
 	}
 	return Decision{}
 }
 
 func (m *Machine) onLeft() Decision {
-	if m.left || m.stage == Over {
+	if m.clientGone || m.stage == Over {
 		return Decision{}
 	}
-	m.left = true
+	m.clientGone = true
 	switch m.stage {
 	case Idle:
 		return m.end(bucket.Used, ActEnd)
 	case Waiting:
-		if !m.cancel { // otherwise the request has already been withdrawn
+		if !m.attentionPending { // otherwise the request has already been withdrawn
 			return Decision{Act: ActWithdraw}
 		}
 	case Preparing, Concluding:
@@ -266,7 +266,7 @@ func (m *Machine) onLeft() Decision {
 // onDied handles the loss of an idle client's backend. During a request, the response reader detects it.
 func (m *Machine) onDied() Decision {
 	switch {
-	case m.stage != Idle || !m.held:
+	case m.stage != Idle || !m.hasBackend:
 		return Decision{}
 	case m.Free(): // a later request is refused if it reads a value that was lost with the backend
 		return m.release(bucket.Broken, ActNone)
@@ -281,7 +281,7 @@ func (m *Machine) onReset() Decision {
 		return Decision{}
 	}
 	m.deferred = false
-	if !m.held {
+	if !m.hasBackend {
 		return Decision{}
 	}
 	m.tran, m.unannounced, m.pinned = 0, false, false
@@ -290,21 +290,21 @@ func (m *Machine) onReset() Decision {
 
 // onPostponed releases a backend that holds no state of the client, and asks for another.
 func (m *Machine) onPostponed() Decision {
-	if m.stage != Preparing || m.left || m.cancel {
+	if m.stage != Preparing || m.clientGone || m.attentionPending {
 		return m.onReady(Event{Interrupted: true})
 	}
-	m.stage, m.kept = Waiting, false
+	m.stage, m.hadBackend = Waiting, false
 	return m.release(bucket.Used, ActAcquire)
 }
 
 // releaseIfUnneeded releases the backend of an idle client once neither a pin nor the identity hold keeps
 // it.
 func (m *Machine) releaseIfUnneeded(ended Kind) Decision {
-	if m.stage != Idle || !m.held {
+	if m.stage != Idle || !m.hasBackend {
 		return Decision{}
 	}
 	m.pinned = m.pinned && ended != EvUnpinned
-	if m.awaitsNext != (ended == EvHoldOver) || !m.Free() {
+	if m.inIdentityHold != (ended == EvHoldOver) || !m.Free() {
 		return Decision{}
 	}
 	return m.release(bucket.Known, ActNone)

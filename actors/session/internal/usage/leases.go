@@ -22,12 +22,12 @@ type backend struct {
 	pending   leaseCost     // cost not yet added to the Account
 	flushedAt time.Duration // when the pending cost was last flushed; 0 means never
 
-	spid     uint16
-	leases   uint8 // number of leases in the pending cost; at most flushCount
-	attached bool
-	warm     bool
-	charged  bool // Detach must add the current lease's times to the Account
-	closed   bool // the Meter is closed, so no later flush will happen
+	spid           uint16
+	leases         uint8 // number of leases in the pending cost; at most flushCount
+	attached       bool
+	warm           bool
+	chargeOnDetach bool // Detach must add the current lease's times to the Account
+	closed         bool // the Meter is closed, so no later flush will happen
 }
 
 type leaseCost struct{ waited, held time.Duration }
@@ -49,7 +49,7 @@ func (m *Meter) attach(l *bucket.Lease, charged bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b := &m.backend
-	b.attached, b.charged, b.warm, b.spid, b.since, b.waited = true, charged, l.Warm, spid, since, waited
+	b.attached, b.chargeOnDetach, b.warm, b.spid, b.since, b.waited = true, charged, l.Warm, spid, since, waited
 }
 
 // Attached reports whether the client has a backend.
@@ -66,7 +66,7 @@ func (m *Meter) Detach(at time.Time) {
 	var due bool
 	m.mu.Lock()
 	b := &m.backend
-	if b.attached && b.charged {
+	if b.attached && b.chargeOnDetach {
 		b.pending.waited += b.waited
 		b.pending.held += now - b.since
 		b.leases++

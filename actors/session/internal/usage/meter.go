@@ -102,7 +102,7 @@ func (m *Meter) Read(now time.Duration) (r Reading) {
 		return r
 	}
 	live := &r.Statement
-	if live.Shape = s.shape; s.state == statementHolds {
+	if live.Shape = s.shape; s.state == statementKeepsBackend {
 		live.Kept = now - s.since
 		return r
 	}

@@ -25,9 +25,9 @@ type lastStatement struct {
 type statementState uint8
 
 const (
-	statementOver  statementState = iota // the client no longer holds a backend for the statement
-	statementRuns                        // the statement runs, or waits for a backend
-	statementHolds                       // the statement has finished, and the client still has the backend
+	statementOver         statementState = iota // the client no longer holds a backend for the statement
+	statementRuns                               // the statement runs, or waits for a backend
+	statementKeepsBackend                       // the statement has finished, and the client still has the backend
 )
 
 // pendingSum accumulates the cost of consecutive runs of one statement, because most clients
@@ -112,7 +112,7 @@ func (m *Meter) EndStatement(now time.Duration, rows uint64, failed, pinned bool
 	if sent := m.SentAt(); sent >= s.since {
 		cost.Served, spid = now-sent, m.backend.spid
 	}
-	if s.state, s.since = statementHolds, now; !m.backend.attached {
+	if s.state, s.since = statementKeepsBackend, now; !m.backend.attached {
 		s.state = statementOver
 	}
 	if s.shape != nil {
@@ -178,7 +178,7 @@ func (s *lastStatement) collect(now time.Duration) *pendingSum {
 
 // release records that the client no longer holds a backend for the statement.
 func (s *lastStatement) release(now time.Duration) {
-	if s.state != statementHolds {
+	if s.state != statementKeepsBackend {
 		return
 	}
 	if s.state = statementOver; s.shape != nil {

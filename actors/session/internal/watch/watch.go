@@ -14,10 +14,10 @@ const After = 20 * time.Millisecond
 // State tracks the watcher (the second goroutine) of one client. It relies on the connection's lock,
 // so that the connection becomes idle and the watcher takes over reading in one atomic step.
 type State struct {
-	since    time.Duration // when the wait for the response began; valid if awaiting is set
-	awaiting bool          // a response is awaited and no goroutine reads the client
-	running  bool          // the watcher reads the client
-	timed    bool          // the client is registered with the Timer
+	since     time.Duration // when the wait for the response began; valid if awaiting is set
+	awaiting  bool          // a response is awaited and no goroutine reads the client
+	running   bool          // the watcher reads the client
+	scheduled bool          // the client is registered with the Timer
 }
 
 // Running reports whether the watcher reads the client, and so owns the client's buffer.
@@ -32,19 +32,19 @@ func (s *State) Await(since time.Duration) {
 
 // Schedule reports whether the caller must add the client to the Timer.
 func (s *State) Schedule() (add bool) {
-	add, s.timed = !s.timed, true
+	add, s.scheduled = !s.scheduled, true
 	return add
 }
 
 // Scheduled reports whether the client is registered with the Timer.
-func (s *State) Scheduled() bool { return s.timed }
+func (s *State) Scheduled() bool { return s.scheduled }
 
 // Expire handles a check by the Timer. It returns false if the Timer must check the client again.
 func (s *State) Expire(now time.Duration) bool {
 	if s.awaiting && now-s.since < After {
 		return false
 	}
-	s.timed = false
+	s.scheduled = false
 	return true
 }
 

@@ -28,16 +28,16 @@ func TestOnlyASlowResponseIsWatched(t *testing.T) {
 	}
 }
 
-// thrice is a Client that asks to be checked three times.
-type thrice struct{ checks atomic.Int32 }
+// threeCheckClient is a Client that asks to be checked three times.
+type threeCheckClient struct{ checks atomic.Int32 }
 
-func (c *thrice) CheckWatch() bool { return c.checks.Add(1) < 3 }
+func (c *threeCheckClient) CheckWatch() bool { return c.checks.Add(1) < 3 }
 
 func TestTimerChecksUntilDeclined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var timer Timer
 		for range 2 { // the timer stops between the two rounds
-			c := new(thrice)
+			c := new(threeCheckClient)
 			timer.Add(c)
 			<-time.After(10 * After)
 			if n := c.checks.Load(); n != 3 {
