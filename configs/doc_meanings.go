@@ -1,28 +1,10 @@
 package configs
 
-// commonKeys are the settings that most installations need, in the order of the
-// reference's first table, each with a hint on when to set it. All others are
-// listed as advanced.
-var commonKeys = []struct{ path, hint string }{
-	{"buckets[].id", "Always."},
-	{"buckets[].host", "Always. Add `buckets[].port` if the instance does not listen on 1433."},
-	{"buckets[].max_connections", "Always. See [Sizing](../sizing.md)."},
-	{"buckets[].databases", "You have more than one bucket."},
-	{"proxy.listen_port", "Port 1433 is in use on this host."},
-	{"proxy.pooling", "Clients should share connections. Start with `observe`, then change to `transaction`."},
-	{"proxy.queue_timeout", "Requests should fail sooner, or wait longer, when the pool is full."},
-	{"proxy.idle_transaction_timeout", "Abandoned transactions must not hold locks and connections."},
-	{"tls.mode", "All client traffic must be encrypted: `required`."},
-	{"tls.cert_file", "Clients validate the certificate. Set `tls.cert_password` for a `.pfx` file, or `tls.key_file` for a PEM file."},
-	{"backend_tls.mode", "Sluice should validate SQL Server's certificate: `verify-full`."},
-	{"admin.users[].user", "You want to use the [admin console](console.md). Set the user's `password` and `roles` too."},
-	{"redis.addr", "Several nodes must share the limits. See [Fleet](../fleet.md)."},
-}
-
 // These meanings are shared by several keys, which the reference lists in one row.
 const (
-	timeoutOverride = "Overrides of the [timeouts](#users) in `proxy` (0: no timeout)."
-	tlsOverride     = "Overrides of [`backend_tls`](#backend_tls)."
+	bucketOverride  = "Overrides of the same keys in [`pool`](#pool), [`proxy`](#proxy) and [`backend_tls`](#backend_tls)."
+	timeoutOverride = "Overrides of the [timeouts](#proxy) (0: no timeout)."
+	fileOfSecret    = "Path of the secret's file."
 	weakTLSOverride = "Allowed if true here or in `backend_tls`."
 	pinsOverride    = "Replacements for the bucket's lists."
 	routePattern    = "Patterns for these fields of the login."
@@ -31,15 +13,11 @@ const (
 // meanings holds the details, in Markdown, that do not fit in a key's usage tag.
 // The reference prints the usage and then the meaning. Keys without a flag and
 // obsolete keys have only a meaning. The generator adds the default and marks
-// reloadable and secret keys.
+// secret keys.
 var meanings = map[string]string{
-	"proxy.queue_timeout":            "It then gets error 50004, or 50001 without waiting.",
-	"proxy.login_wait":               "It covers queuing and connecting. Keep it below the drivers' login timeout, so that clients see the reason: most give up after 15 seconds, and pytds after 8% of its `login_timeout` (1.2 seconds). If unset, a `queue_timeout` or `connection_timeout` that you changed to more than 12 seconds applies instead.",
-	"proxy.session_timeout":          "Sluice [disconnects the client](../concepts.md#timeouts) once it is idle outside a transaction.",
-	"proxy.idle_transaction_timeout": "Sluice [disconnects the client](../concepts.md#timeouts).",
-	"proxy.client_idle_timeout":      "Sluice [disconnects the client](../concepts.md#timeouts).",
-	"proxy.query_timeout":            "Queuing does not count. Sluice [disconnects the client](../concepts.md#timeouts), and closes the backend if the cancel outlasts `pool.clean_timeout`.",
-	"proxy.transaction_timeout":      "Sluice [disconnects the client](../concepts.md#timeouts).",
+	"proxy.login_wait":      "It covers queuing and connecting. Keep it below the drivers' login timeout, so that clients see the reason: most give up after 15 seconds, and pytds after 8% of its `login_timeout` (1.2 seconds). If unset, a `queue_timeout` or `connection_timeout` that you changed to more than 12 seconds applies instead.",
+	"proxy.session_timeout": "It applies once the client is idle outside a transaction.",
+	"proxy.query_timeout":   "Queuing does not count. Sluice closes the backend if the cancel outlasts `pool.clean_timeout`.",
 
 	"proxy.idle_timeout":        "`pool.max_idle_time` overrides it.",
 	"proxy.proxy_protocol_from": "The header supplies the client's address.",
@@ -54,13 +32,13 @@ var meanings = map[string]string{
 	"tls.mode":             "`off`: no TLS. `optional`: the client chooses, as without SQL Server's *Force Encryption*; `Encrypt=False` encrypts only the login. `on`: all traffic is encrypted if the client supports TLS. `required`: other clients are also rejected. With `on` and `required`, drivers validate the certificate unless they are set to trust it.",
 	"tls.cert_file":        "The content determines the [format](formats.md#certificate-files), not the extension.",
 	"tls.min_version":      "Versions below 1.2 are insecure. With 1.3, only clients with `Encrypt=Strict` can use encryption.",
-	"tls.ciphers":          "Use OpenSSL or IANA names, in any order. Colons also separate them. Drivers that support only RSA key exchange need a suite such as `AES128-SHA`.",
+	"tls.ciphers":          "Use OpenSSL or IANA names, in any order. Commas or colons separate them. Drivers that support only RSA key exchange need a suite such as `AES128-SHA`.",
 	"tls.client_ca_file":   "Requires `tls.mode: required`. It also protects the console, but not the HTTP ports. Sluice logs the reason for a failed handshake.",
-	"tls.client_crl_file":  "The format is PEM, or DER for a single CRL. Every CA needs a current CRL. **When a CRL expires, all clients of that CA are rejected**, so replace the file and reload before then.",
+	"tls.client_crl_file":  "The format is PEM, or DER for a single CRL. Every CA needs a current CRL. **Renew it and reload before it expires, or that CA's clients are rejected.**",
 	"proxy.keep_port_open": "Set it only if the load balancer checks `/health/ready` rather than the TCP port.",
 	"tls.strict":           "Has no effect with `tls.mode: off`.",
 
-	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted, but the certificate is not validated. `verify-full`: like `required`, and the certificate and host name are validated. `strict`: like `verify-full`, over TDS 8.0.",
+	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted. `verify-full`: the certificate and host name are also validated. `strict`: like `verify-full`, over TDS 8.0.",
 	"backend_tls.min_version":            "Unpatched old servers may need the insecure 1.0. Version 1.3 requires `mode: strict`.",
 	"backend_tls.allow_sha1":             "If any bucket allows SHA-1, it is allowed for all TLS connections of the process.",
 	"backend_tls.allow_rsa_key_exchange": "Such connections have no forward secrecy.",
@@ -71,9 +49,9 @@ var meanings = map[string]string{
 	"auth.offer_entra_id":              "See the [default](authentication.md#the-entra-id-offer).",
 	"auth.users[].user":                "The client's user name.",
 	"auth.users[].password":            "The client's password.",
-	"auth.users[].principal":           "Kerberos user, such as `alice@EXAMPLE.COM` or `EXAMPLE\\alice`, instead of `user` and `password`. The first entry whose `principal` or `group` matches a client applies.",
+	"auth.users[].principal":           "Kerberos user, such as `alice@EXAMPLE.COM` or `EXAMPLE\\alice`, instead of `user` and `password`.",
 	"auth.users[].group":               "SID of a Windows group whose members may log in with Kerberos, instead of `user` and `password`.",
-	"auth.users[].backend_keytab_file": "Keytab to use instead of `backend_password`. `backend_user` is then needed only if it has several accounts.",
+	"auth.users[].backend_keytab_file": "Like `buckets[].keytab_file`, instead of `backend_password`.",
 	"auth.users[].backend_user":        "SQL Server login for this user (empty: the bucket's own login).",
 	"auth.users[].backend_password":    "Password of `backend_user`.",
 	"auth.users[].certificate":         "Common name, DNS name or URI that the client's certificate must contain. `{user}` stands for the user name. Without `password`, the certificate alone authenticates the client. Requires `tls.client_ca_file`.",
@@ -104,7 +82,7 @@ var meanings = map[string]string{
 	"routes[].transaction_timeout":      timeoutOverride,
 	"routes[].session_timeout":          timeoutOverride,
 
-	"users[].user":                     "User name or pattern. The first matching entry applies.",
+	"users[].user":                     "User name or pattern.",
 	"users[].buckets":                  "IDs of the buckets that the user may use (empty: all).",
 	"users[].databases":                "Names or patterns of the databases that the user may log in to (empty: all). After login, only SQL Server's permissions apply.",
 	"users[].certificate":              "Like `auth.users[].certificate`, but the password is still required.",
@@ -118,29 +96,29 @@ var meanings = map[string]string{
 	"users[].session_timeout":          timeoutOverride,
 
 	"fairness.tenant":                    "The queue first serves the tenant that has used the least connection time. With `off`, it is FIFO.",
-	"fairness.max_connections":           "Further requests are queued. Each node enforces its share, rounded up.",
-	"fairness.tenants[].tenant":          "Tenant name or pattern. The first matching entry applies.",
+	"fairness.max_connections":           "Further requests [wait](../tenants.md#fair-queuing). Each node enforces its share, rounded up.",
+	"fairness.tenants[].tenant":          "Tenant name or pattern.",
 	"fairness.tenants[].weight":          "Relative share of connection time, from 1 to 1000.",
-	"fairness.tenants[].max_connections": "Overrides `fairness.max_connections` for each matching tenant (0: unlimited).",
+	"fairness.tenants[].max_connections": "Limit for each matching tenant (0: unlimited).",
 
 	"clients.failed_logins":  "A repeated wrong password is [always throttled](guarantees.md#credentials).",
 	"clients.max_handshakes": "Further handshakes wait. A client that has sent nothing yet is not counted.",
 
 	"pool.login_rate":             "Further logins wait.",
 	"pool.min_idle":               "They use the bucket's own login.",
-	"pool.match_app_name":         "With `true`, SQL Server always sees the client's name, but more active names than `max_connections` cause a login for nearly every request. With `false`, SQL Server sees Sluice's name. If unset, [Sluice chooses](pins.md#host-name).",
+	"pool.match_app_name":         "With `true`, more active names than `max_connections` cause a login for nearly every request. With `false`, SQL Server sees Sluice's name. If unset, [Sluice chooses](pins.md#host-name).",
 	"pool.match_host_name":        "With `false`, SQL Server sees the node's name. If unset, [Sluice chooses](pins.md#host-name).",
 	"pool.share_databases":        "See [A database per tenant](../pooling.md#a-database-per-tenant).",
 	"pool.enclaves":               "This applies only if the server supports enclaves. Microsoft.Data.SqlClient always announces them, so set `false` if no application uses them.",
 	"pool.dead_server_timeout":    "The range is 3s to 1h. It detects a [vanished host](../failover.md), only on Linux, and does not limit slow queries.",
-	"pool.server_keep_alive":      "A closed backend keeps its slot this long if the server is unreachable. The default matches SQL Server's. Use the same value on all nodes.",
+	"pool.server_keep_alive":      "The [connection limit](guarantees.md#connection-limit) depends on it. The default matches SQL Server's. Use the same value on all nodes.",
 	"pool.reset_check":            "With `false`, [surviving state](guarantees.md#reset-check) can reach the login's next client.",
 	"pool.procedures":             "`read`: Sluice [analyzes them](pins.md#procedures-and-triggers). `trust`: it assumes that they leave no session state. `pin`: it pins every client that runs a procedure or dynamic SQL.",
-	"pool.stateless_procedures":   "Their callers [are not pinned](pins.md#code-that-cannot-be-read), and silently lose any such state. Readable procedures are always analyzed. A pattern is `name`, `schema.name` or `database.schema.name`; `*` matches any text, and case is ignored.",
-	"pool.code_checks_per_second": "They find [changes that bypass Sluice](pins.md#when-code-is-read), within 30 seconds if this limit allows. At the default, a round of 2,500 databases takes 250 seconds, or 750 if three nodes each serve all of them.",
+	"pool.stateless_procedures":   "Their callers [silently lose](pins.md#code-that-cannot-be-read) any such state. Readable procedures are always analyzed. A pattern is `name`, `schema.name` or `database.schema.name`; `*` matches any text, and case is ignored.",
+	"pool.code_checks_per_second": "They find [changes that bypass Sluice](pins.md#when-code-is-read), within 30 seconds if this limit allows. At the default, 2,500 databases take 250 seconds for each node that serves them all.",
 	"pool.code_cache_memory":      "A [memory limit](../sizing.md#memory) changes the default. The least recently used code is evicted.",
-	"pool.identity_hold":          "This [identity hold](pins.md#identities-and-counts-of-the-last-batch) also follows a failed request. With 0, Sluice saves no identity values, and reading them later may fail with error 50035.",
-	"pool.ask_transactions":       "The query finds unreported transactions. `auto` covers servers unlike SQL Server, such as Babelfish, and those that have omitted a report before. With `never`, a client with such a transaction stays pinned.",
+	"pool.identity_hold":          "See [identity hold](pins.md#identities-and-counts-of-the-last-batch). With 0, Sluice saves no identity values, so later reads may get error 50035.",
+	"pool.ask_transactions":       "The query finds unreported transactions. `auto` covers servers unlike SQL Server, such as Babelfish, and those that have omitted a report before. With `never`, such transactions [pin](pins.md#pins) the client.",
 
 	"pool.reserve_connections":      "Like PgBouncer's `reserve_pool_size`, the reserve resolves [pool deadlocks](../pooling.md#pool-deadlock). It opens after a stall of 2 seconds, first for processes that already hold a connection. Each node reserves its share, rounded up.",
 	"buckets[].reserve_connections": "Number of reserved connections, which must be less than `max_connections`.",
@@ -149,11 +127,11 @@ var meanings = map[string]string{
 
 	"errors.style": "`sluice`: its own. `drivers`: first a [transient number](errors.md#how-errors-are-delivered) that drivers retry.",
 
-	"log.client_sample": "Disconnects with an error are always [logged](console.md#client-log-entries), and `log.level: debug` logs all clients.",
+	"log.client_sample": "See [Client log entries](console.md#client-log-entries).",
 
-	"admin.token":            "Bearer token for `/debug`. Once it is set, loopback clients need it too.",
-	"admin.database":         "Their logins to it never reach SQL Server. Without such users, SQL clients have no console.",
-	"admin.users[].user":     "User name for the admin console and for `/debug`.",
+	"admin.token":            "Bearer token for [`/debug`](endpoints.md#access-to-debug).",
+	"admin.database":         "Their logins to it never reach SQL Server.",
+	"admin.users[].user":     "User name for the console and `/debug`.",
 	"admin.users[].password": "Password of the user.",
 	"admin.users[].roles":    "List of [roles](console.md#users-and-roles): `stats`, `operator` or `admin`.",
 
@@ -164,11 +142,11 @@ var meanings = map[string]string{
 	"gossip.advertise_addr": "Set it if the node is behind NAT.",
 	"gossip.cluster_name":   "Up to 64 letters, digits, `.`, `-` and `_`. Fleets with different names stay separate, even on one Redis.",
 	"gossip.preset":         "Use `wan` for round-trip times of 100 ms or more, and `local` for nodes on one host.",
-	"gossip.secret_key":     "Key that encrypts and authenticates traffic between nodes: 16, 24 or 32 bytes in base64, the same on all nodes. Generate one with `openssl rand -base64 32`.",
+	"gossip.secret_key":     "Key that encrypts and authenticates traffic between nodes: 16, 24 or 32 bytes in base64, the same on all nodes.",
 
-	"limits.witnesses":    "The fleet [survives a Redis outage](../fleet.md#failures) while a majority of them runs.",
-	"limits.hold_time":    "A lost host's slots are released after this slot timeout plus `pool.server_keep_alive`.",
-	"limits.failover_lag": "Sluice does not read these values from Redis. Use 0 for Redis without replicas.",
+	"limits.witnesses":    "See [Redis outages](../fleet.md#failures).",
+	"limits.hold_time":    "This slot timeout determines the effect of [failures](../fleet.md#failures).",
+	"limits.failover_lag": "Sluice does not read these values from Redis. Without replicas, use 0.",
 	"limits.state_dir":    "It must [never be shared or moved between hosts](../fleet.md#crash-detection). If set, it also holds the record of moves, and a standalone node's client pauses.",
 	"limits.bootstrap":    "Otherwise the fleet waits for the longer of `limits.hold_time` and `pool.server_keep_alive`.",
 
@@ -176,8 +154,22 @@ var meanings = map[string]string{
 	"recovery.key":       "Key that encrypts the session state that clients carry between nodes: at least 16 bytes in base64, the same on all nodes. If not set, it is derived from `gossip.secret_key`.",
 	"recovery.other_key": "Second key that is accepted during key rotation.",
 
+	"buckets[].password_file":            fileOfSecret,
+	"tls.cert_password_file":             fileOfSecret,
+	"auth.users[].password_file":         fileOfSecret,
+	"auth.users[].backend_password_file": fileOfSecret,
+	"directory.connection_string_file":   fileOfSecret,
+	"admin.users[].password_file":        fileOfSecret,
+	"admin.token_file":                   fileOfSecret,
+	"admin.metrics_token_file":           fileOfSecret,
+	"redis.password_file":                fileOfSecret,
+	"redis.sentinel_password_file":       fileOfSecret,
+	"gossip.secret_key_file":             fileOfSecret,
+	"recovery.key_file":                  fileOfSecret,
+	"recovery.other_key_file":            fileOfSecret,
+
 	"fallback.enabled":             "A node always keeps the slots that it owns when Redis is unreachable.",
-	"fallback.local_limit_divisor": "A node that cannot reach Redis keeps the slots that it owns, not a fixed share of the limit.",
+	"fallback.local_limit_divisor": "There is no fallback to a fixed share of the limit.",
 
 	"buckets[].id":                                 "Name of the bucket in routes, metrics and errors: up to 64 letters, digits, `.`, `-` and `_`. Required.",
 	"buckets[].former_id":                          "Previous `id` of a [renamed bucket](../fleet.md#rename-a-bucket), under which the fleet keeps counting its connections. It is read at startup or when the bucket is added. Never remove it.",
@@ -190,25 +182,25 @@ var meanings = map[string]string{
 	"buckets[].password":                           "Password of `username`.",
 	"buckets[].keytab_file":                        "Keytab to use instead of `password`. `username` is then needed only if it has several accounts.",
 	"buckets[].max_connections":                    "Maximum number of connections from all nodes to the instance, including idle ones, from 1 to 32767.",
-	"buckets[].min_idle":                           "Minimum number of idle backends.",
-	"buckets[].max_idle_time":                      "Time after which an idle backend is closed.",
-	"buckets[].max_lifetime":                       "Age at which a backend is closed once it is idle (0: never).",
+	"buckets[].min_idle":                           bucketOverride,
+	"buckets[].max_idle_time":                      bucketOverride,
+	"buckets[].max_lifetime":                       bucketOverride,
 	"buckets[].connection_timeout":                 "Timeout for connecting and logging in to SQL Server.",
-	"buckets[].queue_timeout":                      "Maximum time that a request waits for a backend (0: no waiting).",
-	"buckets[].max_queue_size":                     "Maximum number of queued requests (0: unlimited).",
-	"buckets[].login_rate":                         "Maximum number of backend logins per second from each node (0: unlimited).",
-	"buckets[].backend_tls.mode":                   tlsOverride,
-	"buckets[].backend_tls.ca_file":                tlsOverride,
-	"buckets[].backend_tls.server_name":            "Overrides `backend_tls.server_name` for this bucket.",
-	"buckets[].backend_tls.min_version":            tlsOverride,
+	"buckets[].queue_timeout":                      bucketOverride,
+	"buckets[].max_queue_size":                     bucketOverride,
+	"buckets[].login_rate":                         bucketOverride,
+	"buckets[].backend_tls.mode":                   bucketOverride,
+	"buckets[].backend_tls.ca_file":                bucketOverride,
+	"buckets[].backend_tls.server_name":            bucketOverride,
+	"buckets[].backend_tls.min_version":            bucketOverride,
 	"buckets[].backend_tls.allow_sha1":             weakTLSOverride,
 	"buckets[].backend_tls.allow_rsa_key_exchange": weakTLSOverride,
-	"buckets[].pooling":                            "Pooling mode of this bucket.",
-	"buckets[].pins.silence":                       "Reasons that [do not pin](pins.md#silencing-and-raising-pins), so the client can lose that state. Sluice warns of this at each startup.",
+	"buckets[].pooling":                            bucketOverride,
+	"buckets[].pins.silence":                       "Reasons that [do not pin](pins.md#silencing-and-raising-pins). Sluice warns at each startup that clients can lose that state.",
 	"buckets[].pins.raise":                         "Reasons that [pin although Sluice could restore the state](pins.md#silencing-and-raising-pins): `set_option`, `prepared_statement` or `unseen_code`.",
-	"buckets[].idle_transaction_timeout":           timeoutOverride,
-	"buckets[].client_idle_timeout":                timeoutOverride,
-	"buckets[].query_timeout":                      timeoutOverride,
-	"buckets[].transaction_timeout":                timeoutOverride,
-	"buckets[].session_timeout":                    timeoutOverride,
+	"buckets[].idle_transaction_timeout":           bucketOverride,
+	"buckets[].client_idle_timeout":                bucketOverride,
+	"buckets[].query_timeout":                      bucketOverride,
+	"buckets[].transaction_timeout":                bucketOverride,
+	"buckets[].session_timeout":                    bucketOverride,
 }

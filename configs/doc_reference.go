@@ -12,8 +12,8 @@ import (
 )
 
 // reference is the template of the page. {{table PREFIX ...}} expands to the keys
-// that begin with one of the prefixes, {{common}} to the summary of common keys,
-// and {{retired}} to the obsolete keys.
+// that begin with one of the prefixes, {{secretFiles}} to the _file keys of secrets,
+// {{retired}} to the obsolete keys, and {{key PATH}} to a link to the key's section.
 //
 //go:embed doc_reference.md
 var reference string
@@ -25,9 +25,10 @@ const usageRetired = "no longer used"
 // its meaning, in Markdown.
 func WriteReference(w io.Writer) error {
 	t, err := template.New("reference").Funcs(template.FuncMap{
-		"table":   func(prefixes ...string) string { return tables(keysOf(prefixes)) },
-		"common":  commonTable,
-		"retired": func() string { return table("Key", retiredKeys()) },
+		"table":       sectionTables,
+		"secretFiles": func() string { return tables(filter(Keys(), Key.isSecretFile)) },
+		"retired":     func() string { return table("Key", filter(Keys(), Key.isRetired)) },
+		"key":         keyLink,
 	}).Parse(reference)
 	if err != nil {
 		return fmt.Errorf("configuration reference: %w", err)
@@ -38,107 +39,76 @@ func WriteReference(w io.Writer) error {
 	return nil
 }
 
-// describedKeys returns all keys except the _file forms of secrets, which share
-// the row of their secret.
-func describedKeys() []Key {
-	files := map[string]bool{}
-	keys := Keys()
-	for _, k := range keys {
-		files[k.Path+"_file"] = k.Secret
-	}
-	return slices.DeleteFunc(keys, func(k Key) bool { return files[k.Path] })
+func filter(keys []Key, keep func(Key) bool) []Key {
+	return slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return !keep(k) })
 }
 
-func keysOf(prefixes []string) []Key {
-	var keys []Key
-	for _, k := range describedKeys() {
-		for _, prefix := range prefixes {
-			if strings.HasPrefix(k.Path, prefix) && k.Usage != usageRetired {
-				keys = append(keys, k)
-				break
-			}
-		}
+func (k Key) isRetired() bool { return k.Usage == usageRetired }
+
+func (k Key) isSecretFile() bool { return meanings[k.Path] == fileOfSecret }
+
+// keyLink returns a link to the section of a key.
+func keyLink(path string) (string, error) {
+	if _, ok := lookup(Keys(), path); !ok {
+		return "", fmt.Errorf("key %s does not exist", path)
 	}
-	return keys
+	section, _, _ := strings.Cut(path, ".")
+	return fmt.Sprintf("[`%s`](#%s)", path, strings.TrimSuffix(section, "[]")), nil
 }
 
-func retiredKeys() []Key {
-	var keys []Key
-	for _, k := range Keys() {
-		if k.Usage == usageRetired {
-			keys = append(keys, k)
-		}
-	}
-	return keys
+// sectionTables lists the keys that begin with one of the prefixes, except those
+// that have a section of their own.
+func sectionTables(prefixes ...string) string {
+	return tables(filter(Keys(), func(k Key) bool {
+		return !k.isRetired() && !k.isSecretFile() &&
+			slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(k.Path, prefix) })
+	}))
 }
 
-// commonTable summarizes the common keys, with links to their sections.
-func commonTable() (string, error) {
-	rows := []string{"| Key | Default | Set it when |", "|---|---|---|"}
-	keys := Keys()
-	for _, c := range commonKeys {
-		k, ok := lookup(keys, c.path)
-		if !ok {
-			return "", fmt.Errorf("common key %s does not exist", c.path)
-		}
-		section := k.Path[:strings.IndexAny(k.Path, ".[")]
-		rows = append(rows, fmt.Sprintf("| [`%s`](#%s) |%s| %s |", k.Path, section, k.shownDefault(), c.hint))
-	}
-	return strings.Join(rows, "\n"), nil
-}
-
-// tables lists the common keys of a section first, and then its advanced keys.
+// tables lists the reloadable keys, and then those that need a restart.
 func tables(keys []Key) string {
-	var common, advanced []Key
-	for _, k := range keys {
-		if k.isCommon() {
-			common = append(common, k)
-		} else {
-			advanced = append(advanced, k)
-		}
-	}
-	return strings.TrimSpace(table("Key", common) + "\n\n" + table("Advanced key", advanced))
-}
-
-// companionKeys are set together with a common key, so they are not advanced either.
-var companionKeys = []string{"buckets[].port", "tls.key_file", "admin.users[].password", "admin.users[].roles"}
-
-func (k Key) isCommon() bool {
-	for _, c := range commonKeys {
-		if c.path == k.Path {
-			return true
-		}
-	}
-	return slices.Contains(companionKeys, k.Path)
+	reloadable := filter(keys, func(k Key) bool { return k.Live })
+	startup := filter(keys, func(k Key) bool { return !k.Live })
+	return strings.TrimSpace(table("Reloadable key", reloadable) + "\n\n" + table("Startup key", startup))
 }
 
 // table lists keys. Those with the same default and description share a row.
+// It has no column for defaults if no key has one.
 func table(heading string, keys []Key) string {
 	if len(keys) == 0 {
 		return ""
 	}
 	var rows []string // table rows without their first cell
 	names := map[string][]string{}
-	add := func(name, row string) {
+	hasDefaults := slices.ContainsFunc(keys, func(k Key) bool { return k.Default != "" })
+	add := func(name, defaultCell, description string) {
+		row := " " + description
+		if hasDefaults {
+			row = defaultCell + "|" + row
+		}
 		if names[row] == nil {
 			rows = append(rows, row)
 		}
 		names[row] = append(names[row], name)
 	}
 	for _, k := range keys {
-		row := k.shownDefault() + "| " + k.marks() + k.meaning()
-		add(k.Path, row)
+		description := k.meaning()
 		if k.Secret {
-			add(k.Path+"_file", row)
+			description = "*Secret.* " + description
 		}
+		add(k.Path, k.shownDefault(), description)
 		for _, old := range slices.Sorted(maps.Keys(renamedKeys)) {
 			if renamedKeys[old] == k.Path {
-				add(old, " | Former name of `"+k.Path+"`. Setting both to different values is an error.")
+				add(old, " ", "Former name of `"+k.Path+"`. Setting both to different values is an error.")
 			}
 		}
 	}
 	var b strings.Builder
-	b.WriteString("| " + heading + " | Default | Description |\n|---|---|---|")
+	if hasDefaults {
+		b.WriteString("| " + heading + " | Default | Description |\n|---|---|---|")
+	} else {
+		b.WriteString("| " + heading + " | Description |\n|---|---|")
+	}
 	for _, row := range rows {
 		fmt.Fprintf(&b, "\n| `%s` |%s |", strings.Join(names[row], "`, `"), row)
 	}
@@ -149,6 +119,8 @@ func table(heading string, keys []Key) string {
 // "host name" is not formatted as code.
 func (k Key) shownDefault() string {
 	switch {
+	case meanings[k.Path] == bucketOverride:
+		return " inherited "
 	case k.Default == "":
 		return " "
 	case strings.Contains(k.Default, " "), k.InList() && (k.Default == "required" || k.Default == "inherited"):
@@ -157,22 +129,10 @@ func (k Key) shownDefault() string {
 	return " `" + k.Default + "` "
 }
 
-func (k Key) marks() string {
-	switch {
-	case k.Live && k.Secret:
-		return "*Reloadable, secret.* "
-	case k.Live:
-		return "*Reloadable.* "
-	case k.Secret:
-		return "*Secret.* "
-	}
-	return ""
-}
-
 // meaning returns the usage followed by the details from doc_meanings.go.
 func (k Key) meaning() string {
 	more := meanings[k.Path]
-	if k.Usage == "" || k.Usage == usageRetired {
+	if k.Usage == "" || k.isRetired() || k.isSecretFile() {
 		return more
 	}
 	// Drop the usage's list of values if the meaning explains them one by one.
@@ -180,6 +140,7 @@ func (k Key) meaning() string {
 	if what, values, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(more, "`"+firstWord.FindString(values)+"`: ") {
 		text = what
 	}
+	text = strings.Replace(text, ", separated by commas", "", 1) // the Syntax section covers lists
 	text = inCode.ReplaceAllString(text, "`$0`")
 	return strings.TrimSpace(strings.ToUpper(text[:1]) + text[1:] + ". " + more)
 }

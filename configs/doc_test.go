@@ -30,16 +30,18 @@ func TestReferenceIsGenerated(t *testing.T) {
 	t.Error("docs/reference/configuration.md is not what the code says: run go generate ./configs")
 }
 
-// Every key appears in exactly one table, with a description.
+// Every key, including the _file key of each secret, appears in exactly one table, with a description.
 func TestReferenceExplainsEveryKey(t *testing.T) {
 	var ref strings.Builder
 	if err := WriteReference(&ref); err != nil {
 		t.Fatal(err)
 	}
 	rows := map[string]int{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(ref.String(), -1) {
+	cells := map[string]string{} // the rest of each key's row
+	for _, m := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|(.*)").FindAllStringSubmatch(ref.String(), -1) {
 		for path := range strings.SplitSeq(m[1], "`, `") {
 			rows[path]++
+			cells[path] = m[2]
 		}
 	}
 	known := map[string]bool{}
@@ -54,9 +56,12 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 			t.Errorf("the reference lists %s, which is not a key", path)
 		}
 	}
-	for _, k := range describedKeys() {
+	for _, k := range Keys() {
 		if k.meaning() == "" {
 			t.Errorf("%s has neither a usage nor a meaning: see doc_meanings.go", k.Path)
+		}
+		if !strings.Contains(cells[k.Path], k.meaning()) {
+			t.Errorf("the row of %s lacks its meaning", k.Path)
 		}
 		if strings.ContainsAny(k.meaning(), "|\n") {
 			t.Errorf("the meaning of %s would break its table", k.Path)
