@@ -26,6 +26,9 @@ const exampleRows = 2
 // outputs matches each marker comment in docs/reference/console.md and the code block below it.
 var outputs = regexp.MustCompile("<!-- ([A-Z][A-Za-z0-9 -]*) -->\n(\n```\n(?s:.*?)\n```\n)?")
 
+// columnLists matches each table row that lists the columns of a command.
+var columnLists = regexp.MustCompile("(?m)^\\| `(SHOW [A-Z]+)` \\| `([^|]+)` \\|")
+
 // docs/reference/console.md shows the output of the commands. With -docs the test regenerates it,
 // and otherwise compares the columns.
 func TestConsoleDoc(t *testing.T) {
@@ -63,6 +66,15 @@ func TestConsoleDoc(t *testing.T) {
 		b.WriteString(command + "\n\n")
 		table.WriteText(&b)
 		return strings.TrimRight(b.String(), "\n")
+	}
+	lists := columnLists.FindAllStringSubmatch(string(text), -1)
+	if len(lists) < 10 {
+		t.Errorf("%d column lists in the reference", len(lists))
+	}
+	for _, m := range lists {
+		if have, want := strings.ReplaceAll(m[2], "`, `", " "), columnsIn(answer(m[1])); have != want {
+			t.Errorf("%s: the reference has the columns\n%s\nand not\n%s", m[1], have, want)
+		}
 	}
 	count := 0
 	made := outputs.ReplaceAllStringFunc(string(text), func(was string) string {
