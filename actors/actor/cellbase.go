@@ -56,8 +56,8 @@ func (c *cellBase) wake() bool {
 	return true
 }
 
-// unlock releases mu. If its argument, the result of c.wake, is true, it starts a
-// goroutine for the actor.
+// unlock releases mu. Pass it the result of c.wake: if that is true, unlock starts a goroutine for
+// the actor.
 func (c *cellBase) unlock(wake bool) {
 	c.mu.Unlock()
 	if wake {

@@ -29,7 +29,7 @@ const (
 	rotationWindow           = time.Hour
 	maxRotationGap           = 10 * time.Minute
 	// An address of a round-robin name counts as gone once it has been missing
-	// rotationMargin times as long as any address that came back.
+	// rotationMargin times as long as the longest absence of an address that came back.
 	rotationMargin = 4
 )
 

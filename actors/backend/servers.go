@@ -159,8 +159,8 @@ func placementOf(database, user string, readOnly bool) placementKey {
 type placement struct {
 	instance
 	partner string // address of the mirroring partner that the instance announced
-	// skipped is the address that Search.Skip was called for. Searches begin at the
-	// next address until one succeeds.
+	// skipped is the address that refused a login that could not be repeated (see Search.Skip).
+	// Searches begin at the next address until one succeeds.
 	skipped string
 	cohort  *cohort // the database's current connections; nil until the next login
 	// onEveryServer means that every server has this database, as with master. Its

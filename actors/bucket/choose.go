@@ -83,8 +83,8 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if rival == nil {
 		return nil
 	}
-	// Serving rival out of order marks exactly one waiter as overtaken: the first
-	// that is not marked yet.
+	// Serving rival out of order marks at most one waiter as overtaken: the first one ahead of it that
+	// could be served and is not marked yet.
 	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtakenAt.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
 		loser.overtakenAt = c.now

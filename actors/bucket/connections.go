@@ -24,8 +24,8 @@ type connections struct {
 	slotRecipients []*Request          // requests that wait for a connection to close, to take over its slot
 
 	closing              int // connections being closed to free their slots
-	unacknowledgedCloses int // closing connections that are closed locally, but perhaps not by the server
-	predecessorConns     int // closing connections that were left by governors that panicked
+	unacknowledgedCloses int // how many of the closing ones are closed locally, but perhaps not by the server
+	predecessorConns     int // how many of the closing ones were left by governors that panicked
 	closingPredecessors  int // number of panicked governors whose connections may still be open
 	aborting             int // dials and cleanings that were aborted and have not returned yet
 	unclaimedDials       int // number of dials that no request waits for

@@ -163,8 +163,8 @@ func (s *state) reviewPins(arriving *Request) {
 	s.pins.review(load, first, s.now)
 }
 
-// blockedByPinMargin reports whether r will pin, and so must leave the remaining
-// connections to other requests.
+// blockedByPinMargin reports whether r must wait because it will pin, and the remaining
+// connections are kept for other requests.
 func (s *state) blockedByPinMargin(r *Request) bool {
 	return r.Pins && (s.pins.full || s.onlyReserveLeft())
 }

@@ -15,7 +15,7 @@ type Usage struct {
 	Open    int    // connections at the server that has the most, including those dialing or closing
 	InUse   int    // leases, and slots that are being prepared for a request
 	Idle    int
-	Waiting int // number of slots wanted; 0 while paused, or while the node's connections may suffice
+	Waiting int // additional slots wanted; 0 while paused, or while the node's connections may suffice
 	// Oldest is when the request that has waited longest arrived; zero if none waits.
 	Oldest   time.Time
 	Acquired uint64 // grants so far

@@ -40,7 +40,7 @@ type tenant struct {
 	queued      int     // requests in the queue
 	changed     bool    // the tenant is in accounts.changed
 
-	activeWeight   int  // the weight that the tenant contributes to accounts.active
+	activeWeight   int  // the weight that the tenant contributes to accounts.activeWeight
 	recentlyActive bool // the tenant has been active since the last dropInactive
 }
 

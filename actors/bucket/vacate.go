@@ -118,8 +118,8 @@ func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 // before the server has ended its session.
 func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 
-// countToClose counts the leased connections that will be closed on release,
-// because of a Vacate, however late the release comes.
+// countToClose counts the leased connections that a Vacate will close when they are released,
+// however late that is.
 func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
 		for which, v := range s.vacant {

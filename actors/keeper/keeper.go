@@ -241,7 +241,7 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 		k.registry.entitle(x, k.node.Until(x.Bucket))
 	case limits.Send:
 		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.persistFailed {
-			return false // the loan is not persisted, so a restarted process would not wait for its end
+			return false // drop the message: the loan is not persisted, so a restart would not wait for its end
 		}
 		k.send(x)
 	case limits.CallLedger:

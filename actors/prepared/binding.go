@@ -11,7 +11,7 @@ import (
 // handle. An unknown field is zero and matches any value, so that a handle is
 // refused only where the server would certainly refuse it.
 type binding struct {
-	database          uint16 // checksum of the database name, which takes less memory per client
+	database          uint16 // checksum of the database name, to save memory for each client
 	ansiNulls, quoted int8   // 1: ON, -1: OFF
 }
 

@@ -62,7 +62,7 @@ type Call struct {
 	mayBeServerHandle bool // Handle may be a server handle of the pinned connection
 	handleOut         bool // Handle is an output parameter
 	act               action
-	stmt              *Statement // the statement that Handle refers to; set only for actRun
+	stmt              *Statement // the statement that Handle refers to, if act is actRun
 }
 
 // start is the offset of the call's first byte.

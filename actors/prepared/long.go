@@ -84,8 +84,8 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 	}
 }
 
-// Ready returns the bytes that can be sent now: all that remain after the last payload,
-// and otherwise those that can no longer change. They are valid until the next Add.
+// Ready returns the bytes that can be sent now: all remaining bytes if the last flag is set, and
+// otherwise those that can no longer change. They are valid until the next Add.
 //
 // An error means that the rest cannot be parsed. It is relayed unchanged, and the
 // session must be pinned. Check Pin after the last payload too.

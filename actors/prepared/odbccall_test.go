@@ -69,8 +69,8 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 	one, two := connect(), connect()
 	exchange(one, tds.PacketSQLBatch, tds.SQLBatch{Text: "CREATE PROCEDURE twice @a int, @b int OUTPUT AS SET @b = 2 * @a SELECT @a AS a RETURN 7"}.Append(nil, c.v))
 
-	// The helper prepExecRPC builds the first call. The helper named again repeats
-	// that call through the returned handle.
+	// The helper prepExecRPC builds the first call. The helper "again" repeats that call through the
+	// returned handle.
 	values := func(b []byte, n int32) []byte { return appendInt(appendInt(b, 0, &n), tds.ParamByRef, nil) }
 	prepExecRPC := func(text string) []byte {
 		b := tds.RPCHeader{ProcID: tds.ProcPrepExecRPC}.Append(tds.AppendAllHeaders(nil, 0, c.v))

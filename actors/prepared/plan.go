@@ -55,7 +55,7 @@ type missingStatement struct {
 	serverHandle int32
 	hasHandle    bool
 	// once means that the handle serves only one call, an sp_unprepare among other calls.
-	// It is written into the payload at the offset in the next field, and is not cached.
+	// It is written into the payload at the offset in the "at" field, and is not cached.
 	once bool
 	at   int
 }

@@ -237,7 +237,7 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 	case g.Recovery == nil:
 	case mapped != nil:
 		to.Recovery = (*Server)(g).identityRecovery(id, *mapped, who.Database)
-	case !r.Mapping.On: // impossible with mapped credentials: the client's own password is not stored
+	case !r.Mapping.On: // the keys need the client's own password, which mapped mode does not store
 		to.Recovery = g.Recovery.Bind(recovery.Login{Bucket: id, User: who.User, Password: stored.Password, Database: who.Database})
 	}
 	return to, nil

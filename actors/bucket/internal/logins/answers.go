@@ -41,7 +41,8 @@ func (c *Cache) ForgetLogin(user string) {
 
 // PruneAnswers drops the cached responses of pool keys that have no open connection. A database
 // without connections may have been dropped, and a login must report that. A connection that is
-// shared across databases counts for all of them, because the server checks each USE.
+// shared across databases counts for each database that it can serve, because the server checks
+// each USE.
 func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))

@@ -90,10 +90,10 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	return g.profile.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
-// CheckTransaction is like Check, for a request inside the transaction with the
-// given descriptor. The transaction that is open when its client is found to have
-// moved may finish. A later transaction, begun by the request that ended the
-// first, gets an error. So does a request that ends the transaction by a reset.
+// CheckTransaction decides whether a request may run inside the transaction with the given
+// descriptor. A pause does not stop it. The transaction that is open when its client is found to
+// have moved may finish. A later transaction, begun by the request that ended the first, gets an
+// error. So does a request that ends the transaction by a reset.
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {

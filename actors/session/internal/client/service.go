@@ -49,7 +49,8 @@ type Service interface {
 	// Park frees the resources that a client does not need after it has been idle for a while.
 	Park()
 	// Close is called once, before the client's socket is closed. It stops using the backend, and returns
-	// the state in which to release it: the proposed state (how), or one that requires more cleanup.
+	// the state in which to release it: the proposed state (how), unless the service knows better, for
+	// example that the backend is unused or broken.
 	Close(how bucket.GiveBack) bucket.GiveBack
 	// Finish is called after Close, once the client's socket is closed. It calls done, now or
 	// later, when the service has closed every connection that the bucket does not track.

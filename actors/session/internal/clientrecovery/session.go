@@ -27,8 +27,9 @@ type Session struct {
 	sentSettings  *statement.Settings // the settings last sent to the client; nil means the login's settings
 	seq           uint32              // SeqNo of the last SESSIONSTATE token
 	unrecoverable bool                // the client was told that its session cannot be recovered now
-	// recovered means that the login resumed an earlier session. Drivers differ in how they reset such
-	// a session, so a reset sets resend, and the settings are sent again.
+	// recovered means that the login resumed an earlier session, or that Rekey was called. Drivers
+	// differ in how they reset such a session, so a reset sets resend, and the settings are sent
+	// again.
 	recovered, resend bool
 	pendingReset      driver.PendingReset
 }

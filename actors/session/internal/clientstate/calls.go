@@ -40,8 +40,8 @@ func (c *calls) forget() { c.entries = nil }
 type call struct {
 	storedcode.Call
 	failed bool // the code may have been interrupted by an error, or may not exist
-	// codeChanged means that the client has run DDL before or after the call, which may have dropped the
-	// called code.
+	// codeChanged means that the client has changed stored code before or after the call, which may
+	// have dropped the called code.
 	codeChanged      bool
 	changeRolledBack bool // the client's DDL was rolled back, so the called code can no longer be read
 	databaseDropped  bool // the client has dropped a database since, which may have contained the code
@@ -83,7 +83,7 @@ func (c *calls) transactionEnded(rolledBack, open bool) {
 	c.code.TransactionEnded(open)
 }
 
-// anyUnread reports whether any called code has not been looked up yet.
+// anyUnread reports whether any called code still awaits its first lookup result.
 func (c *calls) anyUnread() bool {
 	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
 }
@@ -117,8 +117,8 @@ func (c *calls) read(o call) lookupResult {
 	return lookupResult{o, m, hidden}
 }
 
-// resolve ends the pins of calls whose code has been read, and calls learn to apply the effects of
-// each such call.
+// resolve replaces the pins of calls whose code has been read with the pins, if any, that the code
+// requires. The learn callback applies the effects of each such call.
 func (c *calls) resolve(session *statement.State, learn func(lookupResult)) {
 	if len(c.list()) == 0 || c.code.UncommittedCode() {
 		return

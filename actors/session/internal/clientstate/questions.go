@@ -33,7 +33,7 @@ type announcements struct {
 	unknown bool // the last @@TRANCOUNT query was cancelled
 }
 
-// observe records a response. The argument was is true if a transaction was already open. observe
+// observe records a response. The last argument is true if a transaction was already open. observe
 // returns true if a transaction began without an announcement.
 func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bool) {
 	switch t := &o.Response.Transaction; {
@@ -147,7 +147,7 @@ func (c *Conclusion) MarkedByCancel() bool {
 	return c.Response.Cancelled && !c.state.Pinned() && !recovery.Recoverable() && !recovery.Off()
 }
 
-// Settle runs the probes that could remove the client's pins. No transaction may be open.
+// Settle runs the probes that could remove the client's pins. Call it only outside a transaction.
 func (c *Conclusion) Settle(server *query.Prober) (err error) {
 	s := c.state
 	if c.needsReadBack() {

@@ -207,7 +207,7 @@ func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
 	return nil
 }
 
-// SaveRowCount reads @@ROWCOUNT if only the backend has it. No transaction may be open.
+// SaveRowCount reads @@ROWCOUNT if only the backend has it. Call it only outside a transaction.
 func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
 	if c.last.rows == 0 && c.isCurrent(b) {
 		c.last.rows, err = server.RowCount()
