@@ -86,7 +86,7 @@ func TestDotnetIsPooled(t *testing.T) {
 						t.Errorf("%d are still counted", got)
 					}
 				}
-				want := 2 // one extra login is needed to detect the enclave
+				want := 2 // the first login only checks whether the server has an enclave
 				if enclave {
 					want = 1 + clients
 				}

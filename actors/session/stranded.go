@@ -10,8 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client is stranded if its login is routed to a server that its tenant has left, although the rule
-// for the tenant's name is up to date. A route by application name can cause that.
+// A client is stranded if its login is routed to a server that its tenant has left, although a
+// login with only the tenant's name would be routed correctly. A route by application name can
+// cause that.
 
 // isFormerHome reports whether a bucket has a server that a tenant has left. It returns false if the
 // client's read-only intent determined the route. Merely declaring that intent is not enough, because

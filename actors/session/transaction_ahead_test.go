@@ -148,7 +148,8 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 	// A client that is its connection's only user needs only the BEGIN.
 	runSteps(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
 	s.expect(t, "SELECT 4", "commit", "BEGIN TRANSACTION", "SELECT 5", "commit", "BEGIN TRANSACTION")
-	// The server transaction that was begun in advance predates the client's BEGIN, so it is replaced.
+	// The server transaction that was begun in advance predates the client's current transaction, so it
+	// is replaced.
 	runSteps(t, a, "commit", "SELECT 6", "commit")
 	s.expect(t, rollBackFirst+thenBegin, "SELECT 6", "commit", "BEGIN TRANSACTION")
 	// Another client needs a reset first.

@@ -42,7 +42,8 @@ func TestNextTransactionAtAnotherLevel(t *testing.T) {
 				next([]tds.TransMgrType{tds.TMCommit, tds.TMRollback}[i%2], isolation)
 				assertCondition(t, c, fmt.Sprintf(level, isolation, 1))
 			}
-			// The level persists after an empty transaction, and after a request outside a transaction.
+			// The level persists after an empty transaction, and after a request that does not begin the
+			// deferred transaction.
 			next(tds.TMCommit, 1)
 			next(tds.TMCommit, 0)
 			query(t, c, "sp_datatype_info 12")

@@ -159,7 +159,7 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position)
 	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	changes := summarize(n.v.events, n.v.Effects)
 	for i := range changes {
-		// The name is partly unknown, so the pin can be neither ended nor probed.
+		// A pin whose name is partly unknown can be neither ended nor probed.
 		if c := &changes[i]; hasPlaceholder(c.name) {
 			c.name, c.ends, c.mayEnd = "", 0, false
 		}

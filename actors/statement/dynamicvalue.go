@@ -7,7 +7,7 @@ import (
 
 // Limits on the values that are traced in one text.
 const (
-	maxVariables    = 1<<16 - 2 // the largest variable number that a placeholder can encode
+	maxVariables    = 1<<16 - 2 // the number of variables that placeholders can encode
 	maxNesting      = 24        // depth of parentheses and CASE in an expression
 	maxAppended     = 1 << 17   // appended parts, counted once for each value that receives them
 	maxReplacements = 16        // REPLACE calls on one variable

@@ -14,7 +14,7 @@ type mentions struct {
 	inDDL              bool // inside a CREATE, ALTER or DROP that has not named a temporary object so far
 	drops              bool // the statement is a DROP, which may list several names
 	begun              bool // at least one token has been read
-	namesIndirectCode  bool // the text names a table that may have triggers, or an object whose result depends on the backend
+	namesIndirectCode  bool // the text may fire a table's triggers, or names an object whose result depends on the backend
 	hasUntrackedTables bool // some tables are untracked: their database is unknown, or the list is full
 	hasUse             bool // the text has a USE statement
 	touched            []ObjectName

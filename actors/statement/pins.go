@@ -18,7 +18,7 @@ type Pin struct {
 	mayBeInTran bool
 	uncertain   bool // the state may not exist, so the query from State.Question checks for it
 	ended       bool // a probe query showed that the state has ended
-	probed      bool // a probe query has read the context value, but that did not end the pin
+	probed      bool // a probe query has tried to read the context value, and the pin remains
 	inCurrentDB bool // a lock that APPLOCK_MODE can check in the current database
 }
 

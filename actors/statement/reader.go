@@ -38,7 +38,7 @@ type readerState struct {
 	nested               bool // the text has its own scope
 	level                int
 	beforeFirstStatement bool // no statement has begun yet
-	malformed            bool // this package could not parse the text
+	malformed            bool // the text is invalid T-SQL as this package parses it
 
 	currentStatement
 	controlFlow
@@ -126,7 +126,7 @@ type statementEffects struct {
 	fetched             bool    // a statement has set @@FETCH_STATUS
 	openedCursor        bool    // a statement has set @@CURSOR_ROWS
 	hasLocalCursor      bool    // a LOCAL cursor was declared
-	madeTemp            bool    // this scope, or an enclosing procedure or dynamic SQL scope, created a #table
+	madeTemp            bool    // this procedure or dynamic SQL scope, or an enclosing one, created a #table
 	assigned            bool    // a setting was assigned, perhaps to its existing value
 	datesSet            Options // which of DateFirst and DateFormat this text has set
 	setInInnerScope     Options // which of Database and Language an inner scope has set

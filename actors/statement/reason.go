@@ -3,9 +3,9 @@ package statement
 // Reason identifies why a client must keep its backend.
 type Reason uint8
 
-// Pin reasons. Each comment gives the cause of the pin, and how the pin ends. A
-// connection reset ends all but ExecuteAs, AppRole, DTC and SingleUser, for which the
-// connection must be closed.
+// Pin reasons. Each comment gives the cause of the pin, and how the pin ends without a reset. A
+// connection reset ends all but ExecuteAs, AppRole, DTC and SingleUser, for which the connection
+// must be closed.
 const (
 	NoReason               Reason = iota
 	TempTable                     // a #table or #procedure; ended by DROP

@@ -31,7 +31,7 @@ func (v *Verdict) LeavesValue() bool {
 type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
 	merging     bool // the INSERT may be a clause of a MERGE
-	insertDepth int  // 1 + the block depth of an INSERT ... VALUES that certainly ran; 0 if there is none
+	insertDepth int  // 1 + the block depth of an INSERT ... VALUES on every path to this token; 0 if none
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.

@@ -8,7 +8,7 @@ import (
 
 // Limits on the data that is examined in RPC requests.
 const (
-	maxArgs        = 8       // maximum arguments kept for a call of a system procedure
+	maxArgs        = 8       // maximum parameters kept for a system procedure, or for a text's pending assignments
 	maxValue       = 1 << 10 // maximum bytes kept of a long argument of a system procedure
 	rpcDigestBytes = 256     // maximum bytes of SQL text used for the digest
 	// maxDeclarationBytes is how much of a declaration of parameters is kept, in bytes.

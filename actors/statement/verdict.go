@@ -83,7 +83,7 @@ const (
 	NeedsError
 	NeedsIdentity
 	NeedsScopeIdentity
-	// Inserts: like Identity, but the INSERT is in the request's own text, not in stored code.
+	// Inserts: like Identity, but the inserting statement is in the request's own text, not in stored code.
 	Inserts
 
 	// NeedsEarlier combines the effects of reading a value that an earlier request has set.
@@ -113,7 +113,7 @@ type Verdict struct {
 	replacesDatabase bool // the request may replace a whole database
 	dropsDatabase    bool // the request may drop a database; see DropsDatabase
 	rollsBackToName  bool // a ROLLBACK names a savepoint or a transaction
-	leavesOpen       bool // the request leaves a transaction open; see LeavesTransactionOpen
+	leavesOpen       bool // the request begins a transaction and runs no query in it; see LeavesTransactionOpen
 	namesObjects     bool
 	login            LoginValues
 	hidesErrors      bool // stored code that has not been analyzed ran inside TRY, which hides its errors

@@ -1,6 +1,6 @@
 // Package tenantstats ranks tenants by wait time, connection time and errors, in bounded
-// memory for any number of tenants. It is updated when a client releases a server
-// connection, never while the client holds it.
+// memory for any number of tenants. The times of a lease (one use of a server connection) are added
+// only after it has ended.
 package tenantstats
 
 import (

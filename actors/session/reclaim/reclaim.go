@@ -62,7 +62,8 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	}
 	if len(c.habits) >= maxApplications {
 		for k, h := range c.habits {
-			// Never evict an application that has lost state to reclaiming, or that would happen again.
+			// Never evict an application that has lost state to reclaiming, because it could then lose state
+			// again.
 			if !h.missed.Load() {
 				delete(c.habits, k)
 				break

@@ -11,7 +11,7 @@ import (
 // greatest length that its ID has had, and counts an unrecoverable value twice if it grows. So the
 // values of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
 const (
-	unrecoverableID = 0xD0 // ID of the state that marks the session unrecoverable; its value is the last SeqNo
+	unrecoverableID = 0xD0 // ID of the state that says whether the session is recoverable; its value is the last SeqNo
 	partID          = 0xD1 // ID of the first part of the sealed session
 	maxParts        = 16   // maximum number of parts
 	partLen         = 128  // bytes in each part

@@ -21,7 +21,8 @@ const EmptyBatch = "IF 1 = 0 SELECT 1"
 var (
 	// ErrSettingsRefused wraps the server's error for a setup batch.
 	ErrSettingsRefused = errors.New("session: the server rejected the session settings")
-	// ErrNotEntered means that the server did not confirm the switch to the owner's database; see Link.Enter.
+	// ErrNotEntered means that the server did not confirm the switch to the owner's database, or that
+	// no USE statement can name that database.
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 

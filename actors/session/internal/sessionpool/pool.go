@@ -72,7 +72,7 @@ type Pool struct {
 	used          bool               // something was sent to the backend
 	succeeded     bool               // at least one request has succeeded
 	failed        bool               // at least one request has failed
-	opening       bool               // a relayed login is opening a socket that Close cannot close; implies login != nil
+	opening       bool               // a relayed login holds a socket that Close cannot close; implies login != nil
 	closed        bool
 	legacy        legacyTransaction // used only before TDS 7.2
 	prior         priorState

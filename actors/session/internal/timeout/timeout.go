@@ -66,7 +66,8 @@ func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	if stall := l.exceededByStall(c.Elapsed); stall != 0 && action != RollBack {
 		return Decision{Interrupt, stall, "the client stopped sending in the middle of a request"}
 	}
-	// The query timeout already covers this time.
+	// Only the idle timeouts apply to a client that stops reading. The query timeout already covers
+	// that time.
 	idle := Limits{IdleTransaction: l.IdleTransaction, ClientIdle: l.ClientIdle}
 	if stall := idle.exceededByStall(Elapsed{Stalled: c.Unread, Transaction: c.Transaction}); stall != 0 {
 		return Decision{Interrupt, stall, "the client stopped reading its result"}

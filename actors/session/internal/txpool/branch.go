@@ -85,7 +85,7 @@ type branch struct {
 }
 
 // Acquire implements mars.Branch. It waits neither for other clients' backends nor for a pause to end.
-// The request then waits for its turn on the client's main lane.
+// If it returns nil, the request stays queued for the client's main lane.
 func (b branch) Acquire() *bucket.Lease {
 	c := b.client
 	if c.conn.Pass.Check() != nil {

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The methods attention, ClientLost, Cancel and sendAttention may run concurrently with a request.
+// The methods handleAttention, ClientLost, Cancel and sendAttention may run concurrently with a request.
 // They access its state only through Client.control.
 
 // handleAttention handles an attention (cancel) from the client. It forwards the attention if the server has

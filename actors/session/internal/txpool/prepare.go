@@ -45,7 +45,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
 	case err != nil:
 		if errors.Is(err, serversession.ErrSpareUnknown) {
-			c.state.NotAnnounced() // send a separate BEGIN request next time, which every server announces
+			c.state.NotAnnounced() // from now on, send a separate BEGIN request, which every server announces
 		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)

@@ -13,7 +13,7 @@ import (
 
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
-	count      uint32     // number of resets so far; identifies the connection's current user
+	count      uint32     // number of requests with a reset bit so far; identifies the connection's current user
 	pending    tds.Status // a reset that has not been sent to the client's backend yet
 	rolledBack uint64     // descriptor of a transaction ended by a reset, until the client is notified
 }

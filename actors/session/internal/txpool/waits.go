@@ -32,7 +32,7 @@ type waitTimer struct {
 	mu     sync.Mutex
 	timer  *time.Timer
 	at     time.Time   // when the timer fires; zero if it is not set
-	queues [7][]waiter // queues[n] has the waiters checked n times, ordered by due time
+	queues [7][]waiter // indexed by waiter.checks, capped at the last index; each is ordered by due time
 }
 
 // waiter is a queue entry for a request that waits, or has stopped waiting.

@@ -9,7 +9,7 @@ import (
 type Caller struct {
 	User  string `json:"user"`
 	Rank  int    `json:"rank"`
-	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.ByHTTP
+	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.HTTPUser
 }
 
 // NewCaller returns the Caller for an operator who was authenticated with the admin settings a.

@@ -159,7 +159,7 @@ func (o *operator) run(text string) (a session.ConsoleAnswer) {
 	parseOnly, conditional := setsParseOnly(batch), false
 	for _, st := range batch {
 		conditional = conditional || st.conditional()
-		// After an error, SET ... ON still applies, but SET ... OFF does not.
+		// After an error, dry-run options can still be turned on, but not off.
 		o.dryRun.apply(st, conditional || a.Err != nil)
 		if st.verb == "" || a.Err != nil {
 			continue
