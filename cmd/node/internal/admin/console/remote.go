@@ -33,7 +33,7 @@ type request struct {
 	User  string `json:"user"`
 	Rank  int    `json:"rank"`
 	From  string `json:"from"`
-	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.ByHTTP
+	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.HTTPUser
 }
 
 type argument struct {

@@ -18,7 +18,7 @@ type ConsoleResponse struct {
 	Nodes *Result `json:"nodes,omitempty"`
 }
 
-// Result is a table of an Answer.
+// Result is a table of a ConsoleResponse.
 type Result struct {
 	Columns []string        `json:"columns"`
 	Rows    json.RawMessage `json:"rows"` // as Table.MarshalJSON writes them

@@ -54,8 +54,8 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 		if d.By == configs.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
 			break
 		}
-		// Build a login from the route's own patterns. Each pattern matches itself, so only the
-		// name decides whether the route matches.
+		// Build a login from the route's own patterns. Each pattern matches itself, so this login
+		// meets the route's conditions on all fields other than the name.
 		other := configs.Login{Database: route.Database, User: route.User, ServerName: route.ServerName, AppName: route.AppName, ReadOnly: route.ReadOnly != nil && *route.ReadOnly}
 		if route.Bucket != "" && route.Matches(routing.WithName(other, key, q.Name)) {
 			t.Add(string(key), q.Name, route.Bucket, string(configs.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))

@@ -192,7 +192,7 @@ func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 }
 
 // evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after a connection was closed
-// to make room for one to another database.
+// to make room for the same login in another database.
 const evictionAdvicePeriod = time.Minute
 
 // showPooling lists why connections are in use.

@@ -131,7 +131,7 @@ func checkLoweredLimitMetrics(t *testing.T, r *nodetest.Fleet, first metricCheck
 
 func checkFenceMetrics(t *testing.T, seen *changedFamilies) {
 	r := nodetest.NewFleet(t, 5)
-	r.Hold, r.Loan = 10*time.Second, 3*time.Second // long timeouts, so that a stalled test machine does not fence a node
+	r.Hold, r.Loan = 10*time.Second, 3*time.Second // long timeouts, so that a stalled test machine causes no extra fence
 	c := r.Config("node-1")
 	patient := time.Minute
 	c.Buckets[0].ConnectionTimeout = &patient

@@ -29,7 +29,7 @@ type Users interface {
 
 // caller is the sender of a request.
 type caller struct {
-	name string // a user of admin.users, or status.ByHTTP
+	name string // a user of admin.users, or status.HTTPUser
 	role string
 }
 
@@ -108,7 +108,7 @@ func (p *Pages) requireRole(to route) http.Handler {
 			given.token = "" // a node without a token ignores a presented token, so that one script works on all nodes
 		}
 		c := p.authenticate(r, given, a)
-		// Even local callers must present credentials if admin.metrics_token is set.
+		// If admin.metrics_token is set, even local callers need credentials to read the metrics.
 		if c.has(to.role) && (given.any() || to.role != roleMetrics) {
 			to.handler(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 			return

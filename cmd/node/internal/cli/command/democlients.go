@@ -59,7 +59,8 @@ func demoClientLimit(files, maxConnections int) int {
 	if files == 0 {
 		return maxDemoClients
 	}
-	// Descriptors for listeners and the user's own clients, and for one backend in each of the two buckets.
+	// The reserved descriptors are for listeners and the user's own clients. perBackend covers one
+	// backend in each of the two buckets.
 	const reserved, perBackend = 128, 6
 	return min(maxDemoClients, max(1, (files-reserved-perBackend*maxConnections)/2))
 }

@@ -35,7 +35,7 @@ func addFileFlags(c *cobra.Command) {
 type strictness int
 
 const (
-	strict  strictness = iota // fail; used by sluice check, which runs outside the service
+	strict  strictness = iota // fail; used by sluice check and verify, which run outside the service
 	lenient                   // warn, so that a node that has run with this input can restart
 )
 
@@ -60,7 +60,7 @@ func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *con
 	*src = configs.Sources{Files: append(files, namedFiles(c)...), Flags: c.Flags(), Lenient: mode == lenient}
 	stray := rejectArguments(c, c.Flags().Args())
 	read = func() (cfg *configs.Config, err error) {
-		if mode == strict { // check reads the environment file itself; a node gets those variables from its service manager
+		if mode == strict { // read the environment file here; a node gets those variables from its service manager
 			src.EnvFile = adminclient.EnvFile(src.Files)
 			cfg, err = loadAsService(c.Context(), *src)
 		} else {

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// An upgrade works if the node is PID 1 of a container. That process must stay alive, or
+// An upgrade works even if the node is PID 1 of a container. That process must stay alive, or
 // the container would stop, and must reap exited processes.
 func TestProgramIsUpgradedAsProcessOne(t *testing.T) {
 	t.Parallel()

@@ -38,7 +38,7 @@ func dial(ctx context.Context, s Server, version tds.Version, timeout time.Durat
 	return dialAs(ctx, s, version, timeout, false)
 }
 
-// dialAs is like dial. If asNode is set, it also probes the server's behavior, as a node would.
+// dialAs is like dial. If asNode is set, it also probes the server's behavior when a node would.
 func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Duration, asNode bool) (*client, error) {
 	cfg := s.config(1)
 	if err := cfg.Validate(); err != nil {

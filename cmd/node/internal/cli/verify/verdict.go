@@ -52,7 +52,7 @@ func (m *ModeVerdict) lower(to Safety, r Result) {
 	}
 }
 
-// resetCheckOffNote lists further conditions for turning off the reset check, which no scenario can test.
+// resetCheckOffNote lists further conditions for turning off the reset check. No scenario can test them.
 // Session pooling reads no stored code, so it would pass the state that a procedure leaves to the next client.
 const resetCheckOffNote = "only if every bucket and route uses transaction pooling, and Sluice can read all procedures and triggers; unsafe in session pooling"
 

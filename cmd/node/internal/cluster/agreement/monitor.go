@@ -102,7 +102,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Poll queries the nodes and updates the result of Lasting. Calls must not overlap.
+// Poll queries the nodes and updates the result of PersistentDifferences. Calls must not overlap.
 func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 	all, known := m.survey(ctx, m.known)
 	since := map[string]time.Time{}

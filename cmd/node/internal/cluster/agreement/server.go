@@ -12,9 +12,9 @@ type Server struct {
 	ID        string   `json:"id"`
 	Host      uint64   `json:"host"`
 	AllHosts  uint64   `json:"all_hosts"`           // hash of the host and failover_hosts, independent of their order
-	Former    []uint64 `json:"former,omitempty"`    // hosts that reloads have replaced
-	Endpoints []uint64 `json:"endpoints,omitempty"` // IP addresses and ports that logins have reached
-	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME values that logins have returned
+	Former    []uint64 `json:"former,omitempty"`    // hashes of the hosts that reloads have replaced
+	Endpoints []uint64 `json:"endpoints,omitempty"` // hashes of the IP addresses and ports that logins have reached
+	Names     []uint64 `json:"names,omitempty"`     // hashes of the @@SERVERNAME values that logins have returned
 }
 
 func serverOf(b configs.EffectiveBucket) Server {

@@ -71,7 +71,7 @@ type Result struct {
 // Calls sends calls to the fleet's processes, and handles incoming calls.
 type Calls struct {
 	self    limits.Process
-	trusted bool // only nodes of this fleet can connect to the peer port
+	trusted bool // only nodes of this fleet can send requests to the peer port
 	callees func(context.Context) []Result
 	links   func() *gossip.Links // nil before the node has joined
 	sibling func() *sibling      // nil except during an upgrade
@@ -265,8 +265,8 @@ func (c *Calls) serveTrustedCall(ctx context.Context, from string, request []byt
 	return append([]byte{replyOK}, reply...)
 }
 
-// trustsPeers reports whether only fleet members can connect to the peer port. Calls require that, because
-// they expose statements and close connections.
+// trustsPeers reports whether only fleet members can send requests to the peer port. Calls require
+// that, because they expose statements and close connections.
 func trustsPeers(c configs.Gossip) bool {
 	return c.SecretKey != "" || net.ParseIP(c.BindAddr).IsLoopback()
 }

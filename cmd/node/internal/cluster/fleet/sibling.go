@@ -180,7 +180,7 @@ const reclaimPoll = 10 * time.Millisecond
 // reclaim removes all other sessions from the in-memory ledger. If that ledger was the sibling's, it is
 // rebuilt like a Redis that has lost its data: it grants nothing until those sessions are removed.
 func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
-	f.redeclareLimits() // makes the keeper call the ledger, and so notice that it is empty
+	f.redeclareLimits() // makes the keeper call the ledger, and so notice if it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
 		if err != nil || list.Status != limits.OK {

@@ -206,7 +206,7 @@ func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 // working network.
 const socketCloseDelay = time.Second
 
-// reportDeath reports a dead process to the ledger, once all slots that it lent to other nodes have expired.
+// reportDeath reports a dead process to the ledger, once all its loans of slots to other nodes have expired.
 // It retries until it succeeds or ctx ends.
 func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.Duration, log *slog.Logger) error {
 	now := monotonic()

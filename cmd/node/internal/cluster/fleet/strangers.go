@@ -46,7 +46,8 @@ func (s *nonMemberDetector) detect(ledger []limits.Session, known map[limits.Pro
 	return names
 }
 
-// nonMembersProblem describes the strangers for /health, or returns "".
+// nonMembersProblem describes, for /health, the processes that use the ledger but are not gossip
+// members. It returns "" if there are none.
 func (f *Fleet) nonMembersProblem() string {
 	g := f.gossip.Load()
 	if g == nil {

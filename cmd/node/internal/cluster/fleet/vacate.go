@@ -55,7 +55,7 @@ type vacateRequests struct {
 	mu           sync.Mutex
 	local        vacateGossip
 	last         uint64
-	acknowledged []limits.Process // keys of here.Done, oldest first
+	acknowledged []limits.Process // keys of local.Done, oldest first
 	others       map[limits.Process]vacateGossip
 	changed      chan struct{} // closed and replaced whenever another node's gossip value changes
 }

@@ -67,7 +67,7 @@ const (
 
 var errUnresponsivePeers = errors.New("waiting for other nodes, because Redis may have lost data")
 
-// Attach connects Pauses to its node. Doubt may be called before Attach. A standalone node reads
+// Attach connects Pauses to its node. Invalidate may be called before Attach. A standalone node reads
 // its pauses now; a fleet member reads them in Run.
 func (p *Pauses) Attach(o Options) error {
 	p.mu.Lock()
@@ -96,7 +96,7 @@ func (p *Pauses) Attach(o Options) error {
 }
 
 // Invalidate marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
-// fleet. The node may have missed a pause, so no request runs until it has joined and read the pauses again.
+// fleet. The node may have missed a pause, so no request runs until it has joined and then read the pauses.
 func (p *Pauses) Invalidate() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -95,7 +95,7 @@ type Status struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// List returns the pauses that are in force, oldest first, and then up to Max quarantined tenants.
+// List returns the pauses that are in force, oldest first, and then up to MaxPauses quarantined tenants.
 func (p *Pauses) List() (all []Status) {
 	held := p.quarantinedTenants()
 	for _, e := range p.snapshot().pauses {

@@ -76,7 +76,7 @@ func (n *testNode) routeTo(bucket string) *testNode {
 }
 
 func (n *testNode) polled() *testNode {
-	_ = n.poll(n.world.t.Context()) // Unready reports the error
+	_ = n.poll(n.world.t.Context()) // NotReadyReason reports the error
 	return n
 }
 
