@@ -48,8 +48,8 @@ func (r *Router) describeStranded(counts func(Login) bool) (description string, 
 	return fmt.Sprintf("routes switch off routing by buckets[].databases, so logins to %s %s unless a route matches them: %s", list, fate, combineFix), total > 0
 }
 
-// CheckReload returns an [*Error] if a reload to c would stop logins from reaching the
-// bucket that lists their database, although the old router sends them there.
+// CheckReload returns an [*Error] if a reload to c would implicitly switch off the buckets' database
+// lists, and so strand databases that the old router routes by those lists.
 func (c *Config) CheckReload(old *Router) error {
 	if !c.ignoresListsByDefault() {
 		return nil

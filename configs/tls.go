@@ -7,7 +7,7 @@ type TLSMode string
 
 // The client-side TLS modes. MS-TDS 2.2.6.5 names the PRELOGIN responses.
 const (
-	TLSOff      TLSMode = "off"      // PRELOGIN responds with NOT_SUP; TDS 8.0 is refused too
+	TLSOff      TLSMode = "off"      // the PRELOGIN response is NOT_SUP; TDS 8.0 is refused too
 	TLSOptional TLSMode = "optional" // encrypts the login, and the rest if the client requests it
 	TLSOn       TLSMode = "on"       // encrypts if the client supports TLS; otherwise unencrypted
 	TLSRequired TLSMode = "required" // a client without TLS is refused

@@ -85,8 +85,8 @@ func (w *logAdapter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// levelOf lowers memberlist's log levels. It logs an error for any packet that could
-// not be sent or read, which the protocol tolerates.
+// levelOf lowers memberlist's log levels. memberlist logs an error for any packet that could not be
+// sent or read, which the protocol tolerates.
 func levelOf(name string) slog.Level {
 	switch name {
 	case "ERR", "ERROR":

@@ -112,9 +112,8 @@ func (q *queue) has(id, key string) bool {
 // maxSkip limits how many oversized values are skipped while filling a packet.
 const maxSkip = 32
 
-// take returns a message of at most limit bytes, or nil if no queued value fits. Each
-// value in it moves up one tier, and is removed once it reaches the given number of
-// transmits.
+// take returns a message of at most limit bytes, or nil if no queued value fits. Each value in it
+// moves up one tier, and is removed once it has been sent the given number of times.
 func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()

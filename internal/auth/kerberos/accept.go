@@ -162,8 +162,8 @@ func foreignTicket(k *Keytab, t messages.Ticket) error {
 	return e
 }
 
-// encryptedOnly returns t without its decrypted part, because gokrb5 would otherwise read that field from the
-// wire and write it back.
+// encryptedOnly returns t without its decrypted part. gokrb5 treats that field as part of the wire
+// format: it accepts it from a peer, and would send it in the clear.
 func encryptedOnly(t messages.Ticket) messages.Ticket {
 	t.DecryptedEncPart = messages.EncTicketPart{}
 	t.EncPart.Cipher = bytes.Clone(t.EncPart.Cipher) // the copy lets the rest of the token be freed

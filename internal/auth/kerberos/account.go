@@ -83,8 +83,8 @@ func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
 // SPN returns the service principal name of the SQL Server instance at a host and port.
 func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
 
-// currentPeriod returns the user's current KDC approval period, or of the account itself if
-// user is nil.
+// currentPeriod returns the current KDC approval period of the user, or of the account itself if user
+// is nil.
 func (a *Account) currentPeriod(user *Client) *approvalPeriod {
 	s, now := a.settings.Load(), time.Now()
 	identity := s.Keytab.Principal()

@@ -210,8 +210,8 @@ func (c *Client) Request(runs bool) {
 // Answered records the cost of a request whose response has ended.
 func (c *Client) Answered(cost Cost) { c.update(func() { c.period.overhead.count(cost) }) }
 
-// Set records whether the client needs a connection, and the causes that apply now. It keeps
-// the slice. A cause is counted once for as long as it lasts.
+// Set records whether the client would need a connection in transaction pooling, and the causes that
+// apply now. It keeps the slice. A cause is counted once for as long as it lasts.
 func (c *Client) Set(need Need, causes []Cause) { c.update(func() { c.set(need, causes) }) }
 
 func (c *Client) set(need Need, causes []Cause) {

@@ -29,8 +29,8 @@ type catalog struct {
 	changedAt    atomic.Uint64         // the last change event that affects the catalog
 	checkedEvent atomic.Uint64         // number of the last change event that a successful check covers
 	expired      atomic.Bool           // periodic change checks had stopped, and none was attempted since
-	// overdue means that a check is late. Unless expired is also set, requests
-	// that cannot wait still use the entries.
+	// overdue means that requests should wait for a new check. Unless expired is also set, requests that
+	// cannot wait still use the entries.
 	overdue         atomic.Bool
 	searchDue       atomic.Bool // the code changed after the last successful search (search.go) began
 	expectsDatabase atomic.Bool // a database that the code uses is unavailable, but may return soon

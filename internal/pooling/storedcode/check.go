@@ -71,9 +71,9 @@ func (d *database) outdatedCopy() *database {
 // errUnavailable means that a database cannot be opened. That may be temporary.
 var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
 
-// check queries the state of a database. If nothing has changed, it returns the old state itself,
-// which the caller may pass as nil. If likelyChanged is true, it reads the object names at once,
-// instead of first comparing only the stamp (fingerprint of the code).
+// check queries the state of a database. If nothing has changed, it returns the same pointer, old.
+// Pass nil for the first check. If likelyChanged is true, it reads the object names at once, instead
+// of first comparing only the stamp (fingerprint of the code).
 func check(ask queryFunc, name string, old *database, likelyChanged bool) (*database, error) {
 	withNames := old == nil || likelyChanged || old.status != readable || !old.hasReliableStamp()
 	d, err := readStamp(ask, name, withNames)

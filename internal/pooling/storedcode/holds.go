@@ -29,7 +29,7 @@ type holder struct {
 	view        *View
 	calls       []Call
 	databases   []string // the databases that contain the called code
-	unread      bool     // some called code is not analyzed yet; false if it is all unreadable, perhaps permanently
+	unread      bool     // counts as an unread-code pin; false if all called code is unreadable, perhaps permanently
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
 	wake        func()          // wakes the client; nil until its request has run

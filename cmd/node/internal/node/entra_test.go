@@ -466,7 +466,7 @@ func TestMARSBranchHasTheIdentity(t *testing.T) {
 	wantWholeResult(t, first)
 }
 
-// greetEncrypted sends a PRELOGIN that requests MARS and TLS.
+// greetEncrypted sends a PRELOGIN that requests MARS and TLS, and completes the TLS handshake.
 func greetEncrypted(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	t.Helper()
 	c, ask := n.Dial(t), tds.PreLogin{Encryption: tds.EncryptOn, MARS: 1}

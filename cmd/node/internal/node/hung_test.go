@@ -65,8 +65,8 @@ func (r replicas) withinLimit(t *testing.T) {
 	}
 }
 
-// fillPool opens all of the pool's connections to one server concurrently, and returns idle clients that
-// hold no connection.
+// fillPool opens all of the pool's connections to one server by overlapping transactions, and returns
+// idle clients that hold no connection.
 func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Conn) {
 	t.Helper()
 	for range hungLimit {

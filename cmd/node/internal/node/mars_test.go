@@ -41,7 +41,7 @@ func loginWithMARS(t *testing.T, n *nodetest.Node, database string) (open func()
 	return recoverWithMARS(t, n, database, nil)
 }
 
-// recoverWithMARS is like multiplexed, but for a client with session recovery.
+// recoverWithMARS is like loginWithMARS, but for a client with session recovery.
 func recoverWithMARS(t *testing.T, n *nodetest.Node, database string, session *tdstest.Recovery) (open func() *tdstest.Client) {
 	t.Helper()
 	c, answer := preloginWithMARS(t, n)

@@ -80,8 +80,8 @@ func TestOutdatedMappingHoldsAMovedTenant(t *testing.T) {
 	})
 }
 
-// A process that resumes after a freeze still has pending requests and open connections, until it
-// notices that its slots have expired. It must not run those requests.
+// A process that resumes after a freeze has pending requests and open connections, and has not yet
+// noticed that its slots have expired. It must not run those requests.
 func TestNodeWhoseRightHasLapsedRunsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {

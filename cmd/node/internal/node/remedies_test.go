@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// problem is a test case for one reason to keep a connection, such as a pin. It has one attempt that
-// causes the problem, and one for each remedy.
+// problem is a test case for one reason that has remedies, such as a pin reason. It has one attempt
+// that causes the problem, and one for each remedy.
 type problem struct {
 	reason string
 	schema []string

@@ -46,7 +46,7 @@ func TestReserveResolvesAPoolDeadlock(t *testing.T) {
 }
 
 // A new pin must not take the last connection, even if the client still has it from its previous
-// request, because it has not been returned to the pool yet, or because of an identity hold.
+// request (not yet returned to the pool, or in an identity hold).
 func TestPinLeavesTheLastConnection(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{"SELECT 1", "INSERT t (a) VALUES (1)"} {

@@ -51,8 +51,8 @@ func (r *clientAdmission) recordAcceptError(now time.Time) (log bool, more int) 
 	return true, more
 }
 
-// openBackendCount is how many connections to servers are open. It takes no lock, so that a reload does not
-// delay new clients.
+// openBackendCount returns how many connections to servers are open. It takes no lock, so that a
+// reload does not delay new clients.
 func (n *Node) openBackendCount() (open int) {
 	for _, g := range *n.gauges.Load() {
 		open += int(g.Open.Load())

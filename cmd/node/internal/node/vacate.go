@@ -42,7 +42,7 @@ func vacateFleet(n *Node, id string, v fleet.Vacancy) {
 // everyServer is the address that stands for all buckets.
 const everyServer = "*"
 
-// vacateLocally is Vacate for this node alone. Several buckets may lead to one server.
+// vacateLocally is like Vacate, but for this node alone. Several buckets may lead to one server.
 func (n *Node) vacateLocally(v fleet.Vacancy) {
 	address := cmp.Or(v.Address, v.LoginAt)
 	var all sync.WaitGroup

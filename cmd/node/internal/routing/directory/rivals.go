@@ -15,9 +15,9 @@ var altNameSuffixes = map[configs.DirectoryKey][]string{
 	configs.DirectoryByServerName: {"servername", "host", "hostname"},
 }
 
-// A altNameColumn is a second candidate for the name column, such as CatalogName when the chosen column has
-// a generic title such as TenantName. The source is ambiguous unless the rival's values equal the
-// names, or contain duplicates and so cannot identify a tenant.
+// An altNameColumn is a second candidate for the name column, such as CatalogName when the chosen
+// column has a generic title such as TenantName. The source is ambiguous unless this column's values
+// equal the names, or contain duplicates and so cannot identify a tenant.
 type altNameColumn struct {
 	column        int
 	title, chosen string
@@ -39,7 +39,7 @@ func findAltNameColumns(header []string, at columns, key configs.DirectoryKey) (
 	return found
 }
 
-// recordValue records the rival column's value in the row of a name.
+// recordValue records this column's value in the row of a name.
 func (r *altNameColumn) recordValue(name, value string) {
 	if r.names == nil || value == "" || value == null {
 		return

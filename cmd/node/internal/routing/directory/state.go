@@ -73,8 +73,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	return nil, err
 }
 
-// accept makes m the last good mapping, unless it removes too many names. It retains the
-// missing names from the previous mapping, which may be nil.
+// accept makes m the last good mapping, unless it removes too many names. Names of the previous
+// mapping (which may be nil) that m lacks can keep their bucket; see KeepMissing.
 func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	s.noPreviousMapping = previous == nil
 	changes := Changes{Added: m.Len()}

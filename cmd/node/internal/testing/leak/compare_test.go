@@ -16,7 +16,7 @@ import (
 // transaction descriptors, handles, generated names and session recovery data.
 type maskedResponse struct {
 	b                []byte
-	spans            [][2]int // the blanked byte ranges
+	spans            [][2]int // the masked byte ranges
 	handle           bool
 	tds71            bool // TDS 7.1, which does not number output parameters; the first one is the handle
 	sawOutputParam   bool // an output parameter of this call has already been seen
@@ -28,7 +28,7 @@ func maskResponse(payload []byte, v tds.Version, handle bool) maskedResponse {
 	x := maskedResponse{b: bytes.Clone(payload), handle: handle, tds71: !v.AtLeast(tds.V72)}
 	w := tds.Walker{Handler: &x}
 	w.Reset(v)
-	_ = w.Walk(x.b) // a truncated response is blanked up to its end
+	_ = w.Walk(x.b) // a truncated response is masked up to its end
 	x.b = slices.Delete(x.b, x.sessionStateSpan[0], x.sessionStateSpan[1])
 	return x
 }
@@ -37,7 +37,7 @@ func maskResponse(payload []byte, v tds.Version, handle bool) maskedResponse {
 func (x *maskedResponse) Token(t tds.Token, body []byte, at int) error {
 	switch {
 	case at < 0:
-	case t == tds.TokenSessionState: // precedes the last token, so nothing after it is blanked
+	case t == tds.TokenSessionState: // precedes the last token, so nothing after it is masked
 		x.sessionStateSpan = [2]int{at - 5, at + len(body)}
 	case t == tds.TokenEnvChange && len(body) > 2 && isTransactionChange(tds.EnvType(body[0])):
 		for i := 1; i < len(body); i += 1 + int(body[i]) {

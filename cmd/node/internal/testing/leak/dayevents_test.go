@@ -217,7 +217,7 @@ func (d *day) workPinned(connections int) {
 	d.workers = len(d.clients)
 }
 
-// denyDefinitions revokes VIEW DEFINITION from a login for a while.
+// denyDefinitions denies VIEW DEFINITION to a login for a while.
 func (d *day) denyDefinitions() {
 	via, shop, login := d.route(), pickRandom(d.r, shops...), "app"
 	if d.executeOnly || d.bucketLogin && d.r.IntN(2) == 0 {

@@ -44,7 +44,7 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 	}
 	x.bucket = b
 	f := nodetest.NewFleet(t, x.backends)
-	f.Hold, f.Loan, f.Key = time.Minute, 20*time.Second, recoveryKey // long timeouts, for busy machines
+	f.Hold, f.Loan, f.Key = time.Minute, 20*time.Second, recoveryKey // long timeouts, so that a busy machine does not disconnect clients
 	for _, name := range nodetest.Names(2) {
 		a := &place{name: name}
 		a.start(f, x)
