@@ -24,8 +24,9 @@ const maxNeed = 1 << 24
 func (n *Node) claim(b *bucketState) int { return max(n.requestClaim(b), n.keyClaim(b)) }
 
 // keyClaim returns the slots that the node claims to keep a connection for each pool key.
-// Requests on any node come first, and the nodes divide the other slots max-min fairly.
-// Another node's need is only a sample, so twice that amount is reserved for that node.
+// Requests on any node come first, and the nodes divide the other slots max-min fairly. Another
+// node's need is only a sample, so that node is assumed to want twice its need, plus a slot for
+// each of its keys.
 func (n *Node) keyClaim(b *bucketState) int {
 	if b.use.Keys <= 1 { // with one pool key, no connection is closed to make room for another
 		return 0

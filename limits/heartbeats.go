@@ -26,9 +26,9 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// updateExpiry recomputes b.until. It takes the send time of the latest heartbeat
-// acknowledged by a quorum of the witnesses in b.pins, and adds the slot timeout minus a
-// margin for clock drift.
+// updateExpiry recomputes b.until. It takes the last heartbeat that each witness in b.pins has
+// acknowledged, and finds the latest send time that a quorum has reached. It then adds the slot
+// timeout, minus a margin for clock drift.
 func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0
 	q := p.Quorum()

@@ -72,9 +72,8 @@ func findMutants(t *testing.T) {
 	}
 }
 
-// TestOneSwitch checks that each rule is enforced in exactly one function, and that
-// this function enforces no other rule. Otherwise a mutation test would disable
-// only part of a rule.
+// TestOneSwitch checks that each rule is enforced in exactly one function, because a mutation
+// test might otherwise disable only part of it. That function must enforce no other rule.
 func TestOneSwitch(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {

@@ -38,7 +38,7 @@ type Node struct {
 
 	buckets       map[string]*bucketState
 	names         []string // the keys of buckets, sorted
-	rotationStart int      // index in names of the first unchanged bucket in the next periodic Sync
+	rotationStart int      // index in names where the next periodic Sync resumes its round-robin of buckets
 	lending       *lending
 
 	peers    []Process

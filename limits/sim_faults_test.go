@@ -206,8 +206,8 @@ func (w *world) rollBackStore() {
 	}
 }
 
-// allDetectRollback reports whether every process with a session in the old ledger
-// would detect a rollback to that ledger in its next Sync.
+// allDetectRollback reports whether a rollback to the old ledger would be revealed by the next
+// Sync of every process with a session in it.
 func (w *world) allDetectRollback(old *Ledger) bool {
 	for _, h := range w.hosts {
 		if h.proc == nil || !h.proc.alive {

@@ -117,7 +117,7 @@ type simSetup struct {
 	hosts, buckets, limit int // numbers of hosts and buckets, and the limit of each bucket
 	witnesses             int
 	pace                  time.Duration // maximum time between two faults
-	kinds                 []int         // the kinds of faults to inject (see chaos); empty means all
+	kinds                 []int         // the kinds of faults to inject (see injectFaults); empty means all
 	p                     Params
 }
 

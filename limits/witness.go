@@ -27,7 +27,7 @@ type promise struct {
 	Promise
 }
 
-// NewWitness returns a witness that starts at now. boot must be unique to this start.
+// NewWitness returns a witness that starts at the given time. boot must be unique to this start.
 func NewWitness(name, boot string, p Params, now time.Duration) *Witness {
 	return &Witness{
 		name: name, boot: boot, startedAt: now, p: p, config: p.Fingerprint(),
@@ -107,8 +107,8 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 	w.dead[s] = now
 }
 
-// report returns all promises that are still valid. If the witness has run for longer
-// than a promise lasts, it also marks the missing sessions without a promise as dead.
+// report returns all promises that are still valid. If the witness has run for longer than
+// Params.recoveryWait, it also marks the missing sessions without a promise as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
 	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.disabledRules)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {

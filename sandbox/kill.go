@@ -12,7 +12,7 @@ import (
 // parseKill reads a batch that is one KILL statement. The engine does not know
 // the sessions, so the server runs it.
 func parseKill(text string) (spid int, ok bool) {
-	const longest = 40 // maximum length of a KILL batch, in bytes
+	const longest = 40 // maximum length of the text after KILL, in bytes
 	rest, ok := cutWord(text, "kill")
 	if !ok || len(rest) > longest {
 		return 0, false

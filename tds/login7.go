@@ -184,8 +184,8 @@ func DecodeLogin7(b []byte) (Login7, error) {
 			if l.Features, n, err = decodeFeatures(b[off:]); err != nil {
 				return l, fmt.Errorf("login7: %w", err)
 			}
-			// Reject overlapping SSPI and FeatureExt data: both are copied, and each could span
-			// the whole message.
+			// Reject SSPI and FeatureExt data that together exceed the message: both are copied, and each
+			// could span the whole message.
 			if len(l.SSPI)+n > len(b)-login7Fixed71 {
 				return l, errors.New("login7: SSPI and FeatureExt overlap")
 			}

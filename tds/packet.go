@@ -120,11 +120,10 @@ func (h Header) Append(dst []byte) []byte {
 		byte(h.SPID>>8), byte(h.SPID), h.PacketID, h.Window)
 }
 
-// AppendMessage appends payload as one message of packets of at most packetSize bytes,
-// the last one marked EOM. The status bits are set on every packet; EOM is added to the
-// last. Every packet but the last is exactly packetSize long, as TDS 7.3 and later
-// demand of clients (MS-TDS 2.2.3.1.4). packetSize is clamped to the range that a
-// header allows.
+// AppendMessage appends payload as one message of packets of at most packetSize bytes. The status
+// bits are set on every packet; EOM is added to the last. Every packet but the last is exactly
+// packetSize long, as TDS 7.3 and later demand of clients (MS-TDS 2.2.3.1.4). packetSize is
+// clamped to the range that a header allows.
 func AppendMessage(dst []byte, typ PacketType, status Status, spid uint16, packetSize int, payload []byte) []byte {
 	room := min(max(packetSize, HeaderSize+1), MaxPacketSize) - HeaderSize
 	dst = slices.Grow(dst, len(payload)+HeaderSize*max((len(payload)+room-1)/room, 1))

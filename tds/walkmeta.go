@@ -89,8 +89,8 @@ func (c *cursor) skipKey() {
 	}
 }
 
-// skipCryptoMetadata skips a CryptoMetaData structure, except for its leading ordinal,
-// which is absent in a RETURNVALUE.
+// skipCryptoMetadata skips a CryptoMetaData structure, starting after its leading ordinal. A
+// RETURNVALUE has no such ordinal.
 func (c *cursor) skipCryptoMetadata(v Version) {
 	c.userType(v)
 	_, _ = c.typeInfo(false) // type of the plaintext value; any error stays in c

@@ -128,7 +128,7 @@ type querySpec struct {
 	from     []tableRef
 	where    expr
 	group    []expr
-	absent   []expr      // expressions that only other grouping sets group by, and that are NULL in this set
+	absent   []expr      // non-nil in a grouping set: expressions that only other sets group by, and are NULL here
 	sets     groupClause // used instead of the group field if there are several grouping sets
 	having   expr
 }

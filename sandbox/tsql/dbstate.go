@@ -105,7 +105,7 @@ func (r *runner) renameDatabase(d *database, name string) error {
 	return nil
 }
 
-// replaceDB replaces a database with a new one that gets the same ID. It fails if
+// replaceDB replaces a database with a new one that gets the same ID and position. It fails if
 // another session has dropped the old database or taken the new name.
 func (c *catalog) replaceDB(old, next *database) bool {
 	c.mu.Lock()

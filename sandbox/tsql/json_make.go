@@ -39,7 +39,7 @@ func (p *parser) jsonConstructor() (expr, error) {
 		}
 		f.args = append(f.args, value)
 	}
-	f.distinct = absent // in these functions, the distinct field stores ABSENT ON NULL
+	f.distinct = absent // the field stores ABSENT ON NULL here, because no function needs both flags
 	return f, p.expectOp(")")
 }
 

@@ -155,7 +155,7 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	if err != nil {
 		return err
 	}
-	within := s.tran.begun // true in a transaction, or in a function that a statement has called
+	within := s.tran.begun // an earlier statement, or the one that called this function, began SQLite's transaction
 	if err := s.beginStore(ctx, shared); err != nil {
 		return err
 	}

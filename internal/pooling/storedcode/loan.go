@@ -9,16 +9,16 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// loanAfter is how long a worker waits for a pooled connection before a pinned client may run the
-// query for it.
+// loanAfter is how long a worker waits for a pooled connection before a client with an
+// unread-code pin may run the query for it.
 const loanAfter = 500 * time.Millisecond
 
-// errStarved ends a worker's wait for a connection, so that the worker moves on to a query that a pinned
-// client can run for it.
+// errStarved ends a worker's wait for a connection, so that the worker moves on to a query that a
+// client with an unread-code pin can run for it.
 var errStarved = errors.New("all connections are in use")
 
-// Loan is a catalog query for which a worker has no connection. A client that is pinned until code
-// is read (a holder) can run the query in its own session, if it has the same login.
+// Loan is a catalog query for which a worker has no connection. A client with an unread-code pin
+// (a holder) can run the query in its own session, if it has the same login.
 type Loan struct {
 	Kind    roundtrip.Kind
 	Query   string // the query text, to be passed to Batch
@@ -50,8 +50,8 @@ func (l *Loan) runnableBy(h *holder) bool {
 	return l.awaitedBy(h) && l.view != nil && l.view.place.User == h.view.place.User && l.view.place.Home == h.view.place.Home
 }
 
-// post offers a worker's query to the pinned clients, and reports whether any of them
-// could run it.
+// post offers a worker's query to the clients with an unread-code pin, and reports whether any of
+// them could run it.
 func (h *holders) post(l *Loan) (fits bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,7 +73,7 @@ func (h *holders) withdraw(l *Loan) bool {
 	return h.take(func(o *Loan) bool { return o == l }) != nil
 }
 
-// take removes the first loan that matches, and ends its worker's wait. mu is held.
+// take removes the first loan that matches, and ends its worker's wait. The caller holds h.mu.
 func (h *holders) take(matches func(*Loan) bool) *Loan {
 	i := slices.IndexFunc(h.loans, matches)
 	if i < 0 {

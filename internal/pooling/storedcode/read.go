@@ -32,7 +32,7 @@ type node struct {
 	provisional   bool              // see entry.provisional
 	cached        bool              // the summary (module) came from the catalog's cache
 	fetched       bool
-	failed        bool      // a query for the node has failed
+	failed        bool      // a query for the node has failed, or a prefetch did not find it
 	needsOwnQuery bool      // fetch this node in a separate query, not in a batch
 	optional      bool      // only prefetched; dropped if the first query does not find it
 	exists        bool      // a query has found a definition for this node

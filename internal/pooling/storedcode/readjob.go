@@ -155,9 +155,10 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	return d, nil
 }
 
-// refresh checks whether any of the catalog's code has changed, and drops the entries if so. Entries of
-// databases that are offline or missing are kept, because their code may return at any moment. After a
-// failure the catalog keeps its contents. The needed flag means that a lookup follows.
+// refresh checks whether any of the catalog's code has changed, and drops the entries if so.
+// Entries of databases that are offline or missing are kept, because their code may return at any
+// moment, unless it is the catalog's own database that no longer exists. After a failure the
+// catalog keeps its contents. The needed flag means that a lookup follows.
 func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()

@@ -84,8 +84,8 @@ func (k *Client) Vacate() {
 	r.notify()
 }
 
-// maxYields bounds how often a request yields its connection to lookups that no pinned client
-// waits for.
+// maxYields bounds how often a request yields its connection to lookups that no client with an
+// unread-code pin waits for.
 const maxYields = 3
 
 // AwaitRoom waits until the client may keep its connection (see Occupy), or stop is signaled. It

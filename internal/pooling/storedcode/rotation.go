@@ -17,8 +17,8 @@ const (
 	// firstUseGrace is the time allowed for the request that triggered a catalog's first
 	// check to finish; see discountFirstUse.
 	firstUseGrace = 500 * time.Millisecond
-	// checkPauseFactor sets the minimum interval after a check, as a multiple of the check's duration. The
-	// interval is capped at targetDelay.
+	// checkPauseFactor sets the minimum interval from the start of a check to the next one, as a
+	// multiple of the check's duration. The interval is capped at targetDelay.
 	checkPauseFactor = 20
 	// schemaIntervalFactor is the factor by which default schemas are checked less often than catalogs.
 	schemaIntervalFactor = 60

@@ -11,9 +11,9 @@ import (
 type Login interface {
 	// User returns the login's name.
 	User() string
-	// Connect returns a connection. A client's login ignores the database argument. The
-	// bucket's login logs in to that database, or to its default database if the argument is
-	// "". If the server rejects the login, the error wraps ErrCredentials or ErrDatabase.
+	// Connect returns a connection. A client's login ignores the database argument. The bucket's
+	// login logs in to that database, or to its default database if the argument is "". If the server
+	// rejects the bucket's login, the error wraps ErrCredentials or ErrDatabase.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
@@ -130,8 +130,8 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 	return w.conn.Query(ctx, query.text)
 }
 
-// connectOrBorrow waits for a connection. If a pinned client takes over the query (the loan)
-// first, it sets w.starved and waits for the loan's result.
+// connectOrBorrow waits for a connection. If a client with an unread-code pin takes over the
+// query (the loan) first, it sets w.starved and waits for the loan's result.
 func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
 	ctx, loan.cancelWait = context.WithTimeout(ctx, queryTimeout)
 	loan.done = make(chan struct{})

@@ -39,7 +39,8 @@ func bulkTable(ctx context.Context, e endpoint, f func(c *sql.Conn, table string
 	})
 }
 
-// copyRows bulk-loads n rows with consecutive keys; every third row contains NULLs.
+// copyRows bulk-loads n rows with consecutive keys, starting at the given one; every third row
+// contains NULLs.
 func copyRows(ctx context.Context, tx *sql.Tx, table string, first, n int) (int64, error) {
 	stmt, err := tx.PrepareContext(ctx, mssql.CopyIn(table, mssql.BulkOptions{}, "id", "s", "f", "b", "d", "t", "l"))
 	if err != nil {
