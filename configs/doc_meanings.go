@@ -38,7 +38,7 @@ var meanings = map[string]string{
 	"proxy.keep_port_open": "Set it only if the load balancer checks `/health/ready` rather than the TCP port.",
 	"tls.strict":           "Has no effect with `tls.mode: off`.",
 
-	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted. `verify-full`: the certificate and host name are also validated. `strict`: like `verify-full`, over TDS 8.0.",
+	"backend_tls.mode":                   "`off`: nothing is encrypted, not even passwords. `login`: only the login is encrypted. `required`: all traffic is encrypted, but the certificate is not validated. `verify-full`: the certificate and host name are validated. `strict`: like `verify-full`, over TDS 8.0.",
 	"backend_tls.min_version":            "Unpatched old servers may need the insecure 1.0. Version 1.3 requires `mode: strict`.",
 	"backend_tls.allow_sha1":             "If any bucket allows SHA-1, it is allowed for all TLS connections of the process.",
 	"backend_tls.allow_rsa_key_exchange": "Such connections have no forward secrecy.",
@@ -106,7 +106,7 @@ var meanings = map[string]string{
 
 	"pool.login_rate":             "Further logins wait.",
 	"pool.min_idle":               "They use the bucket's own login.",
-	"pool.match_app_name":         "With `true`, more active names than `max_connections` cause a login for nearly every request. With `false`, SQL Server sees Sluice's name. If unset, [Sluice chooses](pins.md#host-name).",
+	"pool.match_app_name":         "With `true`, SQL Server always sees the client's name, but more active names than `max_connections` cause a login for nearly every request. With `false`, SQL Server sees Sluice's name. If unset, [Sluice chooses](pins.md#host-name).",
 	"pool.match_host_name":        "With `false`, SQL Server sees the node's name. If unset, [Sluice chooses](pins.md#host-name).",
 	"pool.share_databases":        "See [A database per tenant](../pooling.md#a-database-per-tenant).",
 	"pool.enclaves":               "This applies only if the server supports enclaves. Microsoft.Data.SqlClient always announces them, so set `false` if no application uses them.",
