@@ -253,11 +253,8 @@ func intOp(op string, a, b int64, t typ) (Value, error) {
 	if !ok {
 		return nil, errOverflow(t)
 	}
-	return checkIntRange(n, tBigInt, overflowType(t))
+	return checkIntRange(n, tBigInt, t)
 }
-
-// overflowType returns the type that checkIntRange checks the result of integer arithmetic against.
-func overflowType(t typ) typ { return t }
 
 func moneyOp(op string, a, b Money, t typ) (Value, error) {
 	x, y := Decimal{itoa(int64(a)), 4}, Decimal{itoa(int64(b)), 4}

@@ -11,11 +11,11 @@ import (
 // greatest length that its ID has had, and counts an unrecoverable value twice if it grows. So the
 // values of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
 const (
-	unrecoverableID = 0xD0 // ID of the state that says whether the session is recoverable; its value is the last SeqNo
-	partID          = 0xD1 // ID of the first part of the sealed session
-	maxParts        = 16   // maximum number of parts
-	partLen         = 128  // bytes in each part
-	headLen         = 2    // bytes at the start of the first part that hold the total length
+	recoverabilityID = 0xD0 // ID of the state that says whether the session is recoverable; its value is the last SeqNo
+	partID           = 0xD1 // ID of the first part of the sealed session
+	maxParts         = 16   // maximum number of parts
+	partLen          = 128  // bytes in each part
+	headLen          = 2    // bytes at the start of the first part that hold the total length
 )
 
 // ErrTooLong means that a session is too large for the client to carry.
@@ -65,12 +65,12 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 // Tie returns the state value that marks whether the session can be recovered on another node.
 // Sequence numbers continue across nodes, because drivers ignore older values.
 func Tie(seq uint32) tds.SessionStateValue {
-	return tds.SessionStateValue{ID: unrecoverableID, Value: binary.LittleEndian.AppendUint32(nil, seq)}
+	return tds.SessionStateValue{ID: recoverabilityID, Value: binary.LittleEndian.AppendUint32(nil, seq)}
 }
 
 // Sealed reports whether a client's recovery data was made by Seal.
 func Sealed(d tds.RecoveryData) bool {
-	_, ok := d.State(unrecoverableID)
+	_, ok := d.State(recoverabilityID)
 	return ok
 }
 
@@ -79,7 +79,7 @@ const maxSeq = 1 << 30
 
 // LastSeq returns the last SeqNo that the client received.
 func LastSeq(d tds.RecoveryData) uint32 {
-	if v, ok := d.State(unrecoverableID); ok && len(v) == 4 {
+	if v, ok := d.State(recoverabilityID); ok && len(v) == 4 {
 		return binary.LittleEndian.Uint32(v) % maxSeq
 	}
 	return 0

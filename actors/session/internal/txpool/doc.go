@@ -40,7 +40,7 @@
 // and after a COMMIT for the identity hold, in case it reads the identity value.
 //
 // A cancelled request: while a request waits, a second goroutine reads the client
-// (client.Conn.Watch). It passes the attention through Receive to attention (cancel.go) and
+// (client.Conn.Watch). It passes the attention through Receive to handleAttention (cancel.go) and
 // control.interrupt. In step 2 the request leaves the queue, and in step 3 the node cancels its own
 // query. In both cases the node answers the client (ActDropped). In step 4 the attention is
 // forwarded, and the relay reads up to the server's acknowledgement. After that, the node

@@ -145,7 +145,7 @@ func installService(c *cobra.Command, s winservice.Service, installed *winservic
 
 // serviceSources changes to the service's directory, and returns its configuration files.
 func serviceSources(s winservice.Service) (configs.Sources, error) {
-	files := adminclient.Installed(s.Dir)
+	files := adminclient.ConfigFilesIn(s.Dir)
 	if files == nil {
 		return configs.Sources{}, fmt.Errorf("%s does not exist; create it with: sluice init --dir %s", filepath.Join(s.Dir, "buckets.yaml"), shellWord(s.Dir))
 	}

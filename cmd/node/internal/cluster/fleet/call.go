@@ -187,7 +187,7 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 	switch s, l := c.sibling(), c.links(); {
 	case s != nil && to == s.process:
 		err = s.link.Call(ctx, kindCall, request, &reply)
-	case !c.trusted && !c.isNotice(request):
+	case !c.trusted && !c.hasPublicTopic(request):
 		return nil, ErrUntrusted
 	case l == nil:
 		return nil, ErrUnreachable
@@ -247,7 +247,7 @@ func decodeReply(reply []byte) ([]byte, error) {
 
 // serveCall serves the call of another node.
 func (c *Calls) serveCall(ctx context.Context, from string, request []byte) []byte {
-	if !c.trusted && !c.isNotice(request) {
+	if !c.trusted && !c.hasPublicTopic(request) {
 		return []byte{replyUntrusted}
 	}
 	return c.serveTrustedCall(ctx, from, request)

@@ -25,7 +25,7 @@ func (c *Calls) HandlePublic(topic string, h Handler) {
 	c.Handle(topic, h)
 }
 
-func (c *Calls) isNotice(request []byte) bool {
+func (c *Calls) hasPublicTopic(request []byte) bool {
 	topic, _, _ := bytes.Cut(request, []byte{0})
 	_, ok := c.publicTopics.Load(string(topic))
 	return ok

@@ -60,7 +60,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 		}
 		data.WriteByte('\n')
 	}
-	p := csvParser{layout: l, builder: b, rivals: findAltNameColumns(l.header, l.columns, key)}
+	p := csvParser{layout: l, builder: b, altNameColumns: findAltNameColumns(l.header, l.columns, key)}
 	b.m.Columns = l.describe(l.header)
 	if rows := io.MultiReader(strings.NewReader(data.String()), rest); l.spaced != nil {
 		err = p.readSpaced(rows)
@@ -70,7 +70,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 	if err != nil {
 		return nil, err
 	}
-	if err := p.rivals.checkAmbiguity(b.m, key); err != nil {
+	if err := p.altNameColumns.checkAmbiguity(b.m, key); err != nil {
 		return nil, err
 	}
 	if text.partial && p.lastLine == text.count-1 {
@@ -87,10 +87,10 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 type csvParser struct {
 	layout
 	*builder
-	rivals     rivals
-	lastLine   int    // line number of the latest entry
-	lastBucket string // bucket of that entry, as written
-	lastColumn int    // index of the last column in that line
+	altNameColumns altNameColumns
+	lastLine       int    // line number of the latest entry
+	lastBucket     string // bucket of that entry, as written
+	lastColumn     int    // index of the last column in that line
 }
 
 func (p *csvParser) readRows(r *csv.Reader) error {
@@ -139,8 +139,8 @@ func (p *csvParser) addRow(line int, cells []string) error {
 	if bucket == null && !p.isBucket(bucket) {
 		bucket = ""
 	}
-	for i := range p.rivals {
-		if r := &p.rivals[i]; r.column < len(cells) {
+	for i := range p.altNameColumns {
+		if r := &p.altNameColumns[i]; r.column < len(cells) {
 			r.recordValue(name, cells[r.column])
 		}
 	}

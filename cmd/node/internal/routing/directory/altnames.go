@@ -25,9 +25,9 @@ type altNameColumn struct {
 	difference    string            // the first name and value that differ; "" if there are none
 }
 
-type rivals []altNameColumn
+type altNameColumns []altNameColumn
 
-func findAltNameColumns(header []string, at columns, key configs.DirectoryKey) (found rivals) {
+func findAltNameColumns(header []string, at columns, key configs.DirectoryKey) (found altNameColumns) {
 	if len(header) <= 2 || !slices.Contains(genericTitles, plainTitle(header[at.name])) {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (r *altNameColumn) recordValue(name, value string) {
 
 // checkAmbiguity returns an error if the source is ambiguous, and otherwise adds a warning about each
 // alternative name column.
-func (all rivals) checkAmbiguity(m *Mapping, key configs.DirectoryKey) error {
+func (all altNameColumns) checkAmbiguity(m *Mapping, key configs.DirectoryKey) error {
 	for _, r := range all {
 		if r.names != nil && r.difference != "" {
 			return fmt.Errorf("the columns %.70q and %.70q are ambiguous: the %s could be %s; rename the right column to %[3]s", r.chosen, r.title, key, r.difference)
