@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/smp"
 )
@@ -171,6 +172,12 @@ func (c *conn) exec(request []byte) (size int64, err error) {
 		}
 		return size, nil
 	}
+}
+
+// repeat sends a request in a closed loop.
+func (c *conn) repeat(ctx context.Context, limits loop.Config, request []byte) (loop.Result, error) {
+	limits.Clients = 1
+	return loop.Repeat(ctx, limits, func(int) error { _, err := c.exec(request); return err })
 }
 
 // setTimeout sets the connection's deadline to d from now.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,8 +10,9 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // A client process keeps many connections open, and uses them as instructed by lines of JSON. A
@@ -112,75 +114,66 @@ func (c *clients) execute(ctx context.Context, o clientsCommand) clientsResult {
 
 // use sends requests for the command's duration.
 func (c *clients) use(ctx context.Context, o clientsCommand) clientsResult {
-	var (
-		request = echoInstruction{serviceTime: o.Takes}.batch()
-		set     = c.sets[o.Set]
-		over    atomic.Bool
-		wait    sync.WaitGroup
-		mu      sync.Mutex
-		a       clientsResult
-	)
-	timer := time.AfterFunc(o.For, func() { over.Store(true) })
-	defer timer.Stop()
-	ask := func(k *conn) (us float64, ok bool) {
+	request, set := echoInstruction{serviceTime: o.Takes}.batch(), c.sets[o.Set]
+	var mu sync.Mutex
+	var a clientsResult
+	send := func(k *conn) (waitMicros float64, err error) {
 		k.setTimeout(hangTimeout)
 		start := time.Now()
-		if _, err := k.exec(request); err != nil {
+		if _, err = k.exec(request); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
-			if a.Errors++; a.Error == "" {
-				a.Error = err.Error()
-			}
-			return 0, false
+			a.Errors, a.Error = a.Errors+1, cmp.Or(a.Error, err.Error())
 		}
-		return float64(time.Since(start)-o.Takes) / float64(time.Microsecond), true
+		return float64(time.Since(start)-o.Takes) / float64(time.Microsecond), err
 	}
-	for _, k := range set[:o.Active] {
-		wait.Go(func() {
-			var waits []float64
-			for !over.Load() {
-				us, ok := ask(k)
-				if !ok {
-					break
+	record := func(to *[]float64, waits ...float64) {
+		mu.Lock()
+		defer mu.Unlock()
+		*to = append(*to, waits...)
+	}
+	// The last client of the load sends the requests of all occasional clients.
+	count := o.Active
+	if o.Every > 0 && len(set) > o.Active {
+		count++
+	}
+	_, _ = loop.Start(ctx, loop.Config{Clients: count, Duration: o.For}, func(i int, _ time.Time) loop.Client {
+		if i == o.Active {
+			return c.occasional(set[i:], o.Every, func(k *conn) {
+				if wait, err := send(k); err == nil {
+					record(&a.Now, wait)
 				}
-				waits = append(waits, us)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			a.Active = append(a.Active, waits...)
-		})
-	}
-	if rest := set[o.Active:]; o.Every > 0 && len(rest) > 0 {
-		idle := make(chan *conn, len(rest))
-		for i := range rest {
-			idle <- rest[(c.next+i)%len(rest)]
+			})
 		}
-		tick := time.NewTicker(o.Every)
-		defer tick.Stop()
-		for !over.Load() {
-			select {
-			case <-ctx.Done():
-				over.Store(true)
-			case <-tick.C:
-				select {
-				case k := <-idle:
-					c.next++
-					wait.Go(func() {
-						us, ok := ask(k)
-						idle <- k
-						if ok {
-							mu.Lock()
-							defer mu.Unlock()
-							a.Now = append(a.Now, us)
-						}
-					})
-				default: // all occasional clients are still waiting for responses
-				}
+		var waits []float64
+		return loop.Client{Close: func() { record(&a.Active, waits...) }, Do: func(context.Context) error {
+			wait, err := send(set[i])
+			if err == nil {
+				waits = append(waits, wait)
 			}
-		}
-	}
-	wait.Wait()
+			return err
+		}}
+	}).Wait() // send has counted the errors
 	return a
+}
+
+// occasional returns a client that calls send at each interval for the next idle connection,
+// without waiting for the response.
+func (c *clients) occasional(conns []*conn, interval time.Duration, send func(*conn)) loop.Client {
+	idle := make(chan *conn, len(conns))
+	for i := range conns {
+		idle <- conns[(c.next+i)%len(conns)]
+	}
+	ticks := time.Tick(interval)
+	var pending sync.WaitGroup
+	return loop.Client{Wait: func(context.Context) bool { <-ticks; return true }, Close: pending.Wait, Do: func(context.Context) error {
+		if len(idle) > 0 {
+			k := <-idle
+			c.next++
+			pending.Go(func() { send(k); idle <- k })
+		}
+		return nil
+	}}
 }
 
 // clientProcess is the parent's handle for a client process.

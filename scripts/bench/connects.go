@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const (
@@ -40,13 +42,13 @@ func connectsOf(ctx context.Context, r *report, targets []target, s sizes, clien
 		if delay > 0 {
 			address, l = t.slow, t.slowCredentials
 		}
-		n, took, err := closedLoop(s.connectTime, clients, func(int) error {
+		block, err := loop.Repeat(ctx, loop.Config{Clients: clients, Duration: s.connectTime}, func(int) error {
 			return connectOnce(ctx, address, l, t.encrypt)
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		rates[i] = append(rates[i], float64(n)/took.Seconds())
+		rates[i] = append(rates[i], block.Rate())
 		return nil
 	})
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
-	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
@@ -135,18 +135,11 @@ func (l *lab) startManyNodes(ctx context.Context, s manySizes, n int) (*manyNode
 
 // commandAll sends each process its command concurrently.
 func (c *manyNodes) commandAll(f func(i int) clientsCommand) ([]clientsResult, error) {
-	answers, errs := make([]clientsResult, len(c.procs)), make([]error, len(c.procs))
-	var wait sync.WaitGroup
-	for i, p := range c.procs {
-		wait.Go(func() { answers[i], errs[i] = p.sendCommand(f(i)) })
-	}
-	wait.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
-		}
-	}
-	return answers, nil
+	results := make([]clientsResult, len(c.procs))
+	return results, loop.All(c.procs, func(i int, p *clientProcess) (err error) {
+		results[i], err = p.sendCommand(f(i))
+		return err
+	})
 }
 
 // connect opens all connections, and measures the memory of the nodes before and after.
@@ -186,9 +179,7 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	if err := open(targetTransaction, func(int) int { return c.clientsPerNode }, pooled); err != nil {
 		return err
 	}
-	select {
-	case <-time.After(idleFor):
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, idleFor) {
 		return context.Cause(ctx)
 	}
 	after, err := c.settledMemory(ctx)

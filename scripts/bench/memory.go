@@ -2,15 +2,18 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const measureMemory = "memory of an idle session"
@@ -76,9 +79,7 @@ func idleSessions(ctx context.Context, r *report, name string, s subject, count 
 	}
 	// A session is idle once its client has been silent for a while, not in the
 	// moment after its last response.
-	select {
-	case <-time.After(idleFor):
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, idleFor) {
 		return context.Cause(ctx)
 	}
 	after, err := s.settledMemory(ctx)
@@ -102,39 +103,19 @@ const idleFor = 10 * time.Second
 // openSessions opens count sessions, some at a time, and runs a statement on
 // each. It returns those that were opened even if one failed.
 func openSessions(ctx context.Context, s subject, count int) ([]*conn, error) {
-	var (
-		wait   sync.WaitGroup
-		mu     sync.Mutex
-		conns  []*conn
-		failed []error
-		slots  = make(chan struct{}, connectClients)
-	)
-	for range count {
-		slots <- struct{}{}
-		wait.Go(func() {
-			defer func() { <-slots }()
-			c, err := dialAs(ctx, s.address, s.login, s.manner, idleReadSize)
-			if err == nil {
-				_, err = c.exec(selectOne)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if c != nil {
-				conns = append(conns, c)
-			}
-			if err != nil {
-				failed = append(failed, err)
-			}
-		})
-		mu.Lock()
-		stop := len(failed) > 0
-		mu.Unlock()
-		if stop {
-			break
+	opening, stop := context.WithCancel(ctx)
+	defer stop()
+	conns := make([]*conn, count)
+	err := loop.Each(opening, count, connectClients, func(i int) (err error) {
+		if conns[i], err = dialAs(ctx, s.address, s.login, s.manner, idleReadSize); err == nil {
+			_, err = conns[i].exec(selectOne)
 		}
-	}
-	wait.Wait()
-	return conns, errors.Join(failed...)
+		if err != nil {
+			stop()
+		}
+		return err
+	})
+	return slices.DeleteFunc(conns, func(c *conn) bool { return c == nil }), cmp.Or(err, ctx.Err())
 }
 
 // settledMemory collects garbage until two readings agree, at most ten times. Stacks and sync.Pools

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const (
@@ -142,7 +144,7 @@ func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing
 			}
 			*conns = append(*conns, c)
 		}
-		return &series{pid: t.pid, run: tdsLoop((*conns)[first:], w.ways)}, nil
+		return &series{pid: t.pid, run: tdsLoop(ctx, (*conns)[first:], w.ways)}, nil
 	}
 	for _, w := range peerLoads() {
 		p := pairing{pooler: poolerSluice, load: w}
@@ -158,7 +160,7 @@ func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing
 }
 
 // tdsLoop returns a closed loop of statements on connections.
-func tdsLoop(conns []*conn, ways []string) func(time.Duration) (requests, rate float64, err error) {
+func tdsLoop(ctx context.Context, conns []*conn, ways []string) func(time.Duration) (requests, rate float64, err error) {
 	var unknown atomic.Int64
 	uses, turn := 1, func(client int) error {
 		_, err := conns[client].exec(selectOne)
@@ -178,12 +180,11 @@ func tdsLoop(conns []*conn, ways []string) func(time.Duration) (requests, rate f
 		for _, c := range conns {
 			c.setTimeout(length + hangTimeout)
 		}
-		turns, took, err := closedLoop(length, len(conns), turn)
+		block, err := loop.Repeat(ctx, loop.Config{Clients: len(conns), Duration: length}, turn)
 		if n := unknown.Load(); n > 0 {
 			err = errors.Join(err, fmt.Errorf("error %d occurred %d times", unknownHandle, n))
 		}
-		requests = float64(turns) * float64(uses)
-		return requests, requests / took.Seconds(), err
+		return float64(block.Operations * uses), block.Rate() * float64(uses), err
 	}
 }
 

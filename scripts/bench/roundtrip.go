@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
@@ -21,15 +21,11 @@ func roundTrip(ctx context.Context, r *report, targets []target, s sizes) error 
 	p50, p99 := make([][]float64, len(targets)), make([][]float64, len(targets))
 	err = rounds(ctx, s.roundTripBlocks, len(targets), func(i int) error {
 		conns[i].setTimeout(hangTimeout)
-		times := make([]time.Duration, s.roundTrips)
-		for j := range times {
-			start := time.Now()
-			if _, err := conns[i].exec(selectOne); err != nil {
-				return fmt.Errorf("%s: %w", targets[i].name, err)
-			}
-			times[j] = time.Since(start)
+		block, err := conns[i].repeat(ctx, loop.Config{Operations: s.roundTrips, Timed: true}, selectOne)
+		if err != nil {
+			return fmt.Errorf("%s: %w", targets[i].name, err)
 		}
-		sorted := micros(times)
+		sorted := micros(block.Latencies)
 		p50[i] = append(p50[i], stats.Quantile(sorted, 0.5))
 		p99[i] = append(p99[i], stats.Quantile(sorted, 0.99))
 		return nil
@@ -85,10 +81,8 @@ func dialEach(ctx context.Context, targets []target) (conns []*conn, err error) 
 			return conns, fmt.Errorf("%s: %w", t.name, err)
 		}
 		conns = append(conns, c)
-		for range 100 {
-			if _, err := c.exec(selectOne); err != nil {
-				return conns, fmt.Errorf("%s: %w", t.name, err)
-			}
+		if _, err := c.repeat(ctx, loop.Config{Operations: 100}, selectOne); err != nil {
+			return conns, fmt.Errorf("%s: %w", t.name, err)
 		}
 	}
 	return conns, nil

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const (
@@ -102,13 +104,13 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 		for _, c := range clients[i] {
 			c.conn.setTimeout(length + hangTimeout)
 		}
-		turns, took, err := closedLoop(length, len(clients[i]), func(client int) error {
+		block, err := loop.Repeat(ctx, loop.Config{Clients: len(clients[i]), Duration: length}, func(client int) error {
 			return clients[i][client].runNext(way, s.uses)
 		})
 		if err != nil {
 			return 0, fmt.Errorf("%s, %s: %w", l.targets[i].name, way, err)
 		}
-		return float64(turns) * float64(s.uses) / took.Seconds(), nil
+		return block.Rate() * float64(s.uses), nil
 	}
 	rates := make([][][]float64, len(l.targets))
 	for i := range rates {

@@ -2,11 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const (
@@ -35,16 +34,16 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) error
 			c.setTimeout(s.loopTime + hangTimeout)
 		}
 		before := cpuTimeOrZero(t.pid)
-		n, took, err := closedLoop(s.loopTime, loopClients, func(client int) error {
+		block, err := loop.Repeat(ctx, loop.Config{Clients: loopClients, Duration: s.loopTime}, func(client int) error {
 			_, err := conns[i][client].exec(selectOne)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		rates[i] = append(rates[i], float64(n)/took.Seconds())
+		rates[i] = append(rates[i], block.Rate())
 		if t.pid != 0 {
-			cost[i] = append(cost[i], micros([]time.Duration{cpuTimeOrZero(t.pid) - before})[0]/float64(n))
+			cost[i] = append(cost[i], micros([]time.Duration{cpuTimeOrZero(t.pid) - before})[0]/float64(block.Operations))
 		}
 		return nil
 	})
@@ -81,37 +80,4 @@ func cpuTimeOrZero(pid int) time.Duration {
 		return 0
 	}
 	return d
-}
-
-// closedLoop calls f repeatedly from each client for the given time. It returns the number of calls
-// and the total duration.
-func closedLoop(length time.Duration, clients int, f func(client int) error) (calls int64, took time.Duration, err error) {
-	var (
-		wait   sync.WaitGroup
-		over   atomic.Bool
-		total  atomic.Int64
-		mu     sync.Mutex
-		failed []error
-	)
-	start := time.Now()
-	timer := time.AfterFunc(length, func() { over.Store(true) })
-	defer timer.Stop()
-	for i := range clients {
-		wait.Go(func() {
-			var n int64
-			defer func() { total.Add(n) }()
-			for !over.Load() {
-				if err := f(i); err != nil {
-					over.Store(true)
-					mu.Lock()
-					failed = append(failed, err)
-					mu.Unlock()
-					return
-				}
-				n++
-			}
-		})
-	}
-	wait.Wait()
-	return total.Load(), time.Since(start), errors.Join(failed...)
 }

@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // measureWalk returns the name of the measurement for one row type and result size.
@@ -78,12 +81,8 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 	if i := indexOf(targets, targetTransaction); cpu != "" && i >= 0 {
 		conns[i].setTimeout(4 * hangTimeout)
 		wait := profile(ctx, targets[i].node, cpu, profileLength)
-		for start := time.Now(); time.Since(start) < profileLength; {
-			if _, err := conns[i].exec(request); err != nil {
-				return err
-			}
-		}
-		if err := wait(); err != nil {
+		_, err := conns[i].repeat(ctx, loop.Config{Duration: profileLength}, request)
+		if err := errors.Join(err, wait()); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -33,30 +34,21 @@ type outcome struct {
 func runAll(ctx context.Context, o *Options, plans []Schedule, base string, newNetwork func() network) error {
 	start := time.Now()
 	outcomes := make([]outcome, len(plans))
-	next := make(chan int, len(plans))
-	for i := range plans {
-		next <- i
-	}
-	close(next)
-	var workers sync.WaitGroup
+	networks := make(chan network, o.Parallel)
 	for range o.Parallel {
-		n := newNetwork()
-		workers.Go(func() {
-			for i := range next {
-				if ctx.Err() != nil {
-					return
-				}
-				var held bytes.Buffer // keeps the lines of parallel runs together
-				out := io.Writer(os.Stdout)
-				if o.Parallel > 1 {
-					out = &held
-				}
-				outcomes[i] = runAndPrint(ctx, o, i, plans[i], base, n, out)
-				fmt.Print(held.String())
-			}
-		})
+		networks <- newNetwork()
 	}
-	workers.Wait()
+	_ = loop.Each(ctx, len(plans), o.Parallel, func(i int) error {
+		var buffered bytes.Buffer // keeps the lines of parallel runs together
+		n, out := <-networks, io.Writer(os.Stdout)
+		if o.Parallel > 1 {
+			out = &buffered
+		}
+		outcomes[i] = runAndPrint(ctx, o, i, plans[i], base, n, out)
+		fmt.Print(buffered.String())
+		networks <- n
+		return nil
+	})
 	return conclude(ctx, o, outcomes, time.Since(start))
 }
 

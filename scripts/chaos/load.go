@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -23,7 +24,7 @@ type demand struct {
 	handles        map[[2]int]*sql.DB
 	hot            atomic.Int64 // node that all clients use; 0: any
 	inUse          [][]atomic.Int64
-	clients        sync.WaitGroup
+	clients        *loop.Load
 
 	mu       sync.Mutex
 	ok       int
@@ -72,8 +73,8 @@ func (l *demand) handle(bucket, node int, addr string) error {
 
 // close waits for the clients, whose context must have ended.
 func (l *demand) close() error {
-	l.clients.Wait()
-	var failed []error
+	_, err := l.clients.Wait()
+	failed := []error{err}
 	for _, h := range l.handles {
 		failed = append(failed, h.Close())
 	}
@@ -83,42 +84,39 @@ func (l *demand) close() error {
 // start runs count clients per bucket until ctx ends. home, if not nil, returns
 // client i's node.
 func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
-	for b := range l.inUse {
-		for i := range min(count, maxClients) {
-			c := &client{load: l, bucket: b, row: i, rng: rand.New(rand.NewPCG(uint64(b), uint64(i))), values: []int64{0}}
-			if home != nil {
-				c.home = home(i)
-			}
-			l.clients.Go(func() { l.run(ctx, c) })
+	count = min(count, maxClients)
+	l.clients = loop.Start(ctx, loop.Config{Clients: count * len(l.inUse)}, func(n int, _ time.Time) loop.Client {
+		b, i := n/count, n%count
+		c := &client{load: l, bucket: b, row: i, rng: rand.New(rand.NewPCG(uint64(b), uint64(i))), values: []int64{0}}
+		if home != nil {
+			c.home = home(i)
 		}
-	}
+		var think time.Duration
+		return loop.Client{
+			Wait: func(ctx context.Context) bool { return loop.Sleep(ctx, think) },
+			Do:   func(ctx context.Context) error { think = l.runSession(ctx, c); return nil },
+		}
+	})
 }
 
-// run is one client's main loop.
-func (l *demand) run(ctx context.Context, c *client) {
-	for ctx.Err() == nil {
-		node := l.choose(c)
-		think := time.Duration(c.rng.IntN(40)) * time.Millisecond
-		if node < 0 {
-			if !rig.Sleep(ctx, 2*rig.ProbeEvery) {
-				return
-			}
-			continue
-		}
-		// A session that has begun is not cut short by the end of the load.
-		began := time.Now()
-		waited, err := c.session(context.WithoutCancel(ctx), l.handles[[2]int{c.bucket, node}], node)
-		if errors.Is(err, errLeaves) {
-			err = nil
-		}
-		if err != nil {
-			think += 50 * time.Millisecond
-		}
-		l.recordSession(node, began, waited, err)
-		if !rig.Sleep(ctx, think) {
-			return
-		}
+// runSession runs and records one session of a client, and returns the pause before its next one.
+func (l *demand) runSession(ctx context.Context, c *client) time.Duration {
+	node := l.choose(c)
+	think := time.Duration(c.rng.IntN(40)) * time.Millisecond
+	if node < 0 {
+		return 2 * rig.ProbeEvery
 	}
+	// A session that has begun is not cut short by the end of the load.
+	began := time.Now()
+	waited, err := c.session(context.WithoutCancel(ctx), l.handles[[2]int{c.bucket, node}], node)
+	if errors.Is(err, errLeaves) {
+		err = nil
+	}
+	if err != nil {
+		think += 50 * time.Millisecond
+	}
+	l.recordSession(node, began, waited, err)
+	return think
 }
 
 // choose picks the node for a client's next session: 0 is the balancer, -1 means

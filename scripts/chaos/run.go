@@ -103,7 +103,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 		r.res.loadEnd = time.Now()
 		quiet()
 		if r.tenant != nil {
-			r.tenant.writers.Wait()
+			_, _ = r.tenant.writers.Wait() // failed writes are expected
 		}
 		err = errors.Join(err, r.load.close())
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -22,10 +23,11 @@ const (
 // tenant is a database that moves back and forth between two servers of its own. Both copies stay
 // writable, so only the nodes keep writes away from the wrong one.
 type tenant struct {
-	servers []*rig.Server
-	direct  []*sql.DB
-	cluster *rig.Cluster
-	writers sync.WaitGroup
+	servers  []*rig.Server
+	direct   []*sql.DB
+	cluster  *rig.Cluster
+	writers  *loop.Load
+	viaNodes []*sql.DB
 
 	moving sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
 	home   int        // the server that has the data
@@ -56,7 +58,7 @@ func startTenant(ctx context.Context, o *rig.Options) (*tenant, error) {
 }
 
 func (t *tenant) close() (err error) {
-	for _, db := range t.direct {
+	for _, db := range slices.Concat(t.direct, t.viaNodes) {
 		err = errors.Join(err, db.Close())
 	}
 	for _, s := range t.servers {
@@ -74,15 +76,16 @@ func (t *tenant) write(ctx context.Context, c *rig.Cluster) error {
 			return err
 		}
 		db.SetMaxIdleConns(1) // a client that stays connected through freezes and moves
-		t.writers.Go(func() {
-			defer db.Close() //nolint:errcheck // nothing is pending
-			for rig.Sleep(ctx, writeEvery) {
-				attempt, cancel := context.WithTimeout(ctx, sessionTimeout)
-				_, _ = db.ExecContext(attempt, "INSERT INTO orders VALUES (1)")
-				cancel()
-			}
-		})
+		t.viaNodes = append(t.viaNodes, db)
 	}
+	t.writers = loop.Start(ctx, loop.Config{Clients: len(t.viaNodes), Think: writeEvery}, func(i int, _ time.Time) loop.Client {
+		return loop.Client{Close: func() { _ = t.viaNodes[i].Close() }, Do: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
+			defer cancel()
+			_, _ = t.viaNodes[i].ExecContext(ctx, "INSERT INTO orders VALUES (1)")
+			return nil
+		}}
+	})
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -56,20 +57,8 @@ func (b *bench) measure(ctx context.Context, kinds []kind, planned, parallel int
 		}
 	}
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(b.rows[0].kind.window, a.rows[0].kind.window) })
-	failed := make([]error, len(jobs))
-	slots := make(chan struct{}, parallel)
-	var running sync.WaitGroup
-	for i, j := range jobs {
-		if slots <- struct{}{}; ctx.Err() != nil {
-			break
-		}
-		running.Go(func() {
-			failed[i] = b.round(ctx, j.rows, j.round)
-			<-slots
-		})
-	}
-	running.Wait()
-	return r, cmp.Or(ctx.Err(), errors.Join(failed...))
+	err = loop.Each(ctx, len(jobs), parallel, func(i int) error { return b.round(ctx, jobs[i].rows, jobs[i].round) })
+	return r, cmp.Or(ctx.Err(), err)
 }
 
 // round runs one failover for every driver, directly and through Sluice, all at
@@ -109,17 +98,12 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 
 // each calls do for all trials concurrently.
 func each(trials []*trial, do func(int, *trial) error) error {
-	failed := make([]error, len(trials))
-	var running sync.WaitGroup
-	for i, t := range trials {
-		running.Go(func() {
-			if err := do(i, t); err != nil {
-				failed[i] = fmt.Errorf("%s: %w", filepath.Base(t.dir), err)
-			}
-		})
-	}
-	running.Wait()
-	return errors.Join(failed...)
+	return loop.All(trials, func(i int, t *trial) error {
+		if err := do(i, t); err != nil {
+			return fmt.Errorf("%s: %w", filepath.Base(t.dir), err)
+		}
+		return nil
+	})
 }
 
 // logOutcome prints a trial's times, and the first error of each label in full.

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -90,48 +90,44 @@ func (t *trial) close() error { return t.site.close() }
 // once, after the busy ones have recovered or the window has ended.
 func (t *trial) run(ctx context.Context) (outcome, error) {
 	h := history{oldPrimary: t.site.first().Name, newPrimary: t.site.second().Name}
-	writing, stop := context.WithCancel(ctx)
-	var clients sync.WaitGroup
 	var recovered atomic.Int32
-	var failed [allClients]error
-	for i := range busyClients {
-		clients.Go(func() { h.busy[i], failed[i] = t.keepWriting(writing, i, h.newPrimary, &recovered) })
-	}
+	busy := loop.Start(ctx, loop.Config{Clients: busyClients, RampUp: pause, Think: pause}, func(i int, _ time.Time) loop.Client {
+		return t.busyClient(i, &h, &recovered)
+	})
 	rig.Sleep(ctx, warmUp)
 	err := t.kind.fail(ctx, &t.site, t.gap)
 	h.promoted = time.Now()
 	if err == nil {
 		rig.Eventually(ctx, t.kind.window, func() bool { return recovered.Load() == busyClients })
 	}
-	stop()
+	busy.Stop()
 	waiting, cancel := context.WithTimeout(ctx, t.idleTimeout)
 	defer cancel()
-	for i := range idleClients {
-		clients.Go(func() {
-			r, err := t.app.runSQL(waiting, busyClients+i, write)
-			if errors.Is(err, context.DeadlineExceeded) {
-				r, err = reply{err: noResponse}, nil
-			}
-			h.idle[i], failed[busyClients+i] = r, err
-		})
-	}
-	clients.Wait()
-	return h.outcome(), errors.Join(err, errors.Join(failed[:]...), ctx.Err())
+	idleErr := loop.Each(ctx, idleClients, idleClients, func(i int) error {
+		r, err := t.app.runSQL(waiting, busyClients+i, write)
+		if errors.Is(err, context.DeadlineExceeded) {
+			r, err = reply{err: noResponse}, nil
+		}
+		h.idle[i] = r
+		return err
+	})
+	_, busyErr := busy.Wait()
+	return h.outcome(), errors.Join(err, busyErr, idleErr, ctx.Err())
 }
 
-// keepWriting runs one busy client. It never retries a write.
-func (t *trial) keepWriting(ctx context.Context, client int, newPrimary string, recovered *atomic.Int32) (writes []request, err error) {
+// busyClient returns a client that adds its writes to h. It never retries a write.
+func (t *trial) busyClient(client int, h *history, recovered *atomic.Int32) loop.Client {
 	streak := 0
-	for wait := pause * time.Duration(client) / busyClients; rig.Sleep(ctx, wait); wait = pause {
+	return loop.Client{Do: func(ctx context.Context) error {
 		sent := time.Now()
 		r, err := t.app.runSQL(ctx, client, write)
 		if errors.Is(err, context.Canceled) {
-			break
+			return nil
 		} else if err != nil {
-			return writes, err
+			return err
 		}
-		writes = append(writes, request{sent, r})
-		if r.value != newPrimary+withDefault {
+		h.busy[client] = append(h.busy[client], request{sent, r})
+		if r.value != h.newPrimary+withDefault {
 			if streak >= stableWrites {
 				recovered.Add(-1)
 			}
@@ -139,6 +135,6 @@ func (t *trial) keepWriting(ctx context.Context, client int, newPrimary string, 
 		} else if streak++; streak == stableWrites {
 			recovered.Add(1)
 		}
-	}
-	return writes, nil
+		return nil
+	}}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // client is one application: it connects, works for a while, connects again. It
@@ -18,6 +20,9 @@ type client struct {
 	rng    *rand.Rand
 	value  rowValue
 
+	pace pace
+	due  time.Time // scheduled start of the current operation; zero before the first one
+
 	conn    *sql.Conn // nil: not connected
 	expires time.Time // when to replace the connection; zero: never
 	handles handles
@@ -29,32 +34,14 @@ const (
 	maxRetryDelay   = 800 * time.Millisecond
 )
 
-// runLoop runs the client until ctx ends. An operation in progress still completes.
-func (c *client) runLoop(ctx context.Context) {
-	defer c.disconnect()
-	start := c.run.start.Add(c.run.config.RampUp * time.Duration(c.index) / time.Duration(c.run.config.Clients))
-	if !sleep(ctx, time.Until(start)) {
-		return
+// awaitTurn waits until the client is connected and its next operation is due. After its first
+// connection, a paced client reconnects on demand, and the operation waits for that.
+func (c *client) awaitTurn(ctx context.Context) bool {
+	if (c.due.IsZero() || c.pace.unpaced()) && !c.connectWithRetry(ctx) {
+		return false
 	}
-	p := pace{next: start, interval: c.run.config.Interval, eager: c.run.config.Eager}
-	if p.interval > 0 {
-		p.next = p.next.Add(time.Duration(c.rng.Int64N(int64(p.interval))))
-	}
-	for connected := false; ; connected = true {
-		// After its first connection, a paced client reconnects on demand, and the operation waits for
-		// that.
-		if (!connected || p.unpaced()) && !c.connectWithRetry(ctx) {
-			return
-		}
-		meant := p.nextStart(time.Now())
-		if !sleep(ctx, time.Until(meant)) || !c.connectWithRetry(ctx) || !c.run.admit() {
-			return
-		}
-		c.operate(ctx, meant)
-		if !c.expires.IsZero() && time.Now().After(c.expires) {
-			c.disconnect()
-		}
-	}
+	c.due = c.pace.nextStart(time.Now())
+	return loop.Sleep(ctx, time.Until(c.due)) && c.connectWithRetry(ctx)
 }
 
 // connectWithRetry retries until the client is connected. It returns false if ctx ends.
@@ -63,7 +50,7 @@ func (c *client) connectWithRetry(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		if !c.connect(ctx) && !sleep(ctx, retry/2+time.Duration(c.rng.Int64N(int64(retry)))) {
+		if !c.connect(ctx) && !loop.Sleep(ctx, retry/2+time.Duration(c.rng.Int64N(int64(retry)))) {
 			return false
 		}
 	}
@@ -117,16 +104,17 @@ func (c *client) disconnect() {
 	c.run.record.connected(c.bucket, -1)
 }
 
-// operate runs one operation. meant is its scheduled start.
-func (c *client) operate(ctx context.Context, meant time.Time) {
+// operate runs one operation, even if ctx ends meanwhile. A failure is recorded, not returned.
+func (c *client) operate(ctx context.Context) error {
 	limit := c.run.config.OperationTimeout + c.run.config.Hold
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	kind := c.run.config.Mix.pick(c.rng)
 	start := time.Now()
 	err := operation(kind)(c, ctx)
-	c.run.record.recordOperation(c, kind, meant, start, time.Now(), err)
-	if err != nil && !keepsConnection(err) {
+	c.run.record.recordOperation(c, kind, c.due, start, time.Now(), err)
+	if err != nil && !keepsConnection(err) || !c.expires.IsZero() && time.Now().After(c.expires) {
 		c.disconnect()
 	}
+	return nil
 }

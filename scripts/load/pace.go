@@ -1,7 +1,6 @@
 package load
 
 import (
-	"context"
 	"time"
 )
 
@@ -29,19 +28,4 @@ func (p *pace) nextStart(now time.Time) time.Time {
 	t := p.next
 	p.next = t.Add(p.interval)
 	return t
-}
-
-// sleep waits for d, or until ctx ends, and reports whether it waited to the end.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -6,8 +6,9 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // Run is a run in progress. It is safe for concurrent use, but Wait may be called only once.
@@ -18,10 +19,8 @@ type Run struct {
 	record        *recorder
 	start         time.Time
 
-	started   atomic.Int64 // number of operations started
-	cancel    context.CancelFunc
 	stopTicks context.CancelFunc // stops the goroutine that records the time series
-	clients   sync.WaitGroup
+	clients   *loop.Load
 	ticks     sync.WaitGroup
 
 	mu     sync.Mutex
@@ -45,27 +44,29 @@ func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error)
 		r.handles = append(r.handles, h)
 	}
 	ticking, stop := context.WithCancel(context.WithoutCancel(ctx))
-	ctx, cancel := context.WithTimeout(ctx, c.Duration)
-	r.cancel, r.stopTicks, r.start = cancel, stop, time.Now()
-	for i, b := range r.clientBuckets {
-		cl := &client{run: r, index: i, bucket: b, row: c.FirstRow + i, rng: rand.New(rand.NewPCG(c.Seed, uint64(i)))}
-		r.clients.Go(func() { cl.runLoop(ctx) })
-	}
+	limits := loop.Config{Clients: c.Clients, RampUp: c.RampUp, Duration: c.Duration, Operations: int(c.MaxOperations)}
+	r.clients = loop.Start(ctx, limits, func(i int, start time.Time) loop.Client {
+		cl := &client{run: r, index: i, bucket: r.clientBuckets[i], row: c.FirstRow + i, rng: rand.New(rand.NewPCG(c.Seed, uint64(i)))}
+		if c.Interval > 0 {
+			cl.pace = pace{next: start.Add(time.Duration(cl.rng.Int64N(int64(c.Interval)))), interval: c.Interval, eager: c.Eager}
+		}
+		return loop.Client{Wait: cl.awaitTurn, Do: cl.operate, Close: cl.disconnect}
+	})
+	r.stopTicks, r.start = stop, r.clients.Started
 	r.ticks.Go(func() { r.tick(ticking, watch) })
 	return r, nil
 }
 
 // Stop ends the run early. Operations in progress complete.
-func (r *Run) Stop() { r.cancel() }
+func (r *Run) Stop() { r.clients.Stop() }
 
 // Wait waits for the run to end, and returns its result.
 func (r *Run) Wait() (Result, error) {
-	r.clients.Wait()
+	_, err := r.clients.Wait()
 	end := time.Now()
-	r.cancel()
 	r.stopTicks()
 	r.ticks.Wait()
-	return r.result(end), r.closeHandles()
+	return r.result(end), errors.Join(err, r.closeHandles())
 }
 
 func (r *Run) closeHandles() error {
@@ -74,16 +75,6 @@ func (r *Run) closeHandles() error {
 		failed = append(failed, h.Close())
 	}
 	return errors.Join(failed...)
-}
-
-// admit counts an operation that is about to start and reports whether it may.
-func (r *Run) admit() bool {
-	n, most := r.started.Add(1), r.config.MaxOperations
-	if most == 0 || n <= most {
-		return true
-	}
-	r.cancel()
-	return false
 }
 
 // tick adds a point to the series at every tick, and one for the final partial tick.

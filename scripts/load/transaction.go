@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // rollbackOneIn is the number of transactions per rollback.
@@ -61,7 +63,7 @@ func (c *client) keepOpen(ctx context.Context, tx *sql.Tx) error {
 	if err := tx.QueryRowContext(ctx, text).Scan(&before, &open); err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
-	if !sleep(ctx, c.run.config.Hold) {
+	if !loop.Sleep(ctx, c.run.config.Hold) {
 		return ctx.Err()
 	}
 	if err := tx.QueryRowContext(ctx, text).Scan(&after, &open); err != nil {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"sluice.internal/sluice.git/sandbox/redisd"
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -74,19 +75,14 @@ func (f *fleet) metrics(ctx context.Context) (rig.Metrics, error) {
 }
 
 func (f *fleet) stop() error {
-	errs := make([]error, len(f.nodes))
-	var wg sync.WaitGroup
-	for i, n := range f.nodes {
-		wg.Go(func() { errs[i] = n.process.End(syscall.SIGTERM, nodeStopTimeout) })
-	}
-	wg.Wait()
+	err := loop.All(f.nodes, func(_ int, n *node) error { return n.process.End(syscall.SIGTERM, nodeStopTimeout) })
 	if f.redis != nil {
 		f.redis.Stop(false)
 	}
 	if f.standby != nil {
-		errs = append(errs, f.standby.stop())
+		err = errors.Join(err, f.standby.stop())
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // standby is a failover host that never becomes the primary: it closes every connection.

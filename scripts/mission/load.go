@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -131,26 +132,20 @@ const connectTimeout = time.Minute
 func connectAll(ctx context.Context, o options, w workload, addresses []string, atOnce int, out *outcomes) []*tenant {
 	all := make([]*tenant, o.tenants)
 	balancer := rand.New(rand.NewPCG(o.seed, balancerStream))
-	var wg sync.WaitGroup
-	connecting := make(chan struct{}, atOnce)
-	for id := 0; id < o.tenants && ctx.Err() == nil; id++ {
-		t := &tenant{id: id, account: w.layout.account(id), address: addresses[balancer.IntN(len(addresses))]}
-		if o.reconnect || !o.staysConnected(id) {
-			all[id] = t
-			continue
-		}
-		connecting <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-connecting }()
-			if err := t.connect(w.manualCommit, time.Now().Add(connectTimeout)); err != nil {
-				out.forTenant(t).recordFailure("login: ", err)
-				t.close()
-				return
-			}
-			all[id] = t
-		})
+	for id := range all {
+		all[id] = &tenant{id: id, account: w.layout.account(id), address: addresses[balancer.IntN(len(addresses))]}
 	}
-	wg.Wait()
+	_ = loop.Each(ctx, len(all), atOnce, func(id int) error {
+		if o.reconnect || !o.staysConnected(id) {
+			return nil
+		}
+		if err := all[id].connect(w.manualCommit, time.Now().Add(connectTimeout)); err != nil {
+			out.forTenant(all[id]).recordFailure("login: ", err)
+			all[id].close()
+			all[id] = nil
+		}
+		return nil
+	})
 	return slices.DeleteFunc(all, func(t *tenant) bool { return t == nil })
 }
 
@@ -175,15 +170,15 @@ func (l load) offer(ctx context.Context) {
 	ctx, cancel := l.limit(ctx)
 	defer cancel()
 	calls := schedule(l.options)
-	var wg sync.WaitGroup
-	for _, t := range l.tenants {
-		wg.Go(func() {
-			for _, c := range calls[t.id] {
-				l.call(ctx, t, c)
-			}
-		})
-	}
-	wg.Wait()
+	// Each call waits for its own due time. After ctx ends, the remaining calls are recorded as not served.
+	_, _ = loop.Start(context.WithoutCancel(ctx), loop.Config{Clients: len(l.tenants)}, func(i int, _ time.Time) loop.Client {
+		t := l.tenants[i]
+		left := calls[t.id]
+		return loop.Client{
+			Wait: func(context.Context) bool { return len(left) > 0 },
+			Do:   func(context.Context) error { l.call(ctx, t, left[0]); left = left[1:]; return nil },
+		}
+	}).Wait()
 }
 
 // saturate keeps n calls in progress, each of a random idle tenant.
@@ -191,19 +186,18 @@ func (l load) saturate(ctx context.Context, n int) {
 	ctx, cancel := l.limit(ctx)
 	defer cancel()
 	n = min(n, len(l.tenants))
-	var wg sync.WaitGroup
-	for worker := range n {
-		wg.Go(func() {
-			// Each worker has every nth tenant, so no tenant makes two calls at a time.
-			r, own := rand.New(rand.NewPCG(l.seed, uint64(worker)+firstWorkerStream)), (len(l.tenants)-worker+n-1)/n
-			for due := time.Since(l.start); due < l.duration; due = time.Since(l.start) {
-				if !l.call(ctx, l.tenants[worker+n*r.IntN(own)], call{due, r.IntN(procedures), skewedProcedure(r)}) {
-					return // a broken connection would fail in a tight loop
-				}
-			}
-		})
-	}
-	wg.Wait()
+	_, _ = loop.Start(context.WithoutCancel(ctx), loop.Config{Clients: n}, func(worker int, _ time.Time) loop.Client {
+		// Each worker has every nth tenant, so no tenant makes two calls at a time.
+		r, own := rand.New(rand.NewPCG(l.seed, uint64(worker)+firstWorkerStream)), (len(l.tenants)-worker+n-1)/n
+		due, served := time.Duration(0), true // a worker ends after a failure, or a broken connection would fail in a tight loop
+		return loop.Client{
+			Wait: func(context.Context) bool { due = time.Since(l.start); return served && due < l.duration },
+			Do: func(context.Context) error {
+				served = l.call(ctx, l.tenants[worker+n*r.IntN(own)], call{due, r.IntN(procedures), skewedProcedure(r)})
+				return nil
+			},
+		}
+	}).Wait()
 }
 
 func (l load) deadline() time.Time { return l.start.Add(l.duration + l.grace) }

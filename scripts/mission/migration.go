@@ -3,10 +3,9 @@ package main
 import (
 	"context"
 	"math/rand/v2"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -30,17 +29,10 @@ func (l load) deploy(ctx context.Context, addresses []string, at time.Duration) 
 	if l.deployers == 0 || !rig.Sleep(ctx, at-time.Since(l.start)) {
 		return period{}
 	}
-	var taken atomic.Int64
-	next := func() int { return int(taken.Add(1)) - 1 }
-	var wg sync.WaitGroup
-	for range l.deployers {
-		wg.Go(func() {
-			for id := next(); id < l.options.tenants && ctx.Err() == nil; id = next() {
-				l.alter(id, addresses[id%len(addresses)], deployedProcedures)
-			}
-		})
-	}
-	wg.Wait()
+	_ = loop.Each(ctx, l.options.tenants, l.deployers, func(id int) error {
+		l.alter(id, addresses[id%len(addresses)], deployedProcedures)
+		return nil
+	})
 	return period{at, time.Since(l.start)}
 }
 

@@ -3,22 +3,12 @@ package rig
 import (
 	"context"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // Sleep waits for d, or until ctx ends, and reports whether it waited to the end.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func Sleep(ctx context.Context, d time.Duration) bool { return loop.Sleep(ctx, d) }
 
 // Look is the polling interval for conditions.
 const Look = 20 * time.Millisecond

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 // Cluster is a fleet of nodes with its servers, Redis and load balancer. It owns all processes.
@@ -191,13 +193,7 @@ func (c *Cluster) Deaths() []string {
 
 // StopNodes ends all nodes at the same time.
 func (c *Cluster) StopNodes() error {
-	var wg sync.WaitGroup
-	failed := make([]error, len(c.Nodes))
-	for i, n := range c.Nodes {
-		wg.Go(func() { failed[i] = n.Stop() })
-	}
-	wg.Wait()
-	return errors.Join(failed...)
+	return loop.All(c.Nodes, func(_ int, n *Node) error { return n.Stop() })
 }
 
 // Close ends everything, in whatever state it is.

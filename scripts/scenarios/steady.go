@@ -3,10 +3,11 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
-	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -51,25 +52,23 @@ func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var group sync.WaitGroup
+	const maxKept = 3000 // within HAProxy's connection limit
 	var kept []*sql.Conn
-	group.Go(func() {
-		const each, most = 25 * time.Millisecond, 3000 // within HAProxy's connection limit
-		for len(kept) < most && rig.Sleep(ctx, each) {
+	connecting := loop.Start(ctx, loop.Config{Clients: 1, Think: 25 * time.Millisecond}, func(int, time.Time) loop.Client {
+		return loop.Client{Wait: func(context.Context) bool { return len(kept) < maxKept }, Do: func(ctx context.Context) error {
 			if c, err := h.Conn(ctx); err == nil {
 				kept = append(kept, c)
 			}
-		}
-		<-ctx.Done()
+			return nil
+		}}
 	})
 	return func() error {
-		cancel()
-		group.Wait()
+		connecting.Stop()
+		_, err := connecting.Wait()
 		for _, c := range kept {
 			_ = c.Close() // the node may have closed it
 		}
-		return h.Close()
+		return errors.Join(err, h.Close())
 	}, nil
 }
 

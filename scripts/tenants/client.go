@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -81,34 +82,34 @@ func (c *client) fail(ctx context.Context, stage string, err error) {
 	}
 }
 
-// run writes once per interval until ctx ends, and reconnects after an error.
-func (c *client) run(ctx context.Context, start time.Time) {
-	interval := c.worker.Interval
-	for ctx.Err() == nil {
-		if c.conn == nil {
-			if rig.Sleep(ctx, retryAfter) {
-				c.connect(ctx)
-			}
-			continue
-		}
-		if !c.busy.Load() {
-			select {
-			case <-time.After(interval - (time.Since(start)+c.Offset)%interval):
-			case <-c.wake:
-			case <-ctx.Done():
-				return
-			}
-		}
-		c.seq++
-		round, busy, began := c.worker.round.Load(), c.busy.Load(), time.Now()
-		if err := c.write(ctx, busy); err != nil {
-			c.fail(ctx, "write", err)
-			continue
-		}
-		c.report.Acknowledged = append(c.report.Acknowledged, c.seq)
-		c.worker.countWrite(time.Since(began), !c.Moves)
-		c.round.Store(round)
+// awaitTurn reconnects after an error, and waits until the next write is due: once per interval
+// after start, or immediately if the client is busy. It returns false if ctx ends.
+func (c *client) awaitTurn(ctx context.Context, start time.Time) bool {
+	for c.conn == nil && loop.Sleep(ctx, retryAfter) {
+		c.connect(ctx)
 	}
+	if interval := c.worker.Interval; !c.busy.Load() {
+		select {
+		case <-time.After(interval - (time.Since(start)+c.Offset)%interval):
+		case <-c.wake:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// writeNext sends the next write. A failure is recorded, not returned.
+func (c *client) writeNext(ctx context.Context) error {
+	c.seq++
+	round, busy, began := c.worker.round.Load(), c.busy.Load(), time.Now()
+	if err := c.write(ctx, busy); err != nil {
+		c.fail(ctx, "write", err)
+		return nil
+	}
+	c.report.Acknowledged = append(c.report.Acknowledged, c.seq)
+	c.worker.countWrite(time.Since(began), !c.Moves)
+	c.round.Store(round)
+	return nil
 }
 
 func (c *client) write(ctx context.Context, transaction bool) error {

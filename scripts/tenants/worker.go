@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -64,7 +65,7 @@ type reply struct {
 type worker struct {
 	workerSetup
 	clients []*client
-	running sync.WaitGroup
+	running *loop.Load
 	round   atomic.Int64
 
 	mu     sync.Mutex
@@ -74,7 +75,7 @@ type worker struct {
 func serveWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	w := &worker{sample: sample{Errors: map[string]int{}}}
 	ctx, cancel := context.WithCancel(ctx)
-	stop := func() { cancel(); w.running.Wait() }
+	stop := func() { cancel(); _, _ = w.running.Wait() }
 	defer stop()
 	for commands, replies := json.NewDecoder(in), json.NewEncoder(out); ; {
 		var c command
@@ -97,10 +98,10 @@ func (w *worker) execute(ctx context.Context, cmd command) (r reply) {
 	case opConnect:
 		w.connect(ctx, cmd.Setup)
 	case opStart:
-		start := time.Now()
-		for _, c := range w.clients {
-			w.running.Go(func() { c.run(ctx, start) })
-		}
+		w.running = loop.Start(ctx, loop.Config{Clients: len(w.clients)}, func(i int, start time.Time) loop.Client {
+			c := w.clients[i]
+			return loop.Client{Wait: func(ctx context.Context) bool { return c.awaitTurn(ctx, start) }, Do: c.writeNext}
+		})
 	case opRound:
 		r.Err = w.awaitWrites(ctx, w.clients)
 	case opBusy, opRelax:
@@ -123,21 +124,11 @@ func (w *worker) execute(ctx context.Context, cmd command) (r reply) {
 // connect tries each login once. A client whose login fails tries again when it runs.
 func (w *worker) connect(ctx context.Context, setup workerSetup) {
 	w.workerSetup = setup
-	var logins sync.WaitGroup
-	slots := make(chan struct{}, parallelLogins)
 	for _, spec := range setup.Clients {
 		c := &client{clientSpec: spec, worker: w, wake: make(chan struct{}, 1), report: clientReport{ID: spec.ID}}
 		w.clients = append(w.clients, c)
-		if ctx.Err() != nil {
-			break
-		}
-		slots <- struct{}{}
-		logins.Go(func() {
-			c.connect(ctx)
-			<-slots
-		})
 	}
-	logins.Wait()
+	_ = loop.Each(ctx, len(w.clients), parallelLogins, func(i int) error { w.clients[i].connect(ctx); return nil })
 }
 
 func setBusy(clients []*client, busy bool) {

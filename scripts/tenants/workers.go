@@ -8,10 +8,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -58,17 +58,13 @@ func (w workerProcess) call(ctx context.Context, c command) (r reply, err error)
 
 // each sends every worker its command, concurrently.
 func (all workers) each(ctx context.Context, commandFor func(node int) command) ([]reply, error) {
-	replies, errs := make([]reply, len(all)), make([]error, len(all))
-	var wg sync.WaitGroup
-	for i, w := range all {
-		wg.Go(func() {
-			if replies[i], errs[i] = w.call(ctx, commandFor(i)); errs[i] != nil {
-				errs[i] = fmt.Errorf("clients of %s: %w", rig.NodeName(i+1), errs[i])
-			}
-		})
-	}
-	wg.Wait()
-	return replies, errors.Join(errs...)
+	replies := make([]reply, len(all))
+	return replies, loop.All(all, func(i int, w workerProcess) (err error) {
+		if replies[i], err = w.call(ctx, commandFor(i)); err != nil {
+			return fmt.Errorf("clients of %s: %w", rig.NodeName(i+1), err)
+		}
+		return nil
+	})
 }
 
 func (all workers) broadcast(ctx context.Context, c command) ([]reply, error) {

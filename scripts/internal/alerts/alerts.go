@@ -15,10 +15,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
 const (
@@ -48,15 +49,12 @@ func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
 		next := time.After(scrapeEvery)
 		round, cancel := context.WithTimeout(ctx, scrapeTimeout)
 		pages := make([]map[string]float64, nodes)
-		var all sync.WaitGroup
-		for i := range pages {
-			all.Go(func() {
-				if m, err := scrape(round, i); err == nil {
-					pages[i] = m
-				}
-			})
-		}
-		all.Wait()
+		_ = loop.Each(context.Background(), nodes, nodes, func(i int) error {
+			if m, err := scrape(round, i); err == nil {
+				pages[i] = m
+			}
+			return nil
+		})
 		cancel()
 		h = append(h, pages)
 		select {
