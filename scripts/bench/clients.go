@@ -44,9 +44,6 @@ type clientsResult struct {
 func runClients(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("clients", flag.ContinueOnError)
 	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return nil
-		}
 		return err
 	}
 	c := clients{sets: map[string][]*conn{}}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -167,9 +166,6 @@ func runEcho(ctx context.Context, args []string) error {
 	listen := fs.String("listen", "127.0.0.1:0", "host:port to listen on")
 	delay := fs.Duration("login-delay", 0, "what a login costs")
 	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return nil
-		}
 		return err
 	}
 	s, err := startEcho(*listen, *delay)

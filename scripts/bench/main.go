@@ -11,11 +11,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/signal"
 	"strings"
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
@@ -53,15 +53,7 @@ var (
 	short = sizes{10, 300, 3, 500 * time.Millisecond, 3, 300 * time.Millisecond, 3, 16 << 20, 1000}
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("bench", run) }
 
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
@@ -104,9 +96,6 @@ func (o *options) baselineFlag(fs *flag.FlagSet) {
 // run parses the flags, measures and reports.
 func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, measure func(context.Context) (*report, error)) error {
 	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return nil
-		}
 		return err
 	}
 	shown := strings.Replace(fs.Name(), "bench", "scripts/bench/run.sh", 1)

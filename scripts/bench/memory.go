@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
@@ -142,19 +144,11 @@ func (s subject) settledMemory(ctx context.Context) (memoryUse, error) {
 
 // collect triggers a garbage collection in the process, and returns its memory use.
 func (s subject) collect(ctx context.Context) (memoryUse, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.debug+"/heap?gc=1&debug=1", nil)
+	page, err := fetch.Page(ctx, http.DefaultClient, s.debug+"/heap?gc=1&debug=1")
 	if err != nil {
 		return memoryUse{}, err
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return memoryUse{}, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return memoryUse{}, fmt.Errorf("%s: %s", req.URL, resp.Status)
-	}
-	return parseMemStats(resp.Body)
+	return parseMemStats(bytes.NewReader(page))
 }
 
 var errNoMemStats = errors.New("the heap profile says nothing of HeapInuse and Stack")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -108,12 +109,7 @@ func adaptToEcho(n *rig.Launcher) {
 // stop stops a node before the lab is closed.
 func (l *lab) stop(n *node) {
 	n.process.stop()
-	for i, p := range l.running {
-		if p == n.process {
-			l.running = append(l.running[:i], l.running[i+1:]...)
-			return
-		}
-	}
+	l.running = slices.DeleteFunc(l.running, func(p *process) bool { return p == n.process })
 }
 
 // Values of proxy.pooling.

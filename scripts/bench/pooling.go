@@ -5,12 +5,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 )
 
 // Names of targets.
@@ -72,44 +73,17 @@ func saveTo(ctx context.Context, url, path string) error {
 	if path == "" {
 		return nil
 	}
-	resp, err := fetch(ctx, url)
+	page, err := fetch.Page(ctx, http.DefaultClient, url)
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, resp.Body)
-	return errors.Join(err, f.Close())
-}
-
-func fetch(ctx context.Context, url string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusOK {
-		resp.Body.Close()
-		return nil, fmt.Errorf("%s: %s", url, resp.Status)
-	}
-	return resp, nil
+	return os.WriteFile(path, page, 0o644)
 }
 
 // metricSum sums a node's series of the named metric whose labels contain the
 // string with.
 func (n *node) metricSum(ctx context.Context, name, with string) (float64, error) {
-	resp, err := fetch(ctx, n.metrics)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
+	page, err := fetch.Page(ctx, http.DefaultClient, n.metrics)
 	if err != nil {
 		return 0, err
 	}

@@ -94,23 +94,11 @@ func (p *process) waitListening(ctx context.Context, address string) error {
 func (p *process) waitReady(ctx context.Context, address string, l login) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	again := time.NewTicker(20 * time.Millisecond)
-	defer again.Stop()
-	for {
-		c, err := dial(ctx, address, l, false, idleReadSize)
-		if err == nil {
-			_, err = c.exec(selectOne)
-			c.close()
-		}
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return p.explain(fmt.Errorf("not ready at %s: %w", address, err))
-		}
+	var err error
+	if !rig.Eventually(ctx, startTimeout, func() bool { err = connectOnce(ctx, address, l, false); return err == nil }) {
+		return p.explain(fmt.Errorf("not ready at %s: %w", address, err))
 	}
+	return nil
 }
 
 // cpuTime returns the processor time the process has used so far.

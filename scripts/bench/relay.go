@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -22,9 +21,6 @@ func runRelay(ctx context.Context, args []string) error {
 	listen := fs.String("listen", "127.0.0.1:0", "host:port to listen on")
 	to := fs.String("to", "", "host:port of the server")
 	if err := fs.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return nil
-		}
 		return err
 	}
 	l, err := net.Listen("tcp", *listen)

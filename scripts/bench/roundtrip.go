@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/stats"
@@ -103,10 +104,5 @@ func baseOf(t target, name string) string {
 }
 
 func indexOf(targets []target, name string) int {
-	for i, t := range targets {
-		if t.name == name {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(targets, func(t target) bool { return t.name == name })
 }

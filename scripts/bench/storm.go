@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -148,14 +149,7 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 
 // stormReport compares each target with HAProxy, and the execution methods with each other.
 func (l *lab) stormReport(r *report, rates [][][]float64) {
-	of := func(way string) int {
-		for w, name := range stormWays {
-			if name == way {
-				return w
-			}
-		}
-		return -1
-	}
+	of := func(way string) int { return slices.Index(stormWays, way) }
 	haproxy := indexOf(l.targets, targetHAProxy)
 	for w, way := range stormWays {
 		for i, t := range l.targets {

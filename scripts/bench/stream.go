@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 const measureStream = "large result"
@@ -16,20 +15,7 @@ func stream(ctx context.Context, r *report, targets []target, s sizes, request [
 		return err
 	}
 	defer closeAll(conns)
-	rates := make([][]float64, len(targets))
-	err = rounds(ctx, s.streamBlocks, len(targets), func(i int) error {
-		conns[i].setTimeout(hangTimeout)
-		start := time.Now()
-		size, err := conns[i].exec(request)
-		if err != nil {
-			return fmt.Errorf("%s: %w", targets[i].name, err)
-		}
-		if size < int64(s.streamBytes) {
-			return fmt.Errorf("%s: a result of %d bytes, not of %d", targets[i].name, size, s.streamBytes)
-		}
-		rates[i] = append(rates[i], float64(size)/1e6/time.Since(start).Seconds())
-		return nil
-	})
+	rates, _, err := transfer(ctx, targets, conns, request, s.streamBytes, s.streamBlocks, hangTimeout)
 	if err != nil {
 		return err
 	}

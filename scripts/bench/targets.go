@@ -71,8 +71,8 @@ func newLab(ctx context.Context, o options) (*lab, error) {
 
 // buildLab starts the servers, and calls add to start the proxies in front of them.
 func buildLab(ctx context.Context, o options, add func(l *lab, direct target) error) (_ *lab, err error) {
-	l := &lab{opts: o, ports: rig.NewPortPicker(), skipped: map[string]string{}}
-	if l.dir, err = os.MkdirTemp("", "sluice-bench-"); err != nil {
+	l, err := emptyLab(o, map[string]string{})
+	if err != nil {
 		return nil, err
 	}
 	defer func() {

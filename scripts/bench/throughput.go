@@ -72,12 +72,6 @@ func compare(r *report, measure string, targets []target, values [][]float64, i 
 
 // cpuTimeOrZero returns the CPU time of a process, or 0 if it is unknown.
 func cpuTimeOrZero(pid int) time.Duration {
-	if pid == 0 {
-		return 0
-	}
-	d, err := cpuTime(pid)
-	if err != nil {
-		return 0
-	}
+	d, _ := cpuTime(pid)
 	return d
 }

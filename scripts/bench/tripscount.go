@@ -2,11 +2,12 @@ package main
 
 import (
 	"context"
-	"io"
+	"net/http"
 	"regexp"
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -114,12 +115,7 @@ func countTrips(ctx context.Context, t target, k *link) (c tripCounts, err error
 }
 
 func (n *node) tripCounts(ctx context.Context) (tripCounts, error) {
-	resp, err := fetch(ctx, n.metrics)
-	if err != nil {
-		return tripCounts{}, err
-	}
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
+	page, err := fetch.Page(ctx, http.DefaultClient, n.metrics)
 	if err != nil {
 		return tripCounts{}, err
 	}

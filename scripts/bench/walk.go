@@ -58,23 +58,7 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 		return err
 	}
 	defer closeAll(conns)
-	rates, costs := make([][]float64, len(targets)), make([][]float64, len(targets))
-	err = rounds(ctx, blocks, len(targets), func(i int) error {
-		conns[i].setTimeout(4 * hangTimeout)
-		before, start := cpuTimeOrZero(targets[i].pid), time.Now()
-		got, err := conns[i].exec(request)
-		if err != nil {
-			return fmt.Errorf("%s: %w", targets[i].name, err)
-		}
-		if got < int64(size) {
-			return fmt.Errorf("%s: a result of %d bytes, not of %d", targets[i].name, got, size)
-		}
-		rates[i] = append(rates[i], float64(got)/1e6/time.Since(start).Seconds())
-		if targets[i].pid != 0 {
-			costs[i] = append(costs[i], (cpuTimeOrZero(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
-		}
-		return nil
-	})
+	rates, costs, err := transfer(ctx, targets, conns, request, size, blocks, 4*hangTimeout)
 	if err != nil {
 		return err
 	}
@@ -95,4 +79,26 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 		}
 	}
 	return nil
+}
+
+// transfer fetches a result of at least size bytes through each target, once per block. It returns
+// the MB per second and the proxy's milliseconds of CPU time per MB, by target and block.
+func transfer(ctx context.Context, targets []target, conns []*conn, request []byte, size, blocks int, timeout time.Duration) (rates, costs [][]float64, err error) {
+	rates, costs = make([][]float64, len(targets)), make([][]float64, len(targets))
+	return rates, costs, rounds(ctx, blocks, len(targets), func(i int) error {
+		conns[i].setTimeout(timeout)
+		before, start := cpuTimeOrZero(targets[i].pid), time.Now()
+		got, err := conns[i].exec(request)
+		if err != nil {
+			return fmt.Errorf("%s: %w", targets[i].name, err)
+		}
+		if got < int64(size) {
+			return fmt.Errorf("%s: a result of %d bytes, not of %d", targets[i].name, got, size)
+		}
+		rates[i] = append(rates[i], float64(got)/1e6/time.Since(start).Seconds())
+		if targets[i].pid != 0 {
+			costs[i] = append(costs[i], (cpuTimeOrZero(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
+		}
+		return nil
+	})
 }

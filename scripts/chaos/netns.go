@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -197,9 +198,6 @@ func runTool(input string, argv ...string) error {
 	return nil
 }
 
-// errInner means that the inner process has failed and printed its error.
-var errInner = errors.New("the run in namespaces failed")
-
 // runInNamespaces makes the namespaces, runs this program again within the hub
 // and removes the namespaces when it has ended. The inner process is killed by
 // the kernel if this one dies; it ends its own children by itself.
@@ -235,7 +233,7 @@ func runInNamespaces(nodes int, args []string) (err error) {
 		case err := <-done:
 			var exit *exec.ExitError
 			if errors.As(err, &exit) {
-				err = errInner
+				err = cli.ErrReported
 			}
 			return err
 		}

@@ -10,12 +10,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -54,15 +53,7 @@ func parseOptions(args []string) (o options, err error) {
 	return o, nil
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "failover:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("failover", run) }
 
 func run(ctx context.Context, args []string) error {
 	o, err := parseOptions(args)

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -136,15 +137,7 @@ func (c *client) procedure(ctx context.Context) error {
 		return c.readError(sql.ErrNoRows)
 	}
 	err = c.check(c.row, was.Int64)
-	return orElse(err, c.recordWrite(v, nil))
-}
-
-// orElse returns the first non-nil error.
-func orElse(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
+	return cmp.Or(err, c.recordWrite(v, nil))
 }
 
 // ddl makes a table of the client's own, uses it and drops it.

@@ -6,26 +6,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := measure(ctx, os.Args[1:])
-	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "mission:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("mission", measure) }
 
 func measure(ctx context.Context, args []string) error {
 	o, err := parseOptions(args)

@@ -3,8 +3,6 @@ package main
 import (
 	"fmt"
 	"strings"
-
-	"sluice.internal/sluice.git/scripts/stats"
 )
 
 const tableHeader = `| Workload | Calls served per second | Errors | p50 (ms) | p90 (ms) | p99 (ms) | Max (ms) | Peak server connections | First server logins | Later server logins per 1,000 requests | Node queries per 1,000 requests | Result |
@@ -12,7 +10,7 @@ const tableHeader = `| Workload | Calls served per second | Errors | p50 (ms) | 
 `
 
 func (r result) tableRow() string {
-	ms := func(q float64) float64 { return stats.Quantile(r.latencies, q).Seconds() * 1000 }
+	ms := func(q float64) float64 { return milliseconds(r.latencies, q) }
 	return fmt.Sprintf("| `%s` | %.0f | %d | %.1f | %.1f | %.1f | %.0f | %d | %d | %.1f | %.1f | %s |\n",
 		r.workload.name, r.rate(), r.errorCount(), ms(0.5), ms(0.9), ms(0.99), ms(1), r.peak, r.first.logins,
 		r.laterLogins(), r.perThousandRequests(r.server.nodeQueries), r.faults().verdict())

@@ -3,8 +3,6 @@ package rig
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -17,6 +15,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 )
 
 // Settings are configuration values by key. A key with a dot, such as "proxy.pooling", is in a group.
@@ -145,18 +145,6 @@ func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
 
 // Get returns a page of the node's health or metrics port. Any status but 200 is an error.
 func (l *Launcher) Get(ctx context.Context, port int, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+l.Addr(port)+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s: %s", l.Name, path, resp.Status)
-	}
-	return io.ReadAll(resp.Body)
+	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	return fetch.Page(ctx, client, "http://"+l.Addr(port)+path)
 }

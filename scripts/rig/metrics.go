@@ -5,10 +5,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
+
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 )
 
 // Metrics are the values of a node's metrics page, by name with labels.
@@ -16,24 +16,11 @@ type Metrics map[string]float64
 
 // Metrics asks a node for its metrics.
 func (p *Probe) Metrics(ctx context.Context, n *Node) (Metrics, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr(n.Ports.Metrics)+"/metrics", nil)
+	page, err := fetch.Page(ctx, p.http, "http://"+n.Addr(n.Ports.Metrics)+"/metrics")
 	if err != nil {
 		return nil, err
 	}
-	resp, err := p.http.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	const enough = 4 << 20
-	body, err := io.ReadAll(io.LimitReader(resp.Body, enough))
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: /metrics: %s", n.Name, resp.Status)
-	}
-	return ParseMetrics(body), nil
+	return ParseMetrics(page), nil
 }
 
 // ParseMetrics parses the Prometheus text format. It skips lines that are not samples.

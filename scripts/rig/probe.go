@@ -4,10 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/fetch"
 )
 
 // Health is the part of /health that the rig reads.
@@ -67,18 +68,7 @@ func (p *Probe) Health(ctx context.Context, n *Node) (Health, error) {
 
 // Get asks a node for a page of its health port.
 func (p *Probe) Get(ctx context.Context, n *Node, path string) ([]byte, int, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr(n.Ports.Health)+path, nil)
-	if err != nil {
-		return nil, 0, err
-	}
-	resp, err := p.http.Do(req)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer resp.Body.Close()
-	const enough = 1 << 20
-	body, err := io.ReadAll(io.LimitReader(resp.Body, enough))
-	return body, resp.StatusCode, err
+	return fetch.Get(ctx, p.http, "http://"+n.Addr(n.Ports.Health)+path)
 }
 
 // Watch checks a node again and again until ctx ends.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,13 +19,12 @@ func baseline() scenario {
 			c := saturatingLoad(400, hold)
 			c.Mix = load.Mix{load.Transaction: 60, load.Simple: 20, load.Prepared: 20}
 			c.RampUp = 2 * time.Second
-			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
 			if err != nil {
 				return err
 			}
 			err = t.phase(ctx, steadyPhase, c.RampUp, t.length(18*time.Second, 2*time.Minute))
-			return firstOf(err, l.end())
+			return cmp.Or(err, l.end())
 		},
 		judge: judgeBaseline,
 	}
@@ -43,14 +43,4 @@ func judgeBaseline(r Record) []Check {
 	turn := float64(r.Clients) / float64(len(r.Buckets)*r.Limit) * r.Hold
 	return append(r.commonChecks(), r.reachedLimit(), noErrors(l), served(l),
 		atMost("p99 of a transaction, s", l.Result.Kind(load.Transaction).Response.P99/1000, 3*(turn+r.Hold), "%.2f"))
-}
-
-// firstOf returns the first non-nil error.
-func firstOf(list ...error) error {
-	for _, err := range list {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -21,13 +22,12 @@ func burst() scenario {
 			const hold, ramp = 150 * time.Millisecond, 5 * time.Second
 			c := saturatingLoad(500, hold)
 			c.RampUp, c.Interval, c.Eager = ramp, 5*time.Second, 4
-			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
 			if err != nil {
 				return err
 			}
 			err = t.phase(ctx, rampPhase, 0, ramp)
-			return firstOf(err, t.phase(ctx, steadyPhase, 0, t.length(15*time.Second, time.Minute)), l.end())
+			return cmp.Or(err, t.phase(ctx, steadyPhase, 0, t.length(15*time.Second, time.Minute)), l.end())
 		},
 		judge: judgeBurst,
 	}

@@ -12,11 +12,10 @@ import (
 // commonChecks returns the checks of every scenario: the limit, correct responses and no crashed nodes.
 func (r Record) commonChecks() []Check {
 	var peaks []string
-	over, most := 0, 0
+	over := 0
 	for _, b := range r.Buckets {
 		peaks = append(peaks, fmt.Sprint(b.Peak))
 		over += b.Over
-		most = max(most, b.Peak)
 	}
 	limit := Check{"connections of a bucket, counted at its server", strings.Join(peaks, ", "), fmt.Sprintf("at most %d", r.Limit), over == 0 && r.Missed == 0 && len(r.Buckets) > 0}
 	if r.Missed > 0 {
@@ -89,10 +88,5 @@ func number(format string, v float64) string {
 
 // passed reports whether all conditions hold.
 func passed(list []Check) bool {
-	for _, c := range list {
-		if !c.OK {
-			return false
-		}
-	}
-	return len(list) > 0
+	return len(list) > 0 && !slices.ContainsFunc(list, func(c Check) bool { return !c.OK })
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"syscall"
@@ -29,7 +30,6 @@ const (
 func runInstance(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
 	c := saturatingLoad(90, hold)
-	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err
@@ -39,12 +39,12 @@ func runInstance(ctx context.Context, t *trial) error {
 		t.mark(killMark)
 		err = t.cluster.Nodes[1].End(syscall.SIGKILL, t.broken)
 	}
-	err = firstOf(err, t.phase(ctx, afterPhase, capacityTimeout, 4*time.Second))
+	err = cmp.Or(err, t.phase(ctx, afterPhase, capacityTimeout, 4*time.Second))
 	if err == nil {
 		t.mark("node-2 is started again")
-		err = firstOf(t.cluster.Nodes[1].Start(), t.phase(ctx, "again", 2*time.Second, t.length(6*time.Second, 30*time.Second)))
+		err = cmp.Or(t.cluster.Nodes[1].Start(), t.phase(ctx, "again", 2*time.Second, t.length(6*time.Second, 30*time.Second)))
 	}
-	return firstOf(err, l.end())
+	return cmp.Or(err, l.end())
 }
 
 // capacityTimeout is how soon a dead node's slots must be available to the others. reconnectTimeout

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -30,20 +31,19 @@ const (
 func runLong(ctx context.Context, t *trial) error {
 	const hold = 100 * time.Millisecond
 	c := saturatingLoad(40, hold)
-	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err
 	}
 	err = t.phase(ctx, beforePhase, 3*time.Second, 5*time.Second)
 	if err != nil {
-		return firstOf(err, l.end())
+		return cmp.Or(err, l.end())
 	}
 	length := t.length(10*time.Second, 35*time.Second)
 	t.mark("%d long transactions begin", longCount)
 	long, err := t.start(ctx, longName, saturatingLoad(longCount, length))
 	if err != nil {
-		return firstOf(err, l.end())
+		return cmp.Or(err, l.end())
 	}
 	const settle = 2 * time.Second
 	err = t.phase(ctx, longPhase, settle, length/2)
@@ -54,8 +54,8 @@ func runLong(ctx context.Context, t *trial) error {
 		}
 	}
 	// The clients stop gracefully: each completes its current transaction, which is its second.
-	err = firstOf(err, t.phase(ctx, "second", 0, length/2))
-	return firstOf(err, long.end(), l.end())
+	err = cmp.Or(err, t.phase(ctx, "second", 0, length/2))
+	return cmp.Or(err, long.end(), l.end())
 }
 
 func judgeLong(r Record) []Check {

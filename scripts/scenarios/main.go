@@ -5,29 +5,17 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := runAll(ctx, os.Args[1:])
-	stop()
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-	case err != nil:
-		fmt.Fprintln(os.Stderr, "scenarios:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("scenarios", runAll) }
 
 var (
 	errFailed    = errors.New("a scenario failed")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -177,7 +178,7 @@ func TestProgramsAreWitnessed(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return firstOf(tr.phase(ctx, steadyPhase, 0, 1500*time.Millisecond), l.end())
+		return cmp.Or(tr.phase(ctx, steadyPhase, 0, 1500*time.Millisecond), l.end())
 	}
 	r := shortRun(t, s, false)
 	for _, c := range r.checks {

@@ -129,11 +129,7 @@ func mean(list []float64) float64 {
 }
 
 func largest(list []float64) float64 {
-	most := 0.0
-	for _, v := range list {
-		most = max(most, v)
-	}
-	return most
+	return slices.Max(append([]float64{0}, list...))
 }
 
 // recoveryTime returns how long it took, starting at the time after, until a bucket had enough sessions

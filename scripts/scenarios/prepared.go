@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,7 +25,6 @@ const rounds = 3
 
 func runPrepared(ctx context.Context, t *trial) error {
 	c := load.Config{Clients: 100, ConnectionTime: 2 * time.Second}
-	t.record.Clients = c.Clients
 	if t.broken {
 		c.OnConnect = "CREATE TABLE #mine (v INT)"
 	}
@@ -38,7 +38,7 @@ func runPrepared(ctx context.Context, t *trial) error {
 				return err
 			}
 			err = t.phase(ctx, name, time.Second, t.length(4*time.Second, 20*time.Second))
-			if err := firstOf(err, l.end()); err != nil {
+			if err := cmp.Or(err, l.end()); err != nil {
 				return err
 			}
 		}

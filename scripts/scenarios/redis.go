@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,6 @@ const (
 func runRedis(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
 	c := saturatingLoad(90, hold)
-	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err
@@ -37,13 +37,13 @@ func runRedis(ctx context.Context, t *trial) error {
 		t.mark("Redis is killed")
 		err = t.cluster.Redis.Kill()
 	}
-	err = firstOf(err, t.phase(ctx, outagePhase, 0, outage))
+	err = cmp.Or(err, t.phase(ctx, outagePhase, 0, outage))
 	if err == nil {
 		t.mark("Redis is back, empty")
 		err = errors.Join(t.cluster.Redis.Empty(), t.cluster.Redis.Start(ctx))
 	}
-	err = firstOf(err, t.phase(ctx, afterPhase, 0, t.length(8*time.Second, 30*time.Second)))
-	return firstOf(err, l.end())
+	err = cmp.Or(err, t.phase(ctx, afterPhase, 0, t.length(8*time.Second, 30*time.Second)))
+	return cmp.Or(err, l.end())
 }
 
 func judgeRedis(r Record) []Check {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"syscall"
@@ -32,7 +33,6 @@ func runScaleOut(ctx context.Context, t *trial) error {
 	const hold = 200 * time.Millisecond
 	c := saturatingLoad(120, hold)
 	c.ConnectionTime = connectionTime
-	t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err
@@ -44,17 +44,17 @@ func runScaleOut(ctx context.Context, t *trial) error {
 	}
 	for _, n := range joining {
 		t.mark("%s joins", n.Name)
-		err = firstOf(err, n.Start())
+		err = cmp.Or(err, n.Start())
 	}
 	for _, n := range joining {
-		err = firstOf(err, n.Ready(ctx))
+		err = cmp.Or(err, n.Ready(ctx))
 	}
-	err = firstOf(err, t.phase(ctx, fourPhase, 6*time.Second, t.length(6*time.Second, time.Minute)))
+	err = cmp.Or(err, t.phase(ctx, fourPhase, 6*time.Second, t.length(6*time.Second, time.Minute)))
 	for _, n := range joining {
-		err = firstOf(err, t.leave(ctx, n))
+		err = cmp.Or(err, t.leave(ctx, n))
 	}
-	err = firstOf(err, t.phase(ctx, afterPhase, 3*time.Second, t.length(5*time.Second, time.Minute)))
-	return firstOf(err, l.end())
+	err = cmp.Or(err, t.phase(ctx, afterPhase, 3*time.Second, t.length(5*time.Second, time.Minute)))
+	return cmp.Or(err, l.end())
 }
 
 // leave removes a node as an operator does: it drains the node in the load balancer, and terminates

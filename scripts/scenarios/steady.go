@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -28,7 +29,6 @@ func runSteady(ctx context.Context, t *trial) error {
 		Clients: 100, Interval: 200 * time.Millisecond, ConnectionTime: 5 * time.Second, RampUp: 2 * time.Second,
 		Mix: load.Mix{load.Simple: 65, load.Prepared: 15, load.Transaction: 15, load.Procedure: 5},
 	}
-	t.record.Clients = c.Clients
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err
@@ -36,12 +36,12 @@ func runSteady(ctx context.Context, t *trial) error {
 	stop := func() error { return nil }
 	if t.broken {
 		if stop, err = t.leak(ctx); err != nil {
-			return firstOf(err, l.end())
+			return cmp.Or(err, l.end())
 		}
 	}
 	// In the first seconds, pools and caches fill and the garbage collector settles.
 	err = t.phase(ctx, steadyPhase, 15*time.Second, t.length(60*time.Second, 30*time.Minute))
-	return firstOf(err, stop(), l.end())
+	return cmp.Or(err, stop(), l.end())
 }
 
 // leak connects a growing number of idle clients, until stop closes them.

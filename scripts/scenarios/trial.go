@@ -192,6 +192,9 @@ const tick = 250 * time.Millisecond
 // start starts a group of clients on all buckets, with its own rows. The caller must call end.
 func (t *trial) start(ctx context.Context, name string, c load.Config) (*clients, error) {
 	c.Target, c.Tick, c.FirstRow, c.Seed = t.target, tick, t.rows, t.opts.seed
+	if t.rows == 0 { // the record describes the first group
+		t.record.Clients, t.record.Hold = c.Clients, c.Hold.Seconds()
+	}
 	t.rows += c.Clients
 	if t.rows > tableRows {
 		return nil, fmt.Errorf("%w: %d rows are needed", errOptions, t.rows)

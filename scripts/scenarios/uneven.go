@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -17,13 +18,12 @@ func uneven() scenario {
 			c := saturatingLoad(150, hold)
 			c.Buckets = equalBuckets(t.fleet.buckets)
 			c.Buckets[0].Weight = 16 // the weights add up to 20
-			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
 			if err != nil {
 				return err
 			}
 			err = t.phase(ctx, steadyPhase, 4*time.Second, t.length(16*time.Second, 2*time.Minute))
-			return firstOf(err, l.end())
+			return cmp.Or(err, l.end())
 		},
 		judge: judgeUneven,
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -10,8 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	mssql "github.com/microsoft/go-mssqldb"
-
+	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -98,11 +96,10 @@ func (f *fleet) writeDirectory(buckets []int) error {
 // console runs a command on a node's console, and returns its rows.
 func (f *fleet) console(ctx context.Context, node int, command string) (all []map[string]any, err error) {
 	n := f.Nodes[node]
-	connector, err := mssql.NewConnector(fmt.Sprintf("sqlserver://%s:%s@%s?database=sluice&encrypt=disable", operator, rig.Password, n.Addr(n.Ports.TDS)))
+	db, err := load.Open(load.Target{Addr: n.Addr(n.Ports.TDS), User: operator, Password: rig.Password, DialTimeout: f.waitTimeout}, "sluice")
 	if err != nil {
 		return nil, err
 	}
-	db := sql.OpenDB(connector)
 	defer func() {
 		if err = errors.Join(err, db.Close()); err != nil {
 			err = fmt.Errorf("%s: %w", command, err)

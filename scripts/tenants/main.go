@@ -9,10 +9,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/cli"
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -62,22 +61,12 @@ func parseOptions(args []string) (o options, err error) {
 	return o, nil
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	var err error
-	if isWorker() {
-		err = serveWorker(ctx, os.Stdin, os.Stdout)
-	} else {
-		err = measure(ctx, os.Args[1:])
-	}
-	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "tenants:", err)
-		os.Exit(1)
-	}
-}
+func main() { cli.Main("tenants", measure) }
 
 func measure(ctx context.Context, args []string) error {
+	if isWorker() {
+		return serveWorker(ctx, os.Stdin, os.Stdout)
+	}
 	o, err := parseOptions(args)
 	if err != nil {
 		return err
