@@ -146,40 +146,46 @@ func (c *client) check(row *sql.Row) error {
 	return nil
 }
 
-// transaction uses a temporary table, which must not be left over from another client. It sometimes
-// leaves the table or the transaction behind.
+// transaction uses a temporary table, which must not be left over from another client. It leaves
+// the table behind, and sometimes leaves the transaction open until the client disconnects.
 func (c *client) transaction(ctx context.Context, conn *sql.Conn) error {
 	if c.rng.IntN(3) > 0 {
 		return nil
+	}
+	v := c.rng.Int64()
+	if c.rng.IntN(4) == 0 {
+		// Begin with a batch, because database/sql cannot close a connection that has an open sql.Tx.
+		if _, err := conn.ExecContext(ctx, "BEGIN TRAN"); err != nil {
+			return fmt.Errorf("begin: %w", err)
+		}
+		return useTemporaryTable(ctx, conn, "#own", v)
 	}
 	tx, err := conn.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
 	defer tx.Rollback() //nolint:errcheck // the transaction or its connection has already ended
-	v := c.rng.Int64()
-	// Use no parameters: a table created inside sp_executesql is dropped when that call ends.
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf("CREATE TABLE #own (v BIGINT); INSERT INTO #own VALUES (%d)", v)); err != nil {
-		return fmt.Errorf("transaction: %w", err)
-	}
-	return c.finish(ctx, tx, v)
-}
-
-// finish checks the value in the temporary table and usually commits. Otherwise it
-// leaves the transaction uncommitted.
-func (c *client) finish(ctx context.Context, tx *sql.Tx, v int64) error {
-	var got int64
-	if err := tx.QueryRowContext(ctx, "SELECT v FROM #own").Scan(&got); err != nil {
-		return fmt.Errorf("transaction: %w", err)
-	}
-	if got != v {
-		return fmt.Errorf("%w: #own has %d, written was %d", load.ErrWrong, got, v)
-	}
-	if c.rng.IntN(4) == 0 {
-		return nil
+	if err := useTemporaryTable(ctx, tx, "#own", v); err != nil {
+		return err
 	}
 	if err := tx.Commit(); err != nil {
 		return fmt.Errorf("commit: %w", err)
+	}
+	return nil
+}
+
+// useTemporaryTable creates a temporary table that contains v, and reads v back in a second request.
+func useTemporaryTable(ctx context.Context, on executor, name string, v int64) error {
+	// Use no parameters: a table created inside sp_executesql is dropped when that call ends.
+	if _, err := on.ExecContext(ctx, fmt.Sprintf("CREATE TABLE %s (v BIGINT); INSERT INTO %[1]s VALUES (%d)", name, v)); err != nil {
+		return fmt.Errorf("creating %s: %w", name, err)
+	}
+	var got int64
+	if err := on.QueryRowContext(ctx, "SELECT v FROM "+name).Scan(&got); err != nil {
+		return fmt.Errorf("reading %s: %w", name, err)
+	}
+	if got != v {
+		return fmt.Errorf("%w: %s has %d, written was %d", load.ErrWrong, name, got, v)
 	}
 	return nil
 }
@@ -189,6 +195,7 @@ func (c *client) linger(ctx context.Context, conn *sql.Conn) error { return c.st
 
 // executor is a connection or a transaction.
 type executor interface {
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 

@@ -89,16 +89,8 @@ func (c *client) temporaryTable(ctx context.Context, conn *sql.Conn) error {
 	if c.rng.IntN(4) > 0 {
 		return nil
 	}
-	v := c.rng.Int64()
-	if _, err := conn.ExecContext(ctx, fmt.Sprintf("CREATE TABLE #kept (v BIGINT); INSERT INTO #kept VALUES (%d)", v)); err != nil {
-		return fmt.Errorf("own table: %w", err)
-	}
-	var got int64
-	if err := conn.QueryRowContext(ctx, "SELECT v FROM #kept").Scan(&got); err != nil {
-		return fmt.Errorf("own table: %w", err)
-	}
-	if got != v {
-		return fmt.Errorf("%w: #kept has %d, written was %d", load.ErrWrong, got, v)
+	if err := useTemporaryTable(ctx, conn, "#kept", c.rng.Int64()); err != nil {
+		return err
 	}
 	if c.rng.IntN(4) == 0 {
 		return errLeaves
