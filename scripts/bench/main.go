@@ -58,7 +58,10 @@ func main() { cli.Main("bench", run) }
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		if c := commands()[args[0]]; c != nil {
-			return c(ctx, args[1:])
+			if err := c(ctx, args[1:]); !errors.Is(err, flag.ErrHelp) {
+				return err
+			}
+			return nil
 		}
 	}
 	o := options{}

@@ -35,10 +35,7 @@ func (r *report) markdown(w io.Writer, part string) {
 }
 
 func (t table) markdown(w io.Writer, corner string) {
-	fmt.Fprintf(w, "\n| %s |", corner)
-	for _, n := range t.columns {
-		fmt.Fprintf(w, " %s |", n)
-	}
+	fmt.Fprintf(w, "\n| %s | %s |", corner, strings.Join(t.columns, " | "))
 	fmt.Fprintf(w, "\n|---|%s\n", strings.Repeat("--:|", len(t.columns)))
 	for _, row := range t.rows {
 		fmt.Fprintf(w, "| %s | %s |\n", row.target, strings.Join(row.cells, " | "))

@@ -60,9 +60,9 @@ type series struct {
 }
 
 func (s *series) measure(length time.Duration) error {
-	before := cpuTimeOrZero(s.pid)
+	before := cpuTime(s.pid)
 	requests, rate, err := s.run(length)
-	s.rates, s.cost = append(s.rates, rate), append(s.cost, ratio(float64((cpuTimeOrZero(s.pid)-before).Microseconds()), requests))
+	s.rates, s.cost = append(s.rates, rate), append(s.cost, ratio(float64((cpuTime(s.pid)-before).Microseconds()), requests))
 	return err
 }
 
@@ -136,15 +136,10 @@ func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing
 		}
 	}
 	connect := func(name string, w peerLoad, clients int) (*series, error) {
-		t, first := l.targets[indexOf(l.targets, name)], len(*conns)
-		for range clients {
-			c, err := dial(ctx, t.address, t.login, false, idleReadSize)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-			*conns = append(*conns, c)
-		}
-		return &series{pid: t.pid, run: tdsLoop(ctx, (*conns)[first:], w.ways)}, nil
+		t := l.targets[indexOf(l.targets, name)]
+		opened, err := dialClients(ctx, t, clients)
+		*conns = append(*conns, opened...)
+		return &series{pid: t.pid, run: tdsLoop(ctx, opened, w.ways)}, err
 	}
 	for _, w := range peerLoads() {
 		p := pairing{pooler: poolerSluice, load: w}

@@ -101,25 +101,19 @@ func (p *process) waitReady(ctx context.Context, address string, l login) error 
 	return nil
 }
 
-// cpuTime returns the processor time the process has used so far.
-func cpuTime(pid int) (time.Duration, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	// The name in the second field may hold spaces; the rest comes after its bracket.
+// cpuTime returns the CPU time that a process has used so far, or 0 if it is unknown.
+func cpuTime(pid int) time.Duration {
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	// The second field is the name in parentheses, which may contain spaces.
 	_, after, _ := strings.Cut(string(b), ") ")
 	fields := strings.Fields(after)
 	const utime, stime, perSecond = 11, 12, 100
 	if len(fields) <= stime {
-		return 0, errors.New("short /proc/pid/stat")
+		return 0
 	}
-	user, err := strconv.Atoi(fields[utime])
-	if err != nil {
-		return 0, err
-	}
-	system, err := strconv.Atoi(fields[stime])
-	return time.Duration(user+system) * time.Second / perSecond, err
+	user, _ := strconv.Atoi(fields[utime])
+	system, _ := strconv.Atoi(fields[stime])
+	return time.Duration(user+system) * time.Second / perSecond
 }
 
 // residentBytes returns the resident memory of a process.

@@ -89,6 +89,19 @@ func dialEach(ctx context.Context, targets []target) (conns []*conn, err error) 
 	return conns, nil
 }
 
+// dialClients opens count connections to a target, one at a time. After an error, none is open.
+func dialClients(ctx context.Context, t target, count int) (conns []*conn, err error) {
+	for range count {
+		c, err := dial(ctx, t.address, t.login, t.encrypt, idleReadSize)
+		if err != nil {
+			closeAll(conns)
+			return nil, fmt.Errorf("%s: %w", t.name, err)
+		}
+		conns = append(conns, c)
+	}
+	return conns, nil
+}
+
 func closeAll(conns []*conn) {
 	for _, c := range conns {
 		c.close()

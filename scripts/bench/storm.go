@@ -81,20 +81,16 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 	unknown := make([]atomic.Int64, len(l.targets))
 	clients := make([][]*stormClient, len(l.targets))
 	for i, t := range l.targets {
-		defer func() {
-			for _, c := range clients[i] {
-				c.conn.close()
-			}
-		}()
 		count := s.backends
 		if t.node != nil {
 			count = s.clients
 		}
-		for k := range count {
-			c, err := dial(ctx, t.address, t.login, false, idleReadSize)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", t.name, err)
-			}
+		conns, err := dialClients(ctx, t, count)
+		if err != nil {
+			return nil, err
+		}
+		defer closeAll(conns)
+		for k, c := range conns {
 			clients[i] = append(clients[i], newStormClient(c, k, &unknown[i]))
 		}
 	}

@@ -15,25 +15,21 @@ const (
 
 // throughput measures SELECT 1 in a closed loop: every client sends its next
 // request as soon as it has a response.
-func throughput(ctx context.Context, r *report, targets []target, s sizes) error {
+func throughput(ctx context.Context, r *report, targets []target, s sizes) (err error) {
 	conns := make([][]*conn, len(targets))
 	for i, t := range targets {
-		defer func() { closeAll(conns[i]) }()
-		for range loopClients {
-			c, err := dial(ctx, t.address, t.login, t.encrypt, idleReadSize)
-			if err != nil {
-				return fmt.Errorf("%s: %w", t.name, err)
-			}
-			conns[i] = append(conns[i], c)
+		if conns[i], err = dialClients(ctx, t, loopClients); err != nil {
+			return err
 		}
+		defer closeAll(conns[i])
 	}
 	rates, cost := make([][]float64, len(targets)), make([][]float64, len(targets))
-	err := rounds(ctx, s.loopBlocks, len(targets), func(i int) error {
+	err = rounds(ctx, s.loopBlocks, len(targets), func(i int) error {
 		t := targets[i]
 		for _, c := range conns[i] {
 			c.setTimeout(s.loopTime + hangTimeout)
 		}
-		before := cpuTimeOrZero(t.pid)
+		before := cpuTime(t.pid)
 		block, err := loop.Repeat(ctx, loop.Config{Clients: loopClients, Duration: s.loopTime}, func(client int) error {
 			_, err := conns[i][client].exec(selectOne)
 			return err
@@ -43,7 +39,7 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) error
 		}
 		rates[i] = append(rates[i], block.Rate())
 		if t.pid != 0 {
-			cost[i] = append(cost[i], micros([]time.Duration{cpuTimeOrZero(t.pid) - before})[0]/float64(block.Operations))
+			cost[i] = append(cost[i], micros([]time.Duration{cpuTime(t.pid) - before})[0]/float64(block.Operations))
 		}
 		return nil
 	})
@@ -68,10 +64,4 @@ func compare(r *report, measure string, targets []target, values [][]float64, i 
 			r.add(measure, targets[i].name, "of "+name, "", pairwise(values[i], values[base], ratio)...)
 		}
 	}
-}
-
-// cpuTimeOrZero returns the CPU time of a process, or 0 if it is unknown.
-func cpuTimeOrZero(pid int) time.Duration {
-	d, _ := cpuTime(pid)
-	return d
 }

@@ -23,9 +23,7 @@ func (u cpuUse) minus(v cpuUse) cpuUse {
 // readCPUUse reads the CPU times for the given process IDs. proxy is 0 for a direct connection.
 func readCPUUse(driver, proxy, server int) (u cpuUse, err error) {
 	u.driver = familyCPUTime(driver) // the driver is a script, so include its children
-	u.proxy, _ = cpuTime(proxy)
-	u.link, _ = cpuTime(os.Getpid())
-	u.server, _ = cpuTime(server)
+	u.proxy, u.link, u.server = cpuTime(proxy), cpuTime(os.Getpid()), cpuTime(server)
 	u.machine, err = machineBusy()
 	return u, err
 }
@@ -33,7 +31,7 @@ func readCPUUse(driver, proxy, server int) (u cpuUse, err error) {
 // familyCPUTime returns the CPU time of a process and its descendants. A process that
 // has exited counts as 0.
 func familyCPUTime(pid int) time.Duration {
-	sum, _ := cpuTime(pid)
+	sum := cpuTime(pid)
 	for _, child := range rig.Children(pid) {
 		sum += familyCPUTime(child.PID)
 	}

@@ -87,7 +87,7 @@ func transfer(ctx context.Context, targets []target, conns []*conn, request []by
 	rates, costs = make([][]float64, len(targets)), make([][]float64, len(targets))
 	return rates, costs, rounds(ctx, blocks, len(targets), func(i int) error {
 		conns[i].setTimeout(timeout)
-		before, start := cpuTimeOrZero(targets[i].pid), time.Now()
+		before, start := cpuTime(targets[i].pid), time.Now()
 		got, err := conns[i].exec(request)
 		if err != nil {
 			return fmt.Errorf("%s: %w", targets[i].name, err)
@@ -97,7 +97,7 @@ func transfer(ctx context.Context, targets []target, conns []*conn, request []by
 		}
 		rates[i] = append(rates[i], float64(got)/1e6/time.Since(start).Seconds())
 		if targets[i].pid != 0 {
-			costs[i] = append(costs[i], (cpuTimeOrZero(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
+			costs[i] = append(costs[i], (cpuTime(targets[i].pid)-before).Seconds()*1e3/(float64(got)/1e6))
 		}
 		return nil
 	})

@@ -19,9 +19,17 @@ func (l load) migrate(ctx context.Context, addresses []string) {
 	}
 	r := rand.New(rand.NewPCG(l.seed, migrationStream))
 	interval := time.Duration(float64(time.Second) / l.migrations)
-	for due := interval / 2; due < l.duration && rig.Sleep(ctx, due-time.Since(l.start)); due = max(due+interval, time.Since(l.start)) {
-		l.alter(r.IntN(l.options.tenants), addresses[r.IntN(len(addresses))], 1)
-	}
+	due := interval / 2
+	_, _ = loop.Start(ctx, loop.Config{Clients: 1}, func(int, time.Time) loop.Client {
+		return loop.Client{
+			Wait: func(ctx context.Context) bool { return due < l.duration && loop.Sleep(ctx, due-time.Since(l.start)) },
+			Do: func(context.Context) error {
+				l.alter(r.IntN(l.options.tenants), addresses[r.IntN(len(addresses))], 1)
+				due = max(due+interval, time.Since(l.start))
+				return nil
+			},
+		}
+	}).Wait()
 }
 
 // deploy migrates every database, beginning at a time after the start of the load.
