@@ -19,12 +19,12 @@ type login struct {
 }
 
 // conn is a TDS client with just enough of the protocol to keep its own cost out
-// of the figures: it sends prepared bytes and parses only the headers and the
+// of the figures: it sends pre-encoded requests and parses only the headers and the
 // final DONE of a response.
 type conn struct {
 	net    net.Conn
 	reader *tds.PacketReader
-	mux    *smp.Mux // set with MARS; net is then one of its streams
+	mux    *smp.Mux // nil without MARS; otherwise, net is one of its streams
 }
 
 const (
@@ -145,7 +145,7 @@ func (c *conn) login(l login) error {
 	return errors.New("login: neither accepted nor refused")
 }
 
-// exec sends a prepared request, reads the whole response and returns its size in
+// exec sends a pre-encoded request, reads the whole response and returns its size in
 // bytes, headers included. A response that reports an error, or that does not
 // begin with a result set, is an error.
 func (c *conn) exec(request []byte) (size int64, err error) {

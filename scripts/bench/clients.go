@@ -35,7 +35,7 @@ type clientsCommand struct {
 type clientsResult struct {
 	Took   time.Duration `json:"took"`
 	Active []float64     `json:"active,omitempty"`
-	Now    []float64     `json:"now,omitempty"` // waits of the occasional clients
+	Now    []float64     `json:"now,omitempty"` // waits of the mostly idle clients
 	Errors int           `json:"errors"`
 	Error  string        `json:"error,omitempty"` // the first error, or why the command failed
 }
@@ -48,16 +48,16 @@ func runClients(ctx context.Context, args []string) error {
 	}
 	c := clients{sets: map[string][]*conn{}}
 	defer c.close()
-	orders := make(chan clientsCommand)
+	commands := make(chan clientsCommand)
 	go func() {
-		defer close(orders)
+		defer close(commands)
 		for in := json.NewDecoder(os.Stdin); ; {
 			o := clientsCommand{}
 			if in.Decode(&o) != nil {
 				return // the parent has exited
 			}
 			select {
-			case orders <- o:
+			case commands <- o:
 			case <-ctx.Done():
 				return
 			}
@@ -68,7 +68,7 @@ func runClients(ctx context.Context, args []string) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case o, ok := <-orders:
+		case o, ok := <-commands:
 			if !ok {
 				return nil
 			}
@@ -81,7 +81,7 @@ func runClients(ctx context.Context, args []string) error {
 
 type clients struct {
 	sets map[string][]*conn
-	next int // the next occasional client
+	next int // index of the mostly idle client that sends next
 }
 
 func (c *clients) close() {

@@ -92,10 +92,10 @@ func (s *echoServer) serve(c net.Conn) error {
 		return err
 	}
 	r := tds.NewPacketReader(c, packetSize)
-	var answer []byte
+	var response []byte
 	handles := echoHandles{database: database}
 	one := tds.AppendMessage(nil, tds.PacketReply, 0, 51, packetSize, appendOne(nil, tds.Done{}))
-	ask := echoInstruction{}
+	instruction := echoInstruction{}
 	for first := true; ; {
 		h, p, err := r.Next()
 		if err != nil {
@@ -108,24 +108,24 @@ func (s *echoServer) serve(c net.Conn) error {
 			continue
 		}
 		if first {
-			answer, ask = answer[:0], echoInstruction{}
+			response, instruction = response[:0], echoInstruction{}
 			if h.Status&tds.StatusReset != 0 {
-				answer, handles = tds.EnvChange{Type: tds.EnvResetConnection}.Append(answer), echoHandles{database: database}
+				response, handles = tds.EnvChange{Type: tds.EnvResetConnection}.Append(response), echoHandles{database: database}
 			}
-			if answer, ask, err = handles.appendResponse(answer, h.Type, p[tds.HeaderSize:]); err != nil {
+			if response, instruction, err = handles.appendResponse(response, h.Type, p[tds.HeaderSize:]); err != nil {
 				return err
 			}
 		}
 		if first = h.EOM(); !first {
 			continue
 		}
-		if ask.serviceTime > 0 {
-			time.Sleep(ask.serviceTime)
+		if instruction.serviceTime > 0 {
+			time.Sleep(instruction.serviceTime)
 		}
-		if ask.rows > 0 {
-			err = ask.writeRows(c)
+		if instruction.rows > 0 {
+			err = instruction.writeRows(c)
 		} else {
-			_, err = c.Write(tds.AppendMessage(nil, tds.PacketReply, 0, 51, packetSize, answer))
+			_, err = c.Write(tds.AppendMessage(nil, tds.PacketReply, 0, 51, packetSize, response))
 		}
 		if err != nil {
 			return err

@@ -108,7 +108,7 @@ func (e *echoHandles) call(dst []byte, proc tds.ProcID, handle int32, more tds.D
 		return end.Append(dst, protocol), nil
 	}
 	switch proc {
-	case tds.ProcExecuteSQL, tds.ProcExecute, 0: // 0: called by its name
+	case tds.ProcExecuteSQL, tds.ProcExecute, 0: // 0 is a procedure that is called by name
 		dst = appendOne(dst, inProc)
 	case tds.ProcPrepare, tds.ProcPrepExec:
 		delete(e.open, handle)

@@ -36,7 +36,7 @@ type link struct {
 	delays []time.Duration // actual delays since the last takeDelays
 }
 
-// delayedPacket is a packet on its way to the server. A parcel without data closes the connection.
+// delayedPacket is a packet on its way to the server. If data is nil, the connection is closed instead.
 type delayedPacket struct {
 	to   net.Conn
 	data []byte
@@ -45,7 +45,7 @@ type delayedPacket struct {
 
 const (
 	linkQueue = 4096    // queued packets; far more than one per connection
-	maxDelays = 1 << 16 // samples between two calls of takeDelays
+	maxDelays = 1 << 16 // most samples kept between two calls of takeDelays
 )
 
 func startLink(server string, rtt time.Duration) (*link, error) {

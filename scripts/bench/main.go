@@ -33,8 +33,8 @@ type options struct {
 	short            bool
 	out              string
 	document         string        // Markdown file with a part for this command's report; empty: none
-	part             string        // name of that part
-	timeout          time.Duration // for the whole run; 0: the default
+	part             string        // name of the document's part that the report replaces
+	timeout          time.Duration // timeout of the whole run; 0: defaultRunTimeout
 }
 
 // sizes holds the counts and durations of a run.
@@ -184,7 +184,7 @@ func (o *options) measure(ctx context.Context) (*report, error) {
 }
 
 // fileLimit is how many files a process may have open; the Go runtime has
-// raised it as far as it goes.
+// raised the soft limit to the hard limit.
 func fileLimit() int {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {

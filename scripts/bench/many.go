@@ -146,10 +146,10 @@ func (c *manyNodes) commandAll(f func(i int) clientsCommand) ([]clientsResult, e
 func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	log := []string{c.lab.opts.user, c.lab.opts.password, fastDatabase}
 	open := func(set string, count func(i int) int, address func(i int) string) error {
-		answers, err := c.commandAll(func(i int) clientsCommand {
+		results, err := c.commandAll(func(i int) clientsCommand {
 			return clientsCommand{Set: set, Open: count(i), Address: address(i), Login: log}
 		})
-		for _, a := range answers {
+		for _, a := range results {
 			if a.Errors > 0 {
 				return fmt.Errorf("%s: %s", set, a.Error)
 			}
@@ -230,7 +230,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 	rates := make([][]float64, len(sets))
 	active, idle, direct, relayed := waits{}, waits{}, waits{}, waits{}
 	block := func(set int) error {
-		answers, err := c.commandAll(func(i int) clientsCommand {
+		results, err := c.commandAll(func(i int) clientsCommand {
 			switch sets[set] {
 			case targetDirect:
 				return clientsCommand{Set: targetDirect, For: s.length, Takes: takes, Active: c.share(s.backends, i)}
@@ -252,7 +252,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 			to = &relayed
 		}
 		var all []float64
-		for _, a := range answers {
+		for _, a := range results {
 			if a.Errors > 0 {
 				return fmt.Errorf("%s: %d errors, such as %s", sets[set], a.Errors, a.Error)
 			}

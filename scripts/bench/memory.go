@@ -53,7 +53,7 @@ func (l *lab) memory(ctx context.Context, r *report, s sizes) error {
 // subject is a process whose sessions are measured.
 type subject struct {
 	address string
-	debug   string // base URL of its net/http/pprof
+	debug   string // base URL of the process's /debug/pprof
 	pid     int
 	login   login
 	manner  manner
@@ -62,7 +62,7 @@ type subject struct {
 // memoryUse is the user-space memory of a process, in bytes.
 type memoryUse struct{ heap, stack, resident float64 }
 
-// idleSessions opens count sessions and adds what each of them costs.
+// idleSessions opens count sessions and reports the memory per session.
 func idleSessions(ctx context.Context, r *report, name string, s subject, count int) error {
 	// Warm up, to exclude one-time allocations.
 	warm, err := openSessions(ctx, s, 8)
@@ -98,11 +98,11 @@ func idleSessions(ctx context.Context, r *report, name string, s subject, count 
 	return nil
 }
 
-// idleFor is how long sessions have been silent when they are measured: a node gives memory
-// back some seconds after a busy time.
+// idleFor is how long sessions have been silent when they are measured: a node releases memory
+// a few seconds after its load ends.
 const idleFor = 10 * time.Second
 
-// openSessions opens count sessions, some at a time, and runs a statement on
+// openSessions opens count sessions, several at a time, and runs a statement on
 // each. It returns those that were opened even if one failed.
 func openSessions(ctx context.Context, s subject, count int) ([]*conn, error) {
 	opening, stop := context.WithCancel(ctx)
@@ -168,7 +168,7 @@ func parseMemStats(r io.Reader) (memoryUse, error) {
 		switch key {
 		case "HeapInuse":
 			to = &w.heap
-		case "Stack": // in use / taken from the system
+		case "Stack": // the value is "IN-USE / OBTAINED-FROM-OS"
 			to = &w.stack
 			value, _, _ = strings.Cut(value, " ")
 		default:

@@ -57,7 +57,7 @@ func bucket(id, address string, limit int, databases ...string) rig.Settings {
 	}
 }
 
-// launch starts a node that ends with the lab.
+// launch starts a node, which stops when the lab is closed.
 func (l *lab) launch(ctx context.Context, n *rig.Launcher) (*node, error) {
 	started, err := n.Launch(ctx)
 	p, err := l.trackProcess(terminateOnCancel(ctx, &process{Process: started, name: n.Name}, err))

@@ -70,7 +70,7 @@ func parseInstruction(text string) (o echoInstruction, err error) {
 }
 
 // rowData is how many bytes of data a row needs to fill a packet: the row has
-// a token byte and a two-byte length besides.
+// a token byte and a two-byte length in addition.
 const rowData = packetSize - tds.HeaderSize - 3
 
 // row returns the columns of a result and one row of it.
@@ -95,14 +95,14 @@ func (c cells) row() (columns []tds.Column, row []byte) {
 	return columns, row
 }
 
-// size is how many rows make at least n bytes of payload.
+// size returns the number of rows needed for at least n bytes of payload.
 func (c cells) size(n int) int {
 	_, row := c.row()
 	return (n + len(row) - 1) / len(row)
 }
 
 // writeRows sends a result, many packets at a time. The packets all have the
-// same size but for the first, which carries the metadata, and those at the end.
+// same size except for the first, which carries the metadata, and those at the end.
 func (o echoInstruction) writeRows(w io.Writer) error {
 	const room = packetSize - tds.HeaderSize
 	columns, row := o.cells.row()

@@ -15,7 +15,7 @@ type pageTable struct {
 	columns          []pageColumn
 }
 
-// A pageRow has the figures of some targets. Its measure applies to columns that have none.
+// A pageRow selects the figures of its targets. Its measure is the default for columns without one.
 type pageRow struct {
 	label, measure string
 	targets        []string

@@ -80,8 +80,8 @@ func saveTo(ctx context.Context, url, path string) error {
 	return os.WriteFile(path, page, 0o644)
 }
 
-// metricSum sums a node's series of the named metric whose labels contain the
-// string with.
+// metricSum sums a node's series of the named metric whose labels contain a
+// substring.
 func (n *node) metricSum(ctx context.Context, name, with string) (float64, error) {
 	page, err := fetch.Page(ctx, http.DefaultClient, n.metrics)
 	if err != nil {

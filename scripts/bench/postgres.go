@@ -21,7 +21,7 @@ import (
 // postgres is a temporary PostgreSQL cluster with PgBouncer in front of it.
 type postgres struct {
 	programs map[string]string // paths, by name
-	dir      string            // belongs to the user who runs the servers
+	dir      string            // working directory, owned by the user who runs the servers
 	password string
 	address  string
 	pooler   string // PgBouncer's address
@@ -59,7 +59,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 		return nil, err
 	}
 	g := &postgres{programs: programs, password: rand.Text(), address: local(ports[0]), pooler: local(ports[1])}
-	// The lab's own directory is closed to other users.
+	// The lab's own directory is not readable by other users.
 	if g.dir, err = os.MkdirTemp("", "sluice-bench-postgres-"); err != nil {
 		return nil, err
 	}

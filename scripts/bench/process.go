@@ -17,14 +17,14 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// process is a child of the benchmark.
+// process is a child process of the benchmark.
 type process struct {
 	*rig.Process
 	name              string
 	in                io.WriteCloser // in and out are the child's stdin and stdout; nil unless it was started with pipes
 	out               io.ReadCloser
 	lines             *bufio.Reader // reads from out
-	cancelTermination func() bool   // cancels its termination at the end of the run
+	cancelTermination func() bool   // keeps the end of the context from sending SIGTERM
 }
 
 // startTimeout is how long a child may take to start.

@@ -37,7 +37,7 @@ func runRelay(ctx context.Context, args []string) error {
 		}
 		go func() {
 			defer c.Close()
-			_ = relayConn(c, *to) // until one side hangs up
+			_ = relayConn(c, *to) // returns when either side disconnects
 		}()
 	}
 }
@@ -66,9 +66,9 @@ type sent struct{}
 
 func (sent) Sent() {}
 
-// forwardMessage forwards one message, batching the complete packets that are available. If asks is set,
+// forwardMessage forwards one message, batching the complete packets that are available. If the message is a request,
 // it also waits for a response.
-func forwardMessage(from, to *packets.Conn, asks bool) error {
+func forwardMessage(from, to *packets.Conn, isRequest bool) error {
 	for {
 		h, _, err := from.Next()
 		if err != nil {
@@ -84,7 +84,7 @@ func forwardMessage(from, to *packets.Conn, asks bool) error {
 			}
 			n += h.Length
 		}
-		if asks && h.EOM() {
+		if isRequest && h.EOM() {
 			err = to.Ask(b[:n], false, sent{})
 		} else {
 			err = to.Send(b[:n])

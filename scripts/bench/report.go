@@ -26,7 +26,7 @@ type goal struct {
 	Bound float64 `json:"bound"`
 	Met   bool    `json:"met"`
 
-	Inclusive bool `json:"inclusive,omitempty"` // an upper bound that may be reached
+	Inclusive bool `json:"inclusive,omitempty"` // a value equal to the maximum meets the goal
 }
 
 func (g goal) words() (sign, verdict string) {
@@ -90,7 +90,7 @@ func (r *report) judge() {
 	r.goal("bytes an idle TLS session", measureMemory, "sluice tls", "heap+stack", false, 20<<10)
 }
 
-// print writes the report for people: a table for each measure, with the
+// print writes the report as plain text: a table for each measure, with the
 // quartiles of the blocks in brackets.
 func (r *report) print(w io.Writer) {
 	fmt.Fprintf(w, "%s; backend: %s; %s\n", r.Machine, r.Backend, r.Took)

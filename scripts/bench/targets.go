@@ -13,16 +13,16 @@ import (
 // target is one path to the server, direct or through a proxy.
 type target struct {
 	name            string
-	address         string // leads to the server without a login delay
-	slow            string // leads to the server whose logins take slowLogin
-	login           login  // credentials for address
-	slowCredentials login  // credentials for slow
+	address         string // address for the server without a login delay
+	slow            string // address for the server whose logins take slowLogin
+	login           login  // login for the server without a delay
+	slowCredentials login  // login for the slow server
 	encrypt         bool   // use TLS between the client and the target
 	pid             int    // the proxy's process ID; 0 for a direct connection
 	node            *node  // set if the proxy is a node
 }
 
-// lab holds the processes, files and targets of a run.
+// lab is a benchmark's environment: the processes, files and targets of a run.
 type lab struct {
 	opts      options
 	dir       string   // directory for configurations and logs
@@ -104,7 +104,7 @@ func (l *lab) close() {
 	}
 }
 
-// start runs a child that ends with the lab.
+// start runs a child process until the lab is closed.
 func (l *lab) start(ctx context.Context, name, path string, args ...string) (*process, error) {
 	return l.trackProcess(startProcess(ctx, l.dir, name, path, args...))
 }

@@ -38,7 +38,7 @@ type tripsRun struct {
 	tripsSizes
 	lab       *lab // owns the drivers' processes
 	scenarios []scenario
-	trace     io.Writer // nil: none
+	trace     io.Writer // receives the output of --trace; nil without that flag
 	results   []tripsResult
 }
 

@@ -100,7 +100,7 @@ func parseTripCounts(page string) (tripCounts, error) {
 // settleTime is longer than pool.identity_hold, after which a node sends its last request.
 const settleTime = 25 * time.Millisecond
 
-// countTrips reads a target's counters once its link is quiet, so that they agree.
+// countTrips reads a target's counters once its link is idle, so that the node's and the link's counts match.
 func countTrips(ctx context.Context, t target, k *link) (c tripCounts, err error) {
 	const attempts = 20
 	for i := 0; t.node != nil && i < attempts; i++ {

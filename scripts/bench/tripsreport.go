@@ -11,12 +11,12 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// tripsBlock is one plan on one target.
+// tripsBlock holds the measurements of one plan on one target.
 type tripsBlock struct {
 	outcome
 	counts    tripCounts
 	lastDue   time.Duration
-	linkDelay time.Duration // median
+	linkDelay time.Duration // median of the link's actual delays
 	cpu       cpuUse
 }
 
@@ -77,7 +77,7 @@ const (
 	columnUnexplained = "not in its metrics"
 )
 
-// A block that exceeds these bounds measures the machine instead of the link.
+// A block with less of the offered load or more CPU use measures the machine instead of the link.
 const (
 	minReached = 0.9
 	maxCPU     = 0.85

@@ -72,8 +72,8 @@ func (p pace) rate() float64 { return min(p.half, p.affordable) }
 // load is the share of the time that the backends of an ideal pool are busy.
 func (p pace) load() float64 { return ratio(p.rate(), 2*p.half) }
 
-// paceOf derives the pace from blocks in which direct clients, half as many as there are backends,
-// never pause. It uses the best block, because compilers and other processes can only slow a block.
+// paceOf derives the pace from closed-loop blocks on direct connections, with one client per two
+// backends. It uses the best block, because compilers and other processes can only slow a block.
 func paceOf(blocks []tripsBlock, cores int) (p pace) {
 	for _, b := range blocks {
 		affordable := math.Inf(1)

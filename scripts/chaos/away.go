@@ -13,7 +13,7 @@ const serverRecoveryBound = 2 * time.Second
 // error unavoidable. Such errors are immediate. A client that gets a later error should have waited
 // instead.
 func (f failure) hadServerSession(gone time.Time) bool {
-	const noticed = 100 * time.Millisecond // a recently used connection is assumed to be alive
+	const noticed = 100 * time.Millisecond // for this long, a node assumes that a recently used connection is alive
 	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverDetectionTime))
 }
 

@@ -7,7 +7,7 @@ import (
 
 func TestErrorsWhileTheServerIsAway(t *testing.T) {
 	done := []Mark{mark(ServerAway, 0, 5, 15)}
-	// back returns samples that recover after that many seconds.
+	// back returns samples that recover after the given number of seconds.
 	back := func(at float64) []Sample {
 		return ramp(20, func(s float64) int {
 			if s >= 5 && s < at {

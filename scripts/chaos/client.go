@@ -48,7 +48,7 @@ type client struct {
 	load   *demand
 	bucket int
 	row    int // the client's row in the bucket's table
-	home   int // node that it always uses; 0: any
+	home   int // node that this client always uses; 0: any
 	rng    *rand.Rand
 	// values are the row's possible values: several if the response to a write was lost. Such a write
 	// must not take effect after a later one, although scripts/load briefly allows that.
@@ -199,11 +199,11 @@ type executor interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
-// stay waits, either on the server or in the client.
+// stay keeps the connection for a random time, with WAITFOR or by sleeping.
 func (c *client) stay(ctx context.Context, on executor) error {
 	ms := c.rng.IntN(c.load.lingerMax + 1)
 	if c.rng.IntN(2) == 0 {
-		// Idle at the client instead.
+		// Sleep in the client, so that the connection is idle.
 		if !rig.Sleep(ctx, time.Duration(ms)*time.Millisecond) {
 			return ctx.Err()
 		}

@@ -8,18 +8,18 @@ import (
 // cuts tracks the network paths on which packets are dropped. Overlapping faults may cut the same
 // path, which is restored when the last of them ends.
 type cuts struct {
-	change func(verb string, ways []string) error // updates the packet filter; verb is add or delete
+	change func(verb string, paths []string) error // updates the packet filter; verb is add or delete
 
 	mu sync.Mutex
 	by map[string]int // number of faults that cut each path
 }
 
 // add cuts the paths, which must be distinct, and returns a function that restores them.
-func (c *cuts) add(ways []string) (mend func() error, err error) {
-	return func() error { return c.count(ways, -1) }, c.count(ways, 1)
+func (c *cuts) add(paths []string) (restore func() error, err error) {
+	return func() error { return c.count(paths, -1) }, c.count(paths, 1)
 }
 
-func (c *cuts) count(ways []string, by int) error {
+func (c *cuts) count(paths []string, by int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	verb, edge := "add", 1 // edge is the count at which a path changes state
@@ -27,7 +27,7 @@ func (c *cuts) count(ways []string, by int) error {
 		verb, edge = "delete", 0
 	}
 	var fresh []string
-	for _, way := range ways {
+	for _, way := range paths {
 		if c.by[way] += by; c.by[way] == edge {
 			fresh = append(fresh, way)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// During a Redis failover, usage may be below this share of the limits for at most this long.
+// During a Redis failover, usage may be below failoverPercent of the limits for at most failoverBound.
 const (
 	failoverPercent = 90
 	failoverBound   = 5 * time.Second
@@ -42,7 +42,7 @@ func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines
 	return lines, missed
 }
 
-// longestBelow returns the longest interval of a phase in which usage stayed below that percentage
+// longestBelow returns the longest interval of a phase in which usage stayed below a percentage
 // of all limits.
 func longestBelow(list []Sample, limit, percent int, phase span) (longest time.Duration) {
 	from := phase.from

@@ -48,7 +48,7 @@ const (
 	DNSChange    Fault = "dns-change"    // the host name moves to the other server; the old one stays writable
 	Move         Fault = "move"          // a tenant is paused for the step's duration, and moves to its other server
 	LoadUniform  Fault = "load-uniform"  // no fault: clients choose any node
-	LoadOn       Fault = "load-on"       // no fault: clients choose this node
+	LoadOn       Fault = "load-on"       // no fault: all clients choose the step's node
 )
 
 // target is the component that a fault affects. Faults on one target cannot overlap.
@@ -112,7 +112,7 @@ var faults = map[Fault]traits{
 	LoadOn:       {target: targetLoad},
 }
 
-// quiet reports whether a step is not a disturbance. A move must not disturb other tenants.
+// quiet reports whether a step should have no effect on clients. A move must not disturb other tenants.
 func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
 
 // namesNode reports whether a step of this kind names a node.

@@ -225,7 +225,7 @@ func (g *generator) length(f Fault) time.Duration {
 	case ServerOver:
 		return g.between(100*time.Millisecond, 2*time.Second)
 	case ServerHang:
-		// The limit is not guaranteed if a hang outlasts the fleet session of a node that has exited.
+		// The limit is not guaranteed if a node exits and the server still hangs after that node's slot timeout.
 		return g.between(500*time.Millisecond, g.Hold*4/5)
 	case ServerVanish:
 		return g.between(time.Second, g.Hold*8/5)

@@ -44,8 +44,8 @@ type wait struct {
 // maxFailures limits the stored failures of a run.
 const maxFailures = 20000
 
-func newDemand(c *rig.Cluster, pooling string, linger int, patience time.Duration) (*demand, error) {
-	l := &demand{cluster: c, pooling: pooling, lingerMax: linger, sessionTimeout: patience, handles: map[[2]int]*sql.DB{}, refused: map[string]int{}, waits: map[int][]wait{}}
+func newDemand(c *rig.Cluster, pooling string, linger int, timeout time.Duration) (*demand, error) {
+	l := &demand{cluster: c, pooling: pooling, lingerMax: linger, sessionTimeout: timeout, handles: map[[2]int]*sql.DB{}, refused: map[string]int{}, waits: map[int][]wait{}}
 	for b := range c.Servers {
 		l.inUse = append(l.inUse, make([]atomic.Int64, len(c.Nodes)+1))
 		for _, n := range c.Nodes {

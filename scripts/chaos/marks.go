@@ -13,7 +13,7 @@ type Mark struct {
 	Step     Step
 	From, To time.Time // To is zero while the step is in effect
 	Note     string    // the step's error, or a note that it was skipped
-	// Borrowed is how many slots of each bucket the node had on loan right before
+	// Borrowed is how many slots of each bucket the node had borrowed right before
 	// it was stopped.
 	Borrowed []int
 }
@@ -70,7 +70,7 @@ func (m *marks) all() []Mark {
 	return slices.Clone(m.list)
 }
 
-// span is a stretch of time.
+// span is a time interval that includes both ends.
 type span struct{ from, to time.Time }
 
 func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }

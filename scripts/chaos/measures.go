@@ -69,7 +69,7 @@ func hotPhase(list []Sample, node, limit int, phase span) (after time.Duration, 
 	return after, mean, best
 }
 
-// fairness is how long clients waited for their login on each node.
+// fairness returns one line per node with the time that clients waited for their logins.
 func (l *demand) fairness(within span) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// nemesis executes the steps of a schedule.
+// nemesis is the fault injector: it executes the steps of a schedule.
 type nemesis struct {
 	cluster     *rig.Cluster
 	net         network
@@ -66,7 +66,7 @@ func (n *nemesis) step(ctx context.Context, s Step) {
 	}
 }
 
-// borrowed asks a node how many slots of each bucket it has on loan; nil if it
+// borrowed asks a node how many slots of each bucket it has borrowed; nil if it
 // does not respond.
 func (n *nemesis) borrowed(ctx context.Context, node *rig.Node) []int {
 	m, err := n.cluster.Probe.Metrics(ctx, node)
@@ -109,14 +109,14 @@ func (n *nemesis) do(ctx context.Context, s Step) (undo func() error, err error)
 	case Pause, LongPause:
 		return func() error { return node.Signal(syscall.SIGCONT) }, node.Signal(syscall.SIGSTOP)
 	case Freeze:
-		mend, err := n.net.cut(s)
+		restore, err := n.net.cut(s)
 		if err != nil {
 			return nil, err
 		}
 		if err := node.Freeze(); err != nil {
-			return nil, errors.Join(err, mend())
+			return nil, errors.Join(err, restore())
 		}
-		return func() error { return errors.Join(mend(), node.Continue()) }, nil
+		return func() error { return errors.Join(restore(), node.Continue()) }, nil
 	case Upgrade:
 		return func() error { return nil }, node.Upgrade(ctx)
 	case Join:

@@ -25,7 +25,7 @@ const (
 	relayHost   = 3  // the hub's address for relays
 	serverHost  = 4  // the hub's address for the SQL servers
 	standbyHost = 5  // the hub's address for the servers' replicas
-	nodeHost    = 10 // address of node-0; the other nodes follow
+	nodeHost    = 10 // node i has the host number nodeHost+i
 )
 
 // namespacePrefix is the environment variable with the prefix of the namespace

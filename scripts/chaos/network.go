@@ -11,10 +11,10 @@ type network interface {
 	rig.Network
 	// replicaHost is the address of the SQL servers' replicas.
 	replicaHost() string
-	// dnsHost is an address whose port 53 one fleet can use.
+	// dnsHost returns an address on which this fleet's DNS server can listen.
 	dnsHost() string
 	// cut severs the links that a fault names and returns a function that restores them.
-	cut(s Step) (mend func() error, err error)
+	cut(s Step) (restore func() error, err error)
 }
 
 // loopback is a network with all processes on the loopback interface.

@@ -44,7 +44,7 @@ type Options struct {
 	// ServerKeepAlive is how long servers take to drop the connection of an unreachable node.
 	ServerKeepAlive time.Duration
 	Witnesses       int
-	WarmUp          time.Duration // time to reach the limit at the start
+	WarmUp          time.Duration // timeout for clients to reach the limit before the first fault
 
 	capabilities rig.Capabilities
 	stamp        publish.Stamp

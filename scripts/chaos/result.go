@@ -99,9 +99,9 @@ func (r *trial) judgeOverruns(done []Mark, samples []Sample) {
 			text := fmt.Sprintf("%s: %d connections, limit %d, at %s for %v; clients of each node held %v; last faults: %s",
 				w.name, o.Peak, m.Limit, r.res.since(o.From), o.To.Sub(o.From).Round(time.Millisecond), heldAt(samples, o.From), faultsBefore(done, o.From, 3))
 			loans := min(onLoan(done, o.Bucket, o.From), onLoan(done, o.Bucket, o.To))
-			apart := o.Peak-m.Limit <= loans || slices.ContainsFunc(excusedIn, func(s span) bool { return s.has(o.From) && s.has(o.To) })
+			excused := o.Peak-m.Limit <= loans || slices.ContainsFunc(excusedIn, func(s span) bool { return s.has(o.From) && s.has(o.To) })
 			switch {
-			case apart:
+			case excused:
 				r.res.toleratedOverruns = append(r.res.toleratedOverruns, text)
 			case o.Certain():
 				r.res.violate("over the limit: %s", text)

@@ -93,15 +93,15 @@ func (r *trial) servers() (all []*rig.Server) {
 // underLoad runs clients, the warm-up, the steps and the recovery.
 func (r *trial) underLoad(ctx context.Context) (err error) {
 	r.watcher = newWatcher(r.cluster, r.schedule.Limit, r.load, &r.series)
-	looking, blind := context.WithCancel(context.Background())
-	loading, quiet := context.WithCancel(ctx)
+	polling, stopPolling := context.WithCancel(context.Background())
+	loading, stopLoad := context.WithCancel(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { r.watcher.run(looking) })
-	watching.Go(func() { r.saveOverrunDiagnostics(looking) })
-	watching.Go(func() { r.recordMetrics(looking) })
+	watching.Go(func() { r.watcher.run(polling) })
+	watching.Go(func() { r.saveOverrunDiagnostics(polling) })
+	watching.Go(func() { r.recordMetrics(polling) })
 	defer func() {
 		r.res.loadEnd = time.Now()
-		quiet()
+		stopLoad()
 		if r.tenant != nil {
 			_, _ = r.tenant.writers.Wait() // failed writes are expected
 		}
@@ -109,7 +109,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 		if err == nil {
 			r.checkQuiet(ctx)
 		}
-		blind()
+		stopPolling()
 		watching.Wait()
 	}()
 	r.res.loadStart = time.Now()

@@ -23,7 +23,7 @@ const (
 // Step is one action in a schedule.
 type Step struct {
 	At    time.Duration // start time, from the end of the warm-up
-	For   time.Duration // time until the step is undone; 0: it has no end of its own
+	For   time.Duration // time until the step is undone; 0: instantaneous, or until the schedule ends
 	Fault Fault
 	Node  int    // node number, from 1; 0: none
 	Way   string // direction of a cut
@@ -288,7 +288,7 @@ func (s Step) overlaps(next Step, duration time.Duration) bool {
 	return s.end(duration) > next.At
 }
 
-// end is when a step is over at the latest.
+// end returns when a step ends, in a schedule of the given duration.
 func (s Step) end(duration time.Duration) time.Duration {
 	if s.For == 0 && (faults[s.Fault].hasDuration || s.Fault == RedisAway) {
 		return duration

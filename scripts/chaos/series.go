@@ -49,8 +49,8 @@ func (x Sample) full(limit int) bool {
 	return len(x.Held) > 0
 }
 
-// timeUntilFull returns the delay after from until every bucket is first full. It
-// ignores samples after until.
+// timeUntilFull returns how long after the start of a time range every bucket was first
+// full, or false if that did not happen within the range.
 func timeUntilFull(list []Sample, limit int, from, until time.Time) (time.Duration, bool) {
 	for _, x := range list {
 		if x.At.Before(from) {

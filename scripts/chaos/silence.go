@@ -7,23 +7,23 @@ import "time"
 const pauseGrace = time.Second
 
 // tolerated returns the intervals in which the limit is not guaranteed: a node that was stopped until
-// the others declared it dead keeps its sockets until it resumes. A node is declared dead after the
-// duration unheard without a heartbeat, so a short stop also qualifies if the node was cut off before.
+// the others declared it dead keeps its sockets until it resumes. A node is declared dead if it sends
+// no heartbeat for deadAfter, so a short stop also qualifies if the node was cut off before.
 // If its packets are dropped, servers close its connections after their keep-alive timeout, which is
 // too late only if the node was cut off from the fleet first. A node whose clock also stopped learns
 // of the expiry only from others, and may open connections until then.
-func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []span {
-	// tooLong reports whether m's node, which sends nothing after the time silent,
-	// may have gone without a heartbeat for the duration unheard by the time until.
+func tolerated(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) []span {
+	// tooLong reports whether the other nodes may have declared m's node dead by a deadline,
+	// given the time at which that node went silent.
 	tooLong := func(m Mark, silent, until time.Time) bool {
-		// Require only part of that time: the last heartbeat precedes the stop by up to one interval, and
+		// Require only part of deadAfter: the last heartbeat precedes the stop by up to one interval, and
 		// the other nodes' clocks keep running while this machine is busy.
 		const step, percent = 50 * time.Millisecond, 80
 		last := silent
-		for last.After(until.Add(-unheard)) && !heartbeatsReachable(list, m.Step.Node, witnesses, unheard, last) {
+		for last.After(until.Add(-deadAfter)) && !heartbeatsReachable(list, m.Step.Node, witnesses, deadAfter, last) {
 			last = last.Add(-step)
 		}
-		return until.Sub(last) > unheard*percent/100
+		return until.Sub(last) > deadAfter*percent/100
 	}
 	var spans []span
 	for _, m := range list {
@@ -48,8 +48,8 @@ func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []s
 	return spans
 }
 
-// onLoan returns how many of a bucket's connections the nodes stopped at t may have kept after
-// their loans expired. A borrowed slot is valid only for the loan time, which a pause can exceed.
+// onLoan returns how many of a bucket's slots were borrowed by the nodes that are stopped
+// at t. A borrowed slot is valid only for the loan time, which a pause can exceed.
 func onLoan(list []Mark, bucket int, t time.Time) int {
 	sum := 0
 	for _, m := range list {

@@ -30,8 +30,8 @@ type tenant struct {
 	viaNodes []*sql.DB
 
 	moving sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
-	home   int        // the server that has the data
-	sealed [2]int     // each server's row count when it was last sealed (writes to it had to stop)
+	home   int        // index of the server that currently has the tenant
+	sealed [2]int     // each server's row count at the last PAUSE that moved the tenant away from it
 	moves  int
 	wrong  []string
 }
@@ -96,7 +96,7 @@ func (t *tenant) rows(ctx context.Context, server int) (n int) {
 	return n
 }
 
-// checkSealed reports writes that a server has accepted since it was sealed.
+// checkSealed reports writes that a server has accepted since the tenant was paused there.
 func (t *tenant) checkSealed(ctx context.Context, server int, when string) {
 	if n := t.rows(ctx, server); n != t.sealed[server] {
 		t.wrong = append(t.wrong, fmt.Sprintf("%d writes of the tenant reached %s %s", n-t.sealed[server], rig.HomeName(server), when))

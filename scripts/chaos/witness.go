@@ -79,7 +79,7 @@ func (w *watcher) overruns() int {
 	return n
 }
 
-// results returns the witnesses. Polling must have stopped.
+// results returns each server's counts. Polling must have stopped.
 func (w *watcher) results() []witness {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -75,7 +75,7 @@ func runTool(ctx context.Context, dir string, argv ...string) error {
 	return nil
 }
 
-// server is the host with its instance, or with its port after separator.
+// server returns the host name followed by the instance name, or by separator and the port.
 func (e endpoint) server(separator string) string {
 	if e.instance != "" {
 		return e.host + `\` + e.instance

@@ -33,7 +33,7 @@ func TestOutcome(t *testing.T) {
 	if got := labels(o.idle); len(o.idle) != 3 || got != "driver, lost write, no response" {
 		t.Errorf("idle errors %q: %s", o.idle, got)
 	}
-	h.busy[3] = nil // its request is still waiting
+	h.busy[3] = nil // this client's request is still waiting
 	if o := h.outcome(); o.first != 30*time.Millisecond || o.all != never {
 		t.Errorf("with a client that hangs: %+v", o)
 	}

@@ -13,7 +13,7 @@ import (
 // kind is one way in which a bucket's primary server changes.
 type kind struct {
 	name, title, about string
-	planned            bool // Sluice must be no slower than a direct connection
+	planned            bool // a planned failover, in which Sluice must be no slower than a direct connection
 	dns                bool // the servers have a host name
 	mirrored           bool
 	// window is how long clients get to reach the new primary.

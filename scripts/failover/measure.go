@@ -35,15 +35,15 @@ type bench struct {
 // retry interval fits all of them.
 func gapOf(round int) time.Duration { return time.Second + time.Duration(round)*770*time.Millisecond }
 
-// measure runs each kind of planned failover for planned rounds, and the other
-// kinds once. At most parallel rounds run at a time.
+// measure runs the given number of rounds for each kind of planned failover, and one
+// round for each other kind, with limited parallelism.
 func (b *bench) measure(ctx context.Context, kinds []kind, planned, parallel int) (r report, err error) {
 	type job struct {
 		rows  []comparison
 		round int
 	}
 	var jobs []job
-	r.comparisons = make([]comparison, 0, len(kinds)*len(b.programs)) // jobs refer to its array
+	r.comparisons = make([]comparison, 0, len(kinds)*len(b.programs)) // must not be reallocated: jobs hold subslices
 	for _, k := range kinds {
 		count, from := 1, len(r.comparisons)
 		if k.planned {

@@ -31,8 +31,8 @@ type history struct {
 
 // outcome summarizes a history. Times count from the promotion.
 type outcome struct {
-	first      time.Duration // until the first write to the new primary
-	all        time.Duration // until every busy client had written to it, with no error afterwards
+	first      time.Duration // time until the first write to the new primary
+	all        time.Duration // time until every busy client had written to the new primary, with no error afterwards
 	busy, idle []string      // errors, as "NUMBER text"
 }
 

@@ -18,7 +18,7 @@ const tolerance = 100 * time.Millisecond
 // rounds are the outcomes of the repetitions of one trial.
 type rounds []outcome
 
-// median is the upper median, so that the sentinel value never is not averaged.
+// median is the upper median, because the sentinel "never" cannot be averaged.
 func (r rounds) median(of func(outcome) time.Duration) time.Duration {
 	var all []time.Duration
 	for _, o := range r {

@@ -96,7 +96,7 @@ func OfServer(e mssql.Error) Failure {
 	return f
 }
 
-// keepsConnection reports whether a connection outlives an error.
+// keepsConnection reports whether a connection is still usable after an error.
 func keepsConnection(err error) bool {
 	var e mssql.Error
 	if !errors.As(err, &e) || e.Class >= 20 {

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
-// client is one application: it connects, works for a while, connects again. It
+// client simulates an application that connects, runs operations and reconnects. It
 // belongs to one goroutine.
 type client struct {
 	run    *Run

@@ -31,7 +31,7 @@ type Config struct {
 	Mix     Mix      `json:"mix"`
 
 	// Interval is the time between the starts of two operations of a client; 0:
-	// the next one starts when the one before has ended.
+	// each operation starts as soon as the previous one ends.
 	Interval time.Duration `json:"interval_ns"`
 	// Eager is how many operations each client runs back to back before Interval applies.
 	Eager int `json:"eager,omitempty"`
@@ -46,7 +46,7 @@ type Config struct {
 	Hold time.Duration `json:"hold_ns"`
 	// OperationTimeout bounds an operation and, separately, a login.
 	OperationTimeout time.Duration `json:"operation_timeout_ns"`
-	// OnConnect is sent first on each connection; empty: nothing.
+	// OnConnect is a batch to run after each login; empty: none.
 	OnConnect string `json:"on_connect,omitempty"`
 	// FirstRow is the row of the first client. Concurrent runs need rows of their
 	// own.
@@ -55,7 +55,7 @@ type Config struct {
 	Seed     uint64        `json:"seed"`
 }
 
-// Bounds of a run.
+// Upper limits for a Config.
 const (
 	maxClients  = 50_000
 	maxDuration = 24 * time.Hour

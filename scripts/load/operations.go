@@ -140,7 +140,7 @@ func (c *client) procedure(ctx context.Context) error {
 	return cmp.Or(err, c.recordWrite(v, nil))
 }
 
-// ddl makes a table of the client's own, uses it and drops it.
+// ddl creates a table for this client, writes and reads it, and drops it.
 func (c *client) ddl(ctx context.Context) error {
 	name, v := fmt.Sprintf("loadgen_ddl_%d", c.row), c.rng.Int64()
 	for _, text := range []string{

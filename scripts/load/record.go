@@ -27,11 +27,11 @@ func micros(d time.Duration) int64 { return min(max(d.Microseconds(), lowest), h
 // tally counts the operations of one kind.
 type tally struct {
 	count, errors, wrong int64
-	response             *hdrhistogram.Histogram // from the scheduled start
-	service              *hdrhistogram.Histogram // from the actual start
+	response             *hdrhistogram.Histogram // latency from the scheduled start
+	service              *hdrhistogram.Histogram // latency from the actual start
 }
 
-// failureCount is a failure with its count and times.
+// failureCount is a failure with its count and its first and last occurrence.
 type failureCount struct {
 	Failure
 	count       int64
@@ -56,7 +56,7 @@ type recorder struct {
 	openConns []int // connections of each bucket
 	trying    int   // clients that wait for a connection
 
-	currentPoint Point // the current tick
+	currentPoint Point // counts of the tick in progress
 	tick         *hdrhistogram.Histogram
 }
 
@@ -81,7 +81,7 @@ func (r *recorder) connected(bucket, change int) {
 }
 
 // recordOperation counts an operation that has ended.
-func (r *recorder) recordOperation(c *client, kind Kind, meant, start, end time.Time, err error) {
+func (r *recorder) recordOperation(c *client, kind Kind, due, start, end time.Time, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.tallies[kind]
@@ -94,7 +94,7 @@ func (r *recorder) recordOperation(c *client, kind Kind, meant, start, end time.
 		return
 	}
 	t.count++
-	response := micros(end.Sub(meant))
+	response := micros(end.Sub(due))
 	// Values are within the bounds of the histogram, so that these calls cannot fail.
 	_ = t.response.RecordValue(response)
 	_ = t.service.RecordValue(micros(end.Sub(start)))
@@ -151,7 +151,7 @@ func (r *recorder) endTick(at time.Duration) Point {
 	return p
 }
 
-// errorsByText are the failures so far, the most frequent first.
+// errorsByText returns the failures so far, the most frequent first.
 func (r *recorder) errorsByText() []failureCount {
 	r.mu.Lock()
 	defer r.mu.Unlock()

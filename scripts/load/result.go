@@ -82,8 +82,8 @@ type Spread struct {
 // Point is one tick of the time series. At is its end, in seconds.
 type Point struct {
 	At         float64 `json:"at"`
-	Clients    int     `json:"clients"`    // connected
-	Connecting int     `json:"connecting"` // waiting for a connection
+	Clients    int     `json:"clients"`    // connected clients
+	Connecting int     `json:"connecting"` // clients that are waiting for a connection
 	Connects   int64   `json:"connects"`
 	Operations int64   `json:"operations"`
 	Errors     int64   `json:"errors"`

@@ -20,7 +20,7 @@ type rowValue struct {
 // possibleValue is the value of an unacknowledged write.
 type possibleValue struct {
 	value int64
-	until time.Time // zero: until a later write is acknowledged
+	until time.Time // when the value stops being possible; zero until a later write is acknowledged
 }
 
 // recordAcknowledged records an acknowledged write.

@@ -28,8 +28,8 @@ type Run struct {
 }
 
 // Start starts the clients of a run. They end with ctx, at the end of the
-// configured time or after the configured number of operations. Whoever starts
-// a run must Wait for it. watch, if not nil, is called after each tick.
+// configured time or after the configured number of operations. The caller
+// must call Wait. watch, if not nil, is called after each tick.
 func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -104,5 +104,5 @@ func (r *Run) Series() []Point {
 	return r.series[:len(r.series):len(r.series)]
 }
 
-// Started is the moment from which the times of the run count.
+// Started returns the run's start time. Times in the result are relative to it.
 func (r *Run) Started() time.Time { return r.start }

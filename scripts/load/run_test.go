@@ -140,7 +140,7 @@ func TestOpenLoadCountsFromTheIntendedStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := res.Kind(Simple)
-	// One operation, or the few until the fault is cleared, took 200 ms; some
+	// The operations that ran during the fault took 200 ms. About
 	// thirty more should have started in that time.
 	if k.Service.P50 > 100 || k.Response.P50 < 50 || res.Errors > 0 {
 		t.Errorf("median of the service %v ms, of the response %v ms; %+v", k.Service.P50, k.Response.P50, res.Failures)

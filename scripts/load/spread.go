@@ -13,23 +13,23 @@ func spread(clients int, buckets []Bucket) []int {
 	for _, b := range buckets {
 		sum += b.Weight
 	}
-	counts, owed := make([]int, len(buckets)), make([]float64, len(buckets))
+	counts, remainders := make([]int, len(buckets)), make([]float64, len(buckets))
 	order := make([]int, len(buckets))
 	left := clients
 	for i, b := range buckets {
 		exact := float64(clients) * b.Weight / sum
-		counts[i], owed[i], order[i] = int(math.Floor(exact)), exact-math.Floor(exact), i
+		counts[i], remainders[i], order[i] = int(math.Floor(exact)), exact-math.Floor(exact), i
 		left -= counts[i]
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(owed[b], owed[a]) })
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(remainders[b], remainders[a]) })
 	for i := range left {
 		counts[order[i%len(order)]]++
 	}
 	return counts
 }
 
-// assign returns the bucket of every client. Neighbours, which start one after
-// the other, have different buckets as far as the weights allow.
+// assign returns the bucket of every client. Consecutive clients
+// have different buckets as far as the weights allow.
 func assign(clients int, buckets []Bucket) []int {
 	want := spread(clients, buckets)
 	got := make([]int, len(buckets))

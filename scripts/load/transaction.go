@@ -26,7 +26,7 @@ func (c *client) transaction(ctx context.Context) error {
 	return err
 }
 
-// update is a transaction that writes.
+// update writes the client's row in tx, and then commits or rolls back.
 func (c *client) update(ctx context.Context, tx *sql.Tx) error {
 	if err := c.read(ctx, tx); err != nil {
 		return err

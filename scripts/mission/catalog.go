@@ -38,9 +38,9 @@ func (c *catalogCache) run(ctx context.Context, s *tsql.Session, sql string, sin
 	return c.responses.replay(sql, sink, func(k tsql.Sink) error { return s.Run(context.WithoutCancel(ctx), sql, k) })
 }
 
-// recordings are responses that are computed once.
+// recordings caches responses, so that each is computed only once.
 type recordings struct {
-	byKey sync.Map // func() (rig.Recording, error)
+	byKey sync.Map // values have the type func() (rig.Recording, error)
 }
 
 func (r *recordings) replay(key any, sink tsql.Sink, compute func(tsql.Sink) error) error {
@@ -55,7 +55,7 @@ func (r *recordings) replay(key any, sink tsql.Sink, compute func(tsql.Sink) err
 	return response.Replay(sink)
 }
 
-// renamingSink puts another name in the place of procedure 0.
+// renamingSink replaces the name of procedure 0 in result rows.
 type renamingSink struct {
 	tsql.Sink
 	name string

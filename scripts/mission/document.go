@@ -17,7 +17,7 @@ const (
 )
 
 // replacesSection reports whether a run rewrites a whole section rather than some rows.
-// A comparison does, because its conclusion is not a row.
+// A run with --compare does, because its result is a sentence outside the table.
 func (o options) replacesSection(heading string) bool {
 	names := strings.Split(o.only, ",")
 	if heading == simpleHeading {

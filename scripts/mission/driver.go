@@ -21,7 +21,7 @@ type driver struct {
 	settings         string // a batch that follows the login
 	statements       statementStyle
 	transactions     transactionStyle
-	resets           bool // has a pool of its own, which resets the connection between calls
+	resets           bool // the driver's own pool resets the connection between calls
 }
 
 type statementStyle int

@@ -66,7 +66,7 @@ func (m measurement) figures(direct measurement) []figure {
 	}
 }
 
-// notes describe what is particular to a variant.
+// notes returns the results that only this variant has, as sentences.
 func (m measurement) notes() (all []string) {
 	if m.hangingCatalog {
 		all = append(all, fmt.Sprintf("Catalog queries that hung: %d. Calls of that database's tenant that were not served: %d of %d.",

@@ -16,7 +16,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Streams of random numbers for one seed.
+// Identifiers of the independent random sequences that are derived from --seed.
 const (
 	scheduleStream = iota
 	balancerStream
@@ -33,7 +33,7 @@ type call struct {
 
 // schedule returns each tenant's calls in order. Arrivals are a Poisson process
 // with exactly rate × duration calls; they do not depend on the responses.
-// A warm-up with enough calls has at least one of every tenant.
+// If the warm-up has enough calls, every tenant makes at least one of them.
 func schedule(o options) [][]call {
 	r := rand.New(rand.NewPCG(o.seed, scheduleStream))
 	due := make([]time.Duration, o.calls())
@@ -58,7 +58,7 @@ func schedule(o options) [][]call {
 type outcomes struct {
 	mu      sync.Mutex
 	samples []sample
-	errors  map[string]int // by kind
+	errors  map[string]int // error counts, by kind
 
 	hang    *hang
 	excused *outcomes // outcomes of the hanging tenant, whose calls may fail
@@ -83,7 +83,7 @@ type sample struct {
 	served   bool
 }
 
-// latencies returns the sorted latencies of some calls, from the time they were due.
+// latencies returns the sorted latencies of the selected calls, from the time they were due.
 func (out *outcomes) latencies(include func(sample) bool) (all []time.Duration) {
 	for _, s := range out.samples {
 		if include(s) {

@@ -38,7 +38,7 @@ func measure(ctx context.Context, args []string) error {
 		}
 	}
 	var failed []error
-	// finish writes a part as soon as it is measured, so that an error in the next does not lose it.
+	// finish writes a section as soon as it is measured, so that a later error does not lose it.
 	finish := func(heading, text string) {
 		if o.document != "" {
 			failed = append(failed, writeSection(o, heading, text))

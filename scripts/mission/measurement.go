@@ -30,7 +30,7 @@ func (p period) contains(t time.Duration) bool { return p.from <= t && t < p.to 
 
 func (o options) measured() period { return period{o.warmUp, o.warmUp + o.duration} }
 
-// third returns a third of the measured period, counted from 0. A stall or a deployment follows the first.
+// third returns part i (0 to 2) of the measured period. A stall or a deployment begins when part 0 ends.
 func (o options) third(i int) period {
 	from := o.warmUp + time.Duration(i)*o.duration/3
 	return period{from, from + o.duration/3}
@@ -112,7 +112,7 @@ func (m measurement) faults() (f faults) {
 type testbed struct {
 	server *sandbox.Server
 	engine *scriptedEngine
-	fleet  *fleet // without nodes in the direct run
+	fleet  *fleet // has no nodes if tenants connect directly
 }
 
 // runVariant measures a variant on a new server and new nodes, whose files are below dir.

@@ -32,7 +32,7 @@ func (l load) migrate(ctx context.Context, addresses []string) {
 	}).Wait()
 }
 
-// deploy migrates every database, beginning at a time after the start of the load.
+// deploy migrates every database, beginning at the given offset from the start of the load.
 func (l load) deploy(ctx context.Context, addresses []string, at time.Duration) period {
 	if l.deployers == 0 || !rig.Sleep(ctx, at-time.Since(l.start)) {
 		return period{}

@@ -22,7 +22,7 @@ type node struct {
 	process *rig.Process
 }
 
-// startNode adds a node, whose other settings have their defaults, and waits until it is ready.
+// startNode adds a node with mostly default settings, and waits until it is ready.
 func (f *fleet) startNode(ctx context.Context, o options, l layout, serverPort int) error {
 	n, err := f.ports.Launcher(o.sluice, f.dir, fmt.Sprint("node-", len(f.nodes)+1))
 	if err != nil {

@@ -16,7 +16,7 @@ type variant struct {
 	options                   // parsed from flags, and then from the command line
 }
 
-// Names of the variant that --compare repeats, and of the repetition.
+// --compare repeats mainVariant with another binary, under the name comparedVariant.
 const (
 	mainVariant     = "realistic"
 	comparedVariant = "compared"
@@ -159,7 +159,7 @@ func tenantObjects(revision int) []string {
 	return batches
 }
 
-// procedureDefinition returns a procedure's text. Revision n of a database has changed the first n.
+// procedureDefinition returns a procedure's text. In revision n, the first n procedures are altered.
 func procedureDefinition(i, revision int) string {
 	step := 1
 	if i < revision {

@@ -14,13 +14,13 @@ type result struct {
 	offered   int
 	latencies []time.Duration // sorted latencies of the served calls
 	elapsed   time.Duration   // the duration of the load, or until the last call was served
-	errors    map[string]int  // by kind
+	errors    map[string]int  // error counts, by kind
 
-	limit, peak int    // server connections
+	limit, peak int    // allowed and highest number of server connections
 	logins      int    // logins counted at the server
 	first       counts // totals while the tenants connected and the pool filled
 	held        int    // server connections that clients held after the load
-	lostUpdates int    // acknowledged to a tenant as committed, but not committed
+	lostUpdates int    // updates whose commit was acknowledged but did not reach the server
 	server      observations
 }
 

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Server logins in the first 1/warmUpPart of the load fill the pool, and are counted apart.
+// Server logins in the first 1/warmUpPart of the load fill the pool, and are counted separately.
 const warmUpPart = 10
 
 // runDir makes the directory of one run.

@@ -124,7 +124,7 @@ func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) e
 var ownSessionRow = strings.NewReplacer("FROM sys.dm_exec_sessions WHERE session_id = @@SPID", "",
 	"authenticating_database_id", "1", "transaction_isolation_level", "2", "date_format", "'mdy'")
 
-// identityInsert matches a statement by which the node sets identity values, in the batch's scope or in its own.
+// identityInsert matches a statement by which the node sets identity values, either directly or inside EXEC.
 var identityInsert = regexp.MustCompile(`(EXEC \(')?DECLARE @i TABLE \(n (?:int|numeric\(38, 0\) IDENTITY\((\d+), 1\))\) INSERT @i (?:DEFAULT VALUES|VALUES \(0\))(?:'\))?`)
 
 // substituteIdentities applies a batch's changes of the identity values, and returns it with
@@ -256,7 +256,7 @@ func sendTexts(sink tsql.Sink, nested bool, rows ...string) error {
 	return err
 }
 
-// beginImplicitTransaction does what reading a table does under SET IMPLICIT_TRANSACTIONS ON.
+// beginImplicitTransaction begins a transaction if IMPLICIT_TRANSACTIONS is on, as reading a table would.
 func (s *scriptedSession) beginImplicitTransaction(ctx context.Context, sink tsql.Sink) error {
 	if s.Transaction() != 0 {
 		return nil

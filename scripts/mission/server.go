@@ -87,7 +87,7 @@ type observations struct {
 	nodeQueries int         // queries that no tenant sent
 	notReset    int         // requests on a connection that another tenant used last
 	autocommits int         // updates outside a transaction
-	committed   map[int]int // updates, by tenant
+	committed   map[int]int // committed updates, by tenant
 }
 
 type engine struct {

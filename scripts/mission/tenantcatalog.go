@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// templates are the databases whose catalogs stand for those of the tenants, by revision.
+// templates lists one database per schema revision. Their catalogs substitute for the tenants' catalogs.
 func templates() []string {
 	return []string{"template_0", "template_1", "template_2", "template_3", "template_4", "template_5"}
 }
@@ -85,7 +85,7 @@ func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, databa
 	})
 }
 
-// lookupCondition precedes the rest of each name in a query for definitions.
+// lookupCondition occurs once per object in a query for definitions. All object names begin with "order".
 const lookupCondition = ".name = N''order"
 
 // definitionRows answers a query for definitions. There are too many combinations of names to record them.

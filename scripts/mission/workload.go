@@ -28,7 +28,7 @@ type layout struct {
 	ownLogin    bool
 	databases   int // number of tenant databases, with pool.share_databases; 0: one
 	nodes       int // number of nodes; 0: one
-	buckets     int // 0: one; each has a login, by which tenants are routed
+	buckets     int // number of buckets; 0: one. Tenants are routed to them by login.
 	// halfLoad makes queries take so long that half of the connections are in use.
 	halfLoad bool
 	// mixedDrivers gives each tenant one of the imitated drivers.

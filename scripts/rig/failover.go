@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// replica returns a replica that is up to date.
+// replica returns a running replica.
 func (s *Store) replica(ctx context.Context, master *Redis) (*Redis, error) {
 	for _, r := range s.servers {
 		if r == master || !r.proc.Running() {

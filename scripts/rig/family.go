@@ -82,7 +82,7 @@ func startTime(pid int) (start string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	// The name in the second field may hold spaces; the rest comes after its bracket.
+	// The second field is the name in parentheses, which may contain spaces.
 	at := strings.LastIndex(string(text), ") ")
 	fields := strings.Fields(string(text[at+1:]))
 	const state, started = 0, 19

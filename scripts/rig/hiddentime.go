@@ -63,7 +63,7 @@ func (c *machineClock) write() error {
 	return errors.Join(err, f.Close())
 }
 
-// resume must be called before the processes go on.
+// resume adds the suspension to the clock file. Call it before the processes continue.
 func (c *machineClock) resume() error {
 	c.suspendedFor += time.Since(c.stopped)
 	return c.write()

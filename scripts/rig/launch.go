@@ -84,8 +84,8 @@ func (l *Launcher) Gossip(join ...string) {
 	})
 }
 
-// JoinFleet makes the node a member of the fleet of first, which may be the node itself
-// and must be started first, because it creates the ledger.
+// JoinFleet adds the node to a fleet, given the fleet's first node (possibly l itself).
+// That node creates the ledger, so it must start before the others.
 func (l *Launcher) JoinFleet(redis string, first *Launcher) {
 	l.Gossip(first.Addr(first.Ports.Gossip))
 	l.Settings.Add(Settings{"redis.addr": redis, "limits.state_dir": l.Dir, "limits.bootstrap": l == first})
@@ -115,7 +115,7 @@ func (l *Launcher) write() error {
 	return nil
 }
 
-// start runs the node with the files as they are.
+// start runs the node without rewriting its configuration.
 func (l *Launcher) start() (*Process, error) {
 	serve := []string{l.Binary, "serve", "--config", l.proxyFile(), "--buckets", l.bucketsFile()}
 	return StartProcess(l.Name, filepath.Join(l.Dir, l.Name+".log"), slices.Concat(l.Prefix, serve, l.Flags))

@@ -48,7 +48,7 @@ func (n *Node) SlowRedis(by time.Duration) {
 	}
 }
 
-// redis is where the node finds Redis.
+// redis returns the Redis address in the node's configuration.
 func (n *Node) redis() string {
 	if n.relay == nil {
 		return n.cluster.Redis.Address()

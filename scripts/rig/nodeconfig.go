@@ -124,7 +124,7 @@ func (c *Cluster) writeConfig(n *Node) error {
 func (n *Node) proxyFile() string   { return n.launcher().proxyFile() }
 func (n *Node) bucketsFile() string { return n.launcher().bucketsFile() }
 
-// CheckConfig lets the program read a node's files and returns its warnings.
+// CheckConfig runs `sluice check` on a node's files and returns its warnings.
 func (c *Cluster) CheckConfig(n *Node) ([]string, error) {
 	cmd := exec.Command(c.opts.Sluice, "check", "--config", n.proxyFile(), "--buckets", n.bucketsFile())
 	cmd.Env = environment()

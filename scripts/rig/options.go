@@ -25,7 +25,7 @@ type Options struct {
 	// the first until Node.MapTenant is called.
 	Homes      []Address
 	LoginDelay time.Duration // time that the buckets' servers take for a login
-	// ServerForm is one of ServerForms; empty: single. Any other gives each bucket
+	// ServerForm is one of ServerForms; empty: single. Any other form gives each bucket
 	// a second server at ReplicaHost, another address of this process.
 	ServerForm, ReplicaHost string
 	DNSHost                 string // address of the DNS server, for ServersDNS
@@ -45,7 +45,7 @@ type Options struct {
 	Heartbeat   time.Duration
 	// QueueTimeout is proxy.queue_timeout.
 	QueueTimeout time.Duration
-	// ShutdownDelay is shutdown_delay, and DrainTime shutdown_timeout, 3s if it is 0.
+	// ShutdownDelay sets shutdown_delay. DrainTime sets shutdown_timeout; 0 means 3 s.
 	ShutdownDelay, DrainTime time.Duration
 	AdminToken               string // admin.token; empty: none
 	LogLevel                 string

@@ -47,8 +47,8 @@ func RunDir(path string) error {
 }
 
 // WorkDir returns the directory for a run's files, and a cleanup function. If keep is set, that
-// directory is used and all its files are kept. Otherwise the directory is temporary, and named
-// after the argument what.
+// directory is used and all its files are kept. Otherwise the directory is temporary, and its name
+// includes the second argument.
 func WorkDir(keep, what string) (dir string, done func(), err error) {
 	if keep != "" {
 		dir, err = filepath.Abs(keep)

@@ -23,7 +23,7 @@ func (r *Redis) withClient(_ context.Context, what func(*redis.Client) error) er
 		Addr: r.Address(), Protocol: 2, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1,
 		DialTimeout: time.Second, ReadTimeout: redisStopTimeout, PoolSize: 1,
 	})
-	defer c.Close() //nolint:errcheck // what matters was answered
+	defer c.Close() //nolint:errcheck // no command is pending
 	if err := what(c); err != nil {
 		return fmt.Errorf("redis %s: %w", r.Address(), err)
 	}

@@ -66,7 +66,7 @@ func (r *Relay) accept() {
 
 // join relays between one client and the server until both directions are closed.
 func (r *Relay) join(near *net.TCPConn) {
-	defer near.Close() //nolint:errcheck // both ways have ended
+	defer near.Close() //nolint:errcheck // both directions are closed
 	if !Sleep(r.ctx, r.Link.Late(0)) {
 		return
 	}
@@ -77,7 +77,7 @@ func (r *Relay) join(near *net.TCPConn) {
 		return
 	}
 	far := c.(*net.TCPConn)
-	defer far.Close() //nolint:errcheck // both ways have ended
+	defer far.Close() //nolint:errcheck // both directions are closed
 	unhook := context.AfterFunc(r.ctx, func() { _, _ = near.Close(), far.Close() })
 	defer unhook()
 	var ways sync.WaitGroup
@@ -94,10 +94,10 @@ type delayedChunk struct {
 
 // forward forwards one direction with a delay, and then forwards the close.
 func (r *Relay) forward(from, to *net.TCPConn) {
-	road := make(chan delayedChunk, relayChunks)
+	inFlight := make(chan delayedChunk, relayChunks)
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		defer close(road)
+		defer close(inFlight)
 		var last time.Time
 		for {
 			buf := make([]byte, relayChunk)
@@ -108,7 +108,7 @@ func (r *Relay) forward(from, to *net.TCPConn) {
 			}
 			last = due
 			select {
-			case road <- delayedChunk{buf[:n], due}:
+			case inFlight <- delayedChunk{buf[:n], due}:
 			case <-r.ctx.Done():
 				return
 			}
@@ -117,7 +117,7 @@ func (r *Relay) forward(from, to *net.TCPConn) {
 			}
 		}
 	})
-	for p := range road {
+	for p := range inFlight {
 		Sleep(r.ctx, time.Until(p.due))
 		if _, err := to.Write(p.data); err != nil {
 			// The receiver is gone: close the sender's connection and discard the rest.

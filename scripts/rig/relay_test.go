@@ -96,7 +96,7 @@ func TestRelayToNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer relay.Close() //nolint:errcheck // it has nothing left to say
+	defer relay.Close() //nolint:errcheck // nothing is pending
 	client, err := net.Dial("tcp", relay.Address())
 	if err != nil {
 		return // the reset arrived during the dial

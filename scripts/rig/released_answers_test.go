@@ -194,7 +194,7 @@ func (c versionPair) command(n *Node, text string) (f fieldTypes, first []string
 	if err != nil {
 		c.t.Fatalf("%s: %s: %v", n.Name, text, err)
 	}
-	defer rows.Close() //nolint:errcheck // read to its end
+	defer rows.Close() //nolint:errcheck // all rows are read
 	columns, err := rows.ColumnTypes()
 	if err != nil {
 		c.t.Fatal(err)
@@ -240,7 +240,7 @@ func (c versionPair) commands(which func(usage string) bool) {
 				text = "KILL " + c.client(n)
 			}
 			f, first := c.command(n, text)
-			if usage == "SHOW CONFIG" || usage == "SHOW LISTS" { // their rows are names
+			if usage == "SHOW CONFIG" || usage == "SHOW LISTS" { // these commands return names in rows, not as columns
 				for _, name := range first {
 					f[name] = "a row"
 				}
@@ -318,7 +318,7 @@ func (c versionPair) occupy() {
 	c.t.Cleanup(func() { stop(); all.Wait() })
 	for _, client := range []struct {
 		bucket         int
-		first, text    string // first is awaited, because a catalog query can make the counts match early
+		first, text    string // the first batch must complete, because a catalog query can make the counts match early
 		inUse, waiting int    // the bucket's expected counts on each node after the client connects
 	}{
 		{0, "CREATE TABLE #items (id int)", "SELECT 1", 1, 0},

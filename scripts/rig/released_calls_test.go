@@ -35,7 +35,7 @@ func (c versionPair) column(n *Node, command, name string) (all []string) {
 	if err != nil {
 		c.t.Fatalf("%s: %s: %v", n.Name, command, err)
 	}
-	defer rows.Close() //nolint:errcheck // read to its end
+	defer rows.Close() //nolint:errcheck // all rows are read
 	names, err := rows.Columns()
 	if err != nil || !slices.Contains(names, name) {
 		c.t.Fatalf("%s: %s has the columns %v: %v", n.Name, command, names, err)

@@ -73,7 +73,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				{"nodes answer each other's calls", callsBetweenVersions, r.Calls},
 				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
 				{"requests to close connections reach both versions", vacanciesBetweenVersions, r.Calls},
-				// These two depend on the layout of the first release's source.
+				// These two tests depend on the layout of the first release's source.
 				{"answers have the former names and types", sameResponses, r == releases[0]},
 				{"former examples start a node", formerExamples, r == releases[0]},
 			} {

@@ -23,15 +23,15 @@ const (
 // RedisForms lists the Redis topologies.
 func RedisForms() []string { return []string{RedisSingle, RedisAddress, RedisSentinel, RedisCluster} }
 
-// Store is Redis as a whole: the server that has the ledger and, unless it is a
-// single one, two replicas that can take over.
+// Store is a Redis deployment: the server that has the ledger and, except with
+// RedisSingle, two replicas that can take over.
 type Store struct {
 	form      string
 	servers   []*Redis // the master, which changes, and its replicas
-	voters    []*Redis // other masters of a cluster, which choose a new one
+	voters    []*Redis // other masters of a cluster, which vote in a failover
 	sentinels []*Redis
-	master    *Redis       // the server that the address points to
-	lead      func(string) // points the address to another server
+	master    *Redis       // with RedisAddress, the server that nodes reach
+	lead      func(string) // with RedisAddress, sends new connections to another server
 }
 
 const (

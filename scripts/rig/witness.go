@@ -16,7 +16,7 @@ type Witness struct {
 	last   sandbox.Event // the latest event processed
 }
 
-// NewWitness returns a witness of a server, whose bucket has that limit. Earlier
+// NewWitness returns a witness of a server, given its bucket and connection limit. Earlier
 // events are ignored.
 func NewWitness(s *Server, bucket, limit int) *Witness {
 	w := &Witness{server: s, Meter: Meter{Bucket: bucket, Limit: limit}}

@@ -15,8 +15,8 @@ func baseline() scenario {
 		broken: "the nodes' limit is 5 higher than the one that is judged by",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 2, limit: 50},
 		run: func(ctx context.Context, t *trial) error {
-			const hold = 400 * time.Millisecond
-			c := saturatingLoad(400, hold)
+			const transactionTime = 400 * time.Millisecond
+			c := saturatingLoad(400, transactionTime)
 			c.Mix = load.Mix{load.Transaction: 60, load.Simple: 20, load.Prepared: 20}
 			c.RampUp = 2 * time.Second
 			l, err := t.start(ctx, clientsName, c)

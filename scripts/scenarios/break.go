@@ -2,8 +2,8 @@ package main
 
 import "time"
 
-// broken returns a scenario's fleet with the deliberate defect of --break. Defects in the run
-// itself are in the scenario.
+// broken returns a scenario's fleet with the deliberate defect of --break. Defects that are not
+// settings are injected by the scenario's run function.
 func broken(s scenario) fleet {
 	f := s.fleet
 	switch s.name {

@@ -19,8 +19,8 @@ func burst() scenario {
 		broken: "20 requests may wait on a node, so that others are refused",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 50, loginDelay: 100 * time.Millisecond},
 		run: func(ctx context.Context, t *trial) error {
-			const hold, ramp = 150 * time.Millisecond, 5 * time.Second
-			c := saturatingLoad(500, hold)
+			const transactionTime, ramp = 150 * time.Millisecond, 5 * time.Second
+			c := saturatingLoad(500, transactionTime)
 			c.RampUp, c.Interval, c.Eager = ramp, 5*time.Second, 4
 			l, err := t.start(ctx, clientsName, c)
 			if err != nil {
@@ -47,11 +47,11 @@ func judgeBurst(r Record) []Check {
 		atMost("time to settle after the burst, s", settled, 10, "%.1f"))
 }
 
-// settleTime is how long response times must stay normal to count as settled.
+// settleTime is how many seconds response times must stay normal to count as settled.
 const settleTime = 3
 
-// timeToSettle returns how long it took, starting at the time after, until the median response
-// time stayed below bound milliseconds for a while, or infinity if it never did.
+// timeToSettle returns the seconds from a start time until the median response time stayed within
+// a bound (in milliseconds) for settleTime, or infinity if it never did.
 func (l Load) timeToSettle(after, bound float64) float64 {
 	since := math.Inf(1)
 	for _, x := range l.Result.Series {

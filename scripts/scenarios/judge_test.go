@@ -134,7 +134,7 @@ func each(r *Record, change func(*NodeSample)) {
 	}
 }
 
-// scaleOperations multiplies the operations of a group from a moment on.
+// scaleOperations multiplies the operations of a client group after the given time.
 func scaleOperations(r *Record, group int, from, by float64) {
 	for i := range r.Loads[group].Result.Series {
 		if x := &r.Loads[group].Result.Series[i]; x.At >= from {

@@ -29,8 +29,8 @@ const (
 )
 
 func runLong(ctx context.Context, t *trial) error {
-	const hold = 100 * time.Millisecond
-	c := saturatingLoad(40, hold)
+	const transactionTime = 100 * time.Millisecond
+	c := saturatingLoad(40, transactionTime)
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err

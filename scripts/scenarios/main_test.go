@@ -166,8 +166,8 @@ func shortRun(t *testing.T, s scenario, breakIt bool) row {
 	return r
 }
 
-// The baseline, smaller and shorter, passes; with nodes that allow more than the
-// limit it fails for that reason.
+// A small baseline scenario passes. If the nodes allow too many connections, its
+// check of the limit fails.
 func TestProgramsAreWitnessed(t *testing.T) {
 	s := baseline()
 	s.fleet.limit, s.fleet.nodes, s.fleet.witnesses, s.fleet.buckets = 10, 1, 0, 1

@@ -132,21 +132,21 @@ func largest(list []float64) float64 {
 	return slices.Max(append([]float64{0}, list...))
 }
 
-// recoveryTime returns how long it took, starting at the time after, until a bucket had enough sessions
-// for the duration stay, or infinity if it never did.
-func (r Record) recoveryTime(bucket int, after float64, enough int, stay float64) float64 {
+// recoveryTime returns the seconds from start until a bucket kept at least minSessions for
+// minSeconds, or infinity if it never did.
+func (r Record) recoveryTime(bucket int, start float64, minSessions int, minSeconds float64) float64 {
 	since := math.Inf(1)
 	for _, c := range r.Counts {
 		switch {
-		case c.At < after:
+		case c.At < start:
 			continue
-		case c.Sessions[bucket] < enough:
+		case c.Sessions[bucket] < minSessions:
 			since = math.Inf(1)
 		case math.IsInf(since, 1):
 			since = c.At
 		}
-		if c.At-since >= stay {
-			return since - after
+		if c.At-since >= minSeconds {
+			return since - start
 		}
 	}
 	return math.Inf(1)

@@ -20,7 +20,7 @@ func preparedStorm() scenario {
 	}
 }
 
-// rounds is how often the two kinds alternate, so that background load affects both equally.
+// rounds is how often prepared and unprepared statements alternate, so that background load affects both equally.
 const rounds = 3
 
 func runPrepared(ctx context.Context, t *trial) error {

@@ -26,8 +26,8 @@ const (
 )
 
 func runRedis(ctx context.Context, t *trial) error {
-	const hold = 200 * time.Millisecond
-	c := saturatingLoad(90, hold)
+	const transactionTime = 200 * time.Millisecond
+	c := saturatingLoad(90, transactionTime)
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
 		return err

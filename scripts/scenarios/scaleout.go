@@ -30,8 +30,8 @@ const fourPhase = "four"
 const connectionTime = 2 * time.Second
 
 func runScaleOut(ctx context.Context, t *trial) error {
-	const hold = 200 * time.Millisecond
-	c := saturatingLoad(120, hold)
+	const transactionTime = 200 * time.Millisecond
+	c := saturatingLoad(120, transactionTime)
 	c.ConnectionTime = connectionTime
 	l, err := t.start(ctx, clientsName, c)
 	if err != nil {
@@ -96,8 +96,8 @@ func judgeScaleOut(r Record) []Check {
 	return append(checks, atLeast("operations a second with four nodes, of those with two", ratio(l.rate(r.phase(fourPhase)), before), 0.75, "%.2f"))
 }
 
-// shares returns how many nodes have connections open in a phase, and how many
-// the one with fewest has, as a median.
+// shares returns how many nodes have connections open in a phase, and the lowest
+// of their median connection counts.
 func (r Record) shares(p Phase) (nodes int, least float64) {
 	open := map[int][]float64{}
 	for _, s := range r.Nodes {

@@ -43,10 +43,10 @@ func names(list []scenario) []string {
 	return all
 }
 
-// saturatingLoad returns a load that saturates the pool: each client runs transactions of length hold
+// saturatingLoad returns a load that saturates the pool: each client runs transactions of the given length
 // back to back.
-func saturatingLoad(clients int, hold time.Duration) load.Config {
-	return load.Config{Clients: clients, Mix: load.Mix{load.Transaction: 100}, Hold: hold}
+func saturatingLoad(clients int, transactionTime time.Duration) load.Config {
+	return load.Config{Clients: clients, Mix: load.Mix{load.Transaction: 100}, Hold: transactionTime}
 }
 
 // equalBuckets returns buckets of equal weight.

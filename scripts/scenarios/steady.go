@@ -72,7 +72,7 @@ func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 	}, nil
 }
 
-// Allowed growth over the whole measurement. The larger allowance applies.
+// Allowed growth over the whole measurement. The larger of the relative and the absolute limit applies.
 const (
 	growthPart  = 0.10
 	growthHeap  = 3 << 20

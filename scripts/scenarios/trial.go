@@ -73,7 +73,7 @@ func run(ctx context.Context, o *options, s scenario, dir string, log func(strin
 // runMeasured runs the scenario's steps while it collects measurements.
 func (t *trial) runMeasured(ctx context.Context, s scenario) error {
 	t.record.Started = time.Now()
-	looking, stop := context.WithCancel(ctx)
+	polling, stop := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
 	w, err := t.newWitness()
 	if err != nil {
@@ -81,8 +81,8 @@ func (t *trial) runMeasured(ctx context.Context, s scenario) error {
 		return err
 	}
 	nodes := &nodeWatch{t: t}
-	watchers.Go(func() { w.watch(looking) })
-	watchers.Go(func() { nodes.watch(looking) })
+	watchers.Go(func() { w.watch(polling) })
+	watchers.Go(func() { nodes.watch(polling) })
 	err = s.run(ctx, t)
 	stop()
 	watchers.Wait()
@@ -163,7 +163,7 @@ func (t *trial) mark(format string, args ...any) float64 {
 	return m.At
 }
 
-// phase waits for settle, and then records the next length of time as a phase.
+// phase waits for the load to settle, and then records a phase of the given length.
 func (t *trial) phase(ctx context.Context, name string, settle, length time.Duration) error {
 	if !rig.Sleep(ctx, settle) {
 		return context.Cause(ctx)

@@ -14,8 +14,8 @@ func uneven() scenario {
 		broken: "the nodes' limit is a fifth lower than the one that is judged by",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 5, limit: 20},
 		run: func(ctx context.Context, t *trial) error {
-			const hold = 400 * time.Millisecond
-			c := saturatingLoad(150, hold)
+			const transactionTime = 400 * time.Millisecond
+			c := saturatingLoad(150, transactionTime)
 			c.Buckets = equalBuckets(t.fleet.buckets)
 			c.Buckets[0].Weight = 16 // the weights add up to 20
 			l, err := t.start(ctx, clientsName, c)

@@ -26,7 +26,7 @@ func (t *trial) newWitness() (witness, error) {
 	return newPollWitness(t)
 }
 
-// eventWitness sees every connect, login and close of the embedded servers.
+// eventWitness records every connect, login and close of the embedded servers.
 type eventWitness struct {
 	t       *trial
 	servers []*rig.Witness
@@ -132,7 +132,7 @@ func (w *pollWitness) countSessions(ctx context.Context) (sessions []int, err er
 	if err != nil {
 		return nil, fmt.Errorf("sessions of the server: %w", err)
 	}
-	defer rows.Close() //nolint:errcheck // Err says what matters
+	defer rows.Close() //nolint:errcheck // rows.Err is checked
 	sessions = make([]int, len(w.peaks))
 	var databases []string
 	for i := range w.peaks {

@@ -24,7 +24,7 @@ const (
 type clientReport struct {
 	ID           int
 	Logins       int
-	Acknowledged []int // sequence numbers
+	Acknowledged []int // sequence numbers of the acknowledged writes
 	FirstError   string
 }
 
@@ -41,7 +41,7 @@ type client struct {
 	// Shared with the worker:
 	busy  atomic.Bool   // the client runs write transactions back to back
 	wake  chan struct{} // signaled when the client becomes busy
-	round atomic.Int64  // the round in which its last acknowledged write began
+	round atomic.Int64  // value of worker.round when the last acknowledged write began
 }
 
 func (c *client) connect(ctx context.Context) bool {

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// overlayConfig is read after the rig's configuration. Besides what the scenario needs, it
+// overlayConfig overrides the rig's configuration. It adds the scenario's settings, and
 // restores the defaults of the timeouts that the rig shortens.
 const overlayConfig = `proxy: {pooling: transaction, idle_timeout: 1m, health_check_interval: 15s}
 pool: {share_databases: true, clean_timeout: 5s, server_keep_alive: 40s}
@@ -32,7 +32,7 @@ const (
 type fleet struct {
 	*rig.Cluster
 	waitTimeout        time.Duration
-	overlay, directory string // paths
+	overlay, directory string // paths of the additional configuration and of the tenant directory
 }
 
 // newFleet starts Redis and writes the configuration. The caller closes the fleet.
@@ -81,7 +81,7 @@ func (f *fleet) restart(ctx context.Context, kill bool) error {
 	return n.Ready(ctx)
 }
 
-// writeDirectory replaces the file. buckets is by tenant.
+// writeDirectory replaces the tenant directory file. buckets has each tenant's bucket.
 func (f *fleet) writeDirectory(buckets []int) error {
 	text := []byte("database,bucket\n")
 	for tenant, bucket := range buckets {
@@ -129,8 +129,8 @@ func (f *fleet) console(ctx context.Context, node int, command string) (all []ma
 // usage is the resource use that a node's process reports.
 type usage struct {
 	clients        int
-	resident, peak float64 // bytes
-	cpu            float64 // seconds since the process started
+	resident, peak float64 // resident memory in bytes: current and highest
+	cpu            float64 // CPU seconds since the process started
 	pid            int
 }
 

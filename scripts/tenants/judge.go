@@ -19,7 +19,7 @@ type event struct {
 	committed bool   // false: executed in a transaction that is still open
 }
 
-// journal has the events of all servers in one order, so that the judge needs no clocks.
+// journal records the events of all servers in a single sequence, so that the judge needs no clocks.
 type journal struct {
 	mu     sync.Mutex
 	events []event
@@ -44,7 +44,7 @@ type evidence struct {
 	events    []event
 	peaks     []int          // most TCP connections at each bucket's server
 	limit     int            // max_connections
-	reports   []clientReport // by client
+	reports   []clientReport // indexed by client ID
 	restarted int            // index of the restarted node, from 0
 }
 

@@ -16,7 +16,7 @@ func tenantName(tenant int) string { return fmt.Sprintf("tenant_%06d", tenant) }
 type clientSpec struct {
 	ID, Tenant int
 	Node       int           // node index, from 0
-	Moves      bool          // its tenant moves
+	Moves      bool          // the client's tenant moves during the run
 	Offset     time.Duration // time of the client's write within each interval
 }
 
@@ -31,7 +31,7 @@ type move struct {
 	pause, reload, resume, total time.Duration
 }
 
-// A plan is the seeded part of a run.
+// A plan holds the random choices of a run, which --seed determines.
 type plan struct {
 	home    []int // each tenant's bucket at the start
 	clients []clientSpec

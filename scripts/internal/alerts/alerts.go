@@ -32,7 +32,7 @@ const (
 // ErrUnavailable means that the rules cannot be evaluated on this machine.
 var ErrUnavailable = errors.New("evaluating alerts needs promtool, and a working directory in the source tree")
 
-// BlamesSluice reports whether an alert claims a defect of Sluice. No outside fault may raise it.
+// BlamesSluice reports whether an alert indicates a bug in Sluice. No injected fault may raise such an alert.
 func BlamesSluice(alert string) bool {
 	return slices.Contains([]string{"SluiceLimitExceeded", "SluiceActorRestarts", "SluiceMailboxFull", "SluiceGovernorBehind", "SluiceGoroutinesGrow"}, alert)
 }

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// A Machine is where a run took place.
+// A Machine describes the hardware and software of a run.
 type Machine struct {
 	CPU   string `json:"cpu"`
 	Cores int    `json:"cores"`
