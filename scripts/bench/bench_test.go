@@ -65,7 +65,7 @@ func TestGoals(t *testing.T) {
 	r := &report{}
 	r.add(measureThroughput, "sluice", "of haproxy", "", 1.1, 0.8, 1.2)
 	r.add(measureRoundTrip, "sluice", "added, of haproxy", "", 1.6)
-	r.judge()
+	r.addDefaultGoals()
 	if len(r.Goals) != 2 || !r.Goals[0].Met || r.Goals[1].Met {
 		t.Errorf("%+v", r.Goals)
 	}
@@ -113,7 +113,7 @@ func TestMeasures(t *testing.T) {
 	}{
 		{measureRoundTrip, func(ctx context.Context, r *report) error { return roundTrip(ctx, r, l.targets, s) }},
 		{measureThroughput, func(ctx context.Context, r *report) error { return throughput(ctx, r, l.targets, s) }},
-		{measureConnects(1, slowLogin), func(ctx context.Context, r *report) error { return connects(ctx, r, l.targets, s) }},
+		{connectsTitle(1, slowLogin), func(ctx context.Context, r *report) error { return connects(ctx, r, l.targets, s) }},
 		{measureStream, func(ctx context.Context, r *report) error {
 			return stream(ctx, r, l.targets, s, streamRequest(backendEcho, s.streamBytes))
 		}},
@@ -141,7 +141,7 @@ func TestConnectsWaitForTheLogin(t *testing.T) {
 	if err := connectsOf(t.Context(), r, l.targets[:1], s, 1, slowLogin); err != nil {
 		t.Fatal(err)
 	}
-	if rate, _ := r.median(measureConnects(1, slowLogin), "direct", "rate"); rate <= 0 || rate > 1/slowLogin.Seconds() {
+	if rate, _ := r.median(connectsTitle(1, slowLogin), "direct", "rate"); rate <= 0 || rate > 1/slowLogin.Seconds() {
 		t.Errorf("%v connects a second with logins of %v", rate, slowLogin)
 	}
 }
@@ -153,7 +153,7 @@ func TestIdleSessions(t *testing.T) {
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	t.Cleanup(debug.Close)
 	r := &report{}
-	of := subject{address: l.fast, debug: debug.URL + "/debug/pprof", pid: os.Getpid()}
+	of := measuredProcess{address: l.fast, debug: debug.URL + "/debug/pprof", pid: os.Getpid()}
 	if err := idleSessions(t.Context(), r, "echo", of, 50); err != nil {
 		t.Fatal(err)
 	}

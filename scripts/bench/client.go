@@ -46,16 +46,16 @@ var selectOne = batch("SELECT 1")
 
 // dial connects to address and logs in. It sets the connection's deadline to the hang timeout.
 func dial(ctx context.Context, address string, l login, encrypt bool, bufferSize int) (*conn, error) {
-	return dialAs(ctx, address, l, manner{encrypt: encrypt}, bufferSize)
+	return dialAs(ctx, address, l, dialOptions{encrypt: encrypt}, bufferSize)
 }
 
-// manner holds a client's protocol options.
-type manner struct {
+// dialOptions holds a client's protocol options.
+type dialOptions struct {
 	encrypt bool
 	mars    bool // request MARS, as drivers do with MultipleActiveResultSets
 }
 
-func dialAs(ctx context.Context, address string, l login, m manner, bufferSize int) (*conn, error) {
+func dialAs(ctx context.Context, address string, l login, m dialOptions, bufferSize int) (*conn, error) {
 	var d net.Dialer
 	raw, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -73,7 +73,7 @@ func dialAs(ctx context.Context, address string, l login, m manner, bufferSize i
 // hangTimeout is how far a measurement block may overrun before its target counts as hung.
 const hangTimeout = 15 * time.Second
 
-func (c *conn) open(l login, m manner, bufferSize int) error {
+func (c *conn) open(l login, m dialOptions, bufferSize int) error {
 	h := tds.ClientHandshake{Product: tds.ProductVersion{Major: 16}, Encryption: tds.EncryptNotSupported, Budget: handshakeBudget, MARS: m.mars}
 	if m.encrypt {
 		// The target has a self-signed certificate, and is on loopback.

@@ -94,7 +94,7 @@ func (c *clients) execute(ctx context.Context, o clientsCommand) clientsResult {
 	start := time.Now()
 	a := clientsResult{}
 	if o.Open > 0 {
-		s := subject{address: o.Address, login: login{o.Login[0], o.Login[1], o.Login[2]}}
+		s := measuredProcess{address: o.Address, login: login{o.Login[0], o.Login[1], o.Login[2]}}
 		conns, err := openSessions(ctx, s, o.Open)
 		c.sets[o.Set] = append(c.sets[o.Set], conns...)
 		if err != nil {
@@ -103,14 +103,14 @@ func (c *clients) execute(ctx context.Context, o clientsCommand) clientsResult {
 	} else if o.Active > len(c.sets[o.Set]) {
 		a.Errors, a.Error = 1, fmt.Sprintf("%d clients, %d are to be active", len(c.sets[o.Set]), o.Active)
 	} else {
-		a = c.use(ctx, o)
+		a = c.sendRequests(ctx, o)
 	}
 	a.Took = time.Since(start)
 	return a
 }
 
-// use sends requests for the command's duration.
-func (c *clients) use(ctx context.Context, o clientsCommand) clientsResult {
+// sendRequests sends requests for the command's duration.
+func (c *clients) sendRequests(ctx context.Context, o clientsCommand) clientsResult {
 	request, set := echoInstruction{serviceTime: o.Takes}.batch(), c.sets[o.Set]
 	var mu sync.Mutex
 	var a clientsResult
@@ -136,7 +136,7 @@ func (c *clients) use(ctx context.Context, o clientsCommand) clientsResult {
 	}
 	_, _ = loop.Start(ctx, loop.Config{Clients: count, Duration: o.For}, func(i int, _ time.Time) loop.Client {
 		if i == o.Active {
-			return c.occasional(set[i:], o.Every, func(k *conn) {
+			return c.occasionalSender(set[i:], o.Every, func(k *conn) {
 				if wait, err := send(k); err == nil {
 					record(&a.Now, wait)
 				}
@@ -154,9 +154,9 @@ func (c *clients) use(ctx context.Context, o clientsCommand) clientsResult {
 	return a
 }
 
-// occasional returns a client that calls send at each interval for the next idle connection,
+// occasionalSender returns a client that calls send at each interval for the next idle connection,
 // without waiting for the response.
-func (c *clients) occasional(conns []*conn, interval time.Duration, send func(*conn)) loop.Client {
+func (c *clients) occasionalSender(conns []*conn, interval time.Duration, send func(*conn)) loop.Client {
 	idle := make(chan *conn, len(conns))
 	for i := range conns {
 		idle <- conns[(c.next+i)%len(conns)]
@@ -189,11 +189,11 @@ func (l *lab) startClients(ctx context.Context, name string) (*clientProcess, er
 func (p *clientProcess) sendCommand(o clientsCommand) (clientsResult, error) {
 	a := clientsResult{}
 	if err := json.NewEncoder(p.in).Encode(o); err != nil {
-		return a, p.explain(err)
+		return a, p.withOutput(err)
 	}
 	line, err := p.lines.ReadBytes('\n')
 	if err != nil {
-		return a, p.explain(err)
+		return a, p.withOutput(err)
 	}
 	err = json.Unmarshal(line, &a)
 	return a, err

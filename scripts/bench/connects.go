@@ -13,8 +13,8 @@ const (
 	connectClients = 16
 )
 
-// measureConnects returns the name of a connection benchmark.
-func measureConnects(clients int, delay time.Duration) string {
+// connectsTitle returns the name of a connection benchmark.
+func connectsTitle(clients int, delay time.Duration) string {
 	return fmt.Sprintf("connects, %d at a time, login %v", clients, delay)
 }
 
@@ -34,7 +34,7 @@ func connects(ctx context.Context, r *report, targets []target, s sizes) error {
 }
 
 func connectsOf(ctx context.Context, r *report, targets []target, s sizes, clients int, delay time.Duration) error {
-	measure := measureConnects(clients, delay)
+	measure := connectsTitle(clients, delay)
 	rates := make([][]float64, len(targets))
 	err := rounds(ctx, s.connectBlocks, len(targets), func(i int) error {
 		t := targets[i]

@@ -27,7 +27,7 @@ func (l *lab) startFleet(ctx context.Context, n int) (*fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fleet{redis: local(redis)}, p.waitListening(ctx, local(redis))
+	return &fleet{redis: loopbackAddress(redis)}, p.waitListening(ctx, loopbackAddress(redis))
 }
 
 func (f *fleet) add(n *rig.Launcher) {

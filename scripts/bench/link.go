@@ -53,7 +53,7 @@ func startLink(server string, rtt time.Duration) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", local(0))
+	listener, err := net.Listen("tcp", loopbackAddress(0))
 	if err != nil {
 		return nil, errors.Join(err, timer.file.Close())
 	}

@@ -179,7 +179,7 @@ func (o *options) measure(ctx context.Context) (*report, error) {
 		}
 	}
 	r.Took = time.Since(start).Round(time.Second).String()
-	r.judge()
+	r.addDefaultGoals()
 	return r, nil
 }
 

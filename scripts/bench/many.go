@@ -18,8 +18,8 @@ type manySizes struct {
 	serviceTime               time.Duration
 	rounds                    int
 	length                    time.Duration // duration of a block
-	every                     time.Duration // interval between requests of idle clients
-	heap                      string        // path of a heap profile
+	idleInterval              time.Duration // interval between requests of idle clients
+	heapProfile               string        // path of a heap profile
 }
 
 const (
@@ -29,7 +29,7 @@ const (
 
 const measureManyPrefix = "requests that take "
 
-func measureMany(takes time.Duration) string { return measureManyPrefix + takes.String() }
+func manyTitle(takes time.Duration) string { return measureManyPrefix + takes.String() }
 
 const (
 	measureManyMemory = "memory of the nodes, each idle plain client"
@@ -40,14 +40,14 @@ const (
 // which few are active, on few backends.
 func runMany(ctx context.Context, args []string) error {
 	o := options{}
-	s := manySizes{rounds: 7, length: 2 * time.Second, every: 20 * time.Millisecond}
+	s := manySizes{rounds: 7, length: 2 * time.Second, idleInterval: 20 * time.Millisecond}
 	fs := flag.NewFlagSet("bench many", flag.ContinueOnError)
 	o.flags(fs, "many")
 	fs.IntVar(&s.clients, "clients", 20000, "connected clients")
 	fs.IntVar(&s.active, "active", 300, "of them, those that ask without a pause")
 	fs.IntVar(&s.backends, "backends", 50, "max_connections of the bucket")
 	fs.DurationVar(&s.serviceTime, "service", 10*time.Millisecond, "what a request takes at the server; it is measured with 0 as well")
-	fs.StringVar(&s.heap, "heap-profile", "", "file for a profile of the first node's heap while all clients are idle")
+	fs.StringVar(&s.heapProfile, "heap-profile", "", "file for a profile of the first node's heap while all clients are idle")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {
 		o.backend = backendEcho // the emulator cannot respond after an exact delay
 		if o.short {
@@ -94,18 +94,18 @@ func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 			break
 		}
 	}
-	if err := c.check(ctx, r); err != nil {
+	if err := c.reportCounters(ctx, r); err != nil {
 		return nil, err
 	}
 	r.Took = time.Since(start).Round(time.Second).String()
-	m := measureMany(s.serviceTime)
-	r.goal("throughput over as many direct connections as there are backends", m, targetTransaction, "of direct", true, 0.9)
-	r.goal("longest wait of an active client over the median", m, classActive, "max/p50", false, 5)
-	r.goal("longest wait of an idle client over the median", m, classIdle, "max/p50", false, 5)
-	r.goal("Go heap and stacks, bytes each client", measureManyMemory, targetTransaction, "heap+stack", false, 6<<10)
-	r.goal("resident bytes each client", measureManyMemory, targetTransaction, "resident", false, 6<<10)
-	r.goal("errors", measureManyCheck, targetTransaction, "errors", false, 1)
-	r.goal("pins", measureManyCheck, targetTransaction, "pins", false, 1)
+	m := manyTitle(s.serviceTime)
+	r.addGoal("throughput over as many direct connections as there are backends", m, targetTransaction, "of direct", true, 0.9)
+	r.addGoal("longest wait of an active client over the median", m, classActive, "max/p50", false, 5)
+	r.addGoal("longest wait of an idle client over the median", m, classIdle, "max/p50", false, 5)
+	r.addGoal("Go heap and stacks, bytes each client", measureManyMemory, targetTransaction, "heap+stack", false, 6<<10)
+	r.addGoal("resident bytes each client", measureManyMemory, targetTransaction, "resident", false, 6<<10)
+	r.addGoal("errors", measureManyCheck, targetTransaction, "errors", false, 1)
+	r.addGoal("pins", measureManyCheck, targetTransaction, "pins", false, 1)
 	return r, nil
 }
 
@@ -179,14 +179,14 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	if err := open(targetTransaction, func(int) int { return c.clientsPerNode }, pooled); err != nil {
 		return err
 	}
-	if !loop.Sleep(ctx, idleFor) {
+	if !loop.Sleep(ctx, idleDuration) {
 		return context.Cause(ctx)
 	}
 	after, err := c.settledMemory(ctx)
 	if err != nil {
 		return err
 	}
-	if err := saveTo(ctx, c.nodes[0].debug+"/heap", c.sizes.heap); err != nil {
+	if err := download(ctx, c.nodes[0].debug+"/heap", c.sizes.heapProfile); err != nil {
 		return err
 	}
 	clients := float64(c.clientsPerNode * len(c.nodes))
@@ -211,7 +211,7 @@ func (c *manyNodes) share(n, i int) int {
 // settledMemory sums up the memory of the nodes.
 func (c *manyNodes) settledMemory(ctx context.Context) (sum memoryUse, err error) {
 	for _, n := range c.nodes {
-		w, err := subject{debug: n.debug, pid: n.process.PID()}.settledMemory(ctx)
+		w, err := measuredProcess{debug: n.debug, pid: n.process.PID()}.settledMemory(ctx)
 		if err != nil {
 			return sum, err
 		}
@@ -238,7 +238,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 				return clientsCommand{Set: targetHAProxy, For: s.length, Takes: takes, Active: c.share(s.active, i)}
 			}
 			return clientsCommand{
-				Set: targetTransaction, For: s.length, Takes: takes, Active: c.share(s.active, i), Every: s.every * time.Duration(len(c.procs)),
+				Set: targetTransaction, For: s.length, Takes: takes, Active: c.share(s.active, i), Every: s.idleInterval * time.Duration(len(c.procs)),
 			}
 		})
 		if err != nil {
@@ -271,7 +271,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 	if err := rounds(ctx, s.rounds, len(sets), block); err != nil {
 		return err
 	}
-	m := measureMany(takes)
+	m := manyTitle(takes)
 	for i, name := range sets {
 		backends := s.backends
 		if name == targetHAProxy {
@@ -293,7 +293,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 }
 
 // waits holds the wait statistics of one class of clients, by block.
-type waits struct{ p50, p99, most, over []float64 }
+type waits struct{ p50, p99, longest, longestToMedian []float64 }
 
 func (w *waits) add(us []float64) {
 	if len(us) == 0 {
@@ -302,20 +302,20 @@ func (w *waits) add(us []float64) {
 	slices.Sort(us)
 	p50, most := stats.Quantile(us, 0.5), us[len(us)-1]
 	w.p50, w.p99 = append(w.p50, p50/1e3), append(w.p99, stats.Quantile(us, 0.99)/1e3)
-	w.most, w.over = append(w.most, most/1e3), append(w.over, ratio(most, p50))
+	w.longest, w.longestToMedian = append(w.longest, most/1e3), append(w.longestToMedian, ratio(most, p50))
 }
 
 func (w *waits) report(r *report, measure, class string) {
 	r.add(measure, class, "wait p50", "ms", w.p50...)
 	r.add(measure, class, "p99", "ms", w.p99...)
-	r.add(measure, class, "max", "ms", w.most...)
-	r.add(measure, class, "max/p50", "", w.over...)
+	r.add(measure, class, "max", "ms", w.longest...)
+	r.add(measure, class, "max/p50", "", w.longestToMedian...)
 }
 
 const measureManyCheck = "after the run"
 
-// check adds the nodes' counts of open backends, errors and pins to the report.
-func (c *manyNodes) check(ctx context.Context, r *report) error {
+// reportCounters adds the nodes' counts of open backends, errors and pins to the report.
+func (c *manyNodes) reportCounters(ctx context.Context, r *report) error {
 	open, pins, errs := 0.0, 0.0, 0.0
 	for _, n := range c.nodes {
 		for _, m := range []struct {

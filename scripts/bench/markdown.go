@@ -17,7 +17,7 @@ func (r *report) markdown(w io.Writer, part string) {
 	for _, p := range tables {
 		if t := r.fill(p); len(t.rows) > 0 {
 			fmt.Fprintf(w, "\n**%s**\n", p.question)
-			t.markdown(w, p.corner)
+			t.markdown(w, p.rowHeading)
 		}
 	}
 	if tables == nil {

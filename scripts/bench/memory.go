@@ -27,8 +27,8 @@ func (l *lab) memory(ctx context.Context, r *report, s sizes) error {
 	for _, of := range []struct{ name, path string }{{"sluice", l.opts.sluice}, {"baseline", l.opts.baseline}} {
 		for _, k := range []struct {
 			name   string
-			manner manner
-		}{{"", manner{}}, {" tls", manner{encrypt: true}}, {" mars", manner{mars: true}}} {
+			manner dialOptions
+		}{{"", dialOptions{}}, {" tls", dialOptions{encrypt: true}}, {" mars", dialOptions{mars: true}}} {
 			if of.path == "" {
 				continue
 			}
@@ -38,7 +38,7 @@ func (l *lab) memory(ctx context.Context, r *report, s sizes) error {
 				return err
 			}
 			log := login{l.opts.user, l.opts.password, fastDatabase}
-			err = idleSessions(ctx, r, name, subject{n.address, n.debug, n.process.PID(), log, k.manner}, s.sessions)
+			err = idleSessions(ctx, r, name, measuredProcess{n.address, n.debug, n.process.PID(), log, k.manner}, s.sessions)
 			l.stop(n)
 			if errors.Is(err, errNoMARS) {
 				l.skipped["the memory of "+name] = err.Error()
@@ -50,20 +50,20 @@ func (l *lab) memory(ctx context.Context, r *report, s sizes) error {
 	return nil
 }
 
-// subject is a process whose sessions are measured.
-type subject struct {
-	address string
-	debug   string // base URL of the process's /debug/pprof
-	pid     int
-	login   login
-	manner  manner
+// measuredProcess is a process whose sessions are measured.
+type measuredProcess struct {
+	address     string
+	debug       string // base URL of the process's /debug/pprof
+	pid         int
+	login       login
+	dialOptions dialOptions
 }
 
 // memoryUse is the user-space memory of a process, in bytes.
 type memoryUse struct{ heap, stack, resident float64 }
 
 // idleSessions opens count sessions and reports the memory per session.
-func idleSessions(ctx context.Context, r *report, name string, s subject, count int) error {
+func idleSessions(ctx context.Context, r *report, name string, s measuredProcess, count int) error {
 	// Warm up, to exclude one-time allocations.
 	warm, err := openSessions(ctx, s, 8)
 	closeAll(warm)
@@ -81,7 +81,7 @@ func idleSessions(ctx context.Context, r *report, name string, s subject, count 
 	}
 	// A session is idle once its client has been silent for a while, not in the
 	// moment after its last response.
-	if !loop.Sleep(ctx, idleFor) {
+	if !loop.Sleep(ctx, idleDuration) {
 		return context.Cause(ctx)
 	}
 	after, err := s.settledMemory(ctx)
@@ -98,18 +98,18 @@ func idleSessions(ctx context.Context, r *report, name string, s subject, count 
 	return nil
 }
 
-// idleFor is how long sessions have been silent when they are measured: a node releases memory
+// idleDuration is how long sessions have been silent when they are measured: a node releases memory
 // a few seconds after its load ends.
-const idleFor = 10 * time.Second
+const idleDuration = 10 * time.Second
 
 // openSessions opens count sessions, several at a time, and runs a statement on
 // each. It returns those that were opened even if one failed.
-func openSessions(ctx context.Context, s subject, count int) ([]*conn, error) {
+func openSessions(ctx context.Context, s measuredProcess, count int) ([]*conn, error) {
 	opening, stop := context.WithCancel(ctx)
 	defer stop()
 	conns := make([]*conn, count)
 	err := loop.Each(opening, count, connectClients, func(i int) (err error) {
-		if conns[i], err = dialAs(ctx, s.address, s.login, s.manner, idleReadSize); err == nil {
+		if conns[i], err = dialAs(ctx, s.address, s.login, s.dialOptions, idleReadSize); err == nil {
 			_, err = conns[i].exec(selectOne)
 		}
 		if err != nil {
@@ -122,10 +122,10 @@ func openSessions(ctx context.Context, s subject, count int) ([]*conn, error) {
 
 // settledMemory collects garbage until two readings agree, at most ten times. Stacks and sync.Pools
 // shrink over several collections.
-func (s subject) settledMemory(ctx context.Context) (memoryUse, error) {
+func (s measuredProcess) settledMemory(ctx context.Context) (memoryUse, error) {
 	var last memoryUse
 	for range 10 {
-		w, err := s.collect(ctx)
+		w, err := s.memoryAfterGC(ctx)
 		if err != nil {
 			return last, err
 		}
@@ -142,8 +142,8 @@ func (s subject) settledMemory(ctx context.Context) (memoryUse, error) {
 	return last, err
 }
 
-// collect triggers a garbage collection in the process, and returns its memory use.
-func (s subject) collect(ctx context.Context) (memoryUse, error) {
+// memoryAfterGC triggers a garbage collection in the process, and returns its memory use.
+func (s measuredProcess) memoryAfterGC(ctx context.Context) (memoryUse, error) {
 	page, err := fetch.Page(ctx, http.DefaultClient, s.debug+"/heap?gc=1&debug=1")
 	if err != nil {
 		return memoryUse{}, err

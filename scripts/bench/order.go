@@ -16,17 +16,17 @@ import (
 type echoInstruction struct {
 	serviceTime time.Duration // delay before the response
 	rows        int           // number of result rows; 0: one row of one column
-	cells       cells
+	cells       rowKind
 }
 
-// cells selects the column types of a result.
-type cells string
+// rowKind selects the column types of a result.
+type rowKind string
 
 // The kinds of rows, from the cheapest to the most expensive to parse.
 const (
-	cellsWide   cells = "wide"   // VARBINARY(8000) that fills a packet
-	cellsMixed  cells = "mixed"  // INT, ten VARCHAR of 20 bytes
-	cellsNarrow cells = "narrow" // INT NOT NULL, two INT NULL, one of them NULL
+	cellsWide   rowKind = "wide"   // VARBINARY(8000) that fills a packet
+	cellsMixed  rowKind = "mixed"  // INT, ten VARCHAR of 20 bytes
+	cellsNarrow rowKind = "narrow" // INT NOT NULL, two INT NULL, one of them NULL
 )
 
 const instructionPrefix = "SELECT 1 -- echo"
@@ -58,7 +58,7 @@ func parseInstruction(text string) (o echoInstruction, err error) {
 		case "rows":
 			o.rows, err = strconv.Atoi(value)
 		case "cells":
-			o.cells = cells(value)
+			o.cells = rowKind(value)
 		default:
 			err = fmt.Errorf("echo: order %q is not known", f)
 		}
@@ -74,7 +74,7 @@ func parseInstruction(text string) (o echoInstruction, err error) {
 const rowData = packetSize - tds.HeaderSize - 3
 
 // row returns the columns of a result and one row of it.
-func (c cells) row() (columns []tds.Column, row []byte) {
+func (c rowKind) row() (columns []tds.Column, row []byte) {
 	le := binary.LittleEndian
 	switch c {
 	case cellsMixed:
@@ -95,8 +95,8 @@ func (c cells) row() (columns []tds.Column, row []byte) {
 	return columns, row
 }
 
-// size returns the number of rows needed for at least n bytes of payload.
-func (c cells) size(n int) int {
+// rowsFor returns the number of rows needed for at least n bytes of payload.
+func (c rowKind) rowsFor(n int) int {
 	_, row := c.row()
 	return (n + len(row) - 1) / len(row)
 }

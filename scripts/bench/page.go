@@ -10,9 +10,9 @@ import (
 // A pageTable selects the figures that answer one question of docs/results/pooling.md.
 // Rows and columns without figures are left out.
 type pageTable struct {
-	question, corner string
-	rows             []pageRow
-	columns          []pageColumn
+	question, rowHeading string
+	rows                 []pageRow
+	columns              []pageColumn
 }
 
 // A pageRow selects the figures of its targets. Its measure is the default for columns without one.
@@ -65,7 +65,7 @@ func (r *report) measures() []string {
 
 func peerTable() pageTable {
 	t := pageTable{
-		question: "How does each pooler compare with HAProxy in front of the same server?", corner: "Relative to HAProxy",
+		question: "How does each pooler compare with HAProxy in front of the same server?", rowHeading: "Relative to HAProxy",
 		columns: []pageColumn{{poolerPgBouncer, measurePeer, poolerPgBouncer}, {poolerSluice, measurePeer, poolerSluice}},
 	}
 	for _, w := range peerLoads() {
@@ -114,7 +114,7 @@ func (r *report) ownTripsTable() pageTable {
 }
 
 func (r *report) walkTable() pageTable {
-	t := pageTable{question: "How fast does a large result pass?", corner: "Path"}
+	t := pageTable{question: "How fast does a large result pass?", rowHeading: "Path"}
 	for _, measure := range r.measures() {
 		_, kind, _ := strings.Cut(measure, ", ")
 		t.rows = r.rowsOf(measure)
@@ -140,7 +140,7 @@ func (r *report) stormTable(question string) pageTable {
 }
 
 func (r *report) manyTables() []pageTable {
-	load := pageTable{question: "How long do clients wait for a busy pool?", corner: "Server time and path", columns: []pageColumn{
+	load := pageTable{question: "How long do clients wait for a busy pool?", rowHeading: "Server time and path", columns: []pageColumn{
 		{"Server connections", "", "backends"},
 		{"Requests per second", "", "rate"},
 		{"Wait: p50 (ms)", "", "wait p50"},

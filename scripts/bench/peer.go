@@ -28,13 +28,13 @@ type peerLoad struct {
 	clients, pool int // the pooler's number of clients and pool size
 	target        float64
 
-	ways             []string // execution methods that Sluice's clients rotate through; none: SELECT 1
+	methods          []string // execution methods that Sluice's clients rotate through; none: SELECT 1
 	script, protocol string   // pgbench's script and query protocol
 }
 
-// relayed is the number of HAProxy's clients. HAProxy does not pool, so the server has
+// haproxyClients is the number of HAProxy's clients. HAProxy does not pool, so the server has
 // the same number of busy connections behind both proxies.
-func (w peerLoad) relayed() int { return min(w.clients, w.pool) }
+func (w peerLoad) haproxyClients() int { return min(w.clients, w.pool) }
 
 // Pool sizes: enough for every client, and far fewer.
 const (
@@ -47,8 +47,8 @@ const protocolPrepared = "prepared"
 func peerLoads() []peerLoad {
 	return []peerLoad{
 		{"Throughput, 32 clients", loopClients, amplePool, 0.85, nil, selectOneScript, "simple"},
-		{"Throughput, 200 clients on 10 connections", 200, scarcePool, 0.80, []string{wayExecuteSQL}, parameterScript, "extended"},
-		{"The same, with prepared statements", 200, scarcePool, 0.70, []string{wayKept, wayPrepExec, wayPrepare}, parameterScript, protocolPrepared},
+		{"Throughput, 200 clients on 10 connections", 200, scarcePool, 0.80, []string{methodExecuteSQL}, parameterScript, "extended"},
+		{"The same, with prepared statements", 200, scarcePool, 0.70, []string{methodKeptHandles, methodPrepExec, methodPrepare}, parameterScript, protocolPrepared},
 	}
 }
 
@@ -139,14 +139,14 @@ func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing
 		t := l.targets[indexOf(l.targets, name)]
 		opened, err := dialClients(ctx, t, clients)
 		*conns = append(*conns, opened...)
-		return &series{pid: t.pid, run: tdsLoop(ctx, opened, w.ways)}, err
+		return &series{pid: t.pid, run: tdsLoop(ctx, opened, w.methods)}, err
 	}
 	for _, w := range peerLoads() {
 		p := pairing{pooler: poolerSluice, load: w}
 		if p.pooled, err = connect(poolName(w.pool), w, w.clients); err != nil {
 			return nil, err
 		}
-		if p.haproxy, err = connect(targetHAProxy, w, w.relayed()); err != nil {
+		if p.haproxy, err = connect(targetHAProxy, w, w.haproxyClients()); err != nil {
 			return nil, err
 		}
 		all = append(all, p)
@@ -213,7 +213,7 @@ func (l *lab) pgbouncerPairings(ctx context.Context, r *report) (all []pairing, 
 			}}
 		}
 		all = append(all, pairing{
-			poolerPgBouncer, w, through(g.pid, g.pooler, poolName(w.pool), w.clients), through(haproxy.PID(), addresses[0], "postgres", w.relayed()),
+			poolerPgBouncer, w, through(g.pid, g.pooler, poolName(w.pool), w.clients), through(haproxy.PID(), addresses[0], "postgres", w.haproxyClients()),
 		})
 	}
 	return all, nil
@@ -233,9 +233,9 @@ func reportPeers(r *report, pairings []pairing) {
 		}
 	}
 	for _, w := range peerLoads() {
-		r.goal(w.row, measurePeer, w.row, poolerSluice, true, w.target)
+		r.addGoal(w.row, measurePeer, w.row, poolerSluice, true, w.target)
 	}
 	if v, ok := r.median(measurePeer, rowPeerCPU, poolerSluice); ok {
-		r.atMost(rowPeerCPU, v, 1.25)
+		r.addMaximumGoal(rowPeerCPU, v, 1.25)
 	}
 }

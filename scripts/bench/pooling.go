@@ -63,13 +63,13 @@ func profile(ctx context.Context, n *node, path string, length time.Duration) (w
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- saveTo(ctx, fmt.Sprintf("%s/profile?seconds=%d", n.debug, max(1, int(length.Seconds()))), path)
+		done <- download(ctx, fmt.Sprintf("%s/profile?seconds=%d", n.debug, max(1, int(length.Seconds()))), path)
 	}()
 	return func() error { return <-done }
 }
 
-// saveTo downloads a URL to a file. It does nothing if path is empty.
-func saveTo(ctx context.Context, url, path string) error {
+// download downloads a URL to a file. It does nothing if path is empty.
+func download(ctx context.Context, url, path string) error {
 	if path == "" {
 		return nil
 	}
@@ -140,8 +140,8 @@ func runRoundTrip(ctx context.Context, args []string) error {
 			return nil, err
 		}
 		r.Took = time.Since(start).Round(time.Second).String()
-		r.goal("round trip in transaction mode, added, over session mode's", measureRoundTrip, targetTransaction, "added, of session", false, 1.2)
-		r.goal("transaction pooling, 32 clients, relative to HAProxy", measureThroughput, targetTransaction, "of "+targetHAProxy, true, 0.9)
+		r.addGoal("round trip in transaction mode, added, over session mode's", measureRoundTrip, targetTransaction, "added, of session", false, 1.2)
+		r.addGoal("transaction pooling, 32 clients, relative to HAProxy", measureThroughput, targetTransaction, "of "+targetHAProxy, true, 0.9)
 		return r, nil
 	})
 }

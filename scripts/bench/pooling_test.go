@@ -40,7 +40,7 @@ func TestOrders(t *testing.T) {
 // Results arrive complete for every kind and number of rows.
 func TestRowsOfAllKinds(t *testing.T) {
 	l := testLab(t)
-	for _, c := range []cells{cellsWide, cellsMixed, cellsNarrow} {
+	for _, c := range []rowKind{cellsWide, cellsMixed, cellsNarrow} {
 		client, err := dial(t.Context(), l.fast, login{}, false, readSize)
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestRowsOfAllKinds(t *testing.T) {
 				t.Errorf("%s: %d rows of %d", c, got, n)
 			}
 		}
-		if n := c.size(1 << 20); n < 1 {
+		if n := c.rowsFor(1 << 20); n < 1 {
 			t.Errorf("%s: %d rows make a MiB", c, n)
 		}
 	}
@@ -89,7 +89,7 @@ func TestStormWays(t *testing.T) {
 	defer c.close()
 	s := newStormClient(c, 3, &unknown)
 	for range 3 {
-		for _, way := range stormWays {
+		for _, way := range stormMethods {
 			if err := s.runNext(way, 4); err != nil {
 				t.Fatalf("%s: %v", way, err)
 			}
@@ -161,7 +161,7 @@ func TestWalkCompares(t *testing.T) {
 	if err := walk(t.Context(), r, l.targets[:1], cellsNarrow, 1<<20, 2, ""); err != nil {
 		t.Fatal(err)
 	}
-	if rate, _ := r.median(measureWalk(cellsNarrow, 1<<20), "direct", "rate"); rate <= 0 {
+	if rate, _ := r.median(walkTitle(cellsNarrow, 1<<20), "direct", "rate"); rate <= 0 {
 		t.Errorf("%v MB/s", rate)
 	}
 }
@@ -172,7 +172,7 @@ func TestDocumentParts(t *testing.T) {
 	r.Command = "bench x"
 	r.add("a measure", "direct", "rate", "1/s", 1, 2, 3)
 	r.add("a measure", "other", "of direct", "", 0.5)
-	r.goal("more than half", "a measure", "other", "of direct", true, 0.5)
+	r.addGoal("more than half", "a measure", "other", "of direct", true, 0.5)
 	path := t.TempDir() + "/doc.md"
 	from, to := partMarks("x")
 	for range 2 {
@@ -237,7 +237,7 @@ func TestProgramIsMeasured(t *testing.T) {
 			t.Errorf("%v %s", v, name)
 		}
 	}
-	for _, way := range stormWays {
+	for _, way := range stormMethods {
 		if v, _ := r.median(measureStorm, way, targetTransaction); v <= 0 {
 			t.Errorf("%s: %v runs a second", way, v)
 		}
@@ -280,15 +280,15 @@ func TestStormComparesWithHAProxy(t *testing.T) {
 	l := &lab{targets: []target{{name: targetDirect}, {name: targetHAProxy}, {name: targetTransaction, node: &node{}}}}
 	rates := make([][][]float64, len(l.targets))
 	for i, rate := range []float64{400, 200, 156} {
-		for range stormWays {
+		for range stormMethods {
 			rates[i] = append(rates[i], []float64{rate})
 		}
 	}
 	r := newReport(l)
 	l.stormReport(r, rates)
 	for _, want := range []goal{
-		{Text: wayExecuteSQL + ", relative to HAProxy", Value: 0.78, Least: true, Bound: 0.8, Met: false},
-		{Text: wayKept + ", relative to HAProxy", Value: 0.78, Least: true, Bound: 0.75, Met: true},
+		{Text: methodExecuteSQL + ", relative to HAProxy", Value: 0.78, Least: true, Bound: 0.8, Met: false},
+		{Text: methodKeptHandles + ", relative to HAProxy", Value: 0.78, Least: true, Bound: 0.75, Met: true},
 	} {
 		if !slices.Contains(r.Goals, want) {
 			t.Errorf("%v is not among the goals %v", want, r.Goals)

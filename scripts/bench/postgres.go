@@ -58,7 +58,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 	if err != nil {
 		return nil, err
 	}
-	g := &postgres{programs: programs, password: rand.Text(), address: local(ports[0]), pooler: local(ports[1])}
+	g := &postgres{programs: programs, password: rand.Text(), address: loopbackAddress(ports[0]), pooler: loopbackAddress(ports[1])}
 	// The lab's own directory is not readable by other users.
 	if g.dir, err = os.MkdirTemp("", "sluice-bench-postgres-"); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 		return nil, err
 	}
 	if err := p.Wait(); err != nil {
-		return nil, p.explain(err)
+		return nil, p.withOutput(err)
 	}
 	connections := 10
 	for _, size := range pools {

@@ -54,12 +54,12 @@ func terminateOnCancel(ctx context.Context, p *process, err error) (*process, er
 	return p, nil
 }
 
-// line returns the next line the process prints that begins with prefix.
-func (p *process) line(prefix string) (string, error) {
+// readLine returns the next line the process prints that begins with prefix.
+func (p *process) readLine(prefix string) (string, error) {
 	for {
 		line, err := p.lines.ReadString('\n')
 		if err != nil {
-			return "", p.explain(err)
+			return "", p.withOutput(err)
 		}
 		if rest, ok := strings.CutPrefix(line, prefix); ok {
 			return strings.TrimSpace(rest), nil
@@ -67,8 +67,8 @@ func (p *process) line(prefix string) (string, error) {
 	}
 }
 
-// explain adds the process's last output to an error.
-func (p *process) explain(err error) error {
+// withOutput adds the process's last output to an error.
+func (p *process) withOutput(err error) error {
 	return fmt.Errorf("%s: %w; it said:\n%s", p.name, err, p.Tail())
 }
 
@@ -96,7 +96,7 @@ func (p *process) waitReady(ctx context.Context, address string, l login) error 
 	defer cancel()
 	var err error
 	if !rig.Eventually(ctx, startTimeout, func() bool { err = connectOnce(ctx, address, l, false); return err == nil }) {
-		return p.explain(fmt.Errorf("not ready at %s: %w", address, err))
+		return p.withOutput(fmt.Errorf("not ready at %s: %w", address, err))
 	}
 	return nil
 }
@@ -143,4 +143,4 @@ func (l *lab) freePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddress(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

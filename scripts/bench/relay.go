@@ -62,9 +62,9 @@ func relayConn(from net.Conn, to string) error {
 	}
 }
 
-type sent struct{}
+type ignoreSent struct{}
 
-func (sent) Sent() {}
+func (ignoreSent) Sent() {}
 
 // forwardMessage forwards one message, batching the complete packets that are available. If the message is a request,
 // it also waits for a response.
@@ -85,7 +85,7 @@ func forwardMessage(from, to *packets.Conn, isRequest bool) error {
 			n += h.Length
 		}
 		if isRequest && h.EOM() {
-			err = to.Ask(b[:n], false, sent{})
+			err = to.Ask(b[:n], false, ignoreSent{})
 		} else {
 			err = to.Send(b[:n])
 		}

@@ -29,7 +29,7 @@ type goal struct {
 	Inclusive bool `json:"inclusive,omitempty"` // a value equal to the maximum meets the goal
 }
 
-func (g goal) words() (sign, verdict string) {
+func (g goal) signAndVerdict() (sign, verdict string) {
 	sign, verdict = "<", "missed"
 	if g.Least {
 		sign = ">="
@@ -73,7 +73,7 @@ func (r *report) median(measure, target, name string) (float64, bool) {
 	return 0, false
 }
 
-func (r *report) goal(text, measure, target, name string, least bool, bound float64) {
+func (r *report) addGoal(text, measure, target, name string, least bool, bound float64) {
 	v, ok := r.median(measure, target, name)
 	if !ok {
 		return
@@ -81,13 +81,13 @@ func (r *report) goal(text, measure, target, name string, least bool, bound floa
 	r.Goals = append(r.Goals, goal{Text: text, Value: v, Least: least, Bound: bound, Met: least && v >= bound || !least && v < bound})
 }
 
-// judge compares the figures with the node's performance goals.
-func (r *report) judge() {
-	r.goal("throughput over HAProxy's", measureThroughput, "sluice", "of haproxy", true, 1)
-	r.goal("added latency over HAProxy's", measureRoundTrip, "sluice", "added, of haproxy", false, 1.5)
-	r.goal("connects over direct, one client, slow login", measureConnects(1, slowLogin), "sluice", "of direct", true, 20)
-	r.goal("bytes an idle plain session", measureMemory, "sluice", "heap+stack", false, 6<<10)
-	r.goal("bytes an idle TLS session", measureMemory, "sluice tls", "heap+stack", false, 20<<10)
+// addDefaultGoals compares the figures with the node's performance goals.
+func (r *report) addDefaultGoals() {
+	r.addGoal("throughput over HAProxy's", measureThroughput, "sluice", "of haproxy", true, 1)
+	r.addGoal("added latency over HAProxy's", measureRoundTrip, "sluice", "added, of haproxy", false, 1.5)
+	r.addGoal("connects over direct, one client, slow login", connectsTitle(1, slowLogin), "sluice", "of direct", true, 20)
+	r.addGoal("bytes an idle plain session", measureMemory, "sluice", "heap+stack", false, 6<<10)
+	r.addGoal("bytes an idle TLS session", measureMemory, "sluice tls", "heap+stack", false, 20<<10)
 }
 
 // print writes the report as plain text: a table for each measure, with the
@@ -99,7 +99,7 @@ func (r *report) print(w io.Writer) {
 		fmt.Fprintf(w, "without %s: %s\n", name, why)
 	}
 	for _, measure := range r.measures() {
-		r.table(w, measure)
+		r.printTable(w, measure)
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(w, "\nwarning: %s", warning)
@@ -113,7 +113,7 @@ func (r *report) print(w io.Writer) {
 	fmt.Fprintln(w, "\ngoals")
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, g := range r.Goals {
-		sign, verdict := g.words()
+		sign, verdict := g.signAndVerdict()
 		fmt.Fprintf(tw, "  %s\t%s\t%s %s\t%s\n", g.Text, number(g.Value), sign, number(g.Bound), verdict)
 	}
 	_ = tw.Flush()
@@ -165,7 +165,7 @@ func (r *report) tableOf(measure string) table {
 	return t
 }
 
-func (r *report) table(w io.Writer, measure string) {
+func (r *report) printTable(w io.Writer, measure string) {
 	t := r.tableOf(measure)
 	fmt.Fprintf(w, "\n%s\n", measure)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

@@ -37,14 +37,14 @@ func roundTrip(ctx context.Context, r *report, targets []target, s sizes) error 
 	for i, t := range targets {
 		r.add(measureRoundTrip, t.name, "p50", "us", p50[i]...)
 		r.add(measureRoundTrip, t.name, "p99", "us", p99[i]...)
-		base := indexOf(targets, baseOf(t, "direct"))
+		base := indexOf(targets, referenceName(t, "direct"))
 		if base < 0 || base == i {
 			continue
 		}
 		added := pairwise(p50[i], p50[base], minus)
 		r.add(measureRoundTrip, t.name, "added", "us", added...)
 		for _, name := range []string{targetHAProxy, targetRelay, targetSession} {
-			if other := indexOf(targets, baseOf(t, name)); other >= 0 && (other != i || name == targetHAProxy) {
+			if other := indexOf(targets, referenceName(t, name)); other >= 0 && (other != i || name == targetHAProxy) {
 				theirs := spreadOf(pairwise(p50[other], p50[base], minus)).Median
 				r.add(measureRoundTrip, t.name, "added, of "+name, "", ratio(spreadOf(added).Median, theirs))
 			}
@@ -108,8 +108,8 @@ func closeAll(conns []*conn) {
 	}
 }
 
-// baseOf returns the name of the target to compare t with, which has the same encryption.
-func baseOf(t target, name string) string {
+// referenceName returns the name of the target to compare t with, which has the same encryption.
+func referenceName(t target, name string) string {
 	if t.encrypt {
 		return name + " tls"
 	}

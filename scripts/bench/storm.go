@@ -21,15 +21,15 @@ const (
 
 // Ways to run statements.
 const (
-	wayBatch      = "batch"
-	wayExecuteSQL = "sp_executesql"
-	wayKept       = "sp_execute, handles kept"
-	wayPrepExec   = "sp_prepexec, sp_execute, sp_unprepare"
-	wayPrepare    = "sp_prepare, sp_execute, sp_unprepare"
-	wayProcedure  = "stored procedure"
+	methodBatch       = "batch"
+	methodExecuteSQL  = "sp_executesql"
+	methodKeptHandles = "sp_execute, handles kept"
+	methodPrepExec    = "sp_prepexec, sp_execute, sp_unprepare"
+	methodPrepare     = "sp_prepare, sp_execute, sp_unprepare"
+	methodProcedure   = "stored procedure"
 )
 
-var stormWays = []string{wayBatch, wayExecuteSQL, wayKept, wayPrepExec, wayPrepare, wayProcedure}
+var stormMethods = []string{methodBatch, methodExecuteSQL, methodKeptHandles, methodPrepExec, methodPrepare, methodProcedure}
 
 type stormSizes struct {
 	clients, backends int
@@ -50,7 +50,7 @@ func runStorm(ctx context.Context, args []string) error {
 	fs.IntVar(&s.backends, "backends", 10, "max_connections of the bucket, and direct connections")
 	fs.IntVar(&s.uses, "uses", stormUses, "how often a statement is run before its handle is dropped")
 	cpu := fs.String("profile", "", "file for a processor profile of the node")
-	way := fs.String("profile-way", wayPrepExec, "what is run meanwhile")
+	way := fs.String("profile-way", methodPrepExec, "what is run meanwhile")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {
 		if o.sluice == "" {
 			return nil, errNoNode
@@ -111,12 +111,12 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 	}
 	rates := make([][][]float64, len(l.targets))
 	for i := range rates {
-		rates[i] = make([][]float64, len(stormWays))
+		rates[i] = make([][]float64, len(stormMethods))
 	}
 	for round := range s.rounds + 1 {
-		err := rounds(ctx, 1, len(l.targets)*len(stormWays), func(k int) error {
-			i, w := k%len(l.targets), (k/len(l.targets)+round)%len(stormWays)
-			rate, err := use(i, stormWays[w], s.length)
+		err := rounds(ctx, 1, len(l.targets)*len(stormMethods), func(k int) error {
+			i, w := k%len(l.targets), (k/len(l.targets)+round)%len(stormMethods)
+			rate, err := use(i, stormMethods[w], s.length)
 			if round > 0 { // the first round opens backends and prepares the reused statements
 				rates[i][w] = append(rates[i][w], rate)
 			}
@@ -145,9 +145,9 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 
 // stormReport compares each target with HAProxy, and the execution methods with each other.
 func (l *lab) stormReport(r *report, rates [][][]float64) {
-	of := func(way string) int { return slices.Index(stormWays, way) }
+	of := func(way string) int { return slices.Index(stormMethods, way) }
 	haproxy := indexOf(l.targets, targetHAProxy)
-	for w, way := range stormWays {
+	for w, way := range stormMethods {
 		for i, t := range l.targets {
 			r.add(measureStorm, way, t.name, "1/s", rates[i][w]...)
 			if t.node != nil && haproxy >= 0 {
@@ -159,15 +159,15 @@ func (l *lab) stormReport(r *report, rates [][][]float64) {
 			if t.name == targetHAProxy { // HAProxy treats all methods alike
 				continue
 			}
-			r.add(measureStorm, way, t.name+", of "+wayExecuteSQL, "", pairwise(rates[i][w], rates[i][of(wayExecuteSQL)], ratio)...)
-			r.add(measureStorm, way, t.name+", of "+wayBatch, "", pairwise(rates[i][w], rates[i][of(wayBatch)], ratio)...)
+			r.add(measureStorm, way, t.name+", of "+methodExecuteSQL, "", pairwise(rates[i][w], rates[i][of(methodExecuteSQL)], ratio)...)
+			r.add(measureStorm, way, t.name+", of "+methodBatch, "", pairwise(rates[i][w], rates[i][of(methodBatch)], ratio)...)
 		}
 	}
 	const ofHAProxy = targetTransaction + ", of " + targetHAProxy
-	r.goal(wayExecuteSQL+", relative to HAProxy", measureStorm, wayExecuteSQL, ofHAProxy, true, 0.8)
-	for _, way := range []string{wayKept, wayPrepExec, wayPrepare} {
-		r.goal(way+", relative to HAProxy", measureStorm, way, ofHAProxy, true, 0.75)
-		r.goal(way+", over "+wayExecuteSQL, measureStorm, way, targetTransaction+", of "+wayExecuteSQL, true, 0.7)
+	r.addGoal(methodExecuteSQL+", relative to HAProxy", measureStorm, methodExecuteSQL, ofHAProxy, true, 0.8)
+	for _, way := range []string{methodKeptHandles, methodPrepExec, methodPrepare} {
+		r.addGoal(way+", relative to HAProxy", measureStorm, way, ofHAProxy, true, 0.75)
+		r.addGoal(way+", over "+methodExecuteSQL, measureStorm, way, targetTransaction+", of "+methodExecuteSQL, true, 0.7)
 	}
 }
 
@@ -187,8 +187,8 @@ func (l *lab) stormPins(ctx context.Context, r *report, unknown []atomic.Int64) 
 		r.add(measureStormPins, t.name, "pins", "", pins)
 		r.add(measureStormPins, t.name, "errors 8179", "", float64(unknown[i].Load()))
 		r.add(measureStormPins, t.name, "errors of the node", "", errs)
-		r.goal("pins", measureStormPins, t.name, "pins", false, 1)
-		r.goal("errors 8179", measureStormPins, t.name, "errors 8179", false, 1)
+		r.addGoal("pins", measureStormPins, t.name, "pins", false, 1)
+		r.addGoal("errors 8179", measureStormPins, t.name, "errors 8179", false, 1)
 	}
 	return nil
 }

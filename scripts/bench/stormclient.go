@@ -13,7 +13,7 @@ import (
 type stormClient struct {
 	conn    *conn
 	next    int              // number of the next statement
-	kept    map[string]int32 // handles of statements
+	handles map[string]int32 // handles of statements
 	buf     []byte
 	walker  tds.Walker
 	unknown *atomic.Int64 // counts error 8179 (unknown handle)
@@ -24,7 +24,7 @@ type stormClient struct {
 }
 
 func newStormClient(c *conn, number int, unknown *atomic.Int64) *stormClient {
-	s := &stormClient{conn: c, next: number, kept: map[string]int32{}, unknown: unknown}
+	s := &stormClient{conn: c, next: number, handles: map[string]int32{}, unknown: unknown}
 	s.walker.Handler = s
 	s.walker.Reset(protocol)
 	return s
@@ -36,26 +36,26 @@ func (s *stormClient) runNext(way string, uses int) error {
 	s.next++
 	text := fmt.Sprintf("SELECT @p + %d AS v", number)
 	switch way {
-	case wayBatch:
+	case methodBatch:
 		return s.repeat(uses, func(i int) error { return s.batch(fmt.Sprintf("SELECT %d + %d AS v", i, number)) })
-	case wayExecuteSQL:
+	case methodExecuteSQL:
 		return s.repeat(uses, func(i int) error { return s.call(stormExecuteSQL(text, i)...) })
-	case wayProcedure:
+	case methodProcedure:
 		head := tds.RPCHeader{Name: stormProcedure}.Append
 		return s.repeat(uses, func(i int) error { return s.call(head, intValue(int32(i))) })
-	case wayKept:
-		h, ok := s.kept[text]
+	case methodKeptHandles:
+		h, ok := s.handles[text]
 		if !ok {
 			if err := s.call(stormPrepare(tds.ProcPrepare, text)...); err != nil {
 				return err
 			}
 			h = s.handle
-			s.kept[text] = h
+			s.handles[text] = h
 		}
 		return s.repeat(uses, func(i int) error { return s.call(stormExecute(h, i)...) })
 	}
 	done := 0
-	if way == wayPrepExec {
+	if way == methodPrepExec {
 		if err := s.call(append(stormPrepare(tds.ProcPrepExec, text), intValue(0))...); err != nil {
 			return err
 		}

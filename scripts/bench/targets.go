@@ -128,7 +128,7 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 	if err != nil {
 		return "", err
 	}
-	address := local(ports[0])
+	address := loopbackAddress(ports[0])
 	path, args := l.opts.sluice, []string{"sandbox", "--user", l.opts.user, "--password", l.opts.password, "--databases", fastDatabase + "," + slowDatabase}
 	if l.opts.backend == backendEcho {
 		if path, err = os.Executable(); err != nil {
@@ -140,7 +140,7 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 	if err != nil {
 		return "", err
 	}
-	if _, err := p.line("READY"); err != nil {
+	if _, err := p.readLine("READY"); err != nil {
 		return "", err
 	}
 	return address, p.waitReady(ctx, address, login{l.opts.user, l.opts.password, fastDatabase})
@@ -175,7 +175,7 @@ func (l *lab) runHAProxy(ctx context.Context, name, threads string, servers ...s
 	}
 	config := fmt.Sprintf(haproxyConfig, threads)
 	for i, server := range servers {
-		addresses = append(addresses, local(ports[i]))
+		addresses = append(addresses, loopbackAddress(ports[i]))
 		config += fmt.Sprintf("listen server%d\n  bind %s\n  server backend %s\n", i, addresses[i], server)
 	}
 	file, err := l.write(name+".cfg", config)
@@ -201,7 +201,7 @@ func (l *lab) startRelay(ctx context.Context, direct target) error {
 	t := direct
 	t.name, t.pid = targetRelay, p.PID()
 	t.slow = "" // the relay forwards to only one server
-	if t.address, err = p.line("READY"); err != nil {
+	if t.address, err = p.readLine("READY"); err != nil {
 		return err
 	}
 	l.targets = append(l.targets, t)

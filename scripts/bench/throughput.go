@@ -60,7 +60,7 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) (err 
 // in session pooling.
 func compare(r *report, measure string, targets []target, values [][]float64, i int) {
 	for _, name := range []string{targetDirect, targetHAProxy, targetRelay, targetSession} {
-		if base := indexOf(targets, baseOf(targets[i], name)); base >= 0 && base != i {
+		if base := indexOf(targets, referenceName(targets[i], name)); base >= 0 && base != i {
 			r.add(measure, targets[i].name, "of "+name, "", pairwise(values[i], values[base], ratio)...)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 func TestLinkCountsMessagesAndForwardsThemUnchanged(t *testing.T) {
-	server, err := net.Listen("tcp", local(0))
+	server, err := net.Listen("tcp", loopbackAddress(0))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,7 @@ func (l *lab) startDriver(ctx context.Context, d driver) (*driverProcess, error)
 }
 
 func (d *driverProcess) response() (string, error) {
-	line, err := d.process.line(d.suite + "/")
+	line, err := d.process.readLine(d.suite + "/")
 	if err != nil {
 		return "", err
 	}
@@ -65,14 +65,14 @@ func (d *driverProcess) response() (string, error) {
 	}
 	results, ok := strings.CutPrefix(line, "ok")
 	if !ok {
-		return "", d.process.explain(errors.New(line))
+		return "", d.process.withOutput(errors.New(line))
 	}
 	return results, nil
 }
 
 func (d *driverProcess) command(name, address string, fields ...string) (string, error) {
 	if _, err := fmt.Fprintln(d.process.in, strings.Join(append([]string{name, port(address)}, fields...), " ")); err != nil {
-		return "", d.process.explain(err)
+		return "", d.process.withOutput(err)
 	}
 	return d.response()
 }
@@ -94,7 +94,7 @@ func (d *driverProcess) run(address string, p plan) (outcome, error) {
 	}
 	o, err := parseOutcome(line, len(p))
 	if o.failed > 0 {
-		fmt.Fprintln(os.Stderr, d.process.explain(fmt.Errorf("%d of %d operations failed", o.failed, len(p))))
+		fmt.Fprintln(os.Stderr, d.process.withOutput(fmt.Errorf("%d of %d operations failed", o.failed, len(p))))
 	}
 	return o, err
 }

@@ -95,14 +95,14 @@ func (t *tripsLab) startServer(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	address := local(ports[0])
+	address := loopbackAddress(ports[0])
 	p, err := t.trackProcess(startWithPipes(ctx, t.dir, "server", t.opts.sluice, "sandbox", "--listen", address, "--encryption", "off",
 		"--user", t.opts.user, "--password", t.opts.password, "--databases", strings.Join(t.databases, ",")))
 	if err != nil {
 		return "", err
 	}
 	t.server = p
-	if _, err := p.line("READY"); err != nil {
+	if _, err := p.readLine("READY"); err != nil {
 		return "", err
 	}
 	for _, database := range t.databases {

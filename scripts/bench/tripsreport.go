@@ -53,13 +53,13 @@ func (t targetResult) total() (counts tripCounts, operations, failed float64) {
 
 func (b tripsBlock) p50() float64 { return stats.Median(b.latencies).Seconds() * 1000 }
 
-// reached is the share of the offered load that the clients sent.
-func (b tripsBlock) reached() float64 {
+// sentShare is the share of the offered load that the clients sent.
+func (b tripsBlock) sentShare() float64 {
 	return min(1, ratio(b.lastDue.Seconds(), b.lastStart.Seconds()))
 }
 
-// busy is the share of the machine's CPU time that was in use.
-func (b tripsBlock) busy() float64 {
+// cpuShare is the share of the machine's CPU time that was in use.
+func (b tripsBlock) cpuShare() float64 {
 	return min(1, ratio(b.cpu.machine.Seconds(), b.length.Seconds()*float64(runtime.NumCPU())))
 }
 
@@ -104,7 +104,7 @@ func reportTrips(r *report, results []tripsResult) {
 		r.Warnings = append(r.Warnings, "where the offered load is below 50%, this machine has too little CPU time for half load; a longer --rtt needs less")
 	}
 	if len(results) > 0 {
-		r.atMost("errors and wrong results", failed, 0)
+		r.addMaximumGoal("errors and wrong results", failed, 0)
 	}
 }
 
@@ -180,7 +180,7 @@ func (res tripsResult) addLoad(r *report, t targetResult) {
 	add("in progress", "", tripsBlock.inProgress)
 	add("p50", "ms", tripsBlock.p50)
 	add("link", "ms", func(b tripsBlock) float64 { return b.linkDelay.Seconds() * 1000 })
-	add("machine's CPU", "%", func(b tripsBlock) float64 { return 100 * b.busy() })
+	add("machine's CPU", "%", func(b tripsBlock) float64 { return 100 * b.cpuShare() })
 	perCheckout := func(name string, used func(cpuUse) time.Duration) {
 		add(name, "µs", func(b tripsBlock) float64 {
 			return ratio(float64(used(b.cpu).Microseconds()), float64(len(b.latencies)))
@@ -193,9 +193,9 @@ func (res tripsResult) addLoad(r *report, t targetResult) {
 	if !res.scenario.paced {
 		return
 	}
-	if reached := stats.Median(t.each(tripsBlock.reached)); reached < minReached {
+	if reached := stats.Median(t.each(tripsBlock.sentShare)); reached < minReached {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%s: only %.0f%% of the offered load was reached", res.row(t), 100*reached))
-	} else if cpu := stats.Median(t.each(tripsBlock.busy)); cpu > maxCPU {
+	} else if cpu := stats.Median(t.each(tripsBlock.cpuShare)); cpu > maxCPU {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%s: the CPUs were %.0f%% busy, which inflates latency", res.row(t), 100*cpu))
 	}
 }
@@ -206,7 +206,7 @@ func (res tripsResult) addGoals(r *report, t targetResult) {
 	}
 	goal := func(text, column string, bound float64) {
 		if v, ok := r.median(measureTrips, res.row(t), column); ok {
-			r.atMost(res.row(t)+": "+text, v, bound)
+			r.addMaximumGoal(res.row(t)+": "+text, v, bound)
 		}
 	}
 	if res.scenario.paced && res.scenario.databases == 1 {
@@ -217,7 +217,7 @@ func (res tripsResult) addGoals(r *report, t targetResult) {
 	}
 }
 
-// atMost adds a goal that is met if value does not exceed bound.
-func (r *report) atMost(text string, value, bound float64) {
+// addMaximumGoal adds a goal that is met if value does not exceed bound.
+func (r *report) addMaximumGoal(text string, value, bound float64) {
 	r.Goals = append(r.Goals, goal{Text: text, Value: value, Bound: bound, Inclusive: true, Met: value <= bound})
 }

@@ -59,18 +59,18 @@ func (run *tripsRun) warmUp(d *driverProcess, t target, databases []string) erro
 
 // pace is the load of the paced scenarios, in operations per second.
 type pace struct {
-	half       float64 // the rate that keeps half of the backends busy
-	affordable float64 // the rate that uses cpuBudget on a direct connection
+	halfLoadRate  float64 // the rate that keeps half of the backends busy
+	cpuBudgetRate float64 // the rate that uses cpuBudget on a direct connection
 }
 
 // cpuBudget is the share of the machine that driver, link and server may use. The rest is for the
 // proxy, and keeps requests from waiting for a CPU.
 const cpuBudget = 0.35
 
-func (p pace) rate() float64 { return min(p.half, p.affordable) }
+func (p pace) rate() float64 { return min(p.halfLoadRate, p.cpuBudgetRate) }
 
 // load is the share of the time that the backends of an ideal pool are busy.
-func (p pace) load() float64 { return ratio(p.rate(), 2*p.half) }
+func (p pace) load() float64 { return ratio(p.rate(), 2*p.halfLoadRate) }
 
 // paceOf derives the pace from closed-loop blocks on direct connections, with one client per two
 // backends. It uses the best block, because compilers and other processes can only slow a block.
@@ -80,7 +80,7 @@ func paceOf(blocks []tripsBlock, cores int) (p pace) {
 		if used := b.cpu.driver + b.cpu.link + b.cpu.server; used > 0 {
 			affordable = cpuBudget * float64(cores*len(b.latencies)) / used.Seconds()
 		}
-		p = pace{max(p.half, b.rate()), max(p.affordable, affordable)}
+		p = pace{max(p.halfLoadRate, b.rate()), max(p.cpuBudgetRate, affordable)}
 	}
 	return p
 }

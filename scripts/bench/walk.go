@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
-// measureWalk returns the name of the measurement for one row type and result size.
-func measureWalk(c cells, size int) string {
+// walkTitle returns the name of the measurement for one row type and result size.
+func walkTitle(c rowKind, size int) string {
 	return fmt.Sprintf("result of %d MiB, %s rows", size>>20, c)
 }
 
@@ -38,7 +38,7 @@ func runWalk(ctx context.Context, args []string) error {
 			*size, *blocks = min(*size, 16), min(*blocks, 3)
 		}
 		r, start := newReport(l), time.Now()
-		for _, c := range []cells{cellsWide, cellsMixed, cellsNarrow} {
+		for _, c := range []rowKind{cellsWide, cellsMixed, cellsNarrow} {
 			if *kind != "" && *kind != string(c) {
 				continue
 			}
@@ -51,8 +51,8 @@ func runWalk(ctx context.Context, args []string) error {
 	})
 }
 
-func walk(ctx context.Context, r *report, targets []target, c cells, size, blocks int, cpu string) error {
-	request := echoInstruction{rows: c.size(size), cells: c}.batch()
+func walk(ctx context.Context, r *report, targets []target, c rowKind, size, blocks int, cpu string) error {
+	request := echoInstruction{rows: c.rowsFor(size), cells: c}.batch()
 	conns, err := dialEach(ctx, targets)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func walk(ctx context.Context, r *report, targets []target, c cells, size, block
 			return err
 		}
 	}
-	measure := measureWalk(c, size)
+	measure := walkTitle(c, size)
 	for i, t := range targets {
 		r.add(measure, t.name, "rate", "MB/s", rates[i]...)
 		compare(r, measure, targets, rates, i)

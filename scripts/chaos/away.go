@@ -17,9 +17,9 @@ func (f failure) hadServerSession(gone time.Time) bool {
 	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverDetectionTime))
 }
 
-// awayPhases reports the client errors and the recovery time of each server outage. missed lists
+// judgeServerOutages reports the client errors and the recovery time of each server outage. missed lists
 // the violations: errors for clients without a server session, refusals and slow recovery.
-func awayPhases(list []Sample, failures []failure, refused int, done []Mark, limit int, end time.Time) (lines, missed []string) {
+func judgeServerOutages(list []Sample, failures []failure, refused int, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	for _, m := range done {
 		if m.Step.Fault != ServerAway {
 			continue

@@ -31,7 +31,7 @@ func TestErrorsWhileTheServerIsAway(t *testing.T) {
 		{"slow to come back", there, 0, 17.5, false},
 		{"never back", there, 0, 30, false},
 	} {
-		lines, missed := awayPhases(back(tc.back), tc.failures, tc.refused, done, 20, sec(20))
+		lines, missed := judgeServerOutages(back(tc.back), tc.failures, tc.refused, done, 20, sec(20))
 		if len(lines) != 1 || (len(missed) == 0) != tc.good {
 			t.Errorf("%s: %v, %v", tc.name, lines, missed)
 		}

@@ -26,8 +26,8 @@ var errTooLong = errors.New("the run took too long")
 // outcome is how one schedule of a batch ended. With neither field set, it was
 // skipped or interrupted.
 type outcome struct {
-	res    *result
-	broken bool
+	res     *result
+	aborted bool
 }
 
 // runAll runs the schedules, o.Parallel at a time, and prints their summary.
@@ -49,7 +49,7 @@ func runAll(ctx context.Context, o *Options, plans []Schedule, base string, newN
 		networks <- n
 		return nil
 	})
-	return conclude(ctx, o, outcomes, time.Since(start))
+	return reportBatch(ctx, o, outcomes, time.Since(start))
 }
 
 // runAndPrint runs the i-th schedule of a batch. Its files are kept if it fails.
@@ -66,7 +66,7 @@ func runAndPrint(ctx context.Context, o *Options, i int, s Schedule, base string
 		fmt.Fprintf(out, "SKIP %s: %v\n", s.title(), err)
 	case err != nil:
 		fmt.Fprintf(out, "FAIL %s: the run broke: %v\n", s.title(), err)
-		end.broken = true
+		end.aborted = true
 	default:
 		if i == 0 {
 			printLines(out, "the node warns: ", res.warnings)
@@ -80,7 +80,7 @@ func runAndPrint(ctx context.Context, o *Options, i int, s Schedule, base string
 	return end
 }
 
-func (o outcome) failed() bool { return o.broken || o.res != nil && len(o.res.violations) > 0 }
+func (o outcome) failed() bool { return o.aborted || o.res != nil && len(o.res.violations) > 0 }
 
 func runOne(ctx context.Context, o *Options, s Schedule, dir string, n network, out io.Writer) (*result, error) {
 	if err := rig.RunDir(dir); err != nil {
@@ -96,12 +96,12 @@ func runOne(ctx context.Context, o *Options, s Schedule, dir string, n network, 
 	})
 }
 
-// conclude prints the summary, writes the report, and returns the batch's verdict.
-func conclude(ctx context.Context, o *Options, outcomes []outcome, took time.Duration) error {
+// reportBatch prints the summary, writes the report, and returns the batch's verdict.
+func reportBatch(ctx context.Context, o *Options, outcomes []outcome, took time.Duration) error {
 	var all []*result
 	broken := 0
 	for _, end := range outcomes {
-		if end.broken {
+		if end.aborted {
 			broken++
 		} else if end.res != nil {
 			all = append(all, end.res)

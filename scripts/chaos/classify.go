@@ -96,24 +96,24 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 // the fleet needs to detect a dead node.
 const faultGrace = 4 * time.Second
 
-// unexplained is the result of explain if no fault accounts for a failure.
+// unexplained is the result of likelyCause if no fault accounts for a failure.
 const unexplained = ""
 
-// explain names the fault that most likely caused a failure. The latest one wins a tie.
-func explain(f failure, done []Mark, hold time.Duration) string {
+// likelyCause names the fault that most likely caused a failure. The latest one wins a tie.
+func likelyCause(f failure, done []Mark, hold time.Duration) string {
 	switch f.kind {
 	case failedBusy:
 		return "no capacity"
 	case failedUnexplained:
 		return unexplained
 	}
-	why, best := unexplained, no
+	why, best := unexplained, impossible
 	for _, m := range done {
 		after := m.To.IsZero() || f.at.Before(m.To.Add(hold+faultGrace))
-		if m.Step.Fault.quiet() || f.at.Before(m.From) || !after {
+		if m.Step.Fault.harmless() || f.at.Before(m.From) || !after {
 			continue
 		}
-		if l := explains(m.Step, f); l > no && l >= best {
+		if l := likelihoodOf(m.Step, f); l > impossible && l >= best {
 			why, best = string(m.Step.Fault), l
 		}
 	}
@@ -124,18 +124,18 @@ func explain(f failure, done []Mark, hold time.Duration) string {
 type likelihood int
 
 const (
-	no likelihood = iota
-	perhaps
+	impossible likelihood = iota
+	possible
 	likely
 )
 
-// explains reports whether a step can lead to a failure.
-func explains(s Step, f failure) likelihood {
+// likelihoodOf reports whether a step can lead to a failure.
+func likelihoodOf(s Step, f failure) likelihood {
 	when := func(is bool, l likelihood) likelihood {
 		if is {
 			return l
 		}
-		return no
+		return impossible
 	}
 	ofNode := s.Fault.affectsNode() && (s.Node == f.node || f.node == 0)
 	switch f.kind {
@@ -143,13 +143,13 @@ func explains(s Step, f failure) likelihood {
 		return when(s.Fault == BackendKill || s.Fault == ServerAway || s.Fault == ServerOver, likely)
 	case failedRole:
 		// A node that knows no primary uses a readable secondary while the primary is down.
-		return max(when(s.Fault.failsOver(), likely), when(s.Fault == ServerAway, perhaps))
+		return max(when(s.Fault.failsOver(), likely), when(s.Fault == ServerAway, possible))
 	case failedDraining:
 		return when(ofNode && (s.Fault == Leave || s.Fault == Join || s.Fault == Upgrade), likely)
 	case failedFenced:
 		return when(ofNode || s.Fault.cuts() || faults[s.Fault].target == targetRedis, likely)
 	case failedServer:
-		return max(when(s.Fault.affectsServer(), likely), when(ofNode, perhaps))
+		return max(when(s.Fault.affectsServer(), likely), when(ofNode, possible))
 	}
-	return max(when(ofNode, likely), when(s.Fault.cuts() || !s.Fault.affectsNode(), perhaps))
+	return max(when(ofNode, likely), when(s.Fault.cuts() || !s.Fault.affectsNode(), possible))
 }

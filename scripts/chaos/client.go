@@ -70,7 +70,7 @@ func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.
 	defer conn.Close() //nolint:errcheck // the server may have closed it
 	c.handle = 0
 	if c.load.pooling == poolTransaction {
-		return waited, c.rounds(ctx, conn, node)
+		return waited, c.runTransactionPooled(ctx, conn, node)
 	}
 	c.load.addInUse(c.bucket, node, 1)
 	// Decrement before the close, because another client may get the slot before this goroutine runs
@@ -191,7 +191,7 @@ func useTemporaryTable(ctx context.Context, on executor, name string, v int64) e
 }
 
 // linger keeps the connection busy for a while.
-func (c *client) linger(ctx context.Context, conn *sql.Conn) error { return c.stay(ctx, conn) }
+func (c *client) linger(ctx context.Context, conn *sql.Conn) error { return c.waitRandomly(ctx, conn) }
 
 // executor is a connection or a transaction.
 type executor interface {
@@ -199,8 +199,8 @@ type executor interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
-// stay keeps the connection for a random time, with WAITFOR or by sleeping.
-func (c *client) stay(ctx context.Context, on executor) error {
+// waitRandomly keeps the connection for a random time, with WAITFOR or by sleeping.
+func (c *client) waitRandomly(ctx context.Context, on executor) error {
 	ms := c.rng.IntN(c.load.lingerMax + 1)
 	if c.rng.IntN(2) == 0 {
 		// Sleep in the client, so that the connection is idle.

@@ -10,8 +10,8 @@ import (
 type cuts struct {
 	change func(verb string, paths []string) error // updates the packet filter; verb is add or delete
 
-	mu sync.Mutex
-	by map[string]int // number of faults that cut each path
+	mu           sync.Mutex
+	faultsByPath map[string]int // number of faults that cut each path
 }
 
 // add cuts the paths, which must be distinct, and returns a function that restores them.
@@ -28,7 +28,7 @@ func (c *cuts) count(paths []string, by int) error {
 	}
 	var fresh []string
 	for _, way := range paths {
-		if c.by[way] += by; c.by[way] == edge {
+		if c.faultsByPath[way] += by; c.faultsByPath[way] == edge {
 			fresh = append(fresh, way)
 		}
 	}

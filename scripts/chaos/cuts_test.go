@@ -9,7 +9,7 @@ import (
 // A path that two faults cut is restored when both have ended.
 func TestCutsThatOverlap(t *testing.T) {
 	var done []string
-	c := &cuts{by: map[string]int{}, change: func(verb string, ways []string) error {
+	c := &cuts{faultsByPath: map[string]int{}, change: func(verb string, ways []string) error {
 		done = append(done, verb+" "+strings.Join(ways, ","))
 		return nil
 	}}

@@ -12,21 +12,21 @@ const (
 	failoverBound   = 5 * time.Second
 )
 
-// failoverPhases reports, for each failover, the longest time below the required share of the
+// judgeRedisFailovers reports, for each failover, the longest time below the required share of the
 // limits, and when the ledgers recovered. missed lists the failovers that took too long.
-func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
+func judgeRedisFailovers(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	for i, m := range done {
 		if m.Step.Fault != RedisOver && m.Step.Fault != RedisCrash {
 			continue
 		}
 		phase := span{m.From, end}
-		if next := slices.IndexFunc(done[i+1:], func(m Mark) bool { return !m.Step.Fault.quiet() }); next >= 0 {
+		if next := slices.IndexFunc(done[i+1:], func(m Mark) bool { return !m.Step.Fault.harmless() }); next >= 0 {
 			phase.to = done[i+1+next].From
 		}
 		low := longestBelow(list, limit, failoverPercent, phase)
 		strange, last := time.Duration(0), m.From
 		for _, x := range list {
-			if phase.has(x.At) {
+			if phase.contains(x.At) {
 				if x.Strange {
 					strange += x.At.Sub(last)
 				}
@@ -34,7 +34,7 @@ func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines
 			}
 		}
 		text := fmt.Sprintf("%s: clients had less than %d%% of the limit for at most %.2fs, %.1f%% of it on average; nodes were without their ledger for %.1fs",
-			m.Step.Fault, failoverPercent, low.Seconds(), 100*share(list, limit, phase), strange.Seconds())
+			m.Step.Fault, failoverPercent, low.Seconds(), 100*meanUsage(list, limit, phase), strange.Seconds())
 		if lines = append(lines, text); low > failoverBound {
 			missed = append(missed, text)
 		}
@@ -47,7 +47,7 @@ func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines
 func longestBelow(list []Sample, limit, percent int, phase span) (longest time.Duration) {
 	from := phase.from
 	for _, x := range list {
-		if !phase.has(x.At) {
+		if !phase.contains(x.At) {
 			continue
 		}
 		longest = max(longest, x.At.Sub(from))

@@ -61,7 +61,7 @@ const (
 	targetRedisLink // a node's link to Redis
 	targetServer    // a bucket's server
 	targetServerLink
-	targetWayToServers // a node's path to the SQL servers
+	targetPathToServers // a node's path to the SQL servers
 	targetTenant
 )
 
@@ -83,7 +83,7 @@ var faults = map[Fault]traits{
 	CutRedis:     {target: targetNode, hasDuration: true, network: true, weight: 5},
 	CutGossip:    {target: targetNode, hasDuration: true, network: true, weight: 5},
 	CutBoth:      {target: targetNode, hasDuration: true, network: true, weight: 3},
-	CutServer:    {target: targetWayToServers, hasDuration: true, network: true, weight: 8},
+	CutServer:    {target: targetPathToServers, hasDuration: true, network: true, weight: 8},
 	Freeze:       {target: targetNode, hasDuration: true, network: true, weight: 4},
 	Slow:         {target: targetNode, hasDuration: true, network: true, weight: 2},
 	RedisKill:    {target: targetRedis, hasDuration: true, weight: 3},
@@ -112,8 +112,8 @@ var faults = map[Fault]traits{
 	LoadOn:       {target: targetLoad},
 }
 
-// quiet reports whether a step should have no effect on clients. A move must not disturb other tenants.
-func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
+// harmless reports whether a step should have no effect on clients. A move must not disturb other tenants.
+func (f Fault) harmless() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
 
 // namesNode reports whether a step of this kind names a node.
 func (f Fault) namesNode() bool { return f.affectsNode() || f == LoadOn }
@@ -121,7 +121,7 @@ func (f Fault) namesNode() bool { return f.affectsNode() || f == LoadOn }
 // affectsNode reports whether a fault directly affects only one node.
 func (f Fault) affectsNode() bool {
 	t := faults[f].target
-	return t == targetNode || t == targetRedisLink || t == targetWayToServers
+	return t == targetNode || t == targetRedisLink || t == targetPathToServers
 }
 
 // affectsServer reports whether a fault affects a bucket's server, which the step names.
@@ -138,12 +138,12 @@ func (f Fault) cuts() bool {
 	return f == CutRedis || f == CutGossip || f == CutBoth || f == CutServer
 }
 
-// stops reports whether a fault stops a node's process.
-func (f Fault) stops() bool { return f == Pause || f == LongPause || f == Freeze }
+// suspendsNode reports whether a fault stops a node's process.
+func (f Fault) suspendsNode() bool { return f == Pause || f == LongPause || f == Freeze }
 
-// fits reports whether a fault applies to a Redis topology. Data loss needs a single server, and a
+// fitsRedis reports whether a fault applies to a Redis topology. Data loss needs a single server, and a
 // failover needs replicas.
-func (f Fault) fits(form string) bool {
+func (f Fault) fitsRedis(form string) bool {
 	switch f {
 	case RedisKill, RedisBack, RedisOld, RedisSave, RedisAway:
 		return form == rig.RedisSingle

@@ -27,8 +27,8 @@ const mixed = "mixed"
 func Generate(seed uint64, p Plan) Schedule {
 	g := generator{
 		Plan: p, rng: rand.New(rand.NewPCG(seed, 0x51)),
-		busy: map[targetKey]time.Duration{},
-		out:  Schedule{Seed: seed, Nodes: p.Nodes, Limit: p.Limit, Buckets: p.Buckets, Duration: p.Duration},
+		busyUntil: map[targetKey]time.Duration{},
+		out:       Schedule{Seed: seed, Nodes: p.Nodes, Limit: p.Limit, Buckets: p.Buckets, Duration: p.Duration},
 	}
 	// Use a separate random source, so that both pooling modes get the same faults.
 	if g.out.Pooling = p.Pooling; p.Pooling == mixed {
@@ -42,10 +42,10 @@ func Generate(seed uint64, p Plan) Schedule {
 		forms := append(rig.ServerForms(), rig.ServersDNS)
 		g.out.Servers = forms[rand.New(rand.NewPCG(seed, 0x54)).IntN(len(forms))]
 	}
-	g.Faults = slices.DeleteFunc(slices.Clone(p.Faults), func(f Fault) bool { return !f.fits(g.out.Redis) || !f.fitsServers(g.out.Servers) })
+	g.Faults = slices.DeleteFunc(slices.Clone(p.Faults), func(f Fault) bool { return !f.fitsRedis(g.out.Redis) || !f.fitsServers(g.out.Servers) })
 	g.out.Persistence = []string{rig.PersistNone, rig.PersistRDB, rig.PersistAOF}[g.rng.IntN(3)]
-	g.loads()
-	for at := g.between(200*time.Millisecond, 2*time.Second); at < p.Duration; at += g.between(700*time.Millisecond, 3500*time.Millisecond) {
+	g.addLoadSteps()
+	for at := g.randomDuration(200*time.Millisecond, 2*time.Second); at < p.Duration; at += g.randomDuration(700*time.Millisecond, 3500*time.Millisecond) {
 		g.add(at)
 	}
 	slices.SortStableFunc(g.out.Steps, func(a, b Step) int { return int(a.At - b.At) })
@@ -60,26 +60,26 @@ type targetKey struct {
 
 type generator struct {
 	Plan
-	rng  *rand.Rand
-	busy map[targetKey]time.Duration // when each target's current fault ends
-	out  Schedule
+	rng       *rand.Rand
+	busyUntil map[targetKey]time.Duration // when each target's current fault ends
+	out       Schedule
 }
 
-// grain is the resolution of times in schedules.
-const grain = 10 * time.Millisecond
+// timeResolution is the resolution of times in schedules.
+const timeResolution = 10 * time.Millisecond
 
-// between returns a random duration from low to high.
-func (g *generator) between(low, high time.Duration) time.Duration {
+// randomDuration returns a random duration from low to high.
+func (g *generator) randomDuration(low, high time.Duration) time.Duration {
 	if high <= low {
-		return low.Truncate(grain)
+		return low.Truncate(timeResolution)
 	}
-	return (low + time.Duration(g.rng.Int64N(int64(high-low)))).Truncate(grain)
+	return (low + time.Duration(g.rng.Int64N(int64(high-low)))).Truncate(timeResolution)
 }
 
-// loads alternates the load between all nodes and a single one.
-func (g *generator) loads() {
+// addLoadSteps alternates the load between all nodes and a single one.
+func (g *generator) addLoadSteps() {
 	hot := g.rng.IntN(3) == 0
-	for at := time.Duration(0); at < g.Duration; at += g.between(3*time.Second, 9*time.Second) {
+	for at := time.Duration(0); at < g.Duration; at += g.randomDuration(3*time.Second, 9*time.Second) {
 		if hot {
 			g.out.Steps = append(g.out.Steps, Step{At: at, Fault: LoadOn, Node: 1 + g.rng.IntN(g.Nodes)})
 		} else if at > 0 {
@@ -127,9 +127,9 @@ func (g *generator) add(at time.Duration) {
 		s.Count = 1 + g.rng.IntN(g.Limit)
 	case s.Fault == SlowRedis:
 		// The delay ranges from negligible to more than redis.read_timeout.
-		s.By = g.between(20*time.Millisecond, 400*time.Millisecond)
+		s.By = g.randomDuration(20*time.Millisecond, 400*time.Millisecond)
 	case s.Fault == SlowServer:
-		s.By = g.between(10*time.Millisecond, 120*time.Millisecond)
+		s.By = g.randomDuration(10*time.Millisecond, 120*time.Millisecond)
 	}
 	if s.Fault.cuts() {
 		s.Way = []string{waysBoth, waysBoth, wayOut, wayIn}[way]
@@ -142,11 +142,11 @@ func (g *generator) add(at time.Duration) {
 			return
 		}
 		// Redis restarts with the data of this earlier snapshot.
-		save := Step{At: max(0, at-g.between(time.Second, 3*time.Second)), Fault: RedisSave}
-		if !g.free(save) {
+		save := Step{At: max(0, at-g.randomDuration(time.Second, 3*time.Second)), Fault: RedisSave}
+		if !g.targetIsFree(save) {
 			return
 		}
-		if !g.free(s) {
+		if !g.targetIsFree(s) {
 			return
 		}
 		g.out.Steps = append(g.out.Steps, save)
@@ -154,10 +154,10 @@ func (g *generator) add(at time.Duration) {
 	// A target gets time to recover between two faults.
 	const rest = 500 * time.Millisecond
 	end := s.end(g.Duration)
-	if s.For > 0 && end+rest > g.Duration || !g.free(s) {
+	if s.For > 0 && end+rest > g.Duration || !g.targetIsFree(s) {
 		return
 	}
-	g.busy[keyOf(s)] = end + rest
+	g.busyUntil[keyOf(s)] = end + rest
 	g.out.Steps = append(g.out.Steps, s)
 	if s.Fault == CutServer && late {
 		g.addDuringCut(s)
@@ -175,62 +175,62 @@ func (g *generator) addDuringCut(cut Step) {
 	if len(ends) == 0 {
 		return
 	}
-	s := Step{At: cut.At + g.between(0, cut.For), Fault: ends[g.rng.IntN(len(ends))], Node: cut.Node}
+	s := Step{At: cut.At + g.randomDuration(0, cut.For), Fault: ends[g.rng.IntN(len(ends))], Node: cut.Node}
 	s.For = g.length(s.Fault)
 	const rest = 500 * time.Millisecond
-	if end := s.At + s.For; end+rest <= g.Duration && g.free(s) {
-		g.busy[keyOf(s)] = end + rest
+	if end := s.At + s.For; end+rest <= g.Duration && g.targetIsFree(s) {
+		g.busyUntil[keyOf(s)] = end + rest
 		g.out.Steps = append(g.out.Steps, s)
 	}
 }
 
 func keyOf(s Step) targetKey { return targetKey{faults[s.Fault].target, s.Node, s.Bucket} }
 
-func (g *generator) free(s Step) bool { return g.busy[keyOf(s)] <= s.At }
+func (g *generator) targetIsFree(s Step) bool { return g.busyUntil[keyOf(s)] <= s.At }
 
 // length chooses a random duration for a fault.
 func (g *generator) length(f Fault) time.Duration {
 	switch f {
 	case Kill, KillGuard, Leave:
-		return g.between(500*time.Millisecond, 4*time.Second)
+		return g.randomDuration(500*time.Millisecond, 4*time.Second)
 	case Pause:
-		return g.between(200*time.Millisecond, g.Hold*7/10)
+		return g.randomDuration(200*time.Millisecond, g.Hold*7/10)
 	case LongPause:
-		return g.between(g.Hold*6/5, g.Hold*8/5)
+		return g.randomDuration(g.Hold*6/5, g.Hold*8/5)
 	case Join:
-		return g.between(3*time.Second, 8*time.Second)
+		return g.randomDuration(3*time.Second, 8*time.Second)
 	case RedisKill, RedisBack, RedisOld:
-		return g.between(300*time.Millisecond, 4*time.Second)
+		return g.randomDuration(300*time.Millisecond, 4*time.Second)
 	case RedisPause:
-		return g.between(300*time.Millisecond, g.Hold*13/10)
+		return g.randomDuration(300*time.Millisecond, g.Hold*13/10)
 	case RedisCrash:
-		return g.between(2*time.Second, 8*time.Second)
+		return g.randomDuration(2*time.Second, 8*time.Second)
 	case Freeze:
-		return g.between(500*time.Millisecond, g.Hold*8/5)
+		return g.randomDuration(500*time.Millisecond, g.Hold*8/5)
 	case CutServer:
-		return g.between(time.Second, g.Hold*8/5)
+		return g.randomDuration(time.Second, g.Hold*8/5)
 	case RedisHang:
-		return g.between(300*time.Millisecond, 3*time.Second)
+		return g.randomDuration(300*time.Millisecond, 3*time.Second)
 	case CutRedis, CutGossip, CutBoth:
-		return g.between(500*time.Millisecond, g.Hold*3/2)
+		return g.randomDuration(500*time.Millisecond, g.Hold*3/2)
 	case Slow:
-		return g.between(time.Second, 5*time.Second)
+		return g.randomDuration(time.Second, 5*time.Second)
 	case SlowRedis, SlowServer:
-		return g.between(time.Second, g.Hold*3/2)
+		return g.randomDuration(time.Second, g.Hold*3/2)
 	case Move:
-		return g.between(200*time.Millisecond, 3*time.Second)
+		return g.randomDuration(200*time.Millisecond, 3*time.Second)
 	case Upgrade:
 		// Often shorter than the old version's drain, so that the next fault hits both versions.
-		return g.between(100*time.Millisecond, 3*time.Second)
+		return g.randomDuration(100*time.Millisecond, 3*time.Second)
 	case ServerOver:
-		return g.between(100*time.Millisecond, 2*time.Second)
+		return g.randomDuration(100*time.Millisecond, 2*time.Second)
 	case ServerHang:
 		// The limit is not guaranteed if a node exits and the server still hangs after that node's slot timeout.
-		return g.between(500*time.Millisecond, g.Hold*4/5)
+		return g.randomDuration(500*time.Millisecond, g.Hold*4/5)
 	case ServerVanish:
-		return g.between(time.Second, g.Hold*8/5)
+		return g.randomDuration(time.Second, g.Hold*8/5)
 	case ServerAway, ServerCrash:
-		return g.between(500*time.Millisecond, 4*time.Second)
+		return g.randomDuration(500*time.Millisecond, 4*time.Second)
 	}
 	return 0
 }

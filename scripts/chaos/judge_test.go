@@ -63,11 +63,11 @@ func TestTolerated(t *testing.T) {
 		{"the other's cut", []Mark{mark(CutBoth, 2, 2, 20), mark(Pause, 1, 10, 14)}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := tolerated(c.marks, 3, unheard, 4*time.Second)
+			got := toleratedSpans(c.marks, 3, unheard, 4*time.Second)
 			if len(got) != c.want {
 				t.Fatalf("%v", got)
 			}
-			if c.want == 1 && (!got[0].has(sec(12)) || got[0].has(sec(20))) {
+			if c.want == 1 && (!got[0].contains(sec(12)) || got[0].contains(sec(20))) {
 				t.Errorf("%v", got)
 			}
 		})
@@ -77,8 +77,8 @@ func TestTolerated(t *testing.T) {
 // The servers have dropped the connections of a node that was frozen for long. It may open new ones
 // before it learns that its slots have expired.
 func TestFirstMomentsAfterAFreeze(t *testing.T) {
-	got := tolerated([]Mark{mark(Freeze, 1, 10, 18)}, 3, 6*time.Second, 4*time.Second)
-	if len(got) != 1 || got[0].has(sec(17.9)) || !got[0].has(sec(18.1)) || got[0].has(sec(20)) {
+	got := toleratedSpans([]Mark{mark(Freeze, 1, 10, 18)}, 3, 6*time.Second, 4*time.Second)
+	if len(got) != 1 || got[0].contains(sec(17.9)) || !got[0].contains(sec(18.1)) || got[0].contains(sec(20)) {
 		t.Errorf("%v", got)
 	}
 }
@@ -93,7 +93,7 @@ func TestOnLoan(t *testing.T) {
 		at     float64
 		want   int
 	}{{0, 9, 0}, {0, 11, 2}, {0, 13, 5}, {1, 13, 1}, {0, 14.5, 5}, {0, 15.5, 3}, {0, 18, 0}, {2, 13, 0}} {
-		if got := onLoan([]Mark{first, second, other}, c.bucket, sec(c.at)); got != c.want {
+		if got := borrowedByStoppedNodes([]Mark{first, second, other}, c.bucket, sec(c.at)); got != c.want {
 			t.Errorf("bucket %d at %v: %d, want %d", c.bucket, c.at, got, c.want)
 		}
 	}
@@ -101,7 +101,7 @@ func TestOnLoan(t *testing.T) {
 
 func TestToleratedWithoutWitnesses(t *testing.T) {
 	marks := []Mark{mark(RedisAway, 0, 6, 0), mark(Pause, 1, 10, 14)}
-	if got := tolerated(marks, 0, 6*time.Second, 4*time.Second); len(got) != 1 {
+	if got := toleratedSpans(marks, 0, 6*time.Second, 4*time.Second); len(got) != 1 {
 		t.Errorf("%v", got)
 	}
 }
@@ -160,17 +160,17 @@ func TestLedgerRecoveries(t *testing.T) {
 
 func TestShareAndHotPhases(t *testing.T) {
 	list := ramp(10, func(at float64) int { return min(20, int(at*10)) })
-	if got := share(list, 20, span{sec(3), sec(9)}); got != 1 {
+	if got := meanUsage(list, 20, span{sec(3), sec(9)}); got != 1 {
 		t.Errorf("share %v", got)
 	}
-	if got := share(nil, 20, span{}); got != 0 {
+	if got := meanUsage(nil, 20, span{}); got != 0 {
 		t.Errorf("share of nothing %v", got)
 	}
-	lines, missed := hotPhases(list, []Mark{mark(LoadOn, 1, 0, 0), mark(RedisAway, 0, 4, 0)}, 20, sec(8))
+	lines, missed := judgeHotNode(list, []Mark{mark(LoadOn, 1, 0, 0), mark(RedisAway, 0, 4, 0)}, 20, sec(8))
 	if len(missed) != 0 || len(lines) != 2 || !strings.Contains(lines[0], "Redis up: 95% after 1.9") || !strings.Contains(lines[1], "Redis down: 95% after 0.0") {
 		t.Errorf("%q, %q", lines, missed)
 	}
-	if _, missed := hotPhases(list, []Mark{mark(LoadOn, 1, 0, 0)}, 20, sec(1)); len(missed) != 1 {
+	if _, missed := judgeHotNode(list, []Mark{mark(LoadOn, 1, 0, 0)}, 20, sec(1)); len(missed) != 1 {
 		t.Errorf("%q", missed)
 	}
 }
@@ -235,7 +235,7 @@ func TestExplain(t *testing.T) {
 		{"a change of the load is not a fault", failure{at: sec(5), node: 1, kind: failedServer}, mark(LoadOn, 1, 5, 6), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := explain(c.f, []Mark{c.mark}, hold); (got != unexplained) != c.want {
+			if got := likelyCause(c.f, []Mark{c.mark}, hold); (got != unexplained) != c.want {
 				t.Error(got)
 			}
 		})
@@ -245,14 +245,14 @@ func TestExplain(t *testing.T) {
 func TestTheLikeliestExplains(t *testing.T) {
 	marks := []Mark{mark(ServerAway, 0, 5, 6), mark(Kill, 1, 6, 7), mark(CutGossip, 1, 7, 8), mark(RedisFlush, 0, 8, 8)}
 	for kind, want := range map[failureKind]Fault{failedServer: ServerAway, failedFenced: RedisFlush, failedNetwork: CutGossip} {
-		if got := explain(failure{at: sec(9), node: 1, kind: kind}, marks, 6*time.Second); got != string(want) {
+		if got := likelyCause(failure{at: sec(9), node: 1, kind: kind}, marks, 6*time.Second); got != string(want) {
 			t.Errorf("%d: %s, want %s", kind, got, want)
 		}
 	}
 }
 
 func TestReport(t *testing.T) {
-	r := &result{schedule: Generate(3, testPlan(true)), peaks: []int{20, 21}, ok: 5, refusedFor: map[string]int{"50004 queue_timeout": 3}}
+	r := &result{schedule: Generate(3, testPlan(true)), peaks: []int{20, 21}, ok: 5, refusedByCause: map[string]int{"50004 queue_timeout": 3}}
 	for i := range 2 * maxLines {
 		r.violate("number %d", i)
 	}
@@ -268,9 +268,9 @@ func TestReport(t *testing.T) {
 }
 
 func TestRecord(t *testing.T) {
-	one := &result{schedule: Generate(3, testPlan(true)), peaks: []int{20}, ok: 5, failedOf: map[string]int{"50007 backend_lost (kill)": 2}}
+	one := &result{schedule: Generate(3, testPlan(true)), peaks: []int{20}, ok: 5, failedByCause: map[string]int{"50007 backend_lost (kill)": 2}}
 	one.recoveries = []recovery{{"kill", time.Second, true}, {"kill", 3 * time.Second, true}, {"leave", 0, false}}
-	two := &result{schedule: Generate(4, testPlan(true)), healed: sec(1), recovered: 2 * time.Second}
+	two := &result{schedule: Generate(4, testPlan(true)), faultsEnd: sec(1), recoveryTime: 2 * time.Second}
 	two.recoveries = []recovery{{"kill", 2 * time.Second, true}}
 	two.violate("over the limit")
 	rec := newRecord(publish.Stamp{Command: "run.sh"}, []*result{one, two}, 0, time.Minute, 27*time.Second)
@@ -309,12 +309,12 @@ func TestFailoverPhases(t *testing.T) {
 		return 18
 	})
 	done := []Mark{mark(RedisOver, 0, 4, 4.5), mark(LoadOn, 1, 4.6, 4.6), mark(RedisCrash, 0, 14, 20)}
-	lines, missed := failoverPhases(list, done, 20, sec(30))
+	lines, missed := judgeRedisFailovers(list, done, 20, sec(30))
 	if len(lines) != 2 || !strings.Contains(lines[0], "for at most 3.0") || !strings.Contains(lines[1], "for at most 7.0") || len(missed) != 1 || missed[0] != lines[1] {
 		t.Errorf("%q, %q", lines, missed)
 	}
 	// Clients never get a connection.
-	if _, missed := failoverPhases(ramp(30, func(float64) int { return 0 }), done, 20, sec(30)); len(missed) != 2 {
+	if _, missed := judgeRedisFailovers(ramp(30, func(float64) int { return 0 }), done, 20, sec(30)); len(missed) != 2 {
 		t.Errorf("%q", missed)
 	}
 }

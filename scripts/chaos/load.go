@@ -22,17 +22,17 @@ type demand struct {
 	lingerMax      int           // longest time that a session keeps its connection busy, in ms
 	sessionTimeout time.Duration // a client's session timeout
 	handles        map[[2]int]*sql.DB
-	hot            atomic.Int64 // node that all clients use; 0: any
+	hotNode        atomic.Int64 // node that all clients use; 0: any
 	inUse          [][]atomic.Int64
 	clients        *loop.Load
 
-	mu       sync.Mutex
-	ok       int
-	refused  map[string]int
-	failures []failure
-	lost     int // failures dropped beyond maxFailures
-	wrong    []failure
-	waits    map[int][]wait // by node
+	mu              sync.Mutex
+	ok              int
+	refused         map[string]int
+	failures        []failure
+	droppedFailures int // failures dropped beyond maxFailures
+	wrong           []failure
+	waits           map[int][]wait // by node
 }
 
 // wait is how long one client waited for its login.
@@ -49,12 +49,12 @@ func newDemand(c *rig.Cluster, pooling string, linger int, timeout time.Duration
 	for b := range c.Servers {
 		l.inUse = append(l.inUse, make([]atomic.Int64, len(c.Nodes)+1))
 		for _, n := range c.Nodes {
-			if err := l.handle(b, n.Index, n.Addr(n.Ports.TDS)); err != nil {
+			if err := l.openHandle(b, n.Index, n.Addr(n.Ports.TDS)); err != nil {
 				return nil, errors.Join(err, l.close())
 			}
 		}
 		if c.Balance != nil {
-			if err := l.handle(b, 0, c.Balance.Addr); err != nil {
+			if err := l.openHandle(b, 0, c.Balance.Addr); err != nil {
 				return nil, errors.Join(err, l.close())
 			}
 		}
@@ -62,8 +62,8 @@ func newDemand(c *rig.Cluster, pooling string, linger int, timeout time.Duration
 	return l, nil
 }
 
-// handle opens a database handle for a bucket through a node, or through the load balancer (0).
-func (l *demand) handle(bucket, node int, addr string) error {
+// openHandle opens a database handle for a bucket through a node, or through the load balancer (0).
+func (l *demand) openHandle(bucket, node int, addr string) error {
 	h, err := open(addr, rig.Database(bucket))
 	if err == nil {
 		l.handles[[2]int{bucket, node}] = h
@@ -101,7 +101,7 @@ func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
 
 // runSession runs and records one session of a client, and returns the pause before its next one.
 func (l *demand) runSession(ctx context.Context, c *client) time.Duration {
-	node := l.choose(c)
+	node := l.chooseNode(c)
 	think := time.Duration(c.rng.IntN(40)) * time.Millisecond
 	if node < 0 {
 		return 2 * rig.ProbeEvery
@@ -109,7 +109,7 @@ func (l *demand) runSession(ctx context.Context, c *client) time.Duration {
 	// A session that has begun is not cut short by the end of the load.
 	began := time.Now()
 	waited, err := c.session(context.WithoutCancel(ctx), l.handles[[2]int{c.bucket, node}], node)
-	if errors.Is(err, errLeaves) {
+	if errors.Is(err, errEarlyDisconnect) {
 		err = nil
 	}
 	if err != nil {
@@ -119,13 +119,13 @@ func (l *demand) runSession(ctx context.Context, c *client) time.Duration {
 	return think
 }
 
-// choose picks the node for a client's next session: 0 is the balancer, -1 means
+// chooseNode picks the node for a client's next session: 0 is the balancer, -1 means
 // that no node accepts clients now.
-func (l *demand) choose(c *client) int {
-	if l.cluster.Balance != nil && c.home == 0 && l.hot.Load() == 0 {
+func (l *demand) chooseNode(c *client) int {
+	if l.cluster.Balance != nil && c.home == 0 && l.hotNode.Load() == 0 {
 		return 0
 	}
-	for _, want := range []int{c.home, int(l.hot.Load())} {
+	for _, want := range []int{c.home, int(l.hotNode.Load())} {
 		if want > 0 && (want == c.home || l.cluster.Probe.IsUp(want)) {
 			return want
 		}
@@ -186,7 +186,7 @@ func (l *demand) recordSession(node int, began time.Time, waited time.Duration, 
 		text = fmt.Sprintf("%v", err)
 	}
 	if len(l.failures) == maxFailures {
-		l.lost++
+		l.droppedFailures++
 		return
 	}
 	l.failures = append(l.failures, failure{began, now, node, kind, text})

@@ -18,7 +18,9 @@ type Mark struct {
 	Borrowed []int
 }
 
-func (m Mark) onAt(t time.Time) bool { return !t.Before(m.From) && (m.To.IsZero() || !t.After(m.To)) }
+func (m Mark) activeAt(t time.Time) bool {
+	return !t.Before(m.From) && (m.To.IsZero() || !t.After(m.To))
+}
 
 // marks is the log of executed steps. It is safe for concurrent use.
 type marks struct {
@@ -73,19 +75,19 @@ func (m *marks) all() []Mark {
 // span is a time interval that includes both ends.
 type span struct{ from, to time.Time }
 
-func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
+func (s span) contains(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
 
 // faultsBefore names the last n disturbances before t, the latest first.
 func faultsBefore(list []Mark, t time.Time, n int) string {
 	var names []string
 	for i := len(list) - 1; i >= 0 && len(names) < n; i-- {
 		m := list[i]
-		if m.Step.Fault.quiet() || m.From.After(t) {
+		if m.Step.Fault.harmless() || m.From.After(t) {
 			continue
 		}
 		state := "on for"
 		since := t.Sub(m.From)
-		if !m.onAt(t) {
+		if !m.activeAt(t) {
 			state, since = "over for", t.Sub(m.To)
 		}
 		if m.Step.Node > 0 {

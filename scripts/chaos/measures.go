@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// hotPhases reports, for each phase of the scenario hot-node, the hot node's share of all limits
+// judgeHotNode reports, for each phase of the scenario hot-node, the hot node's share of all limits
 // and how soon it reached the required share. missed lists the phases in which it never did.
-func hotPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
+func judgeHotNode(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	hot, redis := 0, "Redis up"
 	for i, m := range done {
 		switch m.Step.Fault {
@@ -48,7 +48,7 @@ func hotPhase(list []Sample, node, limit int, phase span) (after time.Duration, 
 	half := phase.from.Add(phase.to.Sub(phase.from) / 2)
 	count := 0
 	for _, x := range list {
-		if !phase.has(x.At) || len(x.ByNode) < node {
+		if !phase.contains(x.At) || len(x.ByNode) < node {
 			continue
 		}
 		all := limit * len(x.Held)
@@ -77,7 +77,7 @@ func (l *demand) fairness(within span) []string {
 	for _, n := range l.cluster.Nodes {
 		var took []time.Duration
 		for _, w := range l.waits[n.Index] {
-			if within.has(w.at) {
+			if within.contains(w.at) {
 				took = append(took, w.took)
 			}
 		}
@@ -103,12 +103,12 @@ func (l *demand) fairness(within span) []string {
 func ledgerRecoveries(list []Sample, done []Mark, end time.Time) []recovery {
 	var all []recovery
 	for i, m := range done {
-		if m.Step.Fault.quiet() || faults[m.Step.Fault].target != targetRedis || m.To.IsZero() {
+		if m.Step.Fault.harmless() || faults[m.Step.Fault].target != targetRedis || m.To.IsZero() {
 			continue
 		}
 		until := end
 		for _, later := range done[i+1:] {
-			if !later.Step.Fault.quiet() && later.From.After(m.To) && later.From.Before(until) {
+			if !later.Step.Fault.harmless() && later.From.After(m.To) && later.From.Before(until) {
 				until = later.From
 			}
 		}

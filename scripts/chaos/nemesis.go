@@ -31,7 +31,7 @@ func (n *nemesis) run(ctx context.Context) {
 	}
 	rig.Sleep(ctx, time.Until(n.faultsStart.Add(n.schedule.Duration)))
 	steps.Wait()
-	n.load.hot.Store(0)
+	n.load.hotNode.Store(0)
 	n.marks.endAll(time.Now())
 }
 
@@ -41,7 +41,7 @@ func (n *nemesis) step(ctx context.Context, s Step) {
 	}
 	n.log("  %6.2fs %s", time.Since(n.faultsStart).Seconds(), s.describe())
 	var borrowed []int
-	if s.Fault.stops() {
+	if s.Fault.suspendsNode() {
 		borrowed = n.borrowed(ctx, n.cluster.Nodes[s.Node-1])
 	}
 	mark := n.marks.begin(s, time.Now())
@@ -85,7 +85,7 @@ func (n *nemesis) do(ctx context.Context, s Step) (undo func() error, err error)
 	nothing := func() error { return nil }
 	switch faults[s.Fault].target {
 	case targetLoad:
-		n.load.hot.Store(int64(s.Node))
+		n.load.hotNode.Store(int64(s.Node))
 		return nothing, nil
 	case targetTenant:
 		return n.tenant.move(ctx)
@@ -93,7 +93,7 @@ func (n *nemesis) do(ctx context.Context, s Step) (undo func() error, err error)
 		return n.doRedis(ctx, s)
 	case targetServer, targetServerLink:
 		return n.doServer(s)
-	case targetWayToServers:
+	case targetPathToServers:
 		return n.net.cut(s)
 	case targetRedisLink:
 		n.cluster.Nodes[s.Node-1].SlowRedis(s.By)

@@ -40,7 +40,7 @@ type namespaces struct {
 }
 
 func newNamespaces(prefix string) namespaces {
-	return namespaces{prefix, &cuts{by: map[string]int{}, change: func(verb string, ways []string) error {
+	return namespaces{prefix, &cuts{faultsByPath: map[string]int{}, change: func(verb string, ways []string) error {
 		return runTool("", "nft", verb, "element", "bridge", "chaos", "cut", "{ "+strings.Join(ways, ", ")+" }")
 	}}}
 }
@@ -118,14 +118,14 @@ func (n namespaces) peers(s Step) []string {
 	return nil
 }
 
-// slowness and slownessVaries are the packet delay and its jitter.
-const slowness, slownessVaries = "60ms", "40ms"
+// packetDelay and packetJitter are the packet delay and its jitter.
+const packetDelay, packetJitter = "60ms", "40ms"
 
 func (n namespaces) slow(node int) (func() error, error) {
 	tc := func(args ...string) error {
 		return runTool("", append(append(n.Command(node), "tc", "qdisc"), args...)...)
 	}
-	if err := tc("add", "dev", "eth0", "root", "netem", "delay", slowness, slownessVaries); err != nil {
+	if err := tc("add", "dev", "eth0", "root", "netem", "delay", packetDelay, packetJitter); err != nil {
 		return nil, fmt.Errorf("%w: %w", errSkipped, err)
 	}
 	return func() error { return tc("del", "dev", "eth0", "root") }, nil

@@ -42,9 +42,9 @@ const (
 	goroutinesTransient  = 20
 )
 
-// checkQuiet checks that an idle fleet has no connection in use, and that the nodes' open
+// checkIdleFleet checks that an idle fleet has no connection in use, and that the nodes' open
 // connections match the servers' counts.
-func (r *trial) checkQuiet(ctx context.Context) {
+func (r *trial) checkIdleFleet(ctx context.Context) {
 	const within = 8 * time.Second
 	var wrong error
 	if !rig.Eventually(ctx, within, func() bool { wrong = r.leaks(ctx); return wrong == nil }) && ctx.Err() == nil {
@@ -117,8 +117,8 @@ func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []bucketTotals) er
 	return nil
 }
 
-// afterLoad stops the nodes, and checks that they leave nothing behind.
-func (r *trial) afterLoad(ctx context.Context) {
+// stopAndCheck stops the nodes, and checks that they leave nothing behind.
+func (r *trial) stopAndCheck(ctx context.Context) {
 	if err := r.cluster.StopNodes(); err != nil {
 		r.res.violate("stopping the nodes: %v", err)
 	}

@@ -16,7 +16,7 @@ const minShortage = 200 * time.Millisecond
 // shortage is an interval in which clients could not use the full limits.
 type shortage struct {
 	span
-	open bool // still ongoing at the end
+	ongoing bool // still ongoing at the end
 }
 
 // shortages lists the shortages before end.
@@ -66,33 +66,33 @@ func recoveries(list []Sample, done []Mark, limit int, hold time.Duration, end t
 			if s.to.After(until) && until.Before(end) {
 				return
 			}
-			r.took, r.ok = s.to.Sub(from), !s.open
+			r.took, r.ok = s.to.Sub(from), !s.ongoing
 		}
 		if r.took > 0 {
 			all = append(all, r)
 		}
 	}
 	for _, m := range done {
-		if m.Step.Fault.quiet() {
+		if m.Step.Fault.harmless() {
 			continue
 		}
 		within := hold + faultGrace
 		if m.Step.Fault.affectsServer() {
 			within = serverDetectionTime
 		}
-		measure(string(m.Step.Fault), m.From, nextEdge(done, m.From, end), within)
+		measure(string(m.Step.Fault), m.From, nextFaultChange(done, m.From, end), within)
 		if m.To.After(m.From.Add(minShortage)) {
-			measure(string(m.Step.Fault)+" end", m.To, nextEdge(done, m.To, end), within)
+			measure(string(m.Step.Fault)+" end", m.To, nextFaultChange(done, m.To, end), within)
 		}
 	}
 	return all
 }
 
-// nextEdge is when the next disturbance after t begins or ends.
-func nextEdge(done []Mark, t, end time.Time) time.Time {
+// nextFaultChange is when the next disturbance after t begins or ends.
+func nextFaultChange(done []Mark, t, end time.Time) time.Time {
 	next := end
 	for _, m := range done {
-		if m.Step.Fault.quiet() {
+		if m.Step.Fault.harmless() {
 			continue
 		}
 		for _, edge := range []time.Time{m.From, m.To} {

@@ -21,7 +21,7 @@ func (s Schedule) title() string {
 func (s Schedule) faultSummary() string {
 	counts := map[Fault]int{}
 	for _, st := range s.Steps {
-		if !st.Fault.quiet() {
+		if !st.Fault.harmless() {
 			counts[st.Fault]++
 		}
 	}
@@ -53,7 +53,7 @@ func (r *result) print(w io.Writer, command string) {
 		peaks = append(peaks, fmt.Sprintf("%d/%d", p, r.schedule.Limit))
 	}
 	fmt.Fprintf(w, "%s %s: faults %s | peak %s | in use %.0f%% calm, %.0f%% with faults | limit reached after %.1fs, again %.1fs after the faults | requests ok %d, refused %d, failed %d, odd %d | violations %d, in long pauses %d\n",
-		verdict, r.schedule.title(), r.schedule.faultSummary(), strings.Join(peaks, " "), 100*r.baselineUsage, 100*r.inUse, r.warmUp.Seconds(), r.recovered.Seconds(),
+		verdict, r.schedule.title(), r.schedule.faultSummary(), strings.Join(peaks, " "), 100*r.baselineUsage, 100*r.inUse, r.warmUp.Seconds(), r.recoveryTime.Seconds(),
 		r.ok, r.refused, r.failed, len(r.unexplainedErrors), len(r.violations), len(r.toleratedOverruns))
 	if len(r.recoveries) > 0 {
 		var parts []string
@@ -72,8 +72,8 @@ func (r *result) print(w io.Writer, command string) {
 	printLines(w, "doubtful, seen in one count only: ", r.unverifiedOverruns)
 	printLines(w, "odd: ", r.unexplainedErrors)
 	printLines(w, "step: ", r.notes)
-	printCounts(w, "refused", r.refusedFor)
-	printCounts(w, "failed", r.failedOf)
+	printCounts(w, "refused", r.refusedByCause)
+	printCounts(w, "failed", r.failedByCause)
 	if len(r.violations) > 0 {
 		fmt.Fprintf(w, "     again: %s\n", command)
 	}

@@ -16,11 +16,11 @@ type result struct {
 	schedule    Schedule
 	loadStart   time.Time
 	faultsStart time.Time // start of the fault phase
-	healed      time.Time // when all faults had ended
+	faultsEnd   time.Time // when all faults had ended
 	loadEnd     time.Time
 
 	warmUp        time.Duration // time until the limit was first reached
-	recovered     time.Duration // recovery time after the last fault
+	recoveryTime  time.Duration // recovery time after the last fault
 	baselineUsage float64       // share of the limits in use before the faults
 	inUse         float64       // share of the limits in use during the faults
 	peaks         []int         // peak connections of each server
@@ -32,10 +32,10 @@ type result struct {
 	notes              []string // steps that could not be executed, and gaps in observation
 	warnings           []string // the node's warnings about its configuration
 
-	recoveries           []recovery
-	measures             []string // scenario-specific measurements
-	ok, refused, failed  int
-	refusedFor, failedOf map[string]int
+	recoveries                    []recovery
+	measures                      []string // scenario-specific measurements
+	ok, refused, failed           int
+	refusedByCause, failedByCause map[string]int
 }
 
 func (r *result) violate(format string, args ...any) {
@@ -66,24 +66,24 @@ func (r *trial) judge() {
 			res.notes = append(res.notes, fmt.Sprintf("%d looks at a server came too late to see every event", w.Missed))
 		}
 	}
-	res.inUse = share(samples, r.schedule.Limit, span{res.faultsStart, res.healed})
+	res.inUse = meanUsage(samples, r.schedule.Limit, span{res.faultsStart, res.faultsEnd})
 	res.recoveries = recoveries(samples, done, r.schedule.Limit, r.opts.Hold, res.loadEnd)
 	res.recoveries = append(res.recoveries, ledgerRecoveries(samples, done, res.loadEnd)...)
 	switch r.schedule.Name {
 	case hotNode:
 		var missed []string
-		res.measures, missed = hotPhases(samples, done, r.schedule.Limit, res.healed)
+		res.measures, missed = judgeHotNode(samples, done, r.schedule.Limit, res.faultsEnd)
 		res.violations = append(res.violations, missed...)
 	case failoverOf(rig.RedisAddress), failoverOf(rig.RedisSentinel), failoverOf(rig.RedisCluster):
 		var missed []string
-		res.measures, missed = failoverPhases(samples, done, r.schedule.Limit, res.loadEnd)
+		res.measures, missed = judgeRedisFailovers(samples, done, r.schedule.Limit, res.loadEnd)
 		res.violations = append(res.violations, missed...)
 	case serverAway:
 		var missed []string
-		res.measures, missed = awayPhases(samples, r.load.failures, res.refused, done, r.schedule.Limit, res.loadEnd)
+		res.measures, missed = judgeServerOutages(samples, r.load.failures, res.refused, done, r.schedule.Limit, res.loadEnd)
 		res.violations = append(res.violations, missed...)
 	case fairness:
-		res.measures = r.load.fairness(span{res.faultsStart, res.healed})
+		res.measures = r.load.fairness(span{res.faultsStart, res.faultsEnd})
 	}
 }
 
@@ -91,15 +91,15 @@ func (r *trial) judge() {
 const overrunGap = 200 * time.Millisecond
 
 func (r *trial) judgeOverruns(done []Mark, samples []Sample) {
-	excusedIn := tolerated(done, r.opts.Witnesses, r.opts.Hold+r.opts.ServerKeepAlive, r.opts.ServerKeepAlive)
+	excusedIn := toleratedSpans(done, r.opts.Witnesses, r.opts.Hold+r.opts.ServerKeepAlive, r.opts.ServerKeepAlive)
 	for _, w := range r.watcher.results() {
 		m := w.Meter
 		r.res.peaks = append(r.res.peaks, m.Peak)
 		for _, o := range rig.Merged(m.Over, overrunGap) {
 			text := fmt.Sprintf("%s: %d connections, limit %d, at %s for %v; clients of each node held %v; last faults: %s",
-				w.name, o.Peak, m.Limit, r.res.since(o.From), o.To.Sub(o.From).Round(time.Millisecond), heldAt(samples, o.From), faultsBefore(done, o.From, 3))
-			loans := min(onLoan(done, o.Bucket, o.From), onLoan(done, o.Bucket, o.To))
-			excused := o.Peak-m.Limit <= loans || slices.ContainsFunc(excusedIn, func(s span) bool { return s.has(o.From) && s.has(o.To) })
+				w.name, o.Peak, m.Limit, r.res.since(o.From), o.To.Sub(o.From).Round(time.Millisecond), inUseAt(samples, o.From), faultsBefore(done, o.From, 3))
+			loans := min(borrowedByStoppedNodes(done, o.Bucket, o.From), borrowedByStoppedNodes(done, o.Bucket, o.To))
+			excused := o.Peak-m.Limit <= loans || slices.ContainsFunc(excusedIn, func(s span) bool { return s.contains(o.From) && s.contains(o.To) })
 			switch {
 			case excused:
 				r.res.toleratedOverruns = append(r.res.toleratedOverruns, text)
@@ -114,15 +114,15 @@ func (r *trial) judgeOverruns(done []Mark, samples []Sample) {
 
 func (r *trial) judgeClients(done []Mark) {
 	l, res := r.load, r.res
-	res.ok, res.refusedFor, res.failedOf = l.ok, l.refused, map[string]int{}
+	res.ok, res.refusedByCause, res.failedByCause = l.ok, l.refused, map[string]int{}
 	for _, n := range l.refused {
 		res.refused += n
 	}
-	res.failed = l.lost
+	res.failed = l.droppedFailures
 	for _, f := range l.failures {
-		if why := explain(f, done, r.opts.Hold); why != unexplained {
+		if why := likelyCause(f, done, r.opts.Hold); why != unexplained {
 			res.failed++
-			res.failedOf[fmt.Sprintf("%s (%s)", f.text, why)]++
+			res.failedByCause[fmt.Sprintf("%s (%s)", f.text, why)]++
 			continue
 		}
 		text := fmt.Sprintf("%s at %s on node-%d; last faults: %s", f.text, res.since(f.at), f.node, faultsBefore(done, f.at, 3))

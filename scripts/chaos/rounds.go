@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// rounds runs a client session in transaction pooling: several operations, each possibly on another
+// runTransactionPooled runs a client session in transaction pooling: several operations, each possibly on another
 // server session. The client counts as using a connection only while it has an open transaction.
-func (c *client) rounds(ctx context.Context, conn *sql.Conn, node int) error {
+func (c *client) runTransactionPooled(ctx context.Context, conn *sql.Conn, node int) error {
 	held := func(ctx context.Context, conn *sql.Conn) error { return c.keepTransactionOpen(ctx, conn, node) }
 	const most = 3
 	for range 1 + c.rng.IntN(most) {
@@ -58,7 +58,7 @@ func (c *client) keepTransactionOpen(ctx context.Context, conn *sql.Conn, node i
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf("CREATE TABLE #own (v BIGINT); INSERT INTO #own VALUES (%d)", v)); err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
-	if err := c.stay(ctx, tx); err != nil {
+	if err := c.waitRandomly(ctx, tx); err != nil {
 		return err
 	}
 	if err := tx.QueryRowContext(ctx, text).Scan(&after, &open); err != nil {
@@ -93,7 +93,7 @@ func (c *client) temporaryTable(ctx context.Context, conn *sql.Conn) error {
 		return err
 	}
 	if c.rng.IntN(4) == 0 {
-		return errLeaves
+		return errEarlyDisconnect
 	}
 	if _, err := conn.ExecContext(ctx, "DROP TABLE #kept"); err != nil {
 		return fmt.Errorf("drop: %w", err)
@@ -101,5 +101,5 @@ func (c *client) temporaryTable(ctx context.Context, conn *sql.Conn) error {
 	return nil
 }
 
-// errLeaves means that a client closes its session early on purpose.
-var errLeaves = errors.New("the client leaves")
+// errEarlyDisconnect means that a client closes its session early on purpose.
+var errEarlyDisconnect = errors.New("the client leaves")

@@ -74,10 +74,10 @@ func runSchedule(ctx context.Context, o *Options, s Schedule, dir string, n netw
 	if r.load, err = newDemand(r.cluster, s.Pooling, r.opts.Linger, cmp.Or(scenarios()[s.Name].sessionTimeout, sessionTimeout)); err != nil {
 		return nil, err
 	}
-	if err := r.underLoad(ctx); err != nil {
+	if err := r.runUnderLoad(ctx); err != nil {
 		return nil, err
 	}
-	r.afterLoad(ctx)
+	r.stopAndCheck(ctx)
 	r.judge()
 	return r.res, r.judgeAlerts(ctx)
 }
@@ -90,8 +90,8 @@ func (r *trial) servers() (all []*rig.Server) {
 	return all
 }
 
-// underLoad runs clients, the warm-up, the steps and the recovery.
-func (r *trial) underLoad(ctx context.Context) (err error) {
+// runUnderLoad runs clients, the warm-up, the steps and the recovery.
+func (r *trial) runUnderLoad(ctx context.Context) (err error) {
 	r.watcher = newWatcher(r.cluster, r.schedule.Limit, r.load, &r.series)
 	polling, stopPolling := context.WithCancel(context.Background())
 	loading, stopLoad := context.WithCancel(ctx)
@@ -107,7 +107,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, r.load.close())
 		if err == nil {
-			r.checkQuiet(ctx)
+			r.checkIdleFleet(ctx)
 		}
 		stopPolling()
 		watching.Wait()
@@ -123,7 +123,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 		r.load.start(loading, int(demand*float64(r.schedule.Limit)+0.5), nil)
 	}
 	if r.tenant != nil {
-		if err := r.tenant.write(loading, r.cluster); err != nil {
+		if err := r.tenant.startWriters(loading, r.cluster); err != nil {
 			return err
 		}
 	}
@@ -134,8 +134,8 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	r.res.faultsStart = time.Now()
 	n := nemesis{cluster: r.cluster, net: r.net, load: r.load, tenant: r.tenant, marks: &r.marks, schedule: r.schedule, faultsStart: r.res.faultsStart, log: r.log}
 	n.run(ctx)
-	r.res.healed = time.Now()
-	r.recover(ctx)
+	r.res.faultsEnd = time.Now()
+	r.awaitRecovery(ctx)
 	if r.tenant != nil {
 		r.tenant.settle(ctx, r.res)
 	}
@@ -156,10 +156,10 @@ func (r *trial) warmUp(ctx context.Context) {
 		return
 	}
 	r.res.warmUp = time.Since(start)
-	r.log("  the limit is reached after %v", r.res.warmUp.Round(grain))
+	r.log("  the limit is reached after %v", r.res.warmUp.Round(timeResolution))
 	rig.Sleep(ctx, baselineDuration)
 	r.watcher.recordHealthyState()
-	r.res.baselineUsage = share(r.series.all(), r.schedule.Limit, span{time.Now().Add(-baselineDuration), time.Now()})
+	r.res.baselineUsage = meanUsage(r.series.all(), r.schedule.Limit, span{time.Now().Add(-baselineDuration), time.Now()})
 }
 
 // isFull reports whether clients have reached the required share of every limit since the given time.
@@ -170,8 +170,8 @@ func (r *trial) isFull(since time.Time) bool {
 	return ok
 }
 
-// recover waits until clients can use the full limits again after the last fault.
-func (r *trial) recover(ctx context.Context) {
+// awaitRecovery waits until clients can use the full limits again after the last fault.
+func (r *trial) awaitRecovery(ctx context.Context) {
 	within := recoveryBound(r.opts.Hold)
 	since := time.Now()
 	if !rig.Eventually(ctx, within, func() bool { return r.isFull(since) }) {
@@ -180,12 +180,12 @@ func (r *trial) recover(ctx context.Context) {
 		}
 		return
 	}
-	r.res.recovered = time.Since(since)
+	r.res.recoveryTime = time.Since(since)
 	rig.Sleep(ctx, baselineDuration)
 }
 
-// lookBack is how much history is saved from before an overrun of the limit.
-const lookBack = 10 * time.Second
+// diagnosticHistory is how much history is saved from before an overrun of the limit.
+const diagnosticHistory = 10 * time.Second
 
 // saveOverrunDiagnostics saves the nodes' status and the servers' recent events for the first few overruns of
 // the limit.
@@ -208,7 +208,7 @@ func (r *trial) saveOverrunDiagnostics(ctx context.Context) {
 		for _, s := range r.servers() {
 			fmt.Fprintf(&b, "what %s saw:\n", s.Name)
 			for _, e := range s.Events() {
-				if at := s.Base.Add(e.At); time.Since(at) < lookBack {
+				if at := s.Base.Add(e.At); time.Since(at) < diagnosticHistory {
 					fmt.Fprintf(&b, "%s %s connection %d spid %d: %d connections, %d sessions\n", at.Format("15:04:05.000000"), e.Kind, e.Connection, e.SPID, e.Connections, e.Sessions)
 				}
 			}

@@ -250,7 +250,7 @@ func (s Schedule) checkStep(st Step) error {
 	switch {
 	case !known:
 		return errors.New("no such fault")
-	case !st.Fault.fits(s.Redis):
+	case !st.Fault.fitsRedis(s.Redis):
 		return fmt.Errorf("Redis is there as %s", s.Redis)
 	case !st.Fault.fitsServers(s.Servers):
 		return fmt.Errorf("it does not apply to servers %s", s.Servers)

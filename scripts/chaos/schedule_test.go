@@ -56,7 +56,7 @@ func TestGenerateKeepsToWhatIsAsked(t *testing.T) {
 	p.Faults = []Fault{Kill, RedisFlush}
 	for seed := range uint64(50) {
 		for _, st := range Generate(seed, p).Steps {
-			if f := st.Fault; f != Kill && f != RedisFlush && !f.quiet() {
+			if f := st.Fault; f != Kill && f != RedisFlush && !f.harmless() {
 				t.Fatalf("seed %d: %v", seed, st)
 			}
 		}

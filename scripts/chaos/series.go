@@ -66,8 +66,8 @@ func timeUntilFull(list []Sample, limit int, from, until time.Time) (time.Durati
 	return 0, false
 }
 
-// heldAt returns each node's connections in use at the last sample up to t, or else the first sample.
-func heldAt(list []Sample, t time.Time) []int {
+// inUseAt returns each node's connections in use at the last sample up to t, or else the first sample.
+func inUseAt(list []Sample, t time.Time) []int {
 	var held []int
 	for _, x := range list {
 		if x.At.After(t) && held != nil {
@@ -78,11 +78,11 @@ func heldAt(list []Sample, t time.Time) []int {
 	return held
 }
 
-// share returns the mean usage within a span, as a fraction of all limits.
-func share(list []Sample, limit int, s span) float64 {
+// meanUsage returns the mean usage within a span, as a fraction of all limits.
+func meanUsage(list []Sample, limit int, s span) float64 {
 	sum, count := 0.0, 0
 	for _, x := range list {
-		if !s.has(x.At) || len(x.Held) == 0 {
+		if !s.contains(x.At) || len(x.Held) == 0 {
 			continue
 		}
 		held := 0

@@ -6,13 +6,13 @@ import "time"
 // that its slots have expired.
 const pauseGrace = time.Second
 
-// tolerated returns the intervals in which the limit is not guaranteed: a node that was stopped until
+// toleratedSpans returns the intervals in which the limit is not guaranteed: a node that was stopped until
 // the others declared it dead keeps its sockets until it resumes. A node is declared dead if it sends
 // no heartbeat for deadAfter, so a short stop also qualifies if the node was cut off before.
 // If its packets are dropped, servers close its connections after their keep-alive timeout, which is
 // too late only if the node was cut off from the fleet first. A node whose clock also stopped learns
 // of the expiry only from others, and may open connections until then.
-func tolerated(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) []span {
+func toleratedSpans(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) []span {
 	// tooLong reports whether the other nodes may have declared m's node dead by a deadline,
 	// given the time at which that node went silent.
 	tooLong := func(m Mark, silent, until time.Time) bool {
@@ -27,7 +27,7 @@ func tolerated(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) [
 	}
 	var spans []span
 	for _, m := range list {
-		if !m.Step.Fault.stops() && m.Step.Fault != CutServer || m.To.IsZero() {
+		if !m.Step.Fault.suspendsNode() && m.Step.Fault != CutServer || m.To.IsZero() {
 			continue
 		}
 		until := m.To // until then, servers may have connections that the node cannot account for
@@ -48,12 +48,12 @@ func tolerated(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) [
 	return spans
 }
 
-// onLoan returns how many of a bucket's slots were borrowed by the nodes that are stopped
+// borrowedByStoppedNodes returns how many of a bucket's slots were borrowed by the nodes that are stopped
 // at t. A borrowed slot is valid only for the loan time, which a pause can exceed.
-func onLoan(list []Mark, bucket int, t time.Time) int {
+func borrowedByStoppedNodes(list []Mark, bucket int, t time.Time) int {
 	sum := 0
 	for _, m := range list {
-		if m.Step.Fault.stops() && bucket < len(m.Borrowed) && (span{m.From, m.To.Add(pauseGrace)}).has(t) {
+		if m.Step.Fault.suspendsNode() && bucket < len(m.Borrowed) && (span{m.From, m.To.Add(pauseGrace)}).contains(t) {
 			sum += m.Borrowed[bucket]
 		}
 	}

@@ -43,8 +43,8 @@ func recoveryTable(all []*result, bound time.Duration) []tableRow {
 				never[x.what]++
 			}
 		}
-		if !r.healed.IsZero() && r.recovered > 0 {
-			took[afterAll] = append(took[afterAll], r.recovered)
+		if !r.faultsEnd.IsZero() && r.recoveryTime > 0 {
+			took[afterAll] = append(took[afterAll], r.recoveryTime)
 		}
 	}
 	var rows []tableRow
@@ -114,15 +114,15 @@ func newRecord(stamp publish.Stamp, all []*result, broken int, took, bound time.
 	}
 	for _, r := range all {
 		rec.Ok += r.ok
-		for text, n := range r.refusedFor {
+		for text, n := range r.refusedByCause {
 			rec.Refused[text] += n
 		}
-		for text, n := range r.failedOf {
+		for text, n := range r.failedByCause {
 			rec.Failed[text] += n
 		}
 		rec.Runs = append(rec.Runs, runRecord{
 			Title: r.schedule.title(), Pooling: r.schedule.Pooling, Faults: r.schedule.faultSummary(), Limit: r.schedule.Limit, Peaks: r.peaks,
-			Calm: r.baselineUsage, InUse: r.inUse, Recovered: r.recovered.Seconds(), Ok: r.ok, Refused: r.refused, Failed: r.failed,
+			Calm: r.baselineUsage, InUse: r.inUse, Recovered: r.recoveryTime.Seconds(), Ok: r.ok, Refused: r.refused, Failed: r.failed,
 			Odd: r.unexplainedErrors, Violations: r.violations, Apart: r.toleratedOverruns, Doubtful: r.unverifiedOverruns, Skipped: r.notes, Schedule: r.schedule.String(),
 		})
 	}

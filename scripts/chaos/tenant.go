@@ -29,17 +29,17 @@ type tenant struct {
 	writers  *loop.Load
 	viaNodes []*sql.DB
 
-	moving sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
-	home   int        // index of the server that currently has the tenant
-	sealed [2]int     // each server's row count at the last PAUSE that moved the tenant away from it
-	moves  int
-	wrong  []string
+	moving      sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
+	home        int        // index of the server that currently has the tenant
+	rowsAtPause [2]int     // each server's row count at the last PAUSE that moved the tenant away from it
+	moves       int
+	violations  []string
 }
 
 // startTenant starts the servers, and adds them to the fleet's options.
 func startTenant(ctx context.Context, o *rig.Options) (*tenant, error) {
 	t := &tenant{}
-	for range t.sealed {
+	for range t.rowsAtPause {
 		s, err := o.AddHome(tenantDatabase)
 		if err != nil {
 			return nil, errors.Join(err, t.close())
@@ -67,8 +67,8 @@ func (t *tenant) close() (err error) {
 	return err
 }
 
-// write inserts rows through every node until ctx ends. Faults make writes fail, which is no violation.
-func (t *tenant) write(ctx context.Context, c *rig.Cluster) error {
+// startWriters inserts rows through every node until ctx ends. Faults make writes fail, which is no violation.
+func (t *tenant) startWriters(ctx context.Context, c *rig.Cluster) error {
 	t.cluster = c
 	for _, n := range t.cluster.Nodes {
 		db, err := open(n.Addr(n.Ports.TDS), tenantDatabase)
@@ -91,16 +91,16 @@ func (t *tenant) write(ctx context.Context, c *rig.Cluster) error {
 
 func (t *tenant) rows(ctx context.Context, server int) (n int) {
 	if err := t.direct[server].QueryRowContext(context.WithoutCancel(ctx), "SELECT COUNT(*) FROM orders").Scan(&n); err != nil {
-		t.wrong = append(t.wrong, fmt.Sprintf("%s cannot be read: %v", rig.HomeName(server), err))
+		t.violations = append(t.violations, fmt.Sprintf("%s cannot be read: %v", rig.HomeName(server), err))
 	}
 	return n
 }
 
-// checkSealed reports writes that a server has accepted since the tenant was paused there.
-func (t *tenant) checkSealed(ctx context.Context, server int, when string) {
-	if n := t.rows(ctx, server); n != t.sealed[server] {
-		t.wrong = append(t.wrong, fmt.Sprintf("%d writes of the tenant reached %s %s", n-t.sealed[server], rig.HomeName(server), when))
-		t.sealed[server] = n
+// checkNoNewWrites reports writes that a server has accepted since the tenant was paused there.
+func (t *tenant) checkNoNewWrites(ctx context.Context, server int, when string) {
+	if n := t.rows(ctx, server); n != t.rowsAtPause[server] {
+		t.violations = append(t.violations, fmt.Sprintf("%d writes of the tenant reached %s %s", n-t.rowsAtPause[server], rig.HomeName(server), when))
+		t.rowsAtPause[server] = n
 	}
 }
 
@@ -138,13 +138,13 @@ func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
 		return nil, err
 	}
 	from := t.home
-	t.checkSealed(ctx, 1-from, "after it had moved away")
-	t.sealed[from] = t.rows(ctx, from)
+	t.checkNoNewWrites(ctx, 1-from, "after it had moved away")
+	t.rowsAtPause[from] = t.rows(ctx, from)
 	return func() error {
 		defer t.moving.Unlock()
 		t.home, t.moves = 1-from, t.moves+1
 		err := t.remap(ctx)
-		t.checkSealed(ctx, t.home, "during its pause")
+		t.checkNoNewWrites(ctx, t.home, "during its pause")
 		to := resume + " TO " + rig.HomeName(t.home)
 		return errors.Join(err, t.command(ctx, resumeTimeout, to, to+" FORCE"))
 	}, nil
@@ -162,7 +162,7 @@ func (t *tenant) settle(ctx context.Context, res *result) {
 	}) && ctx.Err() == nil {
 		res.violate("the tenant is not served on %s after the last fault: %v", rig.HomeName(t.home), err)
 	}
-	t.checkSealed(ctx, 1-t.home, "after it had moved away")
-	res.violations = append(res.violations, t.wrong...)
+	t.checkNoNewWrites(ctx, 1-t.home, "after it had moved away")
+	res.violations = append(res.violations, t.violations...)
 	res.measures = append(res.measures, fmt.Sprintf("the tenant moved %d times, and wrote %d rows", t.moves, t.rows(ctx, 0)+t.rows(ctx, 1)))
 }

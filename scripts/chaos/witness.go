@@ -15,13 +15,13 @@ type watcher struct {
 	probe  *rig.Probe
 	nodes  int
 
-	mu      sync.Mutex
-	servers []witness
-	normal  string // the healthy ledger state; empty: not known yet
+	mu            sync.Mutex
+	servers       []serverCounter
+	healthyLedger string // the healthy ledger state; empty: not known yet
 }
 
-// witness tracks the connection counts of one server. The limit applies to each server of a bucket.
-type witness struct {
+// serverCounter tracks the connection counts of one server. The limit applies to each server of a bucket.
+type serverCounter struct {
 	*rig.Witness
 	name string
 }
@@ -30,7 +30,7 @@ func newWatcher(c *rig.Cluster, limit int, l *demand, s *series) *watcher {
 	w := &watcher{load: l, series: s, probe: c.Probe, nodes: len(c.Nodes)}
 	for i := range c.Servers {
 		for _, srv := range c.ServersOf(i) {
-			w.servers = append(w.servers, witness{rig.NewWitness(srv, i, limit), srv.Name})
+			w.servers = append(w.servers, serverCounter{rig.NewWitness(srv, i, limit), srv.Name})
 		}
 	}
 	return w
@@ -54,7 +54,7 @@ func (w *watcher) poll() {
 	}
 	w.load.sample(&s)
 	for _, state := range w.probe.Ledgers(w.nodes) {
-		s.Strange = s.Strange || w.normal != "" && state != w.normal
+		s.Strange = s.Strange || w.healthyLedger != "" && state != w.healthyLedger
 	}
 	w.series.add(s)
 }
@@ -64,7 +64,7 @@ func (w *watcher) recordHealthyState() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if all := w.probe.Ledgers(w.nodes); len(all) > 0 {
-		w.normal = all[0]
+		w.healthyLedger = all[0]
 	}
 }
 
@@ -80,7 +80,7 @@ func (w *watcher) overruns() int {
 }
 
 // results returns each server's counts. Polling must have stopped.
-func (w *watcher) results() []witness {
+func (w *watcher) results() []serverCounter {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.servers

@@ -30,7 +30,7 @@ func TestOutcome(t *testing.T) {
 	if o.first != 30*time.Millisecond || o.all != 180*time.Millisecond || !slices.Equal(o.busy, []string{lostWrite, "596 killed"}) {
 		t.Errorf("%+v", o)
 	}
-	if got := labels(o.idle); len(o.idle) != 3 || got != "driver, lost write, no response" {
+	if got := errorLabels(o.idle); len(o.idle) != 3 || got != "driver, lost write, no response" {
 		t.Errorf("idle errors %q: %s", o.idle, got)
 	}
 	h.busy[3] = nil // this client's request is still waiting
@@ -47,7 +47,7 @@ func TestVerdict(t *testing.T) {
 		return r
 	}
 	const s = time.Second
-	planned := kind{planned: true, window: 35 * s}
+	planned := kind{planned: true, recoveryTimeout: 35 * s}
 	for _, c := range []struct {
 		comparison
 		want string
@@ -96,7 +96,7 @@ func TestProgramSurvivesFailovers(t *testing.T) {
 	for _, k := range some {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
-			k.window = startTimeout
+			k.recoveryTimeout = startTimeout
 			tr := &trial{kind: k, driver: goDriver[0], command: b.programs[0].command, sluice: b.sluice, gap: 200 * time.Millisecond, idleTimeout: startTimeout, dir: t.TempDir()}
 			defer func() {
 				if err := tr.close(); err != nil {

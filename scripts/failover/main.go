@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	possible, why := withoutDNS(o.kinds, dir)
+	possible, why := runnableKinds(o.kinds, dir)
 	if skipped = append(skipped, why...); len(possible) == 0 || len(b.programs) == 0 {
 		return fmt.Errorf("nothing to measure: %s", strings.Join(skipped, "; "))
 	}
@@ -91,7 +91,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(r.comparisons, func(c comparison) bool { return len(c.verdict()) > 0 }) {
+	if slices.ContainsFunc(r.comparisons, func(c comparison) bool { return len(c.missedRequirements()) > 0 }) {
 		return errors.New("not all rows passed")
 	}
 	return nil
@@ -122,8 +122,8 @@ func (b *bench) build(ctx context.Context, drivers []driver) (skipped []string, 
 	return skipped, nil
 }
 
-// withoutDNS removes the kinds that need a DNS server if none can be started.
-func withoutDNS(all []kind, dir string) (possible []kind, skipped []string) {
+// runnableKinds removes the kinds that need a DNS server if none can be started.
+func runnableKinds(all []kind, dir string) (possible []kind, skipped []string) {
 	dns, err := rig.StartDNS(rig.LoopbackHost(), dir)
 	if err == nil {
 		err = dns.Close()

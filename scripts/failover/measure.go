@@ -31,9 +31,11 @@ type bench struct {
 	starting    sync.Mutex // starting runtimes takes much CPU, so one round does it at a time
 }
 
-// gapOf is the time without a primary in a round. The gaps differ so that no
+// outageDuration is the time without a primary in a round. The gaps differ so that no
 // retry interval fits all of them.
-func gapOf(round int) time.Duration { return time.Second + time.Duration(round)*770*time.Millisecond }
+func outageDuration(round int) time.Duration {
+	return time.Second + time.Duration(round)*770*time.Millisecond
+}
 
 // measure runs the given number of rounds for each kind of planned failover, and one
 // round for each other kind, with limited parallelism.
@@ -56,7 +58,7 @@ func (b *bench) measure(ctx context.Context, kinds []kind, planned, parallel int
 			jobs = append(jobs, job{r.comparisons[from:], round})
 		}
 	}
-	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(b.rows[0].kind.window, a.rows[0].kind.window) })
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(b.rows[0].kind.recoveryTimeout, a.rows[0].kind.recoveryTimeout) })
 	err = loop.Each(ctx, len(jobs), parallel, func(i int) error { return b.round(ctx, jobs[i].rows, jobs[i].round) })
 	return r, cmp.Or(ctx.Err(), err)
 }
@@ -70,7 +72,7 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 		for path, sluice := range map[string]string{"direct": "", "sluice": b.sluice} {
 			trials = append(trials, &trial{
 				kind: rows[i].kind, driver: p.driver, command: p.command, sluice: sluice,
-				gap: gapOf(round), mirrorPort: b.mirrorPort, idleTimeout: b.idleTimeout,
+				gap: outageDuration(round), mirrorPort: b.mirrorPort, idleTimeout: b.idleTimeout,
 				dir: filepath.Join(b.dir, fmt.Sprintf("%s-%d-%s-%s", rows[i].kind.name, round+1, p.name, path)),
 			})
 			if sluice == "" {
@@ -80,15 +82,15 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 			}
 		}
 	}
-	defer func() { err = errors.Join(err, each(trials, func(_ int, t *trial) error { return t.close() })) }()
+	defer func() { err = errors.Join(err, forEachTrial(trials, func(_ int, t *trial) error { return t.close() })) }()
 	b.starting.Lock()
-	err = each(trials, func(_ int, t *trial) error { return t.start(ctx) })
+	err = forEachTrial(trials, func(_ int, t *trial) error { return t.start(ctx) })
 	rig.Sleep(ctx, time.Second) // pools fill in the background
 	b.starting.Unlock()
 	if err != nil {
 		return err
 	}
-	return each(trials, func(i int, t *trial) (err error) {
+	return forEachTrial(trials, func(i int, t *trial) (err error) {
 		if *results[i], err = t.run(ctx); err == nil {
 			logOutcome(filepath.Base(t.dir), *results[i])
 		}
@@ -96,8 +98,8 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 	})
 }
 
-// each calls do for all trials concurrently.
-func each(trials []*trial, do func(int, *trial) error) error {
+// forEachTrial calls do for all trials concurrently.
+func forEachTrial(trials []*trial, do func(int, *trial) error) error {
 	return loop.All(trials, func(i int, t *trial) error {
 		if err := do(i, t); err != nil {
 			return fmt.Errorf("%s: %w", filepath.Base(t.dir), err)
@@ -121,7 +123,7 @@ func logOutcome(name string, o outcome) {
 		if i >= len(o.busy) {
 			who = "idle"
 		}
-		if key := who + labels([]string{e}); !seen[key] {
+		if key := who + errorLabels([]string{e}); !seen[key] {
 			seen[key] = true
 			text += fmt.Sprintf("    %s: %.200s\n", who, e)
 		}

@@ -28,11 +28,11 @@ func (r rounds) median(of func(outcome) time.Duration) time.Duration {
 	return all[len(all)/2]
 }
 
-func (r rounds) first() time.Duration {
+func (r rounds) medianFirstWrite() time.Duration {
 	return r.median(func(o outcome) time.Duration { return o.first })
 }
 
-func (r rounds) all() time.Duration {
+func (r rounds) medianFullRecovery() time.Duration {
 	return r.median(func(o outcome) time.Duration { return o.all })
 }
 
@@ -50,12 +50,12 @@ type comparison struct {
 	direct, sluice rounds
 }
 
-// verdict lists the requirements that Sluice missed.
-func (c comparison) verdict() (missed []string) {
+// missedRequirements lists the requirements that Sluice missed.
+func (c comparison) missedRequirements() (missed []string) {
 	if slices.ContainsFunc(c.sluice, func(o outcome) bool { return o.all == never }) {
 		missed = append(missed, "not recovered")
 	}
-	if c.kind.planned && c.sluice.first()-tolerance > c.direct.first() {
+	if c.kind.planned && c.sluice.medianFirstWrite()-tolerance > c.direct.medianFirstWrite() {
 		missed = append(missed, "slower")
 	}
 	if _, idle := c.sluice.errors(); len(idle) > 0 {
@@ -97,24 +97,24 @@ A row passes if all busy clients recover through Sluice and no idle client gets 
 func (c comparison) writeRow(w io.Writer) {
 	seconds := func(d time.Duration) string {
 		if d == never {
-			return fmt.Sprintf(">%.0f", c.kind.window.Seconds())
+			return fmt.Sprintf(">%.0f", c.kind.recoveryTimeout.Seconds())
 		}
 		return fmt.Sprintf("%.2f", d.Seconds())
 	}
 	result := "passed"
-	if missed := c.verdict(); len(missed) > 0 {
+	if missed := c.missedRequirements(); len(missed) > 0 {
 		result = "**" + strings.Join(missed, ", ") + "**"
 	}
 	directBusy, directIdle := c.direct.errors()
 	sluiceBusy, sluiceIdle := c.sluice.errors()
 	fmt.Fprintf(w, "| %s | %s / %s | %s / %s | %d / %d | %d / %d | %s / %s | %s |\n", c.driver,
-		seconds(c.direct.first()), seconds(c.sluice.first()), seconds(c.direct.all()), seconds(c.sluice.all()),
+		seconds(c.direct.medianFirstWrite()), seconds(c.sluice.medianFirstWrite()), seconds(c.direct.medianFullRecovery()), seconds(c.sluice.medianFullRecovery()),
 		len(directBusy), len(sluiceBusy), len(directIdle), len(sluiceIdle),
-		labels(slices.Concat(directBusy, directIdle)), labels(slices.Concat(sluiceBusy, sluiceIdle)), result)
+		errorLabels(slices.Concat(directBusy, directIdle)), errorLabels(slices.Concat(sluiceBusy, sluiceIdle)), result)
 }
 
-// labels lists the distinct errors by number, or by a word if they have none.
-func labels(errors []string) string {
+// errorLabels lists the distinct errors by number, or by a word if they have none.
+func errorLabels(errors []string) string {
 	seen := map[string]bool{}
 	for _, e := range errors {
 		number, _, _ := strings.Cut(e, " ")

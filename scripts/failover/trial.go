@@ -95,10 +95,10 @@ func (t *trial) run(ctx context.Context) (outcome, error) {
 		return t.busyClient(i, &h, &recovered)
 	})
 	rig.Sleep(ctx, warmUp)
-	err := t.kind.fail(ctx, &t.site, t.gap)
+	err := t.kind.failOver(ctx, &t.site, t.gap)
 	h.promoted = time.Now()
 	if err == nil {
-		rig.Eventually(ctx, t.kind.window, func() bool { return recovered.Load() == busyClients })
+		rig.Eventually(ctx, t.kind.recoveryTimeout, func() bool { return recovered.Load() == busyClients })
 	}
 	busy.Stop()
 	waiting, cancel := context.WithTimeout(ctx, t.idleTimeout)

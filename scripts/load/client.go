@@ -62,10 +62,10 @@ func (c *client) connect(ctx context.Context) bool {
 	end := ctx
 	ctx, cancel := context.WithTimeout(ctx, c.run.config.OperationTimeout)
 	defer cancel()
-	c.run.record.connecting(1)
+	c.run.record.addConnecting(1)
 	start := time.Now()
 	conn, err := c.open(ctx)
-	c.run.record.connecting(-1)
+	c.run.record.addConnecting(-1)
 	if err != nil && end.Err() != nil {
 		return false
 	}
@@ -74,7 +74,7 @@ func (c *client) connect(ctx context.Context) bool {
 		return false
 	}
 	c.conn, c.handles = conn, handles{}
-	c.run.record.connected(c.bucket, 1)
+	c.run.record.addConnected(c.bucket, 1)
 	c.expires = time.Time{}
 	if life := c.run.config.ConnectionTime; life > 0 {
 		const percent = 20
@@ -101,7 +101,7 @@ func (c *client) disconnect() {
 	}
 	_ = c.conn.Close() // the server may have closed it
 	c.conn = nil
-	c.run.record.connected(c.bucket, -1)
+	c.run.record.addConnected(c.bucket, -1)
 }
 
 // operate runs one operation, even if ctx ends meanwhile. A failure is recorded, not returned.

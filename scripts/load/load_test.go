@@ -82,10 +82,10 @@ func TestSpread(t *testing.T) {
 		for _, w := range c.weights {
 			buckets = append(buckets, Bucket{Weight: w})
 		}
-		if got := spread(c.clients, buckets); !slices.Equal(got, c.want) {
+		if got := clientsPerBucket(c.clients, buckets); !slices.Equal(got, c.want) {
 			t.Errorf("%d clients over %v: %v, want %v", c.clients, c.weights, got, c.want)
 		}
-		homes, counts := assign(c.clients, buckets), make([]int, len(buckets))
+		homes, counts := assignBuckets(c.clients, buckets), make([]int, len(buckets))
 		for _, b := range homes {
 			counts[b]++
 		}
@@ -93,7 +93,7 @@ func TestSpread(t *testing.T) {
 			t.Errorf("%d clients over %v: homes %v", c.clients, c.weights, homes)
 		}
 	}
-	if got := assign(4, []Bucket{{Weight: 1}, {Weight: 1}}); !slices.Equal(got, []int{0, 1, 0, 1}) {
+	if got := assignBuckets(4, []Bucket{{Weight: 1}, {Weight: 1}}); !slices.Equal(got, []int{0, 1, 0, 1}) {
 		t.Errorf("neighbours have the same bucket: %v", got)
 	}
 }
@@ -112,15 +112,15 @@ func TestOwnRow(t *testing.T) {
 	if !r.isPossible(9) || !r.isPossible(7) || r.isPossible(5) {
 		t.Error("a write without an answer may still take place")
 	}
-	r.recordAcknowledged(10, now.Add(lateWrite+time.Second))
+	r.recordAcknowledged(10, now.Add(lateWriteWindow+time.Second))
 	if !r.isPossible(10) || r.isPossible(7) || r.isPossible(9) {
 		t.Error("not that late")
 	}
 	for i := range 2 * maxPossible {
 		r.recordUnacknowledged(int64(100 + i))
 	}
-	if len(r.maybe) != maxPossible {
-		t.Errorf("%d values kept", len(r.maybe))
+	if len(r.unacknowledged) != maxPossible {
+		t.Errorf("%d values kept", len(r.unacknowledged))
 	}
 }
 
@@ -214,7 +214,7 @@ func TestManyKindsOfErrors(t *testing.T) {
 	for i := range 3 * maxFailures {
 		r.recordOperation(c, Simple, time.Now(), time.Now(), time.Now(), fmt.Errorf("number %d", i))
 	}
-	all := r.errorsByText()
+	all := r.failuresByCount()
 	if len(all) != maxFailures+1 || all[0].count != 2*maxFailures {
 		t.Errorf("%d kinds, the first %d times", len(all), all[0].count)
 	}

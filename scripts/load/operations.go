@@ -75,7 +75,7 @@ func (c *client) check(id int, v int64) error {
 		return fmt.Errorf("%w: asked for row %d, got row %d", ErrWrong, c.row, id)
 	}
 	if !c.value.isPossible(v) {
-		return fmt.Errorf("%w: row %d has %d, written was %d or one of %v", ErrWrong, c.row, v, c.value.value, c.value.maybe)
+		return fmt.Errorf("%w: row %d has %d, written was %d or one of %v", ErrWrong, c.row, v, c.value.value, c.value.unacknowledged)
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 func (r *Run) Progress(p Point) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%5.0fs  clients %d/%d  ops/s %.0f  p50 %s  p99 %s", p.At, p.Clients, r.config.Clients,
-		float64(p.Operations)/r.config.Tick.Seconds(), inMillis(p.P50), inMillis(p.P99))
+		float64(p.Operations)/r.config.Tick.Seconds(), formatMillis(p.P50), formatMillis(p.P99))
 	const most = 3
-	for i, f := range r.record.errorsByText() {
+	for i, f := range r.record.failuresByCount() {
 		switch {
 		case i == 0:
 			b.WriteString("  errors")
@@ -41,7 +41,7 @@ func (f Failure) name() string {
 	return fmt.Sprintf("%s %s", f.Class, f.Text)
 }
 
-func inMillis(ms float64) string {
+func formatMillis(ms float64) string {
 	switch {
 	case ms >= 1000:
 		return fmt.Sprintf("%.1fs", ms/1000)

@@ -12,17 +12,17 @@ import (
 
 // Histograms hold microseconds.
 const (
-	lowest      = 1
-	highest     = int64(time.Hour / time.Microsecond)
-	significant = 3
+	minMicros         = 1
+	maxMicros         = int64(time.Hour / time.Microsecond)
+	significantDigits = 3
 )
 
 func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(lowest, highest, significant)
+	return hdrhistogram.New(minMicros, maxMicros, significantDigits)
 }
 
 // micros returns d in microseconds, clamped to the histograms' range.
-func micros(d time.Duration) int64 { return min(max(d.Microseconds(), lowest), highest) }
+func micros(d time.Duration) int64 { return min(max(d.Microseconds(), minMicros), maxMicros) }
 
 // tally counts the operations of one kind.
 type tally struct {
@@ -47,14 +47,14 @@ const maxWrong = 20
 // recorder collects the clients' results. Its methods may be called from any
 // goroutine.
 type recorder struct {
-	mu        sync.Mutex
-	tallies   map[Kind]*tally
-	failures  map[Failure]*failureCount
-	wrong     []WrongAnswer
-	clients   []int64 // successful operations, by client
-	buckets   []int64
-	openConns []int // connections of each bucket
-	trying    int   // clients that wait for a connection
+	mu                sync.Mutex
+	tallies           map[Kind]*tally
+	failures          map[Failure]*failureCount
+	wrong             []WrongAnswer
+	clients           []int64 // successful operations, by client
+	buckets           []int64
+	openConns         []int // connections of each bucket
+	connectingClients int   // clients that wait for a connection
 
 	currentPoint Point // counts of the tick in progress
 	tick         *hdrhistogram.Histogram
@@ -68,13 +68,13 @@ func newRecorder(clients, buckets int) *recorder {
 	}
 }
 
-func (r *recorder) connecting(change int) {
+func (r *recorder) addConnecting(change int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.trying += change
+	r.connectingClients += change
 }
 
-func (r *recorder) connected(bucket, change int) {
+func (r *recorder) addConnected(bucket, change int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.openConns[bucket] += change
@@ -139,7 +139,7 @@ func (r *recorder) endTick(at time.Duration) Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.currentPoint
-	p.At, p.Connecting, p.Held = at.Seconds(), r.trying, slices.Clone(r.openConns)
+	p.At, p.Connecting, p.Held = at.Seconds(), r.connectingClients, slices.Clone(r.openConns)
 	for _, n := range r.openConns {
 		p.Clients += n
 	}
@@ -151,8 +151,8 @@ func (r *recorder) endTick(at time.Duration) Point {
 	return p
 }
 
-// errorsByText returns the failures so far, the most frequent first.
-func (r *recorder) errorsByText() []failureCount {
+// failuresByCount returns the failures so far, the most frequent first.
+func (r *recorder) failuresByCount() []failureCount {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var all []failureCount
@@ -168,8 +168,8 @@ func (r *recorder) errorsByText() []failureCount {
 	return all
 }
 
-// copies returns copies of the counts, for the result.
-func (r *recorder) copies() (tallies map[Kind]*tally, wrong []WrongAnswer, clients, buckets []int64) {
+// snapshot returns copies of the counts, for the result.
+func (r *recorder) snapshot() (tallies map[Kind]*tally, wrong []WrongAnswer, clients, buckets []int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.tallies), slices.Clone(r.wrong), slices.Clone(r.clients), slices.Clone(r.buckets)

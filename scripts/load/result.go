@@ -96,7 +96,7 @@ type Point struct {
 
 // result summarizes the measurements up to end.
 func (r *Run) result(end time.Time) Result {
-	tallies, wrong, clients, buckets := r.record.copies()
+	tallies, wrong, clients, buckets := r.record.snapshot()
 	res := Result{Started: r.start, Seconds: end.Sub(r.start).Seconds(), Config: r.config, WrongOnes: wrong, Series: r.Series()}
 	for _, k := range kinds {
 		t := tallies[k]
@@ -110,7 +110,7 @@ func (r *Run) result(end time.Time) Result {
 		res.Errors, res.Wrong = res.Errors+t.errors, res.Wrong+t.wrong
 	}
 	res.PerSecond = float64(res.Operations) / res.Seconds
-	for _, f := range r.record.errorsByText() {
+	for _, f := range r.record.failuresByCount() {
 		res.Failures = append(res.Failures, FailureResult{f.Failure, f.count, f.first.Sub(r.start).Seconds(), f.last.Sub(r.start).Seconds()})
 	}
 	of := make([][]int64, len(buckets))

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// lateWrite is how long an unacknowledged write may still take effect after a later write, because
+// lateWriteWindow is how long an unacknowledged write may still take effect after a later write, because
 // the server may not have dropped its connection yet.
-const lateWrite = 10 * time.Second
+const lateWriteWindow = 10 * time.Second
 
 // rowValue tracks the possible values of a client's row. The zero value accepts the first value
 // that is read.
 type rowValue struct {
-	known bool
-	value int64           // value of the last acknowledged write
-	maybe []possibleValue // unacknowledged writes
+	known          bool
+	value          int64           // value of the last acknowledged write
+	unacknowledged []possibleValue // unacknowledged writes
 }
 
 // possibleValue is the value of an unacknowledged write.
@@ -26,10 +26,10 @@ type possibleValue struct {
 // recordAcknowledged records an acknowledged write.
 func (r *rowValue) recordAcknowledged(v int64, now time.Time) {
 	r.known, r.value = true, v
-	r.maybe = slices.DeleteFunc(r.maybe, func(d possibleValue) bool { return !d.until.IsZero() && now.After(d.until) })
-	for i := range r.maybe {
-		if r.maybe[i].until.IsZero() {
-			r.maybe[i].until = now.Add(lateWrite)
+	r.unacknowledged = slices.DeleteFunc(r.unacknowledged, func(d possibleValue) bool { return !d.until.IsZero() && now.After(d.until) })
+	for i := range r.unacknowledged {
+		if r.unacknowledged[i].until.IsZero() {
+			r.unacknowledged[i].until = now.Add(lateWriteWindow)
 		}
 	}
 }
@@ -39,10 +39,10 @@ const maxPossible = 1000
 
 // recordUnacknowledged records an unacknowledged write.
 func (r *rowValue) recordUnacknowledged(v int64) {
-	if len(r.maybe) == maxPossible {
-		r.maybe = slices.Delete(r.maybe, 0, 1)
+	if len(r.unacknowledged) == maxPossible {
+		r.unacknowledged = slices.Delete(r.unacknowledged, 0, 1)
 	}
-	r.maybe = append(r.maybe, possibleValue{value: v})
+	r.unacknowledged = append(r.unacknowledged, possibleValue{value: v})
 }
 
 // isPossible reports whether the row may have the value that was read.
@@ -51,5 +51,5 @@ func (r *rowValue) isPossible(got int64) bool {
 		r.known, r.value = true, got
 		return true
 	}
-	return r.value == got || slices.ContainsFunc(r.maybe, func(d possibleValue) bool { return d.value == got })
+	return r.value == got || slices.ContainsFunc(r.unacknowledged, func(d possibleValue) bool { return d.value == got })
 }

@@ -35,7 +35,7 @@ func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error)
 	if err != nil {
 		return nil, err
 	}
-	r := &Run{config: c, clientBuckets: assign(c.Clients, c.Buckets), record: newRecorder(c.Clients, len(c.Buckets))}
+	r := &Run{config: c, clientBuckets: assignBuckets(c.Clients, c.Buckets), record: newRecorder(c.Clients, len(c.Buckets))}
 	for _, b := range c.Buckets {
 		h, err := Open(c.Target, b.Database)
 		if err != nil {

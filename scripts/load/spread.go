@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// spread distributes clients among buckets by weight, with the largest remainder method, and
+// clientsPerBucket distributes clients among buckets by weight, with the largest remainder method, and
 // returns the count for each.
-func spread(clients int, buckets []Bucket) []int {
+func clientsPerBucket(clients int, buckets []Bucket) []int {
 	sum := 0.0
 	for _, b := range buckets {
 		sum += b.Weight
@@ -28,10 +28,10 @@ func spread(clients int, buckets []Bucket) []int {
 	return counts
 }
 
-// assign returns the bucket of every client. Consecutive clients
+// assignBuckets returns the bucket of every client. Consecutive clients
 // have different buckets as far as the weights allow.
-func assign(clients int, buckets []Bucket) []int {
-	want := spread(clients, buckets)
+func assignBuckets(clients int, buckets []Bucket) []int {
+	want := clientsPerBucket(clients, buckets)
 	got := make([]int, len(buckets))
 	homes := make([]int, clients)
 	for i := range homes {

@@ -35,11 +35,11 @@ const (
 type transactionStyle int
 
 const (
-	autocommit transactionStyle = iota
-	onDemand                    // transaction manager requests around some writes
-	implicit                    // SET IMPLICIT_TRANSACTIONS ON
-	chained                     // a transaction manager request commits and begins the next
-	inBatches                   // COMMIT TRAN, then BEGIN TRAN
+	autocommit          transactionStyle = iota
+	onDemand                             // transaction manager requests around some writes
+	implicit                             // SET IMPLICIT_TRANSACTIONS ON
+	chainedTransactions                  // a transaction manager request commits and begins the next
+	inBatches                            // COMMIT TRAN, then BEGIN TRAN
 )
 
 // driverOf returns a tenant's driver: of 20 tenants, 9 use SqlClient, 4 JDBC, 3 ODBC, 2 tedious and 2 pymssql.
@@ -50,7 +50,7 @@ func driverOf(id int) *driver {
 	case n < 13:
 		return &driver{appName: "Microsoft JDBC Driver for SQL Server", packetSize: 8000, transactions: implicit}
 	case n < 16:
-		return &driver{appName: "python3", utf8: true, statements: withPrepExec, transactions: chained}
+		return &driver{appName: "python3", utf8: true, statements: withPrepExec, transactions: chainedTransactions}
 	case n < 18:
 		return &driver{appName: "Tedious", noANSIDefaults: true, settings: setAll("\n",
 			"ansi_nulls on", "ansi_null_dflt_on on", "ansi_padding on", "ansi_warnings on", "arithabort on", "concat_null_yields_null on",
@@ -88,17 +88,17 @@ func (d *driver) login() tds.Login7 {
 // initialize sends the requests that follow the login.
 func (d *driver) initialize(t *tenant) error {
 	if d.settings != "" {
-		if err := t.batches(d.settings); err != nil {
+		if err := t.runBatches(d.settings); err != nil {
 			return err
 		}
 	}
 	switch d.transactions {
 	case implicit:
-		return t.batches("set implicit_transactions on")
-	case chained:
+		return t.runBatches("set implicit_transactions on")
+	case chainedTransactions:
 		return t.transaction(tds.TransMgr{Type: tds.TMBegin}, 0)
 	case inBatches:
-		return t.batches("BEGIN TRAN")
+		return t.runBatches("BEGIN TRAN")
 	default:
 		return nil
 	}
@@ -119,18 +119,18 @@ func (d *driver) perform(t *tenant, op operation) error {
 		status = 0
 	}
 	err := d.execute(t, op, status)
-	verb, end := "COMMIT", tds.TransMgr{Type: tds.TMCommit, BeginNext: d.transactions == chained}
+	verb, end := "COMMIT", tds.TransMgr{Type: tds.TMCommit, BeginNext: d.transactions == chainedTransactions}
 	if err != nil {
 		verb, end.Type = "ROLLBACK", tds.TMRollback
 	}
 	var endErr error
 	switch {
-	case explicit || d.transactions == chained:
+	case explicit || d.transactions == chainedTransactions:
 		endErr = t.transaction(end, 0)
 	case d.transactions == implicit:
-		endErr = t.batches("IF @@TRANCOUNT > 0 " + verb + " TRAN")
+		endErr = t.runBatches("IF @@TRANCOUNT > 0 " + verb + " TRAN")
 	case d.transactions == inBatches:
-		endErr = t.batches(verb+" TRAN", "BEGIN TRAN")
+		endErr = t.runBatches(verb+" TRAN", "BEGIN TRAN")
 	}
 	return cmp.Or(err, endErr)
 }
@@ -147,7 +147,7 @@ func (d *driver) execute(t *tenant, op operation, status tds.Status) error {
 	}
 	arguments := t.appendID(rig.AppendIntParam(nil, callParam, t.calls))
 	rpc := func(h tds.RPCHeader, leading []byte) (tdstest.Response, error) {
-		return t.response(t.client.RPC(h, append(leading, arguments...), status))
+		return t.readResponse(t.client.RPC(h, append(leading, arguments...), status))
 	}
 	const declarations = callParam + " int, " + tenantParam + " int"
 	var r tdstest.Response
@@ -165,8 +165,8 @@ func (d *driver) execute(t *tenant, op operation, status tds.Status) error {
 		}
 	default:
 		text = strings.ReplaceAll(text, callParam, strconv.Itoa(t.calls)) + fmt.Sprintf(batchLabel, t.id, t.calls)
-		if r, err = t.response(t.client.Batch(text, status)); err == nil && op.kind == insert {
-			r, err = t.response(t.client.Batch("SELECT @@IDENTITY", 0))
+		if r, err = t.readResponse(t.client.Batch(text, status)); err == nil && op.kind == insert {
+			r, err = t.readResponse(t.client.Batch("SELECT @@IDENTITY", 0))
 		}
 	}
 	return t.expect(want, r, err)
@@ -182,7 +182,7 @@ func unprepare(t *tenant, r tdstest.Response) (result []byte, err error) {
 	for _, token := range r.Tokens {
 		if token.Kind == tds.TokenReturnValue && len(token.Body) > intSize {
 			handle := append(tds.ParamHeader{Type: intType()}.Append(nil), token.Body[len(token.Body)-intSize-1:]...) // the value includes its length byte
-			_, err := t.response(t.client.RPC(tds.RPCHeader{ProcID: tds.ProcUnprepare}, handle, 0))
+			_, err := t.readResponse(t.client.RPC(tds.RPCHeader{ProcID: tds.ProcUnprepare}, handle, 0))
 			return r.Message.Payload[:bytes.LastIndex(r.Message.Payload, token.Body)-1], err
 		}
 	}

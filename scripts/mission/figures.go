@@ -70,7 +70,7 @@ func (m measurement) figures(direct measurement) []figure {
 func (m measurement) notes() (all []string) {
 	if m.hangingCatalog {
 		all = append(all, fmt.Sprintf("Catalog queries that hung: %d. Calls of that database's tenant that were not served: %d of %d.",
-			m.hungQueries, m.out.excused.notServed(), len(m.out.excused.samples)))
+			m.hungQueries, m.out.hangingTenant.notServed(), len(m.out.hangingTenant.samples)))
 	}
 	if m.stall > 0 {
 		before, after := m.median(m.third(0)), m.median(m.afterStall())

@@ -60,14 +60,14 @@ type outcomes struct {
 	samples []sample
 	errors  map[string]int // error counts, by kind
 
-	hang    *hang
-	excused *outcomes // outcomes of the hanging tenant, whose calls may fail
+	hang          *hang
+	hangingTenant *outcomes // outcomes of the hanging tenant, whose calls may fail
 }
 
 // forTenant returns where a tenant's outcomes are recorded.
 func (out *outcomes) forTenant(t *tenant) *outcomes {
 	if out.hang.affects(t.database) {
-		return out.excused
+		return out.hangingTenant
 	}
 	return out
 }
@@ -167,7 +167,7 @@ type load struct {
 
 // offer makes every call when it is due, or as soon as the tenant's previous call has ended.
 func (l load) offer(ctx context.Context) {
-	ctx, cancel := l.limit(ctx)
+	ctx, cancel := l.withDeadline(ctx)
 	defer cancel()
 	calls := schedule(l.options)
 	// Each call waits for its own due time. After ctx ends, the remaining calls are recorded as not served.
@@ -183,7 +183,7 @@ func (l load) offer(ctx context.Context) {
 
 // saturate keeps n calls in progress, each of a random idle tenant.
 func (l load) saturate(ctx context.Context, n int) {
-	ctx, cancel := l.limit(ctx)
+	ctx, cancel := l.withDeadline(ctx)
 	defer cancel()
 	n = min(n, len(l.tenants))
 	_, _ = loop.Start(context.WithoutCancel(ctx), loop.Config{Clients: n}, func(worker int, _ time.Time) loop.Client {
@@ -202,8 +202,8 @@ func (l load) saturate(ctx context.Context, n int) {
 
 func (l load) deadline() time.Time { return l.start.Add(l.duration + l.grace) }
 
-// limit returns a context that ends with the grace period, and then interrupts the calls in progress.
-func (l load) limit(ctx context.Context) (context.Context, func()) {
+// withDeadline returns a context that ends with the grace period, and then interrupts the calls in progress.
+func (l load) withDeadline(ctx context.Context) (context.Context, func()) {
 	var connected []*tdstest.Client // the other tenants set the deadline when they log in
 	for _, t := range l.tenants {
 		if t.client != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// connectAtOnce keeps the tenants' logins within proxy.login_wait when server logins are slow.
-	connectAtOnce = 100
+	// parallelLogins keeps the tenants' logins within proxy.login_wait when server logins are slow.
+	parallelLogins = 100
 	// extraGrace is added to --grace for slow queries and for a queue to drain.
 	extraGrace = 4 * time.Second
 	// afterStallLength is how long calls are sampled once the pool should have recovered.
@@ -92,7 +92,7 @@ func (m measurement) faults() (f faults) {
 	f.addErrors(m.out.errors)
 	f.add(m.out.notServed(), notServed)
 	if m.hangingCatalog {
-		f.add(m.out.excused.errors[errWrongAnswer.Error()], "wrong answers in the hanging database")
+		f.add(m.out.hangingTenant.errors[errWrongAnswer.Error()], "wrong answers in the hanging database")
 		if m.hungQueries == 0 {
 			f = append(f, "no catalog query hung")
 		}
@@ -134,11 +134,11 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 		}
 		defer func() { err = errors.Join(err, b.fleet.stop()) }()
 		addresses = b.fleet.addresses()
-		rig.Sleep(ctx, time.Until(b.engine.catalog.settled))
+		rig.Sleep(ctx, time.Until(b.engine.catalog.settledAt))
 	}
 
-	m = measurement{variant: v, out: &outcomes{hang: b.engine.hang, excused: new(outcomes)}}
-	tenants := connectAll(ctx, v.options, w, addresses, connectAtOnce, m.out)
+	m = measurement{variant: v, out: &outcomes{hang: b.engine.hang, hangingTenant: new(outcomes)}}
+	tenants := connectAll(ctx, v.options, w, addresses, parallelLogins, m.out)
 	defer closeAll(tenants)
 	l := load{v.options, w, tenants, m.out, time.Now()}
 	l.duration, l.grace = v.measured().to, v.grace+extraGrace

@@ -51,7 +51,7 @@ func (l load) alter(id int, address string, n int) {
 	defer t.close()
 	err := t.connect(false, l.deadline())
 	for i := 0; i < n && err == nil; i++ {
-		err = t.batches("ALTER " + procedureDefinition(i, n))
+		err = t.runBatches("ALTER " + procedureDefinition(i, n))
 	}
 	if err != nil {
 		l.out.forTenant(t).recordFailure("migration: ", err)

@@ -125,7 +125,7 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 			}
 			realistic = append(realistic, v)
 			if v.repeatWithTrust && !v.trust {
-				realistic = append(realistic, v.trusting())
+				realistic = append(realistic, v.withTrust())
 			}
 		}
 		for _, w := range workloads() {

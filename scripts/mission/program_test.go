@@ -44,7 +44,7 @@ func TestProgramServesRealisticWorkload(t *testing.T) {
 			v := variant{name: name, options: testOptions(t, smallRealistic+flags)}
 			v.sluice = sluice
 			m := runSmall(t, v)
-			if calls := len(m.out.samples) + len(m.out.excused.samples); v.queue == 0 && calls != 200 {
+			if calls := len(m.out.samples) + len(m.out.hangingTenant.samples); v.queue == 0 && calls != 200 {
 				t.Errorf("%d calls, want 200", calls)
 			}
 			if v.queue > 0 && len(m.queueLengths) == 0 {

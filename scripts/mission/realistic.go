@@ -58,8 +58,8 @@ func variants() []variant {
 	}
 }
 
-// trusting returns the repetition of a variant in which the nodes read no stored code.
-func (v variant) trusting() variant {
+// withTrust returns the repetition of a variant in which the nodes read no stored code.
+func (v variant) withTrust() variant {
 	v.name, v.flags, v.summary, v.trust = v.name+"-trust", v.flags+" --trust", "The floor for `"+v.name+"`: no stored code is read", true
 	return v
 }

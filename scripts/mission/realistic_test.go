@@ -61,7 +61,7 @@ func scriptedBatches(t *testing.T) (*scriptedEngine, func(string) []tsql.Value) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = srv.Close() })
-	e.catalog.settled = time.Time{}
+	e.catalog.settledAt = time.Time{}
 	s, err := e.NewSession(51, tsql.LoginOptions{User: appUser, Database: tenantName(0)})
 	if err != nil {
 		t.Fatal(err)
@@ -195,7 +195,7 @@ func TestOnlyOneCatalogHangs(t *testing.T) {
 func TestOnlyTheHangingTenantMayFail(t *testing.T) {
 	m := measurement{
 		variant: variant{options: testOptions(t, "--hanging-catalog")},
-		out:     &outcomes{hang: &hang{database: tenantName(1)}, excused: new(outcomes)},
+		out:     &outcomes{hang: &hang{database: tenantName(1)}, hangingTenant: new(outcomes)},
 	}
 	fail := func(id int, err error, want ...string) {
 		t.Helper()

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Server logins in the first 1/warmUpPart of the load fill the pool, and are counted separately.
-const warmUpPart = 10
+// Server logins in the first 1/warmUpDivisor of the load fill the pool, and are counted separately.
+const warmUpDivisor = 10
 
 // runDir makes the directory of one run.
 func runDir(o options, parent, name string) (dir string, cleanUp func(), err error) {
@@ -47,7 +47,7 @@ func run(ctx context.Context, o options, w workload, dir string) (r result, err 
 	tenants := connectAll(ctx, o, w, f.addresses(), o.tenants, &out)
 	defer closeAll(tenants)
 	warm := make(chan counts, 1)
-	time.AfterFunc(o.duration/warmUpPart, func() { warm <- counts{s.Stats().TotalLogins, s.engine.observations().requests} })
+	time.AfterFunc(o.duration/warmUpDivisor, func() { warm <- counts{s.Stats().TotalLogins, s.engine.observations().requests} })
 	load{o, w, tenants, &out, time.Now()}.offer(ctx)
 	held, err := f.heldConnections(ctx)
 	if err != nil {

@@ -45,7 +45,7 @@ func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Ser
 		return nil, nil, err
 	}
 	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime, hang: newHang(o)}
-	e.catalog.engine, e.catalog.settled = inner, time.Now().Add(settleTime)
+	e.catalog.engine, e.catalog.settledAt = inner, time.Now().Add(settleTime)
 	config.Engine = e
 	s, err := sandbox.Start(config)
 	return s, e, err

@@ -45,16 +45,16 @@ func (s *scriptedSession) Reset(keepTransaction bool) {
 // receive simulates the processing time of a message, and returns the sink for its response.
 func (s *scriptedSession) receive(ctx context.Context, sink tsql.Sink) tsql.Sink {
 	s.engine.delay(ctx)
-	return followingSink{sink, s}
+	return stateTrackingSink{sink, s}
 }
 
-// followingSink applies the embedded engine's changes of database and transaction to a session.
-type followingSink struct {
+// stateTrackingSink applies the embedded engine's changes of database and transaction to a session.
+type stateTrackingSink struct {
 	tsql.Sink
 	session *scriptedSession
 }
 
-func (k followingSink) EnvChange(e tsql.EnvChange) {
+func (k stateTrackingSink) EnvChange(e tsql.EnvChange) {
 	switch s := k.session; e.Kind {
 	case tsql.EnvDatabase:
 		s.database = e.New
@@ -156,7 +156,7 @@ func (s *scriptedSession) Execute(ctx context.Context, proc string, params []tsq
 		return text, int(n)
 	}
 	r, prepares := request{text: proc, nested: true}, false
-	r.tenant, _ = describe(params)
+	r.tenant, _ = parseTenantRPC(params)
 	_, r.call = param(len(params) - 2)
 	switch strings.TrimPrefix(proc, "sys.") {
 	case "sp_executesql":

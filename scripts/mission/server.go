@@ -26,7 +26,7 @@ func startServer(ctx context.Context, o options, l layout) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &engine{Engine: inner, queryTime: o.queryTime, seen: observations{committed: map[int]int{}}}
+	e := &engine{Engine: inner, queryTime: o.queryTime, observed: observations{committed: map[int]int{}}}
 	if l.halfLoad {
 		e.queryTime = time.Duration(float64(o.connections) / 2 / o.rate * float64(time.Second))
 	}
@@ -95,20 +95,20 @@ type engine struct {
 	queryTime time.Duration
 	catalogs  sync.Map // *catalogCache, by login
 
-	mu   sync.Mutex
-	seen observations
+	mu       sync.Mutex
+	observed observations
 }
 
 func (e *engine) observe(change func(*observations)) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	change(&e.seen)
+	change(&e.observed)
 }
 
 func (e *engine) observations() observations {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	seen := e.seen
+	seen := e.observed
 	seen.committed = maps.Clone(seen.committed)
 	return seen
 }
@@ -154,7 +154,7 @@ func (s *session) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 
 func (s *session) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
 	defer s.delay(ctx, time.Now())
-	tenant, text := describe(params)
+	tenant, text := parseTenantRPC(params)
 	if tenant == noTenant {
 		s.engine.observe(func(o *observations) { o.nodeQueries++ })
 		return s.Session.Execute(ctx, proc, params, sink)
@@ -203,8 +203,8 @@ func (s *session) Rollback(name string, sink tsql.Sink) error {
 	return s.Session.Rollback(name, sink)
 }
 
-// describe returns the tenant of an RPC and, for sp_executesql, its statement.
-func describe(params []tsql.Param) (tenant int, text string) {
+// parseTenantRPC returns the tenant of an RPC and, for sp_executesql, its statement.
+func parseTenantRPC(params []tsql.Param) (tenant int, text string) {
 	if len(params) == 0 {
 		return noTenant, ""
 	}

@@ -79,14 +79,14 @@ func (t *tenant) run(w workload, c call) error {
 
 func (t *tenant) transaction(m tds.TransMgr, status tds.Status) error {
 	m.Headers.Transaction = t.client.Transaction
-	_, err := t.response(t.client.Send(tds.PacketTransMgr, status, m.Append(nil, t.client.Version)))
+	_, err := t.readResponse(t.client.Send(tds.PacketTransMgr, status, m.Append(nil, t.client.Version)))
 	return err
 }
 
-// batches sends batches one at a time, until one fails.
-func (t *tenant) batches(texts ...string) error {
+// runBatches sends batches one at a time, until one fails.
+func (t *tenant) runBatches(texts ...string) error {
 	for _, text := range texts {
-		if _, err := t.response(t.client.Batch(text, 0)); err != nil {
+		if _, err := t.readResponse(t.client.Batch(text, 0)); err != nil {
 			return err
 		}
 	}
@@ -95,15 +95,15 @@ func (t *tenant) batches(texts ...string) error {
 
 func (t *tenant) executeSQL(text string) (tdstest.Response, error) {
 	params := rig.AppendTextParam(rig.AppendTextParam(nil, text), tenantParam+" int")
-	return t.response(t.client.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, t.appendID(params), 0))
+	return t.readResponse(t.client.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, t.appendID(params), 0))
 }
 
 func (t *tenant) procedure(name string) (tdstest.Response, error) {
-	return t.response(t.client.RPC(tds.RPCHeader{Name: name}, t.appendID(nil), 0))
+	return t.readResponse(t.client.RPC(tds.RPCHeader{Name: name}, t.appendID(nil), 0))
 }
 
-// response reads the response to a request, unless sending it failed.
-func (t *tenant) response(sendErr error) (tdstest.Response, error) {
+// readResponse reads the response to a request, unless sending it failed.
+func (t *tenant) readResponse(sendErr error) (tdstest.Response, error) {
 	if sendErr != nil {
 		return tdstest.Response{}, sendErr
 	}

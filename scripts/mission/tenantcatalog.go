@@ -33,7 +33,7 @@ var catalogView = regexp.MustCompile(`sys\.(all_)?(objects|sql_modules|database_
 // template, in which another procedure has changed.
 type tenantCatalog struct {
 	engine    *tsql.Engine
-	settled   time.Time
+	settledAt time.Time
 	responses recordings
 
 	mu         sync.Mutex
@@ -75,7 +75,7 @@ func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, databa
 		User: login.User, ExecuteOnly: login.ExecuteOnly, ANSIDefaults: true, Database: template,
 	}
 	return c.responses.replay([3]string{as.User, as.Database, sql}, sink, func(k tsql.Sink) error {
-		time.Sleep(time.Until(c.settled))
+		time.Sleep(time.Until(c.settledAt))
 		s, err := c.engine.NewSession(1, as)
 		if err != nil {
 			return err

@@ -36,12 +36,12 @@ func (s *Server) GoAway() {
 func (s *Server) ComeBack() { s.ClearFaults() }
 
 // Slow adds latency in each direction between the server and its clients; 0 removes it.
-func (s *Server) Slow(by time.Duration) { s.link.Set(slowness(by)) }
+func (s *Server) Slow(by time.Duration) { s.link.Set(slowLinkShape(by)) }
 
 // slowRate is a slow link's bandwidth per connection and direction, in bytes per second.
 const slowRate = 256 << 10
 
-func slowness(by time.Duration) sandbox.Shape {
+func slowLinkShape(by time.Duration) sandbox.Shape {
 	if by == 0 {
 		return sandbox.Shape{}
 	}

@@ -27,7 +27,7 @@ func StartBrowser(host, instance string, port int) (*Browser, error) {
 	b := &Browser{instance: instance}
 	b.SetPort(port)
 	var err error
-	if b.udp, err = startResponder(net.JoinHostPort(host, "1434"), b.answer); err != nil {
+	if b.udp, err = startResponder(net.JoinHostPort(host, "1434"), b.respond); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -39,7 +39,7 @@ func (b *Browser) SetPort(port int) { b.port.Store(int32(port)) }
 // Close stops the service.
 func (b *Browser) Close() error { return b.udp.close() }
 
-func (b *Browser) answer(request []byte) []byte {
+func (b *Browser) respond(request []byte) []byte {
 	if len(request) == 0 {
 		return nil
 	}

@@ -27,8 +27,8 @@ type Cluster struct {
 	buckets []Address
 	dns     *DNS // the nodes' name server; nil: the machine's resolver
 
-	watching sync.WaitGroup // the probe's goroutines
-	unwatch  context.CancelFunc
+	watching    sync.WaitGroup // the probe's goroutines
+	stopProbing context.CancelFunc
 
 	mu     sync.Mutex
 	deaths []string // unexpected exits of nodes
@@ -162,7 +162,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 		}
 	}
 	watched, cancel := context.WithCancel(ctx)
-	c.unwatch = cancel
+	c.stopProbing = cancel
 	for _, n := range c.Nodes {
 		c.watching.Go(func() { c.Probe.Watch(watched, n) })
 	}
@@ -198,8 +198,8 @@ func (c *Cluster) StopNodes() error {
 
 // Close ends everything, in whatever state it is.
 func (c *Cluster) Close() error {
-	if c.unwatch != nil {
-		c.unwatch()
+	if c.stopProbing != nil {
+		c.stopProbing()
 	}
 	c.watching.Wait()
 	var failed []error

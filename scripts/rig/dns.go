@@ -45,7 +45,7 @@ func StartDNS(host, dir string) (*DNS, error) {
 		return nil, fmt.Errorf("%w: %w: %s", ErrNoDNS, err, bytes.TrimSpace(out))
 	}
 	var err error
-	if d.udp, err = startResponder(net.JoinHostPort(host, "53"), d.answer); err != nil {
+	if d.udp, err = startResponder(net.JoinHostPort(host, "53"), d.respond); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoDNS, err)
 	}
 	return d, nil
@@ -72,7 +72,7 @@ func (d *DNS) Set(name string, hosts ...string) {
 // Close stops the server.
 func (d *DNS) Close() error { return d.udp.close() }
 
-func (d *DNS) answer(query []byte) []byte {
+func (d *DNS) respond(query []byte) []byte {
 	var m dnsmessage.Message
 	if m.Unpack(query) != nil || len(m.Questions) != 1 {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 func TestDNSAnswersWithTheLatestAddresses(t *testing.T) {
 	d := &DNS{}
-	udp, err := startResponder("127.0.0.1:0", d.answer)
+	udp, err := startResponder("127.0.0.1:0", d.respond)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,8 +75,8 @@ func (s *Store) Crash(ctx context.Context) (comeBack func() error, err error) {
 			if err != nil {
 				return errors.Join(err, old.Start(ctx))
 			}
-			if old.follow = master; master == old {
-				old.follow = nil // it returned before a replica took over
+			if old.replicaOf = master; master == old {
+				old.replicaOf = nil // it returned before a replica took over
 			}
 		}
 		return old.Start(ctx)
@@ -99,7 +99,7 @@ func (s *Store) takeOver(ctx context.Context, next *Redis) error {
 		}
 	}
 	s.master = next
-	s.lead(next.Address())
+	s.redirect(next.Address())
 	return errors.Join(failed...)
 }
 

@@ -61,10 +61,10 @@ func group(id int) []Kin {
 	return all
 }
 
-// family lists the processes of the node that was started as pid. After an
+// nodeProcesses lists the processes of the node that was started as pid. After an
 // upgrade, several members of its process group serve; each may have a guard,
 // which has a group of its own.
-func family(pid int) (members, guards []Kin) {
+func nodeProcesses(pid int) (members, guards []Kin) {
 	members = group(pid)
 	for _, m := range members {
 		for _, k := range Children(m.PID) {

@@ -21,10 +21,10 @@ import (
 var clockSource []byte
 
 const (
-	clockPackage = "sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
-	clockFile    = "clock_linux.go"
-	overlayFile  = "overlay.json"
-	hiddenTime   = "RIG_HIDDEN_TIME" // environment variable with the path of a node's clock file
+	clockPackage      = "sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	clockFile         = "clock_linux.go"
+	overlayFile       = "overlay.json"
+	clockFileVariable = "RIG_HIDDEN_TIME" // environment variable with the path of a node's clock file
 )
 
 // withClock writes the files for building with the stoppable clock to dir, and returns the build flags.

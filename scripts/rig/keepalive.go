@@ -15,21 +15,21 @@ import (
 const DefaultServerKeepAlive = 4 * time.Second
 
 // tcpTimeouts holds the TCP timeouts with which a server detects a dead peer.
-type tcpTimeouts struct{ silent, probe, sending time.Duration }
+type tcpTimeouts struct{ idle, probe, retransmit time.Duration }
 
 // tcpTimeoutsFor returns timeouts that drop a dead connection within keepAlive.
 func tcpTimeoutsFor(keepAlive time.Duration) tcpTimeouts {
-	return tcpTimeouts{silent: keepAlive / 2, probe: keepAlive / 4, sending: keepAlive * 5 / 8}
+	return tcpTimeouts{idle: keepAlive / 2, probe: keepAlive / 4, retransmit: keepAlive * 5 / 8}
 }
 
 // listen returns the servers' listener settings, which accepted connections inherit.
 func (p tcpTimeouts) listen() *net.ListenConfig {
 	return &net.ListenConfig{
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: p.silent, Interval: p.probe, Count: 1},
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: p.idle, Interval: p.probe, Count: 1},
 		Control: func(_, _ string, c syscall.RawConn) error {
 			var failed error
 			err := c.Control(func(fd uintptr) {
-				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(p.sending.Milliseconds()))
+				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(p.retransmit.Milliseconds()))
 			})
 			if err == nil {
 				err = failed

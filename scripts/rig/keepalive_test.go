@@ -103,7 +103,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 	defer all[2].Close()
 	has(0, soon)
 	// The last packet arrived at most one keep-alive idle period before the cut.
-	if took, p := time.Since(cut), tcpTimeoutsFor(DefaultServerKeepAlive); took < p.sending-p.silent {
+	if took, p := time.Since(cut), tcpTimeoutsFor(DefaultServerKeepAlive); took < p.retransmit-p.idle {
 		t.Errorf("the server had connections that nobody answers for %s", took)
 	}
 }

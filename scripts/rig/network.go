@@ -31,7 +31,7 @@ type Network interface {
 type NodePorts struct{ TDS, Health, Metrics, Gossip, Peer int }
 
 // Loopback is a Network that runs everything on 127.0.0.1.
-type Loopback struct{ taken *PortPicker }
+type Loopback struct{ picker *PortPicker }
 
 // NewLoopback returns a network on 127.0.0.1.
 func NewLoopback() Loopback { return Loopback{NewPortPicker()} }
@@ -42,8 +42,8 @@ func (Loopback) Redis() string               { return "127.0.0.1" }
 func (Loopback) Relay() string               { return "127.0.0.1" }
 func (Loopback) Node(int) string             { return "127.0.0.1" }
 func (Loopback) Command(int) []string        { return nil }
-func (l Loopback) Ports() (NodePorts, error) { return l.taken.node() }
-func (l Loopback) Port(int) (int, error)     { return l.taken.Take() }
+func (l Loopback) Ports() (NodePorts, error) { return l.picker.node() }
+func (l Loopback) Port(int) (int, error)     { return l.picker.Take() }
 
 // PortPicker finds free ports below the ephemeral range, so that a node's ports are still free when
 // it restarts. Ports come in blocks. A picker reserves a block against all other pickers and
@@ -70,7 +70,7 @@ func (p *PortPicker) Take() (int, error) {
 	for range 2000 {
 		if p.next++; p.next >= p.end {
 			p.claim()
-		} else if free(p.next) {
+		} else if portIsFree(p.next) {
 			return p.next, nil
 		}
 	}
@@ -80,7 +80,7 @@ func (p *PortPicker) Take() (int, error) {
 // claim tries to reserve one random block. If that is taken, the next call tries again.
 func (p *PortPicker) claim() {
 	first := firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize)
-	if mark, err := net.ListenPacket("udp", local(first)); err == nil {
+	if mark, err := net.ListenPacket("udp", loopbackAddress(first)); err == nil {
 		p.reservations = append(p.reservations, mark)
 		p.next, p.end = first, first+blockSize
 	}
@@ -96,17 +96,17 @@ func (p *PortPicker) node() (ports NodePorts, err error) {
 	return ports, nil
 }
 
-func free(port int) bool {
-	l, err := net.Listen("tcp", local(port))
+func portIsFree(port int) bool {
+	l, err := net.Listen("tcp", loopbackAddress(port))
 	if err != nil {
 		return false
 	}
 	defer l.Close()
-	u, err := net.ListenPacket("udp", local(port))
+	u, err := net.ListenPacket("udp", loopbackAddress(port))
 	if err != nil {
 		return false
 	}
 	return u.Close() == nil
 }
 
-func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddress(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -44,7 +44,7 @@ func (n *Node) Addr(port int) string {
 // nothing without relays.
 func (n *Node) SlowRedis(by time.Duration) {
 	if n.relay != nil {
-		n.relay.Link.Set(slowness(by))
+		n.relay.Link.Set(slowLinkShape(by))
 	}
 }
 
@@ -67,7 +67,7 @@ func (n *Node) Start(extra ...string) error {
 		return err
 	}
 	l := n.launcher()
-	l.Prefix = slices.Concat(n.cluster.opts.Network.Command(n.Index), n.cluster.dns.Command(), []string{"env", hiddenTime + "=" + n.clock.path})
+	l.Prefix = slices.Concat(n.cluster.opts.Network.Command(n.Index), n.cluster.dns.Command(), []string{"env", clockFileVariable + "=" + n.clock.path})
 	l.Flags = extra
 	p, err := l.start()
 	if err != nil {
@@ -76,7 +76,7 @@ func (n *Node) Start(extra ...string) error {
 	n.proc = p
 	n.watching.Go(func() {
 		<-p.done
-		if !p.expected.Load() {
+		if !p.exitRequested.Load() {
 			n.cluster.recordExit(fmt.Sprintf("%s ended by itself: %v; it said:\n%s", n.Name, p.err, p.Tail()))
 		}
 	})
@@ -103,11 +103,11 @@ func (n *Node) End(s syscall.Signal, withGuard bool) error {
 	if p == nil || !p.Running() {
 		return fmt.Errorf("%s does not run", n.Name)
 	}
-	members, guards := family(p.PID())
+	members, guards := nodeProcesses(p.PID())
 	n.mu.Lock()
 	n.guards = slices.Concat(n.guards, members, guards)
 	n.mu.Unlock()
-	p.expected.Store(true)
+	p.exitRequested.Store(true)
 	if withGuard {
 		// Stop the node first, so that it cannot notice its guard's death.
 		_ = p.signalGroup(syscall.SIGSTOP)
@@ -158,7 +158,7 @@ func (n *Node) signalAll(s syscall.Signal) error {
 	if p == nil || !p.Running() {
 		return fmt.Errorf("%s does not run", n.Name)
 	}
-	_, guards := family(p.PID())
+	_, guards := nodeProcesses(p.PID())
 	for _, k := range guards {
 		if k.Running() {
 			_ = syscall.Kill(k.PID, s) // it may have ended just now

@@ -23,7 +23,7 @@ type Meter struct {
 	Bucket, Limit  int
 	Peak, Sessions int // most connections and sessions at a time
 	Over           []Overrun
-	open           bool // the last entry of Over is still in progress
+	ongoing        bool // the last entry of Over is still in progress
 }
 
 // MaxOverruns limits the stored overruns of a run.
@@ -33,15 +33,15 @@ const MaxOverruns = 1000
 func (m *Meter) Observe(at time.Time, connections, sessions int) {
 	m.Peak, m.Sessions = max(m.Peak, connections), max(m.Sessions, sessions)
 	if connections <= m.Limit && sessions <= m.Limit {
-		m.open = false
+		m.ongoing = false
 		return
 	}
-	if !m.open {
+	if !m.ongoing {
 		if len(m.Over) == MaxOverruns {
 			return
 		}
 		m.Over = append(m.Over, Overrun{Bucket: m.Bucket, From: at})
-		m.open = true
+		m.ongoing = true
 	}
 	o := &m.Over[len(m.Over)-1]
 	o.To, o.Seen, o.Peak = at, o.Seen+1, max(o.Peak, connections, sessions)

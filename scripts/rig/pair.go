@@ -63,7 +63,7 @@ func StartPair(ctx context.Context, o Options, po PairOptions) (*Pair, error) {
 		second.SetPartner(first.partnerName())
 	}
 	second.SetRole(p.standbyRole())
-	p.publish()
+	p.updateDNS()
 	return p, nil
 }
 
@@ -84,7 +84,7 @@ func (p *Pair) standbyRole() sandbox.Role {
 	return sandbox.RoleSecondary
 }
 
-func (p *Pair) publish() {
+func (p *Pair) updateDNS() {
 	if p.dns != nil {
 		p.dns.Set(p.HostName, p.Servers[p.primary].host)
 	}
@@ -123,7 +123,7 @@ func (p *Pair) exchange(old sandbox.Role) {
 	p.Servers[p.primary].SetRole(old)
 	p.primary = 1 - p.primary
 	p.Servers[p.primary].SetRole(sandbox.RolePrimary)
-	p.publish()
+	p.updateDNS()
 }
 
 // Close stops both servers.

@@ -16,12 +16,12 @@ import (
 
 // Process is a child process. It is killed by the kernel if this process dies.
 type Process struct {
-	name     string
-	cmd      *exec.Cmd
-	log      string // path of its output
-	done     chan struct{}
-	err      error       // result of Wait; valid once done is closed
-	expected atomic.Bool // its exit was requested
+	name          string
+	cmd           *exec.Cmd
+	log           string // path of its output
+	done          chan struct{}
+	err           error       // result of Wait; valid once done is closed
+	exitRequested atomic.Bool // its exit was requested
 }
 
 // StartProcess runs a command whose output is appended to a file.
@@ -128,7 +128,7 @@ func (p *Process) signalGroup(s syscall.Signal) error {
 
 // End sends a terminating signal and waits for the exit. After the timeout, it kills the process.
 func (p *Process) End(s syscall.Signal, within time.Duration) error {
-	p.expected.Store(true)
+	p.exitRequested.Store(true)
 	if err := p.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}

@@ -32,7 +32,7 @@ type Redis struct {
 	dir         string
 	persistence string
 	extra       []string // additional arguments
-	follow      *Redis   // its master at startup; nil: it is the master
+	replicaOf   *Redis   // its master at startup; nil: it is the master
 	bus         int      // Redis Cluster bus port
 	config      string   // Sentinel configuration file; empty: not a Sentinel
 	proc        *Process
@@ -67,8 +67,8 @@ func (r *Redis) Start(ctx context.Context) error {
 	default:
 		argv = append(argv, "--save", "", "--appendonly", "no")
 	}
-	if argv = append(argv, r.extra...); r.follow != nil {
-		argv = append(argv, "--replicaof", r.follow.host, strconv.Itoa(r.follow.port))
+	if argv = append(argv, r.extra...); r.replicaOf != nil {
+		argv = append(argv, "--replicaof", r.replicaOf.host, strconv.Itoa(r.replicaOf.port))
 	}
 	return r.run(ctx, argv)
 }

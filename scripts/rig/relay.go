@@ -60,12 +60,12 @@ func (r *Relay) accept() {
 		if err != nil {
 			return // the listener is closed
 		}
-		r.wg.Go(func() { r.join(c.(*net.TCPConn)) })
+		r.wg.Go(func() { r.relayConn(c.(*net.TCPConn)) })
 	}
 }
 
-// join relays between one client and the server until both directions are closed.
-func (r *Relay) join(near *net.TCPConn) {
+// relayConn relays between one client and the server until both directions are closed.
+func (r *Relay) relayConn(near *net.TCPConn) {
 	defer near.Close() //nolint:errcheck // both directions are closed
 	if !Sleep(r.ctx, r.Link.Late(0)) {
 		return

@@ -83,9 +83,9 @@ type versionPair struct {
 	consoles map[*Node]*sql.DB
 }
 
-// same fails if the current version's response lacks anything in the first release's. It waits for
+// compareFields fails if the current version's response lacks anything in the first release's. It waits for
 // the nodes to reach the same state.
-func (c versionPair) same(what string, answer func(n *Node) fieldTypes) {
+func (c versionPair) compareFields(what string, answer func(n *Node) fieldTypes) {
 	c.t.Helper()
 	var missing []string
 	if !Eventually(c.t.Context(), 10*time.Second, func() bool {
@@ -100,7 +100,7 @@ func (c versionPair) same(what string, answer func(n *Node) fieldTypes) {
 func (c versionPair) http(method, path string) {
 	c.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	c.same(method+" "+path, func(n *Node) fieldTypes {
+	c.compareFields(method+" "+path, func(n *Node) fieldTypes {
 		port := n.Ports.Health
 		if path == "/metrics" {
 			port = n.Ports.Metrics
@@ -248,7 +248,7 @@ func (c versionPair) commands(which func(usage string) bool) {
 			return f
 		}
 		if strings.HasPrefix(usage, "SHOW") {
-			c.same(usage, answer)
+			c.compareFields(usage, answer)
 		} else if missing := answer(c.Nodes[0]).missing(answer(c.Nodes[1])); len(missing) > 0 {
 			c.t.Errorf("%s:\n%s", usage, strings.Join(missing, "\n"))
 		}

@@ -126,9 +126,9 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 	}
 }
 
-// vacanciesBetweenVersions sends both versions of the request to close idle connections. A release
+// closeIdleBetweenVersions sends both versions of the request to close idle connections. A release
 // before 0.6.0 acknowledges a request for a login's connections, and closes nothing.
-func vacanciesBetweenVersions(t *testing.T, p programs) {
+func closeIdleBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p, func(o *Options) { o.Limit, o.Set = 40, nil })
 	old, now := c.Nodes[0], c.Nodes[1]
 	admin := open(t, now, Database(0))

@@ -16,9 +16,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// formerExamples starts the current version with the first release's example files, and connects to
+// firstReleaseExamples starts the current version with the first release's example files, and connects to
 // each bucket. Only addresses and secrets are replaced.
-func formerExamples(t *testing.T, p programs) {
+func firstReleaseExamples(t *testing.T, p programs) {
 	files, err := filepath.Glob(filepath.Join(p.source, "docker/*/proxy.yaml"))
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found %v, %v", files, err)

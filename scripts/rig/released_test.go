@@ -72,10 +72,10 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				{"commands have the former flags", sameFlags, true},
 				{"nodes answer each other's calls", callsBetweenVersions, r.Calls},
 				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
-				{"requests to close connections reach both versions", vacanciesBetweenVersions, r.Calls},
+				{"requests to close connections reach both versions", closeIdleBetweenVersions, r.Calls},
 				// These two tests depend on the layout of the first release's source.
 				{"answers have the former names and types", sameResponses, r == releases[0]},
-				{"former examples start a node", formerExamples, r == releases[0]},
+				{"former examples start a node", firstReleaseExamples, r == releases[0]},
 			} {
 				if check.applies {
 					t.Run(check.name, func(t *testing.T) {

@@ -31,7 +31,7 @@ type Store struct {
 	voters    []*Redis // other masters of a cluster, which vote in a failover
 	sentinels []*Redis
 	master    *Redis       // with RedisAddress, the server that nodes reach
-	lead      func(string) // with RedisAddress, sends new connections to another server
+	redirect  func(string) // with RedisAddress, sends new connections to another server
 }
 
 const (
@@ -62,9 +62,9 @@ func replicationSettings() []string {
 func (s *Store) start(ctx context.Context, fleet string) error {
 	for i, r := range append(append([]*Redis(nil), s.servers...), s.voters...) {
 		if s.form == RedisAddress || s.form == RedisSentinel {
-			r.follow = nil
+			r.replicaOf = nil
 			if i > 0 {
-				r.follow = s.servers[0]
+				r.replicaOf = s.servers[0]
 			}
 		}
 		if err := r.Start(ctx); err != nil {

@@ -109,7 +109,7 @@ func (c *Cluster) newStore() (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis-server is needed: %w", err)
 	}
-	s := &Store{form: form, lead: func(to string) {
+	s := &Store{form: form, redirect: func(to string) {
 		for _, n := range c.Nodes {
 			n.relay.Lead(to)
 		}

@@ -16,7 +16,7 @@ func StartUnprivileged(name, dir string, argv []string) (*Process, error) {
 	var credential *syscall.Credential
 	if os.Geteuid() == 0 {
 		var err error
-		if credential, err = giveToNobody(dir); err != nil {
+		if credential, err = chownToNobody(dir); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -25,7 +25,7 @@ func StartUnprivileged(name, dir string, argv []string) (*Process, error) {
 	})
 }
 
-func giveToNobody(dir string) (*syscall.Credential, error) {
+func chownToNobody(dir string) (*syscall.Credential, error) {
 	u, err := user.Lookup("nobody")
 	if err != nil {
 		return nil, err

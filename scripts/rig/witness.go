@@ -33,7 +33,7 @@ const LookEvery = 15 * time.Millisecond
 // Look processes the events since the last call, and returns the server's current session count.
 func (w *Witness) Look() (sessions int) {
 	stats := w.server.Stats() // also removes closed connections from the counts
-	fresh, complete := after(w.server.Events(), w.last)
+	fresh, complete := eventsAfter(w.server.Events(), w.last)
 	if !complete && len(fresh) == keepEvents { // with fewer events, none has been dropped
 		w.Missed++
 	}
@@ -48,8 +48,8 @@ func (w *Witness) Look() (sessions int) {
 	return stats.Sessions
 }
 
-// after returns the events that follow last, and whether last is still in the list.
-func after(events []sandbox.Event, last sandbox.Event) ([]sandbox.Event, bool) {
+// eventsAfter returns the events that follow last, and whether last is still in the list.
+func eventsAfter(events []sandbox.Event, last sandbox.Event) ([]sandbox.Event, bool) {
 	for i := len(events) - 1; i >= 0; i-- {
 		if events[i] == last {
 			return events[i+1:], true

@@ -12,7 +12,7 @@ import (
 func baseline() scenario {
 	return scenario{
 		name: "baseline", title: "200 clients a bucket, limit 50, two buckets, three nodes",
-		broken: "the nodes' limit is 5 higher than the one that is judged by",
+		defect: "the nodes' limit is 5 higher than the one that is judged by",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 2, limit: 50},
 		run: func(ctx context.Context, t *trial) error {
 			const transactionTime = 400 * time.Millisecond
@@ -41,6 +41,6 @@ func judgeBaseline(r Record) []Check {
 	l := r.load(clientsName)
 	// With fair queuing, a client waits while each other client of its bucket gets one turn.
 	turn := float64(r.Clients) / float64(len(r.Buckets)*r.Limit) * r.Hold
-	return append(r.commonChecks(), r.reachedLimit(), noErrors(l), served(l),
+	return append(r.commonChecks(), r.reachedLimit(), noErrors(l), allClientsServed(l),
 		atMost("p99 of a transaction, s", l.Result.Kind(load.Transaction).Response.P99/1000, 3*(turn+r.Hold), "%.2f"))
 }

@@ -16,7 +16,7 @@ import (
 func burst() scenario {
 	return scenario{
 		name: "burst", title: "0 to 500 clients in 5 s, limit 50, logins take 100 ms",
-		broken: "20 requests may wait on a node, so that others are refused",
+		defect: "20 requests may wait on a node, so that others are refused",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 50, loginDelay: 100 * time.Millisecond},
 		run: func(ctx context.Context, t *trial) error {
 			const transactionTime, ramp = 150 * time.Millisecond, 5 * time.Second
@@ -41,7 +41,7 @@ func judgeBurst(r Record) []Check {
 	waiting := largest(r.fleetSums(all, NodeSample.waiting))
 	settled := l.timeToSettle(ramp.To, 1000*(r.Hold+0.25))
 	connect := l.Result.Kind(load.Connect)
-	return append(r.commonChecks(), noErrors(l), served(l),
+	return append(r.commonChecks(), noErrors(l), allClientsServed(l),
 		Check{"connections made", fmt.Sprint(connect.Count), fmt.Sprintf("at least %d", r.Clients), connect.Count >= int64(r.Clients)},
 		atLeast("most requests that waited at a time", waiting, 10, "%.0f"),
 		atMost("time to settle after the burst, s", settled, 10, "%.1f"))

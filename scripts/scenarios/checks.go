@@ -65,8 +65,8 @@ func noErrors(l Load, except ...load.Class) Check {
 	return c
 }
 
-// served checks that every client completed an operation.
-func served(l Load) Check {
+// allClientsServed checks that every client completed an operation.
+func allClientsServed(l Load) Check {
 	s := l.Result.PerClient
 	return Check{"clients never served", fmt.Sprintf("%d of %d", s.Unserved, s.Clients), "0", s.Unserved == 0 && s.Clients > 0}
 }

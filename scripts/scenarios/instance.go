@@ -14,7 +14,7 @@ import (
 func instance() scenario {
 	return scenario{
 		name: "instance", title: "a node of three is killed (SIGKILL) under load",
-		broken: "its guard is killed first and the slot timeout is 45 s, so that nobody can tell in time that it is gone",
+		defect: "its guard is killed first and the slot timeout is 45 s, so that nobody can tell in time that it is gone",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 30},
 		run:    runInstance,
 		judge:  judgeInstance,
@@ -68,7 +68,7 @@ func judgeInstance(r Record) []Check {
 			late += f.Count
 		}
 	}
-	return append(r.commonChecks(), r.reachedLimit(), served(l),
+	return append(r.commonChecks(), r.reachedLimit(), allClientsServed(l),
 		noErrors(l, load.Network),
 		Check{"errors before the kill, or later than 5 s after it", fmt.Sprint(late), "0", late == 0 && kill > 0},
 		Check{"connections that the kill cost clients", fmt.Sprint(lost), fmt.Sprintf("1 to %d", r.Clients), lost >= 1 && lost <= int64(r.Clients)},

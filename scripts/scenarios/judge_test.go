@@ -64,7 +64,7 @@ func shape(name string, r *Record) {
 			l.Buckets = append(l.Buckets, load.BucketResult{PerClient: load.Spread{Clients: 8, Min: 180, Median: 190, Max: 195}})
 		}
 	case "scale-out":
-		r.Phases = append(r.Phases, Phase{fourPhase, 14, 20})
+		r.Phases = append(r.Phases, Phase{fourNodesPhase, 14, 20})
 		r.Nodes = nil
 		for at := 0.5; at < r.Seconds; at += 0.5 {
 			nodes := 2

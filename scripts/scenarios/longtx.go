@@ -15,7 +15,7 @@ import (
 func longTransactions() scenario {
 	return scenario{
 		name: "long-transactions", title: "12 of 20 connections in transactions of 35 s (short: 10 s), 40 clients share the rest",
-		broken: "the SQL server kills its sessions once in the middle",
+		defect: "the SQL server kills its sessions once in the middle",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 20},
 		run:    runLong,
 		judge:  judgeLong,
@@ -64,9 +64,9 @@ func judgeLong(r Record) []Check {
 	share := float64(rest) / float64(r.Limit)
 	tx := long.Result.Kind(load.Transaction)
 	per := l.Result.PerClient
-	p99 := l.slowTick(r.phase(longPhase)) / 1000
+	p99 := l.highTickP99(r.phase(longPhase)) / 1000
 	turn := float64(r.Clients) / float64(rest) * r.Hold
-	checks := append(r.commonChecks(), r.reachedLimit(), noErrors(l), served(l))
+	checks := append(r.commonChecks(), r.reachedLimit(), noErrors(l), allClientsServed(l))
 	cut := noErrors(long)
 	cut.What = "long transactions that were cut"
 	return append(checks, cut,
@@ -77,11 +77,11 @@ func judgeLong(r Record) []Check {
 		atLeast("operations of the client with fewest, of the median", ratio(float64(per.Min), float64(per.Median)), 0.7, "%.2f"))
 }
 
-// slowTick returns the 90th percentile of a phase's per-tick p99, in milliseconds.
-func (l Load) slowTick(p Phase) float64 {
+// highTickP99 returns the 90th percentile of a phase's per-tick p99, in milliseconds.
+func (l Load) highTickP99(p Phase) float64 {
 	var list []float64
 	for _, x := range l.Result.Series {
-		if x.Operations > 0 && p.has(x.At+l.Offset) {
+		if x.Operations > 0 && p.contains(x.At+l.Offset) {
 			list = append(list, x.P99)
 		}
 	}

@@ -44,15 +44,15 @@ func runAll(ctx context.Context, args []string) error {
 		return err
 	}
 	defer done()
-	if err := o.program(ctx, base); err != nil {
+	if err := o.prepareBinary(ctx, base); err != nil {
 		return err
 	}
 	start := time.Now()
 	var rows []row
 	for _, s := range o.chosen {
 		fmt.Printf("\n== %s: %s\n", s.name, s.title)
-		if o.breakIt {
-			fmt.Println("   broken on purpose:", s.broken)
+		if o.injectDefect {
+			fmt.Println("   broken on purpose:", s.defect)
 		}
 		r := runOne(ctx, o, s, filepath.Join(base, s.name))
 		if ctx.Err() != nil {
@@ -60,7 +60,7 @@ func runAll(ctx context.Context, args []string) error {
 		}
 		rows = append(rows, r)
 		printChecks(os.Stdout, r)
-		if r.passed() != o.breakIt && o.keep == "" {
+		if r.passed() != o.injectDefect && o.keep == "" {
 			if err := os.RemoveAll(filepath.Join(base, s.name)); err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ func runAll(ctx context.Context, args []string) error {
 		fmt.Println("report:", filepath.Join(o.out, reportFile))
 	}
 	err = verdict(o, rows)
-	if o.breakIt && err == nil {
+	if o.injectDefect && err == nil {
 		fmt.Println("each failed, as it should")
 	}
 	return err
@@ -105,17 +105,17 @@ func verdict(o *options, rows []row) error {
 		switch {
 		case r.err != nil:
 			return fmt.Errorf("%w: %s: the run broke: %w", errFailed, r.scenario.name, r.err)
-		case o.breakIt && r.passed():
+		case o.injectDefect && r.passed():
 			return fmt.Errorf("%w: %s", errUnnoticed, r.scenario.name)
-		case !o.breakIt && !r.passed():
+		case !o.injectDefect && !r.passed():
 			return fmt.Errorf("%w: %s", errFailed, r.scenario.name)
 		}
 	}
 	return nil
 }
 
-// program builds the node's binary if necessary, and reads its capabilities.
-func (o *options) program(ctx context.Context, base string) (err error) {
+// prepareBinary builds the node's binary if necessary, and reads its capabilities.
+func (o *options) prepareBinary(ctx context.Context, base string) (err error) {
 	if o.sluice == "" {
 		if o.sluice, err = rig.Build(ctx, base, false); err != nil {
 			return err

@@ -58,8 +58,8 @@ func TestEveryScenarioHasABreak(t *testing.T) {
 	inRun := []string{"scale-out", "long-transactions", "prepared"}
 	for _, s := range scenarios() {
 		changed := !slices.Equal(broken(s).set, s.fleet.set) || broken(s).limit != s.fleet.limit || broken(s).witnesses != s.fleet.witnesses || broken(s).slotTimeout != s.fleet.slotTimeout
-		if s.broken == "" || changed == slices.Contains(inRun, s.name) {
-			t.Errorf("%s: %q, another fleet: %v", s.name, s.broken, changed)
+		if s.defect == "" || changed == slices.Contains(inRun, s.name) {
+			t.Errorf("%s: %q, another fleet: %v", s.name, s.defect, changed)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestVerdict(t *testing.T) {
 		{true, []row{bad, good}, errUnnoticed},
 		{true, []row{broke}, errFailed},
 	} {
-		if err := verdict(&options{breakIt: c.breakIt}, c.rows); !errors.Is(err, c.want) {
+		if err := verdict(&options{injectDefect: c.breakIt}, c.rows); !errors.Is(err, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -146,7 +146,7 @@ func programs(t *testing.T) *options {
 		}
 	}
 	o := &options{short: true, pooling: "transaction", seed: 1}
-	if err := o.program(t.Context(), t.TempDir()); err != nil {
+	if err := o.prepareBinary(t.Context(), t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
 	return o
@@ -156,7 +156,7 @@ func programs(t *testing.T) *options {
 func shortRun(t *testing.T, s scenario, breakIt bool) row {
 	t.Helper()
 	o := programs(t)
-	o.breakIt = breakIt
+	o.injectDefect = breakIt
 	record, err := run(t.Context(), o, s, filepath.Join(t.TempDir(), "run"), t.Logf)
 	if err != nil {
 		t.Fatal(err)

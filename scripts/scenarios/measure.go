@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-func (p Phase) has(at float64) bool { return at >= p.From && at <= p.To }
+func (p Phase) contains(at float64) bool { return at >= p.From && at <= p.To }
 
 func (p Phase) seconds() float64 { return p.To - p.From }
 
@@ -18,7 +18,7 @@ func (l Load) rate(p Phase) float64 {
 	sum, ticks := 0.0, 0
 	for _, x := range l.Result.Series {
 		// A tick counts if all of it lies within the phase.
-		if at := x.At + l.Offset; p.has(at) && p.has(at-tick) {
+		if at := x.At + l.Offset; p.contains(at) && p.contains(at-tick) {
 			sum += float64(x.Operations)
 			ticks++
 		}
@@ -40,8 +40,8 @@ func (l Load) failures(except ...load.Class) int64 {
 	return sum
 }
 
-// line is a straight line through points: y = at + slope*x.
-type line struct{ at, slope float64 }
+// line is a straight line through points: y = intercept + slope*x.
+type line struct{ intercept, slope float64 }
 
 // fit computes the least-squares line through the points.
 func fit(x, y []float64) line {
@@ -55,15 +55,15 @@ func fit(x, y []float64) line {
 	}
 	d := n*sxx - sx*sx
 	if d == 0 {
-		return line{at: sy / n}
+		return line{intercept: sy / n}
 	}
 	slope := (n*sxy - sx*sy) / d
 	return line{(sy - slope*sx) / n, slope}
 }
 
-// floor returns the minimum of each interval, which removes the sawtooth that garbage collection
+// intervalMinima returns the minimum of each interval, which removes the sawtooth that garbage collection
 // causes even in a stable heap.
-func floor(samples []NodeSample, value func(NodeSample) float64, stretch float64) (x, y []float64) {
+func intervalMinima(samples []NodeSample, value func(NodeSample) float64, stretch float64) (x, y []float64) {
 	least := map[int]float64{}
 	for _, s := range samples {
 		k := int(s.At / stretch)
@@ -77,19 +77,19 @@ func floor(samples []NodeSample, value func(NodeSample) float64, stretch float64
 	return x, y
 }
 
-// growth fits a line through the minima (see floor) of a node's value in a
+// growth fits a line through the minima (see intervalMinima) of a node's value in a
 // phase. It returns the line's rise over the phase, and its starting value.
 func (r Record) growth(node int, p Phase, value func(NodeSample) float64) (grown, start float64) {
 	const stretches = 12
 	var of []NodeSample
 	for _, s := range r.Nodes {
-		if s.Node == node && p.has(s.At) {
+		if s.Node == node && p.contains(s.At) {
 			of = append(of, s)
 		}
 	}
-	x, y := floor(of, value, p.seconds()/stretches)
+	x, y := intervalMinima(of, value, p.seconds()/stretches)
 	l := fit(x, y)
-	return l.slope * p.seconds(), l.at + l.slope*p.From
+	return l.slope * p.seconds(), l.intercept + l.slope*p.From
 }
 
 // fleetSums sums a value over all nodes, for each round of samples in a phase. It omits rounds in
@@ -98,7 +98,7 @@ func (r Record) fleetSums(p Phase, value func(NodeSample) float64) []float64 {
 	sums, answered, most := map[float64]float64{}, map[float64]int{}, 0
 	var rounds []float64
 	for _, s := range r.Nodes {
-		if !p.has(s.At) {
+		if !p.contains(s.At) {
 			continue
 		}
 		if answered[s.At] == 0 {

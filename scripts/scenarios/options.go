@@ -21,7 +21,7 @@ var errOptions = errors.New("command line")
 type options struct {
 	chosen       []scenario
 	short        bool
-	breakIt      bool
+	injectDefect bool
 	pooling      string
 	dsn          string
 	direct       load.Target // parsed from dsn
@@ -46,13 +46,13 @@ func parse(args []string, out io.Writer) (*options, error) {
 	fs.Usage = func() {
 		fmt.Fprintf(out, "scenarios NAME ... [flags]\n\n\"all\" stands for every scenario:\n")
 		for _, s := range scenarios() {
-			fmt.Fprintf(out, "  %-18s %s\n  %-18s with --break: %s\n", s.name, s.title, "", s.broken)
+			fmt.Fprintf(out, "  %-18s %s\n  %-18s with --break: %s\n", s.name, s.title, "", s.defect)
 		}
 		fmt.Fprintf(out, "\nFlags:\n")
 		fs.PrintDefaults()
 	}
 	fs.BoolVar(&o.short, "short", false, "the short form of each scenario")
-	fs.BoolVar(&o.breakIt, "break", false, "break the condition of each scenario on purpose: it must fail")
+	fs.BoolVar(&o.injectDefect, "break", false, "break the condition of each scenario on purpose: it must fail")
 	fs.StringVar(&o.pooling, "pooling", "transaction", "proxy.pooling of the nodes: transaction or session")
 	fs.StringVar(&o.dsn, "dsn", "", "sqlserver://user:password@host:port of a SQL Server with databases app1, app2 and so on, instead of embedded servers")
 	fs.StringVar(&o.backendTLS, "backend-tls", "required", "with --dsn: backend_tls.mode of the nodes")
@@ -77,7 +77,7 @@ func (o *options) complete(wanted []string) error {
 	all := scenarios()
 	if slices.Contains(wanted, "all") {
 		o.chosen = all
-		if o.out == "" && !o.breakIt {
+		if o.out == "" && !o.injectDefect {
 			o.out = filepath.Join("docs", "results")
 		}
 	} else {
@@ -98,7 +98,7 @@ func (o *options) complete(wanted []string) error {
 	if o.dsn == "" {
 		return nil
 	}
-	if o.breakIt {
+	if o.injectDefect {
 		return fmt.Errorf("%w: --break needs the embedded servers", errOptions)
 	}
 	var err error

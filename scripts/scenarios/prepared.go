@@ -13,7 +13,7 @@ import (
 func preparedStorm() scenario {
 	return scenario{
 		name: "prepared", title: "100 clients with prepared statements on 20 connections, new handles every 2 s",
-		broken: "each client makes a temporary table first, which keeps it on its connection",
+		defect: "each client makes a temporary table first, which keeps it on its connection",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 20},
 		run:    runPrepared,
 		judge:  judgePrepared,

@@ -13,7 +13,7 @@ import (
 func redis() scenario {
 	return scenario{
 		name: "redis", title: "Redis is killed for 22 s under load and comes back empty",
-		broken: "no witnesses are configured, so that nodes may not go on without Redis",
+		defect: "no witnesses are configured, so that nodes may not go on without Redis",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 30},
 		run:    runRedis,
 		judge:  judgeRedis,
@@ -49,7 +49,7 @@ func runRedis(ctx context.Context, t *trial) error {
 func judgeRedis(r Record) []Check {
 	l, p := r.load(clientsName), r.phase(outagePhase)
 	before := l.rate(r.phase(beforePhase))
-	return append(r.commonChecks(), r.reachedLimit(), served(l), noErrors(l),
+	return append(r.commonChecks(), r.reachedLimit(), allClientsServed(l), noErrors(l),
 		Check{"time without Redis, s", fmt.Sprintf("%.1f", p.seconds()), "at least 20", p.seconds() >= 20},
 		atLeast("operations a second without Redis, of those before", ratio(l.rate(p), before), 0.75, "%.2f"),
 		atLeast("operations a second after it came back, of those before", ratio(l.rate(r.phase(afterPhase)), before), 0.75, "%.2f"))

@@ -39,7 +39,7 @@ func writeReport(o *options, rows []row) error {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.figures().cells(), " | "))
 	}
 	for _, r := range rows {
-		if err := section(&b, charts, r); err != nil {
+		if err := writeSection(&b, charts, r); err != nil {
 			return err
 		}
 	}
@@ -53,9 +53,9 @@ func (o *options) database() string {
 	return "the embedded one, on SQLite"
 }
 
-// section writes the report's section for one scenario.
-func section(b *strings.Builder, dir string, r row) error {
-	fmt.Fprintf(b, "\n## %s\n\n%s. Took %.0f s.\n\n", r.scenario.name, capital(r.scenario.title), r.took.Seconds())
+// writeSection writes the report's section for one scenario.
+func writeSection(b *strings.Builder, dir string, r row) error {
+	fmt.Fprintf(b, "\n## %s\n\n%s. Took %.0f s.\n\n", r.scenario.name, capitalize(r.scenario.title), r.took.Seconds())
 	if r.err != nil {
 		fmt.Fprintf(b, "The run broke: %v\n", r.err)
 		return nil
@@ -174,4 +174,4 @@ func writeData(o *options, rows []row) error {
 	return publish.WriteJSON(filepath.Join(o.out, dataFile), all)
 }
 
-func capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -16,14 +16,14 @@ import (
 func scaleOut() scenario {
 	return scenario{
 		name: "scale-out", title: "two nodes become four under load, then two leave in order",
-		broken: "the two new nodes are not started",
+		defect: "the two new nodes are not started",
 		fleet:  fleet{nodes: 2, spare: 2, buckets: 1, limit: 40},
 		run:    runScaleOut,
 		judge:  judgeScaleOut,
 	}
 }
 
-const fourPhase = "four"
+const fourNodesPhase = "four"
 
 // connectionTime is how long clients keep a connection, so that a balancer can
 // move them.
@@ -49,17 +49,17 @@ func runScaleOut(ctx context.Context, t *trial) error {
 	for _, n := range joining {
 		err = cmp.Or(err, n.Ready(ctx))
 	}
-	err = cmp.Or(err, t.phase(ctx, fourPhase, 6*time.Second, t.length(6*time.Second, time.Minute)))
+	err = cmp.Or(err, t.phase(ctx, fourNodesPhase, 6*time.Second, t.length(6*time.Second, time.Minute)))
 	for _, n := range joining {
-		err = cmp.Or(err, t.leave(ctx, n))
+		err = cmp.Or(err, t.removeNode(ctx, n))
 	}
 	err = cmp.Or(err, t.phase(ctx, afterPhase, 3*time.Second, t.length(5*time.Second, time.Minute)))
 	return cmp.Or(err, l.end())
 }
 
-// leave removes a node as an operator does: it drains the node in the load balancer, and terminates
+// removeNode removes a node as an operator does: it drains the node in the load balancer, and terminates
 // it when its clients have disconnected.
-func (t *trial) leave(ctx context.Context, n *rig.Node) error {
+func (t *trial) removeNode(ctx context.Context, n *rig.Node) error {
 	t.mark("%s drains", n.Name)
 	if err := t.cluster.Balance.Drain(n); err != nil {
 		return err
@@ -79,12 +79,12 @@ func (t *trial) leave(ctx context.Context, n *rig.Node) error {
 func judgeScaleOut(r Record) []Check {
 	l := r.load(clientsName)
 	connects := l.Result.Kind(load.Connect)
-	checks := append(r.commonChecks(), r.reachedLimit(), served(l), noErrors(l),
+	checks := append(r.commonChecks(), r.reachedLimit(), allClientsServed(l), noErrors(l),
 		Check{"connections made, and failed", fmt.Sprintf("%d, %d", connects.Count, connects.Errors), "many, 0", connects.Count > int64(2*r.Clients) && connects.Errors == 0})
 	for _, step := range []struct {
 		phase string
 		nodes int
-	}{{beforePhase, 2}, {fourPhase, 4}, {afterPhase, 2}} {
+	}{{beforePhase, 2}, {fourNodesPhase, 4}, {afterPhase, 2}} {
 		p := r.phase(step.phase)
 		lasting, least := r.shares(p)
 		fair := float64(r.Limit) / float64(step.nodes)
@@ -93,7 +93,7 @@ func judgeScaleOut(r Record) []Check {
 			atLeast(fmt.Sprintf("smallest share of a node, of a fair one (%s)", step.phase), least/fair, 0.6, "%.2f"))
 	}
 	before := l.rate(r.phase(beforePhase))
-	return append(checks, atLeast("operations a second with four nodes, of those with two", ratio(l.rate(r.phase(fourPhase)), before), 0.75, "%.2f"))
+	return append(checks, atLeast("operations a second with four nodes, of those with two", ratio(l.rate(r.phase(fourNodesPhase)), before), 0.75, "%.2f"))
 }
 
 // shares returns how many nodes have connections open in a phase, and the lowest
@@ -101,7 +101,7 @@ func judgeScaleOut(r Record) []Check {
 func (r Record) shares(p Phase) (nodes int, least float64) {
 	open := map[int][]float64{}
 	for _, s := range r.Nodes {
-		if p.has(s.At) && len(s.Open) > 0 {
+		if p.contains(s.At) && len(s.Open) > 0 {
 			open[s.Node] = append(open[s.Node], s.Open[0])
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // scenario defines how to run one scenario, and its pass conditions.
 type scenario struct {
 	name, title string
-	broken      string // describes the defect that --break introduces
+	defect      string // describes the defect that --break introduces
 	fleet       fleet
 	run         func(ctx context.Context, t *trial) error
 	judge       func(r Record) []Check

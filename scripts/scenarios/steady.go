@@ -17,7 +17,7 @@ import (
 func steady() scenario {
 	return scenario{
 		name: "steady", title: "100 clients that come and go, 500 operations a second, 30 minutes (short: 75 s)",
-		broken: "forty clients a second connect, with TLS, and never leave",
+		defect: "forty clients a second connect, with TLS, and never leave",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 2, limit: 20},
 		run:    runSteady,
 		judge:  judgeSteady,
@@ -35,7 +35,7 @@ func runSteady(ctx context.Context, t *trial) error {
 	}
 	stop := func() error { return nil }
 	if t.broken {
-		if stop, err = t.leak(ctx); err != nil {
+		if stop, err = t.leakClients(ctx); err != nil {
 			return cmp.Or(err, l.end())
 		}
 	}
@@ -44,8 +44,8 @@ func runSteady(ctx context.Context, t *trial) error {
 	return cmp.Or(err, stop(), l.end())
 }
 
-// leak connects a growing number of idle clients, until stop closes them.
-func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
+// leakClients connects a growing number of idle clients, until stop closes them.
+func (t *trial) leakClients(ctx context.Context) (stop func() error, err error) {
 	target := t.target
 	target.Params = map[string]string{"app name": appName, "encrypt": "true", "trustservercertificate": "true"}
 	h, err := load.Open(target, rig.Database(0))
@@ -74,15 +74,15 @@ func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 
 // Allowed growth over the whole measurement. The larger of the relative and the absolute limit applies.
 const (
-	growthPart  = 0.10
-	growthHeap  = 3 << 20
-	growthRSS   = 8 << 20
-	growthCount = 20
+	growthFraction   = 0.10
+	growthHeap       = 3 << 20
+	growthRSS        = 8 << 20
+	growthGoroutines = 20
 )
 
 func judgeSteady(r Record) []Check {
 	l, p := r.load(clientsName), r.phase(steadyPhase)
-	checks := append(r.commonChecks(), noErrors(l), served(l),
+	checks := append(r.commonChecks(), noErrors(l), allClientsServed(l),
 		atLeast("operations a second", l.rate(p), 0.9*float64(r.Clients)/l.Result.Config.Interval.Seconds(), "%.0f"))
 	seen := map[int]bool{}
 	for _, s := range r.Nodes {
@@ -99,10 +99,10 @@ func judgeSteady(r Record) []Check {
 		}{
 			{"heap in use", func(s NodeSample) float64 { return s.Heap }, growthHeap, mib, "%.1f MiB"},
 			{"resident memory", func(s NodeSample) float64 { return s.RSS }, growthRSS, mib, "%.1f MiB"},
-			{"goroutines", func(s NodeSample) float64 { return s.Goroutines }, growthCount, 1, "%.0f"},
+			{"goroutines", func(s NodeSample) float64 { return s.Goroutines }, growthGoroutines, 1, "%.0f"},
 		} {
 			grown, start := r.growth(node, p, what.value)
-			c := atMost(fmt.Sprintf("growth of %s of %s", what.name, rig.NodeName(node)), grown/what.unit, max(what.least, growthPart*start)/what.unit, what.format)
+			c := atMost(fmt.Sprintf("growth of %s of %s", what.name, rig.NodeName(node)), grown/what.unit, max(what.least, growthFraction*start)/what.unit, what.format)
 			c.Got += fmt.Sprintf(" on "+what.format, start/what.unit)
 			c.OK = c.OK && start > 0
 			checks = append(checks, c)

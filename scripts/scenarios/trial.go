@@ -30,9 +30,9 @@ type trial struct {
 
 // The fleet's timings are short, as in scripts/chaos, so that their effects appear quickly.
 const (
-	holdTime  = 6 * time.Second
-	loanTime  = 2 * time.Second
-	heartbeat = 500 * time.Millisecond
+	defaultSlotTimeout = 6 * time.Second
+	loanTime           = 2 * time.Second
+	heartbeat          = 500 * time.Millisecond
 	// queueTimeout is the default of proxy.queue_timeout.
 	queueTimeout = 30 * time.Second
 	tableRows    = 1200
@@ -43,7 +43,7 @@ const (
 func run(ctx context.Context, o *options, s scenario, dir string, log func(string, ...any)) (r Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, longestRun)
 	defer cancel()
-	t := &trial{opts: o, fleet: s.fleet, broken: o.breakIt, log: log}
+	t := &trial{opts: o, fleet: s.fleet, broken: o.injectDefect, log: log}
 	t.record = Record{Scenario: s.name, Short: o.short, Limit: s.fleet.limit}
 	if t.broken {
 		t.fleet = broken(s)
@@ -75,7 +75,7 @@ func (t *trial) runMeasured(ctx context.Context, s scenario) error {
 	t.record.Started = time.Now()
 	polling, stop := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
-	w, err := t.newWitness()
+	w, err := t.newSessionCounter()
 	if err != nil {
 		stop()
 		return err
@@ -103,7 +103,7 @@ func (t *trial) options(dir string) rig.Options {
 			return load.Setup(ctx, load.Target{Addr: addr, User: rig.User, Password: rig.Password}, database, tableRows)
 		},
 		Persistence: rig.PersistNone, HAProxy: true, Bootstrap: true, Witnesses: f.witnesses,
-		Hold: holdTime, Loan: loanTime, Heartbeat: heartbeat, QueueTimeout: queueTimeout, LogLevel: "info",
+		Hold: defaultSlotTimeout, Loan: loanTime, Heartbeat: heartbeat, QueueTimeout: queueTimeout, LogLevel: "info",
 		Set: append([]string{"proxy.pooling=" + o.pooling}, f.set...),
 	}
 	if f.slotTimeout > 0 {

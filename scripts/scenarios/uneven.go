@@ -11,7 +11,7 @@ import (
 func uneven() scenario {
 	return scenario{
 		name: "uneven", title: "80% of 150 clients on one bucket of five, limit 20 each",
-		broken: "the nodes' limit is a fifth lower than the one that is judged by",
+		defect: "the nodes' limit is a fifth lower than the one that is judged by",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 5, limit: 20},
 		run: func(ctx context.Context, t *trial) error {
 			const transactionTime = 400 * time.Millisecond
@@ -36,12 +36,12 @@ func judgeUneven(r Record) []Check {
 	}
 	var hot []float64
 	for _, c := range r.Counts {
-		if p.has(c.At) {
+		if p.contains(c.At) {
 			hot = append(hot, float64(c.Sessions[0]))
 		}
 	}
 	used := mean(r.fleetSums(p, func(s NodeSample) float64 { return s.used(0) }))
-	checks := append(r.commonChecks(), noErrors(l), served(l),
+	checks := append(r.commonChecks(), noErrors(l), allClientsServed(l),
 		atLeast("sessions of the hot bucket, of its limit", mean(hot)/float64(r.Limit), 0.95, "%.3f"),
 		atLeast("connections of the hot bucket that are not idle, of its limit", used/float64(r.Limit), 0.95, "%.3f"))
 	// In a bucket that is not full, each client must be able to run transactions with almost no wait.

@@ -11,23 +11,23 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// witness counts the buckets' sessions at their servers. watch runs until its context ends, and
+// sessionCounter counts the buckets' sessions at their servers. watch runs until its context ends, and
 // results is valid afterwards.
-type witness interface {
+type sessionCounter interface {
 	watch(ctx context.Context)
 	results() (buckets []BucketCount, counts []Count, missed int, how string)
 	close() error
 }
 
-func (t *trial) newWitness() (witness, error) {
+func (t *trial) newSessionCounter() (sessionCounter, error) {
 	if t.opts.dsn == "" {
-		return newEventWitness(t), nil
+		return newEventCounter(t), nil
 	}
-	return newPollWitness(t)
+	return newPollingCounter(t)
 }
 
-// eventWitness records every connect, login and close of the embedded servers.
-type eventWitness struct {
+// eventCounter records every connect, login and close of the embedded servers.
+type eventCounter struct {
 	t       *trial
 	servers []*rig.Witness
 	counts  []Count
@@ -36,15 +36,15 @@ type eventWitness struct {
 // countEvery is the time between two entries of the time series.
 const countEvery = 100 * time.Millisecond
 
-func newEventWitness(t *trial) *eventWitness {
-	w := &eventWitness{t: t}
+func newEventCounter(t *trial) *eventCounter {
+	w := &eventCounter{t: t}
 	for i, s := range t.cluster.Servers {
 		w.servers = append(w.servers, rig.NewWitness(s, i, t.record.Limit))
 	}
 	return w
 }
 
-func (w *eventWitness) watch(ctx context.Context) {
+func (w *eventCounter) watch(ctx context.Context) {
 	next := time.Now()
 	for on := true; on; {
 		on = rig.Sleep(ctx, rig.LookEvery)
@@ -59,7 +59,7 @@ func (w *eventWitness) watch(ctx context.Context) {
 	}
 }
 
-func (w *eventWitness) results() (all []BucketCount, counts []Count, missed int, how string) {
+func (w *eventCounter) results() (all []BucketCount, counts []Count, missed int, how string) {
 	for i, s := range w.servers {
 		b := BucketCount{Name: rig.BucketName(i), Peak: s.Meter.Peak, Sessions: s.Meter.Sessions}
 		missed += s.Missed
@@ -76,14 +76,14 @@ func (w *eventWitness) results() (all []BucketCount, counts []Count, missed int,
 	return all, w.counts, missed, "every connect, login and close of the embedded servers"
 }
 
-func (w *eventWitness) close() error { return nil }
+func (w *eventCounter) close() error { return nil }
 
 // appName is the application name of the clients, which identifies their
 // sessions on a SQL Server.
 const appName = "scenarios"
 
-// pollWitness polls a SQL Server for its sessions.
-type pollWitness struct {
+// pollingCounter polls a SQL Server for its sessions.
+type pollingCounter struct {
 	t      *trial
 	handle *sql.DB
 	peaks  []int
@@ -92,7 +92,7 @@ type pollWitness struct {
 	failed int
 }
 
-func newPollWitness(t *trial) (*pollWitness, error) {
+func newPollingCounter(t *trial) (*pollingCounter, error) {
 	own := t.opts.direct
 	own.Params = map[string]string{}
 	for k, v := range t.opts.direct.Params {
@@ -104,10 +104,10 @@ func newPollWitness(t *trial) (*pollWitness, error) {
 		return nil, err
 	}
 	h.SetMaxIdleConns(1)
-	return &pollWitness{t: t, handle: h, peaks: make([]int, t.fleet.buckets), over: make([]int, t.fleet.buckets)}, nil
+	return &pollingCounter{t: t, handle: h, peaks: make([]int, t.fleet.buckets), over: make([]int, t.fleet.buckets)}, nil
 }
 
-func (w *pollWitness) watch(ctx context.Context) {
+func (w *pollingCounter) watch(ctx context.Context) {
 	for rig.Sleep(ctx, countEvery) {
 		sessions, err := w.countSessions(ctx)
 		if err != nil {
@@ -127,7 +127,7 @@ func (w *pollWitness) watch(ctx context.Context) {
 }
 
 // countSessions counts the sessions in each bucket's database.
-func (w *pollWitness) countSessions(ctx context.Context) (sessions []int, err error) {
+func (w *pollingCounter) countSessions(ctx context.Context) (sessions []int, err error) {
 	rows, err := w.handle.QueryContext(ctx, "SELECT DB_NAME(database_id) FROM sys.dm_exec_sessions WHERE program_name = @p1", appName)
 	if err != nil {
 		return nil, fmt.Errorf("sessions of the server: %w", err)
@@ -150,7 +150,7 @@ func (w *pollWitness) countSessions(ctx context.Context) (sessions []int, err er
 	return sessions, rows.Err()
 }
 
-func (w *pollWitness) results() ([]BucketCount, []Count, int, string) {
+func (w *pollingCounter) results() ([]BucketCount, []Count, int, string) {
 	var all []BucketCount
 	for i, n := range w.peaks {
 		all = append(all, BucketCount{Name: rig.BucketName(i), Peak: n, Sessions: n, Over: w.over[i]})
@@ -158,4 +158,4 @@ func (w *pollWitness) results() ([]BucketCount, []Count, int, string) {
 	return all, w.counts, w.failed, fmt.Sprintf("sys.dm_exec_sessions, every %v", countEvery)
 }
 
-func (w *pollWitness) close() error { return w.handle.Close() }
+func (w *pollingCounter) close() error { return w.handle.Close() }

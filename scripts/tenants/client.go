@@ -114,20 +114,20 @@ func (c *client) writeNext(ctx context.Context) error {
 
 func (c *client) write(ctx context.Context, transaction bool) error {
 	if transaction {
-		if err := c.response(c.conn.TransMgr(tds.TransMgr{Type: tds.TMBegin})); err != nil {
+		if err := c.readResponse(c.conn.TransMgr(tds.TransMgr{Type: tds.TMBegin})); err != nil {
 			return err
 		}
 	}
-	err := c.response(c.conn.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, writeParams(writeID{c.ID, c.seq}), 0))
+	err := c.readResponse(c.conn.RPC(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}, writeParams(writeID{c.ID, c.seq}), 0))
 	if err != nil || !transaction {
 		return err
 	}
 	rig.Sleep(ctx, transactionTime)
-	return c.response(c.conn.TransMgr(tds.TransMgr{Type: tds.TMCommit}))
+	return c.readResponse(c.conn.TransMgr(tds.TransMgr{Type: tds.TMCommit}))
 }
 
-// response reads the response to a request, unless sending it failed.
-func (c *client) response(sendErr error) error {
+// readResponse reads the response to a request, unless sending it failed.
+func (c *client) readResponse(sendErr error) error {
 	if sendErr != nil {
 		return sendErr
 	}

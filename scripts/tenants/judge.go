@@ -83,16 +83,16 @@ func (v violations) add(r rule, format string, args ...any) {
 	v[r] = found
 }
 
-// misplaced returns the rule that the event at a position of the journal breaks, or "".
+// brokenRule returns the rule that the event at a position of the journal breaks, or "".
 // m is the tenant's move, or nil.
-func (ev evidence) misplaced(at int, m *move) rule {
+func (ev evidence) brokenRule(at int, m *move) rule {
 	e := ev.events[at]
 	switch tenant := ev.clients[e.client].Tenant; {
 	case e.database != tenantName(tenant):
 		return ruleMisrouted
-	case m != nil && e.bucket == m.from && at >= m.paused:
+	case m != nil && e.bucket == m.from && at >= m.pausedAt:
 		return ruleOldLocation
-	case m != nil && e.bucket == m.to && at < m.resumed:
+	case m != nil && e.bucket == m.to && at < m.resumedAt:
 		return ruleEarly
 	case e.bucket != ev.home[tenant] && (m == nil || e.bucket != m.to):
 		return ruleMisrouted
@@ -110,7 +110,7 @@ func judge(ev evidence) violations {
 	type location struct{ client, bucket int }
 	data, wroteAt := map[writeID]bool{}, map[location]bool{}
 	for at, e := range ev.events {
-		if r := ev.misplaced(at, moves[ev.clients[e.client].Tenant]); r != "" {
+		if r := ev.brokenRule(at, moves[ev.clients[e.client].Tenant]); r != "" {
 			v.add(r, "write %d of client %d in %s on %s", e.seq, e.client, e.database, rig.BucketName(e.bucket))
 		} else if e.committed {
 			if data[e.writeID] {

@@ -14,7 +14,7 @@ func correctRun() evidence {
 		plan: plan{
 			home:    []int{0, 1},
 			clients: []clientSpec{{ID: 0}, {ID: 1, Node: 2}, {ID: 2, Tenant: 1}},
-			moves:   []move{{tenant: 0, from: 0, to: 2, paused: 3, resumed: 4}},
+			moves:   []move{{tenant: 0, from: 0, to: 2, pausedAt: 3, resumedAt: 4}},
 		},
 		events: []event{
 			{writeID{1, 1}, 0, moving, true},
@@ -41,10 +41,10 @@ func TestJudge(t *testing.T) {
 		want   []rule
 	}{
 		"correct":                      {func(*evidence) {}, nil},
-		"commit just after the pause":  {func(ev *evidence) { ev.moves[0].paused-- }, []rule{ruleOldLocation, ruleLost, ruleNotFollowed}},
+		"commit just after the pause":  {func(ev *evidence) { ev.moves[0].pausedAt-- }, []rule{ruleOldLocation, ruleLost, ruleNotFollowed}},
 		"old location after resume":    {add(event{writeID{1, 4}, 0, tenantName(0), true}), []rule{ruleOldLocation}},
 		"uncommitted at old location":  {add(event{writeID{1, 4}, 0, tenantName(0), false}), []rule{ruleOldLocation}},
-		"new location before resume":   {func(ev *evidence) { ev.moves[0].resumed++ }, []rule{ruleEarly, ruleLost, ruleNotFollowed}},
+		"new location before resume":   {func(ev *evidence) { ev.moves[0].resumedAt++ }, []rule{ruleEarly, ruleLost, ruleNotFollowed}},
 		"moved tenant in third bucket": {add(event{writeID{0, 3}, 1, tenantName(0), true}), []rule{ruleMisrouted}},
 		"other tenant in wrong bucket": {func(ev *evidence) { ev.events[3].bucket = 2 }, []rule{ruleMisrouted, ruleLost}},
 		"wrong database":               {func(ev *evidence) { ev.events[6].database = "master" }, []rule{ruleMisrouted}},

@@ -31,7 +31,7 @@ func (s *scenario) move(ctx context.Context, m *move) (err error) {
 	if m.pause, err = s.timeCommand(ctx, 0, fmt.Sprintf("PAUSE DATABASE %s %d", database, pauseSeconds)); err != nil {
 		return err
 	}
-	m.paused = len(s.servers.journal.snapshot())
+	m.pausedAt = len(s.servers.journal.snapshot())
 	if m.restart {
 		if err := s.restartPaused(ctx); err != nil {
 			return err
@@ -44,12 +44,12 @@ func (s *scenario) move(ctx context.Context, m *move) (err error) {
 	if m.reload, err = s.timeCommand(ctx, 0, "FLEET RELOAD"); err != nil {
 		return err
 	}
-	m.resumed = len(s.servers.journal.snapshot())
+	m.resumedAt = len(s.servers.journal.snapshot())
 	if m.resume, err = s.timeCommand(ctx, 0, "RESUME DATABASE "+database); err != nil {
 		return err
 	}
 	m.total = time.Since(began)
-	return s.workers.do(ctx, command{Op: opRelax, Tenant: m.tenant})
+	return s.workers.do(ctx, command{Op: opEndBusy, Tenant: m.tenant})
 }
 
 // restartPaused restarts a node while the directory still names the old bucket, and waits until

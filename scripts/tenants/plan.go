@@ -26,7 +26,7 @@ type move struct {
 	restart          bool // a node restarts during the move
 
 	// Lengths of the journal when PAUSE had returned, and before RESUME was sent.
-	paused, resumed int
+	pausedAt, resumedAt int
 
 	pause, reload, resume, total time.Duration
 }

@@ -65,7 +65,7 @@ func run(ctx context.Context, o options, dir string, progress io.Writer) (r resu
 	}
 	defer func() { err = errors.Join(err, s.workers.close()) }()
 
-	err = s.play(ctx)
+	err = s.runPhases(ctx)
 	for _, death := range s.fleet.Deaths() {
 		err = errors.Join(err, errors.New(death))
 	}
@@ -77,7 +77,7 @@ const (
 	phaseSteady  = "Steady load"
 )
 
-func (s *scenario) play(ctx context.Context) error {
+func (s *scenario) runPhases(ctx context.Context) error {
 	if err := s.startFleet(ctx); err != nil {
 		return err
 	}

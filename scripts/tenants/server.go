@@ -82,10 +82,10 @@ type bucketEngine struct {
 	bucket int
 }
 
-func unalias(text string) string { return tenantPattern.ReplaceAllString(text, template) }
+func withTemplateName(text string) string { return tenantPattern.ReplaceAllString(text, template) }
 
 func (e bucketEngine) HasDatabase(name string) bool {
-	return e.shared.engine.HasDatabase(unalias(name))
+	return e.shared.engine.HasDatabase(withTemplateName(name))
 }
 func (bucketEngine) Close() error { return nil }
 
@@ -142,7 +142,7 @@ func (s *session) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 
 // queryCatalog executes each query once, in the template, for all tenants and servers.
 func (s *session) queryCatalog(ctx context.Context, sql string, sink tsql.Sink) error {
-	sql = unalias(sql)
+	sql = withTemplateName(sql)
 	record, _ := s.server.shared.catalog.LoadOrStore(sql, sync.OnceValues(func() (r rig.Recording, err error) {
 		err = s.Session.Run(context.WithoutCancel(ctx), sql, &r)
 		return r, err

@@ -33,7 +33,7 @@ const (
 	opStart   operation = "start"   // begin to write
 	opRound   operation = "round"   // wait until each client has begun and finished a write
 	opBusy    operation = "busy"    // make a tenant's clients busy, then wait for them as opRound does
-	opRelax   operation = "relax"   // wait for a tenant's clients as opRound does, then end their busy mode
+	opEndBusy operation = "relax"   // wait for a tenant's clients as opRound does, then end their busy mode
 	opSample  operation = "sample"  // return the counts since the last sample
 	opStop    operation = "stop"    // disconnect and return the clients' reports
 )
@@ -41,7 +41,7 @@ const (
 type command struct {
 	Op     operation
 	Setup  workerSetup // argument of opConnect
-	Tenant int         // argument of opBusy and opRelax
+	Tenant int         // argument of opBusy and opEndBusy
 }
 
 type workerSetup struct {
@@ -104,7 +104,7 @@ func (w *worker) execute(ctx context.Context, cmd command) (r reply) {
 		})
 	case opRound:
 		r.Err = w.awaitWrites(ctx, w.clients)
-	case opBusy, opRelax:
+	case opBusy, opEndBusy:
 		clients := slices.DeleteFunc(slices.Clone(w.clients), func(c *client) bool { return c.Tenant != cmd.Tenant })
 		setBusy(clients, true)
 		r.Err = w.awaitWrites(ctx, clients)

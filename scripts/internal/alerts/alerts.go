@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	scrapeEvery   = time.Second
-	scrapeTimeout = 5 * time.Second
-	countsAs      = 15 * time.Second
-	rulesFile     = "docker/prometheus/alerts.yml"
+	scrapeEvery       = time.Second
+	scrapeTimeout     = 5 * time.Second
+	simulatedInterval = 15 * time.Second
+	rulesFile         = "docker/prometheus/alerts.yml"
 )
 
 // ErrUnavailable means that the rules cannot be evaluated on this machine.
@@ -107,13 +107,13 @@ func (h History) Fired(ctx context.Context, dir string) (names []string, err err
 		return nil, ErrUnavailable
 	}
 	// The test expects no alerts, so promtool lists those that fired.
-	end := time.Duration(len(h)) * countsAs
+	end := time.Duration(len(h)) * simulatedInterval
 	test, err := yaml.Marshal(map[string]any{
-		"rule_files": []string{path}, "evaluation_interval": countsAs,
+		"rule_files": []string{path}, "evaluation_interval": simulatedInterval,
 		"tests": []map[string]any{{
-			"interval": countsAs, "input_series": h.series(rules),
+			"interval": simulatedInterval, "input_series": h.series(rules),
 			"promql_expr_test": []map[string]any{{
-				"eval_time": end - countsAs, "expr": fmt.Sprintf(`count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[%v]))`, end),
+				"eval_time": end - simulatedInterval, "expr": fmt.Sprintf(`count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[%v]))`, end),
 			}},
 		}},
 	})
