@@ -44,7 +44,7 @@ type clientsResult struct {
 func runClients(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("clients", flag.ContinueOnError)
 	if err := fs.Parse(args); err != nil {
-		return err
+		return ignoreHelp(err)
 	}
 	c := clients{sets: map[string][]*conn{}}
 	defer c.close()

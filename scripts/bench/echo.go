@@ -166,7 +166,7 @@ func runEcho(ctx context.Context, args []string) error {
 	listen := fs.String("listen", "127.0.0.1:0", "host:port to listen on")
 	delay := fs.Duration("login-delay", 0, "what a login costs")
 	if err := fs.Parse(args); err != nil {
-		return err
+		return ignoreHelp(err)
 	}
 	s, err := startEcho(*listen, *delay)
 	if err != nil {

@@ -58,10 +58,7 @@ func main() { cli.Main("bench", run) }
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		if c := commands()[args[0]]; c != nil {
-			if err := c(ctx, args[1:]); !errors.Is(err, flag.ErrHelp) {
-				return err
-			}
-			return nil
+			return c(ctx, args[1:])
 		}
 	}
 	o := options{}
@@ -99,7 +96,7 @@ func (o *options) baselineFlag(fs *flag.FlagSet) {
 // run parses the flags, measures and reports.
 func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, measure func(context.Context) (*report, error)) error {
 	if err := fs.Parse(args); err != nil {
-		return err
+		return ignoreHelp(err)
 	}
 	shown := strings.Replace(fs.Name(), "bench", "scripts/bench/run.sh", 1)
 	fs.Visit(func(f *flag.Flag) {
@@ -135,6 +132,14 @@ func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, meas
 	}
 	fmt.Println("\nfigures:", o.out)
 	return nil
+}
+
+// ignoreHelp returns nil if err is a request for help, and otherwise err.
+func ignoreHelp(err error) error {
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	return err
 }
 
 // defaultRunTimeout is the default timeout of a run.

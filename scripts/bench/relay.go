@@ -21,7 +21,7 @@ func runRelay(ctx context.Context, args []string) error {
 	listen := fs.String("listen", "127.0.0.1:0", "host:port to listen on")
 	to := fs.String("to", "", "host:port of the server")
 	if err := fs.Parse(args); err != nil {
-		return err
+		return ignoreHelp(err)
 	}
 	l, err := net.Listen("tcp", *listen)
 	if err != nil {

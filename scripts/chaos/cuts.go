@@ -27,9 +27,9 @@ func (c *cuts) count(paths []string, by int) error {
 		verb, edge = "delete", 0
 	}
 	var fresh []string
-	for _, way := range paths {
-		if c.faultsByPath[way] += by; c.faultsByPath[way] == edge {
-			fresh = append(fresh, way)
+	for _, path := range paths {
+		if c.faultsByPath[path] += by; c.faultsByPath[path] == edge {
+			fresh = append(fresh, path)
 		}
 	}
 	if len(fresh) == 0 {
