@@ -25,10 +25,13 @@ COUNT    ?= 5
 # TESTFLAGS adds flags of go test, such as -count=1 to bypass the test cache.
 TEST = $(GO) test -vet=off -p $(PACKAGES) -parallel 8 -timeout $(TIMEOUT) $(TESTFLAGS)
 
-# The race detector needs cgo; binaries that the tests build do not. The emulator's
-# database is C translated to Go, where pointer checks take a fifth of the time and
-# find nothing. It must stay instrumented, or shared generic code reports false races.
-RACE_TEST = CGO_ENABLED=1 $(TEST) -race -gcflags='modernc.org/...=-dwarf=false -d=checkptr=0' -shuffle=on \
+# The race detector needs cgo; binaries that the tests build do not. The third-party
+# SQLite and Lua engines of the emulators are not instrumented, because that would take
+# much of the CPU time. Intrinsics are off so that the detector still sees their
+# atomic operations: otherwise generic code that they share would report false races.
+UNINSTRUMENTED := -dwarf=false -race=false -d=checkptr=0,ssa/intrinsics/off
+RACE_TEST = CGO_ENABLED=1 $(TEST) -race -shuffle=on \
+	-gcflags='modernc.org/...=$(UNINSTRUMENTED)' -gcflags='github.com/yuin/gopher-lua/...=$(UNINSTRUMENTED)' \
 	-exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0'
 
 # `make program` and `make drivers` run these tests.
