@@ -47,7 +47,20 @@ func pinsOf(t *testing.T, n *nodetest.Node) string {
 
 // pinsAfter returns the pin reasons of a new client after a batch. The batch may fail, because the
 // emulator does not support every statement.
-func pinsAfter(t *testing.T, n *nodetest.Node, text string) string {
+//
+// A request waits only 2 seconds for its lookup, and then runs with a temporary unseen_code pin. If
+// the machine was that slow, another client repeats the batch.
+func pinsAfter(t *testing.T, n *nodetest.Node, text string) (pins string) {
+	t.Helper()
+	nodetest.Eventually(t, "a lookup finishes in time", func() bool {
+		start := time.Now()
+		pins = pinsOfNewClient(t, n, text)
+		return time.Since(start) < 2*time.Second || !strings.Contains(pins, "unseen_code")
+	})
+	return pins
+}
+
+func pinsOfNewClient(t *testing.T, n *nodetest.Node, text string) string {
 	t.Helper()
 	db := n.Open(t, "app1")
 	c, err := db.Conn(t.Context())
