@@ -43,9 +43,9 @@ func (g *Governor) updateCensusLimit() {
 	}
 }
 
-// censusFor returns the census for a new target. The census lives as long as the governor's
+// retargetCensus returns the census for a new target. The census lives as long as the governor's
 // connections.
-func (g *Governor) censusFor(t *backend.Target) *backend.Census {
+func (g *Governor) retargetCensus(t *backend.Target) *backend.Census {
 	g.counts.addresses = t.Addresses()
 	g.cfg.Metrics.Gauges.Census.Store(&g.counts.census)
 	g.recountExemptConnections()

@@ -30,7 +30,7 @@ func (m unanswered) Discarded() { m.ending.GiveUp() }
 func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
-	own.Census = g.censusFor(t)
+	own.Census = g.retargetCensus(t)
 	g.state.reach.neutralServer = own.NeutralServer
 	own.Unanswered = func(e *backend.Ending) {
 		if g.self.Send(g.ctx, unanswered{e}) != nil {

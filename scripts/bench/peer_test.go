@@ -58,7 +58,7 @@ func TestProgramIsComparedWithPgBouncer(t *testing.T) {
 		t.Skip("needs HAProxy, PostgreSQL and PgBouncer")
 	}
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
-	r, err := comparePeers(t.Context(), testNode(t), 1)
+	r, err := comparePeers(t.Context(), buildNodeBinary(t), 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -204,8 +204,8 @@ func TestDocumentParts(t *testing.T) {
 	}
 }
 
-// testNode builds the node once; tests that need it are slow.
-func testNode(t *testing.T) options {
+// buildNodeBinary builds the node once; tests that need it are slow.
+func buildNodeBinary(t *testing.T) options {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds and starts nodes; run without -short")
@@ -219,7 +219,7 @@ func testNode(t *testing.T) options {
 
 // The transaction pooling benchmarks run without errors or pins on any machine.
 func TestProgramIsMeasured(t *testing.T) {
-	o := testNode(t)
+	o := buildNodeBinary(t)
 	l, err := buildLab(t.Context(), o, func(l *lab, direct target) error {
 		return l.addSluice(t.Context(), targetTransaction, o.sluice, nodeSettings{limit: 2, pooling: poolingTransaction}, direct)
 	})

@@ -60,7 +60,7 @@ func (t *trial) beginInSetup() {
 	t.must(t.link.Apply(t.session.Plan(&t.state.Settings, 0), &t.state.Settings, true))
 }
 
-func (t *trial) setupBegin() {
+func (t *trial) checkBeginInSetup() {
 	t.needSpares()
 	t.run(setOptions)
 	t.commitAndRollBack(func() *deferred.Transaction {

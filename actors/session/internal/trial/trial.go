@@ -45,7 +45,7 @@ func Try(c *backend.Conn, kind roundtrip.Kind, timings *roundtrip.Timings) error
 func trialOf(kind roundtrip.Kind) func(*trial) {
 	return map[roundtrip.Kind]func(*trial){
 		roundtrip.SetupBatch:          (*trial).setup,
-		roundtrip.SetupBegin:          (*trial).setupBegin,
+		roundtrip.SetupBegin:          (*trial).checkBeginInSetup,
 		roundtrip.BeginAhead:          (*trial).beginAhead,
 		roundtrip.RollBackSpare:       (*trial).rollBackSpare,
 		roundtrip.BeginRequest:        (*trial).begin,

@@ -10,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -48,14 +49,14 @@ func pinsOf(t *testing.T, n *nodetest.Node) string {
 // pinsAfter returns the pin reasons of a new client after a batch. The batch may fail, because the
 // emulator does not support every statement.
 //
-// A request waits only 2 seconds for its lookup, and then runs with a temporary unseen_code pin. If
+// A request waits only MaxWait for its lookup, and then runs with a temporary unseen_code pin. If
 // the machine was that slow, another client repeats the batch.
 func pinsAfter(t *testing.T, n *nodetest.Node, text string) (pins string) {
 	t.Helper()
 	nodetest.Eventually(t, "a lookup finishes in time", func() bool {
 		start := time.Now()
 		pins = pinsOfNewClient(t, n, text)
-		return time.Since(start) < 2*time.Second || !strings.Contains(pins, "unseen_code")
+		return time.Since(start) < storedcode.MaxWait || !strings.Contains(pins, "unseen_code")
 	})
 	return pins
 }
