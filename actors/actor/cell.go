@@ -5,15 +5,17 @@ import (
 	"runtime"
 )
 
-// A turn handles one message or control event. burst is how many turns a goroutine takes before it
-// yields. inlineBurst is how many the caller of TellHere takes before it hands over to another goroutine.
+// An actor handles one message or control event per turn. Its goroutine yields after a burst of 64
+// turns. The caller of TellHere runs at most inlineBurst turns, and leaves the rest to a new
+// goroutine.
 const (
 	burst       = 64
 	inlineBurst = 4
 )
 
-// cell is an actor with its mailbox. Fields without a lock belong to the goroutine that runs the
-// actor. The running flag, guarded by mu, passes their ownership from one such goroutine to the next.
+// cell is an actor with its mailbox. Only the goroutine that is running the actor may use the
+// fields that have no lock. The running flag, guarded by mu, ensures that there is one such
+// goroutine at a time.
 type cell[M any] struct {
 	cellBase
 	mail     ring[M]          // guarded by mu

@@ -46,8 +46,8 @@ type runner interface {
 	inspection() inspection // calls the actor's Inspect method between two messages
 }
 
-// wake reports whether the caller, who holds mu and has just added work, must
-// start a goroutine for the actor after unlocking.
+// wake marks an idle actor as running, and reports whether it did. If so, the caller must run the
+// actor after releasing mu. Call wake with mu held, after adding work.
 func (c *cellBase) wake() bool {
 	if c.running || c.dead || c.backingOff && !c.stopping {
 		return false

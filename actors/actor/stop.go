@@ -2,7 +2,7 @@ package actor
 
 import "time"
 
-// restartHistory holds the times of an actor's restarts within the window of its restart limit.
+// restartHistory holds the times of the restarts that still count toward an actor's restart limit.
 type restartHistory struct{ at []time.Duration }
 
 // mayRestart reports whether the limit allows one more restart now, and counts it if

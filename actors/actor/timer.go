@@ -19,9 +19,11 @@ func (t *Timer) Stop() bool {
 	return t.owner.timers.remove(&t.elem)
 }
 
-// startTimer creates a timer that calls the fire function with mu held, and then wakes
-// the actor. A timer fires only while it is in the list of timers, because
-// stopping the runtime timer may come too late. mu must be held.
+// startTimer starts a timer. When d has passed, the timer locks mu, calls fire and wakes the actor.
+// The caller must hold mu.
+//
+// Removing the timer from c.timers cancels it. Stopping the runtime timer is not enough, because
+// its callback may already have started.
 func (c *cellBase) startTimer(d time.Duration, fire func()) *Timer {
 	t := &Timer{owner: c}
 	t.elem.value = t

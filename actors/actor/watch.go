@@ -42,15 +42,16 @@ func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func())
 	return w.cancel
 }
 
-// watcher is the interface of a watch, independent of its message type.
+// watcher lets one list hold watch[M] values with different message types M.
 type watcher interface {
 	down(Down) // called when the watched actor has stopped
 	detach()   // called when the watcher has canceled the watch or stopped
 }
 
-// watch links a watcher to its target, and is in a list of each. Whichever call
-// removes it from the watcher's list decides whether a Down is sent. The target's
-// list only records which actors to notify.
+// watch records that one actor (the watcher) wants a Down when another (the target) stops. Both
+// actors keep the watch in a list. The target uses its list to find the actors to notify. The
+// watcher's list settles races: a Down is queued only if w.down removes the watch from that list
+// before a cancellation does.
 type watch[M any] struct {
 	watcher   *cell[M]
 	target    *cellBase // nil if the zero Ref is watched

@@ -27,11 +27,12 @@ type Answer struct {
 	// Partner is the database's mirroring partner. It is withheld from clients, which would otherwise
 	// bypass the node.
 	Partner string
-	// Negotiated identifies the feature extensions that the server acknowledged. Logins with the same
-	// value may differ in Key.Features. It is set only in transaction pooling, where it is never empty.
+	// Negotiated encodes the feature extensions that the server acknowledged. Two logins that request
+	// different features get the same value if the server ignores the difference. Negotiated is always
+	// set in transaction pooling, and empty otherwise.
 	Negotiated string
 
-	neutralServerAddress string // Key.Server of the connections to NeutralDatabase that can serve this login
+	neutralServerAddress string // address of the server that accepted the login; "" without failover addresses
 }
 
 // LoginError holds the messages of a server that refused a login. They are

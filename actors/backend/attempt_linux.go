@@ -10,7 +10,8 @@ import (
 // connectingSocket holds a duplicate descriptor of a socket that is connecting.
 type connectingSocket struct{ fd int } // fd is 0 if there is no socket
 
-// begin is called for each socket that is tried, before it connects.
+// begin duplicates the descriptor of a socket that is about to connect. It closes the duplicate
+// from the previous attempt.
 func (a *connectingSocket) begin(c syscall.RawConn) (err error) {
 	a.forget()
 	failed := c.Control(func(socket uintptr) { a.fd, err = unix.FcntlInt(socket, unix.F_DUPFD_CLOEXEC, 1) })

@@ -14,8 +14,11 @@ type Census = census.Census
 // Addresses returns the configured addresses, in order.
 func (t *Target) Addresses() []string { return append([]string{t.Address}, t.FailoverAddresses...) }
 
-// admit counts a connection that is about to be opened. A bucket with one server never exceeds its
-// slots in total, so no limit is checked. The count is kept in case a reload adds another server.
+// admit adds a connection to the census before the connection is opened. It fails if the server has
+// no room.
+//
+// With only one server the check is skipped, because the bucket's own slot count enforces the
+// limit. The connection is still counted, in case a reload adds a second server.
 func (t *Target) admit(address string) (*census.Entry, error) {
 	switch {
 	case t.Census == nil:
@@ -26,8 +29,8 @@ func (t *Target) admit(address string) (*census.Entry, error) {
 	return t.Census.Admit(address, time.Now())
 }
 
-// recordLoginResponse records in the census that the server responded to the login, and its
-// name if it sent one.
+// recordLoginResponse tells the census and the Target.LoggedIn hook that the server has responded
+// to the login. name is the server's name, or "" if it is unknown.
 func (w *Wire) recordLoginResponse(name string) {
 	if w.target.LoggedIn != nil {
 		w.target.LoggedIn(w.RemoteAddr().String(), name)
@@ -39,8 +42,8 @@ func (w *Wire) recordLoginResponse(name string) {
 // maxNameLookupTime limits the time that one dial spends on asking other servers for their names.
 const maxNameLookupTime = 10 * time.Second
 
-// serversToIdentify returns the addresses of the configured servers whose names
-// must be looked up as part of the dial that opened c.
+// serversToIdentify returns the configured addresses at which to ask for the server's name, now
+// that the login on c has succeeded. The census then postpones the next lookup of those addresses.
 func (s *Search) serversToIdentify(c *Conn) []string {
 	t := s.target
 	if t.Census == nil || len(t.FailoverAddresses) == 0 || c.Answer == nil || c.Answer.serverName() == "" {
@@ -49,9 +52,9 @@ func (s *Search) serversToIdentify(c *Conn) []string {
 	return t.Census.DueVisits(t.Addresses(), time.Now())
 }
 
-// lookUpServerNames looks up the names of other servers by sending them, one at a
-// time, a login that the primary has accepted. Even a refusal includes the server's
-// name.
+// lookUpServerNames logs in at each address in turn, so that the census learns each server's name.
+// l is a login that the primary has accepted. Other servers may refuse it, but a refusal includes
+// the name too.
 func lookUpServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
 	limit := maxNameLookupTime
 	if by, ok := ctx.Deadline(); ok {

@@ -72,9 +72,9 @@ func (a *Answer) cleanupBatchWith(zero bool) string {
 	return strings.Join(parts, " ")
 }
 
-// AfterReset appends the cleanup that must accompany a reset to a setup batch.
-// The transaction is ended last, because Babelfish refuses to change the
-// isolation level after an expression.
+// AfterReset completes a setup batch that is sent with a reset. If the reset may leave a
+// transaction open, it appends EndTransaction to text. That statement comes last, because Babelfish
+// refuses to change the isolation level after an expression.
 func (t Traits) AfterReset(text string) string {
 	if !t.Leaves() || t.Uncounted {
 		return text
@@ -125,8 +125,9 @@ func (c *Conn) clean() error {
 	}
 	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
 	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroedMessage)) {
-		// The CONTEXT_INFO that the batch cleared may have been set during the reset, for example by a
-		// logon trigger. No client's value is left now, so reset again and keep any value that this sets.
+		// The batch found a CONTEXT_INFO and cleared it. The reset itself may have set that value, for
+		// example through a logon trigger. So reset again, without clearing CONTEXT_INFO. That is safe,
+		// because any client's value is gone now.
 		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
 	}
 	if err != nil {
@@ -153,7 +154,8 @@ func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
 	return payload, err
 }
 
-// discardUnreadResponse reads an outstanding response, and notes the transaction that it announces.
+// discardUnreadResponse reads and discards the outstanding response, if there is one. If the
+// response announces a new transaction, the descriptor is saved in Session.Transaction.
 func (c *Conn) discardUnreadResponse() error {
 	if !c.Session.Unread {
 		return nil

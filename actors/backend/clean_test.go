@@ -201,8 +201,8 @@ func TestCleanRefusesWhatIsKept(t *testing.T) {
 	}
 }
 
-// An outstanding response is not mistaken for the cleanup's response, and the
-// cleanup batch carries the transaction descriptor that it announces.
+// Clean first reads the outstanding response. It then sends its batch with the transaction
+// descriptor from that response.
 func TestCleanReadsAnUnreadResponse(t *testing.T) {
 	t.Parallel()
 	const descriptor = 0x3300000001

@@ -29,9 +29,9 @@ type Conn struct {
 	// Session is owned by the session that leases the connection, and otherwise
 	// by the governor.
 	Session Session
-	// Kept means that the server session has state that no reset clears, so Clean
-	// fails and no other client may use the connection. It is never unset, and only
-	// the owner of the Session field may access it.
+	// Kept means that the server session has state that no reset clears. Clean then fails, and no
+	// other client may use the connection. Kept is never unset. The session that leases the connection
+	// owns this field, and otherwise the governor does.
 	Kept bool
 	// Keys means that a client may have set session context keys or IDENTITY_INSERT,
 	// which a few servers keep at a reset. Clean checks for that. Only the owner of
@@ -39,8 +39,8 @@ type Conn struct {
 	Keys bool
 	// Failures tracks consecutive errors. It is owned by the session that leases the connection.
 	Failures Failures
-	// ResetCheck is the result, as of the login, of testing whether the server's
-	// reset clears session state. It is immutable.
+	// ResetCheck says whether the server's reset clears session state. It is set at login and never
+	// changes.
 	ResetCheck ResetCheck
 	// resetProven means that a test has shown that the server's reset clears all
 	// session state without a cleanup batch.

@@ -91,9 +91,9 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// dialParallel returns the first connection to any of the addresses. It returns
-// only after all dials have finished and the end callback has closed all other
-// connections.
+// dialParallel dials the addresses with staggered starts, and returns the first connection that
+// succeeds. Before it returns, it cancels the other dials and waits for them. Any extra connection
+// is passed to the end callback, which must close it.
 func dialParallel(ctx context.Context, addresses []string, dial dialFunc, end func(net.Conn)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// NeutralDatabase is the login database of connections that serve all
-// databases of a login. A reset returns them there, and ORIGINAL_DB_NAME()
-// names no tenant.
+// NeutralDatabase is the database that a connection logs in to if it will be shared across
+// databases. The connection reaches each client's database with USE, and a reset brings it back.
+// ORIGINAL_DB_NAME() therefore never names a tenant.
 const NeutralDatabase = "master"
 
 // Neutral returns the key of the connections that serve k's login in any database.
@@ -20,16 +20,19 @@ func (k Key) Neutral() Key {
 	return k
 }
 
-// NeutralKey returns the key of the connections to NeutralDatabase at the server
-// that answered k's login.
+// NeutralKey returns k with NeutralDatabase as its database. In a bucket with failover hosts, the
+// key also names the server that sent this login response.
 func (a *Answer) NeutralKey(k Key) Key {
 	k.Server = a.neutralServerAddress
 	return k.Neutral()
 }
 
-// NeutralServer returns Key.Server of the connections to NeutralDatabase that can
-// serve a database. ok is false if only a login to the database can find its primary.
-// The result may be out of date, so the user of such a connection runs PrimaryCheck.
+// NeutralServer returns the address of a database's primary, for use as Key.Server of a connection
+// to NeutralDatabase. The address is "" if the target has no failover addresses. If ok is false,
+// the caller must log in to the database itself to find the primary.
+//
+// The database may have moved since its last login, so a session that uses such a connection runs
+// PrimaryCheck.
 func (t *Target) NeutralServer(database string) (address string, ok bool) {
 	s := t.Servers
 	if len(t.FailoverAddresses) == 0 || s == nil {
@@ -63,8 +66,9 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 	return nil, &searchError{err, s.failures, true}
 }
 
-// neutralOrigin returns the origin of a connection to NeutralDatabase. Such a
-// connection is not retired when a database moves.
+// neutralOrigin returns the origin of a new connection to NeutralDatabase. The connection joins the
+// cohorts of its server and its IP address, but that of no database. A database's move therefore
+// does not retire it.
 func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	if s == nil {
 		return origin{}
@@ -77,15 +81,19 @@ func (s *Servers) neutralOrigin(at instance, ip string) origin {
 // notPrimaryMessage is the text of the error that the statement from PrimaryCheck raises.
 const notPrimaryMessage = "Sluice: this server is not primary for the database"
 
-// PrimaryCheck returns a statement that ends its batch with an error if a database is read-only, as
-// on a readable secondary. It follows the USE that takes a connection out of the neutral database:
-// a server that changes its role disconnects only the sessions in the affected databases.
+// PrimaryCheck returns a statement that raises an error and ends its batch if a database is
+// read-only, as on a readable secondary.
+//
+// Send it after the USE that leaves NeutralDatabase. A server that stops being primary disconnects
+// only the sessions in the affected databases, so a connection in NeutralDatabase survives the
+// failover.
 func PrimaryCheck(database string) string {
 	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimaryMessage + "', 16, 1) RETURN END"
 }
 
-// RoleErrorOf returns the error number to pass to ReportRoleError if e shows that the
-// server is not primary, as the error raised by PrimaryCheck does. Otherwise it returns 0.
+// RoleErrorOf returns 0 unless e shows that the server is not primary. In that case it returns the
+// error number to pass to ReportRoleError. The error from PrimaryCheck counts as 3906 (the database
+// is read-only).
 func RoleErrorOf(e *tds.ServerError) int32 {
 	switch {
 	case e.NotPrimary():
@@ -96,13 +104,18 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 	return 0
 }
 
-// ShareableQuery returns 1 if the session was authenticated by the server, not by a contained
-// database, and the edition supports USE: Standard, Enterprise, Express or Managed Instance.
-// Every login may see its own session. Before SQL Server 2012 the query fails.
+// ShareableQuery tests whether a connection can be shared across databases. It selects 1 if both
+// conditions hold:
+//   - The server authenticated the session, and not a contained database.
+//   - The edition supports USE: Standard, Enterprise, Express or Managed Instance.
+//
+// It needs no permission, because every login may see its own session. It fails before SQL Server
+// 2012.
 const ShareableQuery = shareableQueryPrefix + "2, 3, 4, 8" + shareableQuerySuffix
 
-// redirectedShareableQuery is ShareableQuery for a login that was redirected. The gateway of a Managed
-// Instance sends all databases to the same instance. Any other redirect may depend on the database.
+// redirectedShareableQuery replaces ShareableQuery after a redirect, and accepts only a Managed
+// Instance. That product's gateway sends all databases to the same instance. Other redirects may
+// lead to a different server for each database.
 const redirectedShareableQuery = shareableQueryPrefix + "8" + shareableQuerySuffix
 
 const (
@@ -110,9 +123,11 @@ const (
 	shareableQuerySuffix = ") THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 )
 
-// mayShare reports whether a login might share connections across databases (Answer.Shareable). Three
-// kinds cannot: read-only intent is routed by database, a login without a database already shares its
-// connections, and a mirrored database can move to a partner that the bucket does not list.
+// mayShare reports whether it is worth running ShareableQuery on c. Sharing across databases
+// requires transaction pooling and a reliable reset. It excludes:
+//   - a login with read-only intent, because each database has its own routing;
+//   - a login to no database or to NeutralDatabase, which already shares its connections;
+//   - a mirrored database, because it can move to a partner that the bucket does not list.
 func (c *Conn) mayShare() bool {
 	k, a := &c.Key, c.Answer
 	return k.Transaction && a.Partner == "" && k.Database != "" && k.TypeFlags&tds.LoginReadOnlyIntent == 0 &&

@@ -147,8 +147,8 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 	return w.server.SendLogin(l)
 }
 
-// Conn returns the connection for a login that a session relays. The server's
-// response is unknown here, so the connection must not be pooled.
+// Conn turns w into a Conn after a session has relayed a client's login over it, and records the
+// login in the census. The Conn has no Answer, so it must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
 	w.recordLoginResponse("")
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
@@ -203,8 +203,9 @@ func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 	return dial(ctx, t, l, key)
 }
 
-// dialServer logs in at t.Address. ip is the address that its host name
-// resolved to, or "" if it has no host name.
+// dialServer logs in at t.Address, follows redirects, and runs the checks that a new connection
+// needs. If a check leaves the connection unusable, it logs in again. ip is the IP address that the
+// host name in t.Address resolved to, or "" if t.Address has no host name.
 func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn, ip string, err error) {
 	address, login, probe := t.Address, *l, t.ShareDatabases
 	sharingQuery := ShareableQuery

@@ -22,14 +22,15 @@ const (
 	minIdenticalLookups = 10
 	lookupTimeout       = 5 * time.Second
 
-	// A name counts as round-robin DNS (it rotates) if missing addresses have
-	// reappeared minRotationReappearances times within rotationWindow, each after at most
-	// maxRotationGap. A single reappearance may be a failback.
+	// These constants detect round-robin DNS, in which addresses disappear and come back. A name
+	// counts as round-robin after minRotationReappearances such returns, because one alone may be a
+	// failback. A return counts only after an absence of at most maxRotationGap. The count restarts
+	// after rotationWindow without a return.
 	minRotationReappearances = 2
 	rotationWindow           = time.Hour
 	maxRotationGap           = 10 * time.Minute
-	// An address of a round-robin name counts as gone once it has been missing
-	// rotationMargin times as long as the longest absence of an address that came back.
+	// rotationMargin decides when an address of a round-robin name is gone. For example, if addresses
+	// have always come back within a minute, one that is missing for over four minutes is gone.
 	rotationMargin = 4
 )
 
@@ -52,7 +53,8 @@ type hostAddress struct {
 	missingSince time.Time // zero while lookups return the address
 }
 
-// observe records a successful lookup. It retires and returns the addresses that are gone.
+// observe records the IP addresses from a successful lookup. It returns the addresses that now
+// count as gone, and retires the connections to them.
 func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 	if answer = slices.Sorted(slices.Values(answer)); !slices.Equal(answer, h.latestIPs) {
 		h.latestIPs, h.repeats = answer, 0

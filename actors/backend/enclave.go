@@ -46,8 +46,9 @@ func withoutEnclaves(fs []tds.Feature) []tds.Feature {
 	return fs
 }
 
-// dialWithoutEnclaves opens a connection for a login that may use enclaves. The first
-// such login detects whether the server has any.
+// dialWithoutEnclaves opens a connection without enclave support for a login that offers it. It
+// returns ErrEnclaves if the server has secure enclaves. To find that out, the first such login is
+// sent unchanged, and the result is cached in t.Enclaves.
 func dialWithoutEnclaves(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	plain := *l
 	plain.Features = withoutEnclaves(l.Features)
@@ -81,8 +82,10 @@ func dialWithoutEnclaves(ctx context.Context, t *Target, l *tds.Login7, key Key)
 	return dial(ctx, t, &plain, key)
 }
 
-// needsEnclaveField reports whether the node's requests would be malformed on this connection.
-// None may be sent: dialWithoutEnclaves only reads the login response, and closes the connection.
+// needsEnclaveField reports whether the server agreed to column encryption version 2 or later,
+// which adds an enclave field to every request. The node's own requests lack that field, so none
+// may be sent on such a connection. dialWithoutEnclaves only reads the login response, and then
+// closes the connection.
 func (c *Conn) needsEnclaveField() bool {
 	version, _ := c.Answer.columnEncryption()
 	return version > encryptionVersionWithoutEnclaves

@@ -43,8 +43,9 @@ type Ending struct {
 	unreachable bool
 	// serverClosed means that the server's FIN or RST was seen before the close began.
 	serverClosed bool
-	// systemLimit is how long the operating system waits for the server's FIN. expired
-	// means that a read error came after that limit, and so says nothing about the server.
+	// systemLimit is how long the operating system waits for the server's FIN. The expired flag is set
+	// if a read fails after that time. Such an error may be the system's own timeout, so it does not
+	// prove that the server has closed the connection.
 	systemLimit time.Duration
 	expired     bool
 	// keepAlive is the server's TCP keep-alive timeout.
@@ -135,8 +136,9 @@ func resetSocket(tcp *net.TCPConn) {
 	_ = tcp.Close()
 }
 
-// GiveUp makes Wait return. The operating system keeps retransmitting the
-// close, and the node's watchdog process sees whether the server has answered.
+// GiveUp stops waiting for the server. It closes the socket, releases the census entry and makes
+// Wait return. The operating system keeps retransmitting the FIN, and the node's watchdog process
+// sees whether the server answers.
 func (e *Ending) GiveUp() {
 	close(e.gaveUp)
 	_ = e.tcp.Close()
@@ -198,9 +200,9 @@ func (e *Ending) wait(d time.Duration) bool {
 // aborts too, so that error counts only if the server's FIN or RST was seen earlier.
 func (e *Ending) closedByServer(err error) bool { return e.serverClosed || neterr.IsReset(err) }
 
-// Wait returns when the server can no longer have the connection: it has
-// closed it, its keep-alive has expired, or MaxUnanswered has passed. It must
-// be called only once.
+// Wait blocks until the server closes the connection, the server's keep-alive expires, or
+// MaxUnanswered passes. The connection then counts as gone, and Wait releases its census entry.
+// Wait must be called only once.
 func (e *Ending) Wait() {
 	defer e.releaseOnce.Do(e.entry.Release)
 	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))

@@ -19,9 +19,9 @@ const (
 	Failing           // the connection must be closed
 )
 
-// A connection is suspect, or failing, after this many consecutive clients got
-// the same error and nothing else. Shorter runs are normal for an application
-// that repeats a mistake.
+// A connection becomes Suspect, and then Failing, when this many clients in a row get the same
+// error on it and no request succeeds. Shorter runs are normal for an application that repeats a
+// mistake.
 const (
 	suspectThreshold = 3
 	failingThreshold = 5
@@ -30,7 +30,9 @@ const (
 // Served records a response without an error.
 func (f *Failures) Served() { *f = Failures{hasSucceeded: true} }
 
-// Failed records an error. Repeats of it for the same client count once.
+// Failed records that a client got an error, and returns whether the connection can be reused. The
+// error is ignored if the same client has just had it, or if no request has ever succeeded on the
+// connection.
 func (f *Failures) Failed(client uint64, number int32) Soundness {
 	switch {
 	case !f.hasSucceeded || client == f.client && number == f.errorNumber:

@@ -39,9 +39,11 @@ type findings struct {
 	perUser bool                         // the last result depended on the login, so each user runs a separate check
 }
 
-// claim returns a cached finding that is still valid. Otherwise the caller runs the check, and must
-// pass the result to the returned function, or nil if it abandons the check. claim waits for a check
-// in progress.
+// claim returns the cached result of the reset check, and waits if another connection is running
+// the check.
+//
+// If there is no valid result, claim returns a non-nil function, and the caller must run the check.
+// The caller then passes the result to that function, or nil if it abandoned the check.
 func (fs *findings) claim(ctx context.Context, k serverKind, user string) (finding, func(*finding), error) {
 	server, login := findingKey{serverKind: k, allUsers: true}, findingKey{serverKind: k, user: user}
 	for {
@@ -104,8 +106,8 @@ func (fs *findings) forget() {
 
 func (c *Conn) isPooled(t *Target) bool { return t.Learnt != nil && c.Key != (Key{}) }
 
-// verifyReset gives a new connection the result of the reset check, and runs the check if
-// there is none. It returns false if the connection cannot be used after that.
+// verifyReset sets c.ResetCheck on a new connection. It uses the cached result if there is one, and
+// otherwise runs the reset check on c. It returns false if c must be closed.
 func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 	if !c.isPooled(t) || t.SkipResetCheck {
 		return true

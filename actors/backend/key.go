@@ -207,9 +207,9 @@ func ForTransactionPooling(r *tds.Login7, k *Key) {
 	}
 }
 
-// Recover adapts the results of Request for a connection whose server sends
-// session recovery data directly to the client. The key differs, because
-// drivers that did not request the feature disconnect on its tokens.
+// Recover adds session recovery to the login and key that Request returned. It is for a connection
+// whose recovery data is relayed to the client. Such connections need their own pool key, because a
+// driver disconnects if it gets recovery data that it did not request.
 func Recover(r *tds.Login7, k *Key) {
 	r.Features = append(slices.Clone(r.Features), tds.Feature{ID: tds.FeatureSessionRecovery})
 	k.Features += featureKey(r.Features[len(r.Features)-1:])

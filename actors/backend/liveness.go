@@ -21,9 +21,10 @@ func (t *Target) probeAfter() time.Duration {
 	return max((t.DeadServerTimeout / 3).Truncate(time.Second), time.Second)
 }
 
-// systemTimeout is the time without any packet from the server after which the operating
-// system may drop a connection. That frees the slot immediately, so the server's own
-// keep-alive must have expired by then. A watchdog, if there is one, fires first.
+// systemTimeout returns how long the operating system must keep a connection whose server sends no
+// packets. The slot is freed as soon as the system drops the connection, so the server must have
+// dropped it by then. The timeout is therefore at least ServerKeepAlive. It also exceeds
+// DeadServerTimeout, so that a watchdog fires first.
 func (t *Target) systemTimeout() time.Duration {
 	return max(t.ServerKeepAlive, t.DeadServerTimeout+minKeepAliveProbes*time.Second)
 }

@@ -16,9 +16,9 @@ import (
 // loginStateQuery is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
 const loginStateQuery = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
 
-// needsResetVerification reports whether the connection passes between clients although
-// its server may keep state at a reset. Session pooling does not detect the
-// server's Traits, so it relies on the reset check.
+// needsResetVerification reports whether each cleanup of c must end with loginStateQuery. That is
+// necessary if clients share c and the server may keep state at a reset. Session pooling does not
+// probe the server's Traits, so it goes by the result of the reset check.
 func (c *Conn) needsResetVerification() bool {
 	if c.SingleClient() || c.Answer.Traits.Uncounted {
 		return false
@@ -26,8 +26,9 @@ func (c *Conn) needsResetVerification() bool {
 	return c.Answer.Traits.Keeps || !c.Key.Transaction && !c.resetProven && !c.Answer.Recovers()
 }
 
-// recordLoginState runs loginStateQuery on a new connection that needs it. It returns false if the
-// connection has failed.
+// recordLoginState runs loginStateQuery on a new connection, and saves the values for
+// VerifyCleanup. It does nothing if the connection's resets need no verification. It returns false
+// if the connection has failed.
 func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 	if !c.isPooled(t) || !c.needsResetVerification() {
 		return true
@@ -37,8 +38,8 @@ func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 	return err == nil
 }
 
-// VerifiesResets reports whether passing the connection to another client needs
-// CleanupBatch and VerifyCleanup.
+// VerifiesResets reports whether a reset of c must be verified. If so, the caller must send
+// CleanupBatch and pass the response to VerifyCleanup before another client uses c.
 func (c *Conn) VerifiesResets() bool { return c.loginState != "" }
 
 // CleanupBatch returns the batch that restores the login state when it is sent with a reset.

@@ -13,9 +13,10 @@ const (
 	maxCachedRedirects = 4096
 )
 
-// Redirects remembers where a target's server redirects logins, for the sake of
-// logins that can be sent only once. Routing depends on the database and the
-// application intent, not on the user. A nil *Redirects remembers nothing.
+// Redirects caches where a target's server redirects logins. A login with integrated authentication
+// can be sent only once, so it uses the cache to go straight to the final server. Entries are keyed
+// by database and application intent, because routing does not depend on the user. A nil *Redirects
+// caches nothing.
 type Redirects struct {
 	mu    sync.Mutex
 	known map[redirectKey]cachedRedirect

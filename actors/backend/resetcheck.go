@@ -23,8 +23,8 @@ type ResetCheck struct {
 // server is known or assumed to keep some, and has not passed the reset check.
 func (c *Conn) ResetMayKeepAnything(t Traits) bool { return t.Keeps && !c.resetProven }
 
-// sessionState is one kind of state that a reset must clear. In both statements, {} stands
-// for a unique name.
+// sessionState is one kind of state that a reset must clear, with the T-SQL that creates and
+// detects it. In that T-SQL, {} stands for a unique name.
 type sessionState struct {
 	name      string
 	create    string
@@ -59,8 +59,8 @@ func (s sessionState) unique() sessionState {
 // ifPresent returns a statement that selects a row if the state exists.
 func (s sessionState) ifPresent() string { return " IF " + s.exists + " SELECT 1" }
 
-// ifAbsent returns a statement that selects a row unless the state exists. It
-// proves that ifPresent can see the state.
+// ifAbsent returns a statement that selects a row if the state is not detected. It runs right after
+// the state is created, to prove that the detection works.
 func (s sessionState) ifAbsent() string {
 	return " IF CASE WHEN " + s.exists + " THEN 1 ELSE 0 END = 0 SELECT 1"
 }
@@ -94,8 +94,8 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 	return r
 }
 
-// afterReset resets the session and runs a test batch. If a transaction survived
-// the reset, it ends it, because the server would otherwise refuse later requests.
+// afterReset sends a test batch with a reset. A batch that tests for an open transaction also rolls
+// it back, because the server would otherwise refuse later requests.
 func (p *resetProbe) afterReset(test string) probeReply {
 	if strings.Contains(test, "@@TRANCOUNT") { // not every server has @@TRANCOUNT
 		test += " " + EndTransaction
@@ -105,7 +105,8 @@ func (p *resetProbe) afterReset(test string) probeReply {
 	return r
 }
 
-// allCleared tests all kinds of state in two round trips.
+// allCleared creates every kind of state, resets the session, and reports whether all the state is
+// gone. It takes two round trips.
 func (p *resetProbe) allCleared() bool {
 	var create, absent, present string
 	for _, s := range isolatedStates() {
@@ -115,7 +116,8 @@ func (p *resetProbe) allCleared() bool {
 	return p.run(0, create+absent).empty() && p.afterReset(present).empty()
 }
 
-// test checks whether a reset clears one kind of session state.
+// test creates one kind of state and resets the session. If the state survives or cannot be tested,
+// that is recorded in p.
 func (p *resetProbe) test(state sessionState) {
 	s := state.unique()
 	r := p.run(tds.StatusReset, s.create+s.ifAbsent())

@@ -12,9 +12,9 @@ import (
 
 const errorReadOnly = 3906
 
-// A database that is read-only on purpose returns the same error as a demoted primary. Only a new
-// login can distinguish them. So a database's connections are replaced after such an error, at growing
-// intervals while that does not help.
+// A "database is read-only" error can mean a failover, or a database that is read-only on purpose.
+// Only a new login can tell which, so the error retires the database's connections. If the errors
+// continue, the time between retirements doubles within these limits.
 const (
 	minRetirementInterval = 10 * time.Second
 	maxRetirementInterval = 10 * time.Minute
@@ -24,7 +24,7 @@ const (
 // write to. It does not grow, because any of them can become primary at any time.
 const primarySearchInterval = 3 * time.Second
 
-// demotion is a database's history of role errors, by which a server reports that it is not primary.
+// demotion limits how often "not primary" errors retire a database's connections.
 type demotion struct {
 	instance instance // the instance that reported the last error; zero once the database was found elsewhere
 	at       time.Time
@@ -43,16 +43,18 @@ func (d *demotion) recordError(by instance, now time.Time) bool {
 // resetAfterFailover records that the database has moved, so the next error is about another failover.
 func (d *demotion) resetAfterFailover() { *d = demotion{} }
 
-// ReportRoleError records that a response had an error for which NotPrimary is true. database
-// is the one that the client logged in to.
+// ReportRoleError reports a "not primary" error on c (see tds.ServerError.NotPrimary). This may
+// retire all connections to the database, so that new logins search for the primary. database is
+// the one that the client logged in to.
 func (c *Conn) ReportRoleError(number int32, database string) {
 	if o := &c.origin; o.servers != nil && !c.Retired() && !(o.key.readOnly && number == errorReadOnly) {
 		o.servers.recordRoleError(placementOf(database, c.Key.User, o.key.readOnly), o.instance, time.Now())
 	}
 }
 
-// Stranded reports whether the connection was opened at a secondary while its database's primary
-// was unavailable, and the primary may have returned since.
+// Stranded reports whether c is a fallback connection that is due for replacement. Such a
+// connection was opened at a secondary because the primary was unavailable. The primary may be back
+// by now.
 func (c *Conn) Stranded() bool {
 	d := c.origin.database
 	return d.isRetired() && !d.expires.IsZero()

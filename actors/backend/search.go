@@ -57,9 +57,12 @@ func (s *Search) Next() *Target {
 	return s.targetAt(s.plan.addresses[s.attempts-1])
 }
 
-// mayContinue reports whether another server may be tried. Credentials that the primary has
-// rejected are not tried elsewhere, because a secondary could still have an old password. A primary
-// at its connection limit is skipped only by a login that can prove another server to be primary.
+// mayContinue reports whether the search may try another server. It may not in these cases:
+//   - An earlier attempt's connection may still be open, and so still needs the slot.
+//   - The expected primary rejected the credentials. A secondary could still accept an old
+//     password.
+//   - The expected primary is at its connection limit, and this login cannot prove that another
+//     server is primary.
 func (s *Search) mayContinue() bool {
 	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
 		return f.address == s.plan.expectedAddress && (rejectsCredentials(f.err) || !s.requiresWritable && isFull(f))
@@ -98,8 +101,9 @@ func (s *Search) Failed(at *Target, err error) {
 	}
 }
 
-// Skip makes the next search for the database begin at another server. It is for a refused login
-// that cannot be repeated. A user who merely lacks access does not divert other users' logins.
+// Skip makes the next search for the database begin at another server. Call it when a server
+// refuses a login that cannot be sent twice. Skip does nothing if the user seems merely to lack
+// access, so that one user cannot divert the logins of others.
 func (s *Search) Skip(at *Target, err error) {
 	if !rejectsCredentials(err) && (s.plan.succeededBefore || !s.plan.wasWritable || hasRoleError(err)) {
 		s.target.Servers.skip(s.login, at.Address)
@@ -171,7 +175,9 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 	return nil, s.Err()
 }
 
-// readOnlyAccess distinguishes a database that was made read-only from one whose primary is unavailable.
+// readOnlyAccess classifies a database that the search found only read-only. It returns
+// accessReadOnlyPrimaryDown if the login failed at the last known primary, and accessReadOnly
+// otherwise.
 func (s *Search) readOnlyAccess() databaseAccess {
 	if slices.ContainsFunc(s.failures, func(f failure) bool { return f.address == s.plan.primary && !errors.Is(f.err, errReadOnly) }) {
 		return accessReadOnlyPrimaryDown

@@ -34,8 +34,9 @@ type Event struct {
 }
 
 const (
-	// maxPlacements limits the databases that are remembered, and maxTrackedServers the servers
-	// and host names. Both are needed because clients and servers choose the map keys.
+	// maxPlacements limits how many databases are tracked. maxTrackedServers does the same for servers
+	// and host names. The names come from clients and servers, so the maps could otherwise grow
+	// without bound.
 	maxPlacements     = 32 << 10
 	maxTrackedServers = 256
 	// unreachableFor is how long a server stays last in the search order after it could not be reached.
@@ -50,8 +51,8 @@ type Servers struct {
 
 	mu         sync.Mutex
 	placements *simplelru.LRU[placementKey, *placement]
-	latest     string                            // the address to which a database last moved
-	current    string                            // like the latest field, but may also be a mirroring partner's address
+	latest     string                            // the configured address to which a database last moved
+	current    string                            // the address to which a database last moved, even if it is an unlisted mirroring partner
 	failedAt   *simplelru.LRU[string, time.Time] // time of the last failure, by address; zero if the server has not failed
 	instances  *simplelru.LRU[instance, *cohort]
 	names      *simplelru.LRU[string, *hostName]
@@ -120,7 +121,8 @@ func (c *cohort) isRetired() bool {
 	return c != nil && (c.retired.Load() || !c.expires.IsZero() && !time.Now().Before(c.expires))
 }
 
-// origin records how a connection's server was chosen.
+// origin records which server and database a connection was opened for, so that a failover can
+// retire the connection.
 type origin struct {
 	servers  *Servers
 	instance instance
@@ -130,8 +132,8 @@ type origin struct {
 	database, server, ip *cohort
 }
 
-// Retired reports whether the connection leads to a server that is no longer primary,
-// or has stopped responding. It may finish its current use, and must then be closed.
+// Retired reports whether the connection must be closed after its current use. That is so if its
+// server is no longer primary or has stopped responding, or if its credential is about to expire.
 func (c *Conn) Retired() bool {
 	o := &c.origin
 	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
@@ -333,8 +335,9 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
 }
 
-// retireAfterMove retires the connections that become outdated when a database is found at
-// the given server instance.
+// retireAfterMove compares the server that has just accepted a login with p, the database's
+// previous location. If the address has changed, it retires the database's connections. It returns
+// the failover events to report.
 func (s *Servers) retireAfterMove(p *placement, to instance, database string) (events []Event) {
 	switch {
 	case p.address == "":
@@ -344,7 +347,9 @@ func (s *Servers) retireAfterMove(p *placement, to instance, database string) (e
 	case p.name != to.name && p.name != "" && to.name != "":
 		events = append(events, Event{ServerChanged, database, p.name, to.name})
 	}
-	// A new server name alone retires no connections, because a load balancer may have several servers.
+	// If one server reported "not primary" and another now answers at the same address, retire all
+	// connections to the first. A new name alone would prove nothing, because a load balancer may have
+	// several servers.
 	if old := p.demotion.instance; old.address != "" && old != to {
 		if c, ok := s.instances.Peek(old); ok && old.address == to.address {
 			c.retire()

@@ -42,11 +42,11 @@ type Target struct {
 	Enclaves       *Enclaves
 	KeepAlive      time.Duration // idle time before TCP keep-alive probes, unless DeadServerTimeout is set; 0 leaves it to the system
 	ConnectTimeout time.Duration // covers the dial, TLS and login together
-	// ServerKeepAlive is how long the server keeps a connection whose peer is
-	// unreachable. Unanswered receives each connection that is closed locally
-	// but may be open at the server, before the close returns. It must arrange
-	// for Wait to be called. Unless both are set, a close waits only one
-	// second.
+	// ServerKeepAlive is how long the server keeps a connection whose peer is unreachable.
+	//
+	// Unanswered is called if the server has not answered a close within one second. It runs before
+	// the close returns, and must arrange a call of Ending.Wait. Unless both fields are set, the
+	// connection is reset instead.
 	ServerKeepAlive time.Duration
 	Unanswered      func(*Ending)
 	CleanTimeout    time.Duration

@@ -131,9 +131,11 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 	return err == nil && c.Clean(ctx) == nil
 }
 
-// verifyKeysCleared returns nil if the reset that just ran cleared the session
-// context keys. No server can list them, but a server that keeps CONTEXT_INFO
-// keeps them too. That trait is probed here if no login has probed it yet.
+// verifyKeysCleared returns ErrKept if session context keys may have survived the reset that just
+// ran. Otherwise it unsets c.Keys.
+//
+// No query can list the keys. But a server that keeps CONTEXT_INFO keeps the keys too, so
+// Traits.Keeps decides. The traits are probed now if no login has done so.
 func (c *Conn) verifyKeysCleared() error {
 	traits, ask := c.behaviorCache.traitsFor(c.Answer, true)
 	if ask {

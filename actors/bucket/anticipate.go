@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A client that sends requests back to back has none in the queue between two
-// of them. If its connection were replaced for another tenant in that gap,
-// each request of both tenants would cost a login. If another tenant got the
-// connection, the client would wait for the next release, which takes long in
-// a small pool. So a released connection stays idle briefly if its own tenant
-// would be served next.
+// A released connection stays idle briefly if its own tenant would be served next.
+//
+// The reason is that even a busy client has nothing in the queue between two requests. Another
+// tenant could take the connection in that gap. The client would then wait for the next release,
+// which takes long in a small pool. If the tenants have different pool keys, every request of both
+// would also cost a login.
 
 // baseReservationTime is how long a released connection is kept for its tenant. It
 // covers a round trip within one site. With slower requests, whose clients may
@@ -24,9 +24,9 @@ const (
 	minReservationTime = time.Millisecond
 )
 
-// reservationTime returns how long to withhold c from the next waiting request, or 0 to
-// pass it on now. If that request can use c without a login, the time is at most
-// the expected interval between releases.
+// reservationTime returns how long to keep the released connection c for its tenant, or 0 to pass
+// it on now. next is the request that would otherwise be served. If that request could use c
+// without a login, it is delayed by at most the pool's mean time between releases.
 func (a *accounts) reservationTime(c *backend.Conn, next *Request, limit int) time.Duration {
 	usual := time.Duration(a.meanLeaseSeconds * float64(time.Second))
 	pause := min(max(usual/8, baseReservationTime), maxReservationTime)
@@ -45,8 +45,9 @@ type reservation struct {
 	until  time.Time
 }
 
-// reservedForOthers reports whether every idle connection is reserved, and none in
-// the given non-empty stack is reserved for tenant n.
+// reservedForOthers reports whether reservations keep tenant n from using the given stack, which
+// must not be empty. The tenant may use the stack if it has a reservation there, or if any idle
+// connection in the pool is unreserved.
 func (i *idleSet) reservedForOthers(in *idleStack, n *tenant) bool {
 	if len(i.reservations) == 0 || n == nil || i.unreservedCount() > 0 {
 		return false

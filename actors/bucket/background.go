@@ -23,9 +23,12 @@ func (c *chooser) nextBackground() *Request {
 	return nil
 }
 
-// idleForBackground returns idle connections that the background request r can use, or nil. They
-// may have been opened for any driver. It prefers one that no client has used since its reset,
-// and prefers a free slot to taking the only idle connection.
+// idleForBackground returns the stack of idle connections from which to serve the background
+// request r, or nil. Connections opened for any driver will do.
+//
+// It prefers a stack with a connection that no client has used since its reset. If the only
+// candidate is one used connection and a slot is free, it returns nil, so that r opens a new
+// connection.
 func (s *state) idleForBackground(r *Request) (best *idleStack) {
 	if !r.Background || !s.hasVerifiedLogin(r, s.now) {
 		return nil
@@ -64,6 +67,7 @@ func (s *idleStack) forBackground() int {
 	return max(len(s.conns)-2, 0)
 }
 
-// servedDuringPause reports whether r is served during a pause. The pause waits for pinned clients, which
-// may wait for a background lookup.
+// servedDuringPause reports whether r may be served although the bucket is paused. A background
+// request may, while any client is pinned. The pause waits for pinned clients, and such a client
+// may be waiting for that request.
 func (s *state) servedDuringPause(r *Request) bool { return r.Background && s.conns.countPinned() > 0 }

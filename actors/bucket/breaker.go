@@ -15,15 +15,15 @@ type breaker struct {
 	open     bool      // the breaker is open: no login may start yet
 	retryAt  time.Time // when the next probe may start
 	since    time.Time // time of the first failure
-	// stalledProbe is a probe login that followed a refused one and was still in progress
-	// at a tick. Its host may have disappeared in a failover, so one more login may
-	// run concurrently.
+	// stalledProbe is a probe login that was still running at a tick, after the server had refused the
+	// previous login. The server may have vanished in a failover, so a second probe may start while
+	// this field is set.
 	stalledProbe *dial
 	lastErr      error // error of the latest failure
 }
 
-// The pause between probes of an unavailable server or database is a fraction
-// of the outage so far, so it prolongs the outage by at most that fraction. A
+// The pause between probes is the length of the outage so far, divided by retryFraction. A recovery
+// is thus noticed at most 2% late. The pause stays between minRetryDelay and maxRetryDelay. A
 // server at its connection limit gets longer pauses.
 const (
 	retryFraction   = 50
@@ -41,8 +41,11 @@ type doRetry struct {
 
 func (doRetry) effect() {}
 
-// fail opens the breaker. The minimum retry delay grows with n, the number of breakers, so that
-// together they allow no more logins than one would. Failures of concurrent logins count once.
+// fail opens the breaker and schedules the next probe. If the breaker is already open, fail only
+// saves err, so concurrent failures count once.
+//
+// n is the number of breakers in use. The minimum pause is multiplied by n, so that many
+// unavailable databases cause no more logins than one.
 func (b *breaker) fail(err error, n int, now time.Time) []effect {
 	b.lastErr = err
 	if b.open {
@@ -109,8 +112,8 @@ func newReachability() reachability {
 	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
-// addPendingLogin counts a backend login as in progress, from the time that a slot
-// is sought for it until removePendingLogin.
+// addPendingLogin counts a backend login as in progress until removePendingLogin is called. The
+// count includes a login that is still waiting for its slot.
 func (s *reachability) addPendingLogin(to destination) {
 	s.dialing++
 	s.dialingTo[to]++
@@ -123,9 +126,9 @@ func (s *reachability) removePendingLogin(to destination) {
 	}
 }
 
-// markSlowLogins runs at each tick and marks the logins that have lasted a whole
-// second. They no longer count toward MaxParallelLogins, because logins to one
-// unresponsive database would otherwise block all others.
+// markSlowLogins runs at each tick, and marks the logins that have lasted a whole second as slow.
+// Slow logins do not count toward MaxParallelLogins, because one unresponsive database would
+// otherwise block all others. It also sets breaker.stalledProbe.
 func (s *reachability) markSlowLogins(dials []*dial) {
 	for _, d := range dials {
 		if d.ticks++; d.ticks == 2 {
@@ -147,9 +150,9 @@ func (doCancelSlowLogin) effect() {}
 // errNoLoginResponse is the error of a login that doCancelSlowLogin canceled.
 var errNoLoginResponse = errors.New("bucket: no response to a login")
 
-// cancelSlowLogin cancels one slow login if all slots are taken and a request for
-// another destination is waiting. The login's own request keeps waiting. Its
-// next login is not canceled, because the server may only be slow.
+// cancelSlowLogin frees a slot by canceling one slow login. It does so only if the pool is full and
+// a request for another destination is waiting. The request whose login is canceled keeps waiting.
+// This happens at most once per request, because the server may only be slow.
 func (s *state) cancelSlowLogin() []effect {
 	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
 		return nil
@@ -251,11 +254,12 @@ func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 	return outcomeOf(err, s.address)
 }
 
-// shouldRetry reports whether r, whose login has failed, waits for another
-// attempt. That is safe because nothing was sent for r yet. A client that is
-// logging in gets the server's error if it concerns the login, since many
-// clients log in to test whether a database exists. A server that has never
-// responded is more likely misconfigured than down, so nothing waits for it.
+// shouldRetry reports whether r waits for another attempt after its login failed with err. A retry
+// is safe, because the client's request has not been sent yet. Requests wait out an outage, with
+// two exceptions:
+//   - The server has never responded, so it is more likely misconfigured than down.
+//   - The client is logging in, and the server's error is about that login. Many clients log in to
+//     test whether a database exists, so they get the error.
 func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if r.finished || !r.deadline.After(now) {
 		return false

@@ -26,9 +26,12 @@ func (s *state) next() *Request {
 	return s.dequeueBy(c.choose)
 }
 
-// chooser decides which waiter gets an idle connection or a free slot: normally the next one
-// in the queue. That waiter may need a connection replaced, which the rate limit in replace.go
-// can deny. Then the first waiter that can use an idle connection overtakes it.
+// chooser decides which waiter gets an idle connection or a free slot. Normally that is the first
+// waiter in the queue.
+//
+// In a full pool, the first waiter may be unable to use any idle connection, so one must be
+// replaced. If the rate limit in replace.go forbids that, a later waiter that can use an idle
+// connection goes first.
 type chooser struct {
 	*state
 	mayLogIn bool // there is a slot for a login, and the limits on logins allow one
@@ -83,8 +86,8 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if rival == nil {
 		return nil
 	}
-	// Serving rival out of order marks at most one waiter as overtaken: the first one ahead of it that
-	// could be served and is not marked yet.
+	// rival is served out of order. Mark one waiter ahead of it as overtaken: the first that could be
+	// served and has no mark yet.
 	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtakenAt.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
 		loser.overtakenAt = c.now
@@ -95,9 +98,12 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 // maxLookAhead limits how many waiters blocksStranded examines.
 const maxLookAhead = 16
 
-// blocksStranded reports whether some waiter cannot be served without a new login, and enough idle
-// connections can be replaced for it and for all waiters ahead of it. Slots are granted in order, so
-// those waiters must not wait for the replacement rate limit.
+// blocksStranded reports whether delaying the first waiter would hold up a stranded one. A waiter
+// is stranded if only a new login can serve it. Slots are granted in queue order, so the waiters
+// ahead of it must then bypass the replacement rate limit.
+//
+// Each of these waiters needs an idle connection to replace. The search therefore examines only as
+// many waiters as there are unreserved idle connections.
 func (c *chooser) blocksStranded(q *queue.State[*Request]) (found bool) {
 	left := min(c.conns.idle.unreservedCount(), maxLookAhead)
 	q.Peek(func(r *Request) bool {

@@ -107,9 +107,9 @@ func (cs *connections) finishDial(d *dial, failed bool) {
 	}
 }
 
-// takeDialingRequest returns the oldest request that has a login with key k in
-// progress and could use any connection with that key, or nil. The login
-// continues, but no request waits for it.
+// takeDialingRequest finds the oldest Trusted request that is waiting for its own login with pool
+// key k. It detaches the request from that login and returns it, so that the caller can give it
+// another connection. The login continues. The result is nil if there is no such request.
 func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
@@ -225,9 +225,9 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 	return out
 }
 
-// abortExcess aborts cleanings, dials and leases above the limit. Slots that
-// are being transferred do not count: handleCloseResult frees them if the bucket is
-// over its limit.
+// abortExcess aborts connections until the rest fit the limit: first cleanings, then dials, then
+// the newest leases. It ignores connections that are closing to pass their slot to a request.
+// handleCloseResult frees those slots if the bucket is still over its limit.
 func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
 	over := func() bool { return cs.surplus(limit) > len(cs.slotRecipients) }
@@ -282,7 +282,9 @@ func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 	}
 }
 
-// inherit counts the open connections of a governor that panicked as closing.
+// inherit takes over the counts of a governor that panicked, and treats all of that governor's
+// connections as closing. told is the number of open connections in its last usage report. The
+// larger of told and old.open is used.
 func (cs *connections) inherit(old *connections, told int) {
 	cs.nextID, cs.granted = old.nextID, old.granted
 	cs.closingPredecessors = old.closingPredecessors + 1
@@ -294,7 +296,8 @@ func (cs *connections) inherit(old *connections, told int) {
 // Nothing is granted until they are closed.
 func (cs *connections) recovering() bool { return cs.closingPredecessors > 0 }
 
-// finishPredecessor records that all connections of one failed governor are closed.
+// finishPredecessor records that one failed governor's connections have closed. The inherited slots
+// are freed once that is true for every failed governor.
 func (cs *connections) finishPredecessor() {
 	if cs.closingPredecessors--; cs.recovering() {
 		return
@@ -350,8 +353,8 @@ func (r *Request) opensFor(other *Request) bool {
 	return r != nil && !r.Dedicated && equivalent(&r.Key, r.Negotiated, other)
 }
 
-// busySince returns when the last of the connections that can serve r went to its
-// current client, or r's arrival time if that is earlier.
+// busySince returns the time since which all connections that can serve r have been busy with their
+// current clients. The result is never later than r's arrival.
 func (cs *connections) busySince(r *Request) (since time.Time) {
 	leased := 0
 	for _, l := range cs.leases {

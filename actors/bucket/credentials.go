@@ -39,8 +39,9 @@ type doAnnounceRevoked struct{ Revoked }
 
 func (doAnnounceRevoked) effect() {}
 
-// credentials returns the login with which a connection would be opened for r. For a connected client
-// that is the newest login stored for its pool key, whose connections the client shares anyway.
+// credentials returns the login ID and credential with which to open a connection for r. A client
+// that is logging in uses its own. A connected client uses the newest ones stored for its pool key.
+// That gives it no new access, because it already shares that key's connections.
 func (s *state) credentials(r *Request) (logins.ID, credential.Credential) {
 	id, c := r.loginID(), r.Credential
 	switch {
@@ -67,7 +68,8 @@ func (r *Request) expiresTooSoon(c *backend.Conn) bool {
 	return !c.Expires().IsZero() && (c.Retired() || r.Outlast && credential.Outlasts(r.Credential.Expires(), c.Expires()))
 }
 
-// irreplaceable reports whether c serves connected clients for which no other connection can be opened.
+// irreplaceable reports whether c is a shared connection whose identity has no valid credential
+// left. c still works, but no connection could be opened in its place.
 func irreplaceable(c *backend.Conn, now time.Time) bool {
 	return c.Key.Transaction && c.Key.Holder.Outlived(now)
 }
@@ -87,10 +89,12 @@ func untrack(open map[*backend.Conn]struct{}, c *backend.Conn) {
 	}
 }
 
-// awaitsOpenConnection reports whether r waits for an open connection because its
-// credential has expired. Pinned clients may hold all such connections, so r waits for
-// only half of its queue timeout. Its login then fails, which makes the client present
-// a new credential. A queue timeout would not, so the client would keep timing out.
+// awaitsOpenConnection reports whether r should wait for an existing connection, because its
+// credential has expired and cannot open a new one.
+//
+// Pinned clients may hold all of those connections, so r waits for only half of its queue timeout.
+// It then attempts a login, which fails. A login error makes the client present a new credential.
+// After a queue timeout, the client would keep the old credential and time out again.
 func (s *state) awaitsOpenConnection(r *Request) bool {
 	return r.Trusted && r.Key.Holder.Outlived(s.now) && s.now.Sub(r.arrived) < r.deadline.Sub(r.arrived)/2 && s.conns.hasAtLeast(1, r)
 }
@@ -103,8 +107,9 @@ func (s *state) loginPermission(r *Request) (logins.Permission, Digest) {
 	return s.lockout.ForClient(id), id.Digest
 }
 
-// maySendPassword reports whether r's password may be sent to the server now. A slow login does not
-// block other logins: its database may be the cause.
+// maySendPassword reports whether a login with r's password may start now. To avoid an account
+// lockout, some passwords are tried by one login at a time. A slow login does not count for that
+// rule, because its database may be the cause of the delay.
 func (s *state) maySendPassword(r *Request) bool {
 	if s.awaitsOpenConnection(r) {
 		return false
@@ -116,8 +121,8 @@ func (s *state) maySendPassword(r *Request) bool {
 	return !s.awaitsChecks(r, digest) && !slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.req != nil && d.req.Digest == digest && !d.slow() })
 }
 
-// lockedOut reports whether r can neither log in nor wait for a connection
-// with its pool key.
+// lockedOut reports whether a connected client's request can never be served: its password is
+// revoked, and no connection with its pool key is open.
 func (s *state) lockedOut(r *Request, connected func(backend.Key) bool) bool {
 	if !r.Trusted || !s.lockout.Restricts() {
 		return false
@@ -162,7 +167,9 @@ func credentialFailed(err error, kind credential.Kind) bool {
 	return ok && e.Kind == kind
 }
 
-// recordLoginRefusal records that the login for r failed.
+// recordLoginRefusal updates the login cache after r's login has failed. If the server used to
+// accept the password, it also revokes the password, prepares a test login and notifies the other
+// nodes.
 func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	id := r.loginID()
 	if credentialFailed(err, credential.Unavailable) && r.Trusted && s.conns.hasKey()(r.Key) {
@@ -187,8 +194,9 @@ func (s *state) recordLoginRefusal(r *Request, err error) (out []effect) {
 	return out
 }
 
-// applyRevocation applies another node's report of a refused password. That node
-// gets time to test the password, so that the nodes of a fleet do not all test it.
+// applyRevocation revokes a password that the server has refused on another node. If that node has
+// yet to test the password, this node delays the user's logins until the next tick. Otherwise every
+// node of the fleet would run the test. Waiting requests that can no longer be served are refused.
 func (s *state) applyRevocation(m Revoked) (out []effect) {
 	s.logins.Reverify(m.User)
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {

@@ -63,8 +63,8 @@ func (o *dedicatedSocket) free() {
 	})
 }
 
-// abandon is called when the session has stopped. It returns false if a socket
-// may still be open. Otherwise none can be opened from now on.
+// abandon forbids opening a socket under the lease of a session that has stopped. If a socket may
+// still be open, it changes nothing and returns false.
 func (o *dedicatedSocket) abandon() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

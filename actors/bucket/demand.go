@@ -7,9 +7,9 @@ import "time"
 // on another, which takes longer than a short burst lasts.
 const localWait = 100 * time.Millisecond
 
-// demand returns the number of requests that wait for a slot from other nodes,
-// plus the reserved connections that those requests may not use. It is 0 for a
-// paused bucket, which could not use the slots.
+// demand returns how many more slots this node wants from the fleet. It counts one for each request
+// that cannot expect a local connection soon. It adds the reserved connections, because those
+// requests may not use them. A paused bucket wants none, because it could not use them.
 func (s *state) demand() int {
 	kept := s.reserveSize()
 	if s.pins.full {
@@ -43,14 +43,14 @@ func (s *state) localWaitRemaining() time.Duration {
 	return max(s.queue.head.arrived.Add(localWait).Sub(s.now), 0)
 }
 
-// demandDue wakes the governor when the time from localWaitRemaining may have passed,
-// so that it reports demand.
+// demandDue is the timer message for the end of localWait. It wakes the governor, which then
+// reports its demand for slots.
 type demandDue struct{}
 
 func (demandDue) bucketMsg() {}
 
-// demandTimer returns the delay after which to send demandDue, or 0 if it is not
-// needed or already on its way.
+// demandTimer returns the delay after which the caller must send demandDue, and records that timer
+// as started. It returns 0 if no timer is needed or one is already running.
 func (s *state) demandTimer() time.Duration {
 	if !s.entitled.governed || s.now.Before(s.demandAt) {
 		return 0

@@ -44,11 +44,12 @@ func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 	g.run(c, g.state.handleDialResult(m.dial, m.conn, m.err, now))
 }
 
-// adoptLoginShape copies the MinIdle login from the first client with the same
-// credentials. A login's shape (the properties that a driver fixes at login, such as
-// the application name and feature extensions) decides which clients can use a
-// connection. Idle connections with the guessed shape are closed. A client of another
-// database is ignored, because the same credentials may belong to another user there.
+// adoptLoginShape replaces the guessed MinIdle login with the login of the first client that has
+// the same credentials. It closes the idle connections that were opened with a wrong guess.
+//
+// A login's shape is what the driver fixes at login, such as the application name and feature
+// extensions. The shape decides which clients can use the connection. A client of another database
+// is ignored, because the same credentials may belong to another user there.
 func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	w := g.cfg.Warm
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {

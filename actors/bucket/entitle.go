@@ -54,9 +54,9 @@ func (e *entitlement) limit(configured int) int {
 	return configured
 }
 
-// share returns this node's share of a fleet-wide connection limit:
-// proportional to its slots, and at least 1. Together the nodes exceed the
-// limit only by rounding.
+// share returns this node's part of a fleet-wide limit, which is the first argument. For example, a
+// node with a quarter of the bucket's configured slots gets a quarter of that limit. The result is
+// rounded up and is at least 1, so the nodes together can exceed the limit slightly.
 func (e *entitlement) share(most, configured int) int {
 	if !e.governed || e.slots >= configured || configured == 0 {
 		return most

@@ -7,10 +7,14 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A request prefers a connection with its own pool key. Rather than replace a connection or wait, it
-// takes an equivalent one, whose key differs only in the application name (with Key.OtherApps), in
-// feature extensions that the server has ignored, or by having the smaller default packet size.
-// Otherwise, with more applications and drivers than connections, nearly every request would log in.
+// A request prefers a connection with its own pool key. Failing that, it takes an equivalent
+// connection rather than wait or replace one. An equivalent connection may differ in these ways:
+//   - It has another application name, if Key.OtherApps allows that.
+//   - It requested other feature extensions, but the server ignored the difference.
+//   - Its packet size is 4096, and the request asks for 8000.
+//
+// Without this, nearly every request would log in when applications and drivers outnumber the
+// connections.
 
 // The default packet sizes of drivers. A client that chose another size always gets it.
 const (
@@ -57,8 +61,8 @@ func groupKey(k backend.Key, negotiated string) backend.Key {
 	return k
 }
 
-// familyKey is like groupKey, but maps the smaller default packet size to the
-// larger one, because connections of both sizes can serve a request for the larger.
+// familyKey is like groupKey, but also treats a packet size of 4096 as 8000. A request for 8000 can
+// use connections of either size.
 func familyKey(k backend.Key, negotiated string) backend.Key {
 	if negotiated != "" && k.PacketSize == smallPacket {
 		k.PacketSize = largePacket
@@ -68,8 +72,8 @@ func familyKey(k backend.Key, negotiated string) backend.Key {
 
 func familyOf(c *backend.Conn) backend.Key { return familyKey(c.Key, negotiatedBy(c)) }
 
-// hasFamily returns a function that reports whether a connection with a pool key, or with the
-// same familyKey, is open. The function is valid until the connections change.
+// hasFamily returns a lookup function for the open connections. The function reports whether any of
+// them has the same familyKey as k. It is valid until the connections change.
 func (cs *connections) hasFamily() func(k backend.Key, negotiated string) bool {
 	open := map[backend.Key]bool{}
 	for _, c := range slices.AppendSeq(cs.idle.oldestFirst(), cs.inUse()) {

@@ -27,8 +27,9 @@ type failoverState struct {
 	checking bool // host names are being looked up
 }
 
-// trackServers returns the Servers for a target. Their state survives a reload that leaves the
-// addresses unchanged, because the configured host may be down by then.
+// trackServers returns the record of which server is primary for each of t's databases. It starts a
+// new record only if the addresses have changed. Other reloads must keep the record, because the
+// configured host may be down by then.
 func (g *Governor) trackServers(t *backend.Target) *backend.Servers {
 	if was := g.cfg.Target; g.failovers.servers == nil || was.Address != t.Address || !slices.Equal(was.FailoverAddresses, t.FailoverAddresses) {
 		g.failovers.servers = backend.NewServers(func(e backend.Event) { _ = g.self.Tell(failoverEvent{e}) })
@@ -60,8 +61,10 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// route directs a request for a connection to backend.NeutralDatabase to its database's primary.
-// If the primary is unknown, the request logs in to its own database, which finds the primary.
+// route chooses the server for a request that shares connections across databases. It sets
+// r.Key.Server to the primary of the client's database. If the primary is unknown, it changes r to
+// log in to that database instead of backend.NeutralDatabase. Such a login searches for the
+// primary.
 func (s *reachability) route(r *Request) {
 	if r.LoginDatabase == "" || s.neutralServer == nil {
 		return
@@ -73,8 +76,8 @@ func (s *reachability) route(r *Request) {
 	}
 }
 
-// clearRoutedServer is called after r's login has failed. If r was routed to a
-// server, its next login searches for the primary.
+// clearRoutedServer undoes reachability.route after r's login has failed. The next login goes to
+// the client's own database, and so searches for the primary.
 func (r *Request) clearRoutedServer() {
 	if r.Key.Server != "" {
 		r.useOwnDatabase()

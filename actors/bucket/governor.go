@@ -259,8 +259,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	return false
 }
 
-// handleSessionGone reclaims a stopped session's request or lease, once its dedicated
-// socket, if any, is closed.
+// handleSessionGone reclaims a stopped session's request or lease. If the session's dedicated
+// socket may still be open, a goroutine waits for the close and then sends m again.
 func (g *Governor) handleSessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
 		g.goAndReport(func() Msg {

@@ -2,8 +2,9 @@ package bucket
 
 import "sluice.internal/sluice.git/actors/backend"
 
-// keyGroups counts the waiters by the connections that they could use, so that a long queue is
-// searched only if the search can succeed, and without comparing keys.
+// keyGroups groups the waiting requests by pool key, and marks the groups for which a connection is
+// idle. If no group is marked, a long queue need not be searched. Otherwise the search tests each
+// request's mark, which is cheaper than comparing keys.
 type keyGroups struct {
 	byKey map[backend.Key]*keyGroup
 	round uint64 // number of calls of keyGroups.match so far
@@ -12,7 +13,7 @@ type keyGroups struct {
 // keyGroup counts the waiters of one pool key. Equivalent keys share a group.
 type keyGroup struct {
 	waiting int
-	round   uint64 // keyGroups.round when an idle connection last matched this group
+	round   uint64 // number of the last call of match that found an idle connection for this group
 }
 
 // join counts r as waiting.

@@ -14,16 +14,17 @@ const (
 	useWindow = 10 * time.Second
 	// activeInterval is the longest mean time between grants at which a pool key still counts as active.
 	activeInterval = 2 * time.Second
-	// duplicateFactor weights the idle time of a connection whose key has another connection
-	// available. Closing it may cost the key a short wait, whereas closing the last one costs a login.
+	// duplicateFactor makes a pool key's spare connections close before another key's last one, by
+	// multiplying their idle time. Losing a spare may cost a short wait, whereas losing the last
+	// connection costs a login.
 	duplicateFactor = 8
 	// briefUse is how long a leased connection still counts as available, because it should return soon.
 	briefUse = 50 * time.Millisecond
 )
 
-// keyUse measures how often each pool key is used. Keys whose connections can replace each other
-// in a full pool count as one. It decides which idle connection to close, and how many slots the
-// node needs to avoid such closes.
+// keyUse measures how often each pool key is used. Keys with the same familyKey count as one. A
+// full pool uses the rates to choose which idle connection to close. They also show how many slots
+// the node needs to keep a connection for every active key.
 type keyUse struct {
 	byKey map[backend.Key]*keyRate
 	// active is the number of pool keys used often enough to need an open connection
@@ -35,8 +36,9 @@ type keyRate struct {
 	grants      float64 // number of grants, decaying with the time constant useWindow
 	last        time.Time
 	reusesLogin bool // the key's clients make many requests per login: transaction pooling, or background work
-	// preferredConn is temporary state of leastNeeded: the key's available connection that is most worth
-	// keeping. That is the newest of those with the smallest packet size, which suit the most clients.
+	// preferredConn is the connection that this key most needs to keep. It is set only while
+	// leastNeeded runs. The smallest packet size wins, because it suits the most clients. Among
+	// equals, the most recently used wins.
 	preferredConn *backend.Conn
 }
 
@@ -76,8 +78,9 @@ type candidate struct {
 	neededIn time.Duration // estimated time until its pool key needs the connection
 }
 
-// leastNeeded returns the unreserved idle connection that will be needed last, and among equals
-// the one that has been idle longest. There must be at least one.
+// leastNeeded returns the best idle connection to close: the one whose next use is expected
+// furthest in the future. A tie goes to the one that has been idle longest. Reserved connections
+// are skipped, so at least one idle connection must be unreserved.
 func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 	idle := &cs.idle
 	type option struct {

@@ -89,8 +89,8 @@ func (s *state) recordDialEnd(d *dial, err error, now time.Time) []effect {
 	return s.reach.recordLoginResult(d, err, now)
 }
 
-// recordOpened records that the server accepted a login, unless the target changed
-// during the dial.
+// recordOpened marks the credentials of a new connection as verified. In transaction pooling it
+// also caches the login response. It does neither if the bucket's target changed during the dial.
 func (s *state) recordOpened(c *backend.Conn, id logins.ID, now time.Time) {
 	c.CheckedAt = now
 	if !c.Born.Before(s.retireBefore) {
@@ -148,10 +148,10 @@ func (s *state) makeIdleSince(c *backend.Conn, since, now time.Time) []effect {
 	return s.serveNext()
 }
 
-// giveToDialingRequest gives a connection that would become idle to the oldest request with a
-// login in progress, or returns nil. That request arrived before those in the
-// queue and must not be served after them. Only Trusted requests qualify:
-// others need the login to verify their password.
+// giveToDialingRequest grants c to the oldest request that is still waiting for its own login with
+// c's pool key. It returns nil if there is none. Such a request arrived before those in the queue,
+// so it goes first. Only Trusted requests qualify, because others need their login to verify the
+// password.
 func (s *state) giveToDialingRequest(c *backend.Conn) []effect {
 	r := s.conns.takeDialingRequest(&c.Key)
 	if r == nil {
@@ -160,7 +160,9 @@ func (s *state) giveToDialingRequest(c *backend.Conn) []effect {
 	return s.grant(r, c, true)
 }
 
-// handleCloseResult handles the completion of a doClose.
+// handleCloseResult handles the completion of a doClose. The argument is the request for which the
+// connection was closed, or nil. That request gets the slot if it still needs one and may log in.
+// Otherwise the slot is freed.
 func (s *state) handleCloseResult(then *Request) []effect {
 	if then == nil {
 		s.conns.finishClose()

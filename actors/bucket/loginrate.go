@@ -5,8 +5,10 @@ import "time"
 // rateLimited reports whether Settings.LoginRate forbids starting a login now.
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
-// scheduleNextLogin schedules another serveNext for the time when the rate limits on logins and
-// replacements allow the next login, or when a request that will pin its connection may be served.
+// scheduleNextLogin starts a timer for waiters that are blocked only for a time. The timer calls
+// serveNext at the earlier of two moments: when the rate limits allow the next login or
+// replacement, and when a request that will pin may be served. No timer is started if one will
+// already fire by then.
 func (s *state) scheduleNextLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil

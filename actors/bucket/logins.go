@@ -46,7 +46,8 @@ func (s *state) throttled(r *Request, now time.Time) bool {
 	return r.isAttempt() && s.throttle.Throttled(r.attempt(), now)
 }
 
-// recordLoginStart records that a connection is about to be opened for r.
+// recordLoginStart counts r's login toward the login rate limit. A client's own login is also
+// reported to the throttle.
 func (s *state) recordLoginStart(r *Request, now time.Time) {
 	s.rate.Take(s.now)
 	if r.isAttempt() {
@@ -54,7 +55,8 @@ func (s *state) recordLoginStart(r *Request, now time.Time) {
 	}
 }
 
-// recordLoginSuccess records that the server accepted the login for r.
+// recordLoginSuccess stores r's login after the server has accepted it. A client's own login also
+// resets its failure counts in the throttle.
 func (s *state) recordLoginSuccess(r *Request, now time.Time) {
 	if r.isAttempt() {
 		s.throttle.Accepted(r.attempt(), now)
@@ -62,8 +64,9 @@ func (s *state) recordLoginSuccess(r *Request, now time.Time) {
 	s.logins.Store(r.loginID(), r.Login)
 }
 
-// handleLoginFailure records that the login for r failed. If its credentials are bad,
-// waiting requests with the same login would get the same error, and get it now.
+// handleLoginFailure records that r's login has failed. If the server rejected the credentials, it
+// also refuses the queued logins with the same credentials and pool key, because they would get the
+// same error.
 func (s *state) handleLoginFailure(r *Request, err error, now time.Time) (out []effect) {
 	out = s.recordLoginRefusal(r, err)
 	if !r.isAttempt() || !logins.BadCredentials(err) {

@@ -141,9 +141,9 @@ func (m *model) checkWarmGrant(c *client, l *Lease) {
 	if l.Conn.Key != c.req.Key {
 		m.fail("session %d got a connection of another key", c.req.Session)
 	}
-	// The order is not checked in these cases. A request whose login is in progress
-	// has already left the queue, perhaps while others waited to try a password. The
-	// waiters of a failed queue cannot be served until it is replaced.
+	// Skip the order check in three cases. Credentials can change in this run. Or the queue has
+	// failed, so its waiters cannot be served yet. Or c has a login in progress, and may have left the
+	// queue while others waited to try a password.
 	if !m.stableCredentials || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
 		return
 	}
@@ -178,8 +178,9 @@ func (m *model) outage() {
 	m.unresponsiveDBs[db] = !m.unresponsiveDBs[db]
 }
 
-// mayBeOvertaken reports whether c may be overtaken: it waits for a server or a database
-// that is unavailable, or may have been a moment ago, or for its turn to try a password.
+// mayBeOvertaken reports whether later requests may be served before c. They may if c's login is
+// held back by an outage, by the limit on parallel logins, or by the protection against account
+// lockout.
 func (m *model) mayBeOvertaken(c *client) bool {
 	if p, _ := m.st.loginPermission(c.req); p != logins.Parallel {
 		return true

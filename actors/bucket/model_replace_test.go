@@ -28,9 +28,9 @@ func (m *model) checkOvertaking(c *client) {
 	}
 }
 
-// checkReplacement is called when a connection is closed for r. If a waiter could
-// have used an idle connection and r's key has another one, the replacement was
-// avoidable and must obey the replacement rate limit.
+// checkReplacement checks that avoidable replacements obey the rate limit. It is called when a
+// connection is closed for r. The replacement was avoidable if another waiter wanted that
+// connection, and r could have waited for a leased one.
 func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 	usable, wanted := false, false
 	for c, p := range m.places {

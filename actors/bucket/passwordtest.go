@@ -7,13 +7,15 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A password that may have changed is tested by one more login (see logins.Lockout). The next request
-// may belong to another dropped database, so the test goes to the database that most likely still
-// exists: one with a working connection.
+// When the server refuses a password that used to work, one test login decides whether the password
+// has changed (see logins.Lockout). A dropped database would refuse that login too, and the next
+// request may be for such a database. So the test prefers a database with a working connection,
+// which most likely still exists.
 
 const (
-	// maxPasswordHealthChecks limits the health checks that help choose the database for a password test. After a
-	// change of password they may close connections that connected clients could still have used.
+	// maxPasswordHealthChecks limits the health checks that help choose the database for a password
+	// test. If the password has changed, each check may lose a connection that connected clients could
+	// still have used.
 	maxPasswordHealthChecks = 4
 	// passwordHealthCheckTimeout limits how long a password test waits for those health checks.
 	passwordHealthCheckTimeout = time.Second
@@ -35,17 +37,23 @@ func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 	return out
 }
 
-// awaitsChecks reports whether r's login would test a password while the health
-// checks from checkIdleForPasswordTest are still running.
+// awaitsChecks reports whether r's login must wait for the health checks that
+// checkIdleForPasswordTest started. Their results decide in which database password d is tested.
 func (s *state) awaitsChecks(r *Request, d Digest) bool {
 	since, ok := s.lockout.InDoubt(d)
 	return ok && r.Trusted && s.now.Sub(since) < passwordHealthCheckTimeout &&
 		slices.ContainsFunc(s.conns.cleanings, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
 }
 
-// passwordTestKey returns the pool key with which to test r's password. It prefers a database with a
-// connection checked since the last refusal, then one with a connection in use, then one with an idle
-// connection, then any other than r's. Among equals it takes the most recently used.
+// passwordTestKey returns the pool key with which to test r's password. The time argument is that
+// of the last refusal. In order of preference, the test goes to:
+//   - a database whose connection has responded since that refusal;
+//   - a database with a leased connection;
+//   - a database with an idle connection;
+//   - any database other than r's.
+//
+// Among equals it takes the most recently used. It returns r.Key if no database is better than r's
+// own.
 func (s *state) passwordTestKey(r *Request, since time.Time) backend.Key {
 	const other, idle, inUse, checked = 1, 2, 3, 4
 	ranks := map[string]int{}

@@ -6,17 +6,19 @@ import (
 )
 
 // A pinned client may need a second connection before it can release its first, for example a job
-// that holds a lock. So requests that will pin leave a margin of connections to other requests. The
-// bucket cannot know whether pins will ever end, so it lets pinning requests use the margin when
-// waiting does not help.
+// that holds a lock. If every connection were pinned, such clients would deadlock. So the last few
+// connections, called the margin, are kept for requests that do not pin.
+//
+// Some pins never end, and the bucket cannot tell which. A pinning request may therefore use the
+// margin once it has waited in vain.
 
 const (
 	maxMargin = 4
-	// marginWait is how long a request that will pin waits before it may take an
-	// unneeded connection from the margin kept for other requests.
+	// marginWait is how long a pinning request waits before it may use a spare connection of the
+	// margin.
 	marginWait = time.Second
-	// lastConnectionWait is how long a request that will pin waits at most for the
-	// last unpinned connection, while no such request is served.
+	// lastConnectionWait is the longest that a pinning request waits before it may take the last
+	// unpinned connection. The wait restarts whenever another pinning request is served.
 	lastConnectionWait = 10 * time.Second
 )
 
@@ -43,8 +45,8 @@ type pinLoad struct {
 // least one connection can always be pinned.
 func marginOf(usable int) int { return max(min(1+usable/8, maxMargin, usable-1), 0) }
 
-// review decides whether requests that will pin must wait (m.full), and until when
-// (m.due). It is passed the oldest such request.
+// review decides whether pinning requests must wait (m.full), and until when (m.due). first is the
+// oldest of them. Once it has waited long enough, review opens part or all of the margin to pins.
 func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	if load.hasNonPinning || load.waiting == 0 {
 		m.neededAt = now
@@ -76,9 +78,9 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	m.openedToPins = cede
 }
 
-// recordRelease records the end of a lease. Only the end of a long pin restores
-// the margin kept for non-pinning requests. If brief pins did too, each would have
-// to wait for the margin again while other pins never end.
+// recordRelease records the end of a lease. If the lease was pinned and lasted at least marginWait,
+// the margin closes to pinning requests again. A brief pin leaves the margin open. Otherwise, in a
+// pool filled with permanent pins, every brief pin would have to wait for the margin anew.
 func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now
@@ -101,8 +103,9 @@ func later(a, b time.Time) time.Time {
 // called or the lease ends.
 func (l *Lease) Pin() { l.pinned.Store(true) }
 
-// TryPin is Pin for a request that has not run yet. If it returns false, the connection may be one
-// of the last unpinned ones: the session should release it, and ask again with Request.Pins.
+// TryPin pins the lease before a pinning request runs, unless the pool may be short of unpinned
+// connections. If it returns false, the session should release the lease and ask again with
+// Request.Pins.
 func (l *Lease) TryPin() bool {
 	// The governor sets the crowded flag before it counts pins, so either it counts
 	// this pin or this check fails.
@@ -133,9 +136,9 @@ func (cs *connections) countPinned() (n int) {
 	return n
 }
 
-// publishCrowding updates the flag that TryPin reads. The flag is set if, after
-// the given number of further grants, too few connections would be free for the
-// reserve and the margin for non-pinning requests.
+// publishCrowding updates the crowded flag, which makes TryPin fail. The pool is crowded if its
+// free connections do not cover the reserve plus the margin. The argument is a number of upcoming
+// grants, whose connections count as taken.
 func (s *state) publishCrowding(more int) {
 	crowded := s.headroom()-more < s.reserveSize()+marginOf(s.limit()-s.reserveSize())
 	if flag := &s.conns.rests.crowded; flag.Load() != crowded {

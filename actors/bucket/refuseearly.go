@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// throughput measures how many requests per second leave the queue with a
-// connection. It counts only while the queue is never empty, because the
-// number does not show the bucket's capacity otherwise.
+// throughput measures how many queued requests get a connection per second. That rate shows the
+// bucket's capacity only while requests keep waiting, so it is discarded whenever the queue has
+// been empty.
 type throughput struct {
 	served int     // requests served since the last tick
 	empty  bool    // the queue was empty at some time since the last tick
@@ -36,9 +36,10 @@ func (f *throughput) tick() {
 // errWouldTimeOut refuses a request that would not be served in time.
 var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue timeout")
 
-// wouldTimeOut reports whether r is unlikely to be served in time at the
-// recent throughput. With fair queuing, the number of requests ahead of r is
-// at most its own tenant's waiters times the number of waiting tenants.
+// wouldTimeOut reports whether to refuse r now, because its estimated wait far exceeds its timeout.
+// The estimate is the number of requests ahead of r, divided by the recent throughput. With fair
+// queuing, tenants take turns. For example, if r is third among its tenant's requests and five
+// tenants are waiting, about 15 requests are ahead at most.
 func (s *state) wouldTimeOut(r *Request) bool {
 	if !s.settings.RefuseEarly || r.Background || s.queue.throughput.rate < 1 || s.reach.degraded() {
 		return false

@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// A full bucket serves a request that can use none of the idle connections by replacing one:
-// it closes the connection and logs in with the request's pool key. The slot serves nobody
-// meanwhile, so replacing at every mismatch would make a queue slow the pool down. Instead,
-// an idle connection goes to the first waiter that can use it, and is replaced only at the
-// rate (the pace) defined here. Each replacement goes to the waiter whose turn it is, which
-// belongs to the key that lags furthest, so every key's share of the pool follows its demand.
+// In a full bucket, a request may be unable to use any of the idle connections. The bucket can then
+// replace one: it closes the connection and logs in with the request's pool key. The slot serves
+// nobody meanwhile, so frequent replacements would slow the pool down.
 //
-// If no waiter can use the idle connections, a request waits for a busy connection of its own key
-// only about as long as a replacement would cost.
+// This file therefore limits the rate of replacements (the pace). Between replacements, an idle
+// connection goes to the first waiter that can use it. The waiters that are passed over collect at
+// the head of the queue, and get the next replacements. In this way each pool key's share of the
+// pool follows its demand.
+//
+// If no waiter can use the idle connections, a request first waits for a busy connection with its
+// own key. It waits only about as long as a replacement would take.
 
 const (
 	// maxOvertakenTime is how long a request may wait once a later request has overtaken
@@ -23,31 +25,35 @@ const (
 	// poolTurnoverTime is how long it takes to replace every connection in the pool
 	// at the normal replacement rate.
 	poolTurnoverTime = 10 * time.Second
-	// grantsPerReplacement is the number of grants per replacement at the normal rate. By chance, some pool
-	// key always has too few connections, so a queue that never empties uses every replacement allowed.
+	// grantsPerReplacement is how many grants must separate two replacements at the normal rate. Under
+	// sustained load, some pool key is always short of connections by chance, so every replacement
+	// that is allowed does take place.
 	grantsPerReplacement = 500
 	// maxReplacementInterval is the longest time between replacements, for small pools and slow calls.
 	maxReplacementInterval = time.Second
 	// urgentPaceFactor multiplies the replacement rate for a request that no open
 	// connection can serve, or whose pool key keeps falling further behind.
 	urgentPaceFactor = 4
-	// unusedAfter is the idle time after which a connection's pool key evidently does
-	// not need it. The duration of two logins applies instead if it is shorter.
+	// unusedAfter is how long a connection must be idle to show that its pool key is not using it. If
+	// two logins take less time than this, their duration is used instead.
 	unusedAfter = 500 * time.Millisecond
-	// unneededFor is a threshold: a connection counts as unneeded if its pool key is
-	// not expected to need it for at least this long (candidate.neededIn).
+	// unneededFor is how far away a connection's next expected use must be for the connection to count
+	// as unneeded.
 	unneededFor = duplicateFactor * unusedAfter
 	// minLoginTime is the least that a login is assumed to cost, because it also loads the server.
 	minLoginTime = 10 * time.Millisecond
 )
 
-// replacementRequest describes a request that needs a connection replaced, and the waiter that competes with it.
+// replacementRequest holds the facts from which pace.admit decides whether to replace an idle
+// connection for a request. The request's rival is the first waiter that could use an idle
+// connection as it is.
 type replacementRequest struct {
 	*Request
 	stranded  bool // no connection that is open or being opened can serve the request
 	contested bool // another waiter can use an idle connection
-	// rivalHasPriority means that the competing waiter has priority: it was overtaken too, or
-	// it would lose its only usable connection although this request still has one.
+	// rivalHasPriority means that the rival goes first, for one of two reasons. The rival has been
+	// overtaken too. Or the rival would lose its only usable connection, while this request can wait
+	// for a busy one.
 	rivalHasPriority bool
 
 	// The remaining fields are set only if stranded and contested are both false.
@@ -57,8 +63,9 @@ type replacementRequest struct {
 	busySince          time.Time // since when all connections that can serve the request have been busy
 }
 
-// overtakenFor returns the time since a later request first overtook this one, and the limit
-// on that time. The limit is low enough that a short queue timeout does not expire first.
+// overtakenFor returns how long ago a later request first overtook this one, or 0 if none has. When
+// elapsed reaches bound, the request gets a replacement regardless of the rate limit. bound is at
+// most half of the request's queue timeout, so that the request does not time out first.
 func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 	if !c.overtakenAt.IsZero() {
 		elapsed = now.Sub(c.overtakenAt)
@@ -70,8 +77,9 @@ func (c replacementRequest) overtakenFor(now time.Time) (elapsed, bound time.Dur
 type pace struct {
 	last         time.Time // time of the latest replacement that counted toward the rate limit
 	grantsAtLast uint64    // the bucket's total number of grants at that replacement
-	// lag is the longest time that a request had been overtaken when it got a
-	// replacement. It is reset when the first waiter is not overdue (see maxOvertakenTime).
+	// lag is the longest that an overtaken request has waited for its replacement. pace.admit uses it
+	// to tell whether these waits are growing. It returns to 0 when the first waiter is not overdue
+	// (see maxOvertakenTime).
 	lag           time.Duration
 	next          time.Time     // earliest time to retry the last denied replacement; zero if there is none
 	meanLoginTime time.Duration // moving average of the duration of logins; 0 before the first
@@ -84,8 +92,9 @@ func (p *pace) recordLoginTime(took time.Duration) {
 	p.meanLoginTime += (took - p.meanLoginTime) / 4
 }
 
-// uncontestedAt returns when an idle connection that no waiter can use may be
-// replaced for c. The second argument is when the rate limit would allow that.
+// uncontestedAt returns the earliest time at which to replace a connection for c, given that no
+// waiter can use the idle connections. paced is when the rate limit allows the next replacement.
+// bound is the limit from overtakenFor.
 func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.Duration) time.Time {
 	// Replacing a connection that its pool key still needs costs two logins: one now,
 	// and one when that key takes the slot back.
@@ -104,8 +113,9 @@ func (p *pace) uncontestedAt(c replacementRequest, paced time.Time, bound time.D
 	return at
 }
 
-// admit reports whether a connection may be replaced for c now. limit is the size of
-// the pool, and calls is its number of grants so far.
+// admit reports whether a connection may be replaced for c now, and updates the rate limit's state.
+// If it is only too early, admit sets p.next to the time at which to try again. limit is the size
+// of the pool, and calls is the number of grants so far.
 func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Time) bool {
 	elapsed, bound := c.overtakenFor(now)
 	overdue := elapsed >= bound/3

@@ -21,8 +21,8 @@ var (
 )
 
 const (
-	// silentProbeInterval is the minimum interval between connection attempts to a Silent
-	// server while an earlier attempt has had no response.
+	// silentProbeInterval is how long an unanswered connection attempt to a Silent server delays the
+	// next one, measured from the attempt's start.
 	silentProbeInterval = 30 * time.Second
 	// maxServers limits how many addresses without connections the census remembers.
 	maxServers = 256
@@ -34,7 +34,7 @@ const (
 type Census struct {
 	anyUnresponsive atomic.Bool  // some server is not responsive
 	declared        atomic.Bool  // an operator has declared a server distinct from the others; see Declare
-	distinctCount   atomic.Int32 // number of servers whose distinctFrom is not empty
+	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
 
 	mu                 sync.Mutex
 	limit              int
@@ -49,7 +49,7 @@ type server struct {
 	ambiguous          bool
 	state              atomic.Int32 // holds a State
 	respondedAt        time.Time    // time of the latest response of any kind
-	sessionRespondedAt time.Time    // time of the latest data on a connection that has had its login response
+	sessionRespondedAt time.Time    // when the server last sent a login response, or data on a logged-in connection
 	nameLookups        nameLookupSchedule
 	probe              *probe    // the handshake that tests whether the server hangs; nil if there is none
 	entries            int       // number of entries at this address
@@ -78,9 +78,11 @@ func (e *Entry) abandoned() bool { return e.closed() && !e.preLoginDone }
 
 func (e *Entry) serverName() string { return cmp.Or(e.name, e.server.name) }
 
-// countsAt reports whether the connection may be at server s, which has the
-// given name. Two addresses count as one server unless their logins have
-// reported different names, or an operator has declared them different.
+// countsAt reports whether the connection counts toward the limit of server s, whose name is given.
+// Two addresses may lead to the same server, so a connection to another address counts too, unless:
+//   - an operator has declared the two servers distinct;
+//   - the two servers have reported different names;
+//   - a name is unknown, and the connection was closed before it could log in.
 func (e *Entry) countsAt(s *server, name string) bool {
 	switch own := e.serverName(); {
 	case e.server == s:
@@ -153,9 +155,9 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	return nil, ErrFull
 }
 
-// awaitsProbe reports whether a server is limited to one connection attempt at a
-// time, and one is in progress. That limit applies to a Silent server, and to its
-// replacement until a login confirms the replacement's name.
+// awaitsProbe reports whether a new connection to s must wait for the result of an earlier attempt.
+// Two kinds of server get only one attempt at a time. One is a Silent server. The other is a server
+// that takes over from an unresponsive one, until a login has confirmed its name.
 func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	silent := s.is(Silent)
 	if !silent && (len(c.entries) < c.limit || !s.sessionRespondedAt.Before(c.lastUnresponsiveAt)) {
@@ -185,8 +187,8 @@ func (c *Census) Heaviest() (most int) {
 		}
 		seen[p] = true
 		for e := range c.entries {
-			// A connection whose server name is known counts under that name, together with
-			// all connections whose server name is unknown.
+			// The total of a named server includes the connections to unnamed ones. The total of an unnamed
+			// server leaves out the connections to other, named servers.
 			if e.countsAt(p.server, p.name) && (p.name != "" || e.server == p.server || e.serverName() == "") {
 				n++
 			}

@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// Declare records an operator's statement that address leads to a different server from all other
-// addresses with connections, and returns the number of those connections. It overrides server
-// names, which a standby may share. It applies to each of those addresses until that address's
-// last connection has ended.
+// Declare records an operator's statement that the server at address is distinct from every other
+// server that has connections now. Those connections stop counting toward the limit at address, and
+// Declare returns their number.
+//
+// The statement holds even if the servers report the same name, as a standby may. It ends for each
+// of the other servers when that server's last connection ends.
 func (c *Census) Declare(address string) (connections int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

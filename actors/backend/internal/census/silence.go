@@ -45,9 +45,9 @@ func (c *Census) Responsive(address string) bool {
 // timestampTolerance is the margin of error in the operating system's timestamp of the last received data.
 const timestampTolerance = 100 * time.Millisecond
 
-// Review updates the servers' states, and returns the addresses of those that have stopped
-// responding. stalled means that requests are waiting for connections that have long awaited a response.
-// timeout is how long a response may take before it counts as missing.
+// Review updates the state of every server, and returns the addresses of the servers that have just
+// stopped responding. The caller sets stalled if requests are queued while the busy connections
+// have long had no response. A response counts as missing after timeout.
 func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (stopped []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,9 +74,12 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 	return stopped
 }
 
-// observedState returns the state that a server's connections indicate. A server
-// below its connection limit is tested by the next new connection. A server at its
-// limit can be assessed only by its existing connections.
+// observedState judges server s by its connections. The server is Silent if it ignored a PRELOGIN
+// and the close that followed.
+//
+// A server at its limit cannot be tested with a new connection. If such a server has sent nothing
+// for two timeouts, its existing connections decide: an unanswered close makes it Silent, and
+// stalled requests make it Stalled.
 func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
 	quiet := now.Sub(s.respondedAt) >= 2*timeout && c.connectionsAt(s) >= c.limit
 	for e := range c.entries {
@@ -91,9 +94,12 @@ func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, n
 	return state
 }
 
-// Excused counts the connections to unresponsive or replaced servers that do not
-// count toward the limit of a responsive server at one of the addresses. The
-// second result is how many of them were closed locally.
+// Excused returns how many connections the bucket may leave out of its total, because they are
+// stuck at an unresponsive or replaced server. The second result is how many of those are closed
+// locally.
+//
+// Each responsive server in addresses is considered separately. A stuck connection is excused if it
+// does not count toward that server's limit. Excused returns the largest of these counts.
 func (c *Census) Excused(addresses []string) (all, closed int) {
 	if !c.anyUnresponsive.Load() && c.distinctCount.Load() == 0 {
 		return 0, 0

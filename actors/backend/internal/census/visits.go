@@ -15,9 +15,12 @@ type nameLookupSchedule struct {
 	interval time.Duration
 }
 
-// DueVisits returns the addresses whose servers have never answered a login and are due for another
-// attempt. A name must be known in advance, because a login at a second address of a full server would
-// already exceed the limit.
+// DueVisits returns the addresses at which to log in now, only to learn the server's name. These
+// servers have never answered a login. DueVisits also schedules the next attempt for each, with a
+// back-off.
+//
+// The names must be known before a failover. An unidentified address may lead to a server that is
+// already full, where even one login would exceed the limit.
 func (c *Census) DueVisits(addresses []string, now time.Time) (due []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

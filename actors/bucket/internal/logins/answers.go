@@ -39,10 +39,11 @@ func (c *Cache) ForgetLogin(user string) {
 	maps.DeleteFunc(c.responses, func(k backend.Key, _ *backend.Answer) bool { return FoldName(k.User) == user })
 }
 
-// PruneAnswers drops the cached responses of pool keys that have no open connection. A database
-// without connections may have been dropped, and a login must report that. A connection that is
-// shared across databases counts for each database that it can serve, because the server checks
-// each USE.
+// PruneAnswers drops the cached responses of pool keys that have no open connection. Their database
+// may have been dropped, and the next login must find that out from the server.
+//
+// A Shareable response is also kept while a connection to the neutral database can serve it. The
+// server checks the database at each USE on that connection.
 func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))

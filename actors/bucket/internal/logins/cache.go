@@ -56,11 +56,13 @@ func (c *Cache) Proven(id ID, now time.Time) bool {
 	return ok && p.matches(&id.Digest) && now.Sub(p.acceptedAt) < c.maxAge
 }
 
-// Refused records that a login failed with err. Any refusal by the server
-// invalidates the cached response. Only bad credentials invalidate proofs (cached
-// password digests) and the stored login. A wrong password does not evict the
-// right one, but a disabled, locked or expired login loses all its proofs. Other
-// errors, such as an unreachable server, change nothing.
+// Refused updates the cache after a login has failed with err:
+//   - Any refusal by the server drops the cached response.
+//   - Bad credentials also drop the stored login.
+//   - A wrong password drops only its own proofs, so it cannot evict the right password.
+//   - A disabled, locked or expired login drops all of the user's proofs.
+//
+// Other errors, such as an unreachable server, change nothing.
 func (c *Cache) Refused(id ID, err error) {
 	var refused *backend.LoginError
 	if errors.As(err, &refused) {

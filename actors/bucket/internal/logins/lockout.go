@@ -7,21 +7,24 @@ import (
 	"time"
 )
 
-// Lockout keeps the node from locking an account. In transaction pooling the node logs in on
-// behalf of connected clients, whose password may have changed since. So a password that the
-// server has not just accepted is tried by one login at a time, and one that it has stopped
-// accepting is not tried again until a client's own login succeeds with it.
+// Lockout keeps the node from locking an account. In transaction pooling the node logs in with the
+// stored passwords of connected clients, and a password may have changed since. Two rules limit the
+// failed logins:
+//   - Unless the server has just accepted a password, only one login at a time may try it.
+//   - Once the server stops accepting a password, the node stops using it until a client's own
+//     login succeeds with it.
 type Lockout struct {
 	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after recentAcceptanceWindow
 	revoked    map[Digest]*revocation
 	suspected  map[string]bool // users whose logins Suspect has delayed until the next Expire
 }
 
-// revocation records the databases that refused a previously accepted password. Each
-// contained database has its own users, and once it is dropped, logins fail as if the
-// password had changed. So any number of refusals only marks the password as unverified.
-// One test login to another database then decides. With the first refusal, that makes
-// two failed logins, which is below the lowest common lockout threshold of 3.
+// revocation records the databases that have refused a password that used to work.
+//
+// Refusals do not prove that the password has changed. A contained database has its own users, so
+// dropping the database causes the same error. The password is therefore only marked as unverified,
+// and one test login to another database decides. A changed password thus costs two failed logins,
+// which is below the lowest common lockout threshold of 3.
 type revocation struct {
 	databases []string
 	status    passwordStatus
@@ -29,7 +32,8 @@ type revocation struct {
 	at        time.Time
 }
 
-// passwordStatus is the status of a password outside the databases that have refused it.
+// passwordStatus says whether a password that some databases have refused still works in the
+// others.
 type passwordStatus uint8
 
 const (
@@ -92,7 +96,8 @@ func (l *Lockout) ForClient(id ID) Permission {
 	return Parallel
 }
 
-// Restricts reports whether any login can have the permission Later or Never.
+// Restricts reports whether any password is revoked or any user's logins are delayed. If not,
+// ForNode returns only Parallel or Alone.
 func (l *Lockout) Restricts() bool { return len(l.revoked)+len(l.suspected) > 0 }
 
 // Accepted records a successful login.
@@ -147,7 +152,9 @@ func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// MayTest reports whether a database is worth choosing for testing an unverified password.
+// MayTest reports whether a test login with password d may go to a database. The database must not
+// have refused the password or been tested already, and fewer than maxTestLogins tests must have
+// started.
 func (l *Lockout) MayTest(d Digest, database string) bool {
 	r, database := l.revoked[d], FoldName(database)
 	return r != nil && len(r.tests) < maxTestLogins && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)

@@ -32,9 +32,9 @@ type ID struct {
 	Digest Digest
 }
 
-// proofKey returns the key under which the record of an accepted login (its proof)
-// is cached. A SQL login has one password, so a new proof replaces the old one. An
-// identity can have many valid credentials.
+// proofKey returns the key of id in Cache.proofs. For a SQL login the key omits the digest, so a
+// new password replaces the old one. An identity (Key.Holder) can have many valid tokens or
+// tickets, so each gets its own entry.
 func (id ID) proofKey() ID {
 	if id.Key.Holder == nil {
 		id.Digest = Digest{}

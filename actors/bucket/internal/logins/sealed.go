@@ -49,9 +49,9 @@ func newSealedLogins() sealedLogins {
 	return sealedLogins{aead: aead, byID: byID, newest: newest}
 }
 
-// Store stores a login that the server accepted, or refreshes the stored one, in
-// which case login may be nil. It reports whether the login is now stored. Only
-// logins of transaction pooling are stored: other sessions keep their connection.
+// Store saves a login that the server accepted, and reports whether it is now stored. If id is
+// already stored, Store only marks it as recently used, and login may be nil. Only transaction
+// pooling stores logins, because other sessions keep their connection.
 func (c *Cache) Store(id ID, login *tds.Login7) bool { return c.sealed.store(id, login) != nil }
 
 // Retain is like Store, but keeps the login until the session calls Release with
