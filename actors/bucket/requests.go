@@ -12,10 +12,9 @@ import (
 // request would hide the first and leak its slot.
 var errDuplicateRequest = errors.New("bucket: the session already has a request or a connection")
 
-// acquire serves a new request immediately or queues it. Waiting requests come
-// first, with one exception: r may take a matching idle connection while a
-// slot is free, because the waiters can neither use that connection nor need
-// it closed.
+// acquire serves, queues or refuses a new request. Requests that already wait normally come first.
+// But r may take a matching idle connection while a slot is free. That costs the waiters nothing:
+// they cannot use that connection, and they do not need its slot.
 func (s *state) acquire(r *Request, now time.Time) []effect {
 	s.now = now
 	switch {
@@ -67,9 +66,12 @@ func (s *state) blockedByReservation(in *idleStack, r *Request) bool {
 	return s.conns.open >= s.limit() && s.conns.idle.reservedForOthers(in, r.tenant)
 }
 
-// serve gives r an idle connection, or starts to open one for it. If all slots are taken,
-// it replaces the idle connection that is least needed, provided that the replacement
-// rate limit allows it or r was chosen from the queue. ok is false if r has to wait.
+// serve gives r an idle connection, or starts to open one. It may also answer a login from the
+// cache, or refuse a throttled login. ok is false if r has to wait.
+//
+// If all slots are taken, serve closes the least needed idle connection and gives its slot to r.
+// Such replacements are rate limited, except for background requests and requests chosen from the
+// queue.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
 	if r.Pins && !chosen {
 		s.reviewPins(r)

@@ -2,15 +2,16 @@ package bucket
 
 import "time"
 
-// The reserve is a part of the limit that requests get only while the bucket is stalled. A client
-// that holds a lock and needs a second connection then gets one, although all others wait for
-// its lock. The server cannot detect that deadlock.
+// The reserve breaks a deadlock that the server cannot detect. An application holds a lock on one
+// connection and needs a second connection to finish. Meanwhile, all other connections wait for
+// that lock. The bucket therefore keeps a few connections of its limit in reserve, and grants them
+// only during a stall.
 
 // stallAfter is how long a request must wait, with nothing completing, before the reserve is used.
 const stallAfter = 2 * time.Second
 
-// stall detects that no request on an unreserved connection completes, which
-// unlocks the reserved connections.
+// stall tracks whether the bucket is stalled: requests are waiting, and none completes on an
+// unreserved connection. Only a stalled bucket grants its reserved connections.
 type stall struct {
 	active      bool
 	lastLease   uint64    // ID of the newest lease when the stall began
@@ -44,9 +45,9 @@ func (s *state) onlyReserveLeft() bool {
 	return reserved > 0 && s.headroom() <= reserved
 }
 
-// blockedByReserve reports whether r must wait because only the reserve is left. The last of
-// several reserved connections is for a process that already holds a connection, as it may be
-// blocking the others.
+// blockedByReserve reports whether r must wait because only reserved connections are left. They are
+// granted only during a stall. If the reserve has several connections, the last one is kept for a
+// client process that already holds a connection. That process may be the head blocker.
 func (s *state) blockedByReserve(r *Request) bool {
 	if !s.onlyReserveLeft() {
 		return false
@@ -65,8 +66,9 @@ func (s *state) oldestLeases() map[uint32]uint64 {
 	return oldest
 }
 
-// nextForReserve takes the request that is to use the reserve out of the queue. A blocker got its
-// connection before the clients that it blocks, so the process with the oldest lease comes first.
+// nextForReserve dequeues the request that gets a reserved connection, or returns nil. It prefers
+// the client process with the oldest lease. That process is the likely head blocker, because a
+// blocker gets its connection before the clients that it blocks.
 func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	if !s.stall.active || s.headroom() <= 0 {
 		return nil

@@ -24,8 +24,9 @@ const restartPause = time.Second
 var governorOptions = actor.With(actor.Mailbox(governorMailbox), actor.Restart(1000, time.Minute, restartPause))
 
 type (
-	// governorTaggedMsg is a message from a governor's worker or queue, tagged with that governor. A
-	// replacement governor discards it, because its connection was aborted.
+	// governorTaggedMsg wraps a message from a worker or a queue, and names the governor that
+	// started the sender. After a restart, the new governor discards messages for the old one,
+	// whose connections were all aborted.
 	governorTaggedMsg struct {
 		governor *Governor
 		msg      Msg
@@ -74,8 +75,8 @@ func (g *Governor) openQueue(c *actor.Context[Msg]) {
 	actor.Watch(c, g.queue, func(actor.Down) Msg { return governorTaggedMsg{g, queueDown{}} })
 }
 
-// inheritFrom takes over the configuration, commands and stored logins of a
-// failed governor. Its open connections count as closing.
+// inheritFrom copies the state that survives a governor's panic, such as the settings, the slots, a
+// pause and the stored logins. The failed governor's connections are counted as closing.
 func (g *Governor) inheritFrom(before *Governor) {
 	old, s := before.state, g.state
 	g.cfg, g.shutCause, g.failovers.servers = before.cfg, before.shutCause, before.failovers.servers
@@ -103,9 +104,10 @@ func (s *state) handlePredecessorClosed() []effect {
 // governor restarts.
 const maxQueueFailures = 5
 
-// recordQueueFailure counts queue failures. A single one is harmless, because the
-// next queue gets the waiters. Repeated failures leave all requests
-// unanswered, and the governor's own state may be the cause.
+// recordQueueFailure counts a failure of the queue actor. One failure is harmless, because the
+// waiters move to a new queue. Repeated failures leave all requests unanswered, and the governor's
+// own state may be the cause. So at maxQueueFailures, recordQueueFailure panics to restart the
+// governor. A minute without a failure resets the count.
 func (g *Governor) recordQueueFailure(now time.Time) {
 	if now.Sub(g.queueFailedAt) > time.Minute {
 		g.queueFailures = 0

@@ -13,10 +13,10 @@ import (
 // stored as atomic offsets.
 var restEpoch = time.Now()
 
-// A session that shares connections keeps its last one while no other request
-// needs it. The lease then rests: the session may resume it for its next request,
-// and the governor may recall it. An atomic compare-and-swap decides who is first,
-// so neither needs a message.
+// In transaction pooling, a session may keep its lease between requests while no other request
+// needs the connection. Such a lease is called resting. The session can resume it for the next
+// request, or the governor can take it back (recall it). Both use a compare-and-swap on the lease's
+// phase, so only one succeeds, and neither has to send a message.
 
 // The phases of a lease.
 const (
@@ -80,9 +80,9 @@ func (r *restSignals) publish(wanted, stopped bool, oldest time.Time, lifetime t
 	}
 }
 
-// Rest marks the lease as unused. Its connection must be in the state Known.
-// The session keeps it until Resume or until the governor recalls it. If Rest
-// returns false, the lease must be released.
+// Rest lets the session keep the lease between requests, until the session calls Resume or the
+// governor takes the lease back. The connection must be in the state [Known]. If Rest returns
+// false, the session must release the lease instead.
 func (l *Lease) Rest(now time.Time) bool {
 	r := l.rests
 	if r == nil || r.wanted.Load() || l.Claim(now) != Unclaimed {
@@ -159,8 +159,8 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	return c
 }
 
-// chargeUntil charges a lease's tenant for its last use. Time spent resting
-// (unused) is not charged, because no other request wanted the connection.
+// chargeUntil charges l's tenant for the time from the grant, or the last Resume, until now. Time
+// in which the lease rested is free, because no other request wanted the connection.
 func (a *accounts) chargeUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
 		l.servedAt, _ = l.Held()
@@ -203,8 +203,9 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 	return append([]effect{doRecalled{l, c}}, s.makeIdleSince(c, since, now)...)
 }
 
-// recallFor takes back the resting (unused) lease that r can use and that has rested longest. If
-// there is none it takes back all resting leases, because a connection may have to be replaced.
+// recallFor takes back resting (unused) leases if that is needed to serve r. If r can use some of
+// them, it takes only the one that has rested longest. Otherwise it takes all of them, because a
+// connection may have to be closed to make room for r.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
 	if s.conns.rests.restingCount.Load() == 0 || s.hasIdleFor(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
@@ -237,8 +238,9 @@ func (s *state) recallAll(now time.Time) []effect {
 	return out
 }
 
-// updateResting runs at the end of a turn. It allows sessions to keep unused
-// leases (Lease.Rest) unless connections are in demand.
+// updateResting decides, at the end of each turn, whether sessions may keep unused leases with
+// Lease.Rest. When connections become needed, for example because a request waits, it takes back
+// all resting leases. It also publishes the state that Lease.Claim reads.
 func (s *state) updateResting(now time.Time) []effect {
 	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.slotRecipients) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0

@@ -21,8 +21,9 @@ type Request struct {
 	Key     backend.Key
 	Digest  Digest
 	Login   *tds.Login7 // sent if a new connection is needed
-	// Credential is the client's credential, if Key has a Holder. A Trusted request has
-	// none: it gets the Holder's newest credential when it needs a connection opened.
+	// Credential is the credential with which to open a connection, if Key.Holder is set. A Trusted
+	// request leaves it nil, and the bucket fills in the newest credential of Key.Holder before it
+	// dials.
 	Credential credential.Credential
 	// Outlast means that the connection must not expire before Credential does.
 	Outlast   bool
@@ -30,20 +31,22 @@ type Request struct {
 	// AnswerOnly means that the session needs only a login response. With verified
 	// credentials it gets Grant.Answer instead of a connection.
 	AnswerOnly bool
-	// Trusted means that the session has already logged in to this bucket. Any idle
-	// connection with its pool key can serve it. Login may be nil, because the bucket
-	// stores it until the server refuses it.
+	// Trusted means that the session has already logged in to this bucket, so any idle connection
+	// with the same pool key will do. Login may then be nil: the bucket has a stored copy, which it
+	// keeps until the server refuses that login.
 	Trusted bool
-	// HostName, if set, replaces the host name of the stored login. The stored login
-	// is then looked up under Key without its host name.
+	// HostName, if set, is the host name to send instead of the one in the bucket's stored login.
+	// The bucket then ignores Key.HostName when it looks up that login.
 	HostName string
 	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName can serve the request.
 	OwnAppName bool
-	// Negotiated, if set, is backend.Answer.Negotiated of the session's login. A connection
-	// with the same value can serve the request even if its Key.Features differ.
+	// Negotiated, if set, describes what the server agreed to at the session's login (see
+	// backend.Answer.Negotiated). A connection that got the same result can serve the request, even
+	// if it asked for different features.
 	Negotiated string
-	// LoginDatabase, if set, is the database of the stored login. Key then names the database
-	// to log in to; see backend.Key.Neutral.
+	// LoginDatabase is the database that the client's login named. It is set if the connection is
+	// to log in to another database, such as master (see backend.Key.Neutral). The bucket needs it
+	// to find the stored login.
 	LoginDatabase string
 	// DefaultDatabase is set instead of LoginDatabase if the stored login names no database.
 	DefaultDatabase bool
@@ -51,8 +54,8 @@ type Request struct {
 	// The session's previous connection is preferred, then one with these
 	// settings.
 	Print uint64
-	// SameConn means that the session needs values that it left in its previous
-	// connection, so the whole idle stack is searched for it.
+	// SameConn means that the session needs values that it left on its previous connection. The
+	// bucket then searches the whole idle stack for that connection.
 	SameConn bool
 	// AtOnce means that the request fails with ErrNotNow instead of waiting in
 	// the queue.

@@ -6,10 +6,12 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// The limit protects a server, so a slot is the right to one connection at each of a bucket's
-// servers. backend.Census enforces that at every dial. The bucket normally keeps its total within
-// its slots too, and exceeds them only by the connections at servers that do not respond, or
-// that an operator has replaced.
+// A bucket may have several servers, such as failover partners, and the limit protects each one
+// separately. A node with 10 slots may have 10 connections to each server. backend.Census checks
+// that at every dial.
+//
+// Normally the node also keeps its total within 10. Two kinds of connections are exempt from that
+// total: those to an unresponsive server, and those to a server that an operator has replaced.
 
 // serverCounts is the governor's state for counting connections by server.
 type serverCounts struct {
@@ -20,17 +22,21 @@ type serverCounts struct {
 	progressAt time.Time // when detectUnresponsiveServers last found the bucket idle or making progress
 }
 
-// exemptConns holds the number of connections that are exempt from the bucket's limit,
-// because they count only toward an unresponsive server's.
+// exemptConns counts the connections to unresponsive or replaced servers that do not count toward
+// the bucket's limit. The closed field says how many of them the node has already closed on its
+// side.
 type exemptConns struct {
 	all, closed int
-	// maxAtOneServer returns the most connections at any one server. It is set when a connection
-	// becomes exempt, and is nil again once none is and the total fits the slots.
+	// maxAtOneServer returns the connection count of the server that has the most. The field is set
+	// when the first connection becomes exempt. It is cleared when no connection is exempt and the
+	// bucket has no more connections than slots.
 	maxAtOneServer func() int
 }
 
-// updateCensusLimit tells the census how many connections each server may have. When slots are
-// taken away, a dial in progress keeps its slot, provided that slotsInUse still reports it.
+// updateCensusLimit sets the census's limit per server, normally to the node's number of slots.
+// After the node loses slots, that limit falls only as connections close, so that dials in progress
+// can finish. This is safe only while slotsInUse reports every open connection. So with exempt
+// connections, the limit falls at once.
 func (g *Governor) updateCensusLimit() {
 	t, s := &g.counts, g.state
 	limit := s.slots()
@@ -43,8 +49,9 @@ func (g *Governor) updateCensusLimit() {
 	}
 }
 
-// retargetCensus returns the census for a new target. The census lives as long as the governor's
-// connections.
+// retargetCensus stores the addresses of a new target, and recounts the connections that are exempt
+// from the limit. It publishes the governor's census for metrics, and returns it. All targets share
+// that one census, because connections to an earlier target may still be open.
 func (g *Governor) retargetCensus(t *backend.Target) *backend.Census {
 	g.counts.addresses = t.Addresses()
 	g.cfg.Metrics.Gauges.Census.Store(&g.counts.census)
@@ -64,7 +71,9 @@ func (g *Governor) recountExemptConnections() {
 	}
 }
 
-// detectUnresponsiveServers looks for servers that have stopped responding, if other servers could take their place.
+// detectUnresponsiveServers makes the census check which servers have stopped responding. It logs
+// those servers, and recounts the exempt connections. Detection is off if the bucket has no second
+// address to fail over to, or no DeadServerTimeout.
 func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	t, target := &g.counts, g.cfg.Target
 	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {
@@ -84,8 +93,9 @@ func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	g.recountExemptConnections()
 }
 
-// mostlyAwaitServer reports whether no connection is idle, and at least half of the leased ones await
-// a response. The rest belong to clients that are pinned, or idle in a transaction.
+// mostlyAwaitServer reports whether no connection is idle and at least half of the leased
+// connections wait for a response. Half is enough, because pinned clients and idle transactions
+// hold connections without running a request.
 func (cs *connections) mostlyAwaitServer() bool {
 	busy := 0
 	for _, l := range cs.leases {
@@ -96,9 +106,12 @@ func (cs *connections) mostlyAwaitServer() bool {
 	return cs.idle.len() == 0 && busy > 0 && 2*busy >= len(cs.leases)
 }
 
-// slotsInUse is how many slots the node must keep, so that no server exceeds the
-// limit when other nodes use the rest. A dial in progress may still raise any
-// server's count up to the node's number of slots.
+// slotsInUse returns how many slots the node must keep from other nodes, so that no server exceeds
+// the limit. Normally that is one for each open connection.
+//
+// Exempt connections can raise the total above the node's slots. Then only the server with the most
+// connections counts. The node still keeps all its slots, because dials in progress may use them at
+// any server.
 func (s *state) slotsInUse() int {
 	if heaviest := s.conns.exempt.maxAtOneServer; heaviest != nil && s.conns.open > s.slots() {
 		return min(s.conns.open, max(s.slots(), heaviest()))

@@ -26,13 +26,14 @@ type accounts struct {
 	users            map[string]*tenant // users with a connection limit
 	waiting          int                // number of tenants with requests in the queue
 	changed          []*tenant          // waiting tenants whose new total charge has not been passed to the queue
-	virtualTime      float64            // virtual time: the total charge of the last tenant served, before that request
+	virtualTime      float64            // the total charge of the tenant served last, just before it was served
 	meanLeaseSeconds float64            // moving average of the seconds that a request holds a connection
 	activeWeight     int                // total weight of recently active tenants
 }
 
-// tenant is the fair-queuing account of a Tenant. It exists while the tenant has
-// requests, or its total charge is ahead of the virtual time.
+// tenant is the fair-queuing account of a Tenant. The account outlives the tenant's requests until
+// accounts.virtualTime catches up with totalCharge, so a short break does not erase heavy use.
+// Users with a connection limit get such an account too.
 type tenant struct {
 	Tenant
 	totalCharge float64 // connection time in seconds, divided by the weight
@@ -57,9 +58,9 @@ type charge struct {
 	servedAt time.Time // when the use of the connection began
 }
 
-// lookUp finds or creates the tenant and user accounts of a request. They may have
-// been dropped while the request was neither queued nor served. A tenant's weight
-// and limit come from its latest request.
+// lookUp sets r.tenant and r.user, and creates those accounts if needed. It also copies r's weight
+// and limits into them. A request may need several lookups, because its accounts can be deleted
+// while it is neither queued nor being served.
 func (a *accounts) lookUp(r *Request) {
 	if r.queued || r.charged > 0 {
 		return
@@ -174,8 +175,9 @@ func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	a.changed = a.changed[:0]
 }
 
-// dropInactive drops inactive tenants whose total charge is not ahead of the
-// virtual time, and inactive users. It is called every second.
+// dropInactive deletes the accounts of tenants and users that have no requests. A tenant is kept if
+// it was active since the previous call, or if its total charge still exceeds a.virtualTime.
+// dropInactive is called every second.
 func (a *accounts) dropInactive() {
 	for name, n := range a.tenants {
 		if n.recentlyActive || n.busy > 0 || n.queued > 0 {

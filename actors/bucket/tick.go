@@ -8,9 +8,10 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// tick does the periodic work: it expires idle connections beyond MinIdle and old
-// connections, starts health checks, and opens connections up to MinIdle with the
-// given pool key, if that is not nil.
+// tick does the bucket's periodic work. It closes idle connections that are too old, retired or
+// over the limit. It also closes those that were idle too long, but keeps MinIdle of them. It
+// starts health checks, expires cached state and checks for a stall. If warm is not nil, it opens
+// connections with that pool key to reach MinIdle.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.markSlowLogins(s.conns.dials)
@@ -64,8 +65,9 @@ func (s *state) configure(set Settings) []effect {
 	return slices.Concat(s.recallAll(s.now), s.conns.shrink(s.limit(), false), s.serveNext())
 }
 
-// recycle retires all existing connections after their current use, and drops
-// the cached results of their logins, because the server may have changed.
+// recycle starts afresh because the server may have changed. Idle connections are closed now, and
+// leased ones when they are released. Cached login results and recorded connection failures are
+// forgotten.
 func (s *state) recycle(now time.Time) []effect {
 	s.retireBefore = now
 	s.logins.ForgetServer()

@@ -6,9 +6,10 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A connection that is closed locally, but not yet by its server, keeps its
-// slot. It counts as closing until the server responds or must have dropped
-// it. Another server can use the slot in the meantime; see tally.go.
+// After the node closes a connection, the session may still exist on the server. The connection
+// therefore keeps its slot, and counts as closing, until the server acknowledges the close or must
+// have dropped the session. Meanwhile the slot can be used for a connection to another server; see
+// tally.go.
 
 type (
 	// unanswered reports a close that the server has not acknowledged. It arrives before
@@ -21,12 +22,13 @@ type (
 func (unanswered) bucketMsg()               {}
 func (unacknowledgedCloseEnded) bucketMsg() {}
 
-// Discarded implements actor.Discarder. A stopped governor counts no
-// connections, so the wait ends.
+// Discarded implements actor.Discarder. It stops waiting for the server to acknowledge the close,
+// because no governor is left to count the connection.
 func (m unanswered) Discarded() { m.ending.GiveUp() }
 
-// bindTarget returns a copy of t that reports unacknowledged closes to this
-// governor, and has an empty cache of its servers' behavior.
+// bindTarget returns the governor's own copy of t, and points the census and the failover tracking
+// at t's servers. Connections opened with the copy report unacknowledged closes to this governor.
+// The copy starts without any cached knowledge of how the servers behave.
 func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)

@@ -36,8 +36,9 @@ func (v Vacate) Discarded() {
 // to the database are closed on release, and none is opened for MinIdle.
 const vacateDuration = 5 * time.Second
 
-// loginChangeDelay is how soon after a Vacate the server is assumed to have changed the login. It
-// includes the wait for other nodes. Connections that are opened sooner may have the old defaults.
+// loginChangeDelay is the assumed time from a login's Vacate until the server has run the ALTER
+// LOGIN or DROP LOGIN. It includes the wait for other nodes. A connection opened during that time
+// may still have the login's old defaults.
 const loginChangeDelay = 3 * time.Second
 
 // scope selects the connections of a login or to a database, by lowercase name. The zero value selects all.
@@ -59,7 +60,8 @@ func (s scope) has(c *backend.Conn) bool {
 	return s.all() || c.MayBeIn(s.database)
 }
 
-// mayInclude reports whether a new connection may be in the scope. An empty name matches any.
+// mayInclude reports whether a connection with this user and database could belong to s. An empty
+// argument means "unknown", and matches.
 func (s scope) mayInclude(user, database string) bool {
 	if s.login != "" {
 		return user == "" || logins.FoldName(user) == s.login
@@ -81,8 +83,9 @@ func newVacancies() vacancies {
 	return vacancies{vacant: map[scope]vacancy{}, closing: map[*backend.Conn]struct{}{}}
 }
 
-// vacate closes the idle connections in a scope. It drops the cached login
-// responses for it, so that the server answers the next login.
+// vacate closes the idle connections to a database or of a login. It records the scope, so that
+// leased connections are closed on release. It also drops the matching cached login responses, so
+// that the next login reaches the server.
 func (s *state) vacate(which scope, now time.Time) []effect {
 	why := "database released"
 	if which.login != "" {
@@ -114,8 +117,8 @@ func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	return false
 }
 
-// markClosing records a connection that is being closed. A Vacate may arrive
-// before the server has ended its session.
+// markClosing records that c is being closed. A later Vacate must wait for c too, because the
+// server may not have ended c's session yet.
 func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 
 // countToClose counts the leased connections that a Vacate will close when they are released,
@@ -143,8 +146,8 @@ func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	return false
 }
 
-// expire drops each Vacate whose period is over, once the connections that predate
-// it have all been released.
+// expire forgets the Vacate messages that no longer have an effect. A Vacate is kept until its
+// period is over and no connection from before that period is still in use.
 func (s *vacancies) expire(cs *connections, now time.Time) {
 	if len(s.vacant) == 0 {
 		return
@@ -162,9 +165,9 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 	}
 }
 
-// mayBeConnected reports whether a scope may still have a connection that is
-// closing, being cleaned, or being opened for no request. If the leases flag is
-// set, leased connections count too.
+// mayBeConnected reports whether a Vacate still has to wait for a connection in its scope. It waits
+// for connections that are closing or being cleaned, and for dials that no request waits for. If
+// leases is true, it also waits for leased connections.
 func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bool {
 	in := func(c *backend.Conn) bool { return c != nil && which.has(c) }
 	for c := range s.closing {

@@ -110,8 +110,8 @@ func (l *waitList) recordDequeue(r *Request, a *accounts) {
 	a.recordDequeue(r)
 }
 
-// serveNext serves the next waiting request that can be served, and schedules
-// another call for when a login may begin.
+// serveNext serves one waiting request, and returns a doServeNext to continue with the next. If no
+// request can be served, it schedules another attempt for when the next login may start.
 func (s *state) serveNext() []effect {
 	r := s.next()
 	if r == nil {
@@ -128,9 +128,9 @@ func (s *state) serveNext() []effect {
 	return append(out, doServeNext{})
 }
 
-// doServeNext calls serveNext again after the preceding effects. A connection that
-// turns out to be dead thus requeues its request before the next one is
-// served.
+// doServeNext makes the governor call serveNext again once the preceding effects are done. One of
+// those effects may find a granted connection dead. The request is then back in the queue before
+// the next waiter is chosen.
 type doServeNext struct{}
 
 func (doServeNext) effect() {}

@@ -33,10 +33,10 @@ type Config struct {
 	// Publish announces a bucket's status to the fleet, at most once per second per
 	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
-	// Remember persists the ledger sessions that this process may have registered,
-	// and the time until which their slots may be on loan to other nodes. It is
-	// called before either is disclosed to another process. An error is logged and
-	// suspends lending. Remember may be nil.
+	// Remember saves two things: the ledger sessions that this process may have registered, and the
+	// time until which other nodes may use slots borrowed from it. The keeper calls Remember before
+	// it tells another process of a new session or loan. If Remember fails, the keeper logs the
+	// error and suspends lending. Remember may be nil.
 	Remember func(sessions []limits.Session, lentUntil time.Duration) error
 	// Clock is monotonic, and keeps running while the machine is suspended.
 	Clock func() time.Duration
@@ -93,8 +93,8 @@ type (
 		From   limits.Process
 		Status map[string]Status
 	}
-	// Configure carries this node's configured max_connections for each bucket, and the
-	// buckets for which an operator has just changed it.
+	// Configure tells the keeper this node's configured limits. Declared has each bucket's
+	// max_connections. Changed lists the buckets whose limit an operator has just changed.
 	Configure struct {
 		Declared limits.Counts
 		Changed  []string
@@ -261,8 +261,9 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	return false
 }
 
-// persist saves the state that this process's guard needs. It runs before the
-// effects of a step, so before any slot is used on the basis of the new state.
+// persist passes the ledger sessions and the end of the loans to Config.Remember, if they have
+// changed. The guard needs them after a crash. persist runs before a step's effects, so the state
+// is saved before any slot depends on it. After a failure, no slots are lent until a save succeeds.
 func (k *Keeper) persist() {
 	if k.cfg.Remember == nil {
 		return

@@ -14,9 +14,10 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Registry is the state that a keeper shares with other goroutines: the expiry times
-// of the slots, which governors must read without messaging the keeper, the governors'
-// latest reports, and a snapshot of the keeper's state. It is safe for concurrent use.
+// Registry is the state that a keeper shares with other goroutines. Governors store their usage
+// reports in it. They also read from it when their slots expire, which must work without a message
+// to the keeper. Other callers read a snapshot of the keeper's state. It is safe for concurrent
+// use.
 type Registry struct {
 	counters
 	clock      func() time.Duration
@@ -80,7 +81,8 @@ func (s *Registry) entry(name string) *entry {
 	return s.buckets[name]
 }
 
-// Admit returns the check that the bucket's governor makes before each dial.
+// Admit returns a function that reports whether the node's slots in a bucket are still valid. The
+// bucket's governor calls that function before each dial.
 func (s *Registry) Admit(name string) func() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,8 +175,9 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	}
 }
 
-// publishSlotExpiry publishes how long each bucket's slots may be used. Only the keeper writes these times,
-// so it releases the lock first and does not block reports.
+// publishSlotExpiry stores when each bucket's slots expire, for Admit and Lapsed to read. It holds
+// mu only to get the list of buckets, so that governors can go on reporting. That is safe because
+// only the keeper writes these times.
 func (s *Registry) publishSlotExpiry(n *limits.Node) {
 	s.mu.Lock()
 	entries := s.entries

@@ -50,8 +50,8 @@ type Library struct {
 	// Hidden is called once for each database and login with a procedure that cannot
 	// be read. It may be nil.
 	Hidden func(p Place, procedure string)
-	// ReaderQuery is called for each query. Its argument means that a request needs
-	// the result. It may be nil.
+	// ReaderQuery, if not nil, is called for each query. awaited is true if a request needs the
+	// query's result.
 	ReaderQuery func(awaited bool)
 	// Cache is shared with other libraries; nil gives the library its own.
 	Cache *Cache

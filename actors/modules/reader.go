@@ -41,8 +41,9 @@ type Reader struct {
 	open      chan struct{} // a semaphore that is taken while a connection is open
 }
 
-// NewReader returns a Reader for the login named user. failed is called when the login is
-// first rejected, with an empty database, and once for each database that it cannot read.
+// NewReader returns a Reader that logs in as user. The first time that the server rejects the
+// login, the Reader calls failed("", err). It also calls failed(database, err) once for each
+// database that it cannot read.
 func NewReader(c Connector, user string, failed func(database string, err error)) *Reader {
 	r := &Reader{connector: c, user: user, failed: failed, open: make(chan struct{}, 1)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())

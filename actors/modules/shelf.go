@@ -157,8 +157,9 @@ func (s *Shelf) clientFor(database string) *storedcode.Client {
 	return k
 }
 
-// Request makes the library's Reader fetch refs. The channels are closed when that work has
-// ended, successfully or not. There are none without a Reader.
+// Request starts reading refs in the background, with the library's Reader. It returns one channel,
+// which is closed when the read succeeds or fails. If the library has no Reader, Request returns
+// nil.
 func (s *Shelf) Request(refs []statement.Reference, _ bool) (done []<-chan struct{}) {
 	if !s.lib.HasLogin() {
 		return nil

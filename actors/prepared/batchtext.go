@@ -135,8 +135,8 @@ func callsWithHandles(text []byte) (uses, makes bool) {
 	return findCallsWithHandles(text)
 }
 
-// findCallsWithHandles is separate from callsWithHandles because its loop allocates the results on
-// the heap, and most texts do not need it.
+// findCallsWithHandles is the slow path of callsWithHandles: it parses the text. Its loop moves the
+// two results to the heap. As a separate function, it spares most texts that allocation.
 func findCallsWithHandles(text []byte) (uses, makes bool) {
 	for c := range statement.ExecutedCalls(text) {
 		switch procOf(c.Name) {

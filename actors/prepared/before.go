@@ -13,9 +13,9 @@ const maxFreedPerBefore = 8
 // maxSavedTokenBytes limits the bytes of tokens kept from the response to the Plan.Before message.
 const maxSavedTokenBytes = 64 << 10
 
-// buildBefore builds the message that prepares the statements that the connection
-// lacks. It also frees evicted handles, but not in a transaction, which an error could
-// end.
+// buildBefore builds the message that Plan.Before returns. The message prepares each statement that
+// the connection lacks. Outside a transaction, it also frees some evicted handles. Inside one it
+// frees none, because a failed sp_unprepare could end the transaction.
 func (p *Plan) buildBefore(transaction uint64) {
 	b := tds.AppendAllHeaders(nil, transaction, p.version)
 	for i, m := range p.missing {
@@ -28,9 +28,9 @@ func (p *Plan) buildBefore(transaction uint64) {
 	p.before = b
 }
 
-// Before returns the payload of an RPC message that must run on the connection before
-// the request, or nil if none is needed. If the connection needs a reset, this message
-// carries it, and Cache.Forget must already have been called.
+// Before returns the payload of an RPC message to run before the client's request, or nil if none
+// is needed. The message prepares the statements that the connection lacks. If the connection needs
+// a reset, send the reset with this message; Cache.Forget must already have been called.
 func (p *Plan) Before() []byte { return p.before }
 
 // BeforeToken handles a token of the response to the Before message, as a tds.Handler receives it.
@@ -75,11 +75,13 @@ func (p *Plan) saveToken(t tds.Token, body []byte) {
 	p.beforeTokens = append(p.beforeTokens, body...)
 }
 
-// BeforeEnd must be called after the whole response to the Before message, with
-// the payload and request that were passed to Prepare. If it returns nil and no
-// error, the payload is ready to send. A non-nil answer means that preparing
-// failed: it is the response for the client, and contains the server's errors.
-// After an error, the connection is unusable.
+// BeforeEnd caches the handles that the Before message has prepared, and writes them into payload.
+// Call it after that message's whole response, with the payload and request that were passed to
+// Prepare.
+//
+// If both results are nil, send the payload. If answer is not nil, a statement could not be
+// prepared: send answer, which contains the server's errors, to the client instead. If err is not
+// nil, the connection is unusable.
 func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) {
 	p.before = nil
 	if undone := len(p.missing) + len(p.freed) - p.beforeCallsDone; undone > 0 {
@@ -114,8 +116,9 @@ func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) 
 	return nil, fmt.Errorf("%w: %d of %d calls answered", ErrNoHandle, p.beforeCallsDone, len(p.missing)+len(p.freed))
 }
 
-// failureResponse builds a response that fails every call of the request. It includes the
-// errors and transaction changes from the response to the Before message only once.
+// failureResponse builds the client's response after the Before message has failed. It starts with
+// the errors and transaction changes that the server sent. One failed DONEPROC follows for each
+// call of the client's request.
 func (p *Plan) failureResponse(calls int) []byte {
 	out := p.beforeTokens
 	for i := range calls {

@@ -28,9 +28,9 @@ func checksum(name string) (sum uint16) {
 	return sum
 }
 
-// Bind sets the context for the session's next request, from its current settings and
-// those of its login. A handle is valid only under the database, ANSI_NULLS and
-// QUOTED_IDENTIFIER that it was prepared under.
+// Bind records the database, ANSI_NULLS and QUOTED_IDENTIFIER for the session's next request. A
+// handle is valid only if all three are the same as when it was prepared. The arguments are the
+// session's current settings and the login's defaults.
 func (h *Handles) Bind(now, login *statement.Settings) {
 	h.bound = binding{ansiNulls: flag(now, login, statement.AnsiNulls), quoted: flag(now, login, statement.QuotedIdentifier)}
 	if !now.Unknown().Has(statement.Database) {

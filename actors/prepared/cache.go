@@ -114,8 +114,9 @@ func (c *Cache) owns(real int32) bool {
 	return slices.Contains(c.handlesToFree, real)
 }
 
-// trim evicts the least recently used statements until there is room for the given
-// number of new ones, but none that the current request uses.
+// trim makes room for the given number of new statements by evicting the least recently used ones.
+// Their handles are queued to be freed. The current request's statements are never evicted, even if
+// the cache then exceeds its limit.
 func (c *Cache) trim(more int) {
 	for c.entries.Len()+more > c.store.limits.Cached {
 		k, e, ok := c.entries.GetOldest()

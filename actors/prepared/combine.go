@@ -21,9 +21,9 @@ type combinedCall struct {
 	call int
 }
 
-// PrepareCombined is like Prepare, for callers that can remove tokens from a
-// response (see Omit). If possible, Combined then returns one message that both
-// prepares and executes, and Before returns nil.
+// PrepareCombined is like Prepare, but tries to save the round trip of the Before message by
+// rewriting sp_execute as sp_prepexec. If it succeeds, Combined returns the rewritten request and
+// Before returns nil. The caller must then remove the extra handles from the response; see Omit.
 func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
 	// While a client keeps its connection, only the Before message frees evicted
@@ -37,9 +37,9 @@ func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache,
 // payload remains valid input to Prepare for another connection.
 func (p *Plan) Combined() []byte { return p.combined }
 
-// combine builds the combined request. It returns false unless each missing statement
-// is run by exactly one sp_execute, because a call cannot use a handle created earlier
-// in the same message.
+// combine builds p.combined, in which each sp_execute of a missing statement becomes an
+// sp_prepexec. It returns false if it cannot, for example if the request is too long or runs a
+// missing statement twice. The second call could not use a handle that the same message creates.
 func (p *Plan) combine(payload []byte, r *Request) bool {
 	if len(p.missing) == 0 || !r.Whole {
 		return false
@@ -80,8 +80,9 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 // maxCombinedBytes limits the bytes of a request whose sp_execute calls are rewritten as sp_prepexec.
 const maxCombinedBytes = 256 << 10
 
-// hideHandle marks a RETURNVALUE for removal if it is the handle from an sp_execute that was sent as
-// sp_prepexec, and reports whether it was. The handle is NULL if the statement failed to compile.
+// hideHandle reports whether a RETURNVALUE is the handle from an sp_prepexec that the client sent
+// as sp_execute. The client does not expect that token, so hideHandle marks it for Omit, and caches
+// the handle. If the statement failed to compile, the handle is NULL and is not cached.
 func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	i := slices.IndexFunc(p.pendingCombinedCalls, func(x combinedCall) bool { return x.call == p.call || p.isSingleCall })
 	if i < 0 {
@@ -104,9 +105,10 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	return true, nil
 }
 
-// Omit must be called after each Token of a plan made by PrepareCombined. If ok, that token
-// must be removed from the response; it occupies [from:to] of the current payload. A negative
-// start offset counts back from the end of the packets that Walk told the caller to keep.
+// Omit reports whether the caller must remove the last token from the response. After
+// PrepareCombined, call Omit once after each call of Token. The bytes to remove are
+// payload[from:to] of the current packet. If from < 0, the token began that many bytes earlier, in
+// the packets that Walk told the caller to keep.
 func (p *Plan) Omit() (from, to int, ok bool) {
 	from, to = p.omitFrom, p.omitTo
 	p.omitFrom, p.omitTo = 0, 0

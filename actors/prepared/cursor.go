@@ -2,11 +2,12 @@ package prepared
 
 import "sluice.internal/sluice.git/tds"
 
-// A driver that has opened a cursor knows its columns, and fetches rows without
-// metadata. The session is pinned while the cursor is open, so the no-metadata
-// option is left unchanged, and the columns from the open response are kept to
-// parse the rows. A cursor that is only prepared does not pin: like a statement,
-// it gets one of the node's handles.
+// A driver learns a cursor's columns when it opens the cursor, and then fetches rows with the
+// no-metadata option. The node relays that option unchanged, because an open cursor pins the
+// session to its connection. To parse the fetched rows, the node remembers the columns too.
+//
+// A cursor that is only prepared does not pin. Like a prepared statement, it gets one of the node's
+// handles.
 
 // maxCursors limits the cursors per session whose columns are kept.
 const maxCursors = 64
@@ -44,7 +45,8 @@ func (c *cursorCall) expectsMetadata() bool {
 	return c.proc >= tds.ProcCursorOpen && c.proc <= tds.ProcCursorPrepExec
 }
 
-// afterWalk is called after each part of the response has been walked.
+// afterWalk saves the cursor's columns once w has parsed them. It is called after each packet of
+// the response.
 func (c *cursorCall) afterWalk(w *tds.Walker) {
 	if c.expectsMetadata() && !c.columns.Known() {
 		c.columns = w.Columns()
@@ -88,10 +90,10 @@ func (c *cursorCall) prepares() bool {
 // ok is false if the request does not open a cursor.
 func (p *Plan) Cursor() (handle int32, ok bool) { return p.cursor.opened, p.cursor.opens() }
 
-// PreparedCursor returns the server handle that the client received for a prepared
-// cursor, or 0 if it received one of the node's handles, which work on any
-// connection. The second result is false if it received no handle. ok is false if
-// the request does not prepare a cursor.
+// PreparedCursor describes the handle that the client got for a prepared cursor. ok is true if the
+// request prepares a cursor, and told is true if the client got a handle. The handle is returned
+// only if it is the server's. A handle that the node issued works on any connection, and is
+// reported as 0.
 func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
 	if handle = p.cursor.prepared; p.cursor.isNodeHandle {
 		handle = 0

@@ -105,8 +105,9 @@ func (c *Call) executes() bool { return c.Proc == tds.ProcExecute || c.Proc == t
 // isUnprepare reports whether a procedure does nothing but free a prepared statement.
 func isUnprepare(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
 
-// decideCursor handles calls for prepared cursors. A handle that the node did not
-// issue is a server handle, and the session stays pinned while the client holds it.
+// decideCursor chooses the action for a call that prepares a cursor, or that runs or frees a
+// prepared one. A handle that the node did not issue is relayed unchanged. It came from the server,
+// and the session stays pinned while the client holds it.
 func (c *Call) decideCursor(r *Request, h *Handles) {
 	switch prepares := c.Proc == tds.ProcCursorPrepare || c.Proc == tds.ProcCursorPrepExec; {
 	case c.hasUnusualParam || c.Handle.Kind == HandleNone:
@@ -141,8 +142,9 @@ func mayBeServerHandle(handle int32, pinned *Cache) bool {
 	return pinned != nil && handle > 0 && handle < firstHandle && !pinned.owns(handle)
 }
 
-// buildLocalResponse builds the response to a request whose calls all either free a handle, or
-// use one that is unknown or bound to another context. It also frees the valid handles.
+// buildLocalResponse answers a request that needs no server. For a call that frees a valid handle,
+// it frees the handle and reports success. Every other call gets an error: 586 if its handle was
+// prepared under another database or other SET options, or 8179 if the handle is unknown.
 func buildLocalResponse(r *Request, h *Handles) []byte {
 	var out []byte
 	for i := range r.Len() {

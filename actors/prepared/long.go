@@ -8,10 +8,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// streamedRequest rewrites a request that is streamed because it does not fit in memory: the rest
-// of the last call that Inspect saw, and all later calls. A handle is translated if the
-// connection has its statement. It is too late to prepare a missing statement, so such
-// a call runs the SQL text instead.
+// streamedRequest rewrites a request that is too long to buffer, while it is being relayed. It
+// starts where Inspect stopped, which may be inside a call. If the connection has prepared a call's
+// statement, the call gets the server's handle. Otherwise it is too late to prepare the statement,
+// so the call is rewritten to run the SQL text.
 type streamedRequest struct {
 	plan         *Plan
 	pinned       *Cache
@@ -46,8 +46,9 @@ func (l *streamedRequest) takesHandle() bool {
 // inspected part to Take. Ready returns the bytes to send.
 func (p *Plan) Long() bool { return p.long != nil }
 
-// MaxPart is how many bytes of a long request should be added at a time. Each call in them may be
-// replaced by the text of its statement, which Ready then returns.
+// MaxPart is the most bytes that a caller should pass to Add at a time. It is small because the
+// output of Ready can be much larger: each short call may be replaced by its statement's whole
+// text.
 const MaxPart = 1 << 10
 
 // Add appends the next payload. Call it before feeding the payload to the walker.
@@ -140,8 +141,9 @@ func (l *streamedRequest) begin(h *tds.RPCScan, at int) {
 	}
 }
 
-// end finishes the current call. If it prepared a text that was never completely in
-// memory, the client receives the server handle, and so must be pinned.
+// end finishes the current call. It pins the session if the call prepares a statement whose text
+// was never completely in memory. The node cannot store such a statement, so the client gets the
+// server's own handle.
 func (l *streamedRequest) end() {
 	if c := &l.call; (c.Proc == tds.ProcPrepare || c.Proc == tds.ProcPrepExec) && !c.Stmt.Present {
 		l.pin(PinTooLong)
@@ -210,7 +212,9 @@ func (l *streamedRequest) translateHandle(end int) {
 	}
 }
 
-// rewriteExecute rewrites a call that executes a handle that the node issued.
+// rewriteExecute replaces the node's handle in the current call with the server's handle. If the
+// connection lacks the statement, an sp_execute is rewritten to run the SQL text, and a cursor call
+// stays unchanged.
 func (l *streamedRequest) rewriteExecute(from, end int) {
 	c, p := &l.call, l.plan
 	k := p.keyOf(c)

@@ -12,8 +12,10 @@ import (
 // such a call without running it. So on a connection that lacks the handle, the
 // procedure is called by name instead, with the same values.
 
-// noOp is a placeholder statement. It is used when one of several calls in a
-// request frees a handle whose own statement cannot be prepared or run.
+// noOp is a statement that does nothing. It lets the server answer an sp_unprepare that is one of
+// several calls in a request. A streamed request runs noOp instead of the sp_unprepare. For an ODBC
+// call, which cannot be prepared without running it, the plan prepares noOp to have a handle to
+// free.
 var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, prepareForm: prepareForm{noParams: true}}
 
 // maxNamedCallBytes limits the bytes of a request that is rewritten as a call by name.

@@ -54,8 +54,8 @@ type missingStatement struct {
 	key          key
 	serverHandle int32
 	hasHandle    bool
-	// once means that the handle serves only one call, an sp_unprepare among other calls.
-	// It is written into the payload at the offset in the "at" field, and is not cached.
+	// once means that the statement is prepared only so that an sp_unprepare in a multi-call
+	// request has a handle to free. That handle is not cached. BeforeEnd writes it to payload[at:].
 	once bool
 	at   int
 }
@@ -88,8 +88,9 @@ func (p *Plan) Prepare(payload []byte, r *Request, h *Handles, c *Cache, scope S
 	p.finish(payload, r, transaction)
 }
 
-// plan determines which statements the calls need, and which of them the connection
-// lacks.
+// plan is the common first step of Prepare and PrepareCombined. It ends the previous request, lists
+// the statements that the connection lacks, and makes room for them in the cache. It also modifies
+// payload: it turns metadata back on, and overwrites handles that must not reach the server.
 func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scope) {
 	p.End()
 	p.handles, p.cache, p.scope, p.version, p.isSingleCall = h, c, scope, r.version, r.Whole && r.Len() == 1
@@ -143,7 +144,8 @@ func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 // Pin returns a reason to pin the session that was found after Decide.
 func (p *Plan) Pin() Pin { return p.pin }
 
-// expectHandle records that the response to call i will return a new handle.
+// expectHandle stores the statement that call i prepares, so that the handle in the response can be
+// translated. If the session has too many handles or the store is full, it sets p.pin instead.
 func (p *Plan) expectHandle(c *Call, i int) {
 	if p.handles.Len()+len(p.expectedHandles) >= p.handles.store.limits.Handles {
 		p.pin = PinTooMany
@@ -169,8 +171,9 @@ func (p *Plan) drop(handle int32) {
 	}
 }
 
-// keyOf returns the cache key for a call. If a prepared cursor turns out not to be a
-// query, drivers may run it through sp_execute, which needs a statement handle.
+// keyOf returns the cache key of a call's statement. A prepared cursor can have two keys. If its
+// text is not a query, a driver may run it with sp_execute, and that procedure needs a statement
+// handle instead of a cursor handle.
 func (p *Plan) keyOf(c *Call) key { return key{c.stmt, p.scope, c.stmt.cursor && isCursor(c.Proc)} }
 
 // planHandleCall plans a call that uses a handle that the node issued.
@@ -230,9 +233,10 @@ func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 	return all
 }
 
-// translateOldHandle translates the input handle of a call that prepares. The server frees that
-// handle, so it must be a server handle that is no longer needed. If the connection
-// already has the statement, its old handle is passed in exchange for the new one.
+// translateOldHandle rewrites the input handle of a call such as sp_prepexec, with which a driver
+// frees its previous statement. The server frees whatever handle it receives. So the node frees its
+// own handle locally, and normally sends 0. If the connection has already prepared the new
+// statement, the node sends that server handle, which the call is about to replace.
 func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 	if c.Handle.Kind != HandleInt {
 		return
@@ -257,8 +261,9 @@ func (p *Plan) translateOldHandle(payload []byte, c *Call) {
 	}
 }
 
-// clearOptions requests metadata with every result. A client that suppresses it has
-// seen it on another connection, and rows cannot be parsed without it.
+// clearOptions clears the flags with which a call asks the server to omit column metadata. The
+// client may know the columns from another connection, but the node needs the metadata to parse the
+// rows.
 func clearOptions(payload []byte, c *Call) {
 	if isCursor(c.Proc) {
 		return // cursor calls keep their options; see cursor.go
@@ -306,9 +311,9 @@ func (p *Plan) End() {
 	*p = Plan{}
 }
 
-// invalidate evicts a handle after the server reported an unknown one. The error may
-// refer to another handle that the statement itself uses, so this one must still be
-// freed.
+// invalidate removes a statement from the cache after the server has rejected a handle. The cached
+// handle is still queued to be freed, because it may be valid: the error may have come from an
+// sp_execute inside the statement.
 func (p *Plan) invalidate(k key) {
 	if real, ok := p.cache.remove(k); ok {
 		p.cache.discard(k, real)

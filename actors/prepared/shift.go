@@ -7,9 +7,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// shift is an offset for the ordinals of output parameters, needed when a call runs
-// through a different procedure than the client named. It applies from the call with
-// the given index up to the next shift, so a long run of similar calls needs only one.
+// shift corrects the ordinals of output parameters when the node has replaced a call's procedure.
+// For example, sp_prepexec has two more leading parameters than sp_execute, so shift.by is -2. A
+// shift applies from call number shift.call until the next shift, so a long run of similar calls
+// needs only one.
 type shift struct{ call, by int }
 
 // maxShifts limits the memory for a request's ordinal shifts to 4 MB.

@@ -43,9 +43,10 @@ func (s *State[R]) Upcoming() (r R) {
 	return r
 }
 
-// find searches the heap's subtree at i for an eligible entry that precedes the
-// best one so far, and returns the new best. It can prune because no entry in a
-// subtree precedes the first entry of its root.
+// find returns the next waiter to serve among the tenants in the heap's subtree at i. It skips
+// waiters that have expired or fail the predicate. best is the result so far, and is returned if no
+// waiter comes before it. A tenant's first waiter comes before all waiters of the tenants below it,
+// so the search can often skip those tenants.
 func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time) *entry[R] {
 	if i >= len(s.next) {
 		return best

@@ -9,8 +9,9 @@ func (s *Server) Held(database string) bool {
 	return st.serving != nil || st.waitReason(&gate.Client{Database: database}) != ""
 }
 
-// Left reports whether the database has moved off b's server: a login that names
-// only the database is known to be routed to another server.
+// Left reports whether a database has moved from b's server to another server. It finds out by
+// routing a login that names only the database. The result is true only if Routing.Placed confirms
+// that route.
 func (r *Routing) Left(database string, b *Bucket) bool {
 	l := routedLogin(Client{Database: database})
 	to := r.Buckets[r.Route(l)]

@@ -16,8 +16,9 @@ type Directory interface {
 	BucketOf(database string) string
 }
 
-// awaitDirectory delays a login, at most once, if it may belong to a new tenant. The login is routed
-// afterwards.
+// awaitDirectory reports whether a login must wait for the tenant directory to be read again,
+// because its tenant may be new. If so, a goroutine waits and then sends the login back to the
+// actor to be routed. A login waits at most once.
 func (s *Session) awaitDirectory(r *Routing, m *loginReceived) bool {
 	if r.Directory == nil || m.waitedForDirectory {
 		return false
@@ -40,9 +41,12 @@ func (s *Session) noteAccepted() {
 	}
 }
 
-// bucketIfMisplaced returns the bucket of a database that a client creates, if that bucket has a different
-// server from the client's. The directory takes precedence, because a route may have chosen the
-// server for the client that provisions tenants.
+// bucketIfMisplaced checks whether a client is creating a database on the wrong server. If so, it
+// returns the bucket where the database belongs, and otherwise "". It may wait for the tenant
+// directory to be read again.
+//
+// It consults the directory before the routes, because a client that provisions tenants may have a
+// route of its own.
 func (s *Server) bucketIfMisplaced(c *client.Profile, database string) (bucket string) {
 	who := c.Client()
 	who.Database = database

@@ -50,8 +50,9 @@ func (g *serverGate) state() *gateState {
 	return g.advance(nil)
 }
 
-// advance starts a new epoch if the routing has changed, or if it is passed a
-// function that modifies the pauses.
+// advance brings the gateState up to date with the routing, and returns it. If change is not nil,
+// advance also applies that function to the state and wakes the paused clients. Either kind of
+// update starts a new epoch.
 func (g *serverGate) advance(change func(*gateState)) *gateState {
 	g.gate.mu.Lock()
 	defer g.gate.mu.Unlock()
@@ -164,7 +165,8 @@ func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.V
 	return v
 }
 
-// describeIfElsewhere describes the location of a database if it is not on the given server.
+// describeIfElsewhere returns a text such as `database "a" is on bucket b` if the routes or the
+// record of moves place a database on another server. Otherwise it returns "".
 func (st *gateState) describeIfElsewhere(place gate.Place, who Client, bucket, server string) string {
 	r, l := st.routing, routedLogin(who)
 	l.Database = place.Name
@@ -224,8 +226,8 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 		return to, nil
 	}
 	configured, allowed := login.Remap(&r.Mapping, who.User, mapped, stored, b.target())
-	// A reload may have changed auth.mode from "mapped", and the stored login is then
-	// not the client's own.
+	// The client may have logged in under auth.mode "mapped" before a reload changed the mode. Its
+	// stored login then has the mapped server credentials, which the client may no longer use.
 	if !allowed || !r.Mapping.On && (stored.UserName != who.User || mapped != nil) {
 		return cannot("the user is not allowed to access that bucket")
 	}

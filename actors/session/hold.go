@@ -8,16 +8,18 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client must wait while a pause applies to it, or while the node's mapping
-// disagrees with the bucket to which its database or user is recorded to have moved
-// (quarantine). The comparison uses the routing of the same epoch, so no request
-// runs between a reload and the quarantine. It is made once per client and epoch.
+// A client waits during a pause, and during a quarantine. A quarantine means that the client's
+// database or user has moved to one bucket, but this node routes it to another.
+//
+// Each client is checked once per epoch, against that epoch's routing. A reload starts a new epoch,
+// so no request can run between the reload and a quarantine that it causes.
 
 type (
 	// Home is the bucket to which a tenant has moved.
 	Home = gate.Home
-	// Homes looks up the bucket to which a database or user, identified by a Pause,
-	// has moved. It must not block, and its results must not change.
+	// Homes returns the bucket to which a tenant has moved. A Pause value serves as the key that
+	// names the database or user. The lookup must not block, and must always give the same result
+	// for a key.
 	Homes = gate.Homes
 )
 
@@ -29,8 +31,9 @@ func (s *Server) SetHolds(pauses []Pause, homes Homes) {
 	(*serverGate)(s).advance(func(st *gateState) { st.pauses, st.homes = gate.NewSet(pauses...), homes })
 }
 
-// WatchMembership makes every request call the given function, which reports whether the node may
-// have been excluded from its fleet. Before it returns true, it must have called DoubtPauses.
+// WatchMembership sets a check that runs before every request. The lapsed function reports whether
+// the node may have been excluded from its fleet. That function must call DoubtPauses before it
+// returns true.
 func (s *Server) WatchMembership(lapsed func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.lapsed = lapsed })
 }
@@ -67,8 +70,8 @@ func (st *gateState) waitReason(c *gate.Client) string {
 	return ""
 }
 
-// LoginOf returns a login that has only the attribute by which p selects clients,
-// such as the database or user.
+// LoginOf returns a minimal login that p applies to. For a pause of database "a", that is
+// Client{Database: "a"}.
 func LoginOf(p Pause) (who Client) {
 	switch p.Kind {
 	case PauseDatabase:
@@ -89,8 +92,9 @@ func (r *Routing) HomeOf(tenant Pause) Home {
 	return Home{}
 }
 
-// Misroutes describes how the routing disagrees with the bucket to which a tenant
-// has moved, or returns "".
+// Misroutes checks the route of a tenant that has moved to the bucket in home. It returns "" if r
+// routes the tenant to that bucket, or to another one on the same server. Otherwise it returns a
+// message that names both buckets.
 func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	routed := r.HomeOf(tenant)
 	if routed.Bucket == home.Bucket {

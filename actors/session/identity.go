@@ -19,8 +19,9 @@ import (
 
 // This file handles clients that have an identity from an authenticator, instead of a SQL login.
 
-// authenticate runs the authenticators on the client's goroutine. If both results are nil, the
-// login has a password or is relayed.
+// authenticate checks a login that has no user name, such as one with a ticket or token. It runs on
+// the client's goroutine. It returns nil, nil if the authenticators do not handle the login, for
+// example because the login has a password or is relayed to the server.
 func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
 	r := s.srv.Routing.Load()
 	if len(r.Authenticators) == 0 || hello.Login.UserName != "" || s.rejection != nil || r.Console != nil && r.Console.Serves(hello.Login) {
@@ -37,8 +38,9 @@ func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
 	})
 }
 
-// probe asks a bucket to begin a login with credential c. After an error the
-// session must end, which withdraws a request that is still pending.
+// probe makes a bucket start a server login, only so that c can read the server's challenge. c then
+// aborts the login with credential.ErrProbed, which counts as success. If probe fails, its request
+// may still be pending in the bucket. The caller must end the session to withdraw that request.
 func (s *Session) probe(ctx context.Context, b *Bucket, hello *login.Hello, c credential.Credential) error {
 	send, key := backend.Request(hello.Login, s.srv.Match)
 	send.Features = nil // the bucket might not dial for a login that supports secure enclaves
@@ -129,10 +131,10 @@ func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
 	return c
 }
 
-// drainExpired disconnects the clients for which no connection can be opened any
-// more, so that they log in again. A client that still has a backend can go on
-// with it. While the identity still has usable connections after its credential
-// has expired, only clients that will not notice are disconnected.
+// drainExpired disconnects clients whose identity has no valid credential left, so that they log in
+// with a new one. It skips clients that hold a backend. An identity's open connections may keep
+// working after the credential expires. While they do, a client is disconnected only if its driver
+// will reconnect transparently.
 func (cs *identifiedClients) drainExpired(now time.Time) {
 	for _, v := range cs.byID.Range {
 		c := v.(*identifiedClient)

@@ -60,8 +60,9 @@ func (c *Conn) Describe(typ tds.PacketType, body []byte) (s Statement) {
 // Running records the statement of the request that began at the given time.
 func (c *Conn) Running(s Statement, began time.Time) { c.Usage.BeginStatement(s, began, c.Pins.Any()) }
 
-// JudgeBackend records whether a backend has served this client or failed with an error number, and
-// returns whether other clients may use it.
+// JudgeBackend records the outcome of a request on b: success, or failure with the given error
+// number. The result says whether other clients may use b. A backend that returns the same error to
+// successive clients is logged and counted as failing.
 func (c *Conn) JudgeBackend(b *backend.Conn, failed bool, number int32) backend.Soundness {
 	if !failed {
 		b.Failures.Served()

@@ -50,8 +50,9 @@ func (c *Conn) Interrupt(cause error) {
 	c.unblock(false)
 }
 
-// SetCause records why the session ends, unless it has a cause already. It must precede a final error:
-// the client disconnects when it receives that error, and its reader may be the first to call Close.
+// SetCause records why the session ends, unless a cause is already set. Call it before sending a
+// fatal error. The client disconnects when it gets the error, so the reading goroutine may call
+// Close first, without knowing the cause.
 func (c *Conn) SetCause(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,8 +61,8 @@ func (c *Conn) SetCause(cause error) {
 	}
 }
 
-// Abandon is called when the actor has stopped, with the reason if that was abnormal. No socket
-// of the session outlives it.
+// Abandon closes the client's socket and interrupts the service, so that no socket outlives the
+// session's actor. It is called when the actor has stopped. reason is nil after a normal stop.
 func (c *Conn) Abandon(reason error) {
 	c.mu.Lock()
 	if reason != nil {

@@ -12,10 +12,14 @@ import (
 // for being on the wrong server. Each check may wait for the tenant directory.
 const maxCreatedDatabaseChecks = 4
 
-// BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or
-// alter databases or logins, and can wait for a bounded time. payload is the request or, if
-// the whole flag is false, its beginning. The first argument is the client's current
-// database, "" for that of its login. pipelined means that another response is in progress.
+// BeforeDatabaseChange runs before a request that may create, drop, rename, restore or alter a
+// database or login. It closes the idle connections that would block the request, and retires those
+// of a changed login. It also warns if a database is created on the wrong server. It may block for
+// a bounded time.
+//
+// The first argument is the client's current database, or "" for the login's database. If whole is
+// false, payload is only the start of the request. If pipelined is true, another response is in
+// progress, so warnings go only to the log.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
 	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
 	if c.host.RetireLogin != nil {
@@ -43,8 +47,9 @@ func closeIdle(c *Profile, databases []string, in string) {
 	}
 }
 
-// warnOfMisplaced logs the databases that are created on a different server from the one to which
-// their logins go. If notify is set, it also begins the response with a message about each.
+// warnOfMisplaced logs a warning if the client creates a database on one server, but logins to that
+// database are routed to another. If notify is set, the client also gets the warning, as a message
+// at the start of its response.
 func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
 	for _, database := range created[:min(len(created), maxCreatedDatabaseChecks)] {
 		home := c.host.Misplaced(c, database)

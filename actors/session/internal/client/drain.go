@@ -25,8 +25,9 @@ func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 // minIdleForSilentDrain is the idle time after which a disconnect is unlikely to race with a request.
 const minIdleForSilentDrain = 2 * time.Second
 
-// DrainIfUnnoticed drains a client that has been idle for some time, has no
-// session state to lose, and whose driver recovers its session.
+// DrainIfUnnoticed drains the client only if the application will not notice. The driver must
+// support session recovery. The client must have been idle for minIdleForSilentDrain, with no
+// transaction or other state to lose.
 func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
 	c.mu.Lock()
 	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.phaseStart >= minIdleForSilentDrain
@@ -53,7 +54,8 @@ func (c *Conn) ResumeDrain() {
 		c.phase == phase.Idle && !c.tran.open() && !otherStreams && !c.postponeDrain(inTransit || undelivered)
 	reset := due && c.phase == phase.Idle && byReset && !undelivered
 	cause := c.drain.Cause()
-	// A driver that does not reconnect transparently reads the reason as the response to its next request.
+	// This driver cannot reconnect transparently, so send it the reason. It will read the error as
+	// the response to its next request.
 	if due && cause == refusal.CredentialExpired && !c.movable && !byReset && hello.lane == nil {
 		c.disconnectWithError(c.Error(cause, nil, ""))
 		due = false

@@ -10,12 +10,13 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 )
 
-// A request that starts outside a server transaction first passes the gate: it waits while a pause
-// applies to its client, and it must not run on a bucket that the mapping no longer names.
+// The gate is the check for pauses and moves that precedes each request outside a server
+// transaction. If the client is paused, the request waits. If the client is now mapped to another
+// bucket, the request must not run on the old one.
 //
-// A connection becomes busy before it checks the gate, and an operator's pause is
-// published before the connections are inspected. So either the request sees the
-// pause, or the inspection finds the request and the pause waits for it.
+// No request can slip past a new pause. A request first marks its connection busy, and then checks
+// the gate. A pause is first published, and then looks for busy connections. So either the request
+// sees the pause, or the pause sees the request and waits for it.
 
 // Gate checks clients against a node's pauses and its mapping.
 type Gate interface {
@@ -90,10 +91,13 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	return g.profile.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
-// CheckTransaction decides whether a request may run inside the transaction with the given
-// descriptor. A pause does not stop it. The transaction that is open when its client is found to
-// have moved may finish. A later transaction, begun by the request that ended the first, gets an
-// error. So does a request that ends the transaction by a reset.
+// CheckTransaction returns an error if a request may not run in the transaction with the given
+// descriptor. A pause never stops an open transaction, but Verdict.Lapsed does.
+//
+// A client that has moved to another server may finish the transaction that was open when the move
+// was detected. CheckTransaction remembers that descriptor. It refuses any later transaction, such
+// as one begun by "COMMIT; BEGIN TRAN". It also refuses a request whose reset would end the
+// transaction.
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {
@@ -120,8 +124,9 @@ var ErrWoken = errors.New("session: the wait for a pause has ended")
 // No goroutine reads a client that has sent only a part of its request.
 const disconnectPollInterval = 250 * time.Millisecond
 
-// AwaitResume waits until no pause applies to the client, and returns the gate's verdict then. The
-// wait times out v.Wait after the given start time. The error is ErrWoken or a *refusal.Error.
+// AwaitResume waits until the client is no longer paused. It returns nil if the request may then
+// run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait). The error is
+// ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*Verdict, error) {
 	poll := time.NewTicker(disconnectPollInterval)
 	defer poll.Stop()

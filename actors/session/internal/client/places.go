@@ -8,14 +8,14 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// places are the databases that a client uses besides the one that its login names. A value is
-// replaced, never changed, and only by the goroutine that serves the client's request.
+// places lists the databases that a client uses besides the one that its login names. A stored
+// value is immutable. Only the goroutine that serves the client's request may store a new one.
 type places struct {
 	all     []gate.Place // the databases; if hasHome is set, the first is the login's default
 	hasHome bool
 	current string // the current database; "" means the login's database
-	// finishingTransaction is the descriptor of the transaction that was open when the client's
-	// move was detected, which may still finish. It is 0 if there is none.
+	// finishingTransaction is the descriptor of the one transaction that a moved client may still
+	// finish on its old server, or 0. See Pass.CheckTransaction.
 	finishingTransaction uint64
 }
 

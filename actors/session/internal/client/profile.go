@@ -16,9 +16,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Profile identifies a client and its bucket. Its methods take no lock. The handshake data is
-// constant once a service has the connection. Before that, or on a goroutine that does not serve
-// the client, only Address, IP, Client and Login may be used to read it.
+// Profile identifies a client and its bucket. Its methods take no lock.
+//
+// Address, IP, Client and Login are safe on any goroutine at any time. Other methods that read
+// handshake data, such as Version, are only for goroutines that serve the client, after Conn.Serve.
+// From then on, that data does not change.
 type Profile struct {
 	host       *Host
 	owner      Owner

@@ -92,7 +92,9 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	return false
 }
 
-// admit decides how to treat a message, which may begin a new request. The caller must hold mu.
+// admit decides whether to pass a message to the service. If the message begins an exchange, admit
+// marks the connection busy and sets m.Begins. validates is true if the message is the validation
+// query of a driver's pool. The caller must hold mu.
 func (c *Conn) admit(m *Message, validates bool) verdict {
 	request, attention := m.Header.Type.IsRequest(), m.Header.Type == tds.PacketAttention
 	switch c.phase {
@@ -183,8 +185,9 @@ type Result struct {
 	At     time.Time // when the client had the whole response
 	Rows   uint64
 	Failed bool
-	// Seen is how many messages the service has received since the one that began the exchange,
-	// modulo 256. It matters only with Traits.Pipelining.
+	// Seen counts the messages that the service has received in this exchange after the first,
+	// modulo 256. With Traits.Pipelining, EndRequest compares it with the number delivered, to
+	// detect a message that is still on its way.
 	Seen uint8
 	// Last means that the service is about to close the connection: no request may begin.
 	Last bool
@@ -214,8 +217,9 @@ const (
 	NextResponse
 )
 
-// EndRequest ends the exchange, and makes the client idle. It closes the connection after a
-// response that a timeout has cancelled, and if a drain cannot wait any longer.
+// EndRequest ends the exchange and makes the client idle, unless a pipelined message is pending. It
+// closes the connection if a timeout has cancelled the request, or if a drain cannot wait any
+// longer.
 func (c *Conn) EndRequest(r Result) Next {
 	now, otherStreams := r.At.Sub(c.acceptedAt), c.Lane().Busy()
 	c.mu.Lock()

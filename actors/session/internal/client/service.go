@@ -48,9 +48,9 @@ type Service interface {
 	Interrupt(final bool)
 	// Park frees the resources that a client does not need after it has been idle for a while.
 	Park()
-	// Close is called once, before the client's socket is closed. It stops using the backend, and returns
-	// the state in which to release it: the proposed state (how), unless the service knows better, for
-	// example that the backend is unused or broken.
+	// Close makes the service stop using the backend, and returns the state in which to release the
+	// backend. That is normally the argument, but the service may know that the backend is unused
+	// or broken, for example. Close is called once, before the client's socket is closed.
 	Close(how bucket.GiveBack) bucket.GiveBack
 	// Finish is called after Close, once the client's socket is closed. It calls done, now or
 	// later, when the service has closed every connection that the bucket does not track.

@@ -49,8 +49,9 @@ func (w *Wire) beginWrite() (at uint32) {
 // endWrite clears writingAt, unless a write of the next response has already replaced it.
 func (w *Wire) endWrite(at uint32) { w.writingAt.CompareAndSwap(at, 0) }
 
-// writeBlockedFor returns how long the current write has waited for the client to read, or 0 if no write
-// is waiting. A MARS client may leave one result unread while it works on others.
+// writeBlockedFor returns how long the current write has waited for the client to read, or 0 if no
+// write is waiting. A MARS client may leave one result unread while it works on others. So progress
+// on any of its other requests restarts the clock.
 func (w *Wire) writeBlockedFor(now time.Duration) time.Duration {
 	at := w.writingAt.Load()
 	if at == 0 {

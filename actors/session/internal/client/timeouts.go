@@ -54,7 +54,9 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	})
 }
 
-// enforce carries out an action. It calls record once per timeout, before a running request ends.
+// enforce carries out the action for an expired timeout. For timeout.RollBack, the caller has
+// already started the rollback. The record callback runs once per timeout, before a running request
+// is ended.
 func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, record func()) {
 	switch a {
 	case timeout.RollBack:
@@ -111,9 +113,9 @@ func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement st
 		report.Milliseconds("stalled", max(e.Stalled, e.Unread)), slog.String("statement", statement))
 }
 
-// rollBack rolls back an idle client's transaction by closing its service. The client stays
-// connected to get the error: its next request may be the second half of the transaction. The
-// caller must hold mu.
+// rollBack rolls back an idle client's transaction by closing the service and releasing the
+// backend. The client stays connected, and its next request gets the error. That request must fail,
+// because it may be the second half of the transaction. The caller must hold mu.
 func (c *Conn) rollBack(why *refusal.Error) {
 	c.traits = Traits{AnyMessage: true, LeasesPerRequest: c.traits.LeasesPerRequest}
 	r := &rolledBackService{conn: c, previous: c.service, traits: c.traits, why: why, released: make(chan struct{})}

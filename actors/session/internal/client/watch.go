@@ -6,9 +6,10 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// Watch starts to watch the client for an attention or a disconnect. The serving goroutine calls it
-// after reading the whole request, with the time at which its wait began. A second goroutine then
-// reads from the client: at once if the client has already sent more, else after watch.After.
+// Watch arranges for a second goroutine to read the client during a request, to notice an attention
+// or a disconnect. That goroutine starts at once if the client has already sent more data.
+// Otherwise it starts when the request has waited for watch.After, counted from the given time. The
+// serving goroutine calls Watch once it has read the whole request.
 func (c *Conn) Watch(since time.Time) {
 	start, add := false, false
 	c.mu.Lock()
@@ -38,7 +39,8 @@ func (c *Conn) WatchIfPending(since time.Time) {
 	}
 }
 
-// beginWatch reports whether the caller must start the watcher goroutine. The caller must hold mu.
+// beginWatch marks the watcher goroutine as running, if one is needed, and adds it to Host.Serving.
+// If the result is true, the caller must start that goroutine. The caller must hold mu.
 func (c *Conn) beginWatch() bool {
 	if c.phase != phase.Busy || c.gone || !c.watch.Start() {
 		return false
@@ -67,7 +69,8 @@ func (w *watchedConn) CheckWatch() (again bool) {
 	return false
 }
 
-// Busy implements bucket.User. A client whose lock is held is making progress.
+// Busy implements bucket.User. It reports whether a request is in progress. If mu is locked, Busy
+// returns false instead of waiting, because the session is then making progress.
 func (c *Conn) Busy() bool {
 	if !c.mu.TryLock() {
 		return false

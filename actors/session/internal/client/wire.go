@@ -145,8 +145,9 @@ func (w *Wire) AppendRefusal(dst []byte, e *refusal.Error) []byte {
 	return e.At(w.profile.host.Node, w.profile.bucketID()).Tokens(dst, w.profile.hello.version, w.profile.host.ErrorStyle)
 }
 
-// endWithError puts an error before the DONE at the end of a response. If the last packet does not
-// hold that whole DONE, it returns nothing, and the client only sees its connection close.
+// endWithError returns the last packets of a response, with e inserted before the final DONE token.
+// It returns nil unless that token lies entirely in the last packet. The client then gets no error,
+// and only sees its connection close.
 func (w *Wire) endWithError(packets []byte, e *refusal.Error) []byte {
 	last := 0
 	for next := 0; next < len(packets); {

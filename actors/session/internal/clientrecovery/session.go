@@ -27,9 +27,9 @@ type Session struct {
 	sentSettings  *statement.Settings // the settings last sent to the client; nil means the login's settings
 	seq           uint32              // SeqNo of the last SESSIONSTATE token
 	unrecoverable bool                // the client was told that its session cannot be recovered now
-	// recovered means that the login resumed an earlier session, or that Rekey was called. Drivers
-	// differ in how they reset such a session, so a reset sets resend, and the settings are sent
-	// again.
+	// The recovered flag is set if the login resumed an earlier session, or after Rekey. Drivers
+	// differ in how they reset such a session. Reset therefore sets the resend flag, which makes
+	// the node send the settings again.
 	recovered, resend bool
 	pendingReset      driver.PendingReset
 }
@@ -96,9 +96,12 @@ func (s *Session) resume(d tds.RecoveryData, l *Login, state *statement.State) e
 // namesDiffer reports whether two names are both known, and not the same.
 func namesDiffer(a, b string) bool { return a != "" && b != "" && !strings.EqualFold(a, b) }
 
-// Withholds reports whether the settings must be excluded from recovery. Session context often
-// identifies a tenant. It is therefore recovered only if the recovery login will show whether the
-// driver's pool has passed the connection to another user. home is the login's database. s may be nil.
+// Withholds reports whether the settings are unsafe to recover because they include session
+// context, which often identifies a tenant. Before the reconnect, the driver's pool may pass the
+// connection to another user, who must not inherit that context. Recovery is safe only if the node
+// could detect such a handover from the new login.
+//
+// home is the login's database. s may be nil.
 func (s *Session) Withholds(settings *statement.Settings, home string) bool {
 	if s == nil || s.pendingReset == driver.NeverPending || !settings.Context() {
 		return false

@@ -40,8 +40,8 @@ func (c *calls) forget() { c.entries = nil }
 type call struct {
 	storedcode.Call
 	failed bool // the code may have been interrupted by an error, or may not exist
-	// codeChanged means that the client has changed stored code before or after the call, which may
-	// have dropped the called code.
+	// codeChanged means that the client has changed stored code before or after this call. That DDL
+	// may have dropped the called code.
 	codeChanged      bool
 	changeRolledBack bool // the client's DDL was rolled back, so the called code can no longer be read
 	databaseDropped  bool // the client has dropped a database since, which may have contained the code
@@ -53,7 +53,9 @@ const maxCalls = 256
 // changedCodePin names the pin for code that cannot be analyzed because the client itself has changed code.
 const changedCodePin = "a procedure that the transaction may have created"
 
-// recordRequest records a request, and reports whether the list had room for its calls.
+// recordRequest adds a request's calls of unanalyzed code to the list. It returns false if they do
+// not all fit within maxCalls. If the client has changed stored code or dropped a database, it
+// notes that on every listed call.
 func (c *calls) recordRequest(v *statement.Verdict, failed bool) (complete bool) {
 	complete, failed = true, failed || v.HidesErrors()
 	for _, made := range c.code.Ran(v) {
@@ -117,8 +119,10 @@ func (c *calls) read(o call) lookupResult {
 	return lookupResult{o, m, hidden}
 }
 
-// resolve replaces the pins of calls whose code has been read with the pins, if any, that the code
-// requires. The learn callback applies the effects of each such call.
+// resolve looks up each listed call, and passes each new result to the learn callback. The callback
+// replaces the call's pin with any pins that the code really needs. Calls stay in the list while
+// their code is unread or unreadable. resolve does nothing while the client has uncommitted changes
+// to stored code.
 func (c *calls) resolve(session *statement.State, learn func(lookupResult)) {
 	if len(c.list()) == 0 || c.code.UncommittedCode() {
 		return

@@ -25,17 +25,18 @@ type Conclusion struct {
 
 	Reset, KeepsTransaction bool // whether the client requested a reset, and whether that reset keeps its transaction
 	NodeReset               bool // the request carried a reset that the node added
-	Dropped                 bool // the server has discarded the request with its reset
+	Dropped                 bool // the server has discarded both the request and the reset that it carried
 	OutsideDatabase         bool // the request is a USE that has run although the client's database is unavailable
 	Commits                 bool // the request is a COMMIT during an identity hold, as after an INSERT
 	Prepares                bool // the request prepares statements
 	Branch                  bool // the request ran on a MARS branch, so values such as @@ERROR are not saved
-	// KeptLevel is the isolation level before the client's reset, for testing whether resets keep it.
-	// It is 0 if no test is needed, or if the request itself may set a level.
+	// KeptLevel is the isolation level that the client had before its reset. The node compares it
+	// with the level afterwards, to learn whether this server's resets keep the level. It is 0 if
+	// no test is needed, or if the request itself may set a level.
 	KeptLevel uint8
 
-	// Event has the facts that determine what happens to the backend. The caller sets the fields about
-	// the backend's health.
+	// Event is the input from which the state machine decides what happens to the backend. The
+	// caller sets the fields about the backend's health, and this package sets the rest.
 	Event txstate.Event
 
 	state       *State
@@ -44,7 +45,9 @@ type Conclusion struct {
 	cacheMisses serverstate.Lesson // cache entries to fill once the options are read back
 }
 
-// Apply applies a request's analysis and the server's reports. It returns whether the request may have written.
+// Apply updates the client's settings, pins and values such as @@IDENTITY after a response. It uses
+// both the analysis of the SQL and the changes that the server has reported. It also begins to fill
+// in c.Event. The result is true if the request may have written data.
 func (s *State) Apply(c *Conclusion) (wrote bool) {
 	found, e := c.Response, &c.Event
 	c.state, e.Kind = s, txstate.EvDone
@@ -193,8 +196,9 @@ func (c *Conclusion) recordCursorHandles() {
 	}
 }
 
-// recordResponsePins adds the pins that do not come from the SQL text: those for prepared statements,
-// and those that the response calls for.
+// recordResponsePins adds the pins that do not come from the SQL text. Their causes are prepared
+// statements, a distributed or unannounced transaction, an unparsable response, and an unexpected
+// reset.
 func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 	s := c.state
 	c.pinPrepared(c.Pin)
@@ -217,8 +221,9 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 	}
 }
 
-// recordChanges applies the effects of called code that has been analyzed by now. If the response ended
-// a transaction in which the client changed stored code, it also announces those changes again.
+// recordChanges tells the stored-code cache that the request, and possibly its transaction, has
+// ended. At the end of a transaction, the cache announces the client's code changes again.
+// recordChanges then calls CodeRead, in case called code has been analyzed in the meantime.
 func (c *Conclusion) recordChanges(open bool) {
 	s, t := c.state, &c.Response.Transaction
 	open = open || t.Depth > 0 && !t.Changed // the server may not have announced the transaction
@@ -233,7 +238,8 @@ func (c *Conclusion) recordChanges(open bool) {
 // raisedPin is the name of pins that exist only because of the pins.raise setting.
 const raisedPin = "pins.raise"
 
-// Decide completes Event with the pins and the identity hold.
+// Decide sets Event.Pinned, after adding the pins that pins.raise requires. It also sets the length
+// of the identity hold, if the client gets one.
 func (c *Conclusion) Decide() {
 	s, e, policy := c.state, &c.Event, c.state.login.Policy
 	s.parseFailed, s.revision = c.Unparsed, pinsUpToDate

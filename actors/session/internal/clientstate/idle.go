@@ -38,13 +38,15 @@ type Clock struct {
 
 // idle is a client's state between two requests.
 type idle struct {
-	// identityHoldEnd is the age at which the identity hold ends. Until the identity hold starts, the field
-	// stores its negated duration.
+	// identityHoldEnd is the connection's age at which the identity hold ends. A negative value is
+	// a hold that has not started yet: -time.Second means that it will last one second.
 	identityHoldEnd time.Duration
 	since           time.Duration // the connection's age at the end of the last request
 }
 
-// pinRevision tracks the re-evaluation of pins after stored code has been analyzed.
+// pinRevision tracks the steps that follow when an idle client's called code has been analyzed.
+// CodeRead sets pinsRevised. Wake sets pinsProbed if it asks for a read-back. Finally,
+// reevaluatePins sets pinsUpToDate.
 type pinRevision uint8
 
 const (
@@ -66,8 +68,9 @@ func (i *idle) identityHoldLeft(age time.Duration) time.Duration {
 	return max(i.identityHoldEnd-age, 0)
 }
 
-// Arrived records the arrival of a request. It returns false if the client's state was lost, because
-// its backend was reclaimed and the request has no reset.
+// Arrived is called once for each new request. It returns false if the node has reclaimed the
+// client's backend since the last request, so that session state may be lost. If the request asks
+// for a reset, that loss does not matter and the result is true.
 func (s *State) Arrived(reset bool) (intact bool) {
 	intact, s.reclaimed = reset || !s.reclaimed, false
 	return intact
@@ -99,8 +102,10 @@ type Rest struct {
 	After  time.Duration
 	// Lends means that the backend can run a catalog query without changing the client's session.
 	Lends bool
-	// Reclaimable means that only unreadable code pins the client. Such code may have taken a session-owned
-	// lock that others rely on, so this is set only if the server would report such a lock.
+	// Reclaimable means that the node may take the backend away when other clients wait. All of the
+	// client's pins must be for unreadable code. Such code may have taken a session-owned lock that
+	// others rely on. So the server must also report session state, and must not have reported such
+	// a lock.
 	Reclaimable bool
 }
 
@@ -120,8 +125,9 @@ func (s *State) Rest(age time.Duration) Rest {
 	case len(s.calls.list()) > 0:
 		r.Wakes, r.After = true, hiddenCodeRetryInterval
 	}
-	// A catalog query would overwrite @@ERROR. So a client that only waits for a lookup keeps that
-	// value for the length of an identity hold, like an unpinned client.
+	// A catalog query would overwrite @@ERROR. That is acceptable if the client only waits for a
+	// code lookup, and has been idle for the length of an identity hold. An unpinned client would
+	// have released its backend by then.
 	waitsOnly := r.Reason == UnreadCode && age-r.Since >= s.values.HoldTime(s.login.Policy.IdentityHold)
 	r.Lends = r.Reason != InTransaction && s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
 	r.Reclaimable = r.Reason == Pinned && !s.machine.Deferred() && !s.login.Policy.PinsUnseen && s.login.Recovers && s.server.Recovery.Recoverable() &&
@@ -129,8 +135,9 @@ func (s *State) Rest(age time.Duration) Rest {
 	return r
 }
 
-// RunsCatalogQueries reports whether a catalog query would run with the login's permissions, return
-// its rows, and leave no SET options behind.
+// RunsCatalogQueries reports whether the client's backend is fit for a catalog query. The query
+// must run with the login's permissions, return its rows, and leave no SET options behind. For
+// example, EXECUTE AS and SET FMTONLY ON rule that out.
 func (s *State) RunsCatalogQueries() bool {
 	return !s.parseFailed && !s.login.Traits.Leaves() && s.session.Settings.Executes() &&
 		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)

@@ -9,9 +9,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Observed is the state that a client in session pooling would have in transaction pooling. It follows
-// the rules of State for stored code and the identity hold. Nothing may be sent on its connection, so it
-// assumes the most likely probe results, and that unanalyzed code leaves no state.
+// Observed is the counterpart of State for observe mode. It estimates when a session-pooled client
+// would keep its backend under transaction pooling, with the same rules for stored code and the
+// identity hold. Observe mode may not send probe queries on the client's connection, so Observed
+// assumes their most likely results. It also assumes that unanalyzed code leaves no state.
 type Observed struct {
 	policy *Policy
 	// onApply is called with the verdict on each request and each piece of stored code.

@@ -16,8 +16,9 @@ type Request struct {
 	Reset    bool // the request asks for a reset
 }
 
-// Needs is the set of optional mechanisms that a request requires, beyond a backend with the client's
-// settings and transaction. A plain request from a client without pins needs none.
+// Needs is the set of extra steps that a request requires, such as restoring @@ROWCOUNT or
+// translating prepared handles. Every request gets a backend with the client's settings and
+// transaction. A plain request from an unpinned client needs nothing more.
 type Needs uint8
 
 // The bits of Needs.
@@ -32,15 +33,17 @@ const (
 // Any reports whether any of the given mechanisms is needed.
 func (n Needs) Any(of Needs) bool { return n&of != 0 }
 
-// Plan returns what a request needs, apart from prepared statements. It is called after each analysis,
-// and after a wait in the queue.
+// Plan returns the extra steps that a request needs, except for NeedsHandles. It also adds to
+// OwnValues the login values that the request may read. It is called after each analysis, and after
+// a wait in the queue.
 func (s *State) Plan(r Request) (n Needs) {
 	v, m := r.Verdict, s.machine
 	if r.Type == tds.PacketTransMgr || m.Deferred() || m.Open() || v.Effects&(statement.Begins|statement.Implicit) != 0 {
 		n |= NeedsTransaction
 	}
-	// A transaction or pin prevents a later change of backends. Such a client therefore needs every
-	// login value that any stored code in its database uses.
+	// A client in a transaction or with a pin cannot switch backends later. So its backend must
+	// already match every login value, such as HOST_NAME(), that any stored code in the database
+	// reads.
 	used := v.LoginValues() | s.login.Policy.valueUsers.Of(&s.login.Key)
 	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
@@ -60,13 +63,16 @@ func (s *State) Plan(r Request) (n Needs) {
 	return n
 }
 
-// Admits decides whether a client without a backend may start a request now, or must wait. If unread is
-// set, the request runs unanalyzed code; otherwise its transaction may run such code later.
+// Admits keeps unread-code pins from filling the pool. It reports whether a client without a
+// backend may start its request now.
 //
-// Requests with unanalyzed code may use three quarters of the pool, leaving the rest for lookups. One
-// database gets at most half of that share. Queued lookups reduce the share, because they need the
-// connections and would prolong each unread-code pin. A transaction waits only if its database's
-// clients with unanalyzed code already use more than half of the pool.
+// If unread is true, the request calls unanalyzed code. Such requests may use three quarters of the
+// pool, which leaves the rest for code lookups. Clients of the same database count twice, so one
+// database gets at most half of that share. Queued lookups count too, because they need connections
+// and prolong each pin.
+//
+// If unread is false, the request's transaction may call such code later. It waits only if
+// unread-code pins in its database already take more than half of the pool.
 func Admits(unread bool, p storedcode.Pressure) bool {
 	if unread {
 		return p.Holds+p.Database+p.Backlog < max(p.Pool-max(p.Pool/4, 1), 1)
@@ -74,7 +80,8 @@ func Admits(unread bool, p storedcode.Pressure) bool {
 	return p.Database <= p.Pool/2
 }
 
-// OwnValues returns the login values in which the client's backends must match it.
+// OwnValues returns the login values, such as HOST_NAME(), that must be the same for the client and
+// any backend that it uses.
 func (s *State) OwnValues() statement.LoginValues { return s.ownValues }
 
 // Lacks returns the subset of the given login values that differ between the client and its backend.
@@ -85,8 +92,9 @@ func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
 }
 
-// UsedLoginValues records that the client has run or sent code that uses these values. If its backend did not
-// match one of them, all clients with the same pool key get backends that match that value from now on.
+// UsedLoginValues records that the client has run or sent code that reads login values, such as
+// HOST_NAME(). If the current backend has a different value, a warning is logged. From then on,
+// every client with the same pool key gets backends on which that value is its own.
 func (s *State) UsedLoginValues(used statement.LoginValues) {
 	l := s.login
 	s.ownValues |= l.Own.Detected(used)
@@ -95,15 +103,16 @@ func (s *State) UsedLoginValues(used statement.LoginValues) {
 	}
 }
 
-// MissedValue records the effects of a request that was refused because it reads a lost value.
+// MissedValue is called when a request is refused because it reads a lost value, such as
+// @@IDENTITY. It records that the client and its application read that value.
 func (s *State) MissedValue(e statement.Effects) {
 	s.values.Missed(e)
 	s.shareReads(e)
 }
 
-// shareReads records which values of earlier requests, such as @@ROWCOUNT, the application reads, and
-// applies that record to this client. The record is shared, because an application that reconnects for
-// each page would otherwise never be known to read them.
+// shareReads records that the client's application reads values left by earlier requests, such as
+// @@ROWCOUNT. This client is then expected to read every value that any client of the application
+// has read. A record per client would not help an application that reconnects for each page.
 func (s *State) shareReads(e statement.Effects) {
 	l, reads := s.login, e&statement.NeedsEarlier
 	s.values.Expect(reads | l.Policy.valuesReadByApp.Add(application{l.Key.User, l.Key.AppName}, reads))
@@ -112,8 +121,8 @@ func (s *State) shareReads(e statement.Effects) {
 // clientValues are the login values that identify a client.
 const clientValues = statement.LoginNames | statement.LoginProcessID
 
-// Assumed returns the login values that a request is assumed to use because its stored code is not
-// fully analyzed.
+// Assumed returns the login values, such as HOST_NAME(), that a request's stored code might read.
+// The less is known about the code, the more values it includes.
 func Assumed(d storedcode.Doubt) statement.LoginValues {
 	switch {
 	case d.Unread:
@@ -128,8 +137,10 @@ func Assumed(d storedcode.Doubt) statement.LoginValues {
 	return d.Used
 }
 
-// AwaitsLookup reports whether a request that has a backend should wait for its stored code to be read.
-// Waiting may avoid a move to another backend, or a wrong login value if the request cannot move.
+// AwaitsLookup reports whether a request should wait for its stored code to be read, although it
+// already has a backend. The code might read a login value, such as HOST_NAME(), that is wrong on
+// this backend. If the request can switch backends, the lookup may show that it need not. If it
+// cannot, waiting may keep it from using the wrong value.
 func (s *State) AwaitsLookup(d storedcode.Doubt) bool {
 	return (s.machine.Free() || d.Unread) && s.Lacks(Assumed(d)) != 0
 }

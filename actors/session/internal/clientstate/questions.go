@@ -19,8 +19,8 @@ type Question uint8
 
 // The follow-up queries.
 const (
-	AskState     Question = 1 << iota // call Conclusion.Settle to check unanalyzed code's effects and uncertain state
-	AskTranCount                      // call Conclusion.AskTransaction to query @@TRANCOUNT
+	AskState     Question = 1 << iota // some session state is uncertain, or unanalyzed code has run: call Conclusion.Settle
+	AskTranCount                      // a transaction may be open: call Conclusion.AskTransaction to read @@TRANCOUNT
 )
 
 // unannouncedTransactionPin names the pin for a transaction whose end the server would not report.
@@ -33,8 +33,9 @@ type announcements struct {
 	unknown bool // the last @@TRANCOUNT query was cancelled
 }
 
-// observe records a response. The last argument is true if a transaction was already open. observe
-// returns true if a transaction began without an announcement.
+// observe learns from a response whether the server announces transactions with an ENVCHANGE token.
+// It returns true if a transaction began without one. The last argument is true if a transaction
+// was open before the request.
 func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bool) {
 	switch t := &o.Response.Transaction; {
 	case o.Type != tds.PacketTransMgr && t.Changed && t.Descriptor != 0:
@@ -54,7 +55,8 @@ func (s *State) Announces() bool {
 // NotAnnounced records that the server did not announce a setup batch's transaction.
 func (s *State) NotAnnounced() { s.announces.missed = true }
 
-// Questions returns the queries that are needed to determine the session state.
+// Questions returns the follow-up queries that are needed to determine the session state. If an
+// unannounced transaction is certainly open, Questions pins the client instead, and returns none.
 func (c *Conclusion) Questions() (q Question) {
 	s, e := c.state, &c.Event
 	if e.OutOfSync || c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
@@ -114,7 +116,9 @@ func (c *Conclusion) transactionUncertain() bool {
 	return found.Transaction.Depth > 0 || unannounced && (found.Transaction.Ended || found.Failed || found.Cancelled) || !c.Analyzed || c.Effects&may != 0
 }
 
-// AskTransaction asks whether an unannounced transaction is open. If the query fails, it assumes one is.
+// AskTransaction reads @@TRANCOUNT to detect a transaction that the server has not announced. If
+// one is open, or the query fails, the client is pinned. Otherwise AskTransaction removes that pin
+// and records that the transaction has ended.
 func (c *Conclusion) AskTransaction(server *query.Prober) (err error) {
 	s, e := c.state, &c.Event
 	var open bool
@@ -167,8 +171,9 @@ func (c *Conclusion) needsReadBack() bool {
 
 // needsReadBack reports whether probe queries could remove the client's pins.
 func (s *State) needsReadBack() bool {
-	// Unread-code pins end without a probe. But an unknown IMPLICIT_TRANSACTIONS must be read now, or
-	// the client's next BEGIN could not be deferred and would keep the backend.
+	// A probe cannot end an unread-code pin. But if IMPLICIT_TRANSACTIONS is unknown, probe anyway.
+	// Without that value the node cannot defer the client's next BEGIN, and the client would keep
+	// the backend.
 	beforeBegin := s.calls.anyUnread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
 	return (beforeBegin || s.session.Readable()) && (s.failedReadBack == 0 || s.failedReadBack != readBackChecksum(&s.session))
 }
@@ -186,8 +191,8 @@ func (s *State) ReadBack(server *query.Prober) error {
 		}
 	}
 	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
-	// Remember a failure, because it would repeat. FMTONLY and similar options are an exception: a
-	// probe returns nothing only while they are on.
+	// Remember the failure, so that the same probes are not sent again. But do not remember it
+	// under FMTONLY or a similar option: the probes will work once the option is off.
 	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
 		s.failedReadBack = readBackChecksum(&s.session)
 	}

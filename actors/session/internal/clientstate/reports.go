@@ -12,8 +12,10 @@ import (
 // The server is trusted over the analyzer. A change that it reports is checked against the client's
 // predicted settings before the backend is released, and read back if it cannot be confirmed.
 
-// markEnvUnverified marks the database and language for read-back if the response and the prediction may
-// disagree. Whether a change inside dynamic SQL outlives its scope depends on the server.
+// markEnvUnverified schedules a read-back of the database or language if the server has reported a
+// different value than the analyzer predicted. It also does so after a USE in an RPC's dynamic SQL,
+// because servers differ in whether that change lasts. If KeptLevel asks for a test of the reset,
+// the isolation level is read back too.
 func (c *Conclusion) markEnvUnverified() {
 	s, found := c.state, c.Response
 	predicted, login := &s.session.Settings, &s.login.Base
@@ -33,8 +35,9 @@ func (c *Conclusion) markEnvUnverified() {
 	}
 }
 
-// checkReports applies the server's reports to the client's settings. It runs only outside
-// transactions, where unknown options can be read back at once.
+// checkReports compares the client's predicted settings with the state changes that the server has
+// reported. Options that it cannot confirm become unknown. It runs only outside a transaction, so
+// that those options can be read back at once.
 func (c *Conclusion) checkReports() {
 	s := c.state
 	if !s.server.Reports.Pending() {
@@ -49,7 +52,9 @@ func (c *Conclusion) checkReports() {
 	c.adoptSettings(checked)
 }
 
-// adoptSettings records the settings that the client and its backend have now.
+// adoptSettings stores the current settings of the client and its backend. If the request tested
+// whether a reset keeps the isolation level, adoptSettings also stores the result for the whole
+// bucket.
 func (c *Conclusion) adoptSettings(settings statement.Settings) {
 	s := c.state
 	s.session.Settle(settings.Relative(s.login.Base), c.Now)
@@ -63,9 +68,9 @@ func (c *Conclusion) adoptSettings(settings statement.Settings) {
 	}
 }
 
-// A reset keeps the isolation level on SQL Server and clears it on Azure SQL Database. A client's
-// own reset must do what the server's does, so the level is read back after such resets until one
-// has shown which kind of server the bucket has.
+// The values of Policy.levelAtReset. A reset keeps the isolation level on SQL Server, but clears it
+// on Azure SQL Database. When a client asks for a reset, the node must behave like the bucket's
+// server. So it reads the level back after clients' resets until it knows which behavior applies.
 const (
 	levelUntested = iota
 	levelKept

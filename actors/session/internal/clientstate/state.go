@@ -90,8 +90,9 @@ func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, 
 	server.Claim(serversession.Owner{ID: id, User: resets, Database: s.login.Key.Database, Login: &s.login.Login, Values: &s.values}, want)
 }
 
-// Detach records the release of the backend. abandoned means that the client's state is still in it.
-// The result is false if a reset would not restore the login state.
+// Detach records that the client releases its backend. If abandoned is true, the client leaves
+// session state behind, and Detach marks the backend for any cleaning that this requires. The
+// result is false if a reset could not remove that state.
 func (s *State) Detach(abandoned bool) (reusable bool) {
 	if abandoned {
 		s.requireCleanupFor(anyReason)
@@ -100,9 +101,9 @@ func (s *State) Detach(abandoned bool) (reusable bool) {
 	return !abandoned || !s.parseFailed && !s.session.Lasting()
 }
 
-// SetIsolation records the isolation level of the client's BEGIN; 0 means unchanged. The level
-// outlasts the transaction, even an empty one, so it must also be set later on a backend that the
-// client holds.
+// SetIsolation records the isolation level that the client's BEGIN asks for; 0 means unchanged. The
+// level stays in force after the transaction, even an empty one that never reaches a server. So if
+// the client holds a backend, SetIsolation notes that the level must still be set there.
 func (s *State) SetIsolation(level byte, now time.Time) {
 	if level == 0 {
 		return
@@ -121,8 +122,10 @@ func (s *State) RolledBack(now time.Time) {
 	c.checkReports()
 }
 
-// LoadAbandoned records that the client sends an attention instead of the rows of a bulk load. An
-// attention creates no state, so the server's state report that follows it does not pin.
+// LoadAbandoned removes the bulk load pin when the client sends an attention instead of the rows.
+// If no pin or transaction remains, it marks the backend for cleaning. The server may report
+// session state after the attention. That report does not pin, because an attention creates no
+// state.
 func (s *State) LoadAbandoned(now time.Time) {
 	s.session.Release(statement.BulkLoad, "")
 	s.announces.unknown = s.announces.unknown || s.machine.Unannounced()
@@ -156,7 +159,9 @@ func (s *State) Reset(keepsTransaction bool, now time.Time) {
 	}
 }
 
-// updatePins applies the server's reports and the configuration, and returns whether a pin remains.
+// updatePins pins the client if the server reports unrecoverable state that no other pin explains,
+// or if the backend must be closed after this client. It then removes the pins that Policy.Silenced
+// lists. It reports whether a pin remains.
 func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 	// Babelfish keeps CONTEXT_INFO and the session context at a reset: a client that
 	// sets them stays with the backend, which is closed when the client leaves.
@@ -185,10 +190,12 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 
 const anyReason = ^statement.ReasonSet(0)
 
-// requireCleanupFor marks the backend for cleaning if pins with the given reasons may represent state that
-// survives a reset. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
-// clears. If a server's reset is known to keep some state, it may keep any state. Its backend is then
-// closed, unless the reset check has passed and covers that state.
+// requireCleanupFor marks the backend for cleaning if the client may have state that survives a
+// reset. It considers only pins with the given reasons.
+//
+// On SQL Server, only open keys and the seed of RAND survive, and backend.Conn.Clean clears both.
+// On a server with an incomplete reset, such as Babelfish, any state may survive. There the backend
+// is closed, unless the reset check has shown that a reset clears this kind of state.
 func (s *State) requireCleanupFor(among statement.ReasonSet) {
 	keeps := s.login.Traits.Keeps
 	if keeps {

@@ -66,8 +66,9 @@ func (t *Transaction) ApplyIsolation(s statement.Settings, v tds.Version) statem
 
 var errNotBegun = errors.New("session: failed to begin a transaction")
 
-// Begin begins the transaction at a server. The error is a *tds.ServerError if the server
-// refused. begun can be true with query.ErrCancelled.
+// Begin starts the transaction on a server, and stores the server's descriptor. If the server
+// refuses, the error is a *tds.ServerError. A cancel may arrive too late to stop the BEGIN. Begin
+// then returns true together with query.ErrCancelled.
 func (t *Transaction) Begin(server query.Runner, v tds.Version) (begun bool, err error) {
 	r, err := server.Run(t.request(0, v))
 	switch {
@@ -82,8 +83,9 @@ func (t *Transaction) Begin(server query.Runner, v tds.Version) (begun bool, err
 	return true, err
 }
 
-// Nest begins the transaction inside an open one. That is needed when the COMMIT of a
-// commit-and-begin request has ended only a nested transaction.
+// Nest sends the BEGIN inside a transaction that is still open. A driver can commit and begin in
+// one request. If @@TRANCOUNT was above 1, that COMMIT leaves the outer transaction open, so the
+// new one must nest in it.
 func (t *Transaction) Nest(server query.Runner, outer uint64, v tds.Version) error {
 	r, err := server.Run(t.request(outer, v))
 	if err == nil && (r.Error != nil || r.Transaction.Began) {
