@@ -45,7 +45,8 @@ func TestAbandonedBulkLoad(t *testing.T) {
 	}
 }
 
-// State that a server reports in a canceled response pins only if its next response confirms it.
+// The server marks the session as unrecoverable in the response to a canceled request. The client
+// is pinned only if the server's next response still has that mark.
 func TestCancelPinsOnlyForLastingState(t *testing.T) {
 	t.Parallel()
 	for withdrawn, want := range map[bool]string{true: "", false: "server_state"} {

@@ -14,8 +14,9 @@ import (
 	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
-// logEnd logs the end of a session if it failed, waited long for a backend or is sampled
-// (Routing.ClientSample), or if the log level is debug. Otherwise it allocates nothing.
+// logEnd logs the end of a session. The level is info if the session failed, waited long for a
+// backend, or is sampled (Routing.ClientSample). It is debug for other sessions, and for failures
+// that logThrottle suppresses. logEnd allocates nothing for an ordinary session that is not logged.
 func (s *Session) logEnd(err error) {
 	r := s.srv.Routing.Load()
 	longestWait := s.conn.Usage.Settle()
@@ -73,8 +74,8 @@ func endReason(err error) string {
 	return login.FailureReason(err)
 }
 
-// logThrottle throttles the log during mass rejections: it allows one line per second and reason,
-// which reports how many were suppressed since the previous one.
+// logThrottle keeps mass rejections from flooding the log. It allows one line per second for each
+// reason. That line reports how many others were suppressed before it.
 type logThrottle struct {
 	mu   sync.Mutex
 	last map[string]*throttledLine // keyed by reason

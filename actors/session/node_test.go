@@ -142,9 +142,12 @@ func rounds(n int) int {
 // than testwait.Timeout, so that a test fails with the node's error.
 const generousTimeout = testwait.Timeout * 3 / 4
 
-// startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere" have
-// no route. It has the shipped defaults, except that it has long timeouts, encrypts nothing unless
-// asked, and enforces timeouts and parks clients only when the test calls expire or park.
+// startNode starts a node with one bucket, "b1", whose server is at address. Logins to the database
+// "nowhere" have no route. The node has the shipped defaults, with these exceptions:
+//
+//   - Timeouts are long, and client timeouts are enforced only when the test calls expire.
+//   - Clients are parked only when the test calls park.
+//   - Nothing is encrypted unless the test asks for it.
 func startNode(t testing.TB, address string, change func(*setup)) *node {
 	t.Helper()
 	d := configs.Defaults()
@@ -280,8 +283,9 @@ func (n *node) expireOne(cause refusal.Cause) {
 	n.expire(cause.String(), func() bool { return n.errors.get(cause.String()) > 0 })
 }
 
-// withQueueTimeout shortens the queue timeout during f only, so that the test's other requests
-// may wait for a connection that is still on its way back to the pool.
+// withQueueTimeout runs f with the queue timeout set to d, and then restores the timeout. The
+// test's other requests need the long timeout, because a connection may still be on its way back to
+// the pool.
 func (n *node) withQueueTimeout(d time.Duration, f func()) {
 	n.t.Helper()
 	configure := func(q bucket.QueueSettings) {

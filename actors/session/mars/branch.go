@@ -9,11 +9,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A branch is an extra lane that runs a queued request concurrently with the main
-// lane's request. A request gets a branch only if it leaves no session state and a
-// server connection is available immediately. It must not queue for a connection: many
-// clients could each hold one, with a response that they read only after this request
-// is answered, and so deadlock.
+// A branch is an extra lane that runs a queued request concurrently with the main lane's request. A
+// request gets a branch only if it leaves no session state and a server connection is available
+// immediately.
+//
+// Queueing for a connection could deadlock. A client may stop reading its first response until its
+// second request is answered. If enough clients do that, their first requests hold every connection
+// that their second requests wait for.
 
 // attemptState is the state of the attempt to run a queued request on a branch.
 type attemptState uint8
@@ -65,10 +67,10 @@ func (m *Conn) startBranchAttempt(s *stream) {
 	m.client.Go(func() { m.tryBranch(s, first, request, writes) })
 }
 
-// tryAsWriter makes a last attempt for a request that would otherwise be refused, this
-// time allowing it to change rows. Session state that it leaves, such as an identity
-// value, is lost to the client's next request. It returns false if no attempt was
-// started. mu must be held.
+// tryAsWriter gives a request one last attempt at a branch before it is refused. This time the
+// request may change rows. The cost is that the client's next request cannot read the values that
+// it leaves, such as an identity value. tryAsWriter returns false if it started no attempt. mu must
+// be held.
 func (m *Conn) tryAsWriter(s *stream) bool {
 	if s.triedAsWriter {
 		return false
@@ -271,8 +273,9 @@ func (l *Lane) Leave() (unanswered bool) {
 	return unanswered
 }
 
-// refuseMainLane aborts the main lane's wait for a connection after refuseAfter. It is called
-// when a branch holds a connection with an unread response that cannot be buffered. mu
+// refuseMainLane breaks a possible deadlock. It is called when a branch cannot release its server
+// connection, because the client is not reading and the buffer is full. The main lane may be
+// waiting for that very connection. If it has waited for refuseAfter, its request is refused. mu
 // must be held.
 func (m *Conn) refuseMainLane() {
 	o := &m.main

@@ -146,9 +146,10 @@ func (l *Lane) Branches() int {
 	return len(l.mars.branches)
 }
 
-// OthersIdleFor returns how long ago a response last made progress while the client had concurrent
-// requests. It is 0 while another lane waits for the server, and the maximum Duration if there
-// never was a concurrent request.
+// OthersIdleFor returns how long the client's concurrent requests have made no progress. It is 0
+// while another lane waits for the server. Otherwise it is the time since a response packet was
+// last sent or buffered while a branch existed. If that has never happened, it is the maximum
+// Duration.
 func (l *Lane) OthersIdleFor() time.Duration {
 	if l == nil {
 		return math.MaxInt64

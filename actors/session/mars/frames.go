@@ -236,8 +236,9 @@ func (m *Conn) drop(s *stream) (whole bool) {
 	return whole
 }
 
-// refuse rejects the requests that are blocked by l's unread response, which cannot be
-// buffered. It reports whether it rejected a queued request.
+// refuse is called when the client is not reading l's response and the buffer is full. It rejects
+// the requests that wait behind that response, except those that may still get a branch. It reports
+// whether it rejected a queued request.
 func (m *Conn) refuse(l *Lane) (refused bool) {
 	if l.branch {
 		m.refuseMainLane()

@@ -106,9 +106,9 @@ func (l *Lane) isFinishedBranch(packet []byte) bool {
 	return l.branch && l.answered && l.turn.isOver() && tds.PacketType(packet[0]) != tds.PacketAttention
 }
 
-// readLogin stores the next login packet in the main lane's part field, or detects the first
-// SMP frame, whose first byte is not a TDS packet type. mu must be held, and is released
-// while reading.
+// readLogin reads the next login packet into m.main.unreadPacket. If an SMP frame arrives instead,
+// the login is over, and readLogin sets m.framed. The first byte tells them apart, because smp.ID
+// is not a TDS packet type. mu must be held, and is released while reading.
 func (m *Conn) readLogin() (err error) {
 	m.mu.Unlock()
 	defer m.mu.Lock()

@@ -8,9 +8,9 @@ type Memory struct {
 	usedBytes atomic.Int64
 }
 
-// allows reports whether a client may buffer n more bytes, given the number that it already holds.
-// A client may use a quarter of the limit, and never more than remains free. So each large result
-// leaves at least half of the previously free memory, and small results still fit.
+// allows reports whether a client that has buffered "held" bytes may buffer n more. Its new total
+// must not exceed a quarter of the limit, nor the memory that would remain free. So a large result
+// takes at most half of the free memory, and small results still fit.
 func (m *Memory) allows(held, n int) bool {
 	free := int64(m.Limit) - m.usedBytes.Load() - int64(n)
 	return held+n <= m.Limit/4 && int64(held+n) <= free

@@ -38,8 +38,8 @@ func (m *Conn) write(h smp.Header, packet []byte) error {
 	return err
 }
 
-// sendable returns a stream with a queued packet and an open window, or nil and true if
-// a control frame must be sent first. mu must be held.
+// sendable reports whether a frame can be sent now. Control frames go first; for those, s is nil.
+// Otherwise s is a stream with a queued packet and an open window. mu must be held.
 func (m *Conn) sendable() (s *stream, ready bool) {
 	if len(m.control) > 0 {
 		return nil, true

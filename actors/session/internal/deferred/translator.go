@@ -7,15 +7,17 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Translator replaces the server's descriptor with the client's while a response is relayed. The zero
-// value changes nothing.
+// Translator rewrites transaction descriptors in a response. A deferred transaction has two: the
+// one that the node gave the client, and the one that the server issued later. The client must see
+// only the first. The zero value changes nothing.
 type Translator struct {
 	client, server    uint64 // client is 0 if nothing needs to be translated
 	payload           []byte // payload of the current packet
 	earlierTokenBytes int    // bytes of the current token that came in earlier packets
 }
 
-// Translator returns the Translator for a response while a transaction is open at the server.
+// Translator returns the Translator for the next response. The argument is the server's descriptor
+// of the open transaction. Unless that transaction is t, the Translator changes nothing.
 func (t *Transaction) Translator(open uint64) Translator {
 	if open == 0 || open != t.server {
 		return Translator{}
@@ -23,7 +25,8 @@ func (t *Transaction) Translator(open uint64) Translator {
 	return Translator{client: t.client, server: t.server}
 }
 
-// Packet is called before w walks over a packet's payload.
+// Packet remembers a packet's payload, so that EnvChange can rewrite a token that spans packets.
+// Call it before w parses the payload.
 func (d *Translator) Packet(w *tds.Walker, payload []byte) {
 	if d.client == 0 {
 		return

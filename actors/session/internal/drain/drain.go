@@ -74,8 +74,9 @@ func (s *State) Cause() refusal.Cause { return s.active.cause }
 // BeginExchange records how many bytes the client was sent before an exchange.
 func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
 
-// NoteRequest records how a request begins or ends a transaction. Drivers that use SQL text for this
-// send a separate BEGIN after each transaction ends, which does not count as an explicit BEGIN.
+// NoteRequest records the Step of the client's latest request. An application's BEGIN counts as
+// session state, but a driver's automatic BEGIN does not. If the driver begins transactions with
+// SQL text (beginsByText), a BEGIN right after a COMMIT or ROLLBACK is taken to be automatic.
 func (s *State) NoteRequest(step Step, beginsByText bool) {
 	if step == stepBegin && s.lastStep == stepEnd && beginsByText {
 		step = stepOther
@@ -93,8 +94,9 @@ func (s *State) Stateful(c Session) bool {
 	return s.stateful || c.Pinned || s.lastStep == stepBegin && c.EmptyTransaction
 }
 
-// disconnectDeadline returns when the client is disconnected, however briefly it has been idle, or 0 if that is
-// not known yet.
+// disconnectDeadline returns when the drain stops waiting for a suitable moment to disconnect the
+// client, or 0 if that time is not set yet. A client with session state has until just before the
+// drain's own deadline.
 func (s *State) disconnectDeadline(c Session) time.Duration {
 	if s.active.deadline != 0 && s.Stateful(c) {
 		return max(s.active.deadline-deadlineMargin, 1)
@@ -108,10 +110,16 @@ func (s *State) Overdue(c Session, now time.Duration) bool {
 	return limit != 0 && now > limit
 }
 
-// Postpone reports whether an Active drain must leave a client alone for now. That is so while the
-// client has session state, until it has been idle long enough for its driver, during its identity
-// hold, and while data is in transit. If timer is not 0, the caller must call TimerFired after that
-// time, and check the client again.
+// Postpone reports whether the drain must wait before it disconnects an idle client. The drain must
+// be Active. It waits, at most until disconnectDeadline, in these cases:
+//
+//   - The client has session state.
+//   - The client has not been idle long enough for its driver.
+//   - The client's identity hold has not ended.
+//   - Data is in transit.
+//
+// If timer is not 0, the caller must wait that long, call TimerFired, and check the client again.
+// Postpone asks for only one timer at a time.
 func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.Duration) {
 	o, stateful := s.active, s.Stateful(c.Session)
 	if o.disconnectBy == 0 && (!stateful || o.deadline == 0) {
@@ -141,9 +149,11 @@ func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.
 // TimerFired lets Postpone ask for another timer.
 func (s *State) TimerFired() { s.active.timerSet = false }
 
-// requiredIdleTime is how long the client must have been idle, given the time that the drain has left for it.
-// On some systems a TCP reset discards data that the application has not read yet, so the wait
-// after a long response is extended if time allows.
+// requiredIdleTime returns how long the client must be idle before it is disconnected. The second
+// argument is how much longer the drain can wait.
+//
+// On some systems a TCP reset discards data that the application has not read yet. So if time
+// allows, a DrainByReset client gets longer to read a response of several packets.
 func (s *State) requiredIdleTime(c Idle, left time.Duration) time.Duration {
 	long := c.BytesOut-s.bytesBefore > uint64(c.PacketSize)
 	if c.Driver == driver.DrainByReset && long && left > maxWait/2 {

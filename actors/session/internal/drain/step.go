@@ -5,7 +5,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Step is how a request begins or ends a transaction, if it does nothing else.
+// Step classifies a request for the drain: it only begins a transaction, only ends one, or does
+// something else.
 type Step uint8
 
 const (

@@ -19,8 +19,9 @@ type Quirks struct {
 	Drain        DrainStyle
 }
 
-// FatalStyle is how the last response before a disconnect must end, so that the driver removes
-// the connection from its pool at once and no second call fails.
+// FatalStyle selects how the node ends its last response before it disconnects a client. The right
+// ending makes the driver drop the connection from its pool at once. Otherwise the application's
+// next call would fail too.
 type FatalStyle byte
 
 const (
@@ -89,8 +90,10 @@ func For(l *tds.Login7) Quirks {
 	return q
 }
 
-// PendingReset describes whether a recovery login reveals a reset that the driver's pool has not
-// sent yet. Drivers forget that reset when they recover a session.
+// PendingReset describes how the node can tell that a recovered session needs a reset. When a
+// driver's pool reuses a connection, the reset is pending until the next request. If the driver
+// recovers the session in between, it forgets the reset. Only its recovery login can then reveal
+// that one was pending.
 type PendingReset byte
 
 const (

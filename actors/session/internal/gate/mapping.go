@@ -32,9 +32,13 @@ type Evidence struct {
 	Placed   bool // the directory assigns the database, or a reload has changed its bucket
 }
 
-// Elsewhere reports whether the database is on a bucket other than the given one, and returns the
-// bucket that the mapping names. It needs evidence besides the mapping, because every server may have a
-// database of the same name, such as one for logs.
+// Elsewhere looks up the database's bucket in the mapping, and reports whether the database has
+// moved there from the given bucket. A different bucket alone does not prove a move: every server
+// may have a database of this name, such as one for logs. One of these must also be true:
+//
+//   - p.Local is set.
+//   - e.Recorded is set.
+//   - e.Placed is set, and the new bucket is not the catch-all bucket.
 func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved bool) {
 	if p.System() {
 		return "", false
@@ -53,19 +57,23 @@ type Home struct {
 	Left string `json:"left,omitempty"`
 }
 
-// HasLeft reports whether a bucket other than the home, given by its ids and its address, is known
-// to have an outdated copy of the tenant. Other buckets may have a replica, or another database of
-// that name.
+// HasLeft reports whether the tenant is known to have moved away from a bucket, which then has an
+// outdated copy. The arguments are the ids and the address of that bucket, which must not be the
+// home. A bucket that the tenant never left may have a replica, or an unrelated database of the
+// same name.
 func (h Home) HasLeft(names ...string) bool {
 	left := strings.Fields(h.Left)
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })
 }
 
-// Homes returns the recorded home of a tenant. The Pause only names the tenant's database or user.
+// Homes looks up the bucket to which a tenant has moved. The argument identifies the tenant by
+// database or user. Despite its type, it does not mean that the tenant is paused.
 type Homes func(Pause) (Home, bool)
 
-// Holds reports whether a bucket has the tenant's data. current is the home bucket as this node now
-// configures it, which may have another ID or address, or the zero Home if there is none.
+// Holds reports whether the given bucket is the tenant's home: it has the same id or the same
+// server address. The home's id or address may have changed since h was recorded. So the caller
+// passes the home's present configuration as current, or the zero Home if this node has no such
+// bucket.
 func (h Home) Holds(bucket, current Home) bool {
 	if current.Bucket != "" {
 		h = current

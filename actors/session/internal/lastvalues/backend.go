@@ -18,8 +18,8 @@ func (b *Backend) ResetDue() { b.resetDue, b.identity = true, identityVersions{}
 // Cleaned records that the bucket has reset the session.
 func (b *Backend) Cleaned() { *b = Backend{writes: b.writes} }
 
-// Queried records that the node sends a query of its own. selects means that it leaves a
-// @@ROWCOUNT other than 0.
+// Queried records that an internal query overwrites the client's @@ROWCOUNT and @@ERROR on this
+// backend. Pass true if the query leaves a nonzero @@ROWCOUNT, as a SELECT does.
 func (b *Backend) Queried(selects bool) {
 	b.requestSeq, b.wrongRowCount = 0, b.wrongRowCount || selects
 }
@@ -33,11 +33,13 @@ func (c *Client) TakeOver(b *Backend) { b.requestSeq, b.writes = 0, c.writes }
 // BackendReset records that the server has reset the session of the client's backend.
 func (c *Client) BackendReset(b *Backend) { *b = Backend{requestSeq: b.requestSeq, writes: c.writes} }
 
-// Outdated reports whether the client has written elsewhere since it last wrote on the backend.
-// The backend must then be reset, because its identity values are not the client's latest.
+// Outdated reports whether the client has written on another backend since it last used b. If so, b
+// still has older identity values of the client, and must be reset.
 func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 
-// Probe calls query, which runs an internal query and reports whether it has preserved @@ROWCOUNT.
+// Probe calls query, which must run an internal query on b and return true if it left @@ROWCOUNT
+// unchanged. In that case Probe undoes the effect of Backend.Queried, so that @@ROWCOUNT need not
+// be restored. The exception is a client whose @@ERROR may be nonzero.
 func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
 	turn := b.requestSeq
 	if query() && !c.last.hasError() { // any query clears @@ERROR

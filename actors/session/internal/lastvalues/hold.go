@@ -11,8 +11,9 @@ import (
 // reads a value such as @@IDENTITY. Outside a transaction or pin, Serves alone decides whether that
 // request may use the backend without asking the bucket.
 
-// unsavableHoldFactor multiplies the identity hold if the client is known to read a value that cannot
-// be saved. The default identity hold then covers an intercontinental round trip.
+// unsavableHoldFactor lengthens the identity hold when the client is expected to read a value that
+// cannot be saved, such as a nonzero @@ERROR. With this factor, the default hold outlasts an
+// intercontinental round trip.
 const unsavableHoldFactor = 25
 
 // maxQueueSkips is how many requests an identity hold can serve ahead of waiting clients, before its
@@ -34,12 +35,16 @@ func (c *Client) HoldTime(configured time.Duration) time.Duration {
 // Acquired records that the bucket has given the client a backend.
 func (c *Client) Acquired() { c.queueSkips = 0 }
 
-// Serves reports whether the backend of an identity hold may serve a request. If not, the identity hold
-// must end, and the request must ask the bucket.
+// Serves decides whether a request that arrives during an identity hold may use the held backend.
+// If not, the caller must end the hold and ask the bucket for a backend. The answer depends on the
+// bucket's claim:
 //
-// If the bucket does not need the backend, it serves any request. If the bucket is about to close it,
-// it serves none. If other clients wait for it, one request that reads an earlier value may go ahead of
-// them, and a few more requests may if their value would otherwise be lost.
+//   - Nobody needs the backend: any request may use it.
+//   - The bucket is about to close the backend: no request may.
+//   - Other clients are waiting: one request that reads an earlier value may skip the queue. Up to
+//     maxQueueSkips requests may skip it if they would otherwise lose a value.
+//
+// Serves counts each skip, and records a refusal as an early end of the hold.
 func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
 	if claim == bucket.Unclaimed {
 		return true

@@ -17,8 +17,9 @@ type identity struct {
 	version uint64
 	value   string // "" is NULL; valid unless unsaved
 	unsaved bool   // only the backend that holds this version has the value
-	// partial means that this version was created on a backend that lacked the previous version. If
-	// that backend returns NULL, the previous value may still apply.
+	// partial means that a NULL from the backend cannot be trusted. The request that created this
+	// version ran on a backend without the previous value. If the request generated no identity,
+	// that backend returns NULL although the previous value is still the right one.
 	partial bool
 }
 
@@ -49,8 +50,8 @@ func (ids *identities) record(e statement.Effects, turn uint64, held *identityVe
 	}
 }
 
-// lostIdentities returns the state after a request that may have changed the values on a backend
-// that the client cannot use.
+// lostIdentities returns identities whose values are neither saved nor on any of the client's
+// backends. The argument is the number of the request that may have changed them.
 func lostIdentities(turn uint64) *identities {
 	lost := identity{version: turn, unsaved: true}
 	return &identities{lost, lost}
@@ -102,8 +103,8 @@ func (ids *identities) recordRestored(read query.Identities, held *identityVersi
 // unknownVersion is the version of a backend whose value is not the client's, or is not known.
 const unknownVersion = ^uint64(0)
 
-// missing returns a value that a request needs and a backend lacks, or "". restorable reports
-// whether any such value is saved.
+// missing returns the name of an identity value that the request needs and the backend lacks, or
+// "". restorable is true if the node has a saved copy of at least one missing value.
 func (ids *identities) missing(needs statement.Effects, held *identityVersions) (name Lost, restorable bool) {
 	if ids == nil {
 		return "", false

@@ -32,8 +32,9 @@ type Client struct {
 	identity   *identities // nil until a request may have changed the identity values
 	requestSeq uint64      // number of the last request
 	writes     uint32      // counts the requests that may have written
-	// pastEffects accumulates the values that the application reads, and this client's Inserts and
-	// ownReads flags.
+	// pastEffects predicts which values are worth keeping. It records the values that this client
+	// or its application has read. It also records whether this client has inserted rows
+	// (statement.Inserts), and whether it has read a value itself (ownReads).
 	pastEffects    statement.Effects
 	last           lastStatement
 	queueSkips     uint8 // requests that the identity hold has served ahead of waiting clients
@@ -68,9 +69,9 @@ func (c *Client) noteReads(e statement.Effects) {
 	}
 }
 
-// Expect records which values other clients of the same application read. These values are saved, or
-// the backend is kept if that is impossible. Unlike the client's own reads, they do not cause an
-// identity hold after every request.
+// Expect tells c which values other clients of the same application have read. From then on, those
+// values are saved for this client too. If one cannot be saved, the client gets an identity hold.
+// Only a read by the client itself causes a hold after every request.
 func (c *Client) Expect(reads statement.Effects) { c.pastEffects |= reads & statement.NeedsEarlier }
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.

@@ -173,8 +173,9 @@ func randomStep(r *rand.Rand, n int) step {
 	return st
 }
 
-// In any order of requests, backends and claims, a request reads the right value or is refused, and an
-// identity hold lets a request skip the queue only to read such a value, and only a few times.
+// The test runs random requests on random backends, under random claims by the bucket. Each request
+// must read the right value or be refused. During an identity hold, only requests that read an
+// earlier value may skip the queue, and at most maxQueueSkips of them.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	var right, refused, overtakes int

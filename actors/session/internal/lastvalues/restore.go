@@ -42,8 +42,8 @@ func (r *Request) needs() statement.Effects {
 	return r.Effects & statement.NeedsEarlier
 }
 
-// mayNeed returns the values that a request is not known to read, but may. They are restored if
-// that is possible, and the request runs in any case.
+// mayNeed returns the values to restore as a precaution, for example because the request runs
+// unknown code. The request still runs if they cannot be restored.
 func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
 	switch {
 	case r.Blind || !r.Settings.Executes() || c.QueryWouldInterfere(b, r):
@@ -77,8 +77,8 @@ func (c *Client) QueryWouldInterfere(b *Backend, r *Request) bool {
 	return !r.Blind && c.isCurrent(b) && c.unrestorable(r, r.Effects) != ""
 }
 
-// Missing returns a value that a request reads and the backend lacks, or "". hasRowCount is the
-// result of RestoreRowCount.
+// Missing returns the name of a value that the request reads and the backend lacks, or "". It
+// restores nothing. Pass the first result of RestoreRowCount as hasRowCount.
 func (c *Client) Missing(b *Backend, r *Request, hasRowCount bool) Lost {
 	needs := r.needs()
 	switch {
@@ -136,9 +136,11 @@ func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, s
 	return nil
 }
 
-// RestoreRowCount gives the backend the client's @@ROWCOUNT and @@ERROR, if the request may read
-// them, and reports whether the backend has that @@ROWCOUNT. It returns a Lost if the request reads
-// a value that cannot be restored. No other query may follow it.
+// RestoreRowCount sets the client's @@ROWCOUNT and @@ERROR on the backend, if the request may read
+// them. It reports whether the backend now has the right @@ROWCOUNT. The error is a Lost if the
+// request reads a value that cannot be restored.
+//
+// Call it last before the request, because any other query would overwrite both values.
 func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
 	reads := r.needs() & needsRowCountOrError
 	switch {
@@ -179,8 +181,9 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	case c.last.failed || c.last.tooManyRows: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
 		return unsaved && c.pastEffects&readsIdentities != 0
 	}
-	// Few clients read the identity values that triggers and procedures generate. Skip the query for
-	// all other clients, unless their identity hold has ended early.
+	// Saving costs a query, and few clients read the identity values that triggers and procedures
+	// generate. So save identity values only if the client has run an INSERT itself, is expected to
+	// read them, or had its identity hold cut short.
 	return unsaved && (c.holdEndedEarly || c.pastEffects&(statement.Inserts|readsIdentities) != 0) ||
 		c.pastEffects&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.isCurrent(b)
 }

@@ -91,16 +91,21 @@ func tooManyLogins(of, setting string, perSecond int) *refusal.Error {
 	return &refusal.Error{Cause: refusal.TooManyLogins, Detail: fmt.Sprintf("%s is %d for %s", setting, perSecond, of)}
 }
 
-// Charge tracks one login's use of its user's login rate limit. Only accepted logins count against that
-// limit. After a refused login, an address has a separate rate limit for that user, and is charged only
-// after a success. It therefore cannot lock the user out on other hosts.
+// Charge tracks one login attempt against its user's login rate limit. Only accepted logins count.
+// An attempt normally takes a token from the user's limiter in advance, and Settle refunds the
+// token if the login is refused.
+//
+// After a refusal, that user's attempts from the same address get a limiter of their own. They take
+// the user's token only once they succeed. So a host with a wrong password cannot lock the user out
+// on other hosts.
 type Charge struct {
 	user, source string
 	perSecond    int
 	prepaid      bool
 }
 
-// allowLogin reports whether the user's rate allows a login now. The caller must hold mu.
+// allowLogin reports whether the user's rate limit allows a login now. If so, it takes a token, as
+// described at Charge. The caller must hold mu.
 func (a *Admission) allowLogin(c *Charge, now time.Time) bool {
 	user := a.limiter(c.user, c.perSecond, now)
 	if a.logins.Contains(c.source) {

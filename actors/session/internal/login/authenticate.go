@@ -46,7 +46,8 @@ func (h *Hello) Authenticate(all []credential.Authenticator, deadline time.Time,
 
 func isFedAuth(f tds.Feature) bool { return f.ID == tds.FeatureFedAuth }
 
-// Unpooled is backend.Unpooled for a login that Authenticate has handled.
+// Unpooled returns why a login that Authenticate has handled cannot be pooled, or "" if it can.
+// Unlike backend.Unpooled, it ignores the FEDAUTH feature, which Authenticate leaves in the login.
 func Unpooled(l tds.Login7) (reason string) {
 	l.Features = slices.DeleteFunc(slices.Clone(l.Features), isFedAuth)
 	return backend.Unpooled(&l)

@@ -21,8 +21,8 @@ type Account struct {
 	BackendUser, BackendPassword string        // if empty, the bucket's credentials are used
 	Buckets                      []string      // the buckets that the account may use; empty means all
 
-	// If either is set, the account matches an authenticated identity instead of a user name and
-	// Password.
+	// Principal and Group select clients that an authenticator has identified, by name or by group
+	// membership. If either is set, the login's user name and password are not used.
 	Principal, Group string
 	BackendHolder    *credential.Holder // if set, it replaces BackendUser and BackendPassword
 }
@@ -40,8 +40,11 @@ type Target struct {
 	Holder                     *credential.Holder // if set, it replaces Username and Password
 }
 
-// Map verifies a login by a Mapping, and replaces its credentials by those for the server. It returns a
-// Holder if the server credentials are not a password. identified is nil for a login with a password.
+// Map checks a client's login against the accounts in m, and overwrites the user name and password
+// in l with those for the server. If the server login uses no password, Map returns the Holder of
+// its credential. Map does nothing if the mapping is off.
+//
+// The parameter "identified" is the result of Authenticate, which is nil for a password login.
 func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login, to Target, shown *Certificate) (*credential.Holder, *refusal.Error) {
 	var a Account
 	var ok bool
@@ -66,8 +69,9 @@ func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login
 	return a.apply(l, to), nil
 }
 
-// Remap gives a login the credentials for another bucket, as Map does. user is the client's own name, and id its
-// identity or nil; Map has verified them. ok is false if the client may not use that bucket.
+// Remap writes the server credentials for another bucket into l. It does not authenticate the
+// client again, because Map has done that. It finds the client's account by id or, if id is nil, by
+// the user name with which the client logged in. ok is false if the client may not use the bucket.
 func Remap(m *Mapping, user string, id *credential.Identity, l *tds.Login7, to Target) (h *credential.Holder, ok bool) {
 	if !m.On {
 		return nil, true

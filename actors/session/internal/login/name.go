@@ -2,9 +2,12 @@ package login
 
 import "sluice.internal/sluice.git/tds"
 
-// dropUnverifiedName leaves a login with one way to authenticate. With SSPI or a token, nothing
-// checks the user name, so the name is removed and returned. The password is removed too, so that a
-// server which ignores the token cannot accept a SQL login that the node treats as nameless.
+// dropUnverifiedName makes sure that a login authenticates in only one way. A password login loses
+// any SSPI data. A login with SSPI or a token loses its user name, which nobody would verify; that
+// name is returned.
+//
+// Such a login also loses its password. Otherwise a server that ignores the token could accept it
+// as a SQL login, without the node knowing the user.
 func dropUnverifiedName(l *tds.Login7) (claimed string) {
 	if !l.Integrated() {
 		l.SSPI = nil // a server might prefer the SSPI data to the password

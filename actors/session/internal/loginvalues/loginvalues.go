@@ -14,7 +14,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Own holds a client's login values that are not part of its pool key. It is immutable.
+// Own holds a client's host name and process id, where its pool key omits them. It also records
+// which login values must match on a backend once the client reads them. It is immutable.
 type Own struct {
 	host              string
 	process           uint32
@@ -40,7 +41,8 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	return o
 }
 
-// Detected returns the subset of the given values for which the client gets matching backends.
+// Detected filters the login values that a request uses. It keeps those that require a backend
+// which logged in with the client's own value.
 func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { return used & o.detect }
 
 // Request fills in r so that the bucket grants a backend with the values in needs.
@@ -75,8 +77,9 @@ func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) stateme
 	return used
 }
 
-// Users records the pool keys of a bucket whose clients always get backends with matching login
-// values. The zero value is ready for concurrent use.
+// Users remembers, for each pool key of a bucket, which login values a client has read on a backend
+// that did not match. All clients with that key then get backends that match in those values. The
+// zero value is ready for concurrent use.
 type Users struct {
 	keys Habits[backend.Key, statement.LoginValues]
 }

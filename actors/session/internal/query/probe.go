@@ -94,11 +94,13 @@ func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 	return n != "0", false, err
 }
 
-// ReadBack reads the options and context values that are not known, and asks whether uncertain pins
-// still exist. State that the server does not return keeps its pin. No transaction may be open.
+// ReadBack queries the server to resolve what is uncertain in state: unknown options, unknown
+// context values, and pins that may have ended. A pin stays if the server does not return its
+// state. No transaction may be open.
 //
-// One query reads all options, so that the server compiles few texts. If it fails, a second query reads only
-// the needed options. If that succeeds, narrow is set, and later calls skip the first query.
+// ReadBack first asks for all options, because a fixed text saves the server compilations. If that
+// query fails, it asks for only the unknown options. If the second query succeeds, it sets the
+// narrow flag, which makes later calls skip the first.
 func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	if err := p.readContext(state); err != nil {
 		return err
@@ -149,8 +151,9 @@ func (p Prober) readContext(state *statement.State) error {
 	return nil
 }
 
-// withImplicitCommit makes a probe commit the transaction that it begins under IMPLICIT_TRANSACTIONS,
-// and no other.
+// withImplicitCommit wraps a probe's SQL if IMPLICIT_TRANSACTIONS may be ON, because the probe
+// could then begin a transaction. The wrapper commits only if @@TRANCOUNT has risen, so the
+// client's own transaction stays open.
 func withImplicitCommit(probe string, s *statement.Settings) string {
 	if !s.MayBe(statement.ImplicitTransactions, false) {
 		return probe

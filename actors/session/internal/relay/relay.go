@@ -12,9 +12,11 @@ import (
 // Follower is the part of relaying that depends on the pooling mode. Its methods are called in the
 // order below, until the response is complete.
 type Follower interface {
-	// Follow inspects the packet at b[at:], whose header is h. It may remove bytes from the packet by
-	// shifting the preceding bytes of b[from:] forward, and returns how many it has removed. If hold
-	// is true, the packet is not forwarded until the next one has been inspected.
+	// Follow inspects the packet at b[at:], whose header is h. The chunk to be forwarded starts at
+	// b[from]. Follow may delete bytes from the packet. It then closes the gap by moving the
+	// earlier bytes to the right, and returns how far the chunk's start has moved.
+	//
+	// If hold is true, the packet is not forwarded until the next one has been inspected.
 	Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool)
 	// Received is called before the client gets a chunk, and may change it. As soon as the client
 	// has the end of a message, it may send its next request.
@@ -48,8 +50,9 @@ type Message struct {
 // message's other tokens could not be parsed.
 func (m *Message) FinalDone(v tds.Version) (tds.Done, bool) { return tds.FinalDone(m.tail[:m.n], v) }
 
-// Run relays the server's packets until the Follower is done. m is scratch space, and count counts
-// packets.
+// Run relays the server's packets until the Follower is done. It returns the "again" result of
+// Follower.Sent or Follower.Broken, true after Chunk.Stop, and false if Follower.Send fails. m is
+// scratch space. The counter is incremented for each packet.
 func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (again bool) {
 	*m = Message{}
 	for {

@@ -82,8 +82,8 @@ type Standing struct {
 	InTransaction time.Duration
 	// Pinned is the age of the oldest pin, 0 if there is none.
 	Pinned time.Duration
-	// Waited and Held are the times spent waiting for and holding backends that have not been added
-	// to Metrics.Tenants yet. They include the current lease.
+	// Waited and Held are how long the client has waited for backends and held them, including the
+	// current lease. They omit any time that Metrics.Tenants has already counted.
 	Waited, Held time.Duration
 }
 
@@ -97,8 +97,8 @@ type Doing struct {
 	Has       bool          // the client has a backend
 	Held      time.Duration // how long the client has had the backend
 	Pool      bool          // the client is in transaction pooling
-	// ClientWait is how long the node has waited for the next request if Idle is set, or else for
-	// the client to read its result.
+	// ClientWait is how long the node has been waiting for the client. An idle client has yet to
+	// send its next request; a busy one has yet to read its result.
 	ClientWait time.Duration
 }
 

@@ -178,8 +178,9 @@ func (s *Summary) RefusedReset(v tds.Version) bool {
 	case n == 4021, n == 4060, n == 4064, n == 17892, n == 18056, n == 18059, n >= 18450 && n < 18490:
 		return true
 	}
-	// The acknowledgement precedes all output of a request, so any message before it comes from the
-	// reset. A fatal error alone proves nothing: a server may drop the output of a killed request.
+	// A server acknowledges a reset before it sends any output of the request. So an ordinary error
+	// without that acknowledgement comes from the reset itself. If the first error is already
+	// fatal, the request may have run: a server may drop the output of a killed request.
 	return AcknowledgesResets(v) && s.Fatal && !s.Killed()
 }
 

@@ -9,13 +9,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client that releases a session may send, in advance, the setup batch that the next owner is likely
-// to need. The round trip then happens while the connection is idle. The sender does not wait for the
-// response: the next owner reads it first, or else backend.Conn.Clean does.
+// When a client releases a session, the node may guess the next owner's setup batch and send it at
+// once. The round trip then happens while the connection is idle. The response stays unread until
+// the next owner or backend.Conn.Clean reads it.
 //
-// A wrong guess costs time but never breaks isolation between clients. A reset stays due until a client has
-// read the acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
-// ahead: USE waits for a lock on one tenant's database, and the next owner may be another tenant.
+// A wrong guess costs time, but never exposes one client's state to another. The session still
+// counts as needing a reset until the next owner has read the server's acknowledgement and found
+// exactly the settings that it wants.
+//
+// A setup with USE is never sent ahead. USE can wait for a lock on one tenant's database, and the
+// next owner may be another tenant.
 
 // setupAhead describes a setup batch whose response is unread.
 type setupAhead struct {
@@ -55,9 +58,12 @@ func Print(settings *statement.Settings, begins bool) uint64 {
 	return settings.Fingerprint()
 }
 
-// predictSetup decides whether to send a reset and a BEGIN in advance. It assumes that two consecutive
-// clients with the same settings are followed by a third, and that a client which has resumed its own
-// session will do so again.
+// predictSetup decides whether to send a reset, a BEGIN or both before the next owner is known. It
+// makes one of two guesses:
+//
+//   - If the last two clients had the same settings, a third such client comes next. It will need a
+//     reset.
+//   - If the owner got its own session back last time, it will again. It will need at most a BEGIN.
 func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
 	values := s.owner.Values
 	switch {
@@ -77,8 +83,9 @@ func (s *Session) predictSetup(settings *statement.Settings, wantsBegin bool) (r
 // Departure describes an owner that releases its session.
 type Departure struct {
 	Settings *statement.Settings
-	// Begins reports whether the owner's next request could adopt a transaction begun in advance
-	// (deferred.Spare) in a session with the given settings.
+	// Begins reports whether a BEGIN sent in advance would be useful. It returns true if the owner
+	// has a deferred transaction that a plain BEGIN can start under the given settings (see
+	// deferred.Spare).
 	Begins func(*statement.Settings) bool
 	// Idle means that the session is likely to stay idle for a moment.
 	Idle bool
@@ -125,8 +132,9 @@ func WasResetAhead(c *backend.Conn) bool {
 	return c.Session.Unread && c.Session.State.(*Session).ahead.resets
 }
 
-// ReadAhead reads the response to a setup that was sent ahead, if there is one. The session needs no
-// other reset if that setup has led to the settings in want, which may be nil.
+// ReadAhead reads the response to the batch that SendAhead sent, if there is one. If the batch
+// reset the session and applied exactly the wanted settings, no further reset is due. If want is
+// nil, a due reset stays due.
 func (l *Link) ReadAhead(want *statement.Settings) error {
 	s := l.Session
 	if !s.conn.Session.Unread {

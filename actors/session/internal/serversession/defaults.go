@@ -9,10 +9,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A pool key holds only the values that a login requests, so the server may have given a client and
-// its connection different defaults, for example before and after ALTER LOGIN. Settings are always
-// relative to the owner's login response. A connection's differing defaults count as settings that
-// every reset brings back.
+// A client and a connection with the same pool key can still differ in their default database or
+// language. The key holds only what a login asks for, and ALTER LOGIN may have changed the defaults
+// between the two logins.
+//
+// Settings are always stored as differences from the owner's login response. So if the owner got
+// English and the connection got German, the session looks as if every reset ran SET LANGUAGE
+// German.
 
 // Protocol is the part of a login response that determines how messages are encoded. No statement
 // changes it.
@@ -53,8 +56,9 @@ func (s *Session) compareDefaults() (foreign statement.Options) {
 	return foreign
 }
 
-// Foreign reports whether the connection's defaults differ from its owner's. A request must then
-// not carry a reset, because the owner's defaults have to be restored in between.
+// Foreign reports whether the connection logged in with a different database or language than its
+// owner did. A reset brings back the connection's defaults. So the node must send the reset
+// separately, and restore the owner's defaults before the request runs.
 func (s *Session) Foreign() bool { return s.differingDefaults != 0 }
 
 // Home returns the database of the connection's login, or "" if that is the owner's default.
@@ -98,7 +102,9 @@ func (s *Session) settingsAfterReset() statement.Settings {
 	return left
 }
 
-// lacksLanguage reports whether a reset has replaced the wanted language with the connection's default.
+// lacksLanguage reports whether the node must set the wanted language on a connection whose default
+// language differs from its owner's. That is so if a reset is due, or if the session's language is
+// wrong or unknown.
 func (s *Session) lacksLanguage(want *statement.Settings) bool {
 	return s.differingDefaults.Has(statement.Language) && !want.Unknown().Has(statement.Language) &&
 		(s.needsReset || s.settings.Unknown().Has(statement.Language) || s.settings.Language() != want.Language())

@@ -34,8 +34,9 @@ type Supervisor interface {
 	// Begin is called before sending a query, or before reading the response to a query that was
 	// sent in advance. It sets the Wire's read deadline. An error prevents the query.
 	Begin(sends bool) error
-	// Overdue is called when the read deadline expires. It sets a new deadline, or returns an error to give
-	// up. cancelled means that an attention was already sent; the result cancel requests one.
+	// Overdue is called when the read deadline expires. Its argument is true if the Link has
+	// already sent an attention. To give up, Overdue returns an error. To keep waiting, it sets a
+	// new deadline, and may return true to make the Link send an attention.
 	Overdue(cancelled bool) (cancel bool, err error)
 	// End follows each successful Begin. resets means that the query has carried a reset.
 	End(kind roundtrip.Kind, result *query.Result, resets bool, err error)
@@ -133,8 +134,9 @@ func (l *Link) Cancel() (query.Result, error) {
 	return l.in.Result, err
 }
 
-// WithdrawCancelReport sends an empty batch. SQL Server 2022 reports a session as unrecoverable in
-// a cancelled response, and withdraws that report in the next one.
+// WithdrawCancelReport sends an empty batch after a cancel. In the response to a cancelled request,
+// SQL Server 2022 marks the session as unrecoverable, which would pin the client. The server's next
+// response clears the mark.
 func (l *Link) WithdrawCancelReport() error {
 	_, err := l.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, l.version()))
 	return err

@@ -26,9 +26,11 @@ var (
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 
-// Plan returns the batch that gives the session the settings in want, or "" if none is needed. It
-// requires a reset if SET statements cannot undo the current settings. isolation is a level that the
-// caller is about to set in another way, or 0.
+// Plan returns the SQL that gives the session the wanted settings, or "" if none is needed. If SET
+// statements cannot undo the current settings, Plan also calls RequireReset.
+//
+// A nonzero isolation is a level that the caller will set itself, for example with a BEGIN request.
+// Plan treats that level as already set.
 func (s *Session) Plan(want *statement.Settings, isolation byte) string {
 	if isolation == 0 && s.Has(want) && want.Unknown() == 0 && !s.Routed() {
 		return ""
@@ -51,9 +53,10 @@ func (s *Session) nextSettings() statement.Settings {
 	return s.settings
 }
 
-// primaryCheck returns the SQL that verifies that the server is the database's primary, or "" if a
-// setup that starts with these settings needs no check. The bucket's choice among failover hosts is
-// only a prediction.
+// primaryCheck returns SQL that checks that the server is the primary for the owner's database. The
+// bucket only guesses which failover host that is. The check is needed when a Routed connection
+// leaves the neutral database; otherwise the result is "". The argument holds the settings before
+// the setup batch.
 func (s *Session) primaryCheck(from *statement.Settings) string {
 	if !s.Routed() || from.Database() != backend.NeutralDatabase {
 		return ""
@@ -126,16 +129,19 @@ func ClosedDatabase(err error) *tds.ServerError {
 	return nil
 }
 
-// InDatabase reports whether a request would run in the wanted database and language. If that database
-// is unknown, the owner's own USE has selected it, so it is correct.
+// InDatabase reports whether a request sent now would run in the wanted database and language. The
+// node may not know which database the owner's own USE has selected. The session is then already in
+// that database, so it counts as correct.
 func (s *Session) InDatabase(want *statement.Settings) bool {
 	has := &s.settings
 	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
 }
 
-// Enter switches a session with different login defaults (see Foreign) to the wanted database and language.
-// transaction is the descriptor of the open transaction, or 0. reset has the status bits of the owner's own
-// reset, if that must come first. wasReset reports whether the server has done the reset, even after an error.
+// Enter switches a Foreign session to the wanted database and language. transaction is the
+// descriptor of the open transaction, or 0.
+//
+// If the owner has asked for a reset, pass its status bits, and the same batch resets the session
+// first. wasReset reports whether that reset took place. It is valid even if err is not nil.
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)

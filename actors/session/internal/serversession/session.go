@@ -33,16 +33,16 @@ type Login struct {
 // Owner is the client that uses a session.
 type Owner struct {
 	ID uint64
-	// User counts the client's resets. Successive users of one connection in a driver's pool are
-	// different owners.
+	// User is the number of resets that the client has asked for. A driver's pool sends a reset
+	// each time it reuses a connection, so a new number means a new owner, even with the same ID.
 	User     uint32
 	Database string // the database of the client's login
 	Login    *Login
 	Values   *lastvalues.Client
 }
 
-// Session is the known state of one server session. It belongs to the connection's holder. Everything
-// except Of, Claim and the methods of backend.SessionState requires an owner.
+// Session is what the node knows about one SQL Server session. Only the current holder of the
+// connection may use it. Call Claim before any other method, except those of backend.SessionState.
 type Session struct {
 	Prepared *prepared.Cache
 	Values   lastvalues.Backend
@@ -174,8 +174,11 @@ func (s *Session) Report(t tds.Token, body []byte) error {
 	return nil
 }
 
-// Detach updates the connection's fields that the bucket reads, and returns the state in which to release it.
-// That is the proposed state (how), or Used (clean it) or Broken (close it) if the session requires that.
+// Detach prepares the connection for its return to the bucket. It records the session's database
+// and spare transaction where the bucket can read them.
+//
+// The caller proposes how to release the connection. Detach returns that proposal, unless the
+// session must be cleaned (bucket.Used) or closed (bucket.Broken).
 func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 	shared := &s.conn.Session
 	shared.Transaction = s.spare.Descriptor

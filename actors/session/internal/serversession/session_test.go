@@ -238,7 +238,8 @@ func TestNothingRunsInASpareTransaction(t *testing.T) {
 	}
 }
 
-// A reset that was sent ahead counts only for a client that needs exactly its settings.
+// After a reset and setup were sent ahead, a client that wants exactly those settings needs no
+// second reset. A client with other settings does.
 func TestSetupAhead(t *testing.T) {
 	for counts, want := range map[bool]statement.Settings{true: strict, false: plain} {
 		r := newRig(t, "app1")

@@ -64,8 +64,9 @@ func (l *Link) DropSpare() error {
 	return err
 }
 
-// dropSpareBefore calls DropSpare before q is sent, unless q itself rolls the transaction back. Only
-// such a batch carries that transaction's descriptor.
+// dropSpareBefore rolls back the spare transaction, if there is one, so that q does not run in it.
+// It does nothing if q carries the spare's descriptor, because such a batch starts with the
+// rollback itself.
 func (l *Link) dropSpareBefore(q *query.Request) error {
 	spare := l.Session.spare.Descriptor
 	if spare == 0 {

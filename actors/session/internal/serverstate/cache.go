@@ -11,8 +11,9 @@ import (
 // cacheSize bounds a Cache: an entry has about 350 bytes, and applications use few combinations.
 const cacheSize = 2048
 
-// Cache stores the settings that were read back for a prediction and a server report, so that the
-// same pair costs a round trip only once. It is safe for concurrent use.
+// Cache remembers the results of read-backs. The key is the login, the settings that the analyzer
+// predicted, and the SESSIONSTATE value that the server reported. When that combination recurs, no
+// query is needed. A Cache is safe for concurrent use.
 type Cache struct {
 	seed  maphash.Seed
 	known *lru.Cache[cacheKey, statement.Settings]
@@ -31,8 +32,8 @@ func NewCache() *Cache {
 	return &Cache{maphash.MakeSeed(), known}
 }
 
-// Lesson lists the reports for which Tracker.Check found no cache entry, to be cached after the
-// read-back.
+// Lesson holds the cache misses of one Tracker.Check. After the caller has read the settings from
+// the server, Learn stores them under those keys.
 type Lesson struct{ keys []cacheKey }
 
 // Learn stores the settings that were read back directly after the Check.

@@ -2,19 +2,19 @@ package serverstate
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// Inferred are the ON/OFF options that a client has never set. They have values in its settings only
-// because a read-back returns all options. JDBC causes this by turning autocommit off and on again,
-// and each value would then have to be restored at every checkout.
+// Inferred is the set of ON/OFF options whose values came from a read-back, not from a SET by the
+// client. A read-back returns all options, and the node would have to restore each of them at every
+// checkout. JDBC causes such a read-back just by turning autocommit off and on.
 //
-// When the server reports that the options are as at login again, these values are dropped. That is
-// correct even if the report covers only some options. A covered option has the login's value. A
-// change of any other option is detected only from the client's SQL, and Changed records it.
+// So the inferred values are dropped when the server reports that its options are back at their
+// login values. That is safe even if the report omits some options. The node detects a change to an
+// omitted option only in the client's SQL, and Changed then removes that option from the set.
 type Inferred uint16
 
 // readableFlags are the options that SESSIONSTATE id 0 is assumed to cover.
 const readableFlags Inferred = 1<<statement.RemoteProcTransactions - 1
 
-// Changed records that a request has changed the client's settings.
+// Changed removes from the set each option that a request has changed or made unknown.
 func (in *Inferred) Changed(before, after *statement.Settings) {
 	statement.Options(*in).Each(func(o statement.Option) {
 		was, wasStated := before.Flag(o)
@@ -24,7 +24,8 @@ func (in *Inferred) Changed(before, after *statement.Settings) {
 	})
 }
 
-// add records the options that s leaves at their login values, before they are read back.
+// add marks as inferred each ON/OFF option that the client has not set in s. Call it before a
+// read-back fills in their values.
 func (in *Inferred) add(s *statement.Settings) {
 	statement.Options(readableFlags).Each(func(o statement.Option) {
 		if _, stated := s.Flag(o); !stated && !s.Unknown().Has(o) {

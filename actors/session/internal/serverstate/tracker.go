@@ -98,9 +98,12 @@ func (t *Tracker) Clear() { t.changes, t.unverified = t.changes[:0], 0 }
 // Pending reports whether any reported change or unverified option awaits Check.
 func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.unverified != 0 }
 
-// Check returns the client's settings, given the predicted ones, and forgets the reports. The
-// options that must be read back are unknown in the result; Lesson.Learn then saves later clients
-// that round trip. login identifies the login, on which default values depend.
+// Check compares the predicted settings with the changes that the server has reported, and clears
+// the Tracker. It returns the client's settings, in which each unconfirmed option is marked
+// unknown. The caller must read those options back. Passing the result to Lesson.Learn saves later
+// clients that query.
+//
+// The login is part of the cache key, because defaults differ between logins.
 func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login uint64, cache *Cache) (statement.Settings, Lesson) {
 	var lesson Lesson
 	s := predicted
@@ -143,7 +146,9 @@ func (t *Tracker) hasLoginValue(c change) (same, listed bool) {
 	return i >= 0 && bytes.Equal(t.login[i].Value, c.value), i >= 0
 }
 
-// unexplainedOptions returns the options to mark as unknown after a reported change that cannot be read back.
+// unexplainedOptions handles a reported change whose value statement.ReadBack cannot read. It
+// returns 0 if the predicted settings account for the change, or if the change does not matter.
+// Otherwise it returns the option to mark as unknown.
 func (t *Tracker) unexplainedOptions(c change, predicted *statement.Settings) statement.Options {
 	states := func(o statement.Options) bool {
 		return statement.Settings{}.Adopt(*predicted, o) != statement.Settings{}

@@ -91,7 +91,8 @@ func (w *changeWatch) begin(databases []string) {
 	}
 }
 
-// recordDatabase records a change of database that the server reports.
+// recordDatabase is called when the server reports a switch to another database. If a request with
+// DDL is running, that database counts as changed too.
 func (w *changeWatch) recordDatabase(database string) {
 	if p := w.pending.Load(); p != nil {
 		p.mu.Lock()
@@ -102,9 +103,13 @@ func (w *changeWatch) recordDatabase(database string) {
 	}
 }
 
-// onResponseEnd is called before the client gets the end of a response. last means that no other
-// request is outstanding. changed means that the server has announced the beginning or end of a
-// transaction. ended means that a COMMIT or ROLLBACK has run, perhaps a nested one.
+// onResponseEnd tells the cache of stored code about the client's DDL, before the client gets the
+// end of a response. DDL in an open transaction is remembered, and reported again when the
+// transaction ends. The flags are:
+//
+//   - last: no other request is outstanding.
+//   - changed: the server announced that a transaction began or ended.
+//   - ended: a COMMIT or ROLLBACK ran, perhaps a nested one.
 func (w *changeWatch) onResponseEnd(c *client.Conn, last, changed, ended bool) {
 	p := w.pending.Load()
 	if p == nil {

@@ -120,7 +120,9 @@ func verbOf(word uint64) ddlVerb {
 	return noVerb
 }
 
-// separator handles a non-letter byte after a verb. A comment counts as a match.
+// separator handles a non-letter byte after a verb, and reports whether it completes a match. The
+// start of a SQL comment counts as a match, because the scanner cannot skip comments to find the
+// second word.
 func (d *ddlScanner) separator(c byte) bool {
 	sign := d.commentStart
 	switch d.commentStart = 0; {

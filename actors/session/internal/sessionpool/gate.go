@@ -11,14 +11,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request that waits at the pause gate (see package client) is moved out of the client's buffer, so
-// that the watcher goroutine can read further messages. The watcher only signals an attention or a
-// disconnect at first, and handles it once the request has been sent or dropped.
+// While a request waits at the pause gate (see package client), the watcher goroutine must be able
+// to read from the client. So the request is moved out of the input buffer. If the watcher sees an
+// attention or a disconnect, it wakes the request. It handles the event only after the request has
+// been sent or dropped.
 
 const resetBits = tds.StatusReset | tds.StatusResetSkipTran
 
-// checkGate returns the pause gate's verdict on a request that may not run now, or the error that ends
-// the session.
+// checkGate checks whether a pause or a tenant's move stops a request. It returns a verdict if the
+// request may not run now, an error if the session must end, and neither if the request may run.
+//
+// It also records which databases the request uses, and adds to m the reset bits of any earlier
+// request that was dropped.
 func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	h, v := &m.Header, p.format.Version
 	if p.pendingReset != 0 && h.Type != tds.PacketBulkLoad {

@@ -11,10 +11,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// legacyTransaction tracks the transaction of a TDS 7.1 client, to which servers announce no
-// transactions. A query for @@TRANCOUNT would overwrite the client's @@ERROR, so it relies on the
-// commands that DONE tokens name and on error messages. If its state is uncertain, a transaction
-// counts as open.
+// legacyTransaction estimates whether a TDS 7.1 client has a transaction open. Servers do not
+// announce transactions in that version, and a query for @@TRANCOUNT would overwrite the client's
+// @@ERROR. So the estimate comes from error messages and from the command codes in DONE tokens.
+// When in doubt, the transaction counts as open.
 type legacyTransaction struct {
 	depth            uint16
 	outerDepth       uint16 // transaction depth before the current batch statement or RPC

@@ -61,9 +61,9 @@ func readOutcome(payload []byte, v tds.Version) (o loginOutcome, err error) {
 	return o, nil
 }
 
-// relayedLogin returns the client's login as the server gets it: without enhanced routing, without
-// session recovery unless recovers is set, and with a TDS version that does not depend on the
-// client's TLS.
+// relayedLogin returns a copy of the client's login to send to the server. It removes the enhanced
+// routing feature, and also session recovery if the second argument is false. It normalizes the TDS
+// version, so that the version does not depend on how the client uses TLS.
 func relayedLogin(l *tds.Login7, recovers bool) tds.Login7 {
 	r := *l
 	if v, err := l.Version.Normalize(); err == nil {

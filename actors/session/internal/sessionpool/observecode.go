@@ -11,9 +11,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An observer sends nothing on its client's connection and delays no request, so only the bucket's
-// own login can read procedures and triggers, after their first call. A procedure whose definition
-// is never read may or may not pin, depending on the permissions of the client's login.
+// An observer never queries on its client's connection, and never delays a request. So procedures
+// and triggers are read only with the bucket's own login, after their first call. If a procedure
+// stays unread, the observer cannot tell whether it would pin. In transaction pooling, that would
+// depend on the permissions of the client's login.
 
 // observedCode is the statement.Code of an observer.
 type observedCode struct {
@@ -41,7 +42,8 @@ func (w *observer) judge(v tds.Version) statement.Judge {
 	return j
 }
 
-// selectDatabase reports whether the code of the current database can be read.
+// selectDatabase points w.code at the client's current database. It returns false if that database
+// is unknown, or if the bucket has no login for reading stored code.
 func (w *observer) selectDatabase() bool {
 	k, library := &w.code, w.config.library()
 	settings := w.state.Settings()
@@ -76,8 +78,9 @@ func (w *observer) noteCode(v *statement.Verdict) {
 	}
 }
 
-// readCode applies the stored code that has been read, and requests the rest if the bucket has a
-// connection available. Code that is still unknown after one attempt stays unread.
+// readCode updates the client's state with the definitions that have been read. If some called code
+// is still unread and the bucket can spare a connection, it starts a lookup. Without a spare
+// connection, or after one unsuccessful lookup, it records the code as unreadable.
 func (w *observer) readCode() {
 	unread := w.state.CodeRead(time.Now())
 	if len(unread) > 0 && w.config.MayRead() && (w.code.Follow(unread, func() { w.timer.Reset(0) }) || w.code.UncommittedCode()) {

@@ -106,8 +106,8 @@ func (p *Pool) Start(bucket.Grant) {
 		p.conn.Refuse(p.conn.Loss(p.lease, nil))
 		return
 	}
-	// A pooled connection is as good as a new one for session recovery, because its reset has
-	// invalidated the state that earlier clients received.
+	// The client may use the session recovery data from this pooled connection's login. The
+	// connection's reset has invalidated any state that earlier clients received.
 	var recovery []tds.Feature
 	if i := slices.IndexFunc(c.Answer.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery }); i >= 0 && login.Recovery {
 		recovery = c.Answer.Features[i : i+1]
@@ -152,8 +152,9 @@ func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance)
 	}
 }
 
-// BackendLost implements client.Service. A goroutine that reads a response notices the loss by itself.
-// An idle client is disconnected, or its driver's pool would consider the connection healthy.
+// BackendLost implements client.Service. It disconnects an idle client, whose driver would
+// otherwise keep the connection in its pool as healthy. For a busy client it only records the loss,
+// because the goroutine that reads the response will fail anyway.
 func (p *Pool) BackendLost(*bucket.Lease) {
 	p.mu.Lock()
 	p.dead = true

@@ -12,9 +12,11 @@ import (
 
 var errReconnects = errors.New("the server redirected an NTLM login, and the client was asked to reconnect")
 
-// reconnect ends a login that was redirected after a challenge. The client's response is valid only
-// for the first server, so the client must log in again, and the node then goes straight to the
-// second server. The client is routed back to the address that it dialed, or else gets an error.
+// reconnect handles a redirect that arrives after an NTLM challenge. The client's answer to the
+// challenge is valid only at the first server, so the client must log in again. reconnect caches
+// the redirect, so that the next login goes straight to the second server. It then routes the
+// client back to the address that the client dialed. If that address is unknown, the client gets an
+// error.
 func (r *loginRelay) reconnect(to *tds.Routing) error {
 	r.lease.Target.Redirects().Set(r.clientLogin.Login7, to)
 	r.usesCachedRedirect = false
@@ -44,7 +46,8 @@ func dialedAddress(name string) (to tds.Routing, ok bool) {
 	return tds.Routing{Server: host, Port: uint16(n)}, err == nil && n != 0 && host != ""
 }
 
-// withRouting returns a login response with every server address replaced by the given address.
+// withRouting returns a copy of a login response in which each redirect points to the given
+// address. It also removes the mirroring partner.
 func withRouting(payload []byte, v tds.Version, to tds.Routing) (out []byte, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)

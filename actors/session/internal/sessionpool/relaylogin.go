@@ -110,7 +110,9 @@ func (r *loginRelay) begin() string {
 	return r.target.Address
 }
 
-// advance records a failure, and reports whether the login can continue at another server.
+// advance records that the login failed at the current server, and sets r.target to the next
+// server. It returns false if there is none, or if a challenge or a cached redirect ties the login
+// to the current server.
 func (r *loginRelay) advance(err error) bool {
 	switch {
 	case r.usesCachedRedirect:
@@ -127,9 +129,12 @@ func (r *loginRelay) advance(err error) bool {
 	return next != nil
 }
 
-// open connects, sends the LOGIN7, and hands the connection to the session, which closes it at its
-// end. If open returns no connection, it frees the slot unless the error is errNextServer. A nil
-// connection with a nil error means that the session has ended.
+// open connects to a server and sends the LOGIN7. On success, the session owns the connection and
+// will close it. Otherwise conn is nil, and err is one of these:
+//
+//   - errNextServer: the slot is kept for an attempt at the next server.
+//   - Another error: the slot has been freed.
+//   - nil: the session has ended, and the slot has been freed.
 func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (conn *backend.Conn, err error) {
 	l := r.lease
 	if d := l.Target.ConnectTimeout; d > 0 && (by.IsZero() || time.Until(by) > d) {
@@ -340,8 +345,10 @@ func (p *Pool) relayFailed(err error) error {
 	return p.conn.Error(cause, err, "")
 }
 
-// endRelay ends a relayed login that failed. Unless the server has sent an error, the node sends
-// one. It does so before closing the backend, or the client's next message would fail first.
+// endRelay closes the session after a relayed login has failed. If the server has sent the client
+// no error, the node sends its own. That error goes out before the backend is closed. Otherwise
+// forwarding the client's next login message could fail first, and end the session without the
+// error.
 func (p *Pool) endRelay(err error) {
 	var refused *backend.LoginError
 	var gone *client.LostError

@@ -80,15 +80,17 @@ func (p *Pool) forwardAttention(m client.Message) bool {
 	return p.relay()
 }
 
-// noteAttention records an attention to the server. repeated means that it is not sent, because an
-// earlier one is outstanding. mu must be held.
+// noteAttention records that the server owes an acknowledgement for an attention. Pass true for a
+// repeated attention, which is not sent because an earlier one is outstanding. If several requests
+// are outstanding, the connection is marked out of sync. mu must be held.
 func (p *Pool) noteAttention(repeated bool) {
 	if p.unanswered.Requests() > 1 || !repeated && !p.unanswered.Add(true) {
 		p.outOfSync = true
 	}
 }
 
-// inspect examines the first packet of a request and records the findings.
+// inspect counts a request, and records its statement and the client's transaction state from the
+// first packet. It also passes that packet to the observer, if there is one.
 func (p *Pool) inspect(m client.Message) {
 	h, packet, pipelined := m.Header, m.Packet, !m.Begins
 	c, v, payload := p.conn, p.format.Version, packet[tds.HeaderSize:]
@@ -176,9 +178,11 @@ func (p *Pool) recordStatement(s client.Statement, began time.Time, onlyBegins b
 	p.conn.Running(s, began)
 }
 
-// forward sends a client message to the server, and returns false on failure. If awaits is true, this
-// goroutine reads the response next, and Pool.Sent is called. overlaps means that another goroutine is
-// reading a response.
+// forward sends one client message to the server, and returns false on failure. The flags say who
+// reads from the server:
+//
+//   - awaits: this goroutine reads the response next. Pool.Sent is called once the message is sent.
+//   - overlaps: another goroutine is already reading an earlier response.
 func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 	typ, in := h.Type, p.input()
 	p.words.begin(h.Status)

@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// follower is the relay.Follower of one exchange. It reads tokens but changes none. If it cannot
-// parse a message, such as cursor rows without metadata, the client's next request shows the
-// state of its transaction.
+// follower is the relay.Follower of one exchange. It parses the response's tokens, but changes
+// none. Some responses cannot be parsed, such as cursor rows without metadata. The node then learns
+// the transaction state from the header of the client's next request.
 type follower struct {
 	pool    *Pool
 	start   time.Time
@@ -96,8 +96,9 @@ func (f *follower) Follow(b []byte, _, at int, h tds.Header) (moved int, hold bo
 	return 0, false
 }
 
-// Received implements relay.Follower. It counts a message before the client gets its end, after
-// which the client may send its next request.
+// Received implements relay.Follower. At the end of a message, it marks the request as answered and
+// updates the transaction state. This must happen before the client gets the last packet, because
+// the client may then send its next request at once.
 func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error) {
 	if !c.EOM {
 		return c, nil

@@ -10,7 +10,8 @@ import (
 // While a request runs, the state of its transaction is a conservative estimate. After the
 // response, the state is the one that the server announced, or else the state before the request.
 
-// priorState is the state of the client's transaction if a response announces no change.
+// priorState is the transaction state to return to after a request, if the server announces no
+// begin or end of a transaction.
 type priorState struct {
 	state client.Transaction
 	known bool

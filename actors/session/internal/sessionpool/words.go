@@ -38,7 +38,8 @@ const (
 	lockName      = "sp_getapplock"
 )
 
-// begin is called before the first packet of a request.
+// begin prepares the scanner for a new request. If the request carries a reset, begin clears
+// foundState but keeps foundContext.
 func (w *stateWordScanner) begin(status tds.Status) {
 	if w.n = 0; status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		w.found.And(foundContext)

@@ -27,7 +27,9 @@ func (t *trial) readBack(narrow bool) {
 	})
 }
 
-// eachUncertainPin analyzes statements as if they had failed, without running them.
+// eachUncertainPin tests the query that checks whether a pin is still needed. For each kind of pin,
+// it tells the analyzer that a statement such as CREATE TABLE #t has failed, which leaves the pin
+// uncertain. The statement never runs. It then calls the given function to ask the server.
 func (t *trial) eachUncertainPin(read func()) {
 	for _, c := range []struct {
 		reason statement.Reason

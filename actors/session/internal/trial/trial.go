@@ -154,8 +154,9 @@ func (t *trial) analyze(sql string, failed bool) {
 	t.state.Apply(&v, statement.Outcome{Errors: failed, Now: time.Now()})
 }
 
-// attempt runs a client batch, and reports whether the server accepted it. A node never has to
-// restore or read state that a client cannot set.
+// attempt runs a batch as the client, and reports whether the server accepted it. A rejection does
+// not fail the trial: if clients cannot set some state on this server, a node never has to restore
+// or read that state.
 func (t *trial) attempt(sql string) bool {
 	if r := t.batch(sql); t.err != nil || r.Error != nil {
 		return false
@@ -165,7 +166,8 @@ func (t *trial) attempt(sql string) bool {
 	return true
 }
 
-// run runs a client batch that is a precondition for the request under test.
+// run runs a batch as the client, to set up the trial. If the server rejects the batch, the trial
+// is skipped.
 func (t *trial) run(sql string) {
 	t.skipUnless(t.attempt(sql), roundtrip.NotSent("the server rejects "+sql))
 }

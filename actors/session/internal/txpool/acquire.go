@@ -14,15 +14,16 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// checkout is the step in which a request gets a backend. r is nil for a MARS branch, which does not
-// wait.
+// checkout is the step in which a request gets a backend. r is nil when a MARS branch asks for its
+// backend, because a branch never waits in the queue.
 type checkout struct {
 	c *Client
 	r *request
 }
 
-// acquire waits for any pause to end, and for stored code to be read. It then resumes the client's last
-// lease if no other client has needed it, or else asks the bucket for a backend and waits.
+// acquire gets a backend for the request. First it waits for any pause to end, and for the
+// request's stored code to be read. Then it tries to take back the client's previous backend. If
+// that one is no longer available, it asks the bucket and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
 	if r.err = w.passGate(); r.err != nil {
@@ -62,8 +63,9 @@ func (w checkout) acquire() txstate.Decision {
 	return w.attach(g.Lease)
 }
 
-// requestBackend sends the bucket a request for a backend, and waits for the reply. assumed holds login values
-// that only this request needs.
+// requestBackend fills in the client's login in req, sends req to the bucket, and waits for the
+// reply. The backend must match the login values that the client is known to read, such as its host
+// name. The second argument adds values that must match for this request only.
 func (w checkout) requestBackend(req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
 	c := w.c
 	req.Session, req.Key, req.Digest, req.Trusted = c.conn.Owner().ID(), c.login.Key, c.login.digest, true

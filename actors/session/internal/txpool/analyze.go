@@ -135,9 +135,10 @@ func (r *request) finishCallScan() {
 	}
 }
 
-// handlesKnown reports whether the node knows every statement that the request executes by handle.
-// Preparing or unpreparing executes nothing, and the text of sp_prepexec has been analyzed directly.
-// Clients can reach the resulting handles only through the numbers that the node assigns.
+// handlesKnown reports whether the node has the text of every prepared statement that the request
+// executes. Calls that only prepare or unprepare pass, because they execute nothing. sp_prepexec
+// passes, because its text is in the request and has been analyzed. New handles are safe too: the
+// client can refer to them only by numbers that the node assigns.
 func (r *request) handlesKnown() bool {
 	if !r.analysis.handles || r.analysis.pin != "" || !r.rpc.Whole && !r.plan.OneCall() {
 		return false
@@ -168,7 +169,8 @@ func (r *request) verdictSoFar() *statement.Verdict {
 // effects returns the effects of the request, as far as it has been analyzed.
 func (r *request) effects() statement.Effects { return r.verdictSoFar().Effects }
 
-// decideNeeds sets r.needs. Later steps skip the mechanisms that are not in that set.
+// decideNeeds records in r.needs which optional work the request requires, such as translating
+// handles or restoring @@IDENTITY. Later steps skip the rest.
 func (r *request) decideNeeds() {
 	a := &r.analysis
 	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.verdictSoFar(), Type: r.msg.typ, Analyzed: a.known && !a.streamed, Complete: r.msg.complete, Reset: r.msg.reset})

@@ -105,9 +105,12 @@ func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	return c.tran.Announce(dst, c.conn.Version())
 }
 
-// translateDescriptor replaces the node's transaction descriptor in a new request with the server's. If no
-// server has begun the transaction yet, beginDeferred does that later. A request with a reset first
-// ends a deferred transaction.
+// translateDescriptor rewrites the transaction descriptor in a new request. The client sends the
+// descriptor that the node issued, but the server knows only its own. If the transaction is still
+// deferred, the server has no descriptor yet, and beginDeferred writes it later.
+//
+// If the request carries a reset, translateDescriptor first ends any deferred transaction, unless
+// the reset keeps transactions.
 func (c *Client) translateDescriptor(r *request) {
 	if c.machine.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
 		c.stepKind(txstate.EvEnded)
@@ -127,9 +130,10 @@ func (c *Client) translateDescriptor(r *request) {
 	}
 }
 
-// canUsePlainBegin reports whether the client has a deferred transaction that a plain BEGIN can start in
-// a session with these settings. The server must announce the transaction, or its descriptor would
-// be unknown.
+// canUsePlainBegin reports whether the text BEGIN TRANSACTION can start the client's deferred
+// transaction in a session with these settings. The transaction must have no name, and the session
+// must already have the right isolation level. The server must also announce transactions, or the
+// node would not learn the descriptor.
 func (c *Client) canUsePlainBegin(settings *statement.Settings) bool {
 	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
@@ -148,9 +152,9 @@ func (w preparation) canAdopt() bool {
 	return w.c.tran.Fits(w.s.Spare()) && !w.r.msg.reset && w.s.Has(want) && w.c.canUsePlainBegin(want)
 }
 
-// beginsDeferred reports whether the request begins the client's deferred transaction at the server. A
-// driver's query for type information does not begin it. Otherwise a client would hold a backend just
-// by connecting.
+// beginsDeferred reports whether the client's deferred transaction must begin on the server before
+// this request runs. It need not for a driver's query for type information. Some drivers send that query
+// when they connect, so every new client would otherwise hold a backend.
 func (w preparation) beginsDeferred() bool {
 	r := w.r
 	switch {

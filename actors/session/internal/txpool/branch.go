@@ -34,8 +34,9 @@ type sharedState struct {
 	login    *backendLogin
 }
 
-// offerBranches lets other requests of the client run concurrently with r, if r allows that. They
-// get the settings with which r runs, after any reset that it carries.
+// offerBranches lets the client's other MARS requests run on branches while r runs, provided that r
+// changes neither data nor session state. The branches get the same settings as r. If r carries a
+// reset, those are the settings after the reset.
 func (c *Client) offerBranches(r *request) {
 	if lane := c.conn.Lane(); lane != nil && r.allowsBranches() {
 		c.control.share(&sharedState{r.analysis.want, c.settings, c.login})
@@ -135,8 +136,9 @@ func (m *message) bufferWhole(b []byte, v tds.Version) bool {
 	return err == nil
 }
 
-// fitsBranch reports whether the request neither changes nor reads session state. If writes is true,
-// it may modify rows, which sets @@ROWCOUNT and possibly an identity value.
+// fitsBranch reports whether the request can run on a MARS branch: it must neither read nor change
+// session state. If the argument is true, the request may also modify rows, although that sets
+// @@ROWCOUNT and perhaps an identity value.
 func (r *request) fitsBranch(writes bool) bool {
 	may := statement.Uncounted | statement.LeavesLast
 	if writes {

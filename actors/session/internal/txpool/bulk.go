@@ -10,7 +10,9 @@ import (
 // After INSERT BULK the server waits for rows although no request is running. A driver whose data
 // source fails sends an attention instead, and the server must receive that attention.
 
-// answerAttention answers an attention that arrived while no request was running.
+// answerAttention answers an attention that arrived while no request was running. Usually the node
+// just acknowledges it. If the server is waiting for the rows of a bulk load, the node first
+// cancels that load on the server.
 func (c *Client) answerAttention() {
 	if c.lease == nil || !c.state.PinnedBy(statement.BulkLoad) {
 		c.acknowledgeAttention()

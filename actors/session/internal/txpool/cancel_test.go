@@ -129,8 +129,9 @@ func TestLateAttentionThatCannotBeSent(t *testing.T) {
 	c.conn.Host().Serving.Wait()
 }
 
-// A client waits for the acknowledgement of its attention while the node's own query is cancelled.
-// The node abandons an unresponsive server before drivers time out.
+// The client cancels while an internal query runs, and the server never responds. The node must
+// send one attention and give up after a second, before the driver would stop waiting for its
+// acknowledgement.
 func TestSilentServerIsGivenUpInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()

@@ -39,8 +39,9 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	return j
 }
 
-// analyzeAgain analyzes the request with the stored code that is known now. A request that has
-// waited for a lookup may ignore code changes that were announced meanwhile.
+// analyzeAgain repeats the analysis with the definitions of stored code that are known now. Set
+// afterLookup if the request has just waited for those definitions. They then count as current,
+// even if a code change was announced during the wait.
 func (r *request) analyzeAgain(afterLookup bool) {
 	c := r.client
 	event := c.code.Event()
@@ -61,8 +62,9 @@ func (r *request) mayRunCode() bool {
 	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
 }
 
-// mayTieToBackend reports whether the request may keep the client on its backend, so that later
-// statements, which verdict v does not cover, must run there too.
+// mayTieToBackend reports whether the client may have to keep its backend after this request, for
+// example for a transaction or a pin. Later statements must then run on the same backend, and
+// verdict v says nothing about them.
 func (r *request) mayTieToBackend(v *statement.Verdict) bool {
 	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
 }
@@ -77,7 +79,8 @@ func (r *request) lookUp() *storedcode.Lookup {
 	return r.client.code.Request(v, r.mayTieToBackend(v))
 }
 
-// analysisGaps describes the gaps in the analysis of the stored code that the request runs.
+// analysisGaps returns what the verdict may have missed about the request's stored code, for
+// example because a procedure has not been read yet.
 func (r *request) analysisGaps() storedcode.Doubt {
 	if !r.mayRunCode() {
 		return storedcode.Doubt{}
@@ -86,9 +89,12 @@ func (r *request) analysisGaps() storedcode.Doubt {
 	return r.client.code.Doubt(v, r.mayTieToBackend(v))
 }
 
-// analysisGapsInRest is analysisGaps for a long request with verdict v, of which all but the last
-// packet has been sent. The request cannot change backends. So if its stored code may use a login value
-// that the backend does not match, this waits for the code's definitions.
+// analysisGapsInRest is analysisGaps for a long request, just before its last packet is sent. v is
+// the verdict for the whole request.
+//
+// It is too late to change backends. So if unread code might use a login value that is wrong on
+// this backend, such as HOST_NAME(), the method first waits up to storedcode.MaxWait for the
+// definitions.
 func (r *request) analysisGapsInRest(v *statement.Verdict) storedcode.Doubt {
 	c := r.client
 	if !r.mayRunCode() {
@@ -173,7 +179,9 @@ func (w checkout) awaitCode() error {
 	return nil
 }
 
-// awaitAdmission delays a request before it joins the bucket's queue. The delay counts as queue time.
+// awaitAdmission waits until the request's stored code has been read or may run unread. It fails
+// after codeTimeout. The request is not in the bucket's queue yet, but the wait counts as queue
+// time.
 func (w checkout) awaitAdmission(begun time.Time) error {
 	conn, r := w.c.conn, w.r
 	waiting := &conn.Bucket().Metrics.AwaitingCode
@@ -217,7 +225,9 @@ func (w checkout) isAdmitted() bool {
 // another backend. The wait is short, because the lookup may need that connection.
 const lookupWaitWithBackend = 250 * time.Millisecond
 
-// updateAnalysis brings the analysis of a request up to date once it has a backend.
+// updateAnalysis repeats the analysis if stored code is still unread, or has changed since the
+// request arrived. If unread code might use a login value that is wrong on this backend, it may
+// also wait briefly for the definitions.
 func (w preparation) updateAnalysis() error {
 	c, r := w.c, w.r
 	if c.settings.library() != nil && (c.code.Stale() || len(r.verdictSoFar().Unread()) > 0) {
@@ -236,9 +246,12 @@ func (w preparation) updateAnalysis() error {
 	return nil
 }
 
-// readBeforeRunning delays a request that cannot change backends until its stored code is analyzed, if
-// that code may use a login value that the backend does not match. Every connection may be held by such
-// a request, so it also runs catalog queries that cannot get another connection.
+// readBeforeRunning waits for the request's stored code to be read. It applies when a transaction
+// or pin ties the client to its backend, and the code might use a login value that is wrong there,
+// such as HOST_NAME().
+//
+// Requests that wait here could hold every connection of the pool. So each of them also runs
+// catalog queries that can get no other connection.
 func (w preparation) readBeforeRunning() error {
 	c, r := w.c, w.r
 	awaits := func() bool {
@@ -287,8 +300,10 @@ func (w preparation) runCatalogQueryOrWait(progress <-chan struct{}) error {
 	return nil
 }
 
-// leaveConnectionForLookups delays a request that would tie up the last connection of the pool, unless its client
-// could read stored code on that connection. It returns errPostponed if a lookup needs the connection.
+// leaveConnectionForLookups keeps one connection of the pool available for reading stored code. A
+// request that would tie up the last connection, as with a transaction, waits here. It need not
+// wait if its own session can run the catalog queries. If a lookup needs the connection meanwhile,
+// the result is errPostponed.
 func (w preparation) leaveConnectionForLookups() error {
 	c, r, v := w.c, w.r, w.r.verdictSoFar()
 	if !r.mayRunCode() || !r.mayTieToBackend(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {

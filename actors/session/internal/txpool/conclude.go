@@ -30,9 +30,10 @@ func (r *request) newConclusion() conclusion {
 	}}
 }
 
-// levelBeforeReset returns the isolation level before the request's reset, so that the node can test whether
-// resets preserve it. It returns 0 if no test is needed or possible. A test is impossible if the
-// request sets any level, even the current one.
+// levelBeforeReset helps the node learn whether the server's resets keep the isolation level. It
+// returns the level from before the request's reset, for comparison with the level afterwards. It
+// returns 0 if that test is not needed or would prove nothing. A request that sets any level, even
+// the current one, hides what the reset did.
 func (r *request) levelBeforeReset() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
@@ -121,8 +122,11 @@ func (w *conclusion) record() {
 	}
 }
 
-// runProbes runs the follow-up queries, while the last packets of the response are withheld. nests
-// means that the client's next transaction begins inside one that is still open.
+// runProbes asks the server about state that the response left uncertain, such as @@TRANCOUNT or
+// SET options. The client does not have the response's last packets yet.
+//
+// The flag "nests" means that the client asked to end its transaction and begin the next, but a
+// transaction is still open. runProbes then begins the next one inside it.
 func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err error) {
 	if questions&clientstate.AskTranCount != 0 {
 		err = w.AskTransaction(w.r.prober())
@@ -142,8 +146,9 @@ func (w *conclusion) runProbes(questions clientstate.Question, nests bool) (err 
 	return err
 }
 
-// readCode reads the unanalyzed stored code that the client has run, if unread-code pins occupy all
-// connections. In that case no other request can start until the code is read.
+// readCode waits, for about storedcode.MaxWait at most, until the stored code that the client has
+// just run is read. It lends the client's backend for the catalog queries. It waits only while
+// unread-code pins hold every connection, because no other request can start then.
 func (w *conclusion) readCode() error {
 	c := w.c
 	if !c.state.CodeRead(w.Now) || !c.state.RunsCatalogQueries() || !c.state.Values().SurvivesQuery() {

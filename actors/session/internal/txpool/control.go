@@ -106,8 +106,9 @@ func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	return c.backend
 }
 
-// requestSent records that the server has the whole request or, if cancelled is true, a part of it and
-// an attention. It reports whether an attention arrived during sending and must be forwarded now.
+// requestSent records that the request has been sent. It returns true if an attention arrived
+// during the send; the caller must forward that attention now. Pass true if the caller itself cuts
+// the request short with an attention.
 func (c *control) requestSent(cancelled bool) (attention bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,8 +124,12 @@ func (c *control) cancelling() bool {
 	return c.attentionPending
 }
 
-// messageRead records the end of a response message, which may acknowledge an attention. Once the
-// response is over, no attention is forwarded any more.
+// messageRead records the end of one response message. Pass true if the message acknowledges an
+// attention. The results are:
+//
+//   - cancelled: an attention was outstanding when the message arrived.
+//   - over: the response is complete, so later attentions are not forwarded.
+//   - m: a copy of the new state.
 func (c *control) messageRead(acknowledges bool) (cancelled, over bool, m txstate.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,9 +148,11 @@ func (c *control) recordNotRun(stale bool) (txstate.Decision, txstate.Machine) {
 	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Stale: stale, Cancelled: c.attentionPending}), c.machine
 }
 
-// beginQuery records that the node is about to send a query. It returns false if the query would
-// prepare for a request that was cancelled or whose client has disconnected. poll is when the caller
-// must check whether the client has disconnected; it is zero if another goroutine watches the client.
+// beginQuery records that an internal query is about to start. During the prepare step, it returns
+// false if the client has cancelled or disconnected; the query must then not be sent.
+//
+// poll becomes the backend's read deadline, so that the caller wakes up to check for a disconnect.
+// Pass the zero time if another goroutine watches the client.
 func (c *control) beginQuery(poll time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,9 +179,11 @@ func (c *control) endQuery() {
 // cancelled. The client waits meanwhile, and drivers close their connection after about 5 s.
 const cancelGrace = time.Second
 
-// queryOverdue decides what to do when reading a query's response reaches its deadline. cancelled
-// means that an attention was already sent. The result cancel asks the caller to send one, and ok is
-// false if the node must stop waiting for the server.
+// queryOverdue is called when the read deadline of an internal query expires. The first argument is
+// true if the query has already been cancelled; poll is as for beginQuery.
+//
+// If ok is false, the caller must give up on the server. Otherwise the deadline has been renewed or
+// removed, and the first result says whether to send an attention.
 func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

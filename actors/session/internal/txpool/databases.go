@@ -26,9 +26,9 @@ import (
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
 //     its own database for a while, and gets the server's response to those logins.
 
-// sharingBackoff is how long a client avoids neutral backends after a failure on one. The shorter
-// sharingBackoffAfterMove applies if its database has moved to another listed server, because one login
-// locates the database for all clients.
+// After a failure on a neutral backend, a client avoids such backends for sharingBackoff. If the
+// cause was a failover to another listed server, sharingBackoffAfterMove applies instead. It is
+// shorter, because one direct login finds the new server for all clients.
 const (
 	sharingBackoff          = time.Minute
 	sharingBackoffAfterMove = 2 * time.Second
@@ -51,8 +51,10 @@ func (c *Client) stopSharing(while time.Duration, why error) {
 		"bucket", c.conn.Bucket().ID, "user", c.login.Key.User, "database", c.login.Key.Database, "err", why)
 }
 
-// reportRoleError handles a server that may no longer be primary. Neutral backends serve many
-// databases, so they are retired only if a login to the client's own database reaches another server.
+// reportRoleError reports an error which suggests that the server is no longer the primary. A
+// neutral backend serves many databases, so the error alone does not retire it. Instead the client
+// stops sharing for a while, and logs in to its own database. Neutral backends are retired only if
+// that login reaches another server.
 func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	c.lease.Conn.ReportRoleError(number, c.login.Key.Database)
 	switch why := fmt.Errorf("error %d", number); {
@@ -71,8 +73,10 @@ func (w checkout) preferNeutral(req *bucket.Request) {
 	}
 }
 
-// neutralFallbackRequest returns a request for a neutral backend if req has failed because the login's default
-// database cannot be opened, and otherwise nil. That default may have changed since the client logged in.
+// neutralFallbackRequest returns a request to try after req has failed with err, or nil if there is
+// none. It applies when the login names no database, and the server cannot open the login's default
+// database. That default may have changed since the client logged in, so the new request asks for a
+// neutral backend.
 func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 	const cannotOpen, cannotOpenDefault = 4060, 4064
 	refused, ok := errors.AsType[*backend.LoginError](err)
@@ -99,8 +103,9 @@ func (w checkout) sharingRefused(req *bucket.Request, err error) bool {
 
 var errResetAndCalls = errors.New("session: calls after sp_reset_connection would run outside the client's database")
 
-// leaveNeutral handles the failure to prepare a neutral backend that was just acquired. It
-// returns errPostponed if the request can try a backend of its own database.
+// leaveNeutral handles an error from preparing a newly acquired neutral backend. If a direct login
+// to the client's database might avoid the error, the client stops sharing for a while, and the
+// result is errPostponed. Other errors are returned unchanged.
 func (w preparation) leaveNeutral(err error) error {
 	if !errors.Is(err, serversession.ErrSettingsRefused) && !errors.Is(err, serversession.ErrNotEntered) && !errors.Is(err, errResetAndCalls) {
 		return err
@@ -114,8 +119,10 @@ func (w preparation) leaveNeutral(err error) error {
 	return errPostponed
 }
 
-// prepareForeign restores the client's settings on a backend whose login defaults differ from the
-// client's (a foreign backend), such as a neutral one. The backend may be newly acquired or kept.
+// prepareForeign prepares a backend that logged in with a different database or language than the
+// client, such as a neutral backend. A newly acquired backend gets all of the client's settings. A
+// backend that the client has kept only needs returnToDatabase. If answer is not nil, it is the
+// whole response to the request.
 func (w preparation) prepareForeign() (answer []byte, err error) {
 	r := w.r
 	switch {
@@ -155,8 +162,9 @@ func (w preparation) returnToDatabase() error {
 	return err
 }
 
-// finishReset records that the client's reset was already sent separately. The request is sent without
-// the reset bit, and its response starts with the acknowledgement.
+// finishReset updates the client's state after the node has sent the client's reset in a separate
+// batch. It clears the request's reset flag. The client still expects an acknowledgement, so the
+// node will put one at the start of the response.
 func (w preparation) finishReset() {
 	c, r := w.c, w.r
 	if c.machine.Open() && !r.msg.keepsTransaction() {

@@ -26,7 +26,9 @@ func (c *Client) Requeue() {
 	}
 }
 
-// failWait ends a wait for a backend that has failed with r.err.
+// failWait returns the next action after a wait for a backend has failed with r.err. After
+// errRequeue, the request starts the acquire step again. Any other error is reported to the state
+// machine as a refusal.
 func (w checkout) failWait() txstate.Decision {
 	c, r := w.c, w.r
 	if errors.Is(r.err, errRequeue) {
@@ -89,13 +91,16 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	return nil, bucket.ErrWithdrawn
 }
 
-// gateError reports that the pause gate refused a request. The client keeps its backend.
+// gateError wraps a refusal during the prepare step, for example by the pause gate or after a
+// timeout for unread code. Unlike other errors in that step, it does not mean that the backend is
+// broken.
 type gateError struct{ why *refusal.Error }
 
 func (e gateError) Error() string { return e.why.Error() }
 
-// recheckGate checks again for pauses and moves once the client has a backend. It returns
-// errPostponed if the client can release the backend, and then wait or move without it.
+// recheckGate checks again for a pause or a tenant's move, now that the request has a backend. If
+// one applies and the client can give up the backend, the result is errPostponed. A pinned client
+// instead waits here for the pause to end, and cannot follow a move.
 func (w preparation) recheckGate() error {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBranch() {

@@ -108,8 +108,9 @@ func (w preparation) serverHandle(number int32) (real int32, ok bool, err error)
 	return int32(binary.LittleEndian.Uint32(b[rpc.First.Handle.At:])), true, nil
 }
 
-// planHandles translates the handles of an RPC request to the backend's. If responses can be parsed,
-// the request itself prepares a missing statement.
+// planHandles replaces the client's prepared statement handles in an RPC with the backend's. If the
+// backend lacks a statement, the plan tries to prepare it within the same request. That requires
+// parsing the response, so a client with unparsable responses gets a separate prepare request.
 func (w preparation) planHandles() {
 	c, r := w.c, w.r
 	prepare := r.plan.PrepareCombined

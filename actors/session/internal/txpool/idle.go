@@ -12,11 +12,14 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// idler carries out the decisions of package clientstate between a client's requests. The identity
-// hold, stored-code lookups and pool pressure all trigger it through wake.
+// idler manages the backend that a client keeps between requests. Its wake method runs when the
+// identity hold expires, when a stored-code lookup progresses, or when another client needs the
+// backend. Package clientstate then decides whether to release the backend.
 type idler struct{ c *Client }
 
-// scheduleWake schedules the next call of wake, and lists the client as reclaimable if it qualifies.
+// scheduleWake arranges for wake to run when the idle client's timer is due or its stored-code
+// lookup progresses. If waiting clients may take the backend, it also adds the client to
+// Settings.Idle. It returns why the client keeps the backend.
 func (w idler) scheduleWake() clientstate.Rest {
 	c := w.c
 	if c.lease == nil {
@@ -75,7 +78,8 @@ func (w idler) onTimer() {
 	}
 }
 
-// wake handles an event of an idle client. It returns false if the session has ended.
+// wake checks whether an idle client still needs its backend, and releases the backend if not. It
+// may first read session state back from the server. It returns false if the session has ended.
 func (w idler) wake(cause clientstate.Cause) bool {
 	c := w.c
 	for c.lease != nil {
@@ -107,7 +111,8 @@ func (w idler) query(run func(*query.Prober) error) error {
 	return run(&link.prober)
 }
 
-// checkQueryError ends the session, and returns false, if err means that the backend with its state is lost.
+// checkQueryError reports whether the backend is still usable after a query returned err. If not,
+// the client's state is lost, so checkQueryError ends the session.
 func (w idler) checkQueryError(err error) bool {
 	if !query.Answered(err) {
 		w.c.conn.BackendFailed(w.c.conn.Loss(w.c.lease, err), false)
@@ -162,8 +167,9 @@ func (w idler) GiveWay(since time.Time) {
 	})
 }
 
-// recordResetHistory records in the application's reset history whether a request carries a reset. A
-// connection's first request is recorded only if it carries one.
+// recordResetHistory notes how long the client was idle before this request, and whether the
+// request carries a reset. Package reclaim uses this history to predict the application's resets. A
+// connection's first request is skipped unless it carries a reset.
 func (w idler) recordResetHistory(r *request, first bool) {
 	idle := w.c.settings.Idle
 	if w.c.resetHistory == nil && idle != nil {
@@ -175,8 +181,9 @@ func (w idler) recordResetHistory(r *request, first bool) {
 	}
 }
 
-// refuseReclaimed ends the session of a client that has sent a request without a reset after its
-// backend was reclaimed.
+// refuseReclaimed sends the client an error and ends its session. The node had reclaimed the idle
+// client's backend, expecting the next request to carry a reset. This request carries none, so it
+// may depend on state that is gone.
 func (w idler) refuseReclaimed(r *request) {
 	c := w.c
 	if who := c.conn.Client(); w.c.resetHistory.Miss() {

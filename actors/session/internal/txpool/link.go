@@ -157,8 +157,9 @@ const catalogCancelTimeout = time.Minute
 
 var errUnexpectedResult = errors.New("session: the client's options have changed the result of a catalog query")
 
-// runCatalogQuery runs a catalog query in the client's session, and closes the link. The query's options end with
-// its scope, it generates no identity value, and @@ROWCOUNT is saved for a request that reads it.
+// runCatalogQuery runs a catalog query in the client's session, and closes the link. The query must
+// not disturb the client's state. Its SET options last only for its own scope, and it generates no
+// identity value. It does overwrite @@ROWCOUNT, so that value is saved first.
 func (l *idleLink) runCatalogQuery(loan *storedcode.Loan) error {
 	defer l.close()
 	l.inCatalogQuery = true
@@ -174,8 +175,8 @@ func (l *idleLink) runCatalogQuery(loan *storedcode.Loan) error {
 	return err
 }
 
-// runLoan runs a catalog query as a batch on a borrowed connection, and passes the result to the
-// lookup's worker.
+// runLoan runs the loan's catalog query on a client's backend, and hands the rows or the error to
+// the waiting lookup. The batch function wraps the query in the SQL to send.
 func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, batch func(string) string) error {
 	rows, whole, err := server.Texts(loan.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
 	switch {

@@ -17,8 +17,9 @@ func (r *request) willPin() bool {
 	return slices.ContainsFunc(v.Reasons(), func(reason statement.Reason) bool { return !exempt.Has(reason) })
 }
 
-// enforcePinMargin returns errPostponed if the request would pin one of the bucket's last unpinned
-// connections, unless the bucket granted that connection for pinning.
+// enforcePinMargin keeps pins off the bucket's last unpinned connections. If the request would pin
+// one of them and can change backends, the result is errPostponed. The request then asks the bucket
+// for a connection that it may pin.
 func (w preparation) enforcePinMargin() error {
 	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.verdictSoFar()) {
 		return nil

@@ -7,8 +7,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// omissions are the parts of a response that the client does not get: the acknowledgement of a
-// reset that the client did not ask for, and the server's SESSIONSTATE tokens.
+// omissions tracks the bytes to delete from a response before the client gets it. They are the
+// server's SESSIONSTATE tokens, and any reset acknowledgement or prepared statement handle that the
+// client did not ask for.
 type omissions struct {
 	cuts              []cut // ranges to remove from the current payload
 	partialStateBytes int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
@@ -38,9 +39,10 @@ func (o *omissions) omitPartialState(w *tds.Walker, n int) {
 	o.cuts, o.partialStateBytes = append(o.cuts, cut{n - tail, n}), o.partialStateBytes+tail
 }
 
-// strip removes the omitted byte ranges from the packet at b[at:], whose header is h, by shifting the
-// preceding bytes of b[from:] forward. It returns the number of bytes removed. A packet that becomes
-// empty is removed too, unless it ends the message.
+// strip deletes the ranges in o.cuts from the packet at b[at:], whose header is h. The data to
+// forward starts at b[from]. strip closes each gap by moving the earlier bytes to the right, so
+// that data then starts at b[from+moved]. A packet that becomes empty is deleted too, unless it
+// ends the message.
 func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	if len(o.cuts) == 0 {
 		return 0

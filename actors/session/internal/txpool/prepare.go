@@ -49,8 +49,9 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
-		// Stale failures do not count against the retry limit. They include a backend that kept an earlier
-		// client's state. A server error does count, because other backends would refuse the same settings.
+		// Stale exempts a failure from the retry limit. It is set if the backend kept an earlier
+		// client's state, or was opened before the request arrived. A server error still counts,
+		// because other backends would refuse the same settings.
 		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.backendIsStale() && !query.IsServerError(err)})
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
@@ -181,8 +182,10 @@ func (w preparation) restoreSettings() error {
 	return err
 }
 
-// respondIfDatabaseUnavailable turns an error of restoreSettings into a response if the client's database is
-// unavailable.
+// respondIfDatabaseUnavailable handles an error of restoreSettings. If the client's database is
+// missing, offline or denied, it resets the backend and returns the server's error as the response.
+// A batch that contains only USE gets no such response and may run, so that the client can leave
+// the database. Other errors are returned unchanged.
 func (w preparation) respondIfDatabaseUnavailable(err error) ([]byte, error) {
 	r, v, want := w.r, w.c.conn.Version(), &w.r.analysis.want
 	why := serversession.ClosedDatabase(err)
@@ -201,16 +204,22 @@ func (w preparation) respondIfDatabaseUnavailable(err error) ([]byte, error) {
 	return client.FailedDone(r.msg.typ).Append(why.Append(nil, v), v), nil
 }
 
-// needsSeparateReset reports whether a reset that is due needs a batch of its own. A long request
-// cannot be repeated if the reset fails, some servers need statements after a reset, and a backend
-// with other login defaults needs the client's defaults between the reset and the request.
+// needsSeparateReset reports whether a due reset must be sent in its own batch, rather than with
+// the request. The reasons are:
+//
+//   - The request is too long to buffer, so it could not be repeated if the reset failed.
+//   - The backend has other login defaults, so the client's must be restored after the reset.
+//   - The reset is the node's own, and either the server needs statements after a reset or the
+//     request names a transaction.
 func (w preparation) needsSeparateReset() bool {
 	r := w.r
 	return !r.msg.complete || w.s.Foreign() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
 }
 
-// requireLoginValues returns errPostponed if the request must move to a backend with the client's
-// own login values, such as HOST_NAME(). It returns a lastvalues.Lost if that move is impossible.
+// requireLoginValues checks that functions such as HOST_NAME() and ORIGINAL_DB_NAME() would return
+// the client's values, if the request uses them. They are fixed at a backend's login, so a mismatch
+// requires another backend. The result is then errPostponed, or a lastvalues.Lost if the client
+// cannot change backends.
 func (w preparation) requireLoginValues() error {
 	c, run, v := w.c, &w.r.run, w.r.verdictSoFar()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
@@ -245,8 +254,9 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 	return w.beginDeferred()
 }
 
-// backendIsStale reports whether the backend was opened before the request arrived. The number of such backends
-// is bounded, so their failures do not count against the retry limit.
+// backendIsStale reports whether the backend was opened before the request arrived, and so may have
+// died in the pool. Its failure does not count against the retry limit. Retries still end, because
+// there are only so many such backends.
 func (r *request) backendIsStale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was being prepared.

@@ -11,12 +11,14 @@ func (c *Client) isUnrecoverable(r *request) bool {
 		r.msg.reset && !r.response.summary.Reset // settleReset applies this reset after the response
 }
 
-// withholdsContext reports whether only the client's context values prevent session recovery.
+// withholdsContext reports whether the client has session context values that are unsafe to recover
+// on a new connection. See clientrecovery.Session.Withholds.
 func (c *Client) withholdsContext() bool {
 	return c.recovery.Withholds(c.state.Settings(), c.login.Base.Database())
 }
 
-// recoveryOutdated reports whether the response to r must update the client's recovery state.
+// recoveryOutdated reports whether the response to r must bring the driver's session recovery data
+// up to date. If the server has acknowledged the client's reset, it first resets c.recovery.
 func (c *Client) recoveryOutdated(r *request) bool {
 	if c.recovery == nil {
 		return false

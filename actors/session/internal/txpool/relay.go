@@ -152,8 +152,9 @@ func (f *relayedResponse) checkParsed(err error) {
 	}
 }
 
-// walk parses one payload. After an earlier response that could not be parsed, it still looks for
-// tokens that must be hidden from the client.
+// walk parses one packet's payload. It returns true if the packet must be withheld, because it ends
+// inside a token that may need rewriting. It parses even if an earlier response was unparsable,
+// because some tokens must still be hidden from the client.
 func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	if f.walker.Err() != nil {
 		return false
@@ -238,9 +239,10 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	return chunk, nil
 }
 
-// checkReset is called before any part of a response goes to the client. It returns errNotRun if
-// another backend can serve the request, and ErrNotReset if the request may have run in another
-// client's session.
+// checkReset verifies the request's reset, if it has one, before the client gets any of the
+// response. errNotRun means that the reset failed and the request did not run, so another backend
+// can serve it. ErrNotReset means that the acknowledgement is missing, so the request may have seen
+// another client's state.
 func (f *relayedResponse) checkReset(packets []byte) error {
 	r, c, found := f.r, f.r.client, &f.summary
 	if found.Reset || !r.run.resetsFirst && !r.msg.reset {

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// release returns the backend to the bucket, if the client has one. The lease of a backend in a
-// known state usually becomes a resting lease: the client can resume it without asking the bucket,
-// until another client needs it.
+// release gives up the client's backend, if it has one. With bucket.Known, the lease is usually
+// only marked as resting. The client can take a resting lease back without asking the bucket,
+// unless another client has needed the backend meanwhile.
 func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	switch l, how := c.detach(how, now); {
 	case l == nil:
@@ -23,8 +23,9 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	}
 }
 
-// releaseIdle is release for timers and for other clients' goroutines. It only queues a message, so
-// that the caller does not run the bucket's governor, and the lease cannot be resumed.
+// releaseIdle releases the backend from a timer or from another client's goroutine. It differs from
+// release in two ways. It only queues a message for the bucket's governor, so the caller never does
+// the governor's work. And the client cannot resume the lease.
 func (c *Client) releaseIdle(how bucket.GiveBack) {
 	if l, how := c.detach(how, c.conn.Now()); l != nil {
 		c.checkReleaseError(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
@@ -47,9 +48,11 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 	return l, how
 }
 
-// leaveSession readies the server session for its next client. It returns the state in which to
-// release the backend. That is the proposed state (how), or Used (clean it) or Broken (close it) if
-// the remaining session state requires that.
+// leaveSession detaches the client's state from the server session, and may send the next client's
+// setup batch in advance.
+//
+// The caller proposes how to release the backend. leaveSession returns that proposal, unless the
+// backend must be cleaned (bucket.Used) or closed (bucket.Broken).
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	c.code.Vacate()
 	if !c.state.Detach(how == bucket.Used) {
@@ -72,7 +75,7 @@ func (c *Client) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release 
 	return bucket.Release{Session: c.conn.Owner().ID(), Lease: l, How: how}
 }
 
-// checkReleaseError handles a failure to send the bucket a release message.
+// checkReleaseError stops the session if a release message could not be sent to the bucket.
 func (c *Client) checkReleaseError(err error) {
 	if err != nil { // the bucket reclaims the leases of a stopped actor
 		c.conn.Owner().Stop(c.conn.Error(refusal.Internal, nil, "failed to release the server connection"))

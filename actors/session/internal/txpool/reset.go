@@ -42,7 +42,8 @@ func (c *Client) resetWithoutServer(r *request) bool {
 	return true
 }
 
-// noteResetRollback records the client's descriptor of the transaction that a reset rolls back.
+// noteResetRollback remembers which transaction a reset rolls back, so that appendRollback can tell
+// the client. It stores the descriptor that the client knows, which may differ from the server's.
 func (c *Client) noteResetRollback(keepsTransaction bool) {
 	switch ours, servers := c.tran.Descriptors(); {
 	case c.machine.Deferred() && !keepsTransaction, c.machine.Transaction() != 0 && c.machine.Transaction() == servers:
@@ -62,9 +63,10 @@ func (s *resets) appendRollback(dst []byte) []byte {
 	return dst
 }
 
-// responsePrefix returns the tokens to send before the server's response. They acknowledge the reset,
-// and report the rollback of a transaction that the server does not know. The server's own
-// acknowledgement is removed from its response.
+// responsePrefix returns the tokens that the node puts before the server's response, and clears
+// needsPrefix. The first token acknowledges the client's reset, in place of the server's own
+// acknowledgement. The second reports that a reset rolled back a transaction, which this response
+// would not mention. Either may be absent.
 func (s *resets) responsePrefix(r *request) (b []byte) {
 	r.response.needsPrefix = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
@@ -87,8 +89,9 @@ func (c *Client) settleReset(r *request) {
 	c.resets.pending |= r.msg.resetBits()
 }
 
-// applyPending records whether the request asks for a reset, after adding any reset that an earlier request
-// could not deliver.
+// applyPending adds to the request any reset that an earlier request failed to deliver. If the
+// request then has a reset bit, applyPending sets r.msg.reset and counts the reset. Bulk load data
+// is left alone.
 func (s *resets) applyPending(r *request) {
 	if r.msg.typ == tds.PacketBulkLoad {
 		return

@@ -40,8 +40,8 @@ type Settings struct {
 	Pins   client.PinMetrics // pin metrics; nil: pins are not counted
 	// Transactions selects how to treat a server that might not announce transactions.
 	Transactions Announcing
-	// Silenced lists reasons that do not pin. Raised lists kinds of requests that pin although their
-	// state could be restored.
+	// Silenced and Raised override the default pin rules. A reason in Silenced does not pin. A reason
+	// in Raised pins even if the node could restore the state on another backend.
 	Silenced, Raised statement.ReasonSet
 	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
 
@@ -54,8 +54,9 @@ type Settings struct {
 type Announcing uint8
 
 const (
-	// AskWhereDoubtful queries @@TRANCOUNT after a request that may have begun or ended a transaction,
-	// if the server does not look like SQL Server or has failed to announce one before.
+	// AskWhereDoubtful trusts a server that looks like SQL Server, until it fails to announce a
+	// transaction. On any other server, the node queries @@TRANCOUNT after each request that may
+	// have begun or ended a transaction.
 	AskWhereDoubtful Announcing = iota
 	AskAlways                   // assumes that no server announces transactions
 	AskNever                    // an unannounced transaction pins the client permanently

@@ -72,8 +72,9 @@ func (w preparation) moveToOtherBackend() error {
 	return errPostponed
 }
 
-// lostValueInRemainder returns a value that the backend lacks although a long request reads it, or "". The
-// request has verdict v, and is already partly sent, so nothing can be restored.
+// lostValueInRemainder checks a long request once all of it has been analyzed; v is that verdict.
+// It returns the name of a value that the request reads and the backend lacks, or "". The request
+// is already partly sent, so it is too late to restore the value.
 func (r *request) lostValueInRemainder(v *statement.Verdict) lastvalues.Lost {
 	c, s := r.client, r.client.session()
 	switch {
@@ -108,9 +109,12 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 	return r.fatalIfErrorCheck(why, e)
 }
 
-// fatalIfErrorCheck returns the error that refuses a request with effects e. If the request checks
-// @@ERROR after a failure, the error ends the session: tools such as sqlcmd continue after other
-// errors, and would run the step that the check guards.
+// fatalIfErrorCheck makes a refusal fatal if the refused request checks @@ERROR after a failure.
+// Tools such as sqlcmd continue after a nonfatal error, so a script would skip its check and run
+// the next step. Other refusals are returned unchanged.
+//
+// e holds the request's effects as far as they are known. For a long batch, the method may read the
+// rest from the client to look for the check.
 func (r *request) fatalIfErrorCheck(why *refusal.Error, e statement.Effects) *refusal.Error {
 	if why.Closes() || r.msg.reset || !r.client.state.Values().ReadsFailure(statement.NeedsError) {
 		return why

@@ -16,18 +16,21 @@ const (
 	// watchDelay is how long a request waits before a goroutine starts to watch its client for an attention
 	// or disconnect. Most requests are served sooner, and so avoid the cost of that goroutine.
 	watchDelay = 60 * time.Millisecond
-	// checksBeforeWatch is the number of checks that fall within the first watchDelay of a wait.
-	// They are skipped if there is no backend to reclaim, so that a busy queue does not fire the timer
-	// every millisecond.
+	// checksBeforeWatch is the number of early checks that a waiting request skips if there is no
+	// backend to reclaim. Its first check then comes after watchDelay. Otherwise a busy queue would
+	// fire the timer every millisecond.
 	checksBeforeWatch = 4
 )
 
 // waits is shared by all requests of the process that wait for a backend.
 var waits waitTimer
 
-// waitTimer runs the periodic checks of waiting requests: it reclaims backends, and starts watching
-// clients. Most requests wait only a few milliseconds, so a timer or a goroutine wakeup for each would
-// cost more than the acquisition itself.
+// waitTimer is one timer for all requests that wait for a backend. At intervals, it reclaims
+// backends from idle clients for them. After watchDelay, it tells a request to start watching its
+// client for an attention or disconnect.
+//
+// Most requests wait only a few milliseconds. A timer or goroutine wakeup for each would cost more
+// than the acquisition itself.
 type waitTimer struct {
 	mu     sync.Mutex
 	timer  *time.Timer

@@ -17,10 +17,12 @@ const (
 	Released
 )
 
-// Fate decides what happens to the backend, given the event that ends a response. A backend that is
-// kept although it is failing or suspect is closed or cleaned when it is released, unless a later
-// response has cleared that condition. The release also cleans or closes a backend whose session
-// state requires that.
+// Fate decides what happens to the backend, given the event that ends a response.
+//
+// A transaction, pin or identity hold keeps even an unhealthy backend. When that backend is finally
+// released, it is closed if its last response was Failing, or cleaned if that response was Suspect.
+// Whatever the Fate, leftover session state can also cause a backend to be cleaned or closed at its
+// release.
 func (m *Machine) Fate(e *Event) Fate {
 	unannounced := e.Unannounced
 	if e.Kind == EvAnswered { // the request was not sent to the server

@@ -52,7 +52,9 @@ func (m *Machine) Step(e Event) Decision {
 	return Decision{}
 }
 
-// release releases the backend, if the session has one.
+// release returns a Decision to release the backend, if there is one, and then perform the given
+// action. A failing backend is closed and a suspect one is cleaned, even if the caller proposes to
+// reuse it. A transaction that was begun only for the current request becomes deferred again.
 func (m *Machine) release(how bucket.GiveBack, then Action) Decision {
 	if m.begun {
 		m.tran, m.unannounced, m.begun, m.deferred = 0, false, false, true

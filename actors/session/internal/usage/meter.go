@@ -22,7 +22,8 @@ type Account interface {
 	AddStatement(at time.Time, shape *workload.Shape, sum workload.Sum)
 }
 
-// The Account is updated after this number of leases or runs of a statement, or after this time.
+// A Meter collects measurements before it updates the Account. It flushes them after flushCount
+// leases or runs of a statement, or when the last flush is older than flushAfter.
 const (
 	flushCount = 32
 	flushAfter = time.Second
@@ -75,8 +76,8 @@ type Reading struct {
 	Attached bool    // the client has a backend
 	Backend  Backend // zero unless Attached
 
-	// Waited and Held are the times spent waiting for and holding backends that are not yet in the
-	// Account, including the current lease.
+	// Waited and Held are how long the client has waited for backends and held them, including the
+	// current lease. They omit any time that was already added to the Account.
 	Waited, Held time.Duration
 
 	// Statement is the statement for which the client holds or awaits a backend. Its Shape is nil if

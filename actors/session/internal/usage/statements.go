@@ -37,7 +37,8 @@ type pendingSum struct {
 	flushedAt time.Duration
 }
 
-// pendingSums recycles the sums of parked clients, which would otherwise allocate one per request.
+// pendingSums recycles pendingSum values. Park frees a client's sum, so a client that is parked
+// between requests would otherwise allocate a new one each time.
 var pendingSums = sync.Pool{New: func() any { return new(pendingSum) }}
 
 // Update holds the costs that Publish must add to the Account.

@@ -11,8 +11,9 @@ import (
 // long. Most responses arrive sooner.
 const After = 20 * time.Millisecond
 
-// State tracks the watcher (the second goroutine) of one client. It relies on the connection's lock,
-// so that the connection becomes idle and the watcher takes over reading in one atomic step.
+// State tracks one client's watcher: the goroutine that reads from the client while another waits
+// for the response. The caller must hold the connection's lock. With that one lock, the connection
+// becomes idle and the watcher becomes its reader in a single atomic step.
 type State struct {
 	since     time.Duration // when the wait for the response began; valid if awaiting is set
 	awaiting  bool          // a response is awaited and no goroutine reads the client
@@ -30,7 +31,8 @@ func (s *State) Await(since time.Duration) {
 	}
 }
 
-// Schedule reports whether the caller must add the client to the Timer.
+// Schedule marks the client as registered with the Timer. It returns true if the client was not
+// registered before; the caller must then call Timer.Add.
 func (s *State) Schedule() (add bool) {
 	add, s.scheduled = !s.scheduled, true
 	return add
@@ -48,7 +50,8 @@ func (s *State) Expire(now time.Duration) bool {
 	return true
 }
 
-// Start reports whether the caller must start the watcher.
+// Start marks the watcher as running if a response is awaited and no goroutine reads the client. If
+// it returns true, the caller must start the watcher goroutine.
 func (s *State) Start() bool {
 	if !s.awaiting {
 		return false
@@ -74,10 +77,12 @@ type Client interface {
 	CheckWatch() (again bool)
 }
 
-// Timer checks the clients that await responses, at intervals of After. A timer per client would
-// fire 50 times per second for every busy client. A shorter interval would slow all requests:
-// whenever a thread waits for the network, the kernel arms a clock for the process's next timer,
-// and that costs more the sooner it is. The zero Timer is ready for use.
+// Timer checks all clients that await responses, at intervals of After. The zero Timer is ready for
+// use.
+//
+// Clients share it, because separate timers would fire 50 times per second for every busy client. A
+// shorter interval would slow all requests. Whenever a thread waits for the network, the kernel
+// arms a clock for the process's next timer, and a nearer deadline costs more to arm.
 type Timer struct {
 	mu       sync.Mutex
 	timer    *time.Timer
