@@ -31,9 +31,11 @@ func (s *Server) SetPauses(pauses []Pause) {
 	(*serverGate)(s).advance(func(st *gateState) { st.pauses = gate.NewSet(pauses...) })
 }
 
-// DoubtPauses makes all clients wait as if paused, while the node's list of pauses may be incomplete.
-// The serving callback reports whether the node has slots; if it has none, requests queue in their
-// buckets as usual. Passing nil ends the wait.
+// DoubtPauses makes all clients wait as if paused. Call it when the node's list of pauses may be
+// incomplete, and call it with nil to end the wait.
+//
+// The callback reports whether the node has slots. While the node has none, requests queue in their
+// buckets as usual.
 func (s *Server) DoubtPauses(serving func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.serving = serving })
 }
@@ -59,7 +61,8 @@ func (n *PausedClients) add(id actor.ID, a report.Activity) {
 	}
 }
 
-// eachPaused calls f with each client of the given pauses that is active, waits or keeps a backend.
+// eachPaused calls f for each client that one of the pauses selects. It skips idle clients that have
+// no backend and are not waiting.
 func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activity)) {
 	set := gate.NewSet(pauses...)
 	s.sessions.each(func(m member) {
@@ -72,9 +75,11 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activit
 	})
 }
 
-// Quiesce counts the clients of a pause that is in force, and takes their requests out of the
-// buckets' queues. n.Example is the client with the oldest transaction, which the others are most
-// likely to wait for.
+// Quiesce takes the requests of paused clients out of the buckets' queues, and counts those clients.
+// The pause p must already be in force.
+//
+// n.Example is the client with the oldest transaction, because that client is the most likely to block
+// the others.
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
 	var oldest time.Time
 	var blocker actor.ID
@@ -102,7 +107,8 @@ func (s *Server) CountPaused(pauses []Pause) []PausedClients {
 	return counts
 }
 
-// PausedLogins returns up to n different logins of a pause's clients, without their buckets.
+// PausedLogins returns up to n distinct logins of the clients that p selects. The Bucket field of each
+// login is empty. Console clients are skipped.
 func (s *Server) PausedLogins(p Pause, n int) (logins []Client) {
 	set := gate.NewSet(p)
 	s.sessions.each(func(m member) {

@@ -81,8 +81,11 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 	return nil
 }
 
-// route finds the login's bucket, and admits the client there. claimed is the user name sent with SSPI
-// or a token. It is unverified, so it can only deny access.
+// route finds the login's bucket, assigns the bucket and the timeouts to the client, and runs the
+// admission checks.
+//
+// The argument claimed is the unverified user name that came with SSPI or a token. That user's access
+// rules can reject the login, but never grant access.
 func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Error) {
 	l := s.pending.login7
 	if b = r.Buckets[r.Route(l)]; b == nil {
@@ -177,8 +180,9 @@ func asksRecovery(l *tds.Login7) bool {
 	return asked && err == nil && v.AtLeast(tds.V74)
 }
 
-// serverRecovery reports whether the client may get the server's own session recovery, and whether it
-// is resuming a server's session. State that a node has sealed is meaningless to a server.
+// serverRecovery reports whether the client may use SQL Server's own session recovery. The second
+// result is true if the login carries a server's recovery data from an earlier session. Both results
+// are false for data that a node has sealed, because a server cannot read it.
 func (s *Session) serverRecovery(l *tds.Login7) (allowed, resumes bool) {
 	if !asksRecovery(l) || s.srv.Recovery == nil || s.conn.Lane() != nil {
 		return false, false
@@ -192,8 +196,8 @@ func (s *Session) serverRecovery(l *tds.Login7) (allowed, resumes bool) {
 	return resumes, resumes
 }
 
-// requestDedicated asks for a slot in which the session opens a connection that is not pooled. The
-// first client of each kind is logged.
+// requestDedicated switches the login to a dedicated connection, and asks the bucket for a slot in
+// which to open it. It logs the reason once for each combination of bucket and reason.
 func (s *Session) requestDedicated(why string) *refusal.Error {
 	p, l, id := s.pending, s.pending.login7, s.conn.Bucket().ID
 	s.conn.Pins.BeginDedicated(why, s.conn.Bucket().Pins)
@@ -225,8 +229,11 @@ func (s *Session) sendAcquire(req *bucket.Request) *refusal.Error {
 	return nil
 }
 
-// handleGrant starts the client's service after the bucket has replied. It returns false if the client
-// turns out to need a dedicated connection, which it then requests.
+// handleGrant handles the bucket's reply and ends the pending login. On success it starts serving the
+// client in its pooling mode.
+//
+// If the reply is backend.ErrEnclaves, the client cannot be pooled. handleGrant then requests a
+// dedicated connection instead, and returns false.
 func (s *Session) handleGrant(c *actor.Context[Msg], g *granted) bool {
 	p := s.pending
 	s.conn.Usage.EndWait(g.Grant, time.Now())

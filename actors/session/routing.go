@@ -25,8 +25,9 @@ type Routing struct {
 	// PreferTLS12 avoids TLS 1.3, for which the channel binding of Windows clients is not known.
 	PreferTLS12 bool
 	// Placed reports whether a login's database is known to exist only in the bucket that Route
-	// returns: the directory assigns it, or its bucket has changed. Other names may exist on several
-	// servers. nil means false for all logins.
+	// returns. That is known if the tenant directory chose the bucket, or if the login's bucket has
+	// changed since the node started. Any other database may exist on several servers under the same
+	// name. A nil function means false for all logins.
 	Placed func(*tds.Login7) bool
 	// Timeouts returns a client's timeouts, which several clients may share. nil means no timeouts.
 	Timeouts        func(Client) *Timeouts

@@ -26,8 +26,8 @@ func sqlServer(h handler) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(h)}
 }
 
-// resettingServer is sqlServer for a handler that does not handle resets: each reset is
-// acknowledged in a packet that begins the handler's response.
+// resettingServer is like sqlServer, but acknowledges a request's reset bit on behalf of h. It sends
+// the acknowledgement as the first packet of the response, and h sends the rest.
 func resettingServer(h handler) tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Status&tds.StatusReset != 0 {
@@ -145,8 +145,8 @@ func beginsResetCheck(c *tdstest.ServerConn, m tds.Message) bool {
 	return err == nil && strings.HasPrefix(b.Text, "EXEC sp_getapplock @Resource = N'sluice_")
 }
 
-// checkedLogin accepts a node's first pooled login and passes the reset check, for scripts that do
-// not call Receive afterwards.
+// checkedLogin accepts a login. On the server's first connection, it also answers the node's reset
+// check. Receive normally does that, so use checkedLogin in scripts that never call Receive.
 func checkedLogin(c *tdstest.ServerConn) error {
 	if err := tdstest.LoginOK()(c); err != nil || c.Number > 0 {
 		return err

@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// contextKeepingServer is a server whose sessions keep CONTEXT_INFO and keys at a reset, if keeps is set. A query
-// for the key returns one row if the key is not set, else two.
+// contextKeepingServer simulates CONTEXT_INFO and the session context key "k". The argument says
+// whether both survive a reset. A query for the key returns two rows if the key is set, and one row
+// otherwise.
 func contextKeepingServer(keeps bool) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 		var info, key int32
@@ -39,8 +40,9 @@ func contextKeepingServer(keeps bool) tdstest.Script {
 	}}
 }
 
-// In session pooling, no session context key reaches the next client, although some servers keep keys
-// at a reset. Other servers are probed once, and their connections are reused.
+// In session pooling, a client never sees the previous client's session context keys. The node probes
+// once whether the server keeps them at a reset. If the server does, a connection that may hold keys
+// is closed. Otherwise the connection is reused.
 func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
 	t.Parallel()
 	for _, keeps := range []bool{true, false} {

@@ -10,13 +10,15 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client is stranded if its login is routed to a server that its tenant has left, although a
-// login with only the tenant's name would be routed correctly. A route by application name can
-// cause that.
+// A client is stranded if its tenant has moved, but the client is still routed to the old server. For
+// example, the route for the tenant's database points to the new server, but a route by application
+// name overrides it.
 
-// isFormerHome reports whether a bucket has a server that a tenant has left. It returns false if the
-// client's read-only intent determined the route. Merely declaring that intent is not enough, because
-// it does not prevent writes.
+// isFormerHome reports whether the bucket points to a server that the tenant has moved away from.
+//
+// It returns false if the client's read-only intent chose the route, that is, if the login would go
+// elsewhere without that intent. Other read-only clients are not exempt, because the intent itself
+// does not prevent writes.
 func (r *Routing) isFormerHome(bucket string, who Client, home Home) bool {
 	b := r.Buckets[bucket]
 	if b == nil || b.ID == home.Bucket || !home.HasLeft(b.ID, b.FormerID, b.Server) || r.usesHomeServer(Home{Bucket: b.ID, Server: b.Server}, home) {
@@ -27,7 +29,8 @@ func (r *Routing) isFormerHome(bucket string, who Client, home Home) bool {
 	return r.mapping(writer)(who.Database) == r.mapping(who)(who.Database)
 }
 
-// Strands describes how a login of a tenant reaches a server that the tenant has left, or returns "".
+// Strands checks whether r routes the client to a server that its tenant has moved away from. If so,
+// it returns a message that names the right and the wrong bucket. Otherwise it returns "".
 func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 	route := r.mapping(who)
 	to := cmp.Or(route(who.Database), who.Bucket)
@@ -40,8 +43,9 @@ func (r *Routing) Strands(who Client, tenant Pause, home Home) string {
 	return fmt.Sprintf("%v belongs on bucket %s, but this node routes application %q of user %q to bucket %s", tenant, home.Bucket, who.App, who.User, to)
 }
 
-// stranded checks whether a login is routed to a server that its tenant has left. It returns that
-// tenant and a description, which is "" otherwise.
+// stranded calls Routing.Strands for each moved tenant that the client belongs to by database, user or
+// user alias. It returns the first tenant for which the client is stranded, with the message. The
+// message is "" if the client is not stranded.
 func (st *gateState) stranded(who Client) (Pause, string) {
 	for _, tenant := range [...]Pause{{Kind: PauseDatabase, Name: who.Database}, {Kind: PauseUser, Name: who.User}, {Kind: PauseUser, Name: who.UserAlias}} {
 		if home, moved := st.home(tenant); moved {
@@ -53,11 +57,11 @@ func (st *gateState) stranded(who Client) (Pause, string) {
 	return Pause{}, ""
 }
 
-// strandedRetention is how long a client that is routed to its tenant's former server is reported
-// after its last attempt.
+// strandedRetention is how long Server.Stranded lists a client after the client's last attempt.
 const strandedRetention = 5 * time.Minute
 
-// strandedLog has the latest stranded client of each tenant. The record of moves bounds its size.
+// strandedLog holds the latest stranded client of each tenant. Its size is bounded, because only
+// tenants in the record of moves can have an entry.
 type strandedLog struct {
 	mu     sync.Mutex
 	latest map[Pause]strandedClient
@@ -83,7 +87,9 @@ func (l *strandedLog) check(st *gateState, who Client) string {
 	return why
 }
 
-// Stranded returns, by tenant, a login that was recently quarantined because of [Routing.Strands].
+// Stranded returns, for each moved tenant, the latest client that was quarantined because it was
+// routed to the old server (see [Routing.Strands]). It also deletes entries older than
+// strandedRetention.
 func (s *Server) Stranded() map[Pause]Client {
 	l, logins := &s.gate.stranded, map[Pause]Client{}
 	l.mu.Lock()

@@ -18,8 +18,9 @@ type sweeper struct {
 	done sync.WaitGroup
 }
 
-// startSweeper stores a new sweeper in slot, unless one is already there. sweep returns the time
-// until its next call.
+// startSweeper starts a goroutine that calls sweep repeatedly, and stores its sweeper in slot. Each
+// call of sweep returns the delay until the next call. If slot already holds a sweeper, startSweeper
+// does nothing.
 func startSweeper(slot *atomic.Pointer[sweeper], sweep func(now time.Time) time.Duration) {
 	k := &sweeper{quit: make(chan struct{})}
 	if !slot.CompareAndSwap(nil, k) {
@@ -46,8 +47,9 @@ func stopSweeper(slot *atomic.Pointer[sweeper]) {
 	}
 }
 
-// StartParking makes sessions give up their goroutine once their client has been idle for some
-// time, until Close. It does nothing on systems without a poller.
+// StartParking starts a sweep that parks each client that has been idle for the given time. A parked
+// client has no goroutine. The sweep runs until StopParking or Close. StartParking does nothing on
+// systems without a poller.
 func (s *Server) StartParking(after time.Duration) {
 	if idle.Supported {
 		startSweeper(&s.parkingSweeper, func(now time.Time) time.Duration {
@@ -127,8 +129,11 @@ func (s *Server) drainDeadline() time.Time {
 	return time.Time{}
 }
 
-// Drain makes sessions end when their clients are idle. Clients with session recovery go first,
-// a few with each call, so that they do not all reconnect to other nodes at once.
+// Drain asks sessions to end once their clients are idle. Call it repeatedly.
+//
+// Clients with session recovery go first, in batches, so that they do not all reconnect to other nodes
+// at once. Each call drains one batch: 2% of all sessions, and at least minDrainBatch. The call that
+// reaches the last batch drains all other sessions too.
 func (s *Server) Drain() {
 	var all, movable []Ref
 	s.sessions.each(func(m member) {

@@ -14,8 +14,9 @@ func (s *Server) Terminate(id actor.ID) bool {
 	return s.Kill(id, refusal.Killed)
 }
 
-// TerminateAll calls Terminate for the sessions that match, and returns their number. Each is ended
-// right after it has matched, because a server connection may soon serve another client.
+// TerminateAll terminates every session that matches, or that has a matching MARS branch. It returns
+// the number of sessions. It terminates each session as soon as it matches, because a match by server
+// connection is soon outdated: the connection may pass to another client.
 func (s *Server) TerminateAll(match func(Info) bool) (n int) {
 	branches := s.matchingBranches(match)
 	s.sessions.each(func(m member) {

@@ -89,7 +89,8 @@ func expectFatalError(t *testing.T, c *tdstest.Client, want refusal.Cause) {
 	expectClosed(t, c)
 }
 
-// The second half of a transaction that was rolled back must not run.
+// A timeout rolls back an idle client's transaction. The client's next statement must get a fatal
+// error instead of running outside the transaction.
 func TestIdleTransactionTimeout(t *testing.T) {
 	t.Parallel()
 	for _, limits := range []Timeouts{{IdleTransaction: 100 * time.Millisecond}, {Transaction: 100 * time.Millisecond}} {
@@ -230,7 +231,8 @@ func TestTimeoutsAfterReload(t *testing.T) {
 	expectClosed(t, c)
 }
 
-// When a timeout is set by a reload, the statements of clients that already exceed it are reported.
+// A reload adds a timeout that an open transaction already exceeds. The log shows the client's last
+// statement, although that statement ran before the reload.
 func TestStatementFromBeforeTheTimeout(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {

@@ -99,8 +99,9 @@ const (
 	rollBackFirst = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION"
 )
 
-// startSetUpAhead returns two clients with the same setting, and one connection whose setup batch
-// for a third such client was sent in advance.
+// startSetUpAhead starts a node with one server connection, and two clients that have both set
+// ARITHABORT. When it returns, the node has already reset the connection and set ARITHABORT again,
+// ready for the next request.
 func startSetUpAhead(t *testing.T) (n *node, s *setupServer, a, b *tdstest.Client) {
 	t.Helper()
 	s = new(setupServer)
@@ -148,8 +149,8 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 	// A client that is its connection's only user needs only the BEGIN.
 	runSteps(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
 	s.expect(t, "SELECT 4", "commit", "BEGIN TRANSACTION", "SELECT 5", "commit", "BEGIN TRANSACTION")
-	// The server transaction that was begun in advance predates the client's current transaction, so it
-	// is replaced.
+	// The extra commit starts a new client transaction. The transaction that the node began in advance
+	// is now too old, so the node rolls it back and begins another.
 	runSteps(t, a, "commit", "SELECT 6", "commit")
 	s.expect(t, rollBackFirst+thenBegin, "SELECT 6", "commit", "BEGIN TRANSACTION")
 	// Another client needs a reset first.
@@ -160,8 +161,8 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 	s.expect(t, "!"+rollBackFirst, "SELECT 8")
 }
 
-// No setup is sent ahead if its reset would lose a value such as @@ERROR, or if the client reads
-// such values.
+// A setup batch resets the connection, which clears values such as @@ERROR. So the node sends no setup
+// in advance if the last request may have left such a value, or if the client is known to read them.
 func TestNoSetupAheadOverValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"EXEC p", "SELECT @@ROWCOUNT"} {

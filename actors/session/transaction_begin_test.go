@@ -389,8 +389,9 @@ func TestIdentityAfterCommit(t *testing.T) {
 	}
 }
 
-// An INSERT that generates no identity value never exposes another client's, whatever the reason why
-// the connection was kept.
+// A client keeps a connection on which another client has generated an identity value. It then runs an
+// INSERT that adds no rows. SCOPE_IDENTITY() must not return the other client's value. Each case keeps
+// the connection for a different reason.
 func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 	t.Parallel()
 	for name, keep := range map[string]func(*testing.T, *tdstest.Client){

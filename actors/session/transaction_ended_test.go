@@ -143,7 +143,8 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 	}
 }
 
-// State that has ended does not pin, even if the SQL text does not show its end. Remaining state still pins.
+// After an error, the SQL text does not show whether state such as IDENTITY_INSERT remains. The node
+// asks the server, and keeps the pin only if the state remains.
 func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

@@ -23,8 +23,8 @@ func tokensOf(r tdstest.Response) string {
 	return all.String()
 }
 
-// On a connection that another client has used, sp_execute takes one message, which carries the
-// reset, and is answered as on a dedicated connection.
+// A client calls sp_execute after another client has used the connection. The node sends the reset and
+// the call in one message. The response must equal that of a direct connection.
 func TestExecuteAfterAReset(t *testing.T) {
 	t.Parallel()
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)

@@ -108,8 +108,9 @@ func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	eventually(t, "the backend is released", func() bool { commitAndBegin(t, c); return n.governor.Gauges.InUse() == 0 })
 }
 
-// After the bucket's server changes, a client cannot reuse its old connection through an identity
-// hold or a resumed lease, even for a request that reads that connection's values.
+// An identity hold or a resumed lease normally gives a client its previous connection again. After the
+// bucket's server changes, the client must get a new connection instead. That holds even if the
+// request reads identity values from the old connection.
 func TestShortcutsYieldToANewTarget(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{"hold": "INSERT t (a) VALUES (1)", "rest": "BEGIN TRAN"} {
@@ -202,8 +203,9 @@ func TestWritingProcedureKeepsItsValues(t *testing.T) {
 	}
 }
 
-// If a request fails and the following @@ERROR check cannot run, the session ends. That applies
-// whether the node refused the first request or the check.
+// A script must not continue past a failure because its IF @@ERROR check (the guard) did not run. So
+// the session ends in two cases: the guard times out in the queue after a failed request, or the
+// request before the guard times out there.
 func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []string{"step", "guard", "long guard"} {

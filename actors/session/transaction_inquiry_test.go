@@ -83,8 +83,8 @@ func TestCancelWhilePreparing(t *testing.T) {
 	}
 }
 
-// Preparing a backend may block, for example on a schema lock, for as long as the client waits and no
-// longer.
+// The node may block while it prepares a backend for a request, for example on a schema lock. That
+// wait has no timeout of its own. It ends when the server responds or the client cancels.
 func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 	t.Parallel()
 	var deaf, locked atomic.Bool

@@ -43,8 +43,9 @@ var nextBatchReads = []nextBatchRead{
 // tally counts the outcomes of reads.
 type tally struct{ right, refused, wrong atomic.Int64 }
 
-// tryNextBatch sets and reads a value repeatedly, with a pause in between, from clients that share
-// few backends with each other and with a client that never pauses.
+// tryNextBatch runs v repeatedly and counts the outcomes. In each try, a client sets the value,
+// pauses, and reads the value back. One extra client sends queries nonstop, to compete for the
+// backends. The test fails on a wrong value, and on a refused read unless v.mayBeLost is set.
 func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, clients, backends int) *tally {
 	n, srv, _ := startPrepared(t, backends, withHold(10*time.Millisecond), func(o *setup) { o.queue.MaxSize = 2 * clients })
 	query(t, connectDirectly(t, srv), identityTables+" CREATE TABLE three (n int) INSERT three VALUES (1), (2), (3)")

@@ -274,8 +274,9 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 	}
 }
 
-// A prepared cursor's handle is translated in all calls of a long batch. A cursor that a long request
-// opens in its only call pins until it is closed, like any other.
+// A request that is too long to buffer calls sp_cursorexecute once or several times. The node must
+// translate the prepared handle in every call. If there was only one call, closing the cursor must
+// unpin the client.
 func TestTransactionLongCursorRequests(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
@@ -322,8 +323,8 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 	}
 }
 
-// In batch text, a client's handle is translated where it is executed, and unchanged where it is a
-// value.
+// The node translates a handle in a batch that runs sp_execute, directly or in dynamic SQL. It leaves
+// the same words unchanged in a string that is only data.
 func TestTransactionHandlesInTexts(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

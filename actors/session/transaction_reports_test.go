@@ -134,8 +134,9 @@ func TestResetByName(t *testing.T) {
 	}
 }
 
-// Open keys and the seed of RAND are cleared explicitly before another client gets the
-// connection, however the pin ends: no reset is known to clear them.
+// A reset is not known to close open keys or to clear the seed of RAND. So the node clears both with a
+// batch before another client gets the connection. It does so after a client's reset, after a
+// disconnect, and if the pin is silenced.
 func TestResidueIsCleared(t *testing.T) {
 	t.Parallel()
 	silence := func(o *setup) { o.transaction.Silenced = statement.SetOf(statement.OpenKey, statement.RandSeed) }

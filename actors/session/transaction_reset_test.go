@@ -158,8 +158,9 @@ func TestResetThatReachesNoServer(t *testing.T) {
 	}
 }
 
-// Drivers send their transaction's descriptor until they are told that it has ended. They also send
-// it in the request that resets the connection, and that request may be lost.
+// A reset rolls back the client's transaction, and the node must report that. Until then, a driver
+// keeps sending the old transaction descriptor, even in the request with the reset. If that request is
+// discarded, the rollback must still be reported by the end of the next response.
 func TestUndoneTransactionIsTold(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

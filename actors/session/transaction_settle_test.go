@@ -40,8 +40,9 @@ func awaitUnpinned(t *testing.T, n *node) {
 	testwait.Until(t, "no client is pinned", func() bool { return pinReasons(n) == "" })
 }
 
-// On a node that has analyzed no code yet, a client releases its backend after its transaction,
-// without another request. Its state is restored after another client has used the only connection.
+// A client runs stored code that the node has not read yet. The client must be unpinned as soon as its
+// transaction ends, without sending another request. A second client then uses the only connection,
+// and the first client must still get its own state back.
 func TestSettledAtTheCommit(t *testing.T) {
 	t.Parallel()
 	const (

@@ -225,8 +225,8 @@ func pinReasons(n *node) string {
 	return strings.Join(all, " ")
 }
 
-// State ends when the server reports its end, whether or not a reset restarts the sequence numbers
-// of SESSIONSTATE tokens.
+// A server_state pin ends when the server reports that the session is recoverable again. This must
+// work whether or not the server restarts its SESSIONSTATE sequence numbers at a reset.
 func TestSessionStateNumbersAfterReset(t *testing.T) {
 	t.Parallel()
 	for _, restarts := range []bool{false, true} {

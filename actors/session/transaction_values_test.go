@@ -13,13 +13,14 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// lost is the test result for the error that a value of an earlier batch cannot be restored.
+// lost is what valueOrLost returns if the node cannot restore a value from an earlier batch.
 const lost = "lost"
 
-// ended is like lost, for an error whose severity ends the session.
+// ended is what valueOrLost returns if the ValueLost error also ends the session.
 const ended = "ended"
 
-// valueOrLost returns the only value in the response to a batch, or the constant lost or ended.
+// valueOrLost runs a batch and returns the only value in its response. For a ValueLost error it
+// returns "lost", or "ended" if the error is fatal.
 func valueOrLost(c *tdstest.Client, text string) (string, error) {
 	r, err := c.Query(text)
 	if err != nil {

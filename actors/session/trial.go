@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Try tests one kind of transaction pooling's internal requests on a new connection, for sluice
-// verify. The connection must be closed afterwards. Aborting it ends Try.
+// Try checks that a server supports one kind of request that Sluice itself sends in transaction
+// pooling. The command "sluice verify" uses it. c must be a new connection, and the caller must close
+// c afterwards. To interrupt Try, abort c.
 func Try(c *backend.Conn, kind roundtrip.Kind, timings *roundtrip.Timings) error {
 	return trial.Try(c, kind, timings)
 }

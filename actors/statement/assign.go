@@ -130,9 +130,9 @@ func (s *Settings) setDatabase(name string) {
 	s.unknown &^= 1 << Database
 }
 
-// datesOf returns the default date settings of a language, or 0 if they are
-// unknown. It lists only values that are certain; it serves only to avoid
-// redundant SET statements.
+// datesOf returns a language's default DATEFIRST and DATEFORMAT, encoded as in Settings. It knows only
+// a few languages whose defaults are certain, and returns zeros for the rest. A missing language only
+// costs redundant SET statements.
 func datesOf(language string) (first, format uint8) {
 	switch language {
 	case "us_english":

@@ -10,8 +10,8 @@ import (
 // Observe mode cannot send probe queries, so it assumes their most likely results. Nothing in
 // this file may decide whether a connection is shared.
 
-// Assume is Apply for a request of which every statement is assumed to have run and succeeded.
-// Stored code that has not been analyzed pins nothing: the caller can apply it later with Judge.Run.
+// Assume is like Apply, but assumes that every statement of the request ran and succeeded. It adds no
+// unread-code pins. Once that code has been read, the caller can get its effects from Judge.Run.
 func (st *State) Assume(v *Verdict, o Outcome) {
 	certain := *v
 	certain.unread, certain.events, o.Errors = nil, slices.Clone(v.events), false
@@ -22,8 +22,8 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 		}
 	}
 	st.Apply(&certain, o)
-	// Drop uncertain pins, because a statement has probably released them. A pin that counts
-	// acquisitions stays, because the statement may have released only one of several.
+	// An uncertain pin was probably released, so drop it. The exception is a pin with a known count,
+	// such as a lock that was taken twice and released once.
 	st.drop(func(p *Pin) bool {
 		ended := p.uncertain && (p.uncounted || !p.Reason.counted())
 		p.uncertain = false
@@ -31,8 +31,8 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 	})
 }
 
-// AssumedPins returns the pins that would remain after the probe queries that read back
-// options and context.
+// AssumedPins returns the client's pins, except those for options and context values that a probe
+// query could read. It assumes that such a query would succeed and end the pin.
 func (st *State) AssumedPins() (pins []Pin) {
 	for _, p := range st.pins {
 		if !p.OfContext() && (p.Reason != SetOption || !hasNamed(st.Settings.unknown&readableOptions, p.Name)) {
@@ -42,8 +42,8 @@ func (st *State) AssumedPins() (pins []Pin) {
 	return pins
 }
 
-// Run analyzes one execution of the stored code that ref names, whose summary
-// is m.
+// Run returns the verdict for one run of the procedure or triggers that ref names. m is the summary of
+// that code, and s holds the client's settings.
 func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)

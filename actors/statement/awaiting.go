@@ -20,10 +20,11 @@ type paramBindings struct {
 	awaiting []pendingAssignment
 }
 
-// deferToParams records that a key or value comes from a parameter. The parameter's
-// value is reliable only if no statement can have assigned to variables, so all earlier
-// statements must be pending assignments too. It returns false if the value cannot be
-// known.
+// deferToParams postpones an assignment such as SET CONTEXT_INFO @p until the call's parameter values
+// arrive. It reports whether it has added p to r.awaiting.
+//
+// The assignment must use a variable and be certain to run. All earlier statements must have been
+// postponed too, because any other statement could have changed the variable.
 func (r *reader) deferToParams(p pendingAssignment) bool {
 	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxPendingAssignments {
 		return false
@@ -38,8 +39,9 @@ func (r *reader) deferToParams(p pendingAssignment) bool {
 	return true
 }
 
-// awaitedParam returns the argument index for a parameter that a pendingAssignment
-// uses, and its name as the text spells it. The index is -1 for other parameters.
+// awaitedParam checks whether a pending assignment needs the named RPC parameter. If so, it returns
+// the index at which to store the parameter for bindParams, and the name as the SQL text spells it.
+// Otherwise the index is -1.
 func (r *reader) awaitedParam(name []byte) (int, string) {
 	if len(name) == 0 {
 		return -1, ""
@@ -54,8 +56,9 @@ func (r *reader) awaitedParam(name []byte) (int, string) {
 	return -1, ""
 }
 
-// withParamValue returns the argument with the value of its parameter, converted to the declared
-// type.
+// withParamValue resolves an argument that names a parameter, such as @p. It finds the parameter's
+// value in args, and converts the value to the declared type. Any other argument is returned
+// unchanged.
 func (a argument) withParamValue(args []argument, declaration []byte) argument {
 	for _, arg := range args {
 		if a.name != "" && equalFold(arg.name, a.name) {
@@ -65,9 +68,9 @@ func (a argument) withParamValue(args []argument, declaration []byte) argument {
 	return a
 }
 
-// bindParams applies the pending statements of the inner text that reader n has
-// analyzed. args holds the parameters at the indexes from awaitedParam, and declaration
-// declares their types.
+// bindParams applies the assignments that deferToParams postponed, now that the parameter values have
+// arrived. n is the reader that analyzed the call's SQL text. args holds the values, at the indexes
+// that awaitedParam chose. declaration is the parameter list, such as "@a int, @b int".
 func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	const both = 1<<SessionKeys | 1<<ContextInfo
 	setAgain := n.v.varied&both != 0 // a later statement of the text sets the context again

@@ -10,7 +10,8 @@ import (
 // result depends on the backend, for example through HOST_NAME(), are listed in Names. A text that
 // names one of them depends on the backend too.
 
-// BackendUse is a set of ways in which a result depends on the backend.
+// BackendUse is a set of connection properties, such as HOST_NAME() and @@SPID, that an object reads.
+// Such an object can return different results on different backends.
 type BackendUse uint8
 
 // Ways to depend on the backend.
@@ -26,8 +27,8 @@ var loginUses = [...]struct {
 	value LoginValues
 }{{ByHostName, LoginHostName}, {ByAppName, LoginAppName}, {ByProcessID, LoginProcessID}}
 
-// BackendUseOf analyzes the definition of a function, view, synonym or column default, which may
-// refer to other objects that n lists.
+// BackendUseOf returns the connection properties that a function, view, synonym or column default
+// reads. If the definition names an object that n lists, that object's properties are included.
 func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	var r reader
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, definition), true
@@ -76,7 +77,8 @@ func (n *Names) backendUse(t *token) BackendUse {
 // requires Judge.Code.
 func (v *Verdict) NamesObjects() bool { return v.namesObjects }
 
-// mentionBackendUse records a token that names an object whose result depends on the backend.
+// mentionBackendUse checks whether t names an object that reads @@SPID or a login value such as
+// HOST_NAME(). If so, the text counts as reading that value itself, except in a DROP or GRANT.
 func (r *reader) mentionBackendUse(t *token, names *Names) {
 	use := names.backendUse(t)
 	if use == 0 {

@@ -2,8 +2,8 @@ package statement
 
 import "strings"
 
-// analyzeCall analyzes a procedure call. If ok is false, some arguments are unknown,
-// so nothing is inferred from a missing one.
+// analyzeCall analyzes a procedure call. ok says whether all arguments were parsed. If it is false,
+// the call may have arguments that args lacks.
 func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	p := r.classifyCallee(name)
 	ok = nameByPosition(args, p.parameters()) && ok
@@ -89,9 +89,9 @@ func (r *reader) executeSQLCall(args []argument, ok bool) {
 	}
 }
 
-// resetConnectionCall analyzes a call of sp_reset_connection. SQL Server resets the session
-// only for an RPC, and fails the call in a batch with error 208. Its behavior
-// in any other form, or after other calls in the message, is unknown.
+// resetConnectionCall analyzes a call of sp_reset_connection. The call counts as a reset only if it is
+// the first call of an RPC message. Any other form pins the client. In a batch, SQL Server fails the
+// call with error 208. Its behavior in the remaining forms is unknown.
 func (r *reader) resetConnectionCall(firstRPC bool) {
 	if !firstRPC || r.noExecOptions() != 0 {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})

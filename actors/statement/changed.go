@@ -30,7 +30,8 @@ func (v *Verdict) addChanged(database string) {
 	}
 }
 
-// noteChange records a change to a database. Its arguments are the results of reader.database.
+// noteChange adds a database to Verdict.ChangedDatabases. An empty name means the database in which
+// the request started. If known is false, it adds AnyName instead.
 func (r *reader) noteChange(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)
@@ -39,8 +40,9 @@ func (r *reader) noteChange(database []byte, known bool) {
 	r.v.addChanged(tds.DecodeUTF16(database))
 }
 
-// noteCalleeCatalogChange records a catalog change by a system procedure, which acts on the database
-// that its name is qualified with.
+// noteCalleeCatalogChange records that the system procedure being called changes a catalog, which may
+// fire DDL triggers. For example, EXEC db..sp_rename changes the catalog of db. A call without a
+// database changes the current one.
 func (r *reader) noteCalleeCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private

@@ -78,8 +78,12 @@ func (j Judge) Call(name string) *Module {
 	return r.module()
 }
 
-// MayWrite analyzes the effects of a write through a view or synonym. text names the underlying
-// objects: it is the view's definition, or a table's name. MayWrite also analyzes a column default.
+// MayWrite returns the combined effect of the triggers on all tables that text names, assuming that
+// any of them may be written. For a view, pass its definition. For a synonym, pass the name of its
+// target.
+//
+// The result also records uses of @@SPID and login values, so MayWrite can analyze a column default
+// too.
 func (j Judge) MayWrite(text string) *Module {
 	var r reader
 	r.beginStored(j)
@@ -96,16 +100,15 @@ func (j Judge) MayWrite(text string) *Module {
 	return r.module()
 }
 
-// beginStored prepares r for a module. The caller's CONTEXT_INFO is unknown,
-// so it starts as a value that no literal equals, and every SET changes it.
+// beginStored prepares r to analyze a module. The module's caller may have any CONTEXT_INFO. So r
+// starts with a dummy value that no literal equals, and every SET CONTEXT_INFO counts as a change.
 func (r *reader) beginStored(j Judge) {
 	r.begin(j, Settings{contextInfo: "the caller's"}, true, 0)
 	r.isModule = true
 }
 
-// skipModuleHeader skips to the body of a module. The body follows the first AS that
-// does not belong to a parameter or EXECUTE AS, or starts at the BEGIN of a
-// function without AS.
+// skipModuleHeader advances the lexer to the body of a module. The body starts after the first AS, not
+// counting "@p AS int" and EXECUTE AS. A function may omit the AS, and its body then starts at BEGIN.
 func (r *reader) skipModuleHeader() {
 	var t, before token
 	depth := 0

@@ -34,16 +34,17 @@ func (st *State) ContextQuestion() string {
 	return strings.Join(ask, " ") + " PRINT ''"
 }
 
-// OfContext reports whether the result of ContextQuestion may end the pin. A
-// value that was read once and still pins the client is not read again.
+// OfContext reports whether ContextQuestion reads a value for this pin. The pin must be for
+// CONTEXT_INFO or for a named session context key. OfContext is false once a probe has failed to end
+// the pin, so that the probe is not repeated.
 func (p *Pin) OfContext() bool {
 	key := p.Reason == SessionContext || p.Reason == SessionContextReadOnly
 	return !p.probed && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
 }
 
-// LearnContext reads the result of ContextQuestion: all requested values, or
-// none if the server did not return them. A value that cannot be replayed
-// keeps its pin.
+// LearnContext applies the result of ContextQuestion. It stores each value in the client's settings,
+// and drops the value's pin. A value that cannot be replayed keeps its pin. If the number of values is
+// wrong, for example because the query failed, all pins stay.
 func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	var asked []*Pin
 	want := 0

@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// sp_cursor writes rows through an API cursor without naming a table. So the
-// triggers of the tables in a cursor's query are looked up when it is opened, kept
-// in the State, and applied when the client writes through any of its cursors.
+// sp_cursor writes rows through an API cursor without naming a table, so the call does not show which
+// triggers fire. The analyzer looks up the triggers earlier, from the query that opens the cursor.
+// State keeps one combined summary for all of a client's cursors, and applies it at each write.
 
 // cursorUse describes a request's use of API cursors.
 type cursorUse struct {
@@ -59,7 +59,9 @@ func (r *reader) noteCursorWrite(optype *argument) {
 	r.v.cursor.writes = r.j.Code != nil
 }
 
-// useCursors applies the request's use of API cursors. It runs before the events of v are applied.
+// useCursors remembers the triggers of the API cursors that the request opens. If the request writes
+// through a cursor, useCursors applies the effects of all remembered triggers. It must run before v's
+// events add the pins of the new cursors.
 func (st *State) useCursors(v *Verdict, o Outcome) {
 	if m := v.cursor.triggers; m != nil {
 		if st.cursorTriggers != nil && slices.ContainsFunc(st.pins, func(p Pin) bool { return p.Reason == Cursor }) {
@@ -83,7 +85,8 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	}
 }
 
-// resolveCursorTrigger replaces ref with its summary m in the triggers of the client's cursors.
+// resolveCursorTrigger updates st.cursorTriggers after the code that ref names has been read. If ref
+// is listed there as unread, it is removed, and its summary m is merged in.
 func (st *State) resolveCursorTrigger(ref Reference, m *Module) {
 	if c := st.cursorTriggers; c != nil && slices.Contains(c.unread, ref) {
 		rest := *c

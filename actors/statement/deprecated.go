@@ -35,11 +35,12 @@ func (left Effects) HandOver() Effects {
 	return left &^ lasting
 }
 
-// ShowsOthers reports whether a request with effects e may expose a lasting value of
-// another client. left is the result of HandOver. keeps means that the client may keep
-// the session and read such values in a later request. asked means that clients are
-// known to read @@IDENTITY and similar values. For those values keeps applies only if
-// asked is true, because parameterized INSERTs always leave them.
+// ShowsOthers reports whether a request with effects e may see a value, such as @@IDENTITY, that
+// another client left in the session. The first argument is the result of HandOver.
+//
+// Set keeps if the client may keep the session, and so could read the value in a later request. Set
+// asked if clients are known to read @@IDENTITY and similar values. A later read of those values
+// counts only if both are set, because every parameterized INSERT leaves them.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (e Effects) ShowsOthers(left Effects, keeps, asked bool) bool {

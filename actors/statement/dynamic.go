@@ -7,10 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Dynamic SQL is analyzed at the end of the text that runs it. The text's assignments
-// (dynamiclog.go) give each variable its possible values (dynamicvalue.go,
-// dynamicexpr.go). Values that reach an EXEC are expanded, with placeholders for
-// unknown parts (dynamichole.go), and analyzed as conditional text.
+// Dynamic SQL such as EXEC (@q) is analyzed once the enclosing text has been read to its end.
+//
+// First, the statements that assign or execute variables are collected (dynamiclog.go). They give each
+// variable its possible values (dynamicvalue.go, dynamicexpr.go). Each value that can reach an EXEC is
+// then written out as SQL, with placeholders for its unknown parts (dynamichole.go). That SQL is
+// analyzed as code that might not run.
 
 // dynamicSQL names the pin for dynamic SQL whose text cannot be determined.
 const dynamicSQL = "dynamic SQL"
@@ -24,8 +26,9 @@ type dynamicSites struct {
 	siteImpersonates bool        // some of the dynamic SQL may run as another user
 }
 
-// noteOpaqueCode records the execution of dynamic SQL, or of code that only the server
-// can identify.
+// noteOpaqueCode handles a call whose code is not a literal in the text. For EXEC (...) and
+// sp_executesql, it records the call's context for analyzeDynamicSQL. Any other call pins the client,
+// because only the server can identify the code.
 func (r *reader) noteOpaqueCode(what string) {
 	if what != "EXEC (...)" && what != "sp_executesql" {
 		r.pinForUnknownCode(what)
@@ -48,7 +51,8 @@ const (
 	atMiddle
 )
 
-// variableUse is a variable whose values must be analyzed.
+// variableUse is an entry in the tracer's queue: a variable, its position in the dynamic SQL, and the
+// kind of text that follows it.
 type variableUse struct {
 	variable int
 	at       position
@@ -64,7 +68,8 @@ const (
 	textEnd
 )
 
-// enqueueStart queues a variable whose value starts a statement or, if first is set, the whole text.
+// enqueueStart queues a variable whose value begins a statement. The second argument says whether that
+// statement is the first of the dynamic SQL.
 func (t *tracer) enqueueStart(id int, first bool) {
 	if first {
 		t.enqueue(variableUse{variable: id, at: atStart})
@@ -119,7 +124,8 @@ func (r *reader) analyzeDynamicSQL() {
 	}
 }
 
-// analyzeValue analyzes one value of a variable, using the reader n.
+// analyzeValue writes out one possible value of u's variable as SQL, and adds the effects of that SQL
+// to r. Variables that remain as placeholders are queued for analysis in turn. n is a scratch reader.
 func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part) {
 	w := valueExpander{tracer: t}
 	w.writeVariable(u.variable, value)

@@ -132,7 +132,9 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 	return append(value, t.unknownOf(values...))
 }
 
-// replace returns the parts of the result of a REPLACE call.
+// replace returns the value of REPLACE(text, old, new). If old is a literal, the substitution is
+// recorded on the variable for text, and is made when that variable is expanded. Otherwise the result
+// is text, optionally followed by new.
 func (t *tracer) replace(args [][]token) []part {
 	text, old, with := t.expression(args[0]), t.expression(args[1]), t.expression(args[2])
 	if len(old) != 1 || !old[0].literal {

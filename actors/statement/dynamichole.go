@@ -6,10 +6,11 @@ import (
 	"unicode/utf16"
 )
 
-// A placeholder represents an unexpanded value in dynamic SQL that was reconstructed from
-// variables (a traced text). It is one character from the two Unicode private use planes,
-// which the lexer reads as a name. It encodes the number of a variable. The second plane is
-// used if the value continues the preceding word.
+// A placeholder stands for a variable that could not be expanded in reconstructed dynamic SQL. It is
+// one character from the two Unicode private use planes, so the lexer reads it as a name.
+//
+// The character is firstPlaceholder plus the variable's number. If the variable continues a word, as
+// in 'orders_' + @year, the character is firstJoined plus the number.
 const (
 	firstPlaceholder = 0xF0000
 	firstJoined      = 0x100000
@@ -19,8 +20,8 @@ func isPlaceholder(c rune) bool { return c >= firstPlaceholder }
 
 func hasPlaceholder(s string) bool { return strings.ContainsFunc(s, isPlaceholder) }
 
-// withoutPlaceholders replaces the characters of a literal that would be read as a variable's
-// placeholder.
+// withoutPlaceholders keeps the characters of a client's literal from being mistaken for references to
+// variables. Each character in the placeholder range becomes the placeholder for externalValue.
 func withoutPlaceholders(s string) string {
 	return strings.Map(func(c rune) rune { return min(c, firstPlaceholder+externalValue) }, s)
 }
@@ -54,9 +55,12 @@ func (r *reader) placeholderIn(names ...[]byte) bool {
 	})
 }
 
-// handleTracedToken examines a token of reconstructed dynamic SQL, and returns true if it
-// needs no further handling. A placeholder is assumed to contain only names and values,
-// except at the start of a statement.
+// handleTracedToken handles placeholders in reconstructed dynamic SQL. It gets every token, and
+// returns true if it has consumed t.
+//
+// A placeholder at the start of a statement may hold whole statements, so its variable is queued for
+// analysis. Elsewhere a placeholder is assumed to hold only names and values. It pins the client if it
+// hides the kind of statement, as in 'CREATE ' + @x.
 func (r *reader) handleTracedToken(t *token) bool {
 	id, joined, ok := placeholderAt(t.text)
 	if !ok || t.kind != tokWord {
@@ -91,6 +95,6 @@ func (r *reader) handleTracedToken(t *token) bool {
 	return false
 }
 
-// isName reports whether the text assigns no value to the variable, which is
-// then assumed to hold a name.
+// isName reports whether the variable is assumed to hold a name rather than keywords. That is assumed
+// if the text never assigns to the variable.
 func (v *variable) isName() bool { return len(v.values) == 0 }

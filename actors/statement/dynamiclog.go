@@ -30,12 +30,14 @@ type variableLog struct {
 
 // loggedStatement is a statement in a variableLog.
 type loggedStatement struct {
-	kind            keyword
-	guarded         bool // the statement is the body of an IF, ELSE or WHILE
-	branches        bool // control may branch or join between the previous statement and this one
-	blocks          int  // number of enclosing blocks
-	blocksStillOpen int  // enclosing blocks that have stayed open since the previous statement; 0 after a label
-	from, to        int  // the statement's range in toks
+	kind     keyword
+	guarded  bool // the statement is the body of an IF, ELSE or WHILE
+	branches bool // control may branch or join between the previous statement and this one
+	blocks   int  // number of enclosing blocks
+	// blocksStillOpen is the lowest block depth reached since the previous logged statement. A label
+	// makes it negative, because a GOTO can arrive from outside any block.
+	blocksStillOpen int
+	from, to        int // the statement's range in toks
 }
 
 // size returns the approximate memory of the log, in bytes.
@@ -79,7 +81,8 @@ func (l *variableLog) add(t *token) {
 	}
 }
 
-// begin ends a statement and begins the next.
+// begin finishes the current statement, and starts a new one with keyword k. The finished statement
+// stays in the log only if it may assign a variable or run dynamic SQL.
 func (l *variableLog) begin(k keyword) {
 	s := &l.next
 	if s.to = len(l.toks); l.keeping && assignsOrExecutes(s.kind, l.toks[s.from:]) {
@@ -144,9 +147,9 @@ func assignmentPrefixLen(toks []token) int {
 	return 0
 }
 
-// executedText returns the tokens of the SQL text that an EXEC runs. toks
-// starts after the word EXEC. The result is empty if it runs no text, or a
-// single literal that the reader has already analyzed.
+// executedText returns the expression that EXEC (...) or sp_executesql runs. toks starts after the
+// word EXEC. The result is nil for other calls. It is also nil for a single literal, because the
+// reader has already analyzed that.
 func executedText(toks []token) []token {
 	toks = toks[assignmentPrefixLen(toks):]
 	if len(toks) > 0 && toks[0].is('(') {

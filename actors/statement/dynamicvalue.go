@@ -19,15 +19,15 @@ const (
 	gapMarker     = 1 // marks the following parts of a value as optional
 )
 
-// part is a literal text, or the value of a variable.
+// part is one operand of a string concatenation: a literal, or a reference to a variable.
 type part struct {
 	text     string
 	variable int // valid if literal is false
 	literal  bool
 }
 
-// variable is the set of values that a variable, or an expression with
-// alternatives, may hold anywhere in a text.
+// variable holds all values that a T-SQL variable may have anywhere in a text. An expression with
+// several possible results, such as CASE, gets an unnamed variable too.
 type variable struct {
 	values        [][]part // each element is an assignment, followed by the parts appended to it
 	mayBeExternal bool     // the variable may also hold a value from outside the text
@@ -35,24 +35,29 @@ type variable struct {
 	replaced      []replacement
 
 	// These fields are used while the assignments are read.
-	declared    bool   // the text declares the variable; otherwise it is a parameter
-	initial     []part // the initial value from DECLARE; moved to values once a statement may read it
-	overwritten int    // len(values) after the last assignment that is certain to have run by this point
-	region      int    // tracer.region at the variable's last assignment
+	declared bool   // the text declares the variable; otherwise it is a parameter
+	initial  []part // the initial value from DECLARE; moved to values once a statement may read it
+	// overwritten is 1 + the index in values of the latest assignment that has certainly run, or 0 if
+	// there is none. Older values are no longer current, so += does not extend them.
+	overwritten int
+	// region identifies the branch-free run of statements that last assigned the variable. Text that a
+	// later run appends is optional, because that run may be skipped.
+	region int
 
 	// These fields are used while the values are analyzed.
 	traced   uint16 // one bit for each variableUse already queued for this variable
 	inlining bool
 }
 
-// overwrite is an assignment that always runs before the rest of its block, and so replaces
-// earlier values.
+// overwrite records an assignment that is certain to have run only while its block is open. After the
+// block's END, the variable may hold its older values again, so tracer.enter restores
+// variable.overwritten.
 type overwrite struct {
 	variable, blocks int
 	before           int // the previous value of variable.overwritten
 }
 
-// replacement is the search string of a REPLACE call, and the variable that is substituted for it.
+// replacement describes a REPLACE call: each occurrence of pattern becomes the value of the variable.
 type replacement struct {
 	pattern  string
 	variable int
@@ -60,10 +65,12 @@ type replacement struct {
 
 // tracer determines which strings of a text can flow into its dynamic SQL.
 type tracer struct {
-	variables  []variable
-	named      map[string]int
-	executed   []int // the variable of each EXEC whose text is not a literal
-	region     int   // numbers the current basic block; changes wherever control may branch or join
+	variables []variable
+	named     map[string]int
+	executed  []int // the variable of each EXEC whose text is not a literal
+	// region numbers the current branch-free run of statements. It increases wherever control may
+	// branch or join, and after each EXEC of dynamic SQL.
+	region     int
 	overwrites []overwrite
 	appended   int
 	current    loggedStatement
@@ -88,7 +95,8 @@ func newTracer(l *variableLog) *tracer {
 	return t
 }
 
-// enter updates the control-flow state at the start of statement s.
+// enter makes s the current statement. It starts a new region if control may branch or join before s.
+// Assignments in blocks that have ended stop counting as certain.
 func (t *tracer) enter(s loggedStatement) {
 	if t.current = s; s.branches {
 		t.region++
@@ -135,7 +143,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 	}
 }
 
-// assignments reads one item of a SET or SELECT list.
+// assignments records the assignment in one item of a SET or SELECT list, if the item has one.
 func (t *tracer) assignments(toks []token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
 		if n := assignmentPrefixLen(toks[i:]); n > 0 {
@@ -175,8 +183,9 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 	}
 }
 
-// markRead records that a variable's value is used, which may be its initial
-// value.
+// markRead records a read of a variable, and returns id. Unless an assignment has certainly run, the
+// read may see the variable's initial value. markRead then adds that value to the possible ones: the
+// value from DECLARE, or an external value for a parameter.
 func (t *tracer) markRead(id int) int {
 	switch v := &t.variables[id]; {
 	case v.overwritten > 0:
@@ -188,7 +197,8 @@ func (t *tracer) markRead(id int) int {
 	return id
 }
 
-// mayBeBlank reports whether a value is blank without its optional parts.
+// mayBeBlank reports whether a value may be empty or only white space. It ignores the parts after the
+// first gapMarker, which might not have been appended.
 func mayBeBlank(value []part) bool {
 	if at := slices.Index(value, part{variable: gapMarker}); at >= 0 {
 		value = value[:at]

@@ -80,8 +80,8 @@ func (w *valueExpander) writeLiteral(s string, replaced []replacement) {
 	w.quoted = w.quoted != (strings.Count(s, "'")%2 == 1)
 }
 
-// flushGap writes a pending gap marker, which starts optional text. joins means that
-// the next text may continue a word.
+// flushGap writes the placeholder for gapMarker if w.gap is set, and clears w.gap. The placeholder
+// marks the following text as optional. Pass true if that text may continue the last word written.
 func (w *valueExpander) flushGap(joins bool) {
 	if !w.gap {
 		return
@@ -101,8 +101,9 @@ func (w *valueExpander) writePlaceholder(id int) {
 	w.out = append(utf8.AppendRune(w.out, c), ' ')
 }
 
-// classifyFollowing classifies the text that follows placeholder h. The enclosing value ends at
-// offset end, and rest classifies the text after that value.
+// classifyFollowing reports what follows placeholder h: possibly more of the same word, a new word, or
+// nothing. The argument end is the length of the expanded value. If h is last in that value, the
+// result is the argument rest, which describes what follows the whole value.
 func (w *valueExpander) classifyFollowing(h writtenPlaceholder, end int, rest followingText) followingText {
 	if h.end >= end {
 		return rest

@@ -16,7 +16,9 @@ func (r *reader) addEvent(e event) {
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
 	e.uncounted = e.uncounted || r.statementMayRepeat
 	if e.reason.counted() && r.statementMayRepeat && r.guarded {
-		e.loose = true // in a WHILE body without a block, one release does not undo all iterations
+		// As the single statement of a WHILE, this may acquire the state many times. One later release
+		// cannot cancel that.
+		e.loose = true
 	}
 	if e.kind == pinTransient && r.inTry() {
 		e.kind, e.cond, e.endedInTry = pinMade, true, r.innerTry() // TRY hides the error from the response

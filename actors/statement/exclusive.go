@@ -161,8 +161,8 @@ func outdatesSessions(drops bool, toks []token) bool {
 	return drops
 }
 
-// isPermission reports whether CREATE DATABASE, between the given tokens, is
-// the name of a permission.
+// isPermission reports whether the words CREATE DATABASE name a permission, as in GRANT CREATE
+// DATABASE TO u. The arguments are the tokens on either side of those words.
 func isPermission(before, after []token) bool {
 	if len(before) > 0 {
 		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (equalsWord(t.text, "GRANT") || equalsWord(t.text, "DENY") || equalsWord(t.text, "REVOKE")) {
@@ -240,8 +240,9 @@ func (d *databases) scanRPC(b []byte, v tds.Version) {
 	}
 }
 
-// stringParam makes a token from a length-prefixed parameter value. A truncated value gives a token
-// that is marked incomplete, and that holds the beginning of the text if it is Unicode.
+// stringParam makes a token from an RPC parameter value, including its length prefix. If the value is
+// truncated, the token is marked incomplete. An incomplete token holds the available text for Unicode
+// types, and no text for other types.
 func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return token{kind: tokString, text: text}

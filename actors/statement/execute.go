@@ -10,8 +10,9 @@ type Statements interface {
 	Runs(i int) *PreparedText
 }
 
-// escapedSystemProc returns the procedure name in an ODBC call escape, if the
-// procedure's effect on the session depends on its arguments.
+// escapedSystemProc returns the procedure name from an ODBC call escape such as {call sp_getapplock(?,
+// ?)}. It returns "" unless this is a system procedure whose effect on the session depends on its
+// arguments.
 func escapedSystemProc(text []byte) string {
 	if name, ok := tds.ODBCCall(text); ok {
 		if last := lastPart(tds.DecodeUTF16(name)); procedureNamed(last) > procHandle {
@@ -21,8 +22,9 @@ func escapedSystemProc(text []byte) string {
 	return ""
 }
 
-// resolveCallEscape treats the request as a call of the procedure in an ODBC call
-// escape, with the remaining parameters as its arguments.
+// resolveCallEscape checks whether escapedSystemProc finds a procedure in text. If so, it turns c.call
+// into a direct call of that procedure, and returns true. The remaining RPC parameters become the
+// procedure's arguments.
 func (c *rpc) resolveCallEscape(text []byte) bool {
 	name := escapedSystemProc(text)
 	if name == "" {
@@ -33,8 +35,8 @@ func (c *rpc) resolveCallEscape(text []byte) bool {
 	return true
 }
 
-// resolvePrepExecRPC treats the text of sp_prepexecrpc as an ODBC call escape of a
-// system procedure, if it is one.
+// resolvePrepExecRPC calls resolveCallEscape with the text of an sp_prepexecrpc call. It returns false
+// for other calls, and if the text does not fit in c.head.
 func (c *rpc) resolvePrepExecRPC() bool {
 	return c.call.name == "sp_prepexecrpc" && c.headLen < rpcDigestBytes && c.resolveCallEscape(c.head[c.textStart:c.headLen])
 }

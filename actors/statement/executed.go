@@ -12,17 +12,17 @@ import (
 // All other strings are values. The body of a CREATE PROCEDURE is stored, not
 // executed.
 
-// unknownPart represents a computed or truncated part of an executed text. It
-// is a letter, so that an adjacent name is not mistaken for a complete one.
+// unknownPart stands for a computed or truncated part of an executed text. It is a letter, so it
+// merges with an adjacent name. Thus 'DROP DATABASE app' + @n is not read as dropping "app".
 const unknownPart = "\uA7FF"
 
 // runText is one text that a batch executes.
 type runText struct {
 	text []byte
 	toks []token
-	// batchOffsets maps each character to its offset in the batch, or to -1 if it is
-	// not in the batch or is also used as a value. It is nil for the batch
-	// itself.
+	// batchOffsets holds, for each character of text, its byte offset in the batch. The offset is -1
+	// if the character must not be rewritten: it is computed, or the batch also uses its string as
+	// data. The slice is nil if text is the batch itself.
 	batchOffsets []int32
 }
 
@@ -84,8 +84,8 @@ func (e *runText) batchOffset(at int) int {
 	return int(e.batchOffsets[at/2])
 }
 
-// calls yields the last part of the name of each procedure that the text calls, and the
-// tokens after that name.
+// calls yields each procedure call in the text: the procedure's unqualified name, and all tokens from
+// its arguments on. It skips calls on linked servers.
 func (e *runText) calls() iter.Seq2[*token, []token] {
 	return func(yield func(*token, []token) bool) {
 		for i := range e.toks {
@@ -134,8 +134,9 @@ func statementOf(proc string, args []argument) *argument {
 type ExecutedCall struct {
 	// Name is the last part of the procedure's name in UTF-16LE, without quotes.
 	Name []byte
-	// From and To are the offsets of the first argument in the batch, if it is a number that can be
-	// replaced without altering a string that is also used as data. Otherwise both are 0.
+	// From and To are the byte range of the call's first argument in the batch, so that the caller can
+	// replace the argument. Both are 0 if the argument is not a number, or if it lies in a string that
+	// the batch also uses as data.
 	From, To int
 }
 

@@ -65,9 +65,9 @@ func (f *textFlow) variable(t *token) *textVariable {
 	return f.variables[name]
 }
 
-// assignment tracks a declaration of, or an assignment to, the variable at the
-// start of toks. before is the preceding token. It returns false if the
-// variable is read instead.
+// assignment checks whether the variable toks[0] is being declared or assigned, and records its new
+// value. It returns false if the variable is being read. The first argument is the token that precedes
+// the variable.
 func (f *textFlow) assignment(before *token, toks []token) bool {
 	v, rest := f.variable(&toks[0]), toks[1:]
 	declared := len(rest) > 0 && (before.kw == kwDeclare || before.is(',') && rest[0].isName() && rest[0].kw == noKeyword && !equalsWord(rest[0].text, "OUTPUT"))

@@ -31,14 +31,15 @@ func (p *Pin) awaits(ref Reference) bool { return p.unread != nil && *p.unread =
 // AwaitsCode reports whether this is an unread-code pin, for stored code that has not been read yet.
 func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 
-// Learn applies stored code that ran before its definition was read, and drops its unread-code pin.
-// The result is valid however often and in whatever order the code ran. The client is pinned for
-// state that the code may create, and stays pinned for state that it may end. A probe query checks
-// both where possible.
+// Learn replaces the unread-code pin for ref with the effects of m, the summary of that code.
+//
+// The code has already run, an unknown number of times and in an unknown order. So Learn adds a pin
+// for all state that the code may create, and keeps the pins of state that the code may end. It marks
+// both kinds as uncertain, so that a probe query checks them where possible.
 func (st *State) Learn(ref Reference, m *Module, now time.Time) { st.LearnCall(ref, m, false, now) }
 
-// LearnCall is Learn for code that may have no unread-code pin. failed means that an error may have
-// interrupted it.
+// LearnCall is like Learn, but the caller says whether an error may have interrupted the code. Use it
+// if there may be no unread-code pin to record that.
 func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time) {
 	var was Pin
 	st.drop(func(p *Pin) bool {
@@ -56,8 +57,10 @@ func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time)
 	st.syncOptionPins(was.Digest, now)
 }
 
-// applyPossibleRuns applies the effects of code that ran any number of times. The Pin named call
-// describes those runs: their digest, whether they may have failed, and whether they ran in the
+// applyPossibleRuns applies the effects of module m, which may have run any number of times.
+//
+// The argument call only carries three facts about those runs. call.Digest labels the new pins.
+// call.uncertain means that a run may have failed. call.inCurrentDB means that m ran in the session's
 // current database.
 func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 	for i := range m.changes {

@@ -197,9 +197,10 @@ func (l *lexer) quoted(t *token, i int) {
 	l.pos = after
 }
 
-// findClosingDelimiter finds the delimiter that ends a string or name, starting at i. It
-// returns the delimiter's offset and the offset just past it. If there is no delimiter, it
-// returns the offset at which to resume when more text arrives, and -1.
+// findClosingDelimiter searches b from offset i for the quote or bracket that ends a string or name.
+// The delimiter is at b[stop:after]. If it is not found, after is -1, and the search must resume at
+// stop when more text arrives. The last result reports whether an escaped (doubled) delimiter was
+// skipped.
 func findClosingDelimiter(b []byte, i int, end byte, final bool) (stop, after int, doubled bool) {
 	for i < len(b) {
 		n := bytes.IndexByte(b[i:], end)

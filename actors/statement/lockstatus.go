@@ -16,8 +16,13 @@ func (t statusTest) refused(e *event) bool {
 	return t.lock != 0 && t.lock == e.lock && !t.impliesGranted
 }
 
-// lockStatus tracks the variable that received the return status of the last sp_getapplock,
-// so that an IF directly after the call can be recognized as a test of that status.
+// lockStatus recognizes code that checks whether it got an application lock:
+//
+//	EXEC @status = sp_getapplock ...
+//	IF @status < 0 RETURN
+//
+// It remembers the variable of the last such call, and what the IF implies for each branch. The IF
+// must directly follow the call.
 type lockStatus struct {
 	statusVariable string
 	statusLock     int
@@ -26,8 +31,9 @@ type lockStatus struct {
 	lastTest       statusTest // condition of the previous statement or block; used by ELSE
 }
 
-// noteLockStatusStored records that EXEC @status = sp_getapplock has stored its return status
-// in a variable. The call's event must be the most recent event.
+// noteLockStatusStored remembers the variable in EXEC @status = sp_getapplock. It also numbers the
+// call's event, so that a following IF can refer to the lock. That event must be the last one in
+// r.v.events.
 func (r *reader) noteLockStatusStored() {
 	if r.stmt == kwExec && assignmentPrefixLen(r.toks[:r.n]) == 2 && !r.guarded {
 		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1
@@ -38,7 +44,8 @@ func (r *reader) noteLockStatusStored() {
 // followsLock reports whether the statement comes right after EXEC @status = sp_getapplock.
 func (r *reader) followsLock() bool { return r.statusLock != 0 && r.statusLock == r.statements }
 
-// readLockStatusTest reads the condition of an IF.
+// readLockStatusTest sets r.nextTest if the current IF tests the status of the preceding
+// sp_getapplock, as in IF @status < 0.
 func (r *reader) readLockStatusTest() {
 	toks := r.toks[:r.n]
 	if len(toks) > 2 && toks[0].is('(') && skipGroup(toks) == len(toks) {

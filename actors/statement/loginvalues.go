@@ -12,13 +12,13 @@ const (
 	LoginProcessID                         // HOST_ID()
 	LoginDatabase                          // ORIGINAL_DB_NAME()
 
-	// LoginNames are the values that code is assumed to read if it has the effect UsesHostName
-	// and no details are known.
+	// LoginNames is the host name and the application name. Code is assumed to read both if all that
+	// is known is that it has the effect UsesHostName.
 	LoginNames = LoginHostName | LoginAppName
 )
 
-// UsesHostName is the effect of using a value that identifies the client: any of the
-// LoginValues except LoginDatabase.
+// UsesHostName marks code that calls HOST_NAME(), APP_NAME(), PROGRAM_NAME() or HOST_ID(). These
+// functions identify the client. ORIGINAL_DB_NAME() does not count.
 const UsesHostName Effects = 1 << 28
 
 // LoginValueCalls are the lower-case strings to search for in the catalog, to find stored code
@@ -57,7 +57,8 @@ func (v *Verdict) UsesLoginDatabase() bool { return v.login&LoginDatabase != 0 }
 // LoginValues returns the values that the module, or code that it runs, uses.
 func (m *Module) LoginValues() LoginValues { return m.login }
 
-// UsesHostName reports whether the module has the effect UsesHostName.
+// UsesHostName reports whether the module calls a function that identifies the client, such as
+// HOST_NAME() or APP_NAME().
 func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
 
 // WithLoginValues returns a copy of n that also records these values as used
@@ -80,7 +81,7 @@ func (n *Names) LoginValues() LoginValues {
 	return n.login
 }
 
-// CallsHostName reports whether LoginValues has LoginHostName.
+// CallsHostName reports whether any code of the database is known to call HOST_NAME().
 func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0 }
 
 // followLoginValues looks for calls of loginFunctions. Without parentheses,

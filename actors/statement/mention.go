@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// mentions tracks the names and statements of a text that matter for triggers.
+// mentions collects the tables that a text names, and whether the text writes rows or runs DDL. At the
+// end of the text, analyzeIndirect uses it to find the triggers that may fire.
 type mentions struct {
 	writes             bool // the text has INSERT, UPDATE, DELETE or MERGE
 	defines            bool // the text creates, alters or drops a module or synonym
@@ -48,12 +49,13 @@ func (n *dottedName) add(text []byte) {
 	n.parts++
 }
 
-// maxTouched limits the tables that are tracked for one text. Beyond the limit, the text is
-// assumed to write every table in the databases involved, for up to maxTouched databases.
+// maxTouched limits the tables that are tracked by name for one text. Each further table is recorded
+// as a wildcard for all tables of its database. The same limit applies to those wildcards.
 const maxTouched = 64
 
-// noteMention checks whether a token names an object with triggers. Any word can
-// be such a name, because few keywords are reserved.
+// noteMention updates r.mentions with the next token. It assembles multi-part names, records the
+// tables that may have triggers, and notes writes and DDL. Keywords count as possible names too,
+// because few are reserved.
 func (r *reader) noteMention(t *token) {
 	s, n := &r.mentions, &r.mentions.name
 	r.noteDDL(t)
@@ -96,8 +98,8 @@ func (r *reader) noteMention(t *token) {
 	if t.doubled {
 		text = tds.AppendUTF16(nil, t.value())
 	}
-	// A name that may have triggers also counts where no table is expected, in case the
-	// statement was misparsed.
+	// No table is expected here, but the statement may have been misparsed. To be safe, record any
+	// name that matches an object with triggers.
 	if !n.table && names != nil && names.has(text) {
 		r.touchInInitialDatabase(n.part(n.parts-1), text)
 	}
@@ -137,8 +139,9 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 	}
 }
 
-// endName handles a complete name in the position of a table. A four-part name refers to a
-// table on another server, whose triggers run in a session there.
+// endName finishes the multi-part name that is being read. If the name may be a table with triggers,
+// endName records it. It ignores four-part names, because a linked server runs its triggers in a
+// session of its own.
 func (r *reader) endName() {
 	n := &r.mentions.name
 	parts, table := n.parts, n.table
@@ -171,8 +174,8 @@ func (r *reader) endName() {
 	}
 }
 
-// touchInInitialDatabase records that the text may write a table in its initial database. It does nothing
-// if a USE has left that database.
+// touchInInitialDatabase records a table that the text may write, in the database where the text
+// started. It does nothing if names are known to resolve in another database, as after a USE.
 func (r *reader) touchInInitialDatabase(schema, name []byte) {
 	if r.placeholderIn(schema) {
 		schema = []byte(anyName)
@@ -236,8 +239,9 @@ func (r *reader) noteDDL(t *token) {
 	}
 }
 
-// noteCatalogChange records a statement that may fire a DDL trigger. It does nothing if Judge.Code is
-// nil, because stored code is then never analyzed: it is either trusted or pins the client.
+// noteCatalogChange records that a statement changes the current database's catalog, and so may fire a
+// DDL trigger. It does nothing if Judge.Code is nil. In that case no stored code is analyzed, and
+// Judge.Unseen decides whether such code pins.
 func (r *reader) noteCatalogChange() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
@@ -253,8 +257,9 @@ func isDefiningKeyword(k keyword) bool {
 	return false
 }
 
-// analyzeIndirect runs at the end of a text. It analyzes the text's dynamic
-// SQL and, if the text writes, the triggers of the tables that it names.
+// analyzeIndirect adds the effects of code that a text runs indirectly: triggers and dynamic SQL. It
+// runs at the end of the text. If the text has any write, the triggers of every table that it names
+// count as possibly fired.
 func (r *reader) analyzeIndirect() {
 	if r.j.Code == nil {
 		return

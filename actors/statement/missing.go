@@ -1,7 +1,8 @@
 package statement
 
-// A call of a procedure that does not exist changes nothing, unless the procedure was created after
-// the catalog was read. These effects propagate such calls and creations through module summaries.
+// A call of a procedure that does not exist changes nothing. But the request may create that procedure
+// first, after the catalog was read. So a request that has both of these effects pins its client.
+// Module summaries pass both effects on to their callers.
 const (
 	callsMissing Effects = 1 << 30
 	createsCode  Effects = 1 << 29 // CREATE or ALTER of a procedure or synonym

@@ -10,8 +10,9 @@ import (
 // Beyond it, the module pins its callers as UnseenCode.
 const maxChanges = 64
 
-// Module is the net effect of stored code on the session that runs it. It is
-// canonical, bounded (maxChanges, maxUnread) and immutable.
+// Module summarizes what a procedure or trigger does to the session that runs it. A Module is
+// immutable. Its lists are sorted and deduplicated, so that Same can compare them. maxChanges and
+// maxUnread limit their lengths.
 type Module struct {
 	effects          Effects
 	changes          []change
@@ -73,11 +74,16 @@ func Unreadable(name string) *Module {
 // state that its client needs.
 func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered | Unseen} }
 
-// Join returns the effect of running either module or both, in any order and any number of times.
-// It is commutative and associative, and the results form a lattice of finite height. To summarize
-// recursive code, start from Nothing and repeat m = Join(m, judge.Module(definition)) until m
-// stops changing (see Same). Without Join, the result can oscillate if one procedure of a cycle
-// creates state and another ends it.
+// Join returns the effect of running either module or both, in any order and any number of times. It
+// is commutative and associative.
+//
+// To summarize recursive code, start from Nothing and repeat
+//
+//	m = Join(m, judge.Module(definition))
+//
+// until m stops changing (see Same). The loop ends, because Join only adds possible effects and a
+// Module is bounded. Without Join, m could oscillate if one procedure of a cycle creates state and
+// another ends it.
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, setsContextInfo: a.setsContextInfo || b.setsContextInfo, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
 	m.login, m.replacesDatabase = a.login|b.login, a.replacesDatabase || b.replacesDatabase
@@ -97,14 +103,15 @@ func Join(a, b *Module) *Module {
 	return m.normalized()
 }
 
-// normalized makes a new module canonical and bounded.
+// normalized sorts the module's lists, removes redundant entries, and applies the size limits. It
+// modifies and returns m, so m must not be shared yet.
 func (m *Module) normalized() *Module {
 	slices.SortFunc(m.unread, compareReferences)
 	if m.unread = slices.Compact(m.unread); len(m.unread) > maxUnread {
 		m.unread = m.unread[:maxUnread]
 		m.changes = append(m.changes, Unreadable("more calls than are tracked").changes...)
 	}
-	// Keep only the first UnseenCode change by name, because one such pin is enough.
+	// One UnseenCode pin is enough. Keep the one whose name sorts first.
 	unseen := func(c *change) bool { return c.reason == UnseenCode && c.name != overflowPinName }
 	first := -1
 	for i := range m.changes {

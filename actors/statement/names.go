@@ -8,9 +8,15 @@ const AnyName = "*"
 // anyName is AnyName in UTF-16LE.
 const anyName = AnyName + "\x00"
 
-// Names is the set of a database's objects for which a write may fire a trigger: tables with
-// triggers, and the views, synonyms and cascading tables that may pass a write on to such
-// tables. It may have false positives, but no false negatives. It is immutable.
+// Names lists the objects of a database that need further analysis when a text names them. It is
+// immutable.
+//
+// The main set holds the objects for which a write may fire a trigger. These are tables with triggers,
+// and the views, synonyms and cascading tables that lead to them. The set may have false positives,
+// but no false negatives.
+//
+// Names also records the objects whose results depend on the backend (see BackendUse), and the
+// LoginValues that the database's code reads.
 type Names struct {
 	objects  map[uint32]struct{}
 	partial  bool
@@ -38,8 +44,8 @@ func (n *Names) Partial() *Names {
 	return &with
 }
 
-// WithAnyTable returns a copy of n in which any table may have triggers, for a database that
-// has changed.
+// WithAnyTable returns a copy of n whose Has method is true for every name. Use it after the database
+// has changed, when any table may have gained a trigger.
 func (n *Names) WithAnyTable() *Names {
 	with := *n
 	with.anyTable = true

@@ -9,7 +9,7 @@ type Pin struct {
 	Digest string // digest of the statement that created the pin
 	Since  time.Time
 
-	unread    *Reference // for an unread-code pin, the stored code whose analysis has yet to be passed to Learn
+	unread    *Reference // for an unread-code pin, the code that must be read; otherwise nil
 	count     int
 	uncounted bool // created an unknown number of times, so releases cannot be counted
 	inTran    bool // created in the open transaction, so a rollback ends it
@@ -76,9 +76,10 @@ func (st *State) release(e *event) {
 	st.drop(func(q *Pin) bool { return q == p })
 }
 
-// pinEndedBy returns the index of the pin that an event ends, or -1. Application locks match
-// loosely: if the event or a pin has no known lock name, they match, because the server has
-// released one of the client's locks.
+// pinEndedBy returns the index of the pin that event e ends, or -1.
+//
+// An application lock has the name "" if its real name is unknown. If no pin has e's name, an unknown
+// name on either side matches any lock. The server has released one of the client's locks in any case.
 func (st *State) pinEndedBy(e *event) int {
 	if i := st.find(e.reason, e.name, e.exact); i >= 0 || e.reason != AppLock {
 		return i
@@ -109,8 +110,9 @@ func (st *State) find(r Reason, name string, exact bool) int {
 	return folded
 }
 
-// TransactionDone resolves the pins whose state was dropped inside a transaction. A rollback
-// restores that state. Otherwise the pins end once no transaction is open.
+// TransactionDone updates the pins of temporary objects that were created or dropped in a transaction.
+// A rollback may have undone the CREATE or DROP, so those pins stay and become uncertain. Without a
+// rollback, a dropped object's pin ends once no transaction is open.
 func (st *State) TransactionDone(rolledBack, stillOpen bool) {
 	for i := range st.pins {
 		p := &st.pins[i]

@@ -99,9 +99,10 @@ var parameterNames = [procMsdb + 1][]string{
 	procCursorWrite:     {"@cursor", "@optype"},
 }
 
-// nameByPosition replaces each undocumented argument name with the documented name for
-// its position, because extended procedures ignore names: @readonly works as @read_only.
-// It returns false if another argument already has the resulting name.
+// nameByPosition corrects misspelled argument names in place. Extended procedures bind arguments by
+// position, so @readonly works as well as @read_only. An argument with an undocumented name gets the
+// name at its position in the given list. nameByPosition returns false if another argument already has
+// that name.
 func nameByPosition(args []argument, names []string) bool {
 	for i := range args[:min(len(args), len(names))] {
 		a := &args[i]

@@ -6,10 +6,12 @@ import (
 )
 
 // Drivers call catalog procedures by versioned names, such as sp_columns_100 and
-// sp_indexes_100_rowset, and new releases of SQL Server add versions. A versioned procedure has
-// the same effect as the unversioned one. But a name that the server lacks resolves to a user's
-// procedure, so a version is trusted only in the schema sys, where users can create nothing, or
-// if SQL Server ships it.
+// sp_indexes_100_rowset. Each has the same effect on the session as the unversioned procedure, and new
+// releases of SQL Server add more.
+//
+// But a user could create a procedure named sp_columns_999. So a versioned name is trusted in only two
+// cases: SQL Server is known to ship it, or the call names the schema sys, where users can create
+// nothing.
 
 // shippedVersions are the versioned names that are trusted in any schema.
 var shippedVersions = strings.Fields(`

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Readable reports whether probe queries could unpin the client. That requires every pin
-// to be an option that ReadBack reports, state that may have ended, or a context value
-// that ContextQuestion reads.
+// Readable reports whether the client is pinned, and probe queries could end all of its pins. Probes
+// can end three kinds of pins: an unknown option that ReadBack reports, a context value that
+// ContextQuestion reads, and state that may already have ended.
 func (st *State) Readable() bool {
 	lack := st.Settings.Unfollowed()
 	if lack&^(st.Settings.unknown&(readableOptions|rowSuppressing|1<<ContextInfo)) != 0 {
@@ -57,9 +57,9 @@ func (st *State) probeQuery(options Options) string {
 }
 
 const (
-	// findIdentityInsert sets @identity to 0 if IDENTITY_INSERT is OFF for all
-	// tables. No function reports it, but the server refuses ON for a second
-	// table.
+	// findIdentityInsert sets @identity to 0 if IDENTITY_INSERT is OFF for all tables. No function
+	// reports the option, so the batch tries to turn it ON for a scratch table. That fails if the
+	// option is already ON for another table.
 	findIdentityInsert = `DECLARE @identity int
 CREATE TABLE #sluice_identity (id int IDENTITY)
 BEGIN TRY
@@ -136,9 +136,9 @@ func (p *Pin) endedCondition() string {
 	return ""
 }
 
-// Recall applies the result of the probe query that Question returned. It drops the pins
-// that have ended and sets the unknown options. Other options are unchanged, so login
-// defaults stay implicit.
+// Recall applies the result of the query from Question. It drops the pins whose state has ended, and
+// fills in the unknown options. It ignores the result for all other options, so that a login default
+// does not become an explicit setting.
 func (st *State) Recall(answer string, now time.Time) error {
 	return st.applyProbeResult(readableOptions, answer, now)
 }

@@ -156,8 +156,8 @@ func (st *State) applyProbedOptions(asked Options, answer string, now time.Time)
 	return nil
 }
 
-// Adopt returns s with the options o copied from another Settings, including
-// unknown ones.
+// Adopt returns a copy of s in which the options o have the values of the other Settings. An option
+// that is unknown there becomes unknown in the result.
 func (s Settings) Adopt(from Settings, o Options) Settings {
 	s.known = s.known&^o | from.known&o
 	s.on = s.on&^o | from.on&o

@@ -268,8 +268,9 @@ func (r *reader) handleFirstToken(t *token) {
 	}
 }
 
-// canStartStatement reports whether a keyword that is declared after the constant lastStarter
-// can start a statement.
+// canStartStatement reports whether k is one of the keywords, such as WITH and RECEIVE, that start a
+// statement only in some positions. It does not cover the usual statement keywords, such as SELECT,
+// which are declared before lastStarter.
 func canStartStatement(k keyword) bool {
 	switch k {
 	case kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend:
@@ -345,8 +346,8 @@ func (r *reader) add(t *token) {
 	}
 }
 
-// assign applies the settings that a statement produces. If cond is true, the
-// changed options become unknown.
+// assign makes next the current settings. Set cond if the statement might not run: each option that it
+// would change then becomes unknown, in *next too.
 func (r *reader) assign(next *Settings, cond bool) {
 	r.assigned = true
 	d := diff(&r.v.Settings, next)

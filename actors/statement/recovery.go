@@ -15,9 +15,11 @@ type Recovery struct {
 	off           bool      // the server has stopped reporting, or reported unrecoverable state without an id
 }
 
-// Apply reads a SESSIONSTATE token. A token with a lower sequence number than the
-// previous one cannot mark state as recoverable. Numbering continues from the
-// lower number, because an unannounced reset may have restarted the sequence.
+// Apply records which states a SESSIONSTATE token reports as recoverable or unrecoverable.
+//
+// A token whose sequence number has gone backward may be stale, so it can only mark states as
+// unrecoverable. The next token is still compared with this lower number, because an unannounced reset
+// may have restarted the numbering.
 func (r *Recovery) Apply(s tds.SessionState) {
 	if s.SeqNo == tds.RecoveryOff || len(s.States) == 0 && !s.Recoverable {
 		r.off = true

@@ -8,8 +8,9 @@ import "slices"
 // request that reads them needs the client's previous connection, even after
 // an INSERT of its own, which may generate no identity value.
 
-// MayNeedIdentity is the effect of reading @@IDENTITY or SCOPE_IDENTITY() after a statement that
-// need not have set the value: a conditional INSERT, an INSERT ... SELECT, or a call.
+// MayNeedIdentity marks a request that reads @@IDENTITY or SCOPE_IDENTITY(), and may get either its
+// own value or that of an earlier request. This happens if the read follows a conditional INSERT, an
+// INSERT ... SELECT or a call, which might insert nothing.
 const MayNeedIdentity Effects = 1 << 31
 
 // RunsUnknownCode reports whether the request runs a procedure or dynamic SQL whose text is
@@ -19,19 +20,21 @@ func (v *Verdict) RunsUnknownCode() bool {
 		slices.ContainsFunc(v.events, func(e event) bool { return e.reason == UnseenCode })
 }
 
-// LeavesValue reports whether the request may leave a value that its response does not contain, and
-// that clients commonly read next: an identity, or the row count of a procedure that writes.
+// LeavesValue reports whether the client's next request is likely to read a value that this request
+// leaves only on the server. That is an identity value after an insert, or @@ROWCOUNT after a
+// procedure that writes. The response contains neither.
 func (v *Verdict) LeavesValue() bool {
 	const writingCall = Unseen | Writes
 	return v.Effects&Identity != 0 || v.Effects&writingCall == writingCall
 }
 
-// identityInserts tracks the INSERT ... VALUES statements that run on every
-// path to the current token.
+// identityInserts tracks whether an INSERT ... VALUES has certainly run before the current token. If
+// so, a read of an identity value is taken to refer to that INSERT.
 type identityInserts struct {
-	values      bool // the current statement has a VALUES clause
-	merging     bool // the INSERT may be a clause of a MERGE
-	insertDepth int  // 1 + the block depth of an INSERT ... VALUES on every path to this token; 0 if none
+	values  bool // the current statement has a VALUES clause
+	merging bool // the INSERT may be a clause of a MERGE
+	// insertDepth is 1 + the block depth of that INSERT, or 0 if no such INSERT has certainly run.
+	insertDepth int
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
@@ -72,7 +75,9 @@ func (r *reader) noteNeedsEarlier(value Effects, set bool) {
 	}
 }
 
-// noteIdentityRead records a read of an identity value, which this request may have set.
+// noteIdentityRead records a read of @@IDENTITY or SCOPE_IDENTITY(). If an INSERT ... VALUES has
+// certainly run, it adds no effect. If the request only may have inserted rows (maybeSet), it adds
+// MayNeedIdentity. Otherwise it adds the given effect.
 func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
 	switch {
 	case r.insertDepth > 0:
@@ -83,8 +88,8 @@ func (r *reader) noteIdentityRead(value Effects, maybeSet bool) {
 	}
 }
 
-// readsIdentity are the effects of reading @@IDENTITY. For an inner scope, they depend on the statements
-// that ran before that scope.
+// readsIdentity are the effects of reading @@IDENTITY. They cannot simply be copied from an inner
+// scope, because the outer text may have inserted rows first; see noteInnerReads.
 const readsIdentity = NeedsIdentity | MayNeedIdentity
 
 // noteInnerReads records an inner scope's reads of @@IDENTITY. e holds that scope's effects.
@@ -94,8 +99,11 @@ func (r *reader) noteInnerReads(e Effects) {
 	}
 }
 
-// noteModuleReads records which values of earlier requests a module with effects e reads. A trigger sees
-// the values of the statement that fired it, except for @@IDENTITY if that statement inserted nothing.
+// noteModuleReads records whether a module reads @@ROWCOUNT, @@ERROR or @@IDENTITY as an earlier
+// request left them. e holds the module's effects.
+//
+// A trigger normally sees the values of the statement that fired it. Only @@IDENTITY can be older, if
+// that statement inserted nothing.
 func (r *reader) noteModuleReads(e Effects, trigger bool) {
 	switch {
 	case !trigger:

@@ -18,8 +18,9 @@ func LoginDefaults(odbc bool) Settings {
 	return s
 }
 
-// Relative returns s without the explicit values that equal base, the settings
-// of a new login. This makes more Settings compare equal.
+// Relative returns s without the settings that only repeat a login default. base holds the settings of
+// a new login. A client that sets an option to its default then compares equal to a client that never
+// set it.
 func (s Settings) Relative(base Settings) Settings {
 	same := s.known & base.known & flagOptions &^ (s.on ^ base.on)
 	s.known &^= same
@@ -52,12 +53,13 @@ func (s Settings) Relative(base Settings) Settings {
 	return s
 }
 
-// Replay returns one batch that turns a backend's current settings (from) into the target
-// settings (to), or "" if they are equal. base holds the settings of a new login, for the options
-// that the target leaves at their login values. ok is false if such a value is unknown, or if no
-// statement can make the change, as when the backend has a read-only session context key that the
-// target lacks. The caller must then reset the connection and replay starting at
-// from.AfterReset().
+// Replay returns one batch that changes a backend's settings (from) into the target settings (to), or
+// "" if they are equal. base holds the settings of a new login. Replay needs them to set an option
+// back to its default.
+//
+// ok is false if a needed value is unknown, or if no statement can make the change. For example, no
+// statement removes a read-only session context key. The caller must then reset the connection, and
+// call Replay again with from.AfterReset().
 func Replay(from, to, base Settings) (sql string, ok bool) {
 	if from == to {
 		return "", to.unknown == 0

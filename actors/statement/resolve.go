@@ -8,8 +8,8 @@ import (
 
 // nameResolution is the context in which object names resolve.
 type nameResolution struct {
-	// databaseOverride, if set, is the database in which names resolve instead of the session's
-	// database, as for the text that db..sp_executesql runs.
+	// databaseOverride, if set, replaces the session's database for resolving names. For example,
+	// db..sp_executesql runs its text in db.
 	databaseOverride databaseRef
 	// impersonations counts the impersonations that the text has begun and not certainly
 	// reverted.
@@ -71,8 +71,9 @@ func (r *reader) qualifyName(n ObjectName) (_ ObjectName, ok bool) {
 	return n, ok
 }
 
-// runsInSessionDatabase reports whether the stored code n runs in the session's own database, not in one that its
-// name or an inner scope selects. State.Apply handles a USE that outlasts the text.
+// runsInSessionDatabase reports whether the stored code n runs in the session's current database. It
+// is false if n names a database, or if the enclosing dynamic SQL has switched databases. A USE that
+// changes the session's own database is left to State.Apply.
 func (r *reader) runsInSessionDatabase(n ObjectName) bool {
 	return len(n.Database) == 0 && !r.databaseOverride.unknown && r.databaseOverride.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
 }

@@ -18,10 +18,11 @@ const (
 // readOnlyMark begins the literal of a key that was set with @read_only = 1.
 const readOnlyMark = "\x02"
 
-// Session context is stored as key, keyEnd, literal, valueEnd and so on,
-// sorted by key, so that equal contexts are equal strings. A server may treat
-// keys that differ in case or trailing spaces as the same, so a second
-// spelling is not tracked.
+// Settings.keys stores the session context as one string. Each entry is key + keyEnd + literal, and
+// valueEnd separates the entries. They are sorted by key, so that equal contexts are equal strings.
+//
+// A server may treat keys that differ only in case or trailing spaces as one key. So setKey rejects a
+// second spelling of a stored key.
 
 // setKey sets a key to a literal. It returns false if the key cannot be
 // tracked. A read-only key keeps its value, as it does on the server.

@@ -117,8 +117,9 @@ func (s Settings) AfterReset() Settings {
 	return Settings{isolation: s.isolation, unknown: s.unknown & (1 << Isolation)}
 }
 
-// LeftByReset is like AfterReset, but for the settings of a backend. Its isolation level may become
-// unknown, because Azure and the first releases of SQL Server 2014 also reset the level.
+// LeftByReset returns what is certain about a backend's settings after a reset. Unlike AfterReset, it
+// marks any isolation level other than READ COMMITTED as unknown. Most servers keep the level, but
+// Azure and the first releases of SQL Server 2014 reset it.
 func (s Settings) LeftByReset() Settings {
 	s = s.AfterReset()
 	if s.isolation != 0 {

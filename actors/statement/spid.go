@@ -70,8 +70,8 @@ func (r *reader) followSPID(t *token) {
 	}
 }
 
-// showsSPID reports whether the current statement, which is not a query, only displays
-// its arguments or the state of the session that they name.
+// showsSPID reports whether the current statement uses @@SPID only to display it or to describe the
+// session. That is assumed for PRINT, RAISERROR, DBCC, sp_who, sp_who2 and sp_lock.
 func (r *reader) showsSPID() bool {
 	if r.stmt != kwExec {
 		return r.stmt == kwPrint || r.stmt == kwRaiserror || r.stmt == kwDBCC

@@ -20,8 +20,9 @@ type Outcome struct {
 	// NotCompiled means that the request had a syntax error, so none of it ran.
 	// No other error proves that a statement did not run.
 	NotCompiled bool
-	// Wire means that Database and Language come from the response's last ENVCHANGE tokens (types 1
-	// and 2), and are "" if there was none. Otherwise the request's text is trusted.
+	// Wire means that the caller has filled in Database and Language from the response. Each holds the
+	// value of the last ENVCHANGE token of its type (1 or 2), or "" if there was none. If Wire is
+	// false, Apply takes both settings from the SQL text.
 	Wire               bool
 	Database, Language string
 	// WasOpen and IsOpen report whether a transaction was open before and after
@@ -194,8 +195,8 @@ func (st *State) Settle(s Settings, now time.Time) {
 	st.syncOptionPins("", now)
 }
 
-// NameCursor puts the handle into the pin name of the cursor that an RPC opened.
-// Handle 0 means that there is no cursor, or that the server has closed it.
+// NameCursor renames the pin of a newly opened API cursor, once the response has supplied the handle.
+// Handle 0 releases the pin instead: no cursor was opened, or the server has already closed it.
 func (st *State) NameCursor(handle int32) {
 	st.rename(Cursor, CursorName(0), CursorName(handle))
 }
@@ -217,7 +218,8 @@ func (st *State) rename(r Reason, from, to string) {
 	st.pins[i].Name = to
 }
 
-// syncOptionPins makes the pins of options agree with the settings.
+// syncOptionPins adds a SetOption pin for each option that cannot be restored on another backend (see
+// Settings.Unfollowed). It drops all other SetOption pins.
 func (st *State) syncOptionPins(digest string, now time.Time) {
 	loose := st.Settings.Unfollowed()
 	st.drop(func(p *Pin) bool { return p.Reason == SetOption && !hasNamed(loose, p.Name) })

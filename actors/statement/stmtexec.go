@@ -149,8 +149,8 @@ func (r *reader) revert(e event) {
 	r.notePinEnded(e)
 }
 
-// scopeName returns the pin name for an impersonation that begins in the current scope. The name
-// identifies the scope, because REVERT ends only an impersonation that began in the same scope.
+// scopeName returns the name for an EXECUTE AS pin: "" at batch level, and a fixed label in an inner
+// scope. The names differ because REVERT ends only an impersonation that began in its own scope.
 func (r *reader) scopeName() string {
 	if r.nested {
 		return "in a scope of its own"
@@ -223,8 +223,9 @@ func (r *reader) initInnerReader(n *reader) {
 	}
 }
 
-// applyInnerScope applies the effects of an inner scope. The second argument says whether
-// the scope's SET options also outlive it.
+// applyInnerScope merges into r the results of reader n, which has analyzed nested SQL such as the
+// text of EXEC (...). Of n's settings, it normally keeps only CONTEXT_INFO and the session context. If
+// the second argument is true, it keeps them all.
 func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.noteInnerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)

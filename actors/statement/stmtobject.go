@@ -28,8 +28,8 @@ func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 	return TempTable, truncateName(t.value()), true
 }
 
-// makeTemporary analyzes the creation of an object. A #x object ends with its
-// scope.
+// makeTemporary pins the client if t names a temporary object that the statement creates. A #table in
+// a procedure or in dynamic SQL needs no pin, because the server drops it at the end of that scope.
 func (r *reader) makeTemporary(t *token) {
 	reason, name, ok := r.temporaryName(t)
 	switch {
@@ -65,9 +65,12 @@ func (r *reader) doCreate() {
 	r.makeTemporary(n.last())
 }
 
-// otherTemporary returns the pin for a #x object that is neither a table nor a procedure,
-// given the words after CREATE or DROP. Such an object outlives its scope. Only for
-// temporary keys is it known which statement ends the pin.
+// otherTemporary recognizes a temporary object other than a table or procedure, as in CREATE SYMMETRIC
+// KEY #k. toks holds the words after CREATE or DROP. Such an object outlives its scope, so the result
+// is an event for its pin.
+//
+// A key's pin has a name, so that DROP can end it. Other pins have none, because it is not known which
+// statement ends them.
 func otherTemporary(toks []token) (e event, ok bool) {
 	for i := range toks {
 		t := &toks[i]

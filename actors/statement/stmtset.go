@@ -194,9 +194,12 @@ func (r *reader) setValue(o Option, toks []token) {
 	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
-// differingDateOptions returns the date options that are not known to be equal in two settings. SQL Server's
-// SET LANGUAGE keeps the date options that the same batch has set, and other servers override them.
-// So an option is known only if both behaviors give the same value.
+// differingDateOptions returns which of DATEFIRST and DATEFORMAT may differ between a and b, the
+// settings before and after a SET LANGUAGE.
+//
+// Servers disagree about a batch that sets a date option and then the language. SQL Server keeps the
+// option, and other servers apply the language's default. The option is therefore unknown if the two
+// values may differ.
 func differingDateOptions(a, b *Settings) (differ Options) {
 	firstA, formatA := a.dateValues()
 	firstB, formatB := b.dateValues()
@@ -278,9 +281,10 @@ func (r *reader) markUnknown(o Option) {
 	r.assign(&next, true)
 }
 
-// expectEnvChange records that the response will report an option's value. A change in an
-// inner scope is recorded separately, because a server may or may not report the restored
-// value when that scope ends.
+// expectEnvChange records that a statement sets the database or the language, which the server reports
+// in an ENVCHANGE token. A change in an inner scope goes into r.setInInnerScope instead. Its token is
+// unreliable, because a server may restore the old value at the end of the scope without sending
+// another.
 func (r *reader) expectEnvChange(o Option) {
 	if r.nested {
 		r.setInInnerScope |= 1 << o

@@ -17,13 +17,15 @@ func (r *reader) doRollback() {
 // RollsBackToName reports whether a batch has a ROLLBACK that names a savepoint or a transaction.
 func (v *Verdict) RollsBackToName() bool { return v.rollsBackToName }
 
-// noteOpenTransaction is called at the start of each statement. Only SET and DECLARE are certain to
-// leave a transaction open: a write, for example, may fire a trigger that ends it.
+// noteOpenTransaction updates r.v.leavesOpen at the start of each statement. An unconditional BEGIN
+// TRANSACTION sets the flag. Any other statement except SET and DECLARE clears it. A write, for
+// example, may fire a trigger that ends the transaction.
 func (r *reader) noteOpenTransaction(k keyword) {
 	begins := k == kwBegin && !r.cond && r.noExecOptions() == 0
 	r.v.leavesOpen = begins || r.v.leavesOpen && (k == kwSet || k == kwDeclare)
 }
 
-// LeavesTransactionOpen reports whether the request, if it has no error, certainly begins a
-// transaction, runs no query after that, and leaves the transaction open.
+// LeavesTransactionOpen reports whether the request ends with an unconditional BEGIN TRANSACTION,
+// followed at most by SET and DECLARE statements. Unless the request fails, a transaction is then
+// certainly open.
 func (v *Verdict) LeavesTransactionOpen() bool { return v.leavesOpen && v.Effects&Cut == 0 }

@@ -18,13 +18,14 @@ type stateKey struct {
 	name   string
 }
 
-// change is the net effect of some code on one piece of session state. The code first ends existing
-// state, and then creates state that remains.
+// change is the net effect of some code on one piece of session state, such as one table or lock. It
+// has two steps. First the code releases state that existed before it ran (ends, mayEnd). Then it
+// creates state that remains afterwards (acquisitions).
 type change struct {
 	stateKey
 	ends         int  // number of releases of existing state that are certain to run
 	mayEnd       bool // the code may end existing state
-	all          bool // the code ends all state with this reason, whatever its name
+	all          bool // the code runs CLOSE ALL SYMMETRIC KEYS; see closedByAll
 	anyCase      bool // the code also ends state whose name differs only in case
 	transient    bool // the code creates and ends the state, so it remains only after an error
 	acquisitions int  // upper bound on the acquisitions that are not released
@@ -63,7 +64,9 @@ func (s *summary) changeFor(k stateKey) *change {
 	return &s.changes[i]
 }
 
-// changeEndedBy returns the change that an event ends; compare State.pinEndedBy.
+// changeEndedBy returns the entry for the state that event e releases. It prefers state that the code
+// itself has created, and matches names much as State.pinEndedBy does. If there is no entry, it adds
+// one.
 func (s *summary) changeEndedBy(e *event) *change {
 	k := stateKey{e.reason, e.name}
 	if i, ok := s.index[k]; ok && s.changes[i].acquisitions > 0 {
@@ -124,7 +127,8 @@ func (s *summary) end(c *change, e *event) {
 	}
 }
 
-// release cancels n of the acquisitions that the code itself made.
+// release subtracts n from c.acquisitions, and marks the state as transient. If a rollback may restore
+// the dropped table, the acquisitions stay and become conditional instead.
 func (s *summary) release(c *change, n int) {
 	if c.acquisitions == 0 {
 		return
@@ -138,9 +142,14 @@ func (s *summary) release(c *change, n int) {
 	}
 }
 
-// limitChanges returns at most about limit changes, in canonical order. Beyond the limit, lasting state is
-// replaced by one pin with the given reason, and transient state by one transient pin. Releases are dropped,
-// which only keeps pins longer. Once present, these two catch-all pins also cover changes that are added later.
+// limitChanges shortens the list to about limit entries, and sorts it by reason and name.
+//
+// If the list is too long, one catch-all entry with the given reason replaces all transient state.
+// That entry pins only after an error. Entries that only release state are dropped, which at worst
+// keeps a pin longer. If the list is still too long, the catch-all entry replaces lasting state too,
+// and always pins.
+//
+// A catch-all entry from an earlier call absorbs new changes in the same way, even in a short list.
 func limitChanges(changes []change, limit int, overflow Reason) []change {
 	over := change{stateKey: stateKey{overflow, overflowPinName}, cannotProbe: true}
 	held := 0
@@ -163,8 +172,9 @@ func limitChanges(changes []change, limit int, overflow Reason) []change {
 	return changes
 }
 
-// replaceCovered replaces with the given catch-all change all the changes that it covers. State
-// that survives a reset keeps its reason, so that the connection is still closed.
+// replaceCovered appends the catch-all entry, and removes the changes that the entry stands for.
+// Lasting state is removed only if over.acquisitions is not 0. State that survives a reset gets a
+// separate catch-all entry for each reason, so that the connection is still closed.
 func replaceCovered(changes []change, over change) []change {
 	var kept summary
 	for _, c := range changes {

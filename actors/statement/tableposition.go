@@ -1,8 +1,8 @@
 package statement
 
-// tablePosition tracks where the grammar allows the name of a table that a
-// statement may write: its target, and the FROM sources, since the target can
-// be an alias. Unclear positions count as table positions.
+// tablePosition tracks whether the next name may be a table that the statement writes. That includes
+// the tables after FROM, because the target may be an alias, as in UPDATE a SET ... FROM orders a. In
+// case of doubt, a name counts as a table.
 type tablePosition struct {
 	next  bool   // the next name may be a table
 	depth int    // nesting of parentheses
@@ -10,8 +10,8 @@ type tablePosition struct {
 	top   int    // inside the parentheses of TOP (n), 1 + the parenthesis depth of that clause
 }
 
-// step consumes the next token, and reports whether it may begin the name of a table. Of
-// a multi-part name, it gets only the first part.
+// step consumes the next token, and reports whether the token may begin a table name. For a multi-part
+// name, the caller passes only the first part.
 func (p *tablePosition) step(t *token) (table bool) {
 	was, clause := p.next, uint64(1)<<min(p.depth, 63)
 	p.next = false

@@ -83,8 +83,9 @@ const (
 	loginShift = 40 // bit offset of the LoginValues
 )
 
-// effectsSlot returns the slot that caches the effects for an analyzer,
-// settings and scope.
+// effectsSlot returns the element of p.cachedEffects to use. There is one for each combination of
+// three facts that change the analysis: IMPLICIT_TRANSACTIONS may be ON, Judge.Code is set, and the
+// text has its own scope.
 func (p *PreparedText) effectsSlot(j *Judge, s *Settings, nested bool) *atomic.Uint64 {
 	i := 0
 	if s.MayBe(ImplicitTransactions, false) {
@@ -115,8 +116,9 @@ func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, 
 	return e, true
 }
 
-// dependsOnNames reports whether the analysis of a text with effects e depends on the database's
-// Names. It does if the text writes, or if the result of some object depends on the backend.
+// dependsOnNames reports whether cached effects e become invalid when the database's Names change.
+// That is so if the text writes, because a table may have gained a trigger. It is so for every text if
+// the database has an object whose result depends on the backend.
 func dependsOnNames(e Effects, names *Names) bool { return e&Writes != 0 || names.hasBackendUses() }
 
 // cachedVerdict returns the analysis of a cached text. It avoids a reader,
@@ -134,10 +136,11 @@ func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict,
 	return v, ok
 }
 
-// analyzeCached analyzes a complete text that comes first in its request. It
-// uses the effects cached in p or in Judge.Texts, if any. The cache is bypassed
-// under SET NOEXEC ON and similar options, where the result would not apply
-// elsewhere.
+// analyzeCached is like analyzeWhole, but uses and fills the cache. The text must be the first of its
+// request. p is the text's cache entry, or nil to look it up in Judge.Texts.
+//
+// The cache is bypassed under options such as NOEXEC, and if the text runs in another database. Those
+// results would be wrong for other requests.
 func (r *reader) analyzeCached(text []byte, p *PreparedText) {
 	if r.noExecOptions() != 0 || r.databaseOverride.set {
 		r.analyzeWhole(text)

@@ -1,11 +1,17 @@
 package statement
 
-// If a text creates session state and later ends it, the two statements cancel out, even if neither
-// is certain to run. The exception is when execution can skip the second statement after running the
-// first: through RETURN, GOTO, BREAK, CONTINUE, a condition, or an error inside TRY. (An error
-// outside TRY shows in the response.) An event that can no longer be canceled out is called loose.
+// A statement that creates session state and a later statement that ends it cancel out, even if both
+// are conditional:
+//
+//	IF @x = 1 BEGIN CREATE TABLE #t (a int) DROP TABLE #t END
+//
+// They do not cancel out if the first can run without the second. RETURN, GOTO, BREAK, CONTINUE,
+// another condition, or an error inside TRY can cause that. (An error outside TRY shows in the
+// response.) An event that can no longer be canceled is called loose.
 
-// noteEarlyExit handles statements that may skip later statements.
+// noteEarlyExit marks earlier events as loose if statement k may jump past their cleanup. RETURN and
+// GOTO affect all events. BREAK and CONTINUE affect those of the innermost loop. noteEarlyExit also
+// records whether k begins a loop.
 func (r *reader) noteEarlyExit(k keyword) {
 	r.nextBlockIsLoop = k == kwWhile
 	switch {
@@ -23,8 +29,9 @@ func (r *reader) noteEarlyExit(k keyword) {
 	}
 }
 
-// markNotUndoable marks the events from index *from as no longer undoable, and advances the index. It skips
-// state that does not exist on this path.
+// markNotUndoable marks r.v.events[*from:] as loose. It skips an event whose state cannot exist on
+// this path, such as a lock that was refused. It then advances *from to the first skipped event, or
+// past the last event.
 func (r *reader) markNotUndoable(from *int) {
 	next := len(r.v.events)
 	for i := next - 1; i >= *from; i-- {
@@ -37,7 +44,9 @@ func (r *reader) markNotUndoable(from *int) {
 	*from = next
 }
 
-// isKnownAbsent reports whether the state that an event created is known not to exist at this point.
+// isKnownAbsent reports whether the state of event e cannot exist at the current statement. Either
+// this branch runs only if sp_getapplock failed, or an enclosing TRY block has already ended the
+// state.
 func (r *reader) isKnownAbsent(e *event) bool {
 	if e.lock == 0 && e.endedInTry == 0 {
 		return false
@@ -73,8 +82,9 @@ func (r *reader) innerTry() int {
 // inTry reports whether an error here may be caught, so that the response does not show it.
 func (r *reader) inTry() bool { return r.inEndedTry || r.overflowFrames > 0 || r.innerTry() != 0 }
 
-// undo cancels the earlier event that created the state which e ends, if every path from that event
-// reaches the current statement. It returns false if the pin does not end yet.
+// undo handles a conditional release e, such as a DROP TABLE inside an IF. It finds the earlier event
+// that created the state, and cancels that event if the release always runs after it. It reports
+// whether an event was canceled.
 func (r *reader) undo(e event) (undone bool) {
 	for i := len(r.v.events) - 1; i >= r.oldestUndoable() && r.overflowFrames == 0; i-- {
 		m := &r.v.events[i]
@@ -95,8 +105,10 @@ func (r *reader) undo(e event) (undone bool) {
 // oldestUndoable is the index of the oldest event that may still be undone.
 func (r *reader) oldestUndoable() int { return max(r.undoableFrom, len(r.v.events)-recentEvents) }
 
-// conditionsHoldSince checks the branches that were entered after the event at the given index. It
-// reports whether they are all certain to be taken if the event's state exists.
+// conditionsHoldSince reports whether the current statement is certain to run if the state of
+// r.v.events[at] exists. A branch that was entered after the event normally rules that out. Two kinds
+// do not: a branch that tests that the event's lock was granted, and the CATCH of the TRY block that
+// ends the state.
 func (r *reader) conditionsHoldSince(at int) bool {
 	e := &r.v.events[at]
 	for i := range r.frames[:r.frameCount] {
@@ -109,8 +121,11 @@ func (r *reader) conditionsHoldSince(at int) bool {
 	return !r.guarded || r.test.granted(e)
 }
 
-// undoAt ends the state that the event at the given index created. Inside TRY the state ends only if
-// there is no error, so the CATCH block must end it again, or rethrow the error.
+// undoAt cancels r.v.events[at] by adding a pinUndone event, and returns true.
+//
+// Inside TRY, an error could skip the release unnoticed. There undoAt only stores the block's number
+// in the event, and returns false. The event is canceled later if the CATCH block also releases the
+// state, or rethrows the error.
 func (r *reader) undoAt(at int) bool {
 	m := &r.v.events[at]
 	if m.endedInTry = r.innerTry(); m.endedInTry != 0 {
@@ -122,8 +137,9 @@ func (r *reader) undoAt(at int) bool {
 	return true
 }
 
-// doThrow handles an unconditional THROW. In a CATCH block, THROW makes the response show the error
-// that kept the TRY block from cleaning up its session state.
+// doThrow handles an unconditional THROW. In a CATCH block, it cancels the events whose state the TRY
+// block releases. That is safe: if an error skips the release, THROW puts the error in the response,
+// and the client stays pinned.
 func (r *reader) doThrow() {
 	if r.frameCount == 0 || r.overflowFrames > 0 || r.frames[r.frameCount-1].catches == 0 {
 		return

@@ -194,17 +194,19 @@ const (
 	tranUnclear
 )
 
+// event is one thing that a statement does to the client's pins, such as creating or dropping a
+// #table. State.Apply applies a request's events in order, once the response is known.
 type event struct {
 	kind        eventKind
 	reason      Reason
 	exact       bool // the name must match case-sensitively
 	cond        bool // the statement might not have run
-	loose       bool // the request may exit after the event, so undo cannot cancel it
+	loose       bool // reader.undo can no longer cancel the event, for example after a RETURN
 	uncounted   bool // the statement may have run many times
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
 	tran        tranState
 	lock        int // identifies an sp_getapplock call whose return status is stored; see lockStatus
-	endedInTry  int // number of the TRY block that ends the state if that block has no error
-	repeats     int // how often the state was created after the first time
+	endedInTry  int // number of the TRY block that releases the state; 0 if none
+	repeats     int // additional acquisitions; the pin's count grows by 1 + repeats
 	name        string
 }

@@ -10,20 +10,22 @@ import (
 // ErrNotSilent means that the peer sent data or closed the connection before the request was sent.
 var ErrNotSilent = errors.New("the server had closed the connection before the request was sent")
 
-// Asks reports whether Ask can check this connection for unsolicited data before sending.
+// Asks reports whether Ask can check for unsolicited data before it sends. The check needs a plain TCP
+// connection with no read buffer in use.
 func (c *Conn) Asks() bool { return c.raw != nil && c.buf == nil }
 
-// Asker is notified when its whole message has been sent.
+// Asker is the caller of Ask. Ask calls Sent once the whole message has been written.
 type Asker interface{ Sent() }
 
-// Ask sends a whole message, calls by.Sent, and waits for the first bytes of the response. If silent
-// is set and the peer has already sent data, Ask sends nothing and returns ErrNotSilent. That check is
-// skipped if Asks is false. Any error means that the message was not sent completely; read errors are
-// left to Next.
+// Ask sends the message b, calls by.Sent, and waits for the first bytes of the response. This saves a
+// system call over Send followed by Next, which makes one empty read before it waits. An error means
+// that b was not sent completely. Read errors are left to Next.
 //
-// Ask saves a system call: Send followed by Next makes one empty read before it waits. Setting silent
-// costs one read again, but detects an idle connection that the server has closed. The request can then
-// move to another connection, which is impossible once it is sent.
+// Set silent if the peer should have sent nothing yet. Ask then spends one read to check that. If the
+// peer has sent data or closed the connection, Ask sends nothing and returns ErrNotSilent. The caller
+// can still move the unsent request to another connection.
+//
+// If [Conn.Asks] is false, Ask only sends b and calls by.Sent.
 func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	if !c.Asks() {
 		return c.sendAll(b, by)
@@ -61,9 +63,11 @@ type pendingSend struct {
 	by               Asker
 }
 
-// sendRaw sends the message on the socket, and returns true if it could not send all of it. The
-// runtime's poller is already armed, so it will report any data that arrives later. look is a scratch
-// buffer of at least one byte.
+// sendRaw writes a.rest to the socket, and calls a.by.Sent if all of it was written. Otherwise it
+// returns true, with a nil error if the send buffer is merely full. look is scratch space of at least
+// one byte, for the check for unsolicited data.
+//
+// The response cannot be missed, because the runtime's poller is armed before sendRaw runs.
 func (a *pendingSend) sendRaw(fd uintptr, look []byte) (over bool, err error) {
 	if a.checkUnsolicited {
 		if _, no := rawio.ReadFD(fd, look); no != syscall.EAGAIN {

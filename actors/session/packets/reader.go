@@ -30,8 +30,9 @@ type Conn struct {
 // Attach makes c read from and write to conn.
 func (c *Conn) Attach(conn net.Conn) { c.Reattach(conn, nil) }
 
-// Reattach is like Attach, but reuses raw if it is not nil. raw must come from an earlier Reattach of
-// the same net.Conn, which may have been on another Conn.
+// Reattach is like Attach, but returns the connection's syscall.RawConn, if it uses one. Pass that
+// result as raw to reuse it when the same net.Conn is attached again, to any Conn. Pass nil the first
+// time.
 func (c *Conn) Reattach(conn net.Conn, raw syscall.RawConn) syscall.RawConn {
 	c.release() // discard unread data from the previous connection
 	c.conn = conn

@@ -1,7 +1,7 @@
 package packets
 
-// KeepLast tracks the final bytes of a message in the buffer last, which holds n bytes so far. It
-// adds the next payload, and returns the new number of bytes.
+// KeepLast keeps the final bytes of a message that arrives packet by packet. It appends payload to
+// last[:n], and drops the oldest bytes if the result does not fit in last. It returns the new n.
 func KeepLast(last []byte, n int, payload []byte) int {
 	if len(payload) >= len(last) {
 		return copy(last, payload[len(payload)-len(last):])

@@ -34,7 +34,9 @@ func (u *Unanswered) Attended() bool { return u.n > 0 && u.Requests() == 0 }
 // Attention reports whether an attention awaits its acknowledgement.
 func (u *Unanswered) Attention() bool { return u.order != 0 }
 
-// Answered removes the messages that a server message has answered.
+// Answered records one message from the server. If the message acknowledges an attention, Answered
+// removes the oldest attention and all requests before it. Otherwise it removes the oldest entry,
+// provided that the entry is a request.
 func (u *Unanswered) Answered(acknowledges bool) {
 	k := 0
 	switch {

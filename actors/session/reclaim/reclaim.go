@@ -1,11 +1,13 @@
-// Package reclaim finds idle pinned clients whose connections can be taken back.
+// Package reclaim finds idle pinned clients whose connections can be given to waiting requests.
 //
-// It applies to clients that are pinned only because they ran stored code whose definition cannot
-// be read. Such code may have left state that cannot be queried, such as a session context key. A
-// driver's pool resets a connection before reusing it, which discards that state anyway. So a
-// waiting request gets the connection of an application whose clients habitually return with a
-// reset. A client that returns without a reset gets an error that its state is lost; it never
-// continues with different state.
+// A client is pinned after it runs stored code whose definition cannot be read. The code may have left
+// state that cannot be queried, such as a session context key. But a driver's pool resets a connection
+// before reusing it, which discards that state anyway.
+//
+// This package learns which applications send a reset after being idle. An idle client of such an
+// application can lose its connection, unless it is also pinned for another reason. If the client then
+// sends a request without a reset, it gets an error that its state is lost. It never continues with
+// different state.
 package reclaim
 
 import (
@@ -17,7 +19,8 @@ import (
 
 // Client is an idle client that keeps a connection.
 type Client interface {
-	// GiveWay releases the connection, unless the client has sent a request after since.
+	// GiveWay releases the connection. The argument is the time at which the client became idle. If
+	// the client has sent a request after that time, it keeps the connection.
 	GiveWay(since time.Time)
 }
 
@@ -53,7 +56,8 @@ const (
 	defaultMinIdle  = time.Second
 )
 
-// HabitOf returns an application's habit, or nil if the application cannot be tracked.
+// HabitOf returns an application's Habit, and creates it on first use. If the table is full, HabitOf
+// evicts another application. It returns nil if none can be evicted.
 func (c *Clients) HabitOf(a Application) *Habit {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,8 +66,8 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	}
 	if len(c.habits) >= maxApplications {
 		for k, h := range c.habits {
-			// Never evict an application that has lost state to reclaiming, because it could then lose state
-			// again.
+			// Keep every Habit for which Miss was called. Without that record, the application's
+			// clients could lose their state again.
 			if !h.missed.Load() {
 				delete(c.habits, k)
 				break
@@ -99,8 +103,9 @@ func (h *Habit) Note(pause time.Duration, reset bool) {
 // application's clients keep their connections from now on. It returns true the first time.
 func (h *Habit) Miss() (first bool) { return !h.missed.Swap(true) }
 
-// idleThreshold returns the idle time after which a client is expected to return with a reset.
-// known is false after a call of Miss, or if there have been too few resets.
+// idleThreshold returns how long a client must be idle before its next request is expected to carry a
+// reset. That is twice the longest idle time that ended without a reset, or the given minimum if that
+// is longer. known is false until EnoughResets resets were seen, and after a call of Miss.
 func (h *Habit) idleThreshold(least time.Duration) (d time.Duration, known bool) {
 	return max(least, 2*time.Duration(h.longestIdleWithoutReset.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
 }

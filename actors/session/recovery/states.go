@@ -7,9 +7,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Drivers store state values by ID, without interpreting them. mssql-jdbc returns each value at the
-// greatest length that its ID has had, and counts an unrecoverable value twice if it grows. So the
-// values of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
+// Drivers store state values by ID, without interpreting them. mssql-jdbc mishandles a value whose
+// length changes. It returns a shortened value at its greatest earlier length, and it counts an
+// unrecoverable value twice if the value grows.
+//
+// So each ID has a fixed length, below 255 bytes. A separate ID carries the unrecoverable flag.
 const (
 	recoverabilityID = 0xD0 // ID of the state that says whether the session is recoverable; its value is the last SeqNo
 	partID           = 0xD1 // ID of the first part of the sealed session
@@ -62,13 +64,15 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 	return nil, ErrForeign
 }
 
-// Tie returns the state value that marks whether the session can be recovered on another node.
-// Sequence numbers continue across nodes, because drivers ignore older values.
+// Tie returns the state value for a SESSIONSTATE token that marks the session as recoverable or
+// unrecoverable. The value holds the sequence number seq. The next node reads the number with LastSeq
+// and continues from there, because drivers ignore values with older numbers.
 func Tie(seq uint32) tds.SessionStateValue {
 	return tds.SessionStateValue{ID: recoverabilityID, Value: binary.LittleEndian.AppendUint32(nil, seq)}
 }
 
-// Sealed reports whether a client's recovery data was made by Seal.
+// Sealed reports whether a client's recovery data came from a node rather than from SQL Server. It
+// only looks for the state value that Tie makes. Open verifies the data.
 func Sealed(d tds.RecoveryData) bool {
 	_, ok := d.State(recoverabilityID)
 	return ok
