@@ -27,7 +27,8 @@ func newSketch(capacity int) *topSketch {
 // add adds a non-negative weight to a tenant.
 func (s *topSketch) add(t Tenant, weight float64) { s.merge(t, weight, 0) }
 
-// merge adds a weight that is itself overestimated by up to excess.
+// merge adds an estimated weight to tenant t. excess is the most by which that estimate can be too
+// high. If t is new and the sketch is full, t replaces the lightest tenant.
 func (s *topSketch) merge(t Tenant, weight, excess float64) {
 	if weight <= 0 {
 		return

@@ -98,9 +98,10 @@ func (t *Table) Failed(who Tenant) {
 	t.currentSketches[Errors].add(who, 1)
 }
 
-// Row holds one tenant's statistics. For a measure in which the tenant is not among the
-// heaviest, the figure may be too low, or 0. Other figures err on the high side, unless
-// the tenant was evicted from one of the two windows.
+// Row holds one tenant's statistics. The figures are estimates, because the table tracks only the
+// heaviest tenants of each measure. A figure can be too high, since a new tenant inherits the weight
+// of the tenant that it evicts. It can be too low, or 0, if the tenant was itself evicted in the
+// current or the previous window.
 type Row struct {
 	Tenant
 	Waited float64 `json:"waited_seconds"`
@@ -110,8 +111,9 @@ type Row struct {
 	AtLeast float64 `json:"at_least"`
 }
 
-// Ranking lists the heaviest tenants by one measure. Other is a lower bound on the
-// total of all other tenants.
+// Ranking lists the heaviest tenants by one measure. Total is the sum of that measure over all
+// tenants, counted from the time in Since. Other is the part of Total that belongs to unlisted
+// tenants, and may be too low.
 type Ranking struct {
 	Since   time.Time `json:"since"`
 	Tenants []Row     `json:"tenants"`
@@ -125,8 +127,8 @@ type Live struct {
 	Waited, Held time.Duration
 }
 
-// Top returns the n heaviest tenants by a measure, including the ongoing usage from the
-// given iterator, which may be nil.
+// Top returns the n heaviest tenants by one measure. The table has only waits and leases that have
+// ended, so the iterator live supplies those still in progress. live may be nil.
 func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 	t.mu.Lock()
 	t.rotate()

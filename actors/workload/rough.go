@@ -3,9 +3,9 @@ package workload
 // Many applications embed literals in their SQL, so that texts rarely repeat.
 // Normalizing each one would cost as much as serving a fast request.
 
-// roughHash hashes UTF-16LE text without its literals, in one pass that is cheaper than
-// statement.Shape. Texts with the same hash have the same shape, but one shape may have
-// several hashes. ok is false if that cannot be guaranteed for this text.
+// roughHash hashes UTF-16LE SQL text, skipping literals and comments. It makes one pass, and is
+// cheaper than statement.Shape. Texts with equal hashes have the same shape, but the reverse need not
+// hold. ok is false for text that this simple scan could misread, such as an unterminated string.
 func roughHash(text []byte) (h uint64, ok bool) {
 	const (
 		offset  = 14695981039346656037 // FNV-1a parameters

@@ -72,9 +72,9 @@ func NewTable(statements int) *Table {
 	return t
 }
 
-// Shape returns the shape of UTF-16LE text. It normalizes the text only on a cache
-// miss. A text that differs from a cached one only in its literals costs one more
-// hashing pass.
+// Shape returns the normalized form of UTF-16LE SQL text. It first searches the cache for the exact
+// text, and then for a text that differs only in its literals. Only if both lookups miss does it
+// normalize the text and cache the result.
 func (t *Table) Shape(text []byte) *Shape {
 	text = text[:min(len(text), statement.ShapeReads)]
 	h := maphash.Bytes(t.seed, text)
@@ -138,9 +138,9 @@ type statsShard struct {
 	capacity                    int
 	began, previousBegan        time.Time // start of the current and of the previous window
 	currentCells, previousCells map[cellKey]*cell
-	// cells lists the values of currentCells, and weights has their weights, including any inherited from
-	// an evicted statement. The weights have their own slice for speed, because a node with many buckets
-	// searches them on most calls.
+	// cells holds the values of currentCells. weights[i] is the weight of cells[i], including any
+	// weight inherited from an evicted statement. A separate slice makes the search for the lightest
+	// cell fast. A node with many buckets needs that search on most calls.
 	cells   []*cell
 	weights []time.Duration
 }

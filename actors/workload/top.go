@@ -18,8 +18,9 @@ type Row struct {
 	Keeping int   // clients that ran this statement last and still hold an idle connection
 }
 
-// Live is a request in progress, or the idle time after one, that has not been added to
-// the table yet.
+// Live is a client's current activity, which the table has not counted yet. If Running is set, the
+// client's request is queued or at the server. Otherwise the request has ended, and the client still
+// holds the connection.
 type Live struct {
 	Bucket string
 	*Shape
@@ -31,9 +32,11 @@ type Live struct {
 // Holds returns the total time for which the statement held connections.
 func (r *Row) Holds() time.Duration { return r.Served + r.Kept }
 
-// Top returns up to n statements that held connections longest in a bucket, or in all buckets if
-// bucket is "". It includes the requests in progress that the given iterator yields. The second
-// result is the total connection time of all tracked statements that match bucket.
+// Top returns the n statements that held connections longest in a bucket, or in all buckets if bucket
+// is "". The last argument yields the requests in progress, which count too.
+//
+// The result holds is the total connection time of the tracked statements, including those beyond the
+// first n. The last result is the start of the period that the figures cover.
 func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Row, holds time.Duration, since time.Time) {
 	var live []Live
 	each(func(l Live) { // this runs first, because inspecting a client may add its latest costs to the table

@@ -11,9 +11,10 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Three application names share two connections. Below the limit, each name gets its own
-// connection. In transaction pooling, requests rarely need a new login, unless names are matched
-// strictly or clients call APP_NAME().
+// Three applications take turns on one bucket. If the pool has room, each gets a connection with its
+// own application name. With only two connections, transaction pooling shares them across names, and
+// rarely logs in again. It stops sharing if pool.match_app_name is true or, by default, if clients
+// call APP_NAME().
 func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 	t.Parallel()
 	const rounds, names = 20, 3

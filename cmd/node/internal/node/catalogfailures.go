@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// rejectionLogInterval is how long further login rejections are not logged after the first. The
-	// delay before the login is retried is longer than this.
+	// rejectionLogInterval is the minimum time between warnings that the bucket's login was rejected.
+	// It is shorter than the delay before that login is retried, so each failed retry is logged.
 	rejectionLogInterval = time.Minute
-	// maxUnreadable limits how many unreadable databases get a one-time warning. Others share the
-	// usual rate limit.
+	// maxUnreadable is how many unreadable databases are remembered, so that each gets exactly one
+	// warning. Failures in further databases go to the ordinary rate-limited log.
 	maxUnreadable = 10_000
 )
 
-// catalogFailures logs and counts the failed catalog queries of a bucket. Two kinds of failure of
-// the bucket's own login get warnings with a remedy.
+// catalogFailures logs and counts a bucket's failed catalog queries. Two failures get a special
+// warning with a remedy: the server rejects the bucket's own login, or that login cannot read a
+// database's definitions.
 type catalogFailures struct {
 	log      *slog.Logger
 	failures *roundtrip.Failures
@@ -45,8 +46,8 @@ func (c *catalogFailures) report(p storedcode.Problem) {
 	c.failures.Report(roundtrip.Failure{Purpose: roundtrip.Catalog, Database: p.Database, User: p.User, Err: p.Err, Cause: p.Cause(), Expected: p.Expected})
 }
 
-// warn logs a failure of the bucket's login, unless it is a repeat. It reports whether this call or
-// an earlier one has logged a warning for the failure.
+// warn logs the special warning for p, unless it has already done so. It returns true in both cases.
+// It returns false if p gets no special warning, and so needs ordinary logging.
 func (c *catalogFailures) warn(p storedcode.Problem) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,8 +12,8 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code, gauges := &p.code, &p.metrics.Governor.Gauges
 	code.Cache = &n.code
 	code.Pool = func() (size, inUse int) {
-		// A node with one slot can ask the fleet for a second. Include that slot in the total, but count
-		// it as in use until it is granted.
+		// Report a pool of at least two connections if the limit allows that, because the node can ask
+		// the fleet for more slots. Slots that the node does not have yet count as in use.
 		limit := gauges.Limit.Load()
 		slots := min(gauges.Slots.Load(), limit)
 		missing := max(min(2, limit)-slots, 0)
@@ -37,9 +37,9 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	}
 }
 
-// library returns the bucket's library of stored code, for clients that need it. It also turns on
-// DDL detection for all other clients. A reload does not undo that, because connected clients keep
-// their settings.
+// library returns the bucket's library of stored code, and registers its metrics. From now on all of
+// the bucket's clients are watched for DDL, even those that do not use the library. A reload never
+// turns that off, because clients that are already connected go on using the library.
 func (p *pool) library() *storedcode.Library {
 	p.changes.Wanted.Store(true)
 	p.metrics.RegisterStoredCode(&p.code)
@@ -57,7 +57,8 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 	login := bucketLogin(b, keytab)
 	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
 		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
-		// Use a different digest than min_idle connections do. Otherwise they would copy this login's options.
+		// min_idle connections copy the options of any login that has their digest. Give the catalog
+		// login its own digest, so that its options are not copied.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})
 }

@@ -173,8 +173,9 @@ func tenantAfterOtherClient(t *testing.T, n *nodetest.Node, c *sql.Conn) int {
 	return nodetest.One[int](t, c, "SELECT ISNULL(CAST(SESSION_CONTEXT(N'tenant') AS int), 0)")
 }
 
-// If only the bucket's login can read the code and no connection is left for it, the client keeps its
-// state, and the node says why.
+// Only the bucket's login can read stored code, but the pool's one connection is held by the client
+// that ran the unread code. That client must keep its session state, and /health must name the cause.
+// Raising the limit ends the pin.
 func TestHoldThatNoLookupCanEnd(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)

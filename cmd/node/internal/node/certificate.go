@@ -82,8 +82,8 @@ func (s *clientTLS) setCertificate(cert *tls.Certificate) {
 	s.certificate.Store(cert)
 }
 
-// reload reads the files that a new configuration names. The function that it returns puts
-// them into use.
+// reload reads the certificate and the other TLS files of the new configuration c, but changes nothing
+// yet. Calling the returned function switches to them, and passes the new tls.Config to install.
 func (s *clientTLS) reload(old, c *configs.Config, install func(*tls.Config)) (use func(), err error) {
 	cert := s.certificate.Load()
 	if cert == nil {

@@ -52,8 +52,9 @@ func valuesByKey(c *configs.Config) map[string]string {
 	return values
 }
 
-// describeValueChange describes a changed value. It omits the values if they are long or print identically,
-// as masked secrets and lists of entries do.
+// describeValueChange returns "key before -> after". It returns just "key changed" if the values are
+// long, or if both print the same. Masked secrets and lists of entries can print the same although
+// they differ.
 func describeValueChange(key string, before, after any) string {
 	from, to := fmt.Sprint(before), fmt.Sprint(after)
 	if from == to || len(from)+len(to) > 120 {

@@ -44,8 +44,9 @@ const (
 	acceptRetry = 50 * time.Millisecond
 )
 
-// portGracePeriod extends portGrace to the time needed to join a fleet, in which all other nodes must
-// acknowledge this one in their heartbeats. It stays below the 15 s that drivers wait.
+// portGracePeriod returns how long the client port stays open while the node cannot serve. In a fleet,
+// the period must cover joining, which takes until every other node has acknowledged this one in a
+// heartbeat. It stays below the drivers' login timeout of 15 s.
 func portGracePeriod(cfg *configs.Config) time.Duration {
 	if !cfg.Fleet() {
 		return portGrace
@@ -129,8 +130,9 @@ func (p *clientPort) watch() {
 	}
 }
 
-// setAvailability takes the reason why the node cannot serve. If that is "", it opens the port. Otherwise it
-// closes the port, or refuses logins if proxy.keep_port_open is set.
+// setAvailability opens or closes the client port. Its argument is the reason why the node cannot
+// serve, or "" to open the port. With proxy.keep_port_open the port stays open, and logins fail with
+// that reason instead.
 func (p *clientPort) setAvailability(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

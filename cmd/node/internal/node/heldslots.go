@@ -17,8 +17,10 @@ const (
 	oldConnectionsPoll = 10 * time.Millisecond
 )
 
-// warnOfOldConnections logs and returns a warning for each bucket whose address has just changed while its
-// earlier connections stay open. They keep their slots, because both addresses may lead to one server.
+// warnOfOldConnections runs after a reload. For each bucket with a new address, it waits briefly for
+// the connections to the old address to close. If some remain, it logs and returns a warning that
+// suggests CONFIRM SERVER. Those connections still occupy slots, because the two addresses may be the
+// same server.
 func warnOfOldConnections(old, now *configs.Config, buckets []status.Bucket, log *slog.Logger) (warnings []string) {
 	reloaded, command := time.Now(), "CONFIRM SERVER"
 	if now.Fleet() {

@@ -196,8 +196,8 @@ func TestSlotsOfAHungServerStayWithTheirNode(t *testing.T) {
 	r.withinLimit(t)
 }
 
-// awaitLimitPerServer waits until the total of open connections exceeds the limit, while the count
-// per server equals it.
+// awaitLimitPerServer waits until the bucket applies its limit to each server separately. More than
+// hungLimit connections are then open in total, but only hungLimit count against the limit.
 func awaitLimitPerServer(t *testing.T, n *nodetest.Node) {
 	t.Helper()
 	nodetest.Eventually(t, "a full pool at both servers", func() bool {

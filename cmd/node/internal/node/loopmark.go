@@ -9,9 +9,11 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// loopMark identifies a fleet or a standalone node, so that it recognizes its own connections
-// behind any alias or load balancer. Another Sluice installation remains a valid server. The mark
-// is derived from settings that a reload cannot change, so sluice check computes the same one.
+// loopMark returns a number that identifies this fleet or standalone node. A node uses it to detect
+// that a bucket's address leads back to itself, even through an alias or a load balancer. Another
+// Sluice installation has a different mark, so it can still be used as a server. The mark depends only
+// on settings that a reload cannot change, so sluice check computes the same value as the running
+// node.
 func loopMark(c *configs.Config) uint32 {
 	sum := func(parts ...any) uint32 { return crc32.ChecksumIEEE(fmt.Appendln(nil, parts...)) }
 	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }

@@ -317,9 +317,9 @@ func TestServerSessionOfABranchDies(t *testing.T) {
 // One client's concurrent requests cannot exhaust a bucket's connections.
 func TestOneClientTakesFewConnections(t *testing.T) {
 	t.Parallel()
-	// The maximum is one connection for the client's own requests, one for each of eight concurrent
-	// MARS requests, and one for each parallel login that was still being opened when another
-	// connection became free.
+	// The client has one connection of its own, and up to eight for concurrent MARS requests. Each of
+	// those eight can leave one spare connection: the request starts a login, but takes another
+	// connection that becomes free first.
 	const requests, most = 40, 1 + 2*8
 	n, s := startMARSNode(t, 2*requests, 64)
 	open := loginWithMARS(t, n, "app1")

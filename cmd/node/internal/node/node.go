@@ -92,8 +92,8 @@ type Options struct {
 	Read func() (*configs.Config, error)
 	// Sockets are the inherited listening sockets, or nil.
 	Sockets *sockets.Sockets
-	// Next starts the new version of an upgrade, or verifies that it can start later. If it is nil,
-	// the node cannot be upgraded.
+	// Next is called by Upgrade to start the new version. If the two versions cannot run side by side,
+	// it only checks that the new one could start. If Next is nil, the node cannot be upgraded.
 	Next func(context.Context, *Node) error
 	// BlindAnalyzer sets statement.Judge.Blind. It is for tests.
 	BlindAnalyzer bool
@@ -183,7 +183,8 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.routing, err = routing.Open(n.consoleCtx, n.cfg, routing.Options{
 		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
-			// Use the shared account, whose cache keeps an outdated keytab from causing a lockout.
+			// Reuse the node's Kerberos account instead of loading the keytab again. Its cache keeps
+			// an outdated keytab from being retried until the domain locks the account.
 			if a := n.keytabs.Node(); a != nil {
 				return credential.NewContext(ctx, a.Credential())
 			}

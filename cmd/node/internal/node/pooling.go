@@ -37,7 +37,9 @@ func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
 	return p
 }
 
-// settingsFor returns the session settings for a pooling mode. Both results are nil in session pooling.
+// settingsFor returns the settings that a session needs in a pooling mode. The first result is set
+// only in transaction pooling, and the second only in observe mode. As a side effect, it registers the
+// mode's metrics, and may turn on DDL detection; see library.
 func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins configs.Pins) (*session.TransactionSettings, *session.Observing) {
 	silenced, raised := reasons(pins.Silence), reasons(pins.Raise)
 	j := newJudge(c, silenced, raised)

@@ -111,8 +111,9 @@ func TestOptionsAfterAnError(t *testing.T) {
 	}
 }
 
-// Once a client has read a value such as @@ROWCOUNT from its previous batch, it keeps its backend
-// for later reads of that kind.
+// A client reads @@ROWCOUNT or @@ERROR in a separate batch. Once the node has seen it do so, the
+// client keeps its backend for such reads. The values stay correct although another client runs in
+// between.
 func TestReadersAreWaitedFor(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.IdentityHold = 10 * time.Second })

@@ -83,8 +83,9 @@ func (c productClient) expectBoundHandle() {
 	}
 }
 
-// TestProducts tests the behavior that differs between server products through a node. The second client
-// shares the first one's only connection: at once in transaction pooling, afterwards in session pooling.
+// TestProducts runs a node in front of each emulated SQL Server product, and tests the behavior in
+// which the products differ. Two clients share one server connection. In session pooling, the second
+// client gets it only after the first has disconnected.
 func TestProducts(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"2022", "2025", "azure"} {

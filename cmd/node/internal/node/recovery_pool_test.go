@@ -24,8 +24,10 @@ func pooledRecoveringClient(t *testing.T, n *nodetest.Node, driver string) *reco
 
 const sqlClient = "Core Microsoft SqlClient Data Provider"
 
-// After Close and Open, SqlClient's recovery data has the login's database and language again. If
-// the driver then has to recover the session, it never sends its pending reset.
+// When an application closes and reopens a pooled connection, SqlClient plans a reset for the next
+// request. It also sets the database and language in its recovery data back to the login's. If the
+// driver must first recover the session, it never sends that reset. The node must still give the next
+// user a clean session.
 func TestRecoveryAppliesAPendingReset(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
@@ -43,9 +45,9 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 	}
 }
 
-// A reset whose request is cancelled in the queue takes effect without an acknowledgement. A driver
-// whose recovery data still names the earlier database is refused, because the node cannot tell
-// whether that data is from before or after the reset.
+// A request with a reset is cancelled while it is queued. The reset takes effect, but the driver gets
+// no acknowledgement, so its recovery data may still name the earlier database. The node must refuse
+// such data, because it cannot tell whether the data predates the reset.
 func TestRecoveryAfterAResetThatWasCancelledInTheQueue(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 })

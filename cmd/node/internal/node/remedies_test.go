@@ -14,16 +14,17 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// problem is a test case for one reason that has remedies, such as a pin reason. It has one attempt
-// that causes the problem, and one for each remedy.
+// problem is the test case for one reason in package remedy, such as a pin reason. The attempt in the
+// cause field must produce the symptom. Each attempt in fixes follows one remedy, and must not produce
+// it.
 type problem struct {
 	reason string
 	schema []string
 	server tdstest.Script // if set, a scripted server that replaces the emulator
 	cause  attempt
 	fixes  map[string]attempt // by the remedy's text
-	// symptom reports whether an attempt has the problem. By default, the problem is that the client
-	// keeps a connection, for which SHOW POOLING gives the reason's remedies.
+	// symptom reports whether the problem has occurred in a trial. If it is nil, the test looks for a
+	// client that keeps its connection, and for this reason's remedies in SHOW POOLING.
 	symptom func(*trial) bool
 }
 

@@ -29,8 +29,8 @@ func releasableProblem(reason, cause, text, release string, schema ...string) pr
 	return problem{reason: reason, schema: schema, cause: batches(cause), fixes: fixes{text: batches(cause, release)}}
 }
 
-// withRemedy adds a remedy to the problem. The given attempt follows that remedy, and runs instead of the
-// attempt that causes the problem.
+// withRemedy adds a test of one remedy to p. text is the remedy's wording, and the attempt is what a
+// user would do after following it.
 func (p problem) withRemedy(text string, instead attempt) problem {
 	p.fixes[text] = instead
 	return p

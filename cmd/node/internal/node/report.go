@@ -119,8 +119,9 @@ func (n *Node) measureUse(ctx context.Context) {
 	}
 }
 
-// sampleUse records the bucket's demand. A measurement begins when the last observed client has
-// left, because observed clients stay in session pooling.
+// sampleUse records one sample of the bucket's demand: connections in use plus waiting requests. It
+// discards all samples instead if the bucket is not being measured, or if clients from observe mode
+// are still connected. Those clients remain in session pooling, and would inflate the demand.
 func (rb *runningBucket) sampleUse(now time.Time) {
 	p, g := rb.pool, &rb.metrics.Governor.Gauges
 	if !p.isMeasured.Load() || p.observed.Connected() > 0 {

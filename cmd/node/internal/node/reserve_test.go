@@ -45,8 +45,9 @@ func TestReserveResolvesAPoolDeadlock(t *testing.T) {
 	}
 }
 
-// A new pin must not take the last connection, even if the client still has it from its previous
-// request (not yet returned to the pool, or in an identity hold).
+// A request that would pin its client must wait rather than take the pool's last connection. That
+// holds even if the client still has that connection, because its previous request has only just ended
+// or has started an identity hold.
 func TestPinLeavesTheLastConnection(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{"SELECT 1", "INSERT t (a) VALUES (1)"} {

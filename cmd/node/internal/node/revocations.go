@@ -15,8 +15,9 @@ import (
 // the whole fleet stay below the account lockout threshold.
 
 const (
-	// topicRevoked reports that a server has refused a password once. topicRevokedV2 also reports that a test
-	// login has confirmed a password change. Releases without topicRevokedV2 infer a change from two refusals.
+	// The topics of password warnings. topicRevoked says that a server has refused a password once.
+	// topicRevokedV2 says that a test login has also confirmed that the password has changed. Older
+	// releases know only the first topic, and assume a change after two refusals.
 	topicRevoked   = "revoked.v1"
 	topicRevokedV2 = "revoked.v2"
 	// announceTimeout bounds the wait for other nodes. A node that misses the warning tries the password itself.

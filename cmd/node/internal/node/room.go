@@ -27,8 +27,9 @@ const (
 	acceptErrorLogInterval = 10 * time.Second
 )
 
-// checkCapacity returns why another client cannot be admitted with these numbers of clients and backends,
-// or nil. The second result reports whether the client can be sent the error.
+// checkCapacity returns nil if the node has room for another client, given its current numbers of
+// clients and backends. Otherwise it returns the error for that client. tell is false if there is not
+// even room to send the error, so the caller must just close the socket.
 func (r *clientAdmission) checkCapacity(clients, backends int) (why *refusal.Error, tell bool) {
 	if r.maxClients > 0 && clients >= r.maxClients {
 		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.maxClients)}, clients < r.maxClients+maxConcurrentRejections

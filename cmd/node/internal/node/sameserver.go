@@ -27,8 +27,8 @@ func identify(remote net.Addr, name string) serverIdentity {
 // behindGateway reports whether a host is an Azure SQL server, many of which share an IP address.
 func behindGateway(host string) bool { return strings.Contains(strings.ToLower(host), ".database.") }
 
-// SameServers returns a warning for each bucket that reaches the same server as an earlier bucket,
-// under another address. The second argument has the buckets' results from TryServer.
+// SameServers warns of buckets that have different addresses but reach the same server. That server
+// could get the sum of their limits. tried[i] is the result of TryServer for buckets[i].
 func SameServers(buckets []configs.EffectiveBucket, tried []Trial) (warnings []string) {
 	const advice = "the sum of their max_connections; merge them into one bucket"
 	for i, b := range buckets {

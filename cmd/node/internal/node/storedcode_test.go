@@ -384,7 +384,8 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	}
 }
 
-// A definition that was rolled back cannot be read any more, so the session state that it left is kept.
+// A client alters a procedure, runs it and rolls back. The node can never read the version that ran,
+// so it pins the client, which keeps the session state that the procedure has set.
 func TestRolledBackDefinition(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 4, "CREATE PROCEDURE p AS SELECT 1")

@@ -98,7 +98,9 @@ func (n *Node) awaitAdmission(ctx context.Context) error {
 	return nil
 }
 
-// completeTakeover takes over the old process's remaining resources, when it releases them or dies.
+// completeTakeover runs the last steps of an upgrade in the new process. It opens the peer ports once
+// the old process has released them. When the old process has finished draining, it releases that
+// process's slots. If the old process dies, both steps run without waiting.
 func (n *Node) completeTakeover(old *handover.Predecessor) {
 	ctx := n.consoleCtx
 	await := func(step string, request any, do func()) {

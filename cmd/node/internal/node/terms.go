@@ -10,8 +10,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// clientTermsFunc returns the function that gives a session its client's limits; nil if the configuration has
-// none. verifiesNames means that the users list also applies to Windows or Entra ID accounts.
+// clientTermsFunc returns a function that looks up a client's limits, access restrictions and fairness
+// tenant. It returns nil if the configuration has none of these. verifiesNames is true if the node
+// verifies the names of Windows or Entra ID accounts, so that the users list applies to them too.
 func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
 	c := r.Config()
 	bounded := c.Fairness.Tenant != configs.TenantOff || c.Clients.MaxPerAddress > 0 || c.Clients.LoginsPerAddress > 0
@@ -47,8 +48,9 @@ func clientTermsFunc(r *configs.Router, verifiesNames bool) func(session.Client)
 	}
 }
 
-// accountRules returns the entries of the users list that precede the catch-all entry and can match
-// the name of a Windows or Entra ID account.
+// accountRules returns the entries of the users list that could apply to a Windows or Entra ID
+// account: those whose name contains @, \ or a wildcard. It stops before the first entry that matches
+// everyone.
 func accountRules(r *configs.Router) []configs.UserRule {
 	rules := r.Config().Users
 	if everyone := r.MatchUser(""); everyone >= 0 {

@@ -98,9 +98,9 @@ func backendMatch(c *configs.Config) backend.Match {
 	}
 }
 
-// minIdleLogin returns the login for min_idle connections, if the bucket has its own credentials. The
-// login's options are used until a client logs in with the same credentials; then that client's
-// options are used.
+// minIdleLogin returns the login with which a bucket opens its min_idle connections. It returns nil if
+// min_idle is 0 or the bucket has no credentials. The login's options are only a first guess: once a
+// client logs in with the same credentials, the bucket copies that client's options.
 func minIdleLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
 	if !b.HasLogin() || b.MinIdle == 0 {
 		return nil

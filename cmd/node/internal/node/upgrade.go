@@ -62,8 +62,9 @@ var (
 	errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended")
 )
 
-// Upgrade calls Options.Next, and closes Upgrading if that succeeds. Otherwise the node keeps
-// serving. It first waits for the end of the previous upgrade, so at most two versions run.
+// Upgrade starts the new version by calling Options.Next. It first waits for any previous upgrade to
+// finish, so that at most two versions run. On success, it closes the channel that Upgrading returns,
+// and the node's owner must drain this process. On failure, this process keeps serving.
 func (n *Node) Upgrade(ctx context.Context) error {
 	u := &n.upgrade
 	if u.next == nil {
@@ -109,8 +110,8 @@ func (n *Node) awaitPrevious(ctx context.Context) error {
 // to the new version.
 func (n *Node) Upgrading() <-chan struct{} { return n.upgrade.done }
 
-// CancelUpgrades aborts a running upgrade, unless it is too late, and prevents further ones. It
-// reports whether an upgrade has succeeded.
+// CancelUpgrades cancels any running upgrade, waits for it to return, and prevents new ones. An
+// upgrade that is nearly complete may still succeed. The result reports whether one has succeeded.
 func (n *Node) CancelUpgrades() (upgraded bool) {
 	u := &n.upgrade
 	u.cancel()
@@ -173,9 +174,11 @@ func requestStep(l *handover.Link, name string, request any) error {
 	return l.Step(ctx, name, request)
 }
 
-// Retire drains this process after HandOver. The reload function makes the new process reload its
-// configuration. If the new process crashes, the node has crashed: this process ends immediately,
-// so that the service manager can restart the node.
+// Retire drains this process after HandOver. If a reload arrived here during the upgrade, Retire calls
+// the reload function, which must make the new process reload too.
+//
+// If the new process crashes, Retire stops draining and returns handover.ErrCrashed, so that the
+// service manager can restart the node.
 func (n *Node) Retire(next *handover.Successor, reload func()) error {
 	var (
 		crashed  atomic.Bool

@@ -12,13 +12,13 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Changes is the effect of a new table on the names that the old one knows: listed databases, names
-// in the directory, and routes.
+// Changes describes how a reload would reroute existing names. A name is a database that a bucket
+// lists, an entry of the directory, or a route.
 type Changes struct {
 	Moved int // number of names that are routed to a different server
-	// FallBack counts the moved names that were not explicitly reassigned: their own rule was removed, so
-	// a more general rule applies. An incomplete file has the same effect, so an operator must confirm
-	// them.
+	// FallBack is how many of the moved names have lost their own rule, and now match a more general
+	// one such as default_bucket. An incomplete file would cause the same change, so an operator must
+	// confirm this number.
 	FallBack int
 	examples []string
 }
@@ -28,7 +28,8 @@ const maxExamples = 3
 // precedence lists the routing steps, most specific first.
 var precedence = []configs.RoutedBy{configs.ByRoute, configs.ByDirectory, configs.ByDatabaseList, configs.ByServerName, configs.ByDefaultBucket, configs.ByOnlyBucket}
 
-// Compare returns the effect of replacing old with next. A refused login does not count as moved.
+// Compare counts the names that would go to a different server if the table next replaced old. A name
+// that next routes nowhere is not counted, because its logins are refused.
 func Compare(old, next *Table) Changes {
 	c := comparison{old: old, next: next, routes: map[configs.Login]bool{}}
 	for _, r := range next.Router.Config().Routes {
@@ -36,7 +37,8 @@ func Compare(old, next *Table) Changes {
 			c.routes[sampleLogin(r)] = true
 		}
 	}
-	// Count each name only for the routing step that decides it, to avoid counting it twice.
+	// A name can appear in several settings, such as a database list and the directory. Count it only
+	// under the setting that routes it in the old table.
 	cfg := old.Router.Config()
 	typical := map[string]configs.Login{"": {}} // one sample login for each bucket of the new table
 	known := func(l configs.Login, by configs.RoutedBy) {
@@ -67,9 +69,10 @@ func Compare(old, next *Table) Changes {
 	return c.Changes
 }
 
-// affectedNames yields the names of old's directory that next may route differently. A tenant move
-// waits for the reload, so in the usual case, where only directory entries change, unchanged names
-// are skipped.
+// affectedNames yields the directory entries of old that Compare must examine. Usually only the
+// directory has changed, and it yields just the changed entries. That keeps the reload short, which
+// matters because a tenant that is being moved waits for it. If routes, servers or the directory's key
+// have changed, it yields all entries.
 func affectedNames(old, next *Table) iter.Seq2[string, string] {
 	a, b := old.Router.Config(), next.Router.Config()
 	if next.Directory != nil && a.Directory.Key == b.Directory.Key && maps.Equal(old.servers, next.servers) && reflect.DeepEqual(a.Routes, b.Routes) {
@@ -84,7 +87,9 @@ type comparison struct {
 	routes    map[configs.Login]bool // the conditions of next's routes
 }
 
-// countRoute counts a route once if its clients change servers, whichever tenant they name.
+// countRoute counts a route of the old table as one moved name if any of its clients would change
+// servers. If the route was removed, its clients' new server can depend on their tenant. countRoute
+// then tries the route with each sample login in tenants.
 func (c *comparison) countRoute(route configs.Login, tenants map[string]configs.Login) {
 	if c.count(route, c.old.Resolve(route), c.next.Resolve(route)) || c.routes[route] {
 		return
@@ -98,7 +103,8 @@ func (c *comparison) countRoute(route configs.Login, tenants map[string]configs.
 	}
 }
 
-// count reports whether a login changes servers, and if so counts it.
+// count reports whether login l would go to a different server, and if so increments c.Moved. If the
+// cause is that l has lost its routing rule, count also increments c.FallBack and records an example.
 func (c *comparison) count(l configs.Login, from, to Destination) bool {
 	if to.Server == "" || to.Server == from.Server {
 		return false
@@ -115,9 +121,9 @@ func (c *comparison) count(l configs.Login, from, to Destination) bool {
 	return true
 }
 
-// Check returns an error if names fall back to a more general rule and the operator has not
-// confirmed their number. The number keeps a confirmation from covering names that the operator
-// has not seen.
+// Check returns an error if the reload needs a confirmation that the operator has not given. If any
+// names fall back, confirmed must equal c.FallBack. An exact number is required so that an operator
+// who has approved 3 names cannot move 300 by accident.
 func (c Changes) Check(confirmed int) error {
 	if c.FallBack == 0 || c.FallBack == confirmed {
 		return nil
@@ -126,7 +132,8 @@ func (c Changes) Check(confirmed int) error {
 		c.FallBack, strings.Join(c.examples, ", "))
 }
 
-// RoutesWriters reports whether a route chooses the bucket of logins without read-only intent.
+// RoutesWriters reports whether r can decide where writes go: it names a bucket, and is not limited to
+// logins with read-only intent.
 func RoutesWriters(r configs.Route) bool {
 	return r.Bucket != "" && (r.ReadOnly == nil || !*r.ReadOnly)
 }

@@ -21,8 +21,8 @@ func NewCaller(a configs.Admin, who, role string) Caller {
 	return c
 }
 
-// Has reports whether the operator has a role on a node with these settings, by the rules of
-// FLEET commands.
+// Has reports whether the caller has the given role on this node. a is this node's admin
+// configuration. FLEET commands use the same rule; see request.rankIn.
 func (c Caller) Has(a configs.Admin, role string) bool {
 	return request{User: c.User, Rank: c.Rank, Token: c.Token}.rankIn(a) >= ranks[role]
 }

@@ -9,14 +9,18 @@ import (
 const (
 	// firstID is where client ids start. It is above the highest SPID, 32767.
 	firstID actor.ID = 100_000
-	// Client ids in a fleet have 15 digits, which JavaScript and spreadsheets represent exactly. Nodes
-	// before 0.6.0 count from firstID and never reach this range.
+	// In a fleet, a process starts its client ids at a random number between firstFleetID and
+	// lastFleetStart. These ids have 15 digits, so JavaScript and spreadsheets do not round them.
+	// Nodes before 0.6.0 count up from firstID, and never get this high.
 	firstFleetID, lastFleetStart actor.ID = 1e14, 9e14
 )
 
-// ClientIDsAbove returns the number above which a process assigns client ids. It is chosen so that KILL
-// with a SPID or with another node's id matches no client. last is the highest id of the process that it
-// replaces, or 0. In a fleet the number is random, which also works without Redis and across restarts.
+// ClientIDsAbove returns the number after which this process starts its client ids. In an upgrade,
+// last is the old process's highest id; otherwise it is 0.
+//
+// An operator may pass KILL a SPID or another node's client id by mistake, and that must match no
+// client. So ids start above all SPIDs, and each node of a fleet starts at a random number. A random
+// start needs no Redis, and differs after a restart.
 func ClientIDsAbove(fleet bool, last actor.ID) actor.ID {
 	if fleet && last < firstFleetID {
 		return firstFleetID + rand.N(lastFleetStart-firstFleetID)

@@ -9,8 +9,9 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// confirmServer runs CONFIRM SERVER. The address is required, so that a node that has not been
-// reloaded refuses the command.
+// confirmServer runs CONFIRM SERVER, with which an operator declares that a bucket's new address is a
+// different server. Connections to other addresses then stop counting against the new one. The command
+// must name the address, so that a node that still has the old configuration refuses it.
 func (o *operator) confirmServer(args []token) (status.Table, *refusal.Error) {
 	if len(args) != 2 {
 		return status.Table{}, badCommand("CONFIRM SERVER requires a bucket and its new address, as in CONFIRM SERVER sales 'sql2:1433'")

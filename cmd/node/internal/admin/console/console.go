@@ -23,8 +23,9 @@ import (
 
 // Node is the part of a node that console commands control.
 type Node interface {
-	// ReloadAndDescribe reads the configuration again. fallbacks is the number of tenant names that the
-	// operator allows to fall back to another server.
+	// ReloadAndDescribe reloads the configuration, and returns what has changed. If tenants would lose
+	// their routing rule and fall back to another server, the operator must confirm how many.
+	// fallbacks is that number.
 	ReloadAndDescribe(fallbacks int) (Reloaded, error)
 	// Vacate makes all nodes close their idle connections to a database of a bucket's server. An
 	// empty database means all databases.
@@ -74,7 +75,8 @@ func rankOf(u configs.AdminUser) (rank int) {
 	return rank
 }
 
-// realm separates the console's password digests from those of buckets: no bucket can have this id.
+// realm takes the place of a bucket id in the digest of a console password. No bucket can have this
+// id, so a console digest never matches a bucket's.
 const realm = "admin.users"
 
 // Serves implements session.Console.
@@ -236,8 +238,9 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 	return t, err
 }
 
-// reachedReplacedProcess reports whether a command is meant for the node, but has reached a process that an
-// upgrade has replaced.
+// reachedReplacedProcess reports whether st must be refused because an upgrade has replaced this
+// process. A change made here would not reach the new process. Read-only commands, KILL and this
+// process's part of a FLEET command can still run.
 func (o *operator) reachedReplacedProcess(st parsedStatement) bool {
 	return o.status.Replaced.Load() && !o.remote && !st.isReadOnly() && st.verb != "KILL"
 }

@@ -75,7 +75,9 @@ func (o *operator) shutDown(args []token, a *session.ConsoleAnswer) (status.Tabl
 	return textResult("the node is draining and will then stop; this console stays available until then"), nil
 }
 
-// addLocalOnlyNote adds a note to a result if the command reached only one node or process of several.
+// addLocalOnlyNote reminds the operator that a command without FLEET affects only this process. It
+// puts the reminder in t.Message if the node is in a fleet or is being upgraded. err is returned
+// unchanged.
 func (o *operator) addLocalOnlyNote(t status.Table, err *refusal.Error) (status.Table, *refusal.Error) {
 	if !o.remote && !o.status.Fleet.Alone() {
 		t.Message = "This command applied only to node " + o.status.Name() + ". Use the FLEET prefix to run it on all nodes."
@@ -93,7 +95,8 @@ func textResult(text string) status.Table {
 	return t
 }
 
-// buckets returns a command's targets: the bucket in its first argument, or all buckets.
+// buckets returns the bucket that a command's first argument names, and the remaining arguments. If
+// the command has no arguments, or only a timeout, it returns all buckets.
 func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, err *refusal.Error) {
 	all := o.status.Buckets()
 	if len(args) == 0 {
@@ -210,7 +213,9 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
 }
 
-// checkAgreement returns an error if nodes differ in a setting that affects one of the paused buckets.
+// checkAgreement returns an error if resuming the given buckets could split writes between servers. It
+// compares the routing settings of all nodes. A difference counts only if it affects one of these
+// buckets, and that bucket is paused.
 func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
 	found := slices.DeleteFunc(o.status.Agreement.Differences(o.ctx), func(d agreement.Difference) bool {
 		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return b.Gauges.Paused.Load() == 1 && (d.Bucket == "" || d.Bucket == b.ID) })

@@ -113,9 +113,10 @@ func outcomes(results []fleet.Result) []outcome {
 	return all
 }
 
-// merge combines all nodes' outcomes into one result. If some nodes failed, SHOW and TRACE name
-// them in the result. A command that changes state then fails and returns no rows, because many
-// drivers would miss an error that follows rows.
+// merge combines the nodes' outcomes into the result of a FLEET command. If every node failed, the
+// result is an error. If only some failed, SHOW and TRACE return the other nodes' rows and name the
+// failed nodes. A command that changes state returns only an error in that case, because many drivers
+// miss an error that follows rows.
 func merge(st parsedStatement, all []outcome) (status.Table, *refusal.Error) {
 	var done, failed []string
 	for _, n := range all {
@@ -151,7 +152,8 @@ func (n outcome) summary() string {
 	return fmt.Sprintf("%d buckets", len(n.Rows))
 }
 
-// joinNodeMessages joins the nodes' messages. If that is too long, the last nodes are only named or counted.
+// joinNodeMessages joins one message per node into a text that fits in an error. It truncates long
+// messages. If it still runs out of room, it ends with "and N more".
 func joinNodeMessages(lines []string) string {
 	var b strings.Builder
 	for i, line := range lines {
@@ -167,8 +169,9 @@ func joinNodeMessages(lines []string) string {
 	return b.String()
 }
 
-// mergeRows puts the node's name before each row. If failures is true, a last column holds the error of a
-// node that has no rows. Columns are matched by name, as versions may differ.
+// mergeRows builds one table from the rows of all nodes, with the node's name as the first column. It
+// matches columns by name, because nodes may run different versions. If failures is true, it appends
+// the column node_error, and each failed node gets one row with its error there.
 func mergeRows(all []outcome, failures bool) status.Table {
 	t := status.NewTable("node")
 	at := map[string]int{}

@@ -16,8 +16,8 @@ import (
 var controlFlow = []string{"IF", "ELSE", "WHILE", "GOTO", "RETURN", "THROW", "CATCH"}
 
 var (
-	// endsTransaction matches the conditional COMMIT or ROLLBACK that drivers send. Nothing after it
-	// depends on the condition.
+	// endsTransaction matches the IF @@TRANCOUNT > 0 COMMIT (or ROLLBACK) that drivers send. This IF
+	// guards only one statement, so it cannot skip a later command.
 	endsTransaction = regexp.MustCompile(`^IF @@TRANCOUNT > 0 (COMMIT|ROLLBACK)( TRAN| TRANSACTION)?$`)
 	// statementEnd matches text that ends with a complete statement, so the next word begins a new one.
 	statementEnd = regexp.MustCompile(`(^| )(SET (\w+ , )*\w+( \w+)? (ON|OFF)|SET \w+ \S+|LEVEL (READ \w+|REPEATABLE READ|SNAPSHOT|SERIALIZABLE)|(USE|PRINT) \S+|GO)$`)
@@ -74,7 +74,8 @@ var dryRunOptions = []string{"PARSEONLY", "NOEXEC", "FMTONLY", "SHOWPLAN_ALL", "
 // dryRun is the set of dryRunOptions that are on in a session.
 type dryRun map[string]bool
 
-// apply records the SET statements in st. If they are conditional, it applies ON but ignores OFF.
+// apply updates d for statements such as SET NOEXEC ON. If conditional is true, SQL Server might not
+// reach st. apply then makes the cautious choice: it turns options on, but never off.
 func (d dryRun) apply(st parsedStatement, conditional bool) {
 	var named []string
 	for i, t := range st.all {
@@ -98,8 +99,8 @@ func (d dryRun) apply(st parsedStatement, conditional bool) {
 	}
 }
 
-// blockingOption returns the option that keeps a command from running, "" if none does. Drivers use
-// FMTONLY to discover the columns of a result, so it does not stop SHOW.
+// blockingOption returns the name of a dry-run option that is on and forbids running the command, or
+// "". FMTONLY does not forbid SHOW, because drivers set FMTONLY to discover a result's columns.
 func (d dryRun) blockingOption(verb string) string {
 	for _, option := range slices.Sorted(maps.Keys(d)) {
 		if option != "FMTONLY" || verb != "SHOW" {
@@ -109,8 +110,8 @@ func (d dryRun) blockingOption(verb string) string {
 	return ""
 }
 
-// setsParseOnly reports whether a batch turns PARSEONLY on. SQL Server does that while it
-// parses, so it applies to the statements before it too.
+// setsParseOnly reports whether a batch contains SET PARSEONLY ON. SQL Server applies this option at
+// parse time, so even the statements earlier in the batch do not run.
 func setsParseOnly(batch []parsedStatement) bool {
 	d := dryRun{}
 	for _, st := range batch {

@@ -37,8 +37,12 @@ func (o *operator) kill(st parsedStatement) (status.Table, *refusal.Error) {
 	return t, nil
 }
 
-// restrictToOneServer restricts f to one server, so that its SPID is unambiguous. ok is false if f
-// does not identify a server: databases on several servers may have the same name.
+// restrictToOneServer returns a version of f that selects the clients of only one server. A filter by
+// SPID needs this, because two servers can use the same SPID.
+//
+// f is returned unchanged if it names a bucket or a client, or if there is only one server. Otherwise
+// f must name a database that exactly one bucket lists, and that bucket is added to the filter. In all
+// other cases ok is false.
 func (o *operator) restrictToOneServer(f status.Filter) (_ status.Filter, ok bool) {
 	all := o.status.Buckets()
 	if slices.ContainsFunc(f, func(t status.Term) bool { return t.Key == "bucket" || t.Key == "client" }) ||

@@ -53,8 +53,9 @@ func wordIn(t token, words []string) bool {
 	return !t.quoted && slices.Contains(words, strings.ToUpper(t.text))
 }
 
-// parseBatch splits a batch at semicolons, at lines that begin a new statement, and at commands
-// that follow an ignored statement.
+// parseBatch splits a batch into statements. A new statement starts after a semicolon, or on a line
+// that begins with a statement keyword. A console command can also start in the middle of a line after
+// ignored T-SQL, as in SET NOCOUNT ON SHOW CLIENTS.
 func parseBatch(text string) []parsedStatement {
 	var (
 		all []parsedStatement

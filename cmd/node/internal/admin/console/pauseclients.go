@@ -19,8 +19,9 @@ var pauseKinds = map[string]session.PauseKind{
 	"application": session.PauseApplication, "app": session.PauseApplication,
 }
 
-// pausesClients reports whether a command pauses or resumes clients rather than buckets. If a
-// bucket is named "database", that word means the bucket unless a name follows.
+// pausesClients reports whether st is a PAUSE or RESUME of clients, such as PAUSE DATABASE sales,
+// rather than of buckets. A bucket may itself be named "database". Then PAUSE database and PAUSE
+// database 30 mean that bucket.
 func (o *operator) pausesClients(st parsedStatement) bool {
 	switch {
 	case st.verb != "PAUSE" && st.verb != "RESUME":

@@ -77,8 +77,9 @@ func tokenDigest(a configs.Admin) []byte {
 	return sum[:]
 }
 
-// rankIn returns the operator's rank on a node with these settings: the lower of the rank
-// configured here and the rank on the calling node.
+// rankIn returns the rank that this node grants to the operator who sent r. a is this node's admin
+// configuration. A console user gets the lower of two ranks: the one in a, and the one on the sending
+// node. An HTTP caller keeps its rank if both nodes have the same admin.token. Anyone else gets 0.
 func (r request) rankIn(a configs.Admin) int {
 	if r.User == status.HTTPUser && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
 		return r.Rank

@@ -16,7 +16,7 @@ type Responses struct {
 	Health, Errors, Pooling, Backends       []status.Row // some nodes, such as older ones, may have no rows here
 
 	Asked       string         // the node that ran the commands
-	AskedHealth *status.Health // /health of the node that ran the commands, if it lacks SHOW HEALTH
+	AskedHealth *status.Health // that node's /health; used if the node is too old for SHOW HEALTH
 }
 
 // Add appends the tables of one node's status.Summary.

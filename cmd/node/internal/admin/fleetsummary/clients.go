@@ -18,7 +18,8 @@ func (s Snapshot) BlockedBuckets() (ids []string) {
 	return ids
 }
 
-// addHolders adds the oldest row of SHOW BACKENDS for each blocked bucket.
+// addHolders adds one Holder for each of BlockedBuckets: the client that has held a connection
+// longest. Its argument is the rows of SHOW BACKENDS.
 func (s *summary) addHolders(all []status.Row) {
 	for _, id := range s.BlockedBuckets() {
 		rows := slices.DeleteFunc(slices.Clone(all), func(r status.Row) bool { return r["state"] != "in use" || r["bucket"] != id })
@@ -33,8 +34,8 @@ func (s *summary) addHolders(all []status.Row) {
 	}
 }
 
-// addUnshared adds the rows of SHOW POOLING that explain a shortage of connections: stalls first,
-// then the largest groups.
+// addUnshared fills s.Unshared from the rows of SHOW POOLING that explain a shortage of connections.
+// Stalled buckets come first. The other reasons follow by their number of connections, highest first.
 func (s *summary) addUnshared(rows []status.Row) {
 	for _, r := range rows {
 		if status.PreventsSharing(r) {

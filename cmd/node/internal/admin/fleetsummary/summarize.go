@@ -16,7 +16,7 @@ type summary struct {
 	Snapshot
 	nodes      map[string]*Node
 	problems   map[[2]string]int // index in Problems, by bucket and text
-	deferred   [][2]string       // {node, text} pairs of node problems that are listed later
+	deferred   [][2]string       // {node, text} of each problem after a node's first two; these are listed last
 	incomplete bool              // a node's rows are missing
 }
 
@@ -85,7 +85,8 @@ func (s *summary) node(name string) *Node {
 
 const noResponse = "no status: "
 
-// extractNodeErrors returns the rows without a node error, and records the errors as problems.
+// extractNodeErrors filters out the rows that have a node_error, and returns the rest. Such a row
+// marks the summary as incomplete, and adds one problem for its node.
 func (s *summary) extractNodeErrors(rows []status.Row) (kept []status.Row) {
 	for _, r := range rows {
 		name, why := r["node"], r[status.NodeError]
@@ -135,7 +136,9 @@ func (s *summary) addNodes(a Responses) {
 	}
 }
 
-// addFailedNodes adds the nodes that FLEET commands no longer ask, because they hold no slots.
+// addFailedNodes adds a problem for each node that SHOW HEALTH lists as failed and that has no rows of
+// its own. FLEET commands stop calling a failed node once it holds no slots, so the node would
+// otherwise vanish from the summary.
 func (s *summary) addFailedNodes(health []status.Row) {
 	for _, r := range health {
 		for _, name := range status.SplitList(r["failed_nodes"]) {
@@ -196,8 +199,9 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	}
 }
 
-// addStatus records a node's status other than ok. A failure takes precedence over a status that an
-// operator set, such as paused.
+// addStatus records that a node reports a status other than ok for b. The bucket shows only one
+// status, normally the first reported. But a failure replaces "paused" or "disabled", which an
+// operator has chosen.
 func (b *Bucket) addStatus(node, state string) {
 	ordered := func(state string) bool { return state == "paused" || state == "disabled" }
 	if b.Status == ok || ordered(b.Status) && !ordered(state) {

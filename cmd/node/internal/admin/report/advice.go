@@ -34,7 +34,9 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 	}
 }
 
-// overhead returns how many connections Sluice's own round trips add to the observed need.
+// overhead estimates how many connections Sluice's own queries would occupy in transaction pooling, in
+// addition to b.Needed. It counts the extra round trips for client requests, and the routine checks of
+// stored code.
 func (b *Bucket) overhead(s settings) int {
 	checks := float64(min(s.codeChecks, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each database is checked at most once a second
 	requests := min(math.Ceil(b.Overhead.Connections(s.sharesDatabases)), float64(max(b.PeakConnections-b.Needed, 0)))
@@ -55,8 +57,8 @@ func (b *Bucket) concludeObserved(now time.Time) {
 		b.Status, b.Summary = NoBenefit, "keep session pooling: transaction pooling would save less than 10%"
 	default:
 		limit := withHeadroom(b.NeededAtMost + b.OverheadConnections)
-		// Once observation has ended, the unobserved clients replace the observed ones and must not be
-		// added.
+		// Unobserved clients need connections too. But after observe mode has ended, they take the
+		// place of the observed clients, and adding them would count the same load twice.
 		if b.isObserved() {
 			limit += b.Unobserved
 		}
@@ -81,8 +83,9 @@ func (b *Bucket) concludeObserved(now time.Time) {
 
 const briefPeak = "The peak was brief: %d connections would have served 99%% of the requests without a wait. A lower limit queues requests only during such peaks."
 
-// concludeMeasured recommends a limit for a bucket that has transaction pooling. The limit covers
-// the measured peak, and leaves each pool key a connection.
+// concludeMeasured sets the status, summary and notes of a bucket that already uses transaction
+// pooling. With enough data, it also recommends max_connections: the measured peak with headroom, plus
+// one connection for each pool key after the first.
 func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	m := b.Measured
 	switch {
@@ -115,14 +118,16 @@ func (b *Bucket) concludeMeasured(s settings, now time.Time) {
 	b.addNoteIf(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
 }
 
-// clampWithReserve adds the reserve to n connections, and clamps the result between min_idle and the current
-// max_connections. It never raises the limit: only the DBA knows if the server can take more.
+// clampWithReserve turns a need of n connections into a value for max_connections. It adds the reserve
+// connections, and raises the sum to at least min_idle. The result never exceeds the current
+// max_connections, because only the DBA knows whether the server can take more.
 func (b *Bucket) clampWithReserve(n int) int {
 	return max(min(max(n+b.Reserve, b.MinIdle), b.MaxConnections), 1)
 }
 
-// needsSharing reports whether the databases in use outnumber the connections that the bucket
-// needs, and pool.share_databases would help.
+// needsSharing reports whether to recommend pool.share_databases. Two things must be true: a
+// connection per database would be more than the load needs, and sharing would at least halve the
+// number of separate pools.
 func (b *Bucket) needsSharing() bool {
 	if m := b.Measured; b.Status == Measured {
 		return m.Keys > withHeadroom(m.Peak) && m.Keys >= 2*m.SharedKeys

@@ -20,8 +20,8 @@ type Query struct {
 	Local  bool   `json:"-"`                // do not query other nodes
 }
 
-// PartVersion is the version of a Part's JSON. Version 1 has no version field, no overhead and no
-// measurement. Nodes that read version 1 ignore these fields.
+// PartVersion is the version of Part's JSON format. Version 2 added the version number itself, the
+// overhead and the measurement. Nodes that know only version 1 ignore those fields.
 const PartVersion = 2
 
 // Part is one node's contribution to a report.
@@ -63,7 +63,8 @@ type Observation struct {
 	readiness.Snapshot
 }
 
-// Measures reports whether the bucket has transaction pooling, and is not observed any more.
+// Measures reports whether the node should measure the bucket's actual connection use. That is so if
+// the bucket or one of its routes uses transaction pooling, and none of them is in observe mode.
 func (o *Observation) Measures() bool {
 	return !o.isObserved() && (o.Pooling == string(configs.PoolingTransaction) || o.TransactionRoutes)
 }
@@ -98,8 +99,8 @@ type Bucket struct {
 	Notes   []string `json:"notes,omitempty"`
 	// OverheadConnections is how many connections Sluice's own round trips would add to Needed.
 	OverheadConnections int `json:"overhead_connections"`
-	// RecommendedConnections is the max_connections for transaction pooling: an estimate if the
-	// status is Ready, and the limit to set if it is Measured.
+	// RecommendedConnections is the suggested max_connections for transaction pooling. With status
+	// Ready it is only a forecast. With status Measured it is the value to configure.
 	RecommendedConnections int `json:"recommended_max_connections,omitempty"`
 
 	unmeasured bool // at least one node has no measurement for the bucket

@@ -15,9 +15,10 @@ type Step struct {
 	Configuration string `json:"configuration,omitempty"` // YAML
 }
 
-// recommend sets the steps and the configuration. All printed keys must be safe to apply
-// together. So it prints a limit only for a bucket that has been measured in transaction
-// pooling: connected clients keep their old pooling mode, and would fill a smaller pool.
+// recommend fills in r.Steps and r.Configuration. A user may apply all the printed settings at once,
+// so a bucket never gets both a new pooling mode and a lower limit. Its connected clients would stay
+// in session pooling, and fill the smaller pool. A limit is printed only after the bucket has been
+// measured in transaction pooling.
 func (r *Report) recommend(s settings) {
 	var modes, limits, pool strings.Builder
 	hostName, switching := false, false

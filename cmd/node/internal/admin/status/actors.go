@@ -122,8 +122,9 @@ func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left in
 	return found, all - len(first), nil
 }
 
-// bucketOfActor returns an actor's bucket. It reads sessions without messaging their actors,
-// because there may be many.
+// bucketOfActor returns the id of the bucket that an actor belongs to, or "". Sessions are looked up
+// directly, because there may be too many to send each a message. Any other actor is asked for its
+// state, but only if q filters by bucket or requests states.
 func (n *Node) bucketOfActor(ctx context.Context, q ActorQuery, i actor.Info) string {
 	if q.Kind == "session" {
 		s, _ := n.Sessions.Look(i.ID)

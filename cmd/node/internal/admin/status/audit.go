@@ -11,9 +11,10 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// An audit checks that the counts of a node's components agree. A persistent difference is a bug.
-// Two kinds can be repaired safely: sessions whose client has disconnected, and the connections
-// that they leaked. A leaked slot stays reserved, because releasing it could exceed the limit.
+// An audit checks that a node's counts of slots, connections and sessions agree. A difference that
+// persists is a bug. The audit repairs the two kinds that are safe to repair: sessions that have
+// outlived their client, and the connections that such sessions have leaked. It never releases a
+// leaked slot, because the bucket could then exceed its limit.
 
 // Finding is a kind of inconsistency that an audit can detect.
 type Finding int
@@ -55,8 +56,8 @@ type auditSnapshots struct {
 	known   func(actor.ID) bool // reports whether the session exists
 }
 
-// differences returns the size of each difference. Some are transient, because the snapshots are
-// taken sequentially.
+// differences returns each inconsistency in the snapshots, with the number of connections or sessions
+// affected. Some are false alarms, because the node keeps running between one snapshot and the next.
 func (a auditSnapshots) differences() map[difference]int {
 	found := map[difference]int{}
 	for _, b := range a.buckets {
@@ -83,8 +84,9 @@ type audit struct {
 	reported map[difference]bool
 }
 
-// newPersistent returns the differences that two audits in a row have found and that have not been
-// reported yet.
+// newPersistent returns the differences to report now: those that the previous audit found too, and
+// that have not been reported yet. It marks them as reported, and saves this audit's differences for
+// the next call.
 func (a *audit) newPersistent(found map[difference]int) map[difference]int {
 	fresh, told := map[difference]int{}, map[difference]bool{}
 	for d, n := range found {
@@ -102,8 +104,9 @@ func (a *audit) newPersistent(found map[difference]int) map[difference]int {
 
 const (
 	auditInterval = time.Minute
-	// lostAfter is how long a disconnected session may stay in one phase before it counts as leaked. It
-	// exceeds any wait for a server, unless the configured timeouts are very long.
+	// lostAfter is how long a session may make no progress after its client has disconnected. The
+	// audit then treats the session as leaked. A normal wait for a server ends sooner, unless the
+	// configured timeouts are very long.
 	lostAfter = 5 * time.Minute
 )
 

@@ -36,8 +36,9 @@ func showDatabases(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// databasesOf returns the names that SHOW DATABASES lists for a bucket. The tenant directory is
-// shown only as a count, unless it maps the requested database to this bucket.
+// databasesOf returns the names that SHOW DATABASES lists for bucket b: its configured databases, plus
+// one entry such as "(25 in the directory)". The last argument is the database that the query asks
+// for. If the directory maps that database to b, it is the only name returned.
 func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []string {
 	switch {
 	case r.Directory == nil && len(b.Databases) == 0:

@@ -28,8 +28,9 @@ const FailingBuckets = "buckets with an error: "
 // Problems returns the problems shown by SHOW HEALTH, sluice status, the status page and proxy_problems.
 func (n *Node) Problems() []Problem { return n.problems(n.Health()) }
 
-// problems returns the problems of h plus client errors. /health omits client errors, because otherwise
-// anyone who can reach the client port could change the status that a load balancer reads.
+// problems returns the problems in h, plus one for each kind of error that clients have often received
+// in the last minute. /health leaves those errors out. Anyone who can reach the client port can cause
+// them, and could thereby change the status that a load balancer reads.
 func (n *Node) problems(h Health) []Problem {
 	all := h.problems()
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {

@@ -52,7 +52,9 @@ func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
 	return t, nil
 }
 
-// resolveAliases replaces DOMAIN\user by the name that lists show, if such a client is connected.
+// resolveAliases lets a filter name a Windows user as DOMAIN\user, although SHOW CLIENTS lists that
+// user under another name. It returns a copy of f with the listed name, which it takes from a
+// connected client. If no client has the alias, the term stays as it is.
 func (n *Node) resolveAliases(f Filter) Filter {
 	f = slices.Clone(f)
 	for i, term := range f {
@@ -87,6 +89,6 @@ func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) 
 	return found, all - len(found)
 }
 
-// needsFullScan reports whether q has a filter or a limit. Such a query needs more than a governor's
-// snapshot, which has only the first rows of a bucket.
+// needsFullScan reports whether q has a WHERE or a LIMIT. A governor's snapshot lists only a bucket's
+// first waiters and leases, so such a query must search the node's sessions for the rest.
 func (q Query) needsFullScan() bool { return len(q.Where) > 0 || q.Limit > 0 }

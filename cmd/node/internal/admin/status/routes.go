@@ -38,8 +38,9 @@ func directoryHealth(s *directory.State) *DirectoryHealth {
 	return h
 }
 
-// showRoute shows where logins with the name q.Name are routed. That is a database name, unless directory.key
-// selects another login field. The last row is for logins that match none of the routes in the earlier rows.
+// showRoute runs SHOW ROUTE, which tells where logins for q.Name go. q.Name is a database, unless
+// directory.key selects another login field. The first rows are routes with further conditions, such
+// as an application name. The last row tells where all other logins go.
 func showRoute(_ context.Context, n *Node, q Query) Table {
 	const maxConditional = 100
 	t := NewTable("key", "name", "bucket", "decided_by", "detail")
@@ -54,8 +55,8 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 		if d.By == configs.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
 			break
 		}
-		// Build a login from the route's own patterns. Each pattern matches itself, so this login
-		// meets the route's conditions on all fields other than the name.
+		// Test whether any login with this name could match the route. A pattern matches its own text,
+		// so the route's patterns serve as the login's other fields.
 		other := configs.Login{Database: route.Database, User: route.User, ServerName: route.ServerName, AppName: route.AppName, ReadOnly: route.ReadOnly != nil && *route.ReadOnly}
 		if route.Bucket != "" && route.Matches(routing.WithName(other, key, q.Name)) {
 			t.Add(string(key), q.Name, route.Bucket, string(configs.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))

@@ -71,8 +71,8 @@ func (s Search) matchers() (whole, part func(session.Info) bool) {
 	return whole, part
 }
 
-// Search returns the first clients that match. Exact matches come first, so that in a search for
-// a SPID, names that contain the number cannot crowd out the client with that SPID.
+// Search returns up to searchRows matching clients, with exact matches first. So a search for 57 lists
+// the client with SPID 57, even if many host names contain "57".
 func (n *Node) Search(ctx context.Context, s Search) SearchResult {
 	whole, part := s.matchers()
 	q := Query{Rows: searchRows}

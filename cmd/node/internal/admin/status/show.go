@@ -63,7 +63,8 @@ func showPools(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// idlePools returns the pools in a governor's snapshot, plus one entry for all other idle connections.
+// idlePools returns i.Pools. A governor's snapshot may omit some pools; their idle connections are
+// then added as one pool named "(others)".
 func idlePools(i bucket.Info) []bucket.PoolInfo {
 	rest := i.Idle
 	for _, p := range i.Pools {
@@ -77,7 +78,8 @@ func idlePools(i bucket.Info) []bucket.PoolInfo {
 
 func showQueue(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why")
-	// The first map holds the buckets whose snapshot omits some waiters.
+	// A governor's snapshot may list only the start of a queue. Note those buckets, and the clients
+	// already listed, so that the remaining waiters can be found below.
 	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Waiting.Load() == 0 {
@@ -113,7 +115,8 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		client actor.ID
 		spid   uint16
 	}
-	// The first map holds the buckets whose snapshot omits some leases.
+	// A governor's snapshot may list only some of the connections in use. Note those buckets, and the
+	// connections already listed, so that the rest can be found below.
 	longer, listed := map[string]bool{}, map[lease]bool{}
 	add := func(c session.Info, held any) {
 		listed[lease{c.ID, c.BackendPID}] = true

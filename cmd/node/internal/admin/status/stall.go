@@ -42,7 +42,9 @@ func (s *stall) add(d *session.Doing) {
 	}
 }
 
-// explain describes a bucket in which requests wait. It returns "" unless the bucket is stalled.
+// explain returns why a bucket's queue is not moving, and what an operator can do. Call it only if
+// requests are queued. Both results are "" if some client is making progress, or if no known cause
+// fits.
 func (s *stall) explain() (why, help string) {
 	switch {
 	case s.working > 0:

@@ -27,8 +27,9 @@ var codeRemedies = map[string]string{
 	"error":      "see troubleshooting.md",
 }
 
-// codeRows describes the routine checks of a bucket, and why stored code cannot be read.
-// checksOff means that the configuration has turned routine checks off.
+// codeRows builds a bucket's SHOW POOLING rows about stored code. One row tells how soon Sluice
+// notices a change that is made directly on the server. The other rows tell why code cannot be read.
+// checksOff is true if the configuration disables the routine checks for such changes.
 func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool) (rows []codeRow) {
 	const help = "REREAD applies such a change now; pool.code_checks_per_second limits the checks"
 	switch {

@@ -27,7 +27,7 @@ type Summary struct {
 type NodeAnswer struct {
 	Node    string          `json:"node"`
 	Process string          `json:"process"`        // a node has two processes during an upgrade
-	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or Found for a search
+	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or a SearchResult for a search
 	Error   string          `json:"error,omitempty"`
 	Older   bool            `json:"older_version,omitempty"` // the node does not support this request
 }

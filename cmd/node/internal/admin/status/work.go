@@ -130,7 +130,9 @@ func (n *Node) SessionClients() map[string]int {
 	return count
 }
 
-// sessionReasons maps a bucket's pooling mode to the reason why one of its clients uses session pooling.
+// sessionReasons explains why a client is in session pooling, given its bucket's pooling mode. For
+// example, if the bucket uses transaction pooling, the client is taken to have logged in before the
+// mode changed.
 var sessionReasons = map[configs.PoolingMode]string{
 	configs.PoolingSession: remedy.SessionPooling, configs.PoolingObserve: remedy.Observed, configs.PoolingTransaction: remedy.EarlierLogin,
 }
@@ -154,7 +156,8 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 	return modes
 }
 
-// Reasons in SHOW POOLING that PreventsSharing recognizes, also in the rows of older nodes.
+// Prefixes of the "why" column of SHOW POOLING. PreventsSharing also matches them against the rows of
+// older nodes, so the wording must not change.
 const (
 	whyUnread   = "waiting for the client to read its result"
 	whyPinned   = "pinned: "
@@ -163,8 +166,9 @@ const (
 	whyDeadlock = "possible pool deadlock: "
 )
 
-// PreventsSharing reports whether a row of SHOW POOLING describes a stall, or clients that have
-// kept connections unavailable to other clients for a second or more.
+// PreventsSharing reports whether a row of SHOW POOLING explains a shortage of connections. A stall or
+// a pool deadlock always does. A pin, an idle transaction or an unread result does once it has lasted
+// a second.
 func PreventsSharing(r Row) bool {
 	is := func(why string) bool { return strings.HasPrefix(r["why"], why) }
 	return is(whyStalled) || is(whyDeadlock) || r.Int("longest_ms") >= ms(time.Second) && (is(whyUnread) || is(whyPinned) || is(whyIdleInTx))
@@ -191,8 +195,9 @@ func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	return "running a request", "SHOW STATEMENTS"
 }
 
-// evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after a connection was closed
-// to make room for the same login in another database.
+// evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after an avoidable
+// eviction. An eviction was avoidable if the old and the new connection have the same login but
+// different databases.
 const evictionAdvicePeriod = time.Minute
 
 // showPooling lists why connections are in use.

@@ -31,8 +31,9 @@ type BucketMetrics struct {
 	code     sync.Once
 }
 
-// bucketSet creates a bucket's instruments and records their names. A removed bucket may still have
-// clients, so it gets instruments that are not exported.
+// bucketSet creates the metrics of one bucket. It records their names, so that they can be
+// unregistered when the bucket is removed. Clients can outlive their bucket; the metrics that they ask
+// for afterward are not exported.
 type bucketSet struct {
 	m  *Metrics
 	id string

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// expose groups unordered samples by family, as Prometheus requires, and adds HELP and TYPE from
-// the reference. It omits runtime and process metrics that the reference does not list.
+// expose writes samples to w in the Prometheus text format. It groups the samples of each metric, as
+// the format requires, under the HELP and TYPE lines from reference.go. Go runtime and process metrics
+// are dropped unless they are listed there.
 func expose(w io.Writer, samples []byte) {
 	known := familiesByName()
 	lines := map[string][][]byte{}

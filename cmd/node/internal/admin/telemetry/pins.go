@@ -41,8 +41,8 @@ func (c *counterCache) get(name, labels string) *metrics.Counter {
 	return m
 }
 
-// appNames bounds how many application names, which clients choose, become
-// labels of metrics.
+// appNames tracks the application names that are in use as metric labels. Clients can send any name,
+// so only the first maxApps names get their own label. The rest share the label "other".
 type appNames struct {
 	mu    sync.Mutex
 	known map[string]bool

@@ -69,8 +69,9 @@ func (c credentials) containToken(token configs.Secret) bool {
 	return token != "" && subtle.ConstantTimeCompare([]byte(c.token), want)|subtle.ConstantTimeCompare([]byte(c.password), want) == 1
 }
 
-// authenticate is the only source of roles. A caller who presents credentials gets their role, or
-// none if they are wrong. Only a caller without credentials can get a role for being local.
+// authenticate returns the sender of r and the sender's role. No other function grants a role. A valid
+// token or login gives its configured role, and wrong credentials give none, even on loopback. A
+// loopback request without credentials gets the admin role, unless admin.token is set.
 func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
 	if given.containToken(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
 		return caller{status.HTTPUser, configs.RoleAdmin}
@@ -94,8 +95,9 @@ func callerOf(r *http.Request) caller {
 	return c
 }
 
-// requireRole admits the callers who have a route's role. It also keeps pages of other sites from
-// changing anything through an operator's browser.
+// requireRole wraps a route's handler, so that a caller without the required role gets status 401 or
+// 403. It also rejects cross-origin requests that change state, which another site could send through
+// an operator's browser.
 func (p *Pages) requireRole(to route) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := p.Admin()
@@ -151,8 +153,9 @@ func denialMessage(c caller, given credentials, a configs.Admin, role string, ha
 	return reason + remedy
 }
 
-// isLoopback reports whether a request comes from this machine and was meant for it. The host
-// name matters because a web page could make its own name resolve to this node.
+// isLoopback reports whether both the remote address and the Host header of r are loopback. The
+// address alone is not enough: a web page in a local browser could make its own host name resolve to
+// 127.0.0.1 (DNS rebinding).
 func isLoopback(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil || !net.ParseIP(host).IsLoopback() {

@@ -49,8 +49,9 @@ func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {
 	p.Metrics.Write(w)
 }
 
-// health fails only when the node should get no traffic: one unreachable bucket must not take the
-// others down.
+// health serves /health. It returns status 503 only if the whole node should get no traffic. An
+// unreachable bucket leaves the status at 200, so that a load balancer keeps sending the other
+// buckets' clients.
 func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
 	code := http.StatusOK
 	if p.Node.Condition() != status.OK && !p.Node.Replaced.Load() {
@@ -60,7 +61,8 @@ func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *Pages) ready(w http.ResponseWriter, _ *http.Request) {
-	// A replaced process reports ready, because the check is about the node, which the new process now serves.
+	// After an upgrade, the old process reports ready even though it is draining. The load balancer is
+	// asking about the node, and the new process accepts clients.
 	if why := p.Node.Unready(); why != "" && !p.Node.Replaced.Load() {
 		http.Error(w, why, http.StatusServiceUnavailable)
 		return
@@ -85,8 +87,9 @@ func (p *Pages) check(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
-// upgrade upgrades the node, as SIGUSR2 does. It responds when the new version accepts clients or,
-// if the two versions cannot run concurrently, before this one drains.
+// upgrade starts an upgrade, as SIGUSR2 does. It normally responds once the new version accepts
+// clients. If the two versions cannot run side by side, it responds earlier, before the old version
+// drains.
 func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
 	if err := p.Upgrade(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)

@@ -20,8 +20,8 @@ type route struct {
 	handler http.HandlerFunc
 }
 
-// Handlers returns the handlers of the ports. debug is nil unless admin.debug_addr is set; the
-// health port then serves /debug.
+// Handlers returns the handlers for the health, metrics and debug ports. If admin.debug_addr is not
+// set, debug is nil and the health port serves /debug too.
 func (p *Pages) Handlers() (health, metrics, debug http.Handler) {
 	const healthPaths = "/health, /health/live, /health/ready"
 	metrics = p.mux(p.metricsRoutes(), root("/metrics", false))
@@ -74,8 +74,9 @@ func (p *Pages) debugRoutes() []route {
 	}
 }
 
-// root redirects browsers to the status page if the port serves it. Other callers get status 404, because
-// a load balancer without a configured path would take a redirect for a passed health check.
+// root returns the route for "/". If hasPage is true, browsers are redirected to the status page.
+// Every other request gets status 404 with the port's paths. A load balancer checks "/" by default,
+// and would count a redirect as healthy.
 func root(paths string, hasPage bool) route {
 	return route{"GET /{$}", roleNone, func(w http.ResponseWriter, r *http.Request) {
 		if hasPage && wantsHTML(r) {

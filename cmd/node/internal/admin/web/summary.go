@@ -27,8 +27,9 @@ type fleetState struct {
 	Complete     bool                `json:"complete"` // false in the interim line that is sent while a node is slow
 }
 
-// summary serves /debug/status. If a node is slow, an interim line with that node's previous
-// response precedes the final line.
+// summary serves /debug/status: it queries all nodes, and sends the fleet's state as one line of JSON.
+// If that takes longer than interimAfter, it sends a provisional line first. That line uses cached
+// responses for the nodes that have not answered yet.
 func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	c, start, done := callerOf(r), time.Now(), make(chan struct{})
 	stored, _ := p.responseCaches.LoadOrStore([2]string{c.name, c.role}, &responseCache{byProcess: map[[2]string]datedResponse{}})
@@ -54,8 +55,9 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	send(latest.state(p.Node.Name(), true))
 }
 
-// askAllVersions yields each node's summary. Console commands supply what older versions lack: the
-// health before 0.7.0, and the whole summary before 0.4.0.
+// askAllVersions yields each node's summary, including those of older nodes. A node before 0.7.0 sends
+// no health table, and a node before 0.4.0 sends no summary at all. The missing tables are fetched
+// with FLEET SHOW commands.
 func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 	c, tables := callerOf(r), map[string]status.Table{}
 	show := func(list, node string) status.Table {
@@ -106,8 +108,9 @@ func fillMissingTables(a status.NodeAnswer, show func(list, node string) status.
 	return a
 }
 
-// responseCache caches each process's latest response for one user. Rounds of queries overlap while
-// a node is unresponsive.
+// responseCache holds the latest response of each process in the fleet, as one user sees it. While a
+// node is unresponsive, that user's page refreshes overlap. So each response is dated, and an earlier
+// refresh cannot overwrite a later one.
 type responseCache struct {
 	mu        sync.Mutex
 	byProcess map[[2]string]datedResponse // by node and process

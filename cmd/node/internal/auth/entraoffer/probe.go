@@ -13,8 +13,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// probe is a credential.Credential that closes its connection after PRELOGIN, without logging in.
-// It is also the actor that owns the request for that connection.
+// probe finds out whether a server offers Entra ID. It acts as the credential.Credential of a new
+// connection, but ends the connection after PRELOGIN instead of logging in. A governor grants
+// connections only to actors, so probe is an actor too.
 type probe struct{ result atomic.Uint32 }
 
 func (*probe) Expires() time.Time                         { return time.Time{} }
@@ -30,7 +31,8 @@ func (p *probe) Begin(_ context.Context, to credential.Server, _ *tds.Login7) (c
 	return nil, credential.ErrProbed
 }
 
-// probeBucket reads a server's PRELOGIN response, within the bucket's limits. It does not block.
+// probeBucket starts a probe of b's server, and returns without waiting. The callback done gets the
+// result. The probe asks the governor for its connection, so it counts against the bucket's limit.
 func probeBucket(b *session.Bucket, done func(probeResult)) {
 	p := new(probe)
 	owner := actor.Spawn(b.Governor.System(), "Entra ID probe", func() actor.Actor[struct{}] { return p }, actor.With())

@@ -48,8 +48,10 @@ type server struct {
 	due     time.Time // time of the next probe
 }
 
-// For returns the function to use as session.Routing.FedAuth with a configuration. Earlier probe results are
-// kept.
+// For returns the function that decides whether PRELOGIN offers Entra ID, for use as
+// session.Routing.FedAuth. If the auth settings decide the matter, the function returns a constant.
+// Otherwise For makes s survey the servers of these buckets, and keeps the results of servers that it
+// already knows.
 func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log *slog.Logger) func() bool {
 	switch {
 	case auth.OfferEntraID != nil:
@@ -72,8 +74,12 @@ func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log 
 	return s.offers
 }
 
-// offers reports whether all servers that have responded offer Entra ID. An offer would break
-// clients that use a server without Entra ID and rely on the fallback to Windows Authentication.
+// offers reports whether to offer Entra ID to a client: at least one server must offer it, and none
+// may be known to lack it. On a server without Entra ID, clients can rely on the fallback to Windows
+// Authentication, which an offer would break.
+//
+// offers also starts the probes that are due. It may block for up to firstProbeWait while the first
+// probes run.
 func (s *Survey) offers() bool {
 	for srv, b := range s.takeDue(time.Now()) {
 		s.probe(b, func(a probeResult) { s.record(srv, a) })
@@ -93,7 +99,8 @@ func (s *Survey) offers() bool {
 	}
 }
 
-// takeDue returns the servers that the caller must probe.
+// takeDue returns the servers whose probe is due, each with a bucket to connect through. It marks them
+// as being probed and schedules their next probe, so the caller must probe them all.
 func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +121,8 @@ func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
 	return due
 }
 
-// tally returns an example bucket for each probe result, and whether a probe is in progress. mu must be held.
+// tally summarizes the probes. example[r] is the id of some bucket whose server had result r, or "" if
+// there is none. pending is true while any probe runs. mu must be held.
 func (s *Survey) tally() (example [notOffered + 1]string, pending bool) {
 	for _, srv := range s.servers {
 		example[srv.result], pending = srv.bucket.ID, pending || srv.probing

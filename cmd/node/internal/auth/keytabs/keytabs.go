@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/internal/auth/kerberos"
 )
 
-// Set holds the Kerberos accounts of one configuration. Keytabs of the same principal share an
-// account, which has the keys of the first one.
+// Set holds the Kerberos accounts of one configuration, one per principal. If several keytabs are for
+// the same principal, the account uses the keys of the first keytab.
 type Set struct {
 	settings configs.Kerberos
 	mapped   bool
@@ -34,8 +34,9 @@ type account struct {
 	options kerberos.Options
 }
 
-// Load reads all keytabs of c, without contacting a KDC. The accounts of the previous Set, if any, carry
-// over with their tickets and pooled connections, and get their new keys at Commit.
+// Load reads every keytab that c names, without contacting a KDC. On a reload, previous is the Set in
+// use; otherwise it is nil. Accounts that are in both sets are reused, so they keep their tickets and
+// pooled connections. They switch to the newly read keys only at Commit.
 func Load(c *configs.Config, previous *Set) (*Set, error) {
 	if previous == nil {
 		previous = &Set{acceptor: kerberos.NewAcceptor()}

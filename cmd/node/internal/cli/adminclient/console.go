@@ -75,8 +75,9 @@ func decode(r Response) (tables []status.Table, failure *CommandError, err error
 	return tables, failure, err
 }
 
-// decodeLegacyResponse reads the response of versions before 0.4.0: lists of rows, and messages in
-// headers that do not identify their result.
+// decodeLegacyResponse decodes a console response from a node before 0.4.0. The body has one list of
+// rows per result. Messages arrive in HTTP headers, which do not say what result they belong to, so
+// all are attached to the last result.
 func decodeLegacyResponse(r Response) (a status.ConsoleResponse, err error) {
 	var all []json.RawMessage
 	if err := json.Unmarshal(r.Body, &all); err != nil {

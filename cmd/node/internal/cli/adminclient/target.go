@@ -58,8 +58,9 @@ func EnvFile(files []string) string {
 	return filepath.Join(filepath.Dir(files[0]), "sluice.env")
 }
 
-// New returns a client for the node that o specifies. A token from the configuration is used only
-// if the node's address is the one in that configuration.
+// New returns a client for the node that o specifies. It uses the first of these credentials that is
+// set: o.User, o.TokenFile, TokenVariable, and the configuration's admin.token. The configuration's
+// token is sent only to the address in that configuration.
 func New(o Options) (*Client, error) {
 	access, unread := configs.LoadAccess(o.Sources)
 	if unread != nil && o.Chosen && o.Address == "" {

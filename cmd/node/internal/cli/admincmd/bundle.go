@@ -85,8 +85,9 @@ func maskPinNames(t status.Table) {
 	}
 }
 
-// Write writes the archive, and returns why any parts are missing. A node in trouble may not
-// respond to every request, so only the first part, which proves access, must succeed.
+// Write writes the ZIP archive to w. A node in trouble may not answer every request, so Write skips
+// the files that it cannot fetch, and returns a message for each. Only the first file is required,
+// because it proves that the user has access to the node.
 func (b Bundle) Write(ctx context.Context, w io.Writer) (missing []string, err error) {
 	archive, now := zip.NewWriter(w), time.Now()
 	add := func(name string, content []byte) error {

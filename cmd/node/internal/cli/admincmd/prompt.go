@@ -96,8 +96,8 @@ func (p *Prompt) readLine(ctx context.Context, prompt string, words vocabulary) 
 	return await(ctx, p.editor.ReadLine)
 }
 
-// ctrlCReader is a reader that makes Ctrl-C discard the line, as in a shell. The editor would treat it as
-// the end of input. On an empty line, Ctrl-D exits.
+// ctrlCReader translates terminal input so that Ctrl-C discards the current line, as in a shell. The
+// line editor would otherwise treat Ctrl-C as the end of input. Ctrl-D on an empty line still exits.
 type ctrlCReader struct {
 	in      io.Reader
 	pending []byte

@@ -13,8 +13,9 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
-// Reload reloads the node of c, or all nodes of its fleet. It fails unless each node confirmed.
-// fallbacks is the number of tenant names that may fall back to another server.
+// Reload reloads the node that c calls, or all nodes if fleet is true, and prints the outcome to w. It
+// returns an error unless every node confirms. fallbacks is the value of --confirm: how many tenants
+// the operator expects to fall back to another server.
 func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, w io.Writer) error {
 	command := "RELOAD"
 	if fleet {

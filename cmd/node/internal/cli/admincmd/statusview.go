@@ -22,8 +22,9 @@ type section struct {
 	shown   int
 }
 
-// Text returns the snapshot in lines that fit the screen's width. It shortens the lists until the
-// text has at most the given number of lines, down to one entry each; 0 means unlimited.
+// Text formats the snapshot for the screen's width. lines is the maximum height, or 0 for no limit.
+// Text shortens the lists to fit, but shows at least one entry of each list that it prints, so the
+// result can still be taller.
 func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	v := view{screen}
 	title := v.title(s)
@@ -45,8 +46,8 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	for grew := lines > 0; grew; {
 		grew = false
 		for _, c := range sections {
-			// Also try adding two entries: if they are the last two, the second replaces the line
-			// that counts the omitted entries.
+			// Two more entries may fit where one does not. If they complete the list, the line that
+			// counts the omitted entries is no longer needed.
 			for _, step := range []int{1, 2} {
 				was, before := c.shown, c.height()
 				if c.shown = min(was+step, len(c.entries)); c.shown > was && used+c.height()-before <= lines {

@@ -85,8 +85,9 @@ func (t *Trace) fetch(ctx context.Context, command string) error {
 	return out.Flush()
 }
 
-// markGaps turns a node's failure, or its second start event, into a "lost" event that marks a
-// gap in the trace. It returns false for a repeated failure.
+// markGaps rewrites l as a "lost" event if it shows that trace lines are missing. That is so if l
+// reports a node error, or if its node sends a second "start" event. The result tells whether to print
+// l, and is false if the node's previous line had the same error.
 func (t *Trace) markGaps(l line) bool {
 	node, failure := l.text("node"), l.text(status.NodeError)
 	previous := t.failures[node]

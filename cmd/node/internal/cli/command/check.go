@@ -49,8 +49,9 @@ sluice.env beside the first file, as the service does.`,
 	return c
 }
 
-// askRunningNode asks the running node, if any, to try a reload without applying it. A refusal is
-// only a warning: a restart may use another version and other environment variables.
+// askRunningNode asks the running node whether a reload would succeed, and returns a warning if not.
+// It returns nothing if no node answers. A refusal is not an error, because a restarted node may have
+// another version and environment, and accept the files.
 func askRunningNode(ctx context.Context, src configs.Sources) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

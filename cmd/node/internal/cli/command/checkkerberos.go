@@ -58,8 +58,9 @@ func (f *findings) checkKerberos(ctx context.Context, cfg *configs.Config, accou
 	return nil
 }
 
-// checkOwnSPN looks for the SPN that clients will request. The configuration does not contain it, so
-// the names in the certificate are only candidates.
+// checkOwnSPN tests whether the node's keytab can decrypt the tickets that clients will present. Their
+// SPN depends on the host name that clients use, which is not in the configuration. So it tries each
+// name in the TLS certificate, and only warns if none works.
 func (f *findings) checkOwnSPN(ctx context.Context, cfg *configs.Config, a *kerberos.Account) {
 	var names []string
 	if pair, err := cfg.TLS.LoadCertificate(); err == nil {

@@ -43,8 +43,8 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 	return w.String()
 }
 
-// variableParts matches the parts that differ between messages of one kind: the subject, and words
-// that are quoted or contain a digit, as addresses do.
+// variableParts matches the details to ignore when similar messages are grouped: a leading "bucket x",
+// "database x" or "user x", quoted text, and words with a digit, such as addresses.
 var variableParts = regexp.MustCompile(`^(bucket|database|user) \S+|"[^"]*"|\S*\d\S*`)
 
 func messageKind(message string) string { return variableParts.ReplaceAllString(message, "") }

@@ -26,7 +26,9 @@ type unit struct{ user, configDir, stateDir string }
 
 func packagedUnit() unit { return unit{"sluice", packageDir, "/var/lib/sluice"} }
 
-// loadAsService loads a configuration as the packaged service would, if the files are the service's.
+// loadAsService loads a configuration. If the files are in the packaged service's directory, it
+// imitates that service: it changes the working directory to /, uses the service's state directory,
+// and checks that the service can read the files.
 func loadAsService(ctx context.Context, src configs.Sources) (*configs.Config, error) {
 	return packagedUnit().load(ctx, src)
 }
@@ -37,12 +39,14 @@ var hiddenDirs = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)/`)
 func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, error) {
 	dir, _ := filepath.Abs(filepath.Dir(src.EnvFile))
 	account, err := user.Lookup(u.user)
-	// Under ExecReload, the process has the unit's real settings, including any overrides.
+	// Load normally if the files are not the service's. Do the same if systemd runs this command, as
+	// for ExecReload: the process then already has the unit's settings, including overrides.
 	if len(src.Files) == 0 || dir != u.configDir || err != nil || account.Uid == strconv.Itoa(os.Geteuid()) && os.Getenv("INVOCATION_ID") != "" {
 		return configs.Load(src)
 	}
 	src.EnvFile = filepath.Join(dir, filepath.Base(src.EnvFile))
-	// Modify the slice in place, so that the caller's paths also survive the change of directory.
+	// Make the paths absolute before changing directory. The caller shares this slice, so its paths
+	// stay valid too.
 	for i, file := range src.Files {
 		if src.Files[i], err = filepath.Abs(file); err != nil {
 			return nil, err
@@ -55,7 +59,7 @@ func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, e
 	if err != nil {
 		return nil, err
 	}
-	overridden := false // the unit's state directory overrides the YAML files, but not a flag or an environment variable
+	overridden := false // a flag or environment variable sets limits.state_dir; only those outrank the unit's value
 	eachSetting(cfg, func(key string, value *yaml.Node) {
 		overridden = overridden || key == "limits.state_dir" && (strings.Contains(value.LineComment, "SLUICE_") || strings.Contains(value.LineComment, "--limits"))
 	})

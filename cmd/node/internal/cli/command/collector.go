@@ -10,14 +10,17 @@ import (
 	"time"
 )
 
-// By default, Go collects when the heap reaches twice its live size. That wastes memory on a node that has
-// many idle clients and allocates little. The cost of collection is the allocation rate divided by the GC
-// percentage, whatever the heap size, so the node sets the percentage in proportion to that rate.
+// By default, Go lets the heap grow to twice its live size before it collects garbage. That wastes
+// memory on a node with many idle clients, which allocates little.
+//
+// The collector's CPU cost is proportional to the allocation rate divided by the GC percentage (GOGC),
+// whatever the heap size. So when the rate falls, the node lowers the percentage in proportion, and
+// saves memory at a constant cost.
 
 const (
-	// defaultGCAllocRate is the allocation rate, in bytes per second, at which the GC percentage reaches Go's default.
-	// On a mostly idle node the collector scans about 400 MB per second, so it uses 2% of a core at this rate
-	// and at all lower ones.
+	// defaultGCAllocRate is an allocation rate in bytes per second. At or above it, the node uses Go's
+	// default GC percentage. On a mostly idle node the collector scans about 400 MB per second, so
+	// this rate costs 2% of a core. Lower rates get a lower percentage, and cost about the same.
 	defaultGCAllocRate = 8 << 20
 	// minHeapGrowth is the minimum heap growth between collections, in bytes.
 	minHeapGrowth = 4 << 20
@@ -88,8 +91,9 @@ type gcPacer struct {
 	secondsUntilRelease int // seconds until memory may be released again
 }
 
-// step is called once per second with the target percentage. calm means that a busy period has
-// ended, so its memory can be returned to the OS.
+// step moves p.percent toward the target, want. It is called once per second. The first result reports
+// whether p.percent has changed. The second is true when a busy period has ended, and the caller
+// should return unused memory to the OS.
 func (p *gcPacer) step(want int) (changed, calm bool) {
 	if want < p.percent { // decrease gradually, because the load may return
 		want = max(want, p.percent/2)

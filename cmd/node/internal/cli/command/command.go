@@ -32,7 +32,8 @@ func programVersion() string { return cmp.Or(version, strings.TrimSpace(release)
 // Main runs the subcommand that the program's arguments name. built is the version set at build time, or "".
 func Main(built string) {
 	version = built
-	// 0 shows the text until Enter is pressed.
+	// Cobra shows this text if the program was started from Windows Explorer. A duration of 0 keeps
+	// the window open until the user presses Enter.
 	cobra.MousetrapHelpText, cobra.MousetrapDisplayDuration = doubleClickHelp, 0
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
@@ -70,7 +71,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		name = "version"
 	}
 	root := newRoot(rest)
-	// Cobra adds the commands that completion scripts call only when it executes.
+	// Completion scripts call hidden commands that are not in the tree yet, because cobra adds them
+	// during ExecuteContext. Do not reject those as unknown.
 	if subcommand(root, name) == nil && !strings.HasPrefix(name, cobra.ShellCompRequestCmd) {
 		return unknownCommand(root, name)
 	}

@@ -61,8 +61,8 @@ func writeCompletion(root *cobra.Command, shell string, w io.Writer) error {
 	return fmt.Errorf("%q: %w", shell, errShell)
 }
 
-// bashFallback overrides the function of cobra's script that cannot work without
-// the bash-completion package, which many servers and containers lack.
+// bashFallback makes cobra's completion script work without the bash-completion package, which many
+// servers and containers lack. It redefines the function that depends on that package.
 const bashFallback = `
 __sluice_init_completion()
 {

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// configuredFiles returns the files that a configuration names, and the subset that contains
-// secrets. That subset omits keytabs, because package keytabs checks them.
+// configuredFiles returns the paths of all files that cfg names. The second result lists those that
+// contain secrets, except keytabs: package keytabs checks their permissions itself.
 func configuredFiles(cfg *configs.Config) (all, secrets []string) {
 	var visit func(key string, v reflect.Value)
 	visit = func(key string, v reflect.Value) {

@@ -59,8 +59,8 @@ func demoClientLimit(files, maxConnections int) int {
 	if files == 0 {
 		return maxDemoClients
 	}
-	// The reserved descriptors are for listeners and the user's own clients. perBackend covers one
-	// backend in each of the two buckets.
+	// 128 descriptors are set aside for listeners and for the user's own clients. perBackend is the
+	// descriptors for two backends, because each of the two buckets can open maxConnections.
 	const reserved, perBackend = 128, 6
 	return min(maxDemoClients, max(1, (files-reserved-perBackend*maxConnections)/2))
 }

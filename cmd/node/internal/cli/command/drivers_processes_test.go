@@ -20,9 +20,10 @@ import (
 // bulkDrivers are the drivers whose suites implement the pattern "bulk".
 var bulkDrivers = []string{"go-mssqldb", "tedious", "mssql", "pymssql", "SqlClient", "tiberius"}
 
-// In production every client is a process of its own, and some drivers do more on the first connection of a
-// process than on later ones: pyodbc asks for type information. Even on a newly started node, a client must not
-// keep a server connection after such a request or after an ordinary operation.
+// Some drivers send extra requests on a process's first connection. For example, pyodbc asks for type
+// information. So this test runs each client in its own process, as in production, against a newly
+// started node. An idle client must hold no server connection, whether it has only connected or has
+// run its workload.
 func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 	needsEmbedded(t, "it starts a new server for each driver")
 	const processes = 3
@@ -32,8 +33,9 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 		if _, lacking := d.lacks[pattern]; lacking {
 			pattern = "parameters"
 		}
-		// A stage makes a client idle before a given statement of a workload pattern. A pattern
-		// begins by dropping its table. After its iterations it counts the rows, or disconnects.
+		// A stage runs a workload pattern, and leaves the client idle just before the statement that
+		// contains idleBefore. Every pattern starts with DROP TABLE. It ends with COUNT(*), or by
+		// disconnecting.
 		type stage struct {
 			name, pattern, idleBefore string
 			inserts                   bool

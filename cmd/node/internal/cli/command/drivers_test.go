@@ -154,8 +154,9 @@ func driverCases(t *testing.T, dsn, suite, cases string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "bash", "../../../../../scripts/drivers/run.sh", dsn, suite, "--", cases)
 }
 
-// compareDrivers runs suites directly and through a node. The direct results are kept in the
-// given file for the next comparison, unless its name is "".
+// compareDrivers runs driver suites against two DSNs, the server's and the node's, and fails the test
+// if their output differs. results names a file that caches the server's output for later calls, or is
+// "" for no cache.
 func compareDrivers(t *testing.T, results, direct, node string, args ...string) {
 	t.Helper()
 	script, err := filepath.Abs("../../../../../scripts/drivers/compare.sh")

@@ -41,8 +41,9 @@ func helpCommand() *cobra.Command {
 	}
 }
 
-// addHelpFlags gives all commands a --help and a --help-all that stop parsing, so that they work
-// whatever follows them. Cobra's own flag would first report errors in the remaining arguments.
+// addHelpFlags adds --help and --help-all to every command. Parsing stops at either flag, so the help
+// appears even if later arguments are invalid. Cobra's built-in --help would report those arguments
+// instead.
 func addHelpFlags(root *cobra.Command) {
 	root.PersistentFlags().VarPF(new(helpValue), "help", "h", "show help").NoOptDefVal = "true"
 	root.PersistentFlags().VarPF(new(helpValue), helpAll, "", "show help with all flags").NoOptDefVal = "true"

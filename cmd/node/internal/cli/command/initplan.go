@@ -30,7 +30,8 @@ type plannedBucket struct {
 	limit           int
 }
 
-// note is a message for the user, with the first input or bucket that it applies to.
+// note is a message for the user that may apply to several inputs or buckets. It names only the first
+// of them, and counts the others.
 type note struct {
 	text, first string
 	others      int
@@ -119,8 +120,9 @@ func (p *plan) finish(limit int) {
 	}
 }
 
-// chooseLogin gives the bucket the first login that is known to open all of its databases, because
-// check --connect and min_idle rely on that. It returns false if it had to reject all logins.
+// chooseLogin sets the bucket's own user and password from its connection strings. check --connect and
+// min_idle need a login that can open every database of the bucket. So it picks the first login that
+// appears with each of those databases. It returns false if there are logins, but none qualifies.
 func (b *plannedBucket) chooseLogin() bool {
 	type access struct{ user, database string }
 	seen, databases := map[access]bool{}, map[string]int{}

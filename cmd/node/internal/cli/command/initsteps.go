@@ -24,8 +24,9 @@ func printNextSteps(out io.Writer, dir, proxy, buckets string) error {
 	return err
 }
 
-// windowsSteps returns commands for both Command Prompt and PowerShell. The two have no common way
-// to run a program whose path is quoted, so the steps change to its directory if necessary.
+// windowsSteps returns the commands to run after init. They must work in both Command Prompt and
+// PowerShell, which need different syntax to run a quoted path. So if this binary is not on PATH, the
+// steps change to its directory and run it from there.
 func windowsSteps(dir, files string) (steps []string) {
 	program := "sluice"
 	if self, err := os.Executable(); err == nil {

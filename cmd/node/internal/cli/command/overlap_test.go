@@ -282,8 +282,9 @@ func TestProgramUpgradeAppliesANewLimit(t *testing.T) {
 	})
 }
 
-// A renamed bucket would have its own limit, so the versions must not overlap. The main process
-// executes the new binary when the serving process has drained.
+// If a bucket is renamed without former_id, the old and the new version could each use its full limit.
+// So the upgrade must not run both at once: the serving process drains first, and then the main
+// process executes the new binary.
 func TestProgramDrainsFirstIfLimitsCannotBeShared(t *testing.T) {
 	t.Parallel()
 	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {

@@ -23,8 +23,9 @@ var (
 	pinsTable = flag.String("pins.table", "", "file for the table of what pins, in Markdown")
 )
 
-// pinDrivers lists the drivers of the results table by the name of their test cases, each with the typical
-// workload patterns that it does not support.
+// pinDrivers lists the drivers in the results table. name is the driver's name in its suite's test
+// cases. The map gives the typical workload patterns that do not apply to the driver, each with the
+// reason.
 var pinDrivers = []struct {
 	name, suite string
 	lacks       map[string]string
@@ -105,8 +106,9 @@ func TestDriversDoNotPin(t *testing.T) {
 	}
 }
 
-// pinnedOnlyFor reports whether a client was pinned only for the given reason. It is used for transactions in TDS 7.1,
-// where the server does not report them, and for cursors, through which some drivers read every result.
+// pinnedOnlyFor reports whether reason is the only cause of a client's pins. The tests use it to allow
+// two expected pins. In TDS 7.1 a transaction pins, because the server does not report transactions.
+// And some drivers read every result through a cursor.
 func pinnedOnlyFor(reason string, reasons []string) bool {
 	return len(reasons) == 1 && strings.HasPrefix(reasons[0], reason+" ")
 }

@@ -15,8 +15,9 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
 
-// process is one process of `sluice serve`. The one that the service manager started is the main process:
-// it lives as long as the node, even after an upgrade has started another process to serve clients.
+// process is one operating system process of `sluice serve`. A node starts as a single process, the
+// main process, which the service manager watches. An upgrade starts a new process to serve clients.
+// The main process stays alive until the node ends.
 type process struct {
 	args    []string // the arguments after "serve"
 	reload  chan os.Signal
@@ -46,7 +47,9 @@ func (p *process) run(ctx context.Context) error {
 	return p.reportStopped()
 }
 
-// handleSignals returns when the node must shut down, or else when it has been upgraded.
+// handleSignals handles reload and upgrade signals while the node serves. It returns true when the
+// node must shut down, or false when an upgrade has succeeded. Before returning, it cancels any
+// upgrade that is still running.
 func (p *process) handleSignals(ctx context.Context) (stopping bool) {
 	var upgrades sync.WaitGroup
 	defer upgrades.Wait()
@@ -75,8 +78,9 @@ func (p *process) reportStopped() error {
 	return p.main.Stopped()
 }
 
-// startSuccessor starts the new process of an upgrade; it implements node.Options.Next. It leaves
-// p.successor nil if the installed binary can start only after this process has drained.
+// startSuccessor checks the installed binary, starts it, and hands it the node's ports. It implements
+// node.Options.Next. If the two versions cannot run side by side, it succeeds without starting the new
+// one. p.successor then stays nil, and this process must drain first; see restart.
 func (p *process) startSuccessor(ctx context.Context, n *node.Node) error {
 	if err := handover.Available(); err != nil {
 		return err
@@ -118,8 +122,9 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node) error {
 
 func (p *process) commandLine() []string { return append([]string{os.Args[0], "serve"}, p.args...) }
 
-// retire drains this process while its successor serves. The main process then stays, to forward
-// signals and to exit with the node.
+// retire drains this process after a successor has taken over, and forwards signals to the successor.
+// If stopping is true, it also tells the successor to shut down. In the main process, retire keeps
+// forwarding after the drain, until the node's last serving process has exited.
 func (p *process) retire(ctx context.Context, stopping bool) error {
 	send := p.successor.Process.Signal
 	if p.isMain {
@@ -176,15 +181,17 @@ func (p *process) forwardSignals(ctx context.Context, drain <-chan struct{}, for
 	}
 }
 
-// exitWithMain ends this process immediately when the main process has been killed. The service
-// manager then restarts the node, and the two must not both use max_connections.
+// exitWithMain blocks until the main process dies, and then exits this process without draining. The
+// service manager is about to restart the node. If this process kept its connections, the two together
+// could exceed max_connections.
 func (p *process) exitWithMain() {
 	p.main.Wait()
 	os.Exit(1)
 }
 
-// restart drains this process, and then has the main process execute the installed binary with the
-// node's listening sockets. A shutdown that is requested meanwhile takes precedence.
+// restart upgrades a node whose old and new versions cannot run side by side. This process drains, and
+// then the main process executes the installed binary, which inherits the listening sockets. If a
+// shutdown is requested during the drain, the node stops instead.
 func (p *process) restart(ctx context.Context) error {
 	listening, err := p.node.CopySockets()
 	if err != nil {

@@ -48,8 +48,8 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 	}
 }
 
-// With version 1 of the handover protocol, the node drains before an upgrade or a rollback,
-// and refuses no client.
+// upgradesDrainFirst tests upgrades from, and rollbacks to, a release with version 1 of the handover
+// protocol. The node must drain before it switches binaries, and must refuse no client.
 func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, current []byte) {
 	main, clients := p.cmd.Process.Pid, startReconnectingClients(t, port)
 	upgradeTo := func(binary []byte) int {
@@ -73,8 +73,9 @@ func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, curren
 	clients.end()
 }
 
-// With version 2 of the handover protocol, each binary serves while the previous one still has
-// an open transaction, and takes over its pauses.
+// upgradesOverlap upgrades to each binary in turn, using version 2 of the handover protocol. The new
+// process must serve clients while the old one still has an open transaction. It must also inherit the
+// old process's pauses.
 func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
 	clients := startReconnectingClients(t, port)
 	for _, binary := range binaries {

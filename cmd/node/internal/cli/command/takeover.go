@@ -20,8 +20,10 @@ import (
 // layoutPrefix begins the line in which `sluice takeover` prints its node.Layout.
 const layoutPrefix = "handover: "
 
-// takeoverCommand returns `sluice takeover`. Before an upgrade, the running node, which may be an
-// older release, runs this command of the new binary with its own serve flags.
+// takeoverCommand returns `sluice takeover`, which checks that this binary can start with a node's
+// configuration, and prints its node.Layout. A running node invokes the command on the new binary
+// before an upgrade, passing the flags that the node was started with. That node may be an older
+// release.
 func takeoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "takeover",

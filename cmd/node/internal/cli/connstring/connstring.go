@@ -84,8 +84,9 @@ func Parse(text string) (Connection, error) {
 	return c, cmp.Or(mistake, err)
 }
 
-// ParseLenient is like Parse, for callers that will test the string by logging in. Like go-mssqldb, it accepts
-// input that is probably but not certainly a mistake, such as a password that begins with a quotation mark.
+// ParseLenient is like Parse, but accepts input that only looks like a mistake, such as a password
+// that begins with a quotation mark. go-mssqldb accepts such input too. Use ParseLenient when a login
+// attempt will show whether the string is right.
 func ParseLenient(text string) (Connection, error) {
 	c, mistake, err := parse(text)
 	if err != nil || errors.Is(mistake, errURL) || errors.Is(mistake, errDSN) {
@@ -137,8 +138,9 @@ func (s settings) connection(partner Server) (c Connection, err error) {
 	return c, err
 }
 
-// certificateName returns the host name for HostNameInCertificate, which can be a wildcard such as
-// *.database.windows.net. The first label of host then replaces the asterisk.
+// certificateName turns the value of HostNameInCertificate into a host name to verify. A wildcard is
+// filled in from host: "*.database.windows.net" with the host "shop.example.com" gives
+// "shop.database.windows.net".
 func certificateName(name, host string) (string, error) {
 	if domain, wildcard := strings.CutPrefix(name, "*."); wildcard {
 		label, _, _ := strings.Cut(strings.ReplaceAll(host, ":", "0"), ".")

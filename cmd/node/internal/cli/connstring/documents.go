@@ -138,8 +138,9 @@ func yamlValues(text string) (values []inputLine, _ error) {
 
 var composeVariable = regexp.MustCompile(`\$(?:(\$)|\{\w+:?-([^{}]+)\}|[A-Za-z_]\w*)`)
 
-// interpolate replaces $$ and ${NAME:-default} as Compose does if no variable is set. $NAME
-// becomes a placeholder.
+// interpolate expands one Docker Compose variable reference, assuming that no variable is set. $$
+// becomes $, and ${NAME:-default} becomes the default. $NAME becomes ${NAME}, which is later
+// recognized as an unfilled placeholder.
 func interpolate(variable string) string {
 	if m := composeVariable.FindStringSubmatch(variable); m[1]+m[2] != "" {
 		return m[1] + composeVariable.ReplaceAllStringFunc(m[2], interpolate)
@@ -156,8 +157,9 @@ var (
 	placeholder = regexp.MustCompile(`[$#]\{.+\}|\$\(.+\)|\{\{.+\}\}|\{\d\}|^%\w+%$|^__\w+__$`)
 )
 
-// documentEntries returns the connection strings among a document's values. Those that Sluice
-// cannot use are not an error, because applications also use other databases.
+// documentEntries returns an Entry for each value that looks like a connection string. Applications
+// also use other database products, so an unusable string is marked as Skipped and is not an error. A
+// database, user or password that is a placeholder, such as ${PASSWORD}, is dropped with a note.
 func documentEntries(values []inputLine) (entries []Entry) {
 	for _, v := range values {
 		if !v.isCopiedElement && !candidate.MatchString(v.text) {

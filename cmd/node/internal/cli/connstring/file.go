@@ -90,8 +90,9 @@ func readValues(file string) (lines []inputLine) {
 	return lines
 }
 
-// beginsWithTitle reports whether the first line is a column title. A plain name is a title if it
-// is underlined or a usual title, or if it heads a column of complete connection strings.
+// beginsWithTitle reports whether the first line is a column title rather than a server name. A title
+// must match plainName, and needs one more sign: dashes below it, a match with usualTitle, or no bare
+// server name among the other lines.
 func beginsWithTitle(lines []inputLine) bool {
 	first, rest := lines[0], lines[1:]
 	isServer := func(l inputLine) bool {

@@ -138,8 +138,9 @@ const literalPrefix = "literal "
 
 var literalValue = regexp.MustCompile(`^(?:"[^"]*"?|[^;])*`)
 
-// cutValue reads a value, which may be in quotation marks (ADO.NET) or braces (ODBC, JDBC).
-// Inside them, the closing character is doubled. With an error, it returns the value as written.
+// cutValue splits text into its first value and the rest. It removes the quotation marks (ADO.NET) or
+// braces (ODBC, JDBC) around the value. Within those, a doubled closing character is an escape: {a}}b}
+// is a}b. On an error, the value is the text up to the first semicolon, as written.
 func cutValue(text string) (value, rest string, err error) {
 	value, rest, more := strings.Cut(text, ";")
 	if value = trim(value); value == "" {

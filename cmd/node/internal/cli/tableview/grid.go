@@ -53,8 +53,10 @@ func (g grid) fits() bool {
 	return total <= g.screen.Width
 }
 
-// fitted returns the first layout that fits the screen. With mayHide, it omits minor columns
-// rather than scroll.
+// fitted formats g for the screen's width. If the full table is too wide, it drops empty columns,
+// moves constant columns into a heading, and wraps cells, as far as necessary. Failing that, it prints
+// each row as a block. If the blocks would scroll off the screen and mayHide is true, it tries a table
+// without the minor columns.
 func (g grid) fitted(mayHide bool) string {
 	if g.fits() {
 		return g.table()

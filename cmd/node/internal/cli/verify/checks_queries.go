@@ -29,8 +29,8 @@ func queryChecks() (checks []check) {
 	return checks
 }
 
-// impactOf returns the consequence and the remedy if a server does not support a kind of query. The
-// default is the worst case for the package that sends the query.
+// impactOf returns what goes wrong if a server does not support a kind of query, and the remedy. A
+// kind without its own case gets the worst consequence of any query from the same package.
 func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 	switch kind {
 	case roundtrip.ResetCheck:
@@ -86,8 +86,8 @@ func (p *probe) tryQuery(kind roundtrip.Kind) {
 	}
 }
 
-// send runs the trial for a kind of query. The timeout applies to each catalog query, and to other
-// trials as a whole.
+// send tests one kind of query by calling the Try function of the package that sends it. In a catalog
+// test, each query gets the full timeout. Any other test must finish within a single timeout.
 func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
 	if kind.Sender() == roundtrip.ByCatalog {
 		return "", storedcode.Try(kind, p.conn.Answer.Database, p.catalogQuery, timings)

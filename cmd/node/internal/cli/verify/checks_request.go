@@ -85,8 +85,8 @@ func unrecoverable(reports []tds.SessionState) (ids []int) {
 	return ids
 }
 
-// transactionCheck returns a check that ENVCHANGE tokens report the start and the end of a
-// transaction, which the two given statements open and close.
+// transactionCheck returns a check that opens a transaction with the statement begin, and closes it
+// with the statement end. The server must announce both events with ENVCHANGE tokens.
 func transactionCheck(id, title, begin, end string) check {
 	return check{
 		id: id, title: title,
@@ -120,7 +120,8 @@ func scopeCheck(id, title, query string, request func(*probe) response) check {
 	}
 }
 
-// useCheck returns a check that a USE which outlasts its request is reported by an ENVCHANGE token.
+// useCheck returns a check that runs USE through the function send. If the session is still in the new
+// database after that request, the server must have announced the change with an ENVCHANGE token.
 func useCheck(id, where string, send func(*client, string) response) check {
 	return check{
 		id: id, title: "USE in " + where + " is announced if it lasts",

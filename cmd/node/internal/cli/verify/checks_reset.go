@@ -145,8 +145,10 @@ func (p *probe) clearedByReset(set, query string) {
 	p.expect("after the reset", p.reset(query), before)
 }
 
-// cleanupCheck returns a check for state that Sluice does not trust a reset to clear. It sends
-// the cleanup statement with the reset, as backend.Conn.Clean does.
+// cleanupCheck returns a check for session state that Sluice clears with SQL, because a reset alone
+// may not clear it. The check creates the state, and sends the cleanup statement together with a
+// reset, as backend.Conn.Clean does. The state must then be gone. The check also notes whether a reset
+// alone would have been enough.
 func cleanupCheck(id, state, set, query, cleanup string) check {
 	c := clearedByResetCheck(id, state, set, query)
 	c.title = "Sluice's cleanup clears " + state

@@ -76,8 +76,9 @@ func (c check) needs(objects ...object) check {
 	return c
 }
 
-// tryReset sends a reset that the server may refuse. The check passes if the server closes the
-// connection, because no state can then reach another client.
+// tryReset calls send, which sends a reset that the server may refuse. If the server closes the
+// connection or raises a fatal error, tryReset marks the check as passed: no state can reach another
+// client. refused is true in that case, and also if an earlier step has already ended the check.
 func (p *probe) tryReset(send func() response) (r response, refused bool) {
 	const fatal = 20 // the lowest severity of a fatal error
 	if p.status != "" || p.err != nil {

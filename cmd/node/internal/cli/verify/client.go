@@ -38,7 +38,8 @@ func dial(ctx context.Context, s Server, version tds.Version, timeout time.Durat
 	return dialAs(ctx, s, version, timeout, false)
 }
 
-// dialAs is like dial. If asNode is set, it also probes the server's behavior when a node would.
+// dialAs is like dial. If asNode is true, the connection also detects and works around the server's
+// peculiarities, as a node's connections do.
 func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Duration, asNode bool) (*client, error) {
 	cfg := s.config(1)
 	if err := cfg.Validate(); err != nil {
@@ -271,7 +272,8 @@ func (c *client) runWithTimeout(use func(context.Context) error) error {
 	return err
 }
 
-// read replaces r with the next message. ENVCHANGE tokens accumulate.
+// read reads the server's next message into r. It overwrites the earlier contents of r, except that
+// new ENVCHANGE tokens are appended to the old ones.
 func (c *client) read(r *response) error {
 	m, err := tds.ReadMessage(c.conn.Net, nil, maxResponse)
 	if err != nil {

@@ -21,8 +21,9 @@ type transcript struct {
 	err       error // why the next step got no response
 }
 
-// playDirectly plays the scenario without a node. A skipError, or a transient failure that
-// persists, becomes the transcript's error.
+// playDirectly runs the scenario on direct connections, and retries after transient failures. If the
+// scenario is skipped or the retries run out, the cause is in t.err and err is nil, so the run can
+// continue.
 func (sc scenario) playDirectly(ctx context.Context, s Server, o Options) (t transcript, err error) {
 	o.retry(ctx, func() bool {
 		err = withObjects(ctx, s, o, sc.objects, func(s Server) error {
@@ -148,8 +149,9 @@ func remedyForWrongResults(mode configs.PoolingMode) remedy {
 
 const resetCheckOff = "reset-check-off"
 
-// compareWithoutResetCheck tests whether a server that fails the reset check can still share
-// connections. Errors and pins are acceptable, as they are for the verdict; wrong results are not.
+// compareWithoutResetCheck tests whether connections can be shared on a server that fails the reset
+// check. It repeats all scenarios with pool.reset_check turned off. It fails only if a scenario
+// silently returns a wrong result. Like the verdict, it tolerates errors and pins.
 func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenarios []scenario, direct []transcript) (Result, error) {
 	r := Result{
 		ID: resetCheckOff, Title: "With pool.reset_check: false, the scenarios return no wrong results",

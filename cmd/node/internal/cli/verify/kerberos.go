@@ -31,7 +31,8 @@ func NewKerberos(settings configs.Kerberos, spn string) (*Kerberos, error) {
 	return &Kerberos{settings, spn, accounts.Node()}, nil
 }
 
-// kerberosCheck is a check that mostly concerns the domain, so it needs no connection of its own.
+// kerberosCheck is a check that mainly tests the Kerberos setup of the domain. Unlike other checks, it
+// is not given a connection to SQL Server.
 type kerberosCheck struct {
 	id, title string
 	run       func(context.Context, Options) (detail string, err error)

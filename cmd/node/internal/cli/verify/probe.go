@@ -60,8 +60,9 @@ func (p *probe) expect(what string, r response, want string) {
 	p.require(r.String() == want, "%s: got %q, expected %q", what, r, want)
 }
 
-// change runs a statement that changes session state, and returns the query's result from before the change. It
-// skips the check if the query does not show the change, because the check could then never fail.
+// change creates the session state that a check is about. The first argument is SQL that sets the
+// state, and the second is a query that reads it. change returns the query's original result. If the
+// result stays the same, the check could never fail, so change marks it as skipped.
 func (p *probe) change(set, query string) (before string) {
 	before = p.setup(p.batch(query)).String()
 	p.setup(p.batch(set))

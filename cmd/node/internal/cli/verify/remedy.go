@@ -28,8 +28,8 @@ const (
 // advice describes a remedy.
 type advice struct {
 	text string
-	// The safety of session pooling and of transaction pooling, if the check fails and the recommended
-	// setting is applied.
+	// How safe each pooling mode is on a server that fails the check, once the operator has applied
+	// the recommended setting.
 	session, transaction Safety
 	key, value           string // a setting to recommend; may be empty
 }

@@ -24,7 +24,8 @@ const (
 
 var (
 	errTimeout = errors.New("no response")
-	// errCancelIgnored is a timeout that counts as a server fault if it repeats.
+	// errCancelIgnored means that the server did not acknowledge a cancel in time. The check is
+	// retried, and the server is blamed only if that keeps happening.
 	errCancelIgnored = errors.New("the cancel was not acknowledged")
 )
 
@@ -73,7 +74,8 @@ func (o Options) retry(ctx context.Context, attempt func() (again bool)) (retrie
 	return retries
 }
 
-// runWithRetries runs a check until its result is not caused by a transient failure, or the retries are used up.
+// runWithRetries runs a check, and repeats it after a transient error or a result that needs a retry.
+// When the retries run out, it returns the last result. r.Retries is the number of retries.
 func (o Options) runWithRetries(ctx context.Context, execute func() (Result, error)) (r Result, err error) {
 	retries := o.retry(ctx, func() bool {
 		if r, err = execute(); transient(err) {

@@ -57,8 +57,10 @@ func execute(client int, arg int32) step {
 	return step{client, "sp_execute", func(p *player) response { return p.execute(p.handle, arg) }}
 }
 
-// isolationScenario returns a scenario in which client 0 creates state. That client must keep the state,
-// other clients must not see it, and the state must end with a reset and with the session.
+// isolationScenario returns a scenario in which client 0 creates session state with the statement set,
+// and all clients look for that state with query. Client 0 must see the state until it resets or
+// reconnects. The other clients must never see it. The pool has one connection fewer than there are
+// clients.
 func isolationScenario(id, title string, shared int, set, query string) scenario {
 	s := scenario{id: id, title: title, clients: shared + 1, poolSize: shared}
 	everyoneReads := func() {
@@ -89,8 +91,9 @@ func (sc scenario) needs(objects ...object) scenario {
 
 func scenarios() []scenario { return slices.Concat(sessionScenarios(), scratchScenarios()) }
 
-// scratchScenarios returns the scenarios that need permanent objects. A login that can create a
-// module can also read it, so the node does not pin clients for stored code that it cannot read.
+// scratchScenarios returns the scenarios that need tables, procedures or triggers in the scratch
+// database. The login that creates this code can also read its definition. So no client in these
+// scenarios is pinned for unreadable code.
 func scratchScenarios() []scenario {
 	table, audit, procedure := newTable(), newObject("TABLE", "(id int IDENTITY(500, 1), n int)"), newProcedure(setContext)
 	insert := "INSERT " + table.name + " (n) VALUES (1)"

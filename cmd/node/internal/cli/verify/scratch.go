@@ -64,11 +64,12 @@ func (e *leftoverError) Error() string {
 	return fmt.Sprintf("cannot remove objects from the scratch database (%v); run this in %s: %s", e.cause, e.database, strings.Join(drops, "; "))
 }
 
-// withObjects creates the objects in the scratch database, calls the callback with a login to that database,
-// and drops them. The callback must close its connections. Without objects, it gets s.
+// withObjects creates the objects in the scratch database, runs the callback, and drops the objects
+// again. The callback gets a copy of s that logs in to the scratch database, or s itself if there are
+// no objects. It must close the connections that it opens.
 //
-// CREATE and DROP are not canceled with ctx: after an interrupted CREATE, it would be unknown when the object
-// appears.
+// Canceling ctx does not interrupt CREATE or DROP. An interrupted CREATE could still finish after the
+// DROP, and leave its object behind.
 func withObjects(ctx context.Context, s Server, o Options, objects []object, use func(Server) error) error {
 	if len(objects) == 0 {
 		return use(s)

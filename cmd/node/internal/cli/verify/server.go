@@ -22,8 +22,9 @@ type Server struct {
 	TLS      configs.BackendTLS
 	Kerberos *Kerberos // nil if Kerberos is not tested
 
-	// literalPassword is the password with its quotes or braces. It is set if drivers parse it
-	// differently: go-mssqldb sends 'a' and {a} as they are written.
+	// literalPassword is a second password to try if the server rejects Password. It is the value with
+	// its quotes or braces left on, and is set only if drivers disagree about removing them. For
+	// example, go-mssqldb sends 'a' and {a} as written.
 	literalPassword configs.Secret
 }
 
@@ -49,7 +50,8 @@ func ParseServer(connectionString string) (Server, error) {
 		c.Server.Port = int(port)
 	}
 	s, err := NewServer(c)
-	// Every driver removes braces in ODBC and JDBC strings, and double quotation marks in the others.
+	// Keep the password as written only if its quoting is ambiguous. All drivers agree on two forms:
+	// {a} in ODBC and JDBC strings, and "a" in other strings.
 	literal, unambiguous := c.Literal("password"), `"`+strings.ReplaceAll(c.Password, `"`, `""`)+`"`
 	if strings.Contains(connectionString, "dbc:") || c.Value("provider") != "" && strings.HasPrefix(literal, "{") {
 		literal, _, _ = strings.Cut(literal, ";")

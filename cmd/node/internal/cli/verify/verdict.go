@@ -20,7 +20,8 @@ type Verdict struct {
 	Session     ModeVerdict `json:"session_pooling"`
 	Transaction ModeVerdict `json:"transaction_pooling"`
 	Settings    []Setting   `json:"settings"`
-	// Kerberos has the IDs of the failed or inconclusive checks that pooling Kerberos logins depends on.
+	// Kerberos lists the IDs of the Kerberos checks that failed or were inconclusive. Sluice relies on
+	// what they test in order to pool Kerberos logins.
 	Kerberos []string `json:"kerberos_failures,omitempty"`
 }
 
@@ -52,8 +53,9 @@ func (m *ModeVerdict) lower(to Safety, r Result) {
 	}
 }
 
-// resetCheckOffNote lists further conditions for turning off the reset check. No scenario can test them.
-// Session pooling reads no stored code, so it would pass the state that a procedure leaves to the next client.
+// resetCheckOffNote accompanies the advice to turn off pool.reset_check. It states the conditions that
+// no scenario can test. Session pooling is excluded because it does not read stored code. State left
+// by a procedure would go unnoticed, and reach the next client.
 const resetCheckOffNote = "only if every bucket and route uses transaction pooling, and Sluice can read all procedures and triggers; unsafe in session pooling"
 
 // verdictOn derives the verdict from the remedies of the checks that have not passed.

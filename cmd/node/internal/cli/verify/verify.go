@@ -31,8 +31,9 @@ type Options struct {
 	skipResetCheck bool // turns off pool.reset_check in the temporary node
 }
 
-// Run runs all checks and scenarios. It stops at the first direct login that is rejected, so
-// that it cannot lock the account, and then returns the results so far with the error.
+// Run runs all checks and scenarios. If the server rejects a direct login, Run stops, because repeated
+// attempts could lock the account. (The first login may try a second spelling of the password; see
+// Server.literalPassword.) After an error, the report has the results so far.
 func Run(ctx context.Context, s Server, o Options) (Report, error) {
 	report := Report{Sluice: o.Version, Results: []Result{}}
 	err := run(ctx, s, o, &report)

@@ -58,8 +58,9 @@ func TestOnlyDestinationsMustBeEqual(t *testing.T) {
 }
 
 func TestAddressesOfOneServer(t *testing.T) {
-	// node simulates a node that was configured with each host in turn, and has logged in to the last
-	// one unless remote is empty.
+	// node returns the Server that a node would report after being configured with each of hosts in
+	// turn. Its one login reached the endpoint remote, and got name as @@SERVERNAME. An empty remote
+	// means no login.
 	node := func(remote, name string, hosts ...string) Server {
 		var s Servers
 		var loggedIn func(string, string)
@@ -92,8 +93,9 @@ func TestAddressesOfOneServer(t *testing.T) {
 	}
 }
 
-// A node whose directory always lacks just the newest tenant is not reported. A persistent difference is
-// reported, even while the directory keeps changing and the node is sometimes unresponsive.
+// The directory gains a tenant before every poll. One node is always a tenant behind, and misses every
+// other call. That lag must not be reported. But if the node also maps an existing tenant to the wrong
+// bucket, that must be reported.
 func TestBusyDirectory(t *testing.T) {
 	c := table(nil).Router.Config()
 	c.Directory.File = filepath.Join(t.TempDir(), "tenants.csv")

@@ -13,8 +13,9 @@ type Difference struct {
 	Bucket  string // set if the setting is that bucket's address
 	Nodes   string // node names grouped by value, as in "node-1, node-2 vs. node-3"
 
-	// versions has a key for each shard in which nodes differ. The key is made of the conflicting values, and
-	// does not depend on which nodes have them.
+	// versions lets Poll recognize the same difference in a later poll. A setting is hashed in one or
+	// more shards, and each shard that differs adds one key here. The key consists of the conflicting
+	// hashes, without node names.
 	versions []string
 }
 

@@ -22,8 +22,9 @@ type Digest struct {
 
 const (
 	directorySetting = "directory"
-	// directoryShards is the number of separately hashed parts of the directory. Sharding
-	// distinguishes a persistent difference from the new tenants of a frequently changing directory.
+	// directoryShards is the number of parts in which the directory is hashed. A single hash would
+	// change with every new tenant, so a lasting difference between nodes would always look new. With
+	// shards, a new tenant changes only one hash.
 	directoryShards = 64
 )
 
@@ -48,8 +49,9 @@ func mix(h uint64) uint64 {
 	return h ^ h>>29
 }
 
-// digestOf hashes the settings that determine the server of a writable login. Options, read-only
-// routes and the buckets that only such routes use may differ, as for a replica in each zone.
+// digestOf hashes the settings in t that decide which server receives a client's writes. It leaves out
+// route options, read-only routes, and buckets that only read-only routes use. Nodes may differ in
+// those, for example to read from a replica in their own zone.
 func digestOf(t *routing.Table) Digest {
 	c := t.Router.Config()
 	buckets, names := c.EffectiveBuckets(), map[string]string{}
@@ -72,8 +74,8 @@ func digestOf(t *routing.Table) Digest {
 	}
 	for _, b := range buckets {
 		for _, name := range b.Databases {
-			// Hash a database name only if a bucket's database list decides its route. The hash
-			// then also reflects the effect of combine_routes.
+			// Skip a listed database if another rule decides where it goes. Asking the router also
+			// captures the effect of combine_routes.
 			if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
 				lists += mix(hash(name, target(b.ID)))
 			}

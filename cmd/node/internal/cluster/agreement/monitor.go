@@ -24,8 +24,8 @@ const Topic = "routing.digest.v1"
 const (
 	pollInterval = 2 * time.Second
 	replyTimeout = 5 * time.Second // shorter than the timeout of FLEET RESUME
-	// Grace is how long nodes may differ before that is reported. A directory gets two refresh
-	// intervals more, because nodes read it at different times.
+	// Grace is how long a difference between nodes must last before it is reported. For the tenant
+	// directory, two refresh intervals are added, because nodes read the directory at different times.
 	Grace = 10 * time.Second
 )
 
@@ -73,8 +73,8 @@ func (m *Monitor) Differences(ctx context.Context) []Difference {
 	return all
 }
 
-// survey compares the nodes' digests, and returns them too. For an unresponsive node, it uses
-// that node's digest from the previous survey.
+// survey fetches every node's digest, and returns the differences and the digests. If a node does not
+// respond, its digest is taken from last, the result of the previous survey.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()

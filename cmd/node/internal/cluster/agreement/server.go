@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Server holds a node's identifying data for a bucket's server. Different addresses may lead to one server.
+// Server is what one node knows about the identity of a bucket's server. Nodes may reach the same
+// server through different host names, so Server also records what logins have revealed.
 type Server struct {
 	ID        string   `json:"id"`
 	Host      uint64   `json:"host"`
@@ -36,7 +37,8 @@ func (s Server) differs(o Server) bool {
 	case s.Host == o.Host, s.AllHosts == o.AllHosts:
 		return false
 	case len(s.Names) > 0 && len(o.Names) > 0 && !sameName:
-		// The names decide, because different Azure SQL servers share endpoints.
+		// Different server names mean different servers. Test this before the endpoints, because many
+		// Azure SQL servers share one endpoint.
 		return true
 	case overlap(s.Endpoints, o.Endpoints):
 		return false
@@ -51,7 +53,8 @@ func (s Server) differs(o Server) bool {
 // maxRemembered bounds each list of a Server. An availability group has up to nine replicas.
 const maxRemembered = 9
 
-// remember returns list with v included. It does not change its argument.
+// remember returns list with v at the front, or unchanged if it already contains v. A full list loses
+// its oldest value. The argument's array is never modified.
 func remember(list []uint64, v uint64) []uint64 {
 	if slices.Contains(list, v) {
 		return list

@@ -21,8 +21,9 @@ type entry struct {
 	at     time.Time
 }
 
-// journal holds the latest change of each database, in order. A reader needs only the number of the
-// last change that it has received, so repeated changes and slow readers take no memory.
+// journal is a numbered list of stored code changes, oldest first. It keeps only the latest change of
+// each database. All readers share the list, and each remembers just its position: the number of the
+// last change that it received. So neither repeated changes nor slow readers use more memory.
 type journal struct {
 	entries   list.List // the values have type entry, oldest first
 	index     map[place]*list.Element
@@ -46,7 +47,8 @@ func (j *journal) add(p place, now time.Time) {
 	}
 }
 
-// positionAt returns the position of a reader that needs the changes from t on.
+// positionAt returns the position at which a new reader must start, to receive every change made at or
+// after t.
 func (j *journal) positionAt(t time.Time) uint64 {
 	for e := j.entries.Back(); e != nil; e = e.Prev() {
 		if change := e.Value.(entry); change.at.Before(t) {

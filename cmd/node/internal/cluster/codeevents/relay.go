@@ -32,7 +32,8 @@ const (
 	sendInterval = 2 * time.Millisecond
 	// firstBackoff is the pause after a failure, which doubles with each further one.
 	firstBackoff = 100 * time.Millisecond
-	// deliveryWait is how long AwaitDelivery waits for a process, once per message.
+	// deliveryWait is the longest that AwaitDelivery blocks. Once a message has been unanswered for
+	// this long, later calls do not wait for it either.
 	deliveryWait = 100 * time.Millisecond
 	// maxBackoff is the longest pause after a failure.
 	maxBackoff = 2 * time.Second
@@ -49,8 +50,9 @@ const (
 type message struct {
 	Databases map[string][]string `json:"databases,omitempty"` // by bucket
 	All       bool                `json:"all,omitempty"`
-	// Sibling marks a message between the two processes of an upgrade. Only one of them is connected
-	// to the other nodes, so it passes messages on in both directions.
+	// Sibling is true if the sender is this node's other process, during an upgrade. Only one of the
+	// two processes is connected to other nodes. That process forwards changes between its sibling and
+	// those nodes.
 	Sibling bool `json:"sibling,omitempty"`
 }
 
@@ -94,8 +96,9 @@ func (r *Relay) Announce(bucket, database string) {
 	r.record(bucket, database, &r.forPeers, &r.forSibling)
 }
 
-// AwaitDelivery returns when the other nodes have received all changes announced so far, or after
-// deliveryWait. It does not wait for a node that has failed, or has been unresponsive for that long.
+// AwaitDelivery waits up to deliveryWait for the other nodes to receive all changes announced so far.
+// It skips a node if the last message to that node failed, or has already been in flight for
+// deliveryWait.
 func (r *Relay) AwaitDelivery() {
 	others, _ := r.network.Peers()
 	if len(others) == 0 {
@@ -249,9 +252,10 @@ func (r *Relay) recordResult(to *receiver, next uint64, err error) (pause time.D
 		to.position, to.failures = next, 0
 		return sendInterval, 0
 	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
-		// Skip these changes, because the receiver does not accept them. Without gossip.secret_key,
-		// older versions refuse all calls. A starting process also appears to be an older version,
-		// and has cached nothing yet.
+		// The receiver does not accept this topic, so skip the changes instead of retrying.
+		// ErrUntrusted comes from older versions, which refuse all calls without gossip.secret_key.
+		// ErrOlderVersion can also come from a process that is still starting, but that process has
+		// cached no code yet.
 		to.position, to.failures = next, 0
 		return maxBackoff, 0
 	default:

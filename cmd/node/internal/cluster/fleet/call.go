@@ -17,9 +17,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A request is its topic, a zero byte and the payload. A reply is one of the
-// status bytes, then the payload or the text of the error. A topic whose payload
-// changes incompatibly gets a new name.
+// The wire format of calls. A request consists of a topic, which selects the handler, then a zero byte
+// and the payload. A reply consists of one of the status bytes below, then the payload or an error
+// text. If a payload's format changes incompatibly, rename its topic.
 const (
 	callFeature = "call.v1=on" // gossiped with a node's settings, to show that it supports calls
 
@@ -65,7 +65,7 @@ type Result struct {
 	Reply   []byte
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
 
-	via limits.Process // the other process of an upgrading node, if it must forward the call; see topicSibling
+	via limits.Process // if set, the call goes through this process, the callee's sibling; see topicSibling
 }
 
 // Calls sends calls to the fleet's processes, and handles incoming calls.
@@ -81,8 +81,8 @@ type Calls struct {
 	callSemaphore chan struct{} // semaphore with one element for each CallAll in progress
 }
 
-// Handle sets the handler of a topic. Call it before Start: until then other nodes
-// report this one as an older version.
+// Handle registers h as the handler for a topic. Call it before Start. A node that calls a topic
+// without a handler concludes that this node runs an older version.
 func (c *Calls) Handle(topic string, h Handler) { c.handlers.Store(topic, h) }
 
 // CallAll calls the handler of topic on all nodes at once, this one included, and returns one result for each,
@@ -203,8 +203,9 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 	return decodeReply(reply)
 }
 
-// topicSibling forwards a call, during an upgrade, to the process that does not own the peer ports.
-// The payload is that process's name, a zero byte and the request. The reply is passed back as is.
+// topicSibling asks a process to forward a call to its sibling. During an upgrade a node has two
+// processes, and other nodes can reach only the one that owns the peer ports. The payload is the
+// sibling's name, a zero byte and the original request. The sibling's reply is returned unchanged.
 const topicSibling = "sibling.v1"
 
 // callThrough calls one process of an upgrading node through that node's other process.
@@ -216,7 +217,8 @@ func (c *Calls) callThrough(ctx context.Context, via, to limits.Process, topic s
 	case errors.Is(err, ErrUntrusted):
 		return nil, err
 	}
-	// The error comes from the sibling, so it must not be mistaken for ErrOlderVersion of the callee.
+	// This error is about the forwarding process, not the callee. Include only its text, so that
+	// errors.Is cannot make the callee look like an older version.
 	return nil, fmt.Errorf("%w: a second process of this node may still hold slots (%s)", ErrUnreachable, err.Error())
 }
 

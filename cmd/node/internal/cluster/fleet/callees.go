@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// listTimeout bounds the wait for the ledger's list of nodes. It is short because it delays the
-// call itself, and the last known list can take its place.
+// listTimeout is how long a fleet call waits for the ledger to list the nodes. It is short, because no
+// node is called in the meantime. After a timeout, the cached list is used.
 const listTimeout = time.Second
 
 // roster is a node's view of the fleet's processes.
@@ -24,13 +24,14 @@ type roster struct {
 	sibling  limits.Process // this node's other process during an upgrade, or ""
 	members  []gossip.Member
 	sessions []limits.Session
-	// current means that the list of sessions was just read from the ledger, and is not this node's cached
-	// copy. joined means that this node has joined the ledger. Its cached copy is then complete, because no
-	// session is granted slots before all other sessions have listed it.
+	// The sessions field is known to be complete if either flag is set. current: the list was just
+	// read from the ledger. joined: this node has joined the ledger, so even its cached list can be
+	// trusted. The ledger grants a new session no slots until every other session has listed it.
 	current, joined bool
 }
 
-// callees returns a result for each node, with an error for those that cannot be called.
+// callees lists the processes that a fleet call must reach, according to the ledger and gossip. Each
+// is returned as a Result without a reply. Err is already set if the process cannot be called.
 func (f *Fleet) callees(ctx context.Context) []Result {
 	if f.standalone {
 		return roster{self: f.self, sibling: f.siblingProcess(), current: true}.callees()
@@ -60,8 +61,9 @@ func (r roster) callees() []Result {
 		switch {
 		case m.State == gossip.Left:
 		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)):
-			// Skip a failed or replaced process only if the list is current, because the process could
-			// borrow slots while the ledger is unreachable.
+			// Skip this process: gossip says that it is gone, and the ledger has just confirmed that.
+			// A cached list would not be proof, because a process can borrow slots while the ledger is
+			// unreachable.
 		case slices.Contains(strings.Fields(m.Info.Settings), callFeature):
 			all[p] = nil
 		default:
@@ -87,8 +89,9 @@ func (r roster) callees() []Result {
 	return results
 }
 
-// portOwner returns the process that owns the peer ports of p's node, or "" if that is p. During
-// an upgrade only one of a node's two processes owns them.
+// portOwner returns the process through which p must be called. During an upgrade a node has two
+// processes, and only one owns the peer ports. The result is "" if p owns them itself, or if no live
+// process can forward the call.
 func (r roster) portOwner(p limits.Process) limits.Process {
 	for _, m := range r.members {
 		if m.Name == p.Name() && m.State == gossip.Alive && !r.replaced(m) {
@@ -101,8 +104,9 @@ func (r roster) portOwner(p limits.Process) limits.Process {
 	return ""
 }
 
-// replaced reports whether a process that joined later has m's name and address.
-// Gossip takes seconds to notice the end of a process, and a restart may be quicker.
+// replaced reports whether m's node has restarted, that is, whether a newer member has the same name
+// and address. Gossip may still list m as alive, because it takes seconds to notice that a process has
+// ended.
 func (r roster) replaced(m gossip.Member) bool {
 	return slices.ContainsFunc(r.members, func(o gossip.Member) bool {
 		return o.ID != m.ID && o.Name == m.Name && o.Addr == m.Addr && (o.Self || o.Joined.After(m.Joined))

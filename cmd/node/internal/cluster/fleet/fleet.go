@@ -148,8 +148,8 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	kc.Ledger = f.ledger
 	f.keeper, f.slots = keeper.Spawn(o.System, kc, o.Workers)
 	if p := o.Predecessor; p != nil {
-		// Disable the witness role, which the predecessor still has. This is early enough, because
-		// the keeper joins the ledger only after f.declareLimits is called.
+		// The old process is still the node's witness, so this process must not act as one yet. The
+		// keeper gets this message in time: it does not join the ledger until f.declareLimits below.
 		_ = f.keeper.Tell(keeper.Connected{To: false})
 		f.overlap.predecessor = p
 		f.attachSibling(p.Link, p.Process)
@@ -158,9 +158,10 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	return f, nil
 }
 
-// callTimeout bounds a call to the ledger. A long timeout is better: a late reply still renews the
-// node's slots, and a repeated call only adds to the load of a slow Redis. But two failed calls and
-// a third through another node must fit into half of the slot timeout.
+// callTimeout returns the timeout for one ledger call. Waiting is better than retrying: a late reply
+// still renews the node's slots, while a retry adds load to a Redis that is already slow. But three
+// calls must fit into half of the slot timeout (p.Hold): two that fail, and one relayed through
+// another node.
 func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
 // ConfigureGovernor configures the governor of b to get its slots from this fleet.
@@ -174,8 +175,9 @@ func (f *Fleet) ConfigureGovernor(c *bucket.Config, b configs.EffectiveBucket) {
 	c.Admit, c.Why = f.slots.Admit(name), f.slots.Why
 }
 
-// RecordServerPort is called before a backend connection is made to a TCP port, so that the guard can
-// check whether the server has seen the connection close.
+// RecordServerPort saves a server's TCP port in the state file. Call it before connecting to that
+// port. If the node crashes, the guard watches the sockets to these ports, to see when the servers
+// have closed their ends.
 func (f *Fleet) RecordServerPort(port int) {
 	if f.state != nil {
 		f.state.notePort(port)
@@ -233,9 +235,10 @@ func (f *Fleet) declareLimits(cfg *configs.Config, changed []string) {
 	}
 }
 
-// Attach assigns a bucket's slots to governor g until g stops. After a graceful shutdown, all its
-// connections are closed by then. If the callback reports that g has crashed, its canceled logins
-// may take a moment longer to close.
+// Attach lets governor g use the slots of bucket b, and takes them back in the background when g
+// stops. A governor that stops normally has closed all its connections. After a crash, canceled logins
+// may stay open a little longer. So if crashed returns true, the slots are taken back only after
+// crashCloseDelay.
 func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() bool) {
 	name := f.names.ledgerName(b)
 	f.slots.Register(name, g)

@@ -33,9 +33,10 @@ func instructionsFor(cfg *configs.Config, s *stateFile) guardInstructions {
 	}
 }
 
-// Guard runs in a node's watchdog process. It waits for the node to exit, and then reports the
-// node's sessions to the ledger as ended. The local kernel reports immediately that a process has
-// exited and its sockets are closed; other nodes would have to wait for a timeout.
+// Guard is the main function of a node's watchdog process. It waits for the node to exit. If the node
+// has not left the fleet, Guard ends the node's ledger sessions, which releases its slots. A local
+// process learns from the kernel at once that the node and its sockets are gone. Other nodes would
+// have to wait for the slot timeout.
 func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Logger) error {
 	orders := json.NewDecoder(in)
 	var o guardInstructions
@@ -79,8 +80,8 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 	return reportDeath(ctx, l, r, o.Loan, log)
 }
 
-// lastInstructions reads updates of o until the node exits or sends invalid input. It then sends the last
-// one on the channel.
+// lastInstructions keeps reading the node's instructions in the background, until the input ends or is
+// invalid. The returned channel then delivers the last complete instructions, or o if no more arrived.
 func lastInstructions(in *json.Decoder, o guardInstructions) <-chan guardInstructions {
 	last := make(chan guardInstructions, 1)
 	go func() {

@@ -80,9 +80,9 @@ func (g *guardProcess) logIn(username, password string) error {
 	return g.send()
 }
 
-// release stops the guard if it has nothing left to report: the ledger has recorded the end of this
-// process's sessions, or a successor will report it. Otherwise the guard stays, and reports their end
-// when the process exits.
+// release kills the guard if it is no longer needed. That is so if the ledger already knows that this
+// process's sessions have ended, or if a successor will report them. Otherwise the guard keeps
+// running, and reports the sessions when this process exits.
 func (g *guardProcess) release(hasSuccessor bool) {
 	if !hasSuccessor && !g.state.allReported() {
 		return

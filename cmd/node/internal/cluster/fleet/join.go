@@ -155,8 +155,9 @@ func (f *Fleet) sendToPeer(to limits.Process, msg []byte) {
 		return
 	}
 	if !g.Alive(string(to)) && keeper.IsNudge(msg) {
-		// During an upgrade only one of a node's processes gossips. Send the sync hint
-		// (keeper.Nudge) to that process, which forwards it to the other one.
+		// The addressee may belong to a node that is being upgraded, where only one of the two
+		// processes gossips. Send the sync hint (keeper.Nudge) to the gossiping process, which passes
+		// it on.
 		others := f.livePeers()
 		if i := slices.IndexFunc(others, func(p limits.Process) bool { return p.Name() == to.Name() }); i >= 0 {
 			to = others[i]
@@ -177,9 +178,9 @@ func (f *Fleet) publish(b string, s keeper.Status) {
 	}
 }
 
-// Leave releases all slots once all backends are closed, and notifies the other nodes. If a server
-// may still have connections, the slots stay reserved until the guard releases them or
-// limits.hold_time expires.
+// Leave takes the node out of the fleet, and tells the other nodes. The argument closed says whether
+// the servers have confirmed that all backends are closed. If so, Leave releases the node's slots. If
+// not, the slots stay reserved until the guard releases them or limits.hold_time expires.
 func (f *Fleet) Leave(ctx context.Context, closed bool) {
 	if !closed {
 		f.log.Warn("servers have not acknowledged all closed connections; their slots will be released later")

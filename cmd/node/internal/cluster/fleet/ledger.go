@@ -39,8 +39,9 @@ func (l redisLedger) Register(name string) Register { return l.Ledger.Register(n
 // Register returns a handle to a named value that all nodes share. The node must not be standalone.
 func (f *Fleet) Register(name string) Register { return f.shared.Register(name) }
 
-// announceJoins wraps the keeper's Remember callback, so that the function joins is called before
-// each new ledger session is used.
+// announceJoins returns a Remember callback for the keeper that also detects when the node joins or
+// rejoins the fleet. Each join starts a new ledger session. When the callback sees a new session, it
+// calls joins before that session is saved and used.
 func announceJoins(remember func([]limits.Session, time.Duration) error, joins func()) func([]limits.Session, time.Duration) error {
 	var current limits.Session
 	return func(sessions []limits.Session, lentUntil time.Duration) error {

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// slotNames maps buckets to their names in the ledger. A renamed bucket keeps its old name there.
-// The name is fixed while the bucket exists, because its governor and connections are counted under
-// it.
+// slotNames translates between a bucket's id and its name in the ledger. The two differ after a
+// rename, because the ledger keeps the old name. A running bucket's ledger name never changes, since
+// its governor and connections are counted under that name.
 type slotNames struct {
 	mu     sync.RWMutex
 	byID   map[string]string

@@ -7,8 +7,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A notice is a call to one process that has no reply. It must neither reveal nor change anything
-// that a client could notice, so it works without gossip.secret_key too.
+// A notice is a one-way call to a single process: the handler returns no data. Nodes accept notices
+// even without gossip.secret_key, so anyone may be the sender. A notice must therefore reveal nothing,
+// and change nothing that a client could observe.
 
 // HandleNotices is like Handle, but for a topic whose calls are notices.
 func (c *Calls) HandleNotices(topic string, h Handler) {

@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// orphans tracks the connections that the kernel closes for a dead process. They keep their slots
-// for as long as those of a running process would (backend.Ending).
+// orphans decides how long a dead process's slots must stay reserved. The kernel closes the process's
+// sockets, but a server may still have the connections open. The time limits are the same as for
+// connections that a running process closes; see backend.Ending.
 type orphans struct {
 	since     time.Duration // when the process's exit was noticed
 	keepAlive time.Duration // time after which a server drops an unreachable peer
@@ -20,8 +21,9 @@ type orphans struct {
 // dropMargin covers the delay in noticing the process's exit, and the interval between socket checks.
 const dropMargin = 5 * time.Second
 
-// pending reports whether a server may still have a connection. Its arguments are the number of
-// half-closed sockets, and how many of them have retransmitted their close.
+// pending takes the latest socket counts from unended, and reports whether a server may still have one
+// of the dead process's connections. It remembers signs of packet loss or of a hung server, so it can
+// keep returning true after the sockets are gone.
 func (o *orphans) pending(all, unheard int, now time.Duration) bool {
 	elapsed, acknowledged := now-o.since, all > unheard
 	// A connection with unread data is closed with a reset, which is never retransmitted. If packets

@@ -54,8 +54,9 @@ func lockState(path string) (*os.File, stateRecord, error) {
 // lockRetry is the interval between attempts to lock a file whose owner is exiting.
 const lockRetry = 20 * time.Millisecond
 
-// reportOtherState tells the ledger that the sessions in the other state file have ended, once
-// their process has released the file. It returns early if the fleet is closed.
+// reportOtherState releases the slots of the process that used the node's other state file. It waits
+// for that process to unlock the file, reports the file's sessions to the ledger as ended, and empties
+// the file. It gives up if the Fleet is closed.
 func (f *Fleet) reportOtherState() {
 	file, r, err := lockState(f.state.other)
 	for errors.Is(err, ErrNameTaken) && f.sleep(lockRetry) {
@@ -68,8 +69,8 @@ func (f *Fleet) reportOtherState() {
 		return
 	}
 	defer file.Close()
-	// Do not wait for the process to exit: it may live on as the main process, and the lock proves that it
-	// has closed its connections.
+	// Clearing Started keeps reportDeath from waiting for the process to exit. That process may live
+	// on as the node's main process. It has unlocked the file, so its connections are closed.
 	r.Started = 0
 	if len(r.Sessions) > 0 && reportDeath(f.ctx, f.ledger, r, f.params.Loan, f.log) == nil {
 		_, _ = file.WriteAt([]byte("{}\n"), 0) // if this fails, the sessions are reported again

@@ -25,9 +25,9 @@ type Health struct {
 // View returns the state of the node and its slots.
 func (f *Fleet) View() limits.View { return f.names.withLocalIDs(f.currentView(nil)) }
 
-// currentView returns the node's slots without the buckets that were removed, which the slot
-// protocol never forgets. A removed bucket is still included while this node or one of the given
-// nodes has connections or waiting requests in it.
+// currentView returns the node's slots by bucket, for display. The slot protocol remembers removed
+// buckets forever, so currentView filters them out. A removed bucket stays visible only while it has
+// connections or waiting requests, here or on another node.
 func (f *Fleet) currentView(others map[limits.Process]map[string]gossipedStatus) limits.View {
 	used := func(s keeper.Status) bool { return s.Open+s.Waiting > 0 }
 	v := f.slots.View()
@@ -117,9 +117,9 @@ func (f *Fleet) Serving() bool {
 	return false
 }
 
-// Lapsed reports whether the node's slot timeout has expired, so that other nodes may have stopped
-// counting it as a member. Unlike Serving it reads the clock, so it is also true immediately after
-// a frozen process resumes.
+// Lapsed reports whether the node's slot timeout has expired. Other nodes may then have dropped it
+// from the fleet. Lapsed reads the clock, so it is correct as soon as a frozen process resumes.
+// Serving may be out of date at that moment.
 func (f *Fleet) Lapsed() bool { return !f.standalone && f.slots.Lapsed() }
 
 // Report describes the fleet, based on local state, gossip and a fresh ledger query.

@@ -48,8 +48,12 @@ type nudge struct {
 	Message []byte         `json:"message"`
 }
 
-// sendSyncHint sends the sibling a sync hint (keeper.Nudge), addressed to the sibling or to another node.
-// Other messages are dropped, because their meaning depends on the sender.
+// sendSyncHint passes msg to the sibling if it is a sync hint (keeper.Nudge), which asks a process to
+// synchronize with the ledger now. The sibling handles the hint if it is the addressee, and otherwise
+// forwards it.
+//
+// Any other kind of message is dropped. Its meaning depends on who sent it, and a forwarded message
+// would seem to come from the sibling.
 func (s *sibling) sendSyncHint(to limits.Process, msg []byte) {
 	if keeper.IsNudge(msg) {
 		s.link.Notify(kindNudge, nudge{to, msg})
@@ -137,15 +141,17 @@ func (f *Fleet) AwaitSettled(ctx context.Context) error {
 	}
 }
 
-// settleOtherState releases the slots recorded in the node's other state file. A process started by an
-// upgrade leaves them there if the node crashes.
+// settleOtherState releases, in the background, any slots that are still recorded in the node's other
+// state file. An upgrade switches to that file, so slots remain there if the node crashed after an
+// upgrade. AwaitSettled blocks until the work is done.
 func (f *Fleet) settleOtherState() {
 	f.overlap.unsettle()
 	f.settle(f.reportOtherState)
 }
 
-// SiblingEnded releases the slots of the other process in the background. That process has exited
-// or closed all its sockets, and the link to it is closed.
+// SiblingEnded ends the overlap of an upgrade, and releases the sibling's slots in the background.
+// Call it after the sibling has exited or closed all its sockets, and after closing the link.
+// closedAtServers is true if the servers have confirmed that the sibling's connections are closed.
 func (f *Fleet) SiblingEnded(cfg *configs.Config, closedAtServers bool) {
 	f.overlap.sibling.Store(nil)
 	f.settle(func() {
@@ -166,8 +172,8 @@ func (f *Fleet) settle(release func()) {
 	})
 }
 
-// redeclareLimits sends the configured limits to the keeper again. A limit that was edited before an
-// upgrade takes effect when no session declares a different limit.
+// redeclareLimits sends the configured limits to the keeper again. This matters if a limit was edited
+// before an upgrade: the ledger adopts the new value only once no session declares the old one.
 func (f *Fleet) redeclareLimits() {
 	f.declareMu.Lock()
 	defer f.declareMu.Unlock()
@@ -177,8 +183,11 @@ func (f *Fleet) redeclareLimits() {
 // reclaimPoll is how often an in-memory ledger is checked while it recovers.
 const reclaimPoll = 10 * time.Millisecond
 
-// reclaim removes all other sessions from the in-memory ledger. If that ledger was the sibling's, it is
-// rebuilt like a Redis that has lost its data: it grants nothing until those sessions are removed.
+// reclaim takes back the sibling's slots on a standalone node. It removes every session but this
+// process's own from the in-memory ledger, and returns when the ledger grants slots again.
+//
+// If the sibling hosted the ledger, this process now has an empty one. That ledger recovers like a
+// Redis that has lost its data, and grants nothing until the sibling's sessions are removed.
 func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
 	f.redeclareLimits() // makes the keeper call the ledger, and so notice if it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {

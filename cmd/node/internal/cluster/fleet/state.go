@@ -19,9 +19,12 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// stateFile records a node's ledger sessions, so that its guard, or the next node with the same name on this
-// machine, can report them as ended. The process keeps it locked, so that another process can lock it only
-// after this one has ended. It is not synced to disk: it is of no use after a restart of the machine.
+// stateFile is the file in which a process records its ledger sessions. After a crash, the guard reads
+// the file and reports those sessions as ended. So does the next process with the same node name on
+// this machine.
+//
+// The owner keeps the file locked, so getting the lock proves that the owner has ended. Writes are not
+// synced to disk, because the file need not survive a restart of the machine.
 type stateFile struct {
 	path string
 	file *os.File
@@ -46,9 +49,9 @@ type stateRecord struct {
 	KeepAlive time.Duration `json:"server_keep_alive_ns,omitempty"`
 }
 
-// freeAfterReboot returns when the slots of a record from an earlier boot are free, on this boot's
-// clock. Lent slots may still be in use, and servers that missed the end of the connections keep
-// them until their keep-alive expires.
+// freeAfterReboot returns when it is safe to release the slots of r, a record from before a reboot.
+// The result is a time on this boot's monotonic clock. By then, any slots lent to other nodes have
+// expired, and the servers' keep-alive has dropped the old connections.
 func (r stateRecord) freeAfterReboot(now, loan time.Duration) time.Duration {
 	return max(now+loan, r.KeepAlive)
 }
@@ -119,8 +122,9 @@ func (s *stateFile) write() error {
 	return nil
 }
 
-// remember records this process's ledger sessions. The predecessor's sessions stay in the file until the
-// ledger has recorded that they have ended.
+// remember writes this process's ledger sessions to the file, with the time at which its last loan of
+// slots expires. It also keeps the previous process's sessions in the file, until their end has been
+// reported to the ledger.
 func (s *stateFile) remember(sessions []limits.Session, lentUntil time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,8 +210,9 @@ func (s *stateFile) reportPredecessorExit(ctx context.Context, f *Fleet) {
 // working network.
 const socketCloseDelay = time.Second
 
-// reportDeath reports a dead process to the ledger, once all its loans of slots to other nodes have expired.
-// It retries until it succeeds or ctx ends.
+// reportDeath releases a dead process's slots by ending its ledger sessions. It first waits until that
+// is safe: the slots that the process lent to other nodes have expired, the process has fully exited,
+// and the servers have dropped its connections. It retries until it succeeds or ctx ends.
 func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.Duration, log *slog.Logger) error {
 	now := monotonic()
 	if r.Boot != bootID() {

@@ -20,8 +20,9 @@ type nonMemberDetector struct {
 	since map[limits.Process]time.Time
 }
 
-// detect returns the names of processes that have been in the ledger for longer than a dead one would
-// be, and that are not gossip members.
+// detect returns the names of processes that are in the ledger but unknown to gossip. A crashed
+// process looks the same for a while. So detect remembers when it first saw each one, and reports only
+// those that have lasted for s.After.
 func (s *nonMemberDetector) detect(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

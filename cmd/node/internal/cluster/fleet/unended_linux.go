@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// unended counts this machine's connections to these ports that are closed locally but not by the
-// server. The kernel continues to close the connections of a dead process. The second result
-// counts those whose close was retransmitted for lack of an acknowledgement.
+// unended counts this machine's half-closed connections to the given server ports: the local end is
+// closed, and the server's is not. That includes the connections of a dead process, which the kernel
+// goes on closing. unheard is how many of them got no acknowledgement, and have retransmitted their
+// FIN.
 func unended(ports []int) (all, unheard int, err error) {
 	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(name)
@@ -59,8 +60,9 @@ func countHalfClosed(r io.Reader, ports []int) (all, unheard int, err error) {
 	return all, unheard, lines.Err()
 }
 
-// orphanTimeout returns how long the kernel keeps a dead process's socket while it waits for the
-// server's FIN, after the server's host has acknowledged the close.
+// orphanTimeout returns the kernel's tcp_fin_timeout. Once a server's host has acknowledged the close
+// of a dead process's socket, the kernel waits this long for the server's own FIN. It then drops the
+// socket.
 func orphanTimeout() time.Duration {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/tcp_fin_timeout") // empty after an error
 	if seconds, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {

@@ -84,7 +84,8 @@ func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link) Offer {
 	return o
 }
 
-// tryPeerPorts verifies the gossip settings, with free ports in place of the old process's.
+// tryPeerPorts tests the gossip settings by opening the peer ports and closing them again, without
+// joining the fleet. Where the old process still occupies a port, it uses any free port instead.
 func (f *Fleet) tryPeerPorts(c configs.Gossip, old Offer) error {
 	for _, port := range []*int{&c.BindPort, &c.PeerPort} {
 		if *port == old.GossipPort || *port == old.PeerPort {
@@ -99,8 +100,9 @@ func (f *Fleet) tryPeerPorts(c configs.Gossip, old Offer) error {
 	return errors.Join(g.Close(), l.Close())
 }
 
-// AwaitAdmission waits until the ledger may grant this process slots, and reports whether that happened before
-// ctx ended. Every other session must first acknowledge this one, so it sends them a sync hint to do that now.
+// AwaitAdmission waits until the ledger may grant slots to this process. It returns false if ctx ends
+// first. Every other ledger session must acknowledge the new one before that. To speed this up,
+// AwaitAdmission keeps asking the other processes to synchronize with the ledger.
 func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 	for pause := reclaimPoll; ; pause = min(pause*3/2, f.params.Heartbeat) {
 		v := f.slots.View()

@@ -12,19 +12,21 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// vacateKey is the key under which nodes gossip requests to close idle connections to a database
-// (vacate requests). No bucket can have this name, and a node of an older version ignores the value.
+// vacateKey is the gossip key for vacate requests, which ask other nodes to close idle connections.
+// Buckets gossip under their names, and no bucket can have this one. Older versions ignore the key.
 const vacateKey = "/let-go"
 
-// vacateGossip is a node's gossip value: its own vacate requests, and those of other nodes that it
-// has completed. A node that has published nothing yet is not waited for.
+// vacateGossip is the value that a node publishes under vacateKey. It carries the node's own requests,
+// and acknowledges the requests of other nodes. Vacate waits only for nodes that have published such a
+// value.
 type vacateGossip struct {
 	Asked []vacateRequest           `json:"asked,omitempty"` // this node's requests, newest last
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
 }
 
-// Vacancy selects the connections to close: those to a database of the server at Address, or those of a login
-// of the server at LoginAt. Nodes before 0.6.0 ignore a Vacancy for a login, because its Address is empty.
+// Vacancy selects the idle connections to close. To select by database, set Address and Database. To
+// select by login, set LoginAt and Login. Both Address and LoginAt hold the server's address. They are
+// separate fields so that nodes before 0.6.0, which know only Address, ignore a request by login.
 type Vacancy struct {
 	Address  string `json:"address"`
 	Database string `json:"database,omitempty"` // empty for all databases
@@ -39,8 +41,8 @@ type vacateRequest struct {
 	at time.Time
 }
 
-// Limits on gossiped vacate requests: how long a request is repeated, the number of requests, and the
-// number of nodes whose requests are acknowledged.
+// A node gossips each of its vacate requests for vacateRequestTTL. Its gossip value holds at most
+// maxVacateRequests requests, and acknowledgements for at most maxVacateAcks nodes.
 const (
 	vacateRequestTTL  = 10 * time.Second
 	maxVacateRequests = 4

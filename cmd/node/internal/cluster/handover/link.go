@@ -87,8 +87,9 @@ func (l *Link) Step(ctx context.Context, step string, request any) error {
 	return l.exchange(ctx, frame{Kind: step, Step: true}, request, nil)
 }
 
-// Await waits until the other process asks for a step, and decodes its request unless that is
-// nil. done reports the result to the other process. Requests for other steps are refused.
+// Await waits until the other process calls Step for the named step, and refuses any other step
+// meanwhile. It decodes the step's data into request, which may be nil. The caller performs the step,
+// and then calls done to send the result back.
 func (l *Link) Await(ctx context.Context, step string, request any) (done func(error), err error) {
 	for {
 		f, err := l.receive(ctx, l.steps)
@@ -184,8 +185,9 @@ func (l *Link) reply(to frame, result any, err error) {
 	}
 }
 
-// write sends frames. After a failure it discards them: only the reader ends the link, when it has
-// delivered all that the other process sent.
+// write sends the queued frames until the link ends. It ignores write errors, because ending the link
+// here could lose frames that the other process has already sent. The reading goroutine ends the link
+// after it has delivered those.
 func (l *Link) write() {
 	for e := json.NewEncoder(l.conn); ; {
 		select {

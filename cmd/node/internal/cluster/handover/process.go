@@ -78,8 +78,9 @@ func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, 
 	return next, nil
 }
 
-// greet sends the sockets only to a process that has identified itself: an unknown program, or its
-// children, could keep the ports open.
+// greet waits for the new process's hello, and then sends it the lifeline and the listening sockets.
+// The hello must come first. If an unknown program got the sockets, it or its children could keep the
+// ports open.
 func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *Lifeline) error {
 	hello, err := readRecord(conn)
 	if err != nil {
@@ -102,8 +103,9 @@ func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *
 	return errors.Join(closed, err)
 }
 
-// Abort kills the process, waits for it and closes the link. It returns cause, unless cause only says that
-// the process has exited; it then returns the exit status.
+// Abort kills the new process, waits for it to exit, and closes the link. It returns the error to show
+// to the operator, which is normally cause. ErrClosed explains nothing, so it is replaced by an error
+// with the process's exit status.
 func (s *Successor) Abort(cause error) error {
 	s.kill.Do(func() {
 		if s.Process != nil {

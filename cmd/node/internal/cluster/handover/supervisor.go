@@ -18,8 +18,9 @@ const (
 	eventExec    = "exec"    // the main process is to execute the installed binary, with the attached sockets
 )
 
-// Lifeline connects a serving process to the main process. Each version passes it to the next, so
-// the main process reads EOF when the last of them has exited.
+// Lifeline is the socket that connects a serving process to the main process. In an upgrade, the old
+// process passes a copy to the new one. The main process therefore reads EOF only when every serving
+// process has exited.
 type Lifeline struct{ conn *net.UnixConn }
 
 // Serving tells the main process where to forward signals.
@@ -71,7 +72,9 @@ func NewSupervisor() (*Supervisor, *Lifeline, error) {
 	return &Supervisor{conn: near, done: make(chan struct{}), err: ErrCrashed}, &Lifeline{conn}, nil
 }
 
-// Follow supervises a process and its successors, until all copies of the lifeline are closed.
+// Follow makes the given process the target of Signal, and starts to read the lifeline in the
+// background. Later upgrades announce the next serving process there. Reading ends when all copies of
+// the lifeline are closed.
 func (s *Supervisor) Follow(first *os.Process) {
 	s.serving = first
 	go func() {

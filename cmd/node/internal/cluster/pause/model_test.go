@@ -22,11 +22,13 @@ import (
 
 var modelSeeds = flag.Uint64("model.seeds", 0, "schedules of TestModel; 0: a few")
 
-// The model runs the real Pauses, gate, router and removal rule. It simulates the ledger's list of
-// nodes, the network, Redis and the disks. Every server accepts every write.
+// The model uses real code for Pauses, for the gate that holds a session's requests, for the router,
+// and for names that disappear from the directory. It simulates the ledger's list of nodes, the
+// network, Redis and the disks. Every server accepts every write.
 //
-// The model respects the only assumption of the safety guarantee: when Redis loses data, a node that is
-// up to date runs until it has repaired Redis, or restarts from its disk together with the others.
+// The safety guarantee makes one assumption, which the model never breaks: when Redis loses data, some
+// up-to-date node keeps its copy. That node either runs until it has repaired Redis, or restarts from
+// its disk together with the other nodes.
 
 // modelTenants are in the order of the directory file. The first never moves.
 var (

@@ -26,8 +26,9 @@ const (
 	maxMovesSize = 256 << 20
 )
 
-// move is the outcome of the last RESUME of a database or user. A move without a bucket causes no
-// quarantine: the tenant has not moved, or an operator has cleared the record.
+// move records where a tenant (a database or user) lives, as of its last RESUME. A node that routes
+// the tenant elsewhere quarantines it. The bucket is empty if the tenant has not moved, or an operator
+// has cleared the record; nothing is quarantined then.
 type move struct {
 	session.Pause
 	session.Home
@@ -42,8 +43,9 @@ type move struct {
 // unsettled reports whether a move from release 0.3 (see Inherited) has been neither confirmed nor cleared.
 func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 
-// compareMoves orders the records of one tenant. Clearing a record keeps its version, so that it
-// cannot outrank a later move or end a later pause.
+// compareMoves orders two records of one tenant; the greater one wins a merge. The version decides
+// first. A cleared record has the same version as the move that it clears, and wins only that tie. So
+// it cannot override a later move, or end a later pause.
 func compareMoves(a, b move) int {
 	return cmp.Or(cmp.Compare(a.Version, b.Version), compareBools(!a.Inherited, !b.Inherited), compareBools(a.Bucket == "", b.Bucket == ""),
 		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By),

@@ -95,9 +95,12 @@ func (p *Pauses) Pause(ctx context.Context, o Command) ([]NodeResult, error) {
 	return nodes, nil
 }
 
-// sourceBucket returns the bucket from which a tenant may be about to move, or "" if that is uncertain.
-// Moving a database needs all nodes, so pausing a database fails if a node does not respond. Other
-// pauses are useful even on only some nodes.
+// sourceBucket validates a PAUSE, and returns the bucket to which the tenant is routed now. RESUME
+// later uses that bucket to detect a move. The result is "" if nodes disagree about a database, or if
+// the pause is not of a tenant.
+//
+// Pausing a database fails unless all nodes respond, because a move is safe only if all of them stop
+// writing. Other pauses are useful even on only some nodes.
 func (p *Pauses) sourceBucket(ctx context.Context, o Command) (string, error) {
 	switch o.Kind {
 	case session.PauseDatabase:
@@ -142,8 +145,10 @@ func (p *Pauses) checkName(o Command, find func(string) (bool, string), mayHaveC
 	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
-// begin stores a pause. A repeated PAUSE gets a new serial number, because a node that the fleet has
-// since excluded may have resumed the earlier pause.
+// begin writes a pause to the store, and applies it on this node. from is the tenant's current bucket.
+//
+// Repeating a PAUSE gives it a new serial number. A node that has since dropped out of the fleet may
+// have run RESUME on the earlier pause, and that RESUME must not end this one.
 func (p *Pauses) begin(ctx context.Context, o Command, from string) error {
 	err := p.update(ctx, record{})
 	r, now := p.snapshot(), time.Now().UTC()

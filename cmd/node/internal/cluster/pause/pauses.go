@@ -54,12 +54,13 @@ type Pauses struct {
 	mu              sync.Mutex
 	unverifiedCount uint64    // how often the record was marked as possibly outdated
 	failure         error     // the error of the last attempt to bring the record up to date
-	waitingSince    time.Time // when this node began to wait only for unresponsive nodes, to bring its record up to date
+	waitingSince    time.Time // when catching up began to wait for unresponsive nodes; see repairTimeout
 }
 
 const (
-	// pollInterval is how often the store is read. A node that is not up to date checks every catchUpPollInterval
-	// whether it has joined the fleet, and retries unresponsive nodes after retryAfter.
+	// pollInterval is the normal time between reads of the store. A node that is catching up checks
+	// every catchUpPollInterval whether it has joined the fleet, and then polls at once. If other
+	// nodes do not respond, it polls again after retryAfter.
 	pollInterval, retryAfter, catchUpPollInterval = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
 	// repairTimeout is how long this node waits for unreachable nodes to repair the store.
 	repairTimeout = 5 * pollInterval
@@ -95,8 +96,9 @@ func (p *Pauses) Attach(o Options) error {
 	return p.update(ctx, record{})
 }
 
-// Invalidate marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
-// fleet. The node may have missed a pause, so no request runs until it has joined and then read the pauses.
+// Invalidate makes all requests wait, because the node may have missed a pause. It is called before
+// the node joins or rejoins the fleet. Requests run again once the node has joined and then read the
+// current pauses.
 func (p *Pauses) Invalidate() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,8 +115,9 @@ func (p *Pauses) markUnverified() {
 	}
 }
 
-// checkSlotsExpired reports whether other nodes may have excluded this one, and if so marks the record as possibly
-// outdated. A process that was frozen would otherwise run requests before it detects its exclusion.
+// checkSlotsExpired reports whether this node's slot timeout has expired. If so, a PAUSE may have
+// skipped this node, so it also makes requests wait, as Invalidate does. Without this check, a process
+// that resumes after a freeze would run requests before it noticed that the fleet had dropped it.
 func (p *Pauses) checkSlotsExpired() bool {
 	if !p.o.Fleet.Lapsed() {
 		return false
@@ -167,8 +170,9 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// membership returns how often the record was marked as possibly outdated, and whether this node is a member
-// that PAUSE would call. A member cannot miss a pause: it either reads it from the store or receives the call.
+// membership reports whether this node is a fleet member, which every PAUSE calls. A member cannot
+// miss a pause: earlier ones are in the store, and later ones arrive by call. doubts is the current
+// p.unverifiedCount, which finishCatchUp uses to detect an Invalidate during the poll.
 func (p *Pauses) membership() (doubts uint64, member bool) {
 	p.mu.Lock()
 	doubts = p.unverifiedCount
@@ -176,8 +180,10 @@ func (p *Pauses) membership() (doubts uint64, member bool) {
 	return doubts, !p.checkSlotsExpired() && p.o.Fleet.Serving()
 }
 
-// poll reads the store, and queries other nodes if that is not enough. It returns an error if the
-// node is a member but could not catch up.
+// poll synchronizes the node's pauses and moves with the store. It also asks the other nodes if this
+// node is catching up, or if the store fails while a pause or quarantine is in force. It then logs
+// changes in quarantines, and keeps min_idle connections out of paused databases. It returns an error
+// only if the node has joined the fleet but could not catch up.
 func (p *Pauses) poll(ctx context.Context) error {
 	doubts, member := p.membership()
 	var storeErr error
@@ -206,9 +212,12 @@ func (p *Pauses) poll(ctx context.Context) error {
 	return p.finishCatchUp(doubts, storeErr, peers)
 }
 
-// finishCatchUp marks the node as up to date after a poll that has obtained all pauses and moves, unless the
-// record was marked as possibly outdated again during that poll. Reading the store is not enough, because it
-// may have lost data.
+// finishCatchUp decides whether a poll has obtained all pauses and moves. If so, it marks the node as
+// up to date, and lets requests run. The store may have lost data, so the other nodes' answers count
+// too; DESIGN.md lists the cases.
+//
+// doubts is p.unverifiedCount from before the poll. If the count has changed since, the poll may have
+// missed a pause, and finishCatchUp does nothing.
 func (p *Pauses) finishCatchUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -237,7 +246,9 @@ func (p *Pauses) finishCatchUp(doubts uint64, storeErr error, peers peerCounts) 
 	return err
 }
 
-// update merges the store, this node's copy and a command's changes, and writes the result to both.
+// update merges a command's changes (order) with this node's record and the stored record. It writes
+// the result to the store, and then applies it on this node. If the store fails, the node's record
+// stays unchanged.
 func (p *Pauses) update(ctx context.Context, order record) error {
 	merged, err := p.store.sync(ctx, p.snapshot().merge(order))
 	if err == nil {
@@ -267,8 +278,8 @@ func (p *Pauses) snapshot() record {
 	return record{}
 }
 
-// adopt merges an update into this node's copy of the pauses and moves, and then applies, saves and returns
-// the result.
+// adopt merges news into this node's record, and returns the merged record. Changes take effect on the
+// sessions at once. The record is also saved to the node's disk; a failure to save is only logged.
 func (p *Pauses) adopt(ctx context.Context, news record) record {
 	p.recordMu.Lock()
 	before := p.snapshot()

@@ -35,14 +35,17 @@ func decodeReply(r fleet.Result, into any) error {
 	return json.Unmarshal(r.Reply, into)
 }
 
-// exchangeRequest has the caller's pauses, and only those of its moves that are new.
+// exchangeRequest is what exchange sends to every node. Record has all of the sender's pauses, but
+// only its new moves. About names the tenant, if any, whose quarantine the reply should report.
 type exchangeRequest struct {
 	Record encodedRecord `json:"record"`
 	Digest uint64        `json:"digest"` // hash of all the caller's moves
 	About  session.Pause `json:"about,omitzero"`
 }
 
-// exchangeReply has the node's pauses, and its moves if they differ from the caller's.
+// exchangeReply is a node's answer to an exchangeRequest. Record has the node's pauses. It has the
+// node's moves too, but only if they differ from the sender's. Current is true if the node knows that
+// it is up to date.
 type exchangeReply struct {
 	Record  encodedRecord `json:"record"`
 	Current bool          `json:"current"`

@@ -13,7 +13,8 @@ import (
 // Package session quarantines a tenant whose mapping on this node differs from the record of moves. This file
 // only reports such tenants.
 
-// quarantinedTenant is a quarantined tenant: the node's mapping disagrees with its recorded move.
+// quarantinedTenant is a moved tenant whose requests wait, because this node does not route it to the
+// recorded bucket.
 type quarantinedTenant struct {
 	move
 	routed string // the bucket to which this node's mapping routes the tenant
@@ -154,10 +155,13 @@ func (p *Pauses) Moves() []Move {
 	return append(held, others...)
 }
 
-// settleInherited resolves the moves that release 0.3 has stored. It confirms those that every node's mapping
-// agrees with, and clears those that no mapping agrees with. Under release 0.3 a mapping could change after
-// RESUME, and an upgrade must not quarantine that tenant. Once confirmed, such a move overrides an outdated
-// mapping, as any other move does.
+// settleInherited confirms or clears the moves that release 0.3 has stored. That release let a mapping
+// change after RESUME, so a stored bucket may be obsolete. Upgrading must not leave such a tenant in
+// quarantine.
+//
+// If every node routes the tenant to the stored bucket, the move becomes an ordinary one, which from
+// then on overrides an outdated mapping. If no node does, the move is cleared. Otherwise it stays as
+// it is.
 func (p *Pauses) settleInherited(ctx context.Context) {
 	r, routing := p.snapshot(), p.o.Sessions.Routing.Load()
 	if r.moves.inherited == 0 {

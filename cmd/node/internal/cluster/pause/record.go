@@ -19,8 +19,9 @@ func isTenant(p session.Pause) bool {
 	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser
 }
 
-// merge combines two records. It derives a tenant's move from the end of its pause, and vice versa, so a
-// node that receives only one of the two never resumes a tenant without knowing its bucket.
+// merge combines two records. A tenant's RESUME has two effects: it ends the pause, and records the
+// move. If the records contain only one of these, merge reconstructs the other. So a node never
+// resumes a tenant without knowing the tenant's bucket.
 func (r record) merge(other record) record {
 	r.moves = r.moves.merge(other.moves)
 	var implied []move
@@ -42,9 +43,9 @@ func (r record) merge(other record) record {
 	return r
 }
 
-// nextSerial returns a serial number for a new command on a pause, higher than all known ones. It skips
-// one number: a RESUME uses its pause's number plus one, and the command must also sort after a RESUME
-// that this node has missed.
+// nextSerial returns the serial number for a new command about p. It is at least the current time, and
+// at least 2 above the highest known number. The gap is for a RESUME that this node may have missed:
+// pause n is ended by RESUME n+1, and the new command must sort after both.
 func (r record) nextSerial(p session.Pause, nowMilli int64) int64 {
 	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
 	if n := len(r.pauses); n > 0 {

@@ -43,7 +43,8 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 		}
 		r = r.merge(stored)
 		swapped := true
-		// Write the moves first, because a pause that has ended may be dropped from the store.
+		// Write the moves before the pauses. Writing the pauses can drop old RESUME entries, so the
+		// moves that those entries imply must already be stored.
 		if s.moves != nil && r.moves.digest != stored.moves.digest {
 			if swapped, err = s.moves.Swap(ctx, s.last, r.moves.encode()); swapped {
 				s.last, s.decoded = r.moves.encode(), r.moves
@@ -82,8 +83,8 @@ func (s *sharedStore) load(ctx context.Context) (pauses []byte, r record, err er
 	return pauses, r, nil
 }
 
-// localCopy keeps a node's moves and its pauses of tenants on its own disk, so that they outlast the
-// loss of Redis together with a restart of all nodes.
+// localCopy saves the moves, and the active pauses of tenants, on the node's own disk. They then
+// survive even if Redis loses its data while all nodes restart.
 type localCopy struct {
 	store   Store
 	failure atomic.Pointer[string] // the error of the last save
@@ -103,13 +104,15 @@ func (c *localCopy) load(ctx context.Context) (record, error) {
 	return c.saved, err
 }
 
-// save writes the latest record if it has changed. Of consecutive failures, only the first returns an error.
+// save writes the node's current record to disk, unless it is unchanged. If writing keeps failing,
+// only the first call returns the error, so that it is logged once. c.failure has the latest error.
 func (c *localCopy) save(ctx context.Context, latest func() record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := latest()
-	// Save only active pauses of tenants. No move record ends the other kinds, so a node that was
-	// down for a long time could revive them.
+	// Save only the active pauses of databases and users. Their end is remembered as a move. The end
+	// of any other pause is eventually forgotten, so a node that returned after a long outage could
+	// bring that pause back.
 	r.pauses = slices.DeleteFunc(slices.Clone(r.pauses), func(e entry) bool { return e.Resumed || !isTenant(e.Pause) })
 	if !r.equal(c.saved) {
 		if _, err := c.store.Swap(ctx, nil, r.encode()); err != nil {

@@ -20,11 +20,12 @@ type ResumeCommand struct {
 	Force bool   // resume even if nodes are unresponsive or route the tenant elsewhere; they then block its requests
 }
 
-// Resume ends a pause on all nodes, and records the bucket of a tenant that has moved. It returns no
-// nodes if there is no such pause.
+// Resume ends a pause on all nodes, and returns each node's result. If the tenant has moved, it also
+// records the new bucket. It returns no results if there is no such pause.
 //
-// A fleet does not need its store for this. The pause is on all nodes, and on each it ends only
-// together with the move, so a RESUME that is lost leaves the tenant paused.
+// In a fleet, Resume works even if the store is down. Every node already has the pause, and learns the
+// new bucket in the same step that ends the pause. If the RESUME is lost, the tenant merely stays
+// paused.
 func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, error) {
 	storeErr := p.update(ctx, record{})
 	if storeErr != nil && p.o.Fleet.Alone() {
@@ -39,9 +40,12 @@ func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, err
 	if !known || last.Resumed {
 		return handleRepeatedResume(o, r, a, known)
 	}
-	// A tenant's RESUME gets the pause's serial number plus one, so it ends only this pause, however late
-	// it arrives. Other kinds of pause get a new, highest number: the oldest entries are dropped first,
-	// and they have no move record to take the entry's place.
+	// A tenant's RESUME gets its pause's serial number plus one. However late it arrives, it cannot
+	// end a newer pause.
+	//
+	// Any other RESUME gets a new, highest number, so that it is kept longest: ended pauses are
+	// dropped lowest number first. Unlike a tenant's RESUME, it leaves no move that shows that the
+	// pause has ended.
 	end := entry{Pause: last.Pause, Serial: last.Serial + 1, By: o.By, At: time.Now().UTC(), Resumed: true}
 	if !isTenant(o.Pause) {
 		end.Serial = r.nextSerial(o.Pause, end.At.UnixMilli())
@@ -75,8 +79,9 @@ func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, err
 	return p.exchange(ctx, replyTimeout, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
 }
 
-// formerLocations computes Home.Left, the buckets and servers that a tenant has left. The last three
-// arguments are the tenant's previous record, the bucket it is leaving, and its destination.
+// formerLocations returns the new value of Home.Left: the ids and addresses of all buckets that a
+// tenant has left. It combines the tenant's previous record (was) with the bucket that the tenant is
+// leaving (from). It omits the destination (home), because a tenant can move back.
 func formerLocations(routing *session.Routing, was session.Home, from string, home session.Home) string {
 	if home.Bucket == "" {
 		return ""
@@ -92,7 +97,9 @@ func formerLocations(routing *session.Routing, was session.Home, from string, ho
 	return strings.Join(slices.Compact(names), " ")
 }
 
-// checkClients returns an error if the record of a move would quarantine a connected client.
+// checkClients returns an error if a connected client on any node would not follow the tenant to its
+// new bucket, for example because of a route for its application. Recording the move would quarantine
+// that client. FORCE skips the check.
 func (p *Pauses) checkClients(ctx context.Context, o ResumeCommand, home session.Home) error {
 	if o.Force || home.Bucket == "" {
 		return nil
@@ -108,8 +115,9 @@ func (p *Pauses) checkClients(ctx context.Context, o ResumeCommand, home session
 	return nil
 }
 
-// mayHaveMoved reports whether the tenant may have moved during the pause. A move is recorded unless the
-// tenant certainly stayed; without a record, its mapping remains free to change.
+// mayHaveMoved reports whether RESUME should record the tenant's bucket. For a database, it returns
+// true unless the database has certainly stayed where it was. For a user, it needs TO or a known
+// change of bucket. A tenant without a record can later be remapped without being quarantined.
 func (o ResumeCommand) mayHaveMoved(pause entry, home session.Home) bool {
 	if o.Kind == session.PauseUser { // most users are not routed by their name
 		return o.To != "" || pause.From != "" && pause.From != home.Bucket
@@ -117,14 +125,18 @@ func (o ResumeCommand) mayHaveMoved(pause entry, home session.Home) bool {
 	return o.To != "" || o.Force || pause.From != home.Bucket
 }
 
-// mappingChanged reports whether the mapping has certainly changed to another bucket during a pause. Only
-// such a change proves a move: a mapping that already differed from the record before the pause may just
-// be outdated.
+// mappingChanged reports whether the tenant is routed to a different bucket now (home) than when the
+// pause began. It returns false if either bucket is unknown. Only a change during the pause is
+// evidence of a move. A mapping that disagreed with the record even before the pause may simply be
+// outdated.
 func mappingChanged(home session.Home, pause entry) bool {
 	return pause.From != "" && home.Bucket != "" && home.Bucket != pause.From
 }
 
-// destination compares the mappings of the nodes, and returns where the tenant is now.
+// destination returns the bucket on which RESUME lets the tenant continue. Normally that is the bucket
+// in this node's mapping, and all nodes must respond and agree. With FORCE, other nodes may be
+// unresponsive. They may also disagree, if this node's mapping changed during the pause. With both
+// FORCE and TO, the operator's bucket is used without asking any node.
 func (p *Pauses) destination(ctx context.Context, o ResumeCommand, pause entry) (session.Home, error) {
 	routing := p.o.Sessions.Routing.Load()
 	home := routing.HomeOf(o.Pause)

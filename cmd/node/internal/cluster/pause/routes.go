@@ -45,8 +45,9 @@ func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]by
 	return json.Marshal(reply)
 }
 
-// routes asks all nodes for the logins of a pause's clients or, if logins are given, for their
-// buckets. The second result describes the nodes that did not reply.
+// routes asks every node one of two questions. If logins is empty, each node lists the logins of its
+// clients that match the pause. Otherwise each node returns the bucket to which it would route each
+// login. silent describes the nodes that gave no valid reply.
 func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
 	request, _ := json.Marshal(routesRequest{pause, logins})
 	results := p.call(ctx, replyTimeout, topicRoutes, request)

@@ -107,9 +107,9 @@ func isTrusted(sid string, others []string) bool {
 	return sid == sidSystem || sid == sidAdministrators || sid == sidTrustedInstaller || slices.Contains(others, sid)
 }
 
-// untrustedWriters returns the SIDs that can change the object, or files that are later created
-// in it. Entries that deny access are ignored, because they need not cover every member of a
-// group.
+// untrustedWriters returns the untrusted SIDs to which the ACL grants write access. For a directory,
+// that includes access that new files would inherit. It ignores deny entries, because one may block
+// only some members of a group that has access.
 func (a acl) untrustedWriters(trusted []string) (sids []string) {
 	for _, e := range a.entries {
 		standsForOwner := e.sid == sidCreatorOwner || e.sid == sidOwnerRights

@@ -155,8 +155,9 @@ func accountName(text string) string {
 	return domain + `\` + name
 }
 
-// trustedAccounts returns the current user and the direct members of Administrators, as far as they
-// can be determined. Explorer adds an administrator's own account to a folder that it opens.
+// trustedAccounts returns the SIDs of the current user and of the direct members of Administrators,
+// omitting any that it cannot look up. Trusting only the group is not enough: when an administrator
+// opens a protected folder, Explorer adds that person's own account to the folder's ACL.
 func trustedAccounts() (sids []string) {
 	if user, err := currentUser(); err == nil {
 		sids = append(sids, user)

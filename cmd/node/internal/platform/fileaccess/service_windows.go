@@ -80,9 +80,9 @@ func (d ServiceDir) Check() error {
 	})
 }
 
-// Grant lets the service read the directory and the files, and modify the directories in writable,
-// which it creates if necessary. Administrators become the owner of the directory, so that
-// CheckOwner accepts it for every account.
+// Grant gives the service read access to d and to files, and modify access to the directories in
+// writable. It creates those directories if necessary. It also makes Administrators the owner of d, so
+// that CheckOwner passes whichever user runs it.
 func (d ServiceDir) Grant(files, writable []string) error {
 	sid := ServiceSID(d.Service)
 	if err := grant(d.Path, true, entry{sid: sid, rights: readAccess}); err != nil {

@@ -26,9 +26,11 @@ type Writer struct {
 	closed  bool
 }
 
-// Open returns a writer that appends to path. At maxSize bytes, it moves the content to a file with
-// the time in its name, and keeps only the newest of these rotated files. It calls report when
-// writing starts to fail, and with the number of lost lines when it works again.
+// Open returns a Writer that appends to the file at path. When the file reaches maxSize bytes, its
+// content moves to a file with a timestamp in its name. keep is the number of such files to retain.
+//
+// The Writer calls report when writes begin to fail. It calls report again when they recover, with the
+// number of lost lines.
 func Open(path string, maxSize int64, keep int, report func(problem string)) *Writer {
 	w := &Writer{file: newFile(path, maxSize, keep), report: report, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go w.run()

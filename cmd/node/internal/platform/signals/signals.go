@@ -11,9 +11,11 @@ import (
 // deliveryDelay is longer than a thread takes to deliver a signal that it has received.
 const deliveryDelay = 20 * time.Millisecond
 
-// Await starts recording terminating signals. The returned function reports whether one has
-// arrived. It also restores their default action where the kernel allows it, because a signal that
-// this process catches would be lost when it executes the next binary.
+// Await starts to catch the given termination signals. Call the returned function just before
+// executing another binary; it reports whether one of the signals has arrived.
+//
+// That function also restores the signals' default action, where the kernel allows it. A later signal
+// then terminates the process, instead of being caught and lost in the exec.
 func Await(signals ...syscall.Signal) (came func() (bool, error)) {
 	c := make(chan os.Signal, 1)
 	for _, s := range signals {

@@ -21,9 +21,10 @@ const (
 	ignore    = 1
 )
 
-// Ignore ignores signals in this process and in any binary that it executes. With signal.Ignore, a
-// signal that arrives during the call kills the process (golang/go#20748). This function leaves
-// Go's handler intact for signals that are already being delivered.
+// Ignore makes this process, and any binary that it executes, ignore the signals. It avoids
+// signal.Ignore, which has a race: a signal that arrives during that call kills the process
+// (golang/go#20748). Ignore changes only the kernel's setting, so Go still handles a signal that is
+// already being delivered.
 func Ignore(signals ...syscall.Signal) error { return set(ignore, signals) }
 
 // restore makes the signals terminate the process again. PID 1 of a container keeps Go's handler,

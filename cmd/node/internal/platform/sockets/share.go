@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// Copy returns duplicates of the inherited sockets that are still held, such as those of systemd.
-// The caller adds its listeners with Leave, and closes the copy.
+// Copy starts the set of sockets to pass to the next version. The set has a duplicate of each
+// inherited socket that s still holds, such as those from systemd. The caller adds its own listeners
+// with Leave, and must close the set.
 func (s *Sockets) Copy() (*Sockets, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,8 +37,9 @@ type Sockets struct {
 type socket struct {
 	file *os.File
 	addr *net.TCPAddr
-	// systemd means that systemd has the socket open too. The node can neither close nor rebind the
-	// port, so it keeps the file for listening again.
+	// systemd is true if systemd also holds the socket. The port then stays bound when the node closes
+	// its listener, so the node could not bind it again. The node keeps the file open instead, and
+	// makes the next listener from it.
 	systemd bool
 }
 
@@ -88,10 +89,10 @@ func Inherited() (*Sockets, error) {
 // maxSockets exceeds the number of ports of any node.
 const maxSockets = 64
 
-// open takes over a descriptor, which child processes do not inherit.
+// open takes ownership of fd, a listening TCP socket, and marks it close-on-exec.
 //
-// Other processes may be accepting on the same socket, so it must never be put into blocking
-// mode. The files that package net returns do that in Fd; those of os.NewFile do not.
+// The socket must stay non-blocking, because other processes may be accepting on it. That is why open
+// uses os.NewFile: calling Fd on a file from package net would switch the socket to blocking mode.
 func open(fd int) (socket, error) {
 	closeOnExec(fd)
 	f := os.NewFile(uintptr(fd), "socket")

@@ -21,8 +21,9 @@ func (s Service) recordFailure(failure error) (text string) {
 // forgetFailure removes the saved error, which no longer applies. The logs still have it.
 func (s Service) forgetFailure() { _ = os.Remove(s.errorFile()) }
 
-// WatchFailure returns a function that describes a failure of the service since this call, or
-// returns "" if the service has recorded none.
+// WatchFailure notes the current state of the service's error file and crash file. The returned
+// function describes a failure that the service has recorded since then. It returns "" if there is
+// none.
 func (s Service) WatchFailure() func() string {
 	errorChanged, crashChanged := watch(s.errorFile()), watch(s.crashFile())
 	return func() string {

@@ -46,10 +46,12 @@ const (
 	closeTime = 30 * time.Second
 )
 
-// supervise runs the serve function, which must call its serving callback once the node accepts
-// clients, and drain when ctx ends. stopped is true if a shutdown was requested: Windows must then
-// not restart the service, whatever the error. If the shutdown takes too long, supervise returns
-// without waiting for serve.
+// supervise runs serve, acts on the service manager's stop and reload requests, and reports the
+// service's progress. serve must call its callback once the node accepts clients, and must drain when
+// its context ends. If the drain takes too long, supervise returns without waiting for serve.
+//
+// stopped is true if a shutdown was requested. Windows must then not restart the service, even if err
+// is not nil.
 func supervise(serve func(ctx context.Context, serving func(Node)) error, requests <-chan request, report func(progress)) (stopped bool, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -15,13 +15,14 @@ var altNameSuffixes = map[configs.DirectoryKey][]string{
 	configs.DirectoryByServerName: {"servername", "host", "hostname"},
 }
 
-// An altNameColumn is a second candidate for the name column, such as CatalogName when the chosen
-// column has a generic title such as TenantName. The source is ambiguous unless this column's values
-// equal the names, or contain duplicates and so cannot identify a tenant.
+// An altNameColumn is a column that might hold the tenants' names, but was not chosen. For example, a
+// source may have both TenantName and CatalogName. The choice is safe if the two columns are equal in
+// every row. It is also safe if this column has duplicates, and so cannot identify a tenant. Otherwise
+// the source is ambiguous.
 type altNameColumn struct {
 	column        int
 	title, chosen string
-	names         map[string]string // this column's value to the row's name, both case-folded; nil after a duplicate value
+	names         map[string]string // maps each value in this column to its row's name, both case-folded; nil once a duplicate is found
 	difference    string            // the first name and value that differ; "" if there are none
 }
 
@@ -55,8 +56,8 @@ func (r *altNameColumn) recordValue(name, value string) {
 	}
 }
 
-// checkAmbiguity returns an error if the source is ambiguous, and otherwise adds a warning about each
-// alternative name column.
+// checkAmbiguity returns an error if one of the columns could be the real name column: its values are
+// unique, and differ from the chosen names. Otherwise it adds a warning to m for each column.
 func (all altNameColumns) checkAmbiguity(m *Mapping, key configs.DirectoryKey) error {
 	for _, r := range all {
 		if r.names != nil && r.difference != "" {

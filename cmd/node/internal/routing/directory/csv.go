@@ -157,9 +157,8 @@ func (p *csvParser) isFiller(cells []string) bool {
 		len(cells) == 1 && trailer.MatchString(cells[0]) || slices.Equal(cells, p.header)
 }
 
-// checkLastLine rejects a last line without a line break if its last value could be a
-// prefix of another value: a file that was cut off in "b12" must not send the tenant to
-// b1.
+// checkLastLine checks a file that does not end with a line break. It returns an error if the last
+// value may have been cut short. For example, a final "b1" is rejected if there is also a bucket b12.
 func (p *csvParser) checkLastLine() error {
 	if p.spaced != nil {
 		return p.errorf(p.lastLine, "the file may be truncated; end the line with a line break")

@@ -70,8 +70,9 @@ func sameVersion(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Outdated reports whether the source may have changed since the latest read. That is always true
-// of a query. A changed file is first given time to be completely written.
+// Outdated reports whether the directory's source may have changed since it was last read. For a
+// database query it always returns true. If a file has changed, Outdated blocks until the file seems
+// to be completely written.
 func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
 	if s == nil || d.File == "" {
 		return s != nil

@@ -2,8 +2,8 @@ package directory
 
 import "sluice.internal/sluice.git/configs"
 
-// Logins decides which logins wait for the directory's source to be read again, under one
-// configuration and one mapping.
+// Logins decides whether a login should wait while the directory is read again, because it may belong
+// to a new tenant. A Logins value is valid for only one configuration and one mapping.
 type Logins struct {
 	Router   *configs.Router
 	Mapping  *Mapping
@@ -11,8 +11,10 @@ type Logins struct {
 	Unlisted *Unlisted
 }
 
-// unknownName returns the login's name if the directory has no bucket for it, or "" if a newer
-// directory is not expected to route it. refused means that no other rule routes it either.
+// unknownName returns the name under which the directory would list l, if reading the directory again
+// might give l a bucket. It returns "" if a route, a database list or the directory already decides,
+// or if automatic reads are off. refused is true if no fallback routes l either, so that the login
+// would fail now.
 func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {
@@ -25,7 +27,8 @@ func (d Logins) unknownName(l configs.Login) (name string, refused bool) {
 	return c.Key.Of(l), decision.Bucket == ""
 }
 
-// Reread returns a function that waits for a newer directory, or nil if the login need not wait.
+// Reread requests a new read of the directory if l may belong to a new tenant. It returns a function
+// that waits for that read, or nil if the login need not wait.
 func (d Logins) Reread(l configs.Login) (wait func()) {
 	name, refused := d.unknownName(l)
 	if name == "" {
@@ -38,7 +41,8 @@ func (d Logins) Reread(l configs.Login) (wait func()) {
 	return d.Rereader.Request(common && !refused)
 }
 
-// Accepted notes that a login has succeeded.
+// Accepted is called after a successful login. If the directory does not list the login's name,
+// Accepted adds the name to d.Unlisted, so that later logins with it do not wait for a new read.
 func (d Logins) Accepted(l configs.Login) {
 	if name, _ := d.unknownName(l); name != "" {
 		d.Unlisted.Add(name)
