@@ -78,8 +78,9 @@ const (
 	defaultLoginWait = 12 * time.Second
 )
 
-// loginWait returns how long a login to e may wait. If proxy.login_wait is not set, a longer,
-// non-default queue or connection timeout extends the default.
+// loginWait returns how long a login to bucket e may wait. The result is proxy.login_wait if that
+// is set. Otherwise it is the longest of defaultLoginWait, the queue timeout and the connection
+// timeout. Each of the two timeouts counts only if it differs from its default.
 func (c *Config) loginWait(e EffectiveBucket) time.Duration {
 	if own := c.Proxy.LoginWait; own != nil && *own > 0 {
 		return *own

@@ -73,8 +73,9 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 	}
 }
 
-// secretOnLine returns a secret key of a group that is set on the given line, or "". Between braces,
-// YAML reads the text after a comma in an unquoted password as a key, which errors must not show.
+// secretOnLine returns the key of a secret that the group sets on the given line, or "". An unknown
+// key on such a line may be part of the secret, so errors must not show it. For example, YAML reads
+// {password: abc,def} as the password "abc" and a key "def".
 func secretOnLine(line origin, group string, keys []Key, from origins) string {
 	prefix := normalize(group) + "."
 	for _, k := range keys {

@@ -223,8 +223,10 @@ func (b *builder) hasEscape(n *yaml.Node) bool {
 	return n.Style&yaml.DoubleQuotedStyle != 0 && strings.ContainsFunc(n.Value, isEscaped) && bytes.IndexByte(b.textAt(n), '\\') >= 0
 }
 
-// checkEscapes reports values such as "C:\new" and "CORP\tom", and returns whether n can be used.
-// Only a query may contain line breaks and tabs.
+// checkEscapes reports a value in which YAML has taken a backslash for an escape, such as "C:\new"
+// or "CORP\tom". For a file or directory name this is an error, unless loading is lenient. For
+// other values it is a warning. The result is false after an error. directory.query is exempt,
+// because a query may contain line breaks and tabs.
 func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	if !b.hasEscape(n) || path == "directory.query" || strings.HasPrefix(path, privatePrefix) {
 		return true
@@ -273,7 +275,8 @@ func (b *builder) reportUnquotedSecret(n *yaml.Node, path string) bool {
 	return true
 }
 
-// textAt returns the source line from the start of n. YAML nodes do not record a lone !.
+// textAt returns the source text from the start of n to the end of that line. The source is needed
+// to detect a lone "!", which leaves no trace in a yaml.Node.
 func (b *builder) textAt(n *yaml.Node) []byte {
 	if b.lines == nil {
 		b.lines = bytes.Split(b.data, []byte{'\n'})

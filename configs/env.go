@@ -54,8 +54,8 @@ func envValue(env environment, name string, names map[string]bool, key string, p
 	return text, fileSource
 }
 
-// bindEnv binds v to the variables of all keys outside lists. It returns their names, and the
-// origins of those that are set.
+// bindEnv makes v read the environment variable of each key that is not in a list. It returns the
+// names of all those variables, and the origin of each key whose variable is set.
 func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bool, given origins, err error) {
 	names, given = map[string]bool{}, origins{}
 	for _, k := range Keys() {

@@ -19,7 +19,8 @@ type Kerberos struct {
 // HasLogin reports whether the bucket has a login of its own.
 func (b EffectiveBucket) HasLogin() bool { return b.Username != "" || b.KeytabFile != "" }
 
-// encryptsAll reports whether the mode protects a Kerberos token, which can span several packets.
+// encryptsAll reports whether the mode encrypts the whole connection. Kerberos needs that: a token
+// can span several packets, and login-only TLS protects only the first.
 func (m BackendTLSMode) encryptsAll() bool { return m != BackendTLSOff && m != BackendTLSLogin }
 
 var sidPattern = regexp.MustCompile(`^S-1(-(0|[1-9]\d*)){2,}$`)

@@ -146,9 +146,9 @@ func rankOf(files []file) func(origin) int {
 	}
 }
 
-// bindFlags makes v read the flags that were given and returns their origins. It
-// binds them one by one: viper would take --buckets, which names a file, for the
-// key of that name.
+// bindFlags makes v read the flags that were given, and returns their origins. It binds only the
+// flags of configuration keys. If it bound the whole flag set, viper would mistake the file name in
+// --buckets for the value of the key "buckets".
 func bindFlags(v *viper.Viper, flags *pflag.FlagSet) (origins, error) {
 	given := origins{}
 	if flags == nil {

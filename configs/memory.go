@@ -6,10 +6,12 @@ import "math"
 // memory limit.
 const defaultMemoryBudget = 256
 
-// MemoryBudgets returns pool.code_cache_memory and proxy.mars_memory in bytes. Each defaults to a
-// quarter of the Go runtime's memory limit, which is math.MaxInt64 if there is none. Clients fail
-// without MARS memory, so the MARS default is below 256 MiB only if 256 MiB would exceed two thirds of
-// the limit.
+// MemoryBudgets returns pool.code_cache_memory and proxy.mars_memory in bytes. The argument is the
+// Go runtime's memory limit, or math.MaxInt64 if there is none.
+//
+// Each key defaults to a quarter of the limit, or to 256 MiB without a limit. Clients fail when
+// MARS memory runs out, so the MARS default also has a minimum: 256 MiB or two thirds of the limit,
+// whichever is smaller.
 func (c *Config) MemoryBudgets(limit int64) (codeCache, mars int) {
 	budget := func(key string, mib int, zeroIsDefault bool, least int64) int {
 		switch isDefault := mib == 0 && zeroIsDefault || mib == defaultMemoryBudget && !c.origins.has(key); {

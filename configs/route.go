@@ -17,9 +17,9 @@ type Login struct {
 	UserAlias string
 }
 
-// appliesToAlias reports whether a pattern is also compared with an alias. Only a pattern with a
-// backslash is; otherwise a rule for the SQL logins corp* would apply to every account of the domain
-// CORP.
+// appliesToAlias reports whether a user pattern should also be matched against a Windows account's
+// alias, DOMAIN\user. The pattern must contain a backslash. Otherwise the pattern corp*, meant for
+// SQL logins, would match every account of the domain CORP.
 func appliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
 
 // RouteLogin returns the bucket for l, ignoring the tenant directory. It indexes the
@@ -38,9 +38,11 @@ func (c *Config) onlyBucketTakesAll() bool {
 	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.usesLists() && !c.Directory.Enabled()
 }
 
-// Follow prepares c to replace the old configuration in a reload. If removals leave a single
-// bucket, that bucket does not get the removed buckets' logins, because its server may have a
-// database of the same name.
+// Follow prepares c to replace the old configuration in a reload.
+//
+// The only bucket of a configuration normally gets all logins. If the reload has removed all other
+// buckets, Follow turns that off and adds a warning to c. Otherwise a removed bucket's clients
+// could reach a database of the same name on the wrong server.
 func (c *Config) Follow(old *Config) {
 	if c == old {
 		return

@@ -16,7 +16,9 @@ type ruleIndex struct {
 	prefixes [][]int // for each field, the prefix lengths that occur as keys of the rules map
 }
 
-// ruleKey is a whole name, or the part of a pattern before its first wildcard.
+// ruleKey is the key under which a rule is indexed: one field, and the text of the rule's pattern
+// for that field. For a pattern with a wildcard, the text stops before the first wildcard, and the
+// prefix flag is set.
 type ruleKey struct {
 	field  int
 	text   string

@@ -13,8 +13,9 @@ const combineFix = "set combine_routes: true to use the lists after the routes, 
 
 func (c *Config) ignoresListsByDefault() bool { return !c.usesLists() && c.CombineRoutes == nil }
 
-// describeStranded describes the listed databases whose logins do not reach the bucket that lists them,
-// and match no route. Only logins for which the counts function returns true are reported.
+// describeStranded returns a message about the stranded databases, and reports whether there are
+// any. A database is stranded if a bucket lists it, but a login to it neither matches a route nor
+// reaches that bucket. The "counts" function can exclude a login by returning false.
 func (r *Router) describeStranded(counts func(Login) bool) (description string, found bool) {
 	c := r.c
 	if !c.ignoresListsByDefault() {
@@ -48,8 +49,9 @@ func (r *Router) describeStranded(counts func(Login) bool) (description string, 
 	return fmt.Sprintf("routes switch off routing by buckets[].databases, so logins to %s %s unless a route matches them: %s", list, fate, combineFix), total > 0
 }
 
-// CheckReload returns an [*Error] if a reload to c would implicitly switch off the buckets' database
-// lists, and so strand databases that the old router routes by those lists.
+// CheckReload returns an [*Error] if a reload to c would cut a database off from its bucket. This
+// can happen when c has routes but does not set combine_routes, because buckets[].databases is then
+// ignored. Only databases that the old router found through those lists count.
 func (c *Config) CheckReload(old *Router) error {
 	if !c.ignoresListsByDefault() {
 		return nil

@@ -54,8 +54,9 @@ func TestGeneratedChartFiles(t *testing.T) {
 	checkGenerated(t, chart+"/values.schema.json", toJSON(t, schema))
 }
 
-// The plain manifests are the chart's output. Kustomize creates the ConfigMap instead,
-// and restarts the pods by renaming it, so they need no checksum.
+// The manifests in docker/kubernetes are generated from the Helm chart, without the chart's
+// checksum annotation. They do not need it: Kustomize gives a changed ConfigMap a new name, and
+// that restarts the pods.
 func TestGeneratedManifests(t *testing.T) {
 	const header = "# Written by `make generate` from the chart in docker/helm. To deploy, edit your copy\n" +
 		"# or add a patch to kustomization.yaml.\n"

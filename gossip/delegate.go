@@ -148,10 +148,9 @@ func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 	}
 }
 
-// offerTimes is how often this member's values are sent again when a member joins.
-// Existing members already have them and do not rebroadcast them, so this is cheap.
-// After a partition, the other side gets them sooner than by the exchange of full
-// state.
+// offerTimes is how many times this member resends its own values when another member joins. After
+// a partition heals, the other side thus gets the values before the next exchange of full state.
+// Resending is cheap, because a member that already has a value does not rebroadcast it.
 const offerTimes = 3
 
 // offerValues queues this member's values again. It runs under memberlist's lock.

@@ -57,8 +57,9 @@ func (g *Gossip) Join(addrs ...string) {
 	}
 }
 
-// joinMissing runs one round of join attempts. The failing map holds the addresses
-// that failed earlier, so that their JoinFailed problems can be cleared.
+// joinMissing tries to join up to joinPerRound seeds that are not live members, and one random
+// failed member. It reports each failed seed as a problem, and adds the seed to the "failing" map.
+// A later round uses that map to clear the JoinFailed problems that no longer apply.
 func (g *Gossip) joinMissing(failing map[string]bool) {
 	wanted, failed := g.resolve()
 	live := g.members.liveAddrs()

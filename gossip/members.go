@@ -260,8 +260,9 @@ func withHost(addr string, ip net.IP) string {
 	return addr
 }
 
-// differingSettings returns the settings whose values differ between two lists. A key in only
-// one list is ignored, because it belongs to another version.
+// differingSettings compares two space-separated lists of key=value pairs. It returns the pairs
+// whose values differ: a has theirs, and b has ours. A key that is in only one list is ignored,
+// because versions may know different keys.
 func differingSettings(theirs, ours string) (a, b string) {
 	var as, bs []string
 	mine := strings.Fields(ours)

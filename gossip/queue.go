@@ -30,8 +30,8 @@ type queued struct {
 
 func newQueue() *queue { return &queue{items: map[register]*list.Element{}} }
 
-// add appends a value to a tier. If the key is already queued in that tier or a lower
-// one, the value takes over its position.
+// add queues a value at the end of the given tier. If the same key is already queued in that tier
+// or a lower one, add updates the queued value in place. It never replaces a newer version.
 func (q *queue) add(id, key string, e entry, tier int) { q.insert(id, key, e, tier, false) }
 
 // addFirst puts a value at the front of the queue.

@@ -77,8 +77,9 @@ func (l *Log) count(now time.Time, s Source) {
 	l.recent[s] = l.recent[s].add(now)
 }
 
-// Entries returns the latest entry of each Source and then the others, both newest first. A
-// truncated list therefore still names each cause.
+// Entries returns all entries in two groups, each sorted newest first. The first group has the
+// latest entry of every Source, and the second has the rest. A caller that shows only the start of
+// the list therefore still shows each cause.
 func (l *Log) Entries(now time.Time) []Entry {
 	var all, latest, others []Entry
 	l.mu.Lock()

@@ -109,10 +109,12 @@ func explain(err error) error {
 // oidData is the content type of the parts that are not encrypted (RFC 2315, section 8).
 const oidData = "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01"
 
-// tooManyIterations finds key derivations that would take too long, because the library neither
-// limits nor interrupts them. Each derivation's parameters are a salt followed by the iteration
-// count. inData says that an octet string in der contains more DER. A key inside an encrypted
-// part is not visible; Windows, OpenSSL and Java do not put it there.
+// tooManyIterations reports whether der asks for a key derivation with more than maxIterations. The
+// PKCS #12 library would neither limit nor interrupt such a derivation.
+//
+// An iteration count is recognized as an integer that follows an octet string (the salt). If inData
+// is true, the octet strings in der contain more DER, and are searched too. A key inside an
+// encrypted part cannot be checked, but Windows, OpenSSL and Java do not put keys there.
 func tooManyIterations(der []byte, inData bool, depth int) bool {
 	if depth > maxDepth {
 		return false

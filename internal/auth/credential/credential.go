@@ -70,8 +70,10 @@ func Expired(c Credential, now time.Time) bool {
 // which starts at the last moment can finish.
 const maxMargin = time.Minute
 
-// RetireAt returns when to retire a connection whose credential expires at a given time. The margin
-// shrinks for a credential that is about to expire; otherwise each request would need a login.
+// RetireAt returns when to retire a connection, given when it was opened and when its credential
+// expires. The result is normally maxMargin before the expiry. The margin is at most a quarter of
+// the time between the two arguments. Otherwise a nearly expired credential would need a new
+// connection for each request.
 func RetireAt(opened, expires time.Time) time.Time {
 	return expires.Add(-min(maxMargin, max(expires.Sub(opened), 0)/4))
 }

@@ -50,7 +50,8 @@ func (h *Holder) String() string {
 	return strings.ToValidUTF8(name[:min(len(name), maxUserName)], "")
 }
 
-// Keep stores a credential that has been verified, unless the current one lasts longer and still works.
+// Keep makes the verified credential c the current one. It does nothing if the current credential
+// expires later than c and no server has refused it.
 func (h *Holder) Keep(c Credential, d Digest) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,8 +82,8 @@ func (h *Holder) Newest(now time.Time) (Credential, Digest) {
 	return h.credential, h.digest
 }
 
-// Outlived reports whether the identity's open connections still work, but no credential remains to
-// open another. h may be nil.
+// Outlived reports whether the identity's credential was LoginOnly and has expired. The identity's
+// open connections then still work, but no new one can be opened. h may be nil.
 func (h *Holder) Outlived(now time.Time) bool {
 	if h == nil {
 		return false

@@ -28,8 +28,9 @@ type authority struct {
 	at     time.Time
 }
 
-// infoFor returns the body of a server's FEDAUTHINFO. One client at a time asks the server, and a failure
-// affects only that client, whose login may be the cause.
+// infoFor returns the body of a server's FEDAUTHINFO, from the cache or by starting a login to the
+// server. Only one client per bucket asks at a time. A failure is not cached, because that client's
+// own login may have caused it.
 func (as *authorities) infoFor(ctx context.Context, to credential.Destination, workflow byte) ([]byte, error) {
 	v, _ := as.byBucket.LoadOrStore(to.Bucket, &authority{sem: make(chan struct{}, 1)})
 	a := v.(*authority)

@@ -30,9 +30,11 @@ var permissionClaims = []string{"iss", "aud", "tid", "oid", "appid", "azp", "gro
 // claims are the members of a JSON Web Token's payload. Unlike a struct, a map matches names exactly.
 type claims map[string]json.RawMessage
 
-// identify returns the identity and the expiry that a token claims; the latter is zero if there is
-// none. sum is the token's hash. A token that does not fully describe its identity shares connections
-// only with itself.
+// identify reads the identity and the expiry from a token, without verifying them. The expiry is
+// zero if the token has none.
+//
+// If the claims do not fully describe the identity, the identity's Key is made from sum, the hash
+// of the token. Only clients with exactly this token then share connections.
 func identify(raw []byte, sum [sha256.Size]byte) (id credential.Identity, expires time.Time) {
 	c := decodeClaims(raw)
 	id.Key = "entra token " + hex.EncodeToString(sum[:])

@@ -47,7 +47,9 @@ type settings struct {
 	problem *lastProblem
 }
 
-// approvalPeriod is an interval of at most ReverifyAfter in which the KDC's approval of an identity is reused.
+// approvalPeriod is the time for which an identity's server tickets are reused, at most
+// ReverifyAfter. The next period needs new tickets, so the KDC can then refuse an account that has
+// been disabled.
 type approvalPeriod struct {
 	id       uint64
 	start    time.Time
@@ -83,8 +85,8 @@ func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
 // SPN returns the service principal name of the SQL Server instance at a host and port.
 func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
 
-// currentPeriod returns the current KDC approval period of the user, or of the account itself if user
-// is nil.
+// currentPeriod returns the user's approval period, and starts a new one if the last has ended. A
+// nil user stands for the account itself.
 func (a *Account) currentPeriod(user *Client) *approvalPeriod {
 	s, now := a.settings.Load(), time.Now()
 	identity := s.Keytab.Principal()
@@ -102,9 +104,9 @@ func (a *Account) currentPeriod(user *Client) *approvalPeriod {
 	return p
 }
 
-// refuseDuringOutage returns an error if a login during period p needs a KDC, and none is
-// reachable. The login would otherwise wait for the KDC while it occupies a slot, and an
-// open connection may have been closed to free that slot.
+// refuseDuringOutage fails a login early if no KDC is reachable and no ticket has been issued in
+// period p. Otherwise the login would occupy a slot while it waits for the KDC. The pool might even
+// close a working connection to free that slot.
 func (a *Account) refuseDuringOutage(ctx context.Context, p *approvalPeriod) error {
 	s := a.settings.Load()
 	if p.approved.Load() || !s.kdcs.failing.Load() {

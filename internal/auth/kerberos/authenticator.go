@@ -33,7 +33,9 @@ type Authenticator struct {
 	lastHintAt map[Cause]time.Time
 }
 
-// Authenticate implements credential.Authenticator. It leaves NTLM, and tickets for other accounts, to be relayed.
+// Authenticate implements credential.Authenticator. It does not handle NTLM, or a ticket that was
+// issued for another service account. Such logins are left to be relayed to the server; see
+// decline.
 func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) (*credential.Login, error) {
 	if _, federated := c.Login.Feature(tds.FeatureFedAuth); federated || !c.Login.Integrated() {
 		return nil, nil
@@ -65,9 +67,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		Credential: initiator{a.Account, user},
 	}
 	if !a.Mapped {
-		// A Proof that changes with each approval period forces a new server login, and so a new
-		// delegation, in that period. Otherwise the lifetimes of the cached ticket and the cached login
-		// would add up.
+		// The Proof changes with each approval period. The first client of a new period therefore causes
+		// a real server login, for which the KDC must allow the delegation again. With a constant Proof,
+		// a user would go unchecked for the lifetime of the cached ticket plus that of the cached login.
 		login.Proof = strconv.FormatUint(p.id, 10)
 	}
 	return login, nil
@@ -92,8 +94,11 @@ func (a *Authenticator) decline(ctx context.Context, l *tds.Login7, why error) e
 	return nil
 }
 
-// diagnose returns an error if a ticket is undecryptable because the keytab is outdated: the ticket
-// is for the name that the client dialed, its key is newer, and the KDC rejects the keytab.
+// diagnose finds out whether a client's ticket could not be decrypted because the keytab is
+// outdated. It returns an error only if all of these hold:
+//   - The ticket is for the host name that the client dialed.
+//   - The ticket's key version is newer than the keytab's.
+//   - The KDC rejects a login with the keytab.
 func (a *Authenticator) diagnose(ctx context.Context, l *tds.Login7, why error) error {
 	s := a.Account.settings.Load()
 	e, ok := errors.AsType[*Error](why)

@@ -39,9 +39,12 @@ func newCachedTicket(granting bool) *cachedTicket {
 	return &cachedTicket{isTGT: granting, sem: make(chan struct{}, 1)}
 }
 
-// get returns the ticket if it is younger than maxAge, and otherwise calls the request function,
-// which presents the user's ticket, if any. A refusal is shared only with callers that have the
-// same ticket.
+// get returns the cached ticket if it is usable and younger than maxAge. Otherwise it calls the
+// request function, and caches the new ticket or the error.
+//
+// For a delegation, user is the client whose own ticket the request presents to the KDC. A cached
+// refusal applies only to callers with that same user ticket. A cached KDCUnreachable error applies
+// to all callers.
 func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
 	select {
 	case c.sem <- struct{}{}:

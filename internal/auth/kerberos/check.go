@@ -38,8 +38,10 @@ func (a *Account) CheckDelegation(ctx context.Context, spn string) error {
 	return a.delegateSelf(ctx, spn)
 }
 
-// explainDelegation finds out whether a refused delegation is the user's fault. Samba uses one error
-// for a disabled user and for missing delegation.
+// explainDelegation sends further KDC requests to find out why a delegation was refused, and
+// returns err or a more precise error. Samba gives the same error for a disabled user as for a
+// delegation that is not configured. If the account can delegate its own ticket to spn, the cause
+// must be the user.
 func (a *Account) explainDelegation(ctx context.Context, spn string, user *Client, err error) error {
 	if user != nil && CauseOf(err) == Disabled { // the KDC does not say whether the user or the service is disabled
 		if _, own := a.request(ctx, spn, nil); CauseOf(own) == ServiceDisabled {

@@ -19,7 +19,8 @@ type problem struct {
 	at    time.Time
 }
 
-// record notes the result of a request for a ticket to spn.
+// record stores the failure of a ticket request for spn, unless the user's account or ticket caused
+// it. A successful request clears the stored failure if that was for the same SPN.
 func (l *lastProblem) record(spn string, err error) {
 	switch cause := CauseOf(err); cause {
 	case "":

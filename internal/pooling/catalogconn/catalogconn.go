@@ -61,8 +61,8 @@ func (b *BucketLogin) Connect(ctx context.Context, database string) (storedcode.
 	return Lease(ctx, b.Governor, &bucket.Request{Key: key, Digest: b.Digest, Login: &login})
 }
 
-// Lease returns the connection for a request. The request has priority over client
-// requests.
+// Lease gets a connection from the governor, ahead of waiting clients. It resets a connection that
+// a client has used. If the reset fails, Lease discards the connection and asks for another.
 func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedcode.Conn, error) {
 	for {
 		c, err := acquire(ctx, governor, r)
@@ -124,9 +124,10 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	return nil, err
 }
 
-// classify wraps a login rejection in the matching storedcode error. The server's first
-// error is the cause: 18456 also follows 4060. The stored flag means that the request
-// relied on a login that the bucket keeps for clients.
+// classify converts a rejected login into the matching storedcode error, and returns other errors
+// unchanged. Only the server's first error counts, because 4060 (cannot open database) is followed
+// by 18456 (login failed). The "stored" flag means that the attempt used a client's login that the
+// bucket had kept.
 func classify(err error, stored bool) error {
 	var refused *backend.LoginError
 	var unavailable *refusal.Error // the server or the database is temporarily unavailable

@@ -210,8 +210,9 @@ func (c *Client) Request(runs bool) {
 // Answered records the cost of a request whose response has ended.
 func (c *Client) Answered(cost Cost) { c.update(func() { c.period.overhead.count(cost) }) }
 
-// Set records whether the client would need a connection in transaction pooling, and the causes that
-// apply now. It keeps the slice. A cause is counted once for as long as it lasts.
+// Set records whether the client would now need a connection in transaction pooling, and why. It
+// counts only the causes that were not in the previous call. Set keeps the slice, so the caller
+// must not modify it.
 func (c *Client) Set(need Need, causes []Cause) { c.update(func() { c.set(need, causes) }) }
 
 func (c *Client) set(need Need, causes []Cause) {
@@ -265,8 +266,9 @@ func (c *Client) note(cause Cause) {
 	}
 }
 
-// addExample counts a statement. In a full list it replaces the oldest one that occurred only once,
-// so that statements with generated names cannot keep a frequent one out.
+// addExample counts a statement among the examples of f. If the list is full, a new statement
+// replaces the oldest example that was seen only once. Otherwise one-off statements with generated
+// names could fill the list and keep a frequent statement out.
 func (p *period) addExample(f *Finding, object, statement string) {
 	rare := -1
 	for i := range f.Examples {

@@ -9,8 +9,9 @@ import (
 // Call records stored code that a client ran while its effect on the session was unknown.
 type Call struct {
 	Ref statement.Reference
-	// Hidden is the summary that applies while some of the code cannot be read. It is nil if the code
-	// has not been analyzed yet, because no attempt to read it has produced a result.
+	// Hidden is set if Sluice has analyzed the code but could not read all of it, as with an encrypted
+	// procedure. It is the summary to use until the rest becomes readable. Hidden is nil if no attempt
+	// to read the code has produced a result yet.
 	Hidden *statement.Module
 
 	view  *View
@@ -44,8 +45,8 @@ func (k *Client) noteHidden(c Call) {
 	}
 }
 
-// Ran records a request that has run, and returns its calls to stored code that has
-// not been analyzed yet or cannot be read.
+// Ran is called after a request with verdict v has run. It announces the request's code changes, if
+// any. It returns the request's calls to code that is unreadable or has not been analyzed yet.
 func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 	if k.view == nil {
 		return nil

@@ -63,8 +63,8 @@ type catalog struct {
 // the form that the analyzer uses.
 type names struct {
 	current *statement.Names
-	// unverified is used instead of the current field after a code change, when any
-	// table may have triggers.
+	// unverified is the same set of names, but assumes that any table may have triggers. Requests use
+	// it between a code change and the next check.
 	unverified     *statement.Names
 	severalSchemas bool // several schemas contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
@@ -88,9 +88,10 @@ func newCatalog(l *Library, k catalogKey) *catalog {
 // catalog without waiting for a check.
 func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.overdue.Load() }
 
-// usableAt reports whether a request that began after the given change event may rely on the
-// catalog. Later events are concurrent with the request: if it had to see those too, frequent DDL
-// would keep it waiting.
+// usableAt reports whether a request may rely on the catalog. The argument is the number of the
+// last change event before the request began. A check must have covered the catalog's changes up to
+// that event. Later changes are concurrent with the request and are ignored; otherwise frequent DDL
+// would keep the request waiting.
 func (c *catalog) usableAt(event uint64) bool {
 	return c.names.Load() != nil && !c.expired.Load() && c.checkedEvent.Load() >= min(c.changedAt.Load(), event)
 }
@@ -155,8 +156,9 @@ func (c *catalog) evict() {
 func everything(*entry) bool      { return true }
 func provisionalOnly(*entry) bool { return false }
 
-// unconfirmed reports whether code that is recorded as missing may exist again: its database is
-// expected back, and no successful check has begun since the given change event.
+// unconfirmed reports whether a cached "does not exist" result needs a new check. That is so if an
+// unavailable database may return soon, and no successful check has begun since the given change
+// event.
 func (c *catalog) unconfirmed(event uint64) bool {
 	return c.expectsDatabase.Load() && c.checkedEvent.Load() <= event
 }
@@ -292,9 +294,10 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	c.updateSize()
 }
 
-// searchedAt reports whether a search of the definitions has found all login values (such as the
-// host name) that the code used as of the given change event. If not, a request needs a
-// connection with its client's own values.
+// searchedAt reports whether the last search of the definitions is up to date as of the given
+// change event. The search finds out which login values, such as the host name, the code reads.
+// Without that knowledge, a request needs a connection that was opened with its own client's
+// values.
 func (c *catalog) searchedAt(event uint64) bool {
 	return c.usableAt(event) && !c.searchDue.Load()
 }

@@ -86,9 +86,9 @@ func (d *ddl) abandon() {
 	}
 }
 
-// TransactionEnded announces the changes of a transaction again, now that others can see
-// them or they are undone. If open is true, the changes stay pending, because the open
-// transaction may still be the same one.
+// TransactionEnded announces the transaction's code changes a second time, because they have now
+// been committed or rolled back. The "open" flag means that the session still has a transaction.
+// That may be the same transaction, so the changes then stay pending.
 func (d *ddl) TransactionEnded(open bool) {
 	if p := d.pending; p != nil {
 		p.uncommitted.Announce(p.lib.ChangedByClient)
@@ -104,8 +104,9 @@ func (d *ddl) Concluded(open bool) {
 	}
 }
 
-// AwaitAnnounced waits briefly until other nodes know of the client's committed changes. Its next
-// request may go to one of them.
+// AwaitAnnounced waits briefly until the other nodes know of the client's committed code changes,
+// because the application's next request may reach another node. It also clears the pending DDL.
+// While changes are uncommitted, it does nothing.
 func (d *ddl) AwaitAnnounced() {
 	p := d.pending
 	if p == nil || len(p.uncommitted) > 0 {

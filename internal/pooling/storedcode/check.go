@@ -71,9 +71,11 @@ func (d *database) outdatedCopy() *database {
 // errUnavailable means that a database cannot be opened. That may be temporary.
 var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
 
-// check queries the state of a database. If nothing has changed, it returns the same pointer, old.
-// Pass nil for the first check. If likelyChanged is true, it reads the object names at once, instead
-// of first comparing only the stamp (fingerprint of the code).
+// check queries the state of a database, and compares it with old, the result of the previous check
+// or nil. If nothing has changed, check returns the pointer old itself.
+//
+// It normally reads only the stamp (a fingerprint of the code), and reads the object names in a
+// second query if the stamp differs. With likelyChanged, it reads both at once.
 func check(ask queryFunc, name string, old *database, likelyChanged bool) (*database, error) {
 	withNames := old == nil || likelyChanged || old.status != readable || !old.hasReliableStamp()
 	d, err := readStamp(ask, name, withNames)
@@ -155,8 +157,10 @@ func addTextStamp(ask queryFunc, name, stamp string) (string, error) {
 // errIncomplete means that a result lacks the marker row that proves the query ran.
 var errIncomplete = fmt.Errorf("%w: it lacks a row", ErrNoResult)
 
-// diagnose returns the state of a database whose stamp query failed with the given error,
-// if the failure is not temporary. Otherwise it returns an error.
+// diagnose finds out why a database's stamp query failed with the error "cause". The returned
+// status says that the database does not exist, that the login cannot open it, or that the server
+// does not support the catalog queries. If the failure may be temporary, diagnose returns an error
+// instead.
 func diagnose(ask queryFunc, name string, old *database, cause error) (*database, error) {
 	d := &database{names: statement.NewNames(nil, nil).Partial(), status: inaccessible}
 	if hasNumber(cause, errorOtherDatabase) {

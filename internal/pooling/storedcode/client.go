@@ -24,9 +24,11 @@ type Client struct {
 	hidden *[]Call // the current request's calls to unreadable code; usually nil
 }
 
-// Begin prepares the analysis of a request. If login is not nil, the client counts as a user
-// of the Place's View until it leaves. In observe mode, the caller passes neither a login nor
-// a user.
+// Begin prepares the analysis of a request. It selects the View for the given Place, and notes the
+// latest change event and the catalog's version.
+//
+// If login is not nil, the client is included in the View's count of clients until it moves to
+// another Place or is closed. In observe mode, login is nil and at.User is empty.
 func (k *Client) Begin(l *Library, at Place, login Login) {
 	if k.view == nil || k.view.lib != l || k.view.place != at {
 		k.leave()
@@ -122,9 +124,12 @@ func (k *Client) Stale() bool {
 	return v != nil && (v.lib.events.Load() != k.event || v.current.Load().version.Load() != k.version)
 }
 
-// Request starts to read the code that a request with verdict v needs. transacts means that the
-// request runs in a transaction or may begin one, where later requests cannot wait. The result
-// is nil if there is nothing to wait for.
+// Request starts reading the code that a request with verdict v needs. It returns nil if there is
+// nothing to wait for.
+//
+// Set transacts if the request runs in a transaction or may begin one. The catalog is then brought
+// up to date even if this request calls no code, because the transaction's later requests cannot
+// wait.
 func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	refs := v.Unread()
 	if !k.dependsOnCode(v, transacts) {
@@ -146,15 +151,15 @@ func (k *Client) dependsOnCode(v *statement.Verdict, transacts bool) bool {
 	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
 }
 
-// Doubt lists the information that a request's verdict may lack, because a lookup or a
-// search is late or not permitted.
+// Doubt describes what a request's verdict may have missed about stored code. A verdict can be
+// incomplete because reading or searching the code has not finished, or because the login lacks
+// permission.
 type Doubt struct {
 	Unread     bool // the request runs stored code that has not been analyzed yet
 	Unsearched bool // it is unknown which login values the databases' code uses
 	Hidden     bool // the request may fire a trigger that cannot be read
-	// Used has the login values (such as the host name) used by code that the
-	// verdict omits. For code that has not been analyzed yet, it has the values
-	// used by any code in that database.
+	// Used lists further login values, such as the host name, that the called code may read. If that
+	// code has not been analyzed yet, Used has every value that any code in its database reads.
 	Used statement.LoginValues
 }
 
@@ -186,9 +191,9 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 // Lookup is the background work that one request waits for. Other requests may share that work.
 type Lookup struct {
 	view    *View
-	refs    []statement.Reference
-	event   uint64
-	pending progress
+	refs    []statement.Reference // the procedures and tables whose code the request needs
+	event   uint64                // number of the last code change that the result must reflect
+	pending progress              // the stage in progress
 }
 
 // advance starts the lookup's next stage. It returns false if no work remains.
@@ -205,8 +210,9 @@ func (l *Lookup) Done() <-chan struct{} {
 	return l.pending.done
 }
 
-// Wait returns when the lookup has succeeded or failed, at the deadline, or once one of its stages is
-// older than MaxWait. It returns false as soon as stop is signaled. The lookup goes on regardless.
+// Wait blocks until the lookup succeeds or fails. It gives up at the deadline, or when the current
+// stage has taken MaxWait. In all of these cases it returns true. If stop is signaled, it returns
+// false at once. Giving up does not cancel the background work.
 func (l *Lookup) Wait(deadline time.Time, stop <-chan struct{}) bool {
 	for stage := 0; stage == 0 || stage < maxStages && l.advance(); stage++ {
 		left := min(time.Until(deadline), time.Until(l.pending.since.Add(MaxWait)))

@@ -50,7 +50,9 @@ func newCodeKey(digest string, d *database, found findings) codeKey {
 	return k
 }
 
-// validAnalyses returns the analyses, among roots and their callees, that are valid for the set.
+// validAnalyses returns the analyses that the set can use, out of roots and all the code that they
+// call. An analysis qualifies if its definitions match the set's manifest, and all of its callees
+// qualify too.
 func (s *codeSet) validAnalyses(roots []*analysis) map[*analysis]bool {
 	valid, callers := map[*analysis]bool{}, map[*analysis][]*analysis{}
 	var differing []*analysis
@@ -79,15 +81,17 @@ func (s *codeSet) validAnalyses(roots []*analysis) map[*analysis]bool {
 	return valid
 }
 
-// Code sets are not evicted individually. So that they leave room for catalogs, a new one is created only
-// while they take less than 1/newSetsDivisor of the cache, and they grow only up to 1/allSetsDivisor.
+// Code sets are not evicted individually, so two limits keep them from crowding out the catalogs.
+// Once all sets together take 1/newSetsDivisor of the cache, no new set is created. At
+// 1/allSetsDivisor, the existing sets stop growing.
 const (
 	newSetsDivisor = 4
 	allSetsDivisor = 2
 )
 
-// adopt adds the valid analyses from the offered list to a code set, and returns those that the set
-// now covers. mu must be held, as for growSet and newSet.
+// adopt adds the offered analyses and their callees to s, if they match its manifest and there is
+// room. It returns the analyses that it has added or that s already had. The caller must hold c.mu,
+// as for growSet and newSet.
 func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
 	valid := s.validAnalyses(offered)
 	for a := range valid {
@@ -126,8 +130,9 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 	return s
 }
 
-// manifestFor returns the manifest of a database, or nil if its code is not to be shared. It asks the
-// server only for the first database with that code.
+// manifestFor returns the manifest of a database. It queries the server only if no cached code set
+// has the same key. It returns nil if the database's code will not be shared: there is no room for
+// another set, the database has no code or too much, or the query failed.
 func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manifest {
 	c.mu.Lock()
 	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsDivisor
@@ -190,8 +195,9 @@ func (m *codeSetRef) move(c *Cache, to *codeSet) {
 	*m = codeSetRef{to, to != nil}
 }
 
-// share attaches a catalog that has just been searched to the code set for m, or to none if m is
-// nil. The entries that the catalog has read meanwhile move to the set. The caller holds the
+// share is called after a search of the catalog's definitions. It attaches the catalog to the code
+// set for manifest m, and creates that set if necessary. Entries that the catalog has already read
+// move into the set. If m is nil, the catalog leaves its set instead. The caller holds the
 // library's lock.
 func (c *catalog) share(m *manifest) {
 	cache, own := c.lib.cache(), *c.databases[""]

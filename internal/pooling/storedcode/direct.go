@@ -4,8 +4,9 @@ import "sluice.internal/sluice.git/actors/statement"
 
 // These methods are for callers that wait for catalog reads without a timeout.
 
-// Lend sets the login that reads the code of the client's Place. It first waits for read
-// attempts that began without that login; their failures cause no backoff.
+// Lend supplies the login with which the code of the client's Place is read. It then waits for the
+// attempts already in progress. Those may fail because they began without the login, so Lend clears
+// their backoff.
 func (k *Client) Lend(login Login) {
 	v := k.view
 	unlock := v.lib.lock()

@@ -13,8 +13,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// holders tracks the clients that keep a connection until some code is read, and the workers that
-// wait for a connection. If they wait for each other, the client lends its connection (loan.go).
+// holders tracks the clients that keep a connection until some code is read. It also tracks the
+// workers that need a connection to read code. In a full pool, a client and a worker can wait for
+// each other. The client then runs the worker's query on its own connection (loan.go).
 type holders struct {
 	unread atomic.Int32 // number of holders with an unread-code pin
 
@@ -61,8 +62,9 @@ func (h *holders) remove(member *holder) {
 	}
 }
 
-// recountUnread removes clients whose code has since been read from the count of unread-code pins. A
-// client that is running a long request has not noticed the read yet.
+// recountUnread corrects the count of unread-code pins, at most once per firstRetry. It subtracts
+// the clients whose code has been read by now. A client normally updates the count itself, but
+// cannot while it runs a long request.
 func (h *holders) recountUnread() {
 	calls := map[*holder][]Call{}
 	h.mu.Lock()
@@ -102,8 +104,8 @@ func (h *holder) wakeIfDone() {
 	}
 }
 
-// Pressure is how much of a pool is taken by clients that have run stored code that has not been
-// analyzed yet, or are about to run it.
+// Pressure describes how much of a pool is taken by unread-code pins, and how many lookups are
+// queued. Admit passes it to the rule that decides whether a request may run.
 type Pressure struct {
 	Pool     int // pool size, in connections
 	Holds    int // clients that have, or are about to get, an unread-code pin
@@ -111,9 +113,12 @@ type Pressure struct {
 	Backlog  int // lookups that wait for a worker
 }
 
-// Admit calls the rule function to decide whether a request may run. If an admitted request calls
-// code that has not been analyzed yet, its client counts as having an unread-code pin until the
-// next Follow.
+// Admit reports whether a request may run now. refs lists the code that the request calls and that
+// has not been analyzed yet. If refs is not empty, an admitted client counts as having an
+// unread-code pin until the next Follow.
+//
+// The rule function decides. It is skipped, and the request admitted, if the client is already a
+// holder, or if refs is empty and no client has an unread-code pin.
 func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pressure) bool) bool {
 	unread := len(refs) > 0
 	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
@@ -166,9 +171,11 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	return next.attemptDone != nil
 }
 
-// Precede is like Follow, for a request that has a connection and waits for its code to
-// be read before it runs. It returns false once an attempt has failed, unless the query
-// only timed out and no current search result can substitute for it.
+// Precede is like Follow, but is called before the request runs, while the request already has a
+// connection. It reports whether the request should keep waiting for its code to be read.
+//
+// The result is true while a read attempt is in progress. After a failed attempt, it is true only
+// if the query timed out and the catalog has no up-to-date search result to use instead.
 func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 	return k.Follow(k.unreadCalls(refs), wake) || slices.ContainsFunc(refs, func(ref statement.Reference) bool {
 		c := k.view.forDatabase(ref.Database).current.Load()

@@ -150,8 +150,9 @@ func (l *Library) Reread(database string) (n int) {
 	return n
 }
 
-// Vacate is called before a database is restored, renamed or otherwise needed exclusively. It counts
-// as a change, and ends the routine checks until the next use, because they would block that access.
+// Vacate is called before an operation that needs exclusive access to a database, such as a restore
+// or a rename. Routine checks would block the operation, so Vacate stops them until a client uses
+// the database again. It also records a code change, as Changed does.
 func (l *Library) Vacate(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)

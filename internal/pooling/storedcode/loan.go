@@ -13,8 +13,8 @@ import (
 // unread-code pin may run the query for it.
 const loanAfter = 500 * time.Millisecond
 
-// errStarved ends a worker's wait for a connection, so that the worker moves on to a query that a
-// client with an unread-code pin can run for it.
+// errStarved makes a worker stop waiting for a connection. The worker can then try another login or
+// another query, which a client with an unread-code pin may be able to run for it.
 var errStarved = errors.New("all connections are in use")
 
 // Loan is a catalog query for which a worker has no connection. A client with an unread-code pin
@@ -85,9 +85,11 @@ func (h *holders) take(matches func(*Loan) bool) *Loan {
 	return l
 }
 
-// TakeLoan returns a worker's query, or nil. The client must run it on its own connection and
-// call Return. If the client's lookup is blocked by a query that the client cannot run, TakeLoan
-// fails that query instead.
+// TakeLoan returns a worker's query that this client can run, or nil. The client must run the query
+// on its own connection, and then call Return.
+//
+// The client's lookup may be stuck behind a query that no pinned client can run. TakeLoan then
+// fails that query with errStarved, so that its worker moves on, and returns nil.
 func (k *Client) TakeLoan() *Loan {
 	if k.holder == nil {
 		return nil

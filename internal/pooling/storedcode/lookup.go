@@ -102,8 +102,8 @@ func (l *lookup) mayBeSystemCode() bool {
 	return prefix == "sp_" || prefix == "xp_" || strings.EqualFold(l.schema, "sys")
 }
 
-// systemScope returns the lookup's scope if it searches outside the database's own objects, and
-// otherwise 0.
+// systemScope returns the lookup's scope if that is inSystemCode or inMaster. It returns 0 for a
+// lookup among the database's own objects.
 func (l *lookup) systemScope() scope {
 	if l.scope == inSystemCode || l.scope == inMaster {
 		return l.scope
@@ -111,9 +111,9 @@ func (l *lookup) systemScope() scope {
 	return 0
 }
 
-// inManifest reports whether the manifest of the catalog's own database determines the lookup's result.
-// That is never so for a non-ASCII name, because only the server knows which names its collation treats
-// as equal to it.
+// inManifest reports whether the database's manifest can tell which definitions the lookup finds.
+// The lookup must be for an object of the catalog's own database, and the name must be ASCII. For
+// other names, only the server knows which spellings its collation treats as equal.
 func (l *lookup) inManifest() bool {
 	return l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
 }

@@ -236,8 +236,10 @@ func backendUseQuery(database string, words []string) request {
 	return request{roundtrip.CatalogUsers, text}
 }
 
-// searchQuery is the first backendUseQuery of a search. It also asks which login values (those fixed at
-// login) the definitions mention. If complete is true, it includes fullVisibilityQuery.
+// searchQuery returns the first query of a search of a database's definitions. It extends
+// backendUseQuery with two questions: which login values (such as the host name) the definitions
+// mention, and whether the login has VIEW DEFINITION. If the "complete" flag is set, the second
+// question is the stricter one of fullVisibilityQuery.
 func searchQuery(database string, complete bool) request {
 	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
 	if complete {
@@ -249,7 +251,8 @@ func searchQuery(database string, complete bool) request {
 	return request{roundtrip.CatalogSearch, text}
 }
 
-// loginValuesSelect returns the text before and after the catalog view in a SELECT of rowLoginValues.
+// loginValuesSelect returns the two halves of a SELECT that yields rowLoginValues rows. The caller
+// puts the name of a catalog view between them.
 var loginValuesSelect = sync.OnceValues(func() (from, where string) {
 	var calls []string
 	for _, call := range statement.LoginValueCalls {
@@ -296,8 +299,10 @@ type definitionSelects struct {
 	triggers bool
 }
 
-// match returns SQL for the indexes of the lookups that a row matches, and the row filter.
-// The arguments are the aliases of the catalog views with the object and schema names.
+// match returns two SQL fragments. The first appends to each row the positions in q.batch of the
+// lookups that the row matches; it is empty for a batch of one. The second extends a WHERE clause,
+// to keep only rows that match some lookup. The arguments are the aliases of the catalog views that
+// supply the object name and the schema name.
 func (q definitionSelects) match(object, schema string) (indexes, where string) {
 	var names, conditions []string
 	seeks := true

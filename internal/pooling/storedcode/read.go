@@ -17,19 +17,21 @@ const (
 	maxBytes   = 16 << 20 // total size of the definitions, as UTF-8
 	maxQueries = 256
 	maxBatch   = 32 // names in one query
-	// maxGraphReads limits the number of call graph reads for one request. Names that
-	// exceed the budget together are read one at a time.
+	// maxGraphReads is how many call graphs one call of source.read may read. It first reads up to
+	// maxBatch names as one graph. If that graph exceeds maxModules, maxBytes or maxQueries, it reads
+	// a separate graph for each name.
 	maxGraphReads = 16
 )
 
 // The summaries of code that changes nothing, and of a procedure that does not exist.
 var noEffectSummary, missingSummary = statement.Nothing(), statement.Missing()
 
-// node is a lookup in the call graph.
+// node is one name in the call graph: a procedure, or a table whose writes may run code. It holds
+// the progress and the result of reading that name.
 type node struct {
 	lookup
 	module        *statement.Module // nil until the node is summarized, or if that fails
-	provisional   bool              // see entry.provisional
+	provisional   bool              // the summary may become outdated without a code change, as after a GRANT
 	cached        bool              // the summary (module) came from the catalog's cache
 	fetched       bool
 	failed        bool      // a query for the node has failed, or a prefetch did not find it
@@ -58,8 +60,9 @@ type graphRead struct {
 	modules, bytes, queries int
 }
 
-// read resolves and caches the needed lookups, and any optional ones that fit into the first
-// query. If a procedure could not be read, the result "hidden" gives the reason.
+// read fetches and summarizes the code of the needed lookups, and caches the summaries. Optional
+// lookups are prefetched only if the first query has room for them. If a procedure is unreadable,
+// the first result gives its name and the reason.
 func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	size := maxBatch
 	for range maxGraphReads {
@@ -249,8 +252,11 @@ func (g *graphRead) fetch(batch []*node) error {
 	return nil
 }
 
-// retry handles a batch whose query was refused with err, or has returned malformed rows. One of the
-// objects may be locked, or they may be too long together, so each is fetched in a separate query.
+// retry handles a batch whose query failed with err or returned malformed rows. One object may be
+// locked, or the definitions together may be too long. So retry queues each needed node again, for
+// a query of its own. A node that was already queried alone is marked as failed, or gets a fallback
+// summary if the error is permanent. If the batch included prefetched names, retry also turns the
+// catalog's prefetching off.
 func (g *graphRead) retry(batch []*node, err error) {
 	if slices.ContainsFunc(batch, func(n *node) bool { return n.optional }) {
 		c := g.source.catalog
@@ -277,7 +283,9 @@ func (g *graphRead) retry(batch []*node, err error) {
 	}
 }
 
-// resolveWithoutQuery handles a node that needs no query, given the state of its database.
+// resolveWithoutQuery settles n without fetching a definition, if the state d of its database
+// allows that. For example, a database that does not exist has no code. It returns false if n needs
+// a query.
 func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	switch {
 	case d == nil:
@@ -299,8 +307,10 @@ func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 	return true
 }
 
-// handleAbsent handles a procedure that the query did not find. The server looks for some names among
-// its own procedures too, and then in master.
+// handleAbsent handles a procedure that the query did not find. It queues lookups for the other
+// places where the server may find the name: the system procedures, then master, or another schema.
+// When no place is left, the procedure counts as missing if the login sees every object, and
+// otherwise as unreadable.
 func (g *graphRead) handleAbsent(n *node) error {
 	next := n.lookup
 	switch inSys := strings.EqualFold(n.schema, "sys"); {
@@ -349,7 +359,8 @@ func (n *node) alias(to *node) { n.aliases, n.edges = append(n.aliases, to), app
 // procedure.
 const remedies = "; set the bucket's username, GRANT VIEW DEFINITION, or list it in pool.stateless_procedures"
 
-// unreadableSummary is the summary of a procedure whose text the server does not show.
+// unreadableSummary returns the summary for a procedure whose text is not available, and marks n as
+// provisional. The summary pins callers, unless pool.stateless_procedures lists the procedure.
 func (g *graphRead) unreadableSummary(n *node, schema, why string) *statement.Module {
 	n.provisional = true
 	if g.source.catalog.lib.isStateless(g.databaseName(n), schema, n.name) {
@@ -358,8 +369,9 @@ func (g *graphRead) unreadableSummary(n *node, schema, why string) *statement.Mo
 	return statement.Unreadable(strings.TrimPrefix(schema+"."+n.name, ".") + ": " + why)
 }
 
-// add analyzes a definition for the first time, as if its callees did nothing. That
-// finds the callees, and is the final result if there are none.
+// add analyzes definition d of node n, and adds the code that d calls to the graph. This first pass
+// assumes that the called code does nothing. If d calls nothing, the result is final. Otherwise d
+// is saved, to be analyzed again once its callees have summaries.
 func (g *graphRead) add(n *node, d definition) {
 	g.modules++
 	g.bytes += len(d.text)

@@ -70,7 +70,7 @@ func TestMatchName(t *testing.T) {
 	}
 }
 
-// A locked procedure prevents the analysis of only the code that calls it.
+// A locked procedure and its callers stay unread. The batch's other procedures are still analyzed.
 func TestFailureInABatch(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.set(faults{fails: func(q query) error {

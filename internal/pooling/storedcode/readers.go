@@ -17,8 +17,9 @@ const (
 	firstLockout, maxLockout = 5 * time.Minute, time.Hour
 	// permissionCacheTTL is how long a missing permission is cached.
 	permissionCacheTTL = time.Minute
-	// directLoginDuration is how long the bucket's login logs in directly to a database once that has
-	// proven necessary.
+	// The bucket's login normally connects to its default database, and reads other databases by
+	// three-part names. If that fails, it connects directly to the database that it reads.
+	// directLoginDuration is how long it does so before it tries the normal way again.
 	directLoginDuration = 15 * time.Minute
 )
 
@@ -62,19 +63,25 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 	return bucket, clients
 }
 
-// awaitsBucketLogin reports whether the server rejects the bucket's login, while the code that it
-// has read is still valid. That code must not be replaced by the results of a login with fewer
-// permissions. The caller holds the library's lock.
+// awaitsBucketLogin reports whether the catalog should wait for the bucket's login to work again,
+// instead of using a login with fewer permissions. It should if all of these hold:
+//   - The bucket's login is backing off, because the server rejected its credentials.
+//   - That login read the cached code.
+//   - No code change has been announced since the last check.
+//
+// The caller holds the library's lock.
 func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 	b := c.lib.login.Load()
 	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.checkedEvent.Load() >= c.changedAt.Load()
 }
 
-// withReader calls f with one reader after another, until one succeeds or a failure is transient.
+// withReader calls f with the bucket's login and then with clients' logins. It stops at the first
+// success or transient failure. If the only logins that work lack VIEW DEFINITION, it gives them
+// private catalogs.
 //
-// An offline database refuses the bucket's login in the same way as a database in which
-// the login has no user. So that refusal counts only if it is repeated after a client's
-// login has shown that the database is available.
+// Before that, it tries the bucket's login once more. The first refusal was ambiguous: the server
+// gives the same error for an offline database as for one in which the login has no user. By the
+// second attempt, a client's login has shown that the database is online.
 func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, queryFunc) error) error {
 	bucket, clients := c.candidates(time.Now())
 	var limited []reader // clients' logins that got a response, but lack the permission
@@ -134,8 +141,9 @@ func isLoginRejected(err error) bool {
 	return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase)
 }
 
-// recordReader records the reader that succeeded. bucketWays is the number of candidates with
-// the bucket's login.
+// recordReader remembers that r succeeded, so that for a while later reads skip the attempts with
+// the bucket's login that failed. bucketWays is how many candidates used the bucket's login: 0, 1
+// or 2.
 func (c *catalog) recordReader(r reader, bucketWays int) {
 	defer c.lib.lock()()
 	choice, now := &c.readers, time.Now()

@@ -61,8 +61,10 @@ func (s source) update(wanted map[wantedRef]struct{}, checkDue bool) (hidden str
 	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.codeToPreload()...)))
 }
 
-// lookupsFor returns the requested lookups that are not cached yet, and names popular in other
-// databases that the same query may prefetch.
+// lookupsFor converts the references that clients want into lookups. The first result has those
+// that are not cached yet. The second has names recently read in other databases, which the same
+// query may prefetch. If a reference needs other work before it can be resolved, lookupsFor
+// schedules that work.
 func (c *catalog) lookupsFor(wanted []wantedRef) (needed, optional []lookup) {
 	defer c.lib.lock()()
 	now := time.Now()
@@ -119,14 +121,19 @@ type source struct {
 	worker  *worker
 }
 
-// needsPermission reports whether the reader must have VIEW DEFINITION on a database; "" is the
-// catalog's own. Clients' logins share a catalog only if all of them would read the same contents.
+// needsPermission reports whether the read must fail if the login lacks VIEW DEFINITION on a
+// database; "" is the catalog's own database.
+//
+// The bucket's login needs the permission only on the catalog's own database. A client's login
+// needs it on every database, because a shared catalog must not depend on which client read it. A
+// partial reader never needs it.
 func (s source) needsPermission(database string) bool {
 	return !s.reader.partial && (database == "" || s.reader.bucket == nil)
 }
 
-// check wraps the package-level check function, for a database that the catalog
-// needs.
+// check returns the state of a database that the catalog uses; "" is the catalog's own. Unlike the
+// package-level check, it rejects a result that another login or a later attempt could improve on.
+// It then returns errUnavailable, or ErrPermission if the login lacks a required VIEW DEFINITION.
 func (s source) check(name string, old *database, likelyChanged bool) (*database, error) {
 	earlier := s.worker.problem
 	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, likelyChanged)
@@ -155,10 +162,13 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	return d, nil
 }
 
-// refresh checks whether any of the catalog's code has changed, and drops the entries if so.
-// Entries of databases that are offline or missing are kept, because their code may return at any
-// moment, unless it is the catalog's own database that no longer exists. After a failure the
-// catalog keeps its contents. The needed flag means that a lookup follows.
+// refresh checks each of the catalog's databases for code changes, and drops the cached entries if
+// any has changed. If refresh fails, the catalog keeps its contents. The "needed" flag means that a
+// lookup follows.
+//
+// Entries from an offline or missing database are kept, because the database may return at any
+// moment. The exception is the catalog's own database: if it no longer exists, its entries are
+// dropped.
 func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()

@@ -8,12 +8,16 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Any transaction may call stored code that has not been analyzed yet, which pins its
-// client. If that happened on every connection, and no client could read the code on its
-// own connection, no connection would ever be released. So the client with a pool's last
-// connection waits before it begins such a transaction, and meanwhile yields the
-// connection to lookups. If no other transaction ends, it begins only once no client has
-// an unread-code pin and its database's code has been preloaded.
+// This file keeps one connection of a pool free for reading stored code.
+//
+// Any transaction may call code that has not been analyzed yet, which pins its client until the
+// code is read. Suppose that this happens on every connection, and that no client can read the code
+// in its own session. No connection would ever be released.
+//
+// So a client that has the pool's last connection does not begin such a transaction at once. It
+// waits for another transaction to end, and gives the connection up if a lookup needs it. After
+// lastConnectionWait it begins anyway, on two conditions: no client has an unread-code pin, and the
+// code of its database has been preloaded.
 
 // lastConnectionWait is how long the client with the last connection waits for another transaction
 // to end. The other transactions may be waiting for this one.
@@ -84,8 +88,8 @@ func (k *Client) Vacate() {
 	r.notify()
 }
 
-// maxYields bounds how often a request yields its connection to lookups that no client with an
-// unread-code pin waits for.
+// maxYields is how many times a request gives up its connection so that lookups can run. The limit
+// does not apply while any client has an unread-code pin.
 const maxYields = 3
 
 // AwaitRoom waits until the client may keep its connection (see Occupy), or stop is signaled. It
@@ -141,8 +145,9 @@ type access struct {
 	event uint64
 }
 
-// ReadsAlone reports whether the client's own login can read the code that it may call. If that is
-// not known, the ask function runs a query in the client's session.
+// ReadsAlone reports whether the client can do without the bucket's login to read code. That is so
+// if its own login sees every definition in the database, or if the bucket has no login. Unless the
+// answer is cached, ReadsAlone calls ask, which must run the query in the client's session.
 func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	v := k.view
 	if !v.lib.HasLogin() { // without a bucket login, no other login could read more
@@ -163,8 +168,12 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 // maxPreloaded is the maximum number of procedures and tables with triggers that codeToPreload returns.
 const maxPreloaded = 200
 
-// codeToPreload returns the code to read before clients call it. That is needed only if no connection can
-// be kept free for lookups, as in a pool of one, and clients may be unable to lend their connection.
+// codeToPreload queries the names of the database's procedures and tables with triggers, so that
+// their code can be read before any client calls it.
+//
+// It returns nil unless preloading is needed, which takes two conditions. First, no connection can
+// be kept free for lookups, as in a pool of one. Second, clients may be unable to run the lookups
+// on their own connections.
 func (s source) codeToPreload() (wanted []wantedRef) {
 	c := s.catalog
 	size, _ := c.lib.pool()

@@ -48,8 +48,8 @@ func (t *Table) FindUser(name string) (found bool, nearest string) {
 	return t.findInDirectory(name, nil)
 }
 
-// findInDirectory looks a name up in the directory. If it is missing, nearest is the most similar
-// name in the directory or in others.
+// findInDirectory looks a name up in the directory. If the name is not there, the second result is
+// the most similar name. The candidates are the directory's names and those in the "others" slice.
 func (t *Table) findInDirectory(name string, others []string) (found bool, nearest string) {
 	if _, found := t.Directory.Lookup()(name); found {
 		return true, ""

@@ -72,8 +72,12 @@ func (l *Live) Lock() {
 // Unlock undoes Lock.
 func (l *Live) Unlock() { l.updating.Unlock() }
 
-// Prepare returns the table for a reload to c. An unreadable directory does not delay other changes,
-// such as the new address of a failed server, unless they may depend on it. The lock must be held.
+// Prepare reads the directory, and returns the table for a reload to c. The caller must have called
+// Lock.
+//
+// If the directory is unreadable, the table uses the last good mapping, so that an urgent change
+// such as a failed server's new address still applies. Prepare fails instead if c may need a newer
+// mapping: c removes a bucket that the mapping uses, or changes a bucket's list of databases.
 func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 	old := l.Table().Directory
 	state, err := old.Next(ctx, c)

@@ -1,7 +1,13 @@
 // Package routing determines which server a login reaches. A Table is a snapshot of the routing,
 // and Live keeps a node's table current. The rules and their precedence are in [configs.Router];
-// package directory adds those of the tenant directory. A new route condition must also be added
-// to changes.go and to the digest of package agreement.
+// package directory adds those of the tenant directory.
+//
+// Several files under cmd/node/internal list the conditions of a route. A new condition must be
+// added to each:
+//   - routing/table.go (Login) and routing/changes.go
+//   - cluster/agreement/digest.go
+//   - node/timeouts.go and node/codechecks.go
+//   - admin/status/routes.go
 package routing
 
 import (

@@ -14,11 +14,14 @@ import (
 // A name may be missing from the source because it was removed, or because the source is incomplete.
 // So a removal alone never sends a name to another server: an operator must confirm it.
 
-// KeepMissing returns the names that keep their last bucket although the source lacks them. The
-// previous sequence yields each name and bucket in effect before the read, including names kept
-// earlier. The listed function reports whether the source has a name now. The reroutes function
-// reports whether a name, without its directory entry, would reach a server other than the given
-// bucket's.
+// KeepMissing finds the names that have disappeared from the source, and whose logins would now
+// reach another server. It maps each such name to its last bucket, which the name keeps.
+//
+// The arguments are:
+//   - previous: each name and bucket in effect before the read, including names kept earlier
+//   - listed: whether the source has a name now
+//   - reroutes: whether a name without a directory entry would reach a server other than the
+//     bucket's
 func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bool, reroutes func(name, bucket string) bool) map[string]string {
 	kept := map[string]string{}
 	for name, bucket := range previous {
@@ -29,9 +32,12 @@ func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bo
 	return kept
 }
 
-// Reroutes returns the reroutes function that KeepMissing needs. A login that would be refused does
-// not count as rerouted. If a name has no configured bucket, its logins are refused now, so
-// reaching any server counts as rerouted.
+// Reroutes returns the last argument of KeepMissing. The returned function finds the buckets that a
+// name could reach without its directory entry. It reports whether any of them is on a different
+// server than the given bucket.
+//
+// If the name would reach no bucket, the result is false. If the given bucket is not configured,
+// the name's logins are currently refused, so every server counts as different.
 func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	router, servers := configs.NewRouter(c), map[string]string{}
 	for _, b := range c.EffectiveBuckets() {
@@ -89,9 +95,9 @@ func (m *Mapping) MissingWarning() string {
 		len(m.missing), quoteExamples(maps.Keys(m.missing)))
 }
 
-// Confirmation is an operator's consent to a removal. It covers Name if that is set, or else all
-// missing names, provided that their number equals Count. The count keeps it from covering names
-// that the operator has not seen.
+// Confirmation is an operator's consent to remove missing names. If Name is set, only that name is
+// removed. Otherwise all missing names are removed, but only if there are exactly Count of them.
+// This prevents the removal of names that the operator has not seen.
 type Confirmation struct {
 	Name  string
 	Count int

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxWait is how long a login waits for a directory read, and maxWaiting how many logins may
-	// wait at once. A waiting login counts as a client, so only part of a flood of unknown names may
-	// wait.
+	// maxWait is how long a login waits for a directory read. maxWaiting is how many logins may wait
+	// at once. Waiting logins count as clients, so without this limit a flood of unknown names could
+	// crowd out real clients.
 	maxWait    = 3 * time.Second
 	maxWaiting = 256
 	// A read is followed by a pause of pauseFactor times its duration, within these limits.
@@ -39,9 +39,12 @@ func pauseAfter(took time.Duration) time.Duration {
 	return min(max(pauseFactor*took, minPause), maxPause)
 }
 
-// Request asks for a directory read. It returns a wait function, which the caller must call, or nil
-// if the read would finish too late to wait for. If hurry is set, it also returns nil if the read
-// cannot begin now.
+// Request schedules a directory read, and returns a function that waits for the read. The caller
+// must call that function unless it is nil.
+//
+// The function is nil if the read is not expected to end within maxWait, or if maxWaiting logins
+// are already waiting. With hurry set, it is also nil if the read cannot begin now. The read stays
+// scheduled in all of these cases.
 func (r *Rereader) Request(hurry bool) (wait func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

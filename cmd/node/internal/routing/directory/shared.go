@@ -33,8 +33,10 @@ func (s *State) Export() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// Inherit keeps the names that are in another node's Export but missing from the source, unless s
-// had its own saved copy to compare with. Call it before Commit.
+// Inherit lets a node without a saved copy find the names that have disappeared from the source. It
+// calls load to get another node's Export, and treats that as the previous mapping (see
+// KeepMissing). Inherit does nothing if s already had a previous mapping. It modifies s, so call it
+// before Commit.
 func (s *State) Inherit(c *configs.Config, load func() ([]byte, error)) error {
 	if s == nil || !s.noPreviousMapping {
 		return nil

@@ -35,9 +35,11 @@ type State struct {
 	noPreviousMapping bool // no earlier mapping was known at the latest read
 }
 
-// Next reads the source that c configures, and returns the state that follows s. If the read fails,
-// that state has Err and the last good mapping of the same source, from s or from the saved copy.
-// Next returns an error only if there is no such mapping.
+// Next reads the source that c configures, and returns a new State to replace s.
+//
+// If the read fails, the new State has the error in Err, and keeps the last good mapping of the
+// same source. That mapping comes from s, or from the saved copy if s is nil. Next itself fails
+// only if there is no mapping to fall back on.
 func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	d := c.Directory
 	if !d.Enabled() {
@@ -73,8 +75,9 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	return nil, err
 }
 
-// accept makes m the last good mapping, unless it removes too many names. Names of the previous
-// mapping (which may be nil) that m lacks can keep their bucket; see KeepMissing.
+// accept makes the newly read mapping m the last good one. It fails if m removes more names than
+// directory.max_removed_percent allows. A name that is in the previous mapping but not in m may
+// keep its bucket; see KeepMissing. The previous mapping may be nil.
 func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	s.noPreviousMapping = previous == nil
 	changes := Changes{Added: m.Len()}

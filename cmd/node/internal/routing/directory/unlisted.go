@@ -17,9 +17,10 @@ const (
 
 var nameSeed = maphash.MakeSeed()
 
-// Unlisted remembers names that the directory lacks, and with which a client has logged in anyway,
-// such as master on default_bucket. They are not new tenants. The least recently used are
-// forgotten. The zero value is ready for concurrent use.
+// Unlisted remembers names that are not in the directory, but that clients have used in a
+// successful login. An example is the database master on default_bucket. Such a name is known not
+// to be a new tenant. The least recently used names are forgotten. The zero value is ready for
+// concurrent use.
 type Unlisted struct {
 	mu            sync.Mutex
 	recent, older map[uint64]struct{}
@@ -40,7 +41,8 @@ func (u *Unlisted) Add(name string) {
 	u.recent[key] = struct{}{}
 }
 
-// Has reports whether a name was added, and whether many names were added recently.
+// Has reports whether the name was added. The second result does not depend on the name: it is true
+// if at least commonThreshold new names were added within the last commonWindow.
 func (u *Unlisted) Has(name string) (found, common bool) {
 	key := maphash.String(nameSeed, keyOf(name))
 	u.mu.Lock()

@@ -31,9 +31,9 @@ func UsesKeytab(c msdsn.Config) bool {
 	return c.User == "" && slices.Contains([]string{"true", "yes", "sspi"}, asked)
 }
 
-// windowsLogin returns a logged-in connection, and the settings with which the driver must use it.
-// It uses the credential in ctx, with which a running node shares its tickets, or else reads the
-// keytab.
+// windowsLogin logs in to the directory's server with Kerberos. It returns the connection, and the
+// driver settings to use with that connection. A running node passes its credential in ctx, so that
+// its cached tickets are reused. If ctx has no credential, windowsLogin reads the keytab.
 func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config) (*loggedInConn, msdsn.Config, error) {
 	if credential.FromContext(ctx) == nil {
 		set, err := keytabs.Load(c, nil)

@@ -69,8 +69,10 @@ func (p *player) cancel() error {
 // have ended a transaction.
 func (p *player) renewAfterCancel() error { return p.renew() }
 
-// readAttentionAck reads up to the acknowledgement of an attention. It returns the response if it was
-// complete.
+// readAttentionAck reads until the server acknowledges an attention. If the request finished before
+// the attention took effect, readAttentionAck returns the request's response, and otherwise nil.
+// Set the "must" flag for a request that cannot have finished: a successful response is then an
+// error.
 func readAttentionAck(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	var whole *tdstest.Response
 	for range 2 {
@@ -96,8 +98,9 @@ func readAttentionAck(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	return nil, errors.New("no acknowledgement")
 }
 
-// wasInterrupted reports whether an attention interrupted a response, possibly after statements that
-// failed for other reasons: the last DONE has the error flag, but no ERROR of its own.
+// wasInterrupted reports whether an attention interrupted a response. The last DONE of such a
+// response has the error flag, although no ERROR token has arrived since the previous DONE. Errors
+// of earlier statements do not matter.
 func wasInterrupted(r *tdstest.Response) bool {
 	if d, ok := r.Done(); !ok || d.Status&tds.DoneError == 0 {
 		return false

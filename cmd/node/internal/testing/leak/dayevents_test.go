@@ -119,8 +119,8 @@ func (d *day) withoutArchive(via route, remove, restore string) {
 	d.archiveDown = false
 }
 
-// stage creates the database "staging" and its backup "staged". They contain the given
-// database's initial backup, with a new version of one procedure.
+// stage restores the given database's initial backup as the database "staging". It installs a new
+// version of the procedure there, and backs the result up as "staged".
 func (d *day) stage(database, procedure string) {
 	d.admin(bypass, "RESTORE DATABASE staging FROM DISK = '"+database+"' WITH REPLACE", "USE staging",
 		versionedProcedure(procedure, d.nextVersion()), "USE master; BACKUP DATABASE staging TO DISK = 'staged' WITH INIT")

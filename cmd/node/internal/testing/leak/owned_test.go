@@ -17,7 +17,8 @@ type ownedState struct {
 	// value returns the text that the show batch selects for the owner's state. If it
 	// is nil, that text is the owner's number.
 	value func(owner int) string
-	// reported means that isolation depends on the server's SESSIONSTATE tokens.
+	// reported is true if Sluice can keep this state from other clients only when the server reports
+	// the state in SESSIONSTATE tokens.
 	reported bool
 }
 

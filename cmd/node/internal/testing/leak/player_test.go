@@ -168,9 +168,10 @@ func (p *player) begin() error {
 	}
 }
 
-// renew starts over on the existing connections, after a request that only one side may have run.
-// It empties the table and generates an identity value, because a session's last identity value
-// outlives its row.
+// renew brings both sides back to the same state without reconnecting. It is needed after a request
+// that may have run on only one side. It rolls back any transaction, empties the player's table and
+// inserts one row. The insert gives both sessions the same last identity value, which emptying the
+// table does not reset.
 func (p *player) renew() error {
 	const text = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN"
 	// Run on the direct connection first. If a transaction is open only there, the player must

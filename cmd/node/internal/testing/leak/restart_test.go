@@ -77,9 +77,12 @@ func (p *player) nodeStopping() bool {
 	return a.leaving.Load() || a.nodes.Load() != p.nodeGeneration
 }
 
-// leaveNode handles the shutdown of a player's node. A player that is idle outside a transaction
-// finds its connection closed, and recovers on another node. In the middle of a step it starts
-// over, because a driver would prepare its statements again.
+// leaveNode moves the player to another node if its own node is shutting down. The player waits for
+// its connection to close, and then recovers its session. If a transaction is open, this call only
+// drops the state that pins the player.
+//
+// A player that loses its node in the middle of a step starts over instead, because a driver would
+// prepare its statements again.
 func (p *player) leaveNode() error {
 	if !p.nodeStopping() {
 		return nil

@@ -132,8 +132,9 @@ func (p *player) prepexecAgain() error {
 	return p.storeHandle(both, err)
 }
 
-// forgetUnbound discards the prepared handles before a request that may change the database or the options
-// that they are bound to. Running one afterwards causes error 586, whereas the node may return 8179.
+// forgetUnbound discards the player's prepared handles if the request may change the database,
+// ANSI_NULLS or QUOTED_IDENTIFIER. A handle is bound to those settings. Executing it after a change
+// could give different errors on the two sides: 586 from the server, and 8179 from the node.
 func (p *player) forgetUnbound(request string) {
 	for _, change := range []string{"USE ", "ANSI_NULLS", "QUOTED_IDENTIFIER"} {
 		if strings.Contains(request, change) {

@@ -24,8 +24,9 @@ func (n *Node) Dial(t *testing.T) *tdstest.Client {
 	return tdstest.NewClient(progressConn{c, &n.received})
 }
 
-// progressConn is a connection whose timeout counts from the last progress of any connection that
-// shares its counter. A client in the queue receives nothing while others are served.
+// progressConn is a connection that does not time out while other connections are receiving data.
+// The connections share one counter of received bytes. A plain timeout would fail a client that is
+// only waiting in the queue while others are served.
 type progressConn struct {
 	net.Conn
 	received *atomic.Int64
