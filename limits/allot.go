@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// allotment is the max-min fair division of a bucket's slots, computed by
-// water-filling. No session's fair share exceeds its demand, and sessions whose demand
-// cannot be met get equal shares. Slots that no session needs are distributed equally
-// as well (R17), so that the next request needs no ledger call and is unaffected by a
-// ledger outage.
+// allotment divides a bucket's slots among sessions with max-min fairness. Small demands are met in
+// full, and the other sessions split the rest equally. For example, with 10 slots, demands of 2, 7
+// and 9 give fair shares of 2, 4 and 4.
+//
+// Slots that nobody needs are also handed out equally (R17). A node can then serve its next request
+// without a ledger call, even during a ledger outage.
 type allotment struct {
 	limit  int
 	free   int // unowned slots; negative after the limit was lowered
@@ -53,10 +54,14 @@ func (p *pool) allot() *allotment {
 	return a
 }
 
-// grant returns how many free slots session s gets. First it gets up to its fair
-// share. If no other session lacks slots, it also gets a reserve, up to an equal part
-// of the limit, and then an advance batch of at most "ahead" slots. That batch shrinks
-// with the number of free slots, so that the last slots are granted one at a time.
+// grant returns how many free slots session s gets. It adds three amounts:
+//
+//  1. the slots that s lacks of its fair share;
+//  2. a reserve, which brings s up to an equal part of the limit;
+//  3. up to "ahead" further slots, in advance.
+//
+// The last two apply only if no other session lacks slots. The third shrinks as free slots run out,
+// so that the last slots are granted one at a time.
 func (a *allotment) grant(s Session, ahead int) int {
 	if a.free <= 0 {
 		return 0
@@ -75,9 +80,10 @@ func (a *allotment) grant(s Session, ahead int) int {
 	return n + stock + more
 }
 
-// slotsToReturn returns how many slots s should return as they become free: its part of the
-// deficit. The deficit is the number of slots that other sessions lack, plus any excess
-// over a lowered limit.
+// slotsToReturn returns how many slots s should give back as they become idle. The ledger recalls
+// slots when its free ones cannot bring every session up to its fair share, or when sessions own
+// more than a lowered limit. Each session above its fair share contributes in proportion to its
+// excess.
 func (a *allotment) slotsToReturn(s Session) int {
 	mine := max(a.held[s]-a.fair[s], 0)
 	deficit := a.unmet - a.free
@@ -92,9 +98,10 @@ func ceil(a, b int) int { return (a + b - 1) / b }
 // maxPeers limits the length of Share.Peers.
 const maxPeers = 3
 
-// shareFor returns the bucket's state for s. If s has returned slots, Peers lists the
-// sessions below their fair share. Otherwise, if s lacks slots, it lists the sessions
-// above their fair share.
+// shareFor returns the bucket's state for a reply to s. Share.Peers names the sessions that s
+// should ask to sync. If s has just returned slots, those are sessions below their fair share,
+// which can pick the slots up. Otherwise, if s lacks slots, they are sessions above their fair
+// share.
 func (p *pool) shareFor(s Session, a *allotment, returned bool) Share {
 	out := Share{Held: a.held[s], Owe: a.slotsToReturn(s), Limit: p.limit, Free: a.free, Unmet: a.unmet, Conflict: p.conflict()}
 	gap := func(x Session) int { return a.held[x] - a.fair[x] } // the largest gap sorts first

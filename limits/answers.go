@@ -91,9 +91,9 @@ func (n *Node) recoverFrom(have Epoch) {
 	}
 }
 
-// limits returns the limits to restore in a recovering ledger. It omits buckets that
-// this node neither serves nor owns slots of, because the ledger may have removed them;
-// see Sync.Forgets.
+// limits returns this node's copy of the buckets' limits, for a recovering ledger to restore. A
+// bucket is included only if the node serves it or owns slots in it. The ledger may have removed
+// the other buckets; see Sync.Forgets.
 func (n *Node) limits() map[string]Limit {
 	out := map[string]Limit{}
 	for name, b := range n.buckets {
@@ -301,8 +301,9 @@ func (n *Node) takeOwnershipOfLoan(id string) {
 	}
 }
 
-// applyShares applies the bucket states of a reply, and sends a Nudge to the peers that they
-// list. If the held flag is set, each Share.Held replaces the number of owned slots.
+// applyShares copies each bucket's limit and number of recalled slots from a ledger reply. If the
+// held flag is set, it also copies the number of owned slots. It then sends a Nudge to the nodes in
+// Share.Peers.
 func (n *Node) applyShares(all map[string]Share, held bool) {
 	hints := map[Process][]string{}
 	for _, name := range sorted(all) {
@@ -320,9 +321,9 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			b.owned = sh.Held
 		}
 		b.limit, b.recalled = sh.Limit, sh.Owe
-		// Declare the limit again: the ledger checks whether all sessions agree only on a
-		// Declare, and the last session that disagreed may have ended since. The exception is
-		// a limit that was in effect before, because it has been replaced on purpose.
+		// If this node's limit is not in effect, declare it again. The last session that disagreed
+		// may have ended, and the ledger checks for agreement only when a limit is declared. But do
+		// not repeat a limit that was in effect before: someone has replaced it on purpose.
 		if mine := n.configured.limits[name]; mine == sh.Limit.Max {
 			b.appliedLimit = mine
 		} else if sh.Conflict && mine > 0 && mine != b.appliedLimit {
@@ -340,9 +341,9 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 	}
 }
 
-// compareLimits records whether nodes are configured with different limits for a
-// bucket. It reports no conflict while this node's own change has yet to reach the
-// ledger.
+// compareLimits updates b.conflict, which describes how the nodes disagree on the bucket's limit.
+// It emits a Note for each new description. There is no conflict while this node's own change is
+// still on its way to the ledger.
 func (n *Node) compareLimits(b *bucketState, sh Share) {
 	mine, before := n.configured.limits[b.name], b.conflict
 	switch {

@@ -62,8 +62,8 @@ func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: lack, Session: w.session}})
 }
 
-// pickLender picks the peer to ask among those not in backoff: the one that reports the
-// most spare slots or, on a tie, whose backoff ended first.
+// pickLender returns the peer that reports the most spare slots, and that number. It skips peers in
+// backoff, and returns "" if none is left. On a tie, it picks the peer whose backoff ended first.
 func (l *loans) pickLender(peers []Process, now time.Duration) (Process, int) {
 	var may []Process
 	for _, p := range peers {
@@ -157,8 +157,9 @@ func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
 	return sent + minusDrift(d)
 }
 
-// usableUntil returns the earliest time at which a loan, or the session that it depends
-// on, must no longer be used.
+// usableUntil returns when the node must start closing connections on borrowed slots. That is one
+// guard time before the first loan expires. If a loan is tied to the node's session, it is no later
+// than at.fenceAt.
 func (l *loans) usableUntil(at sessionState) time.Duration {
 	until := time.Duration(1<<63 - 1)
 	for _, x := range l.borrowedLoans {
@@ -170,10 +171,12 @@ func (l *loans) usableUntil(at sessionState) time.Duration {
 	return until
 }
 
-// returnIdle gives back loans that have been unneeded for idleLoanHeartbeats heartbeats. The
-// parameter "room" is the number of unneeded slots, and "spare" is how many of those the governor
-// has released. The result is the number of slots that the governor must release before more
-// loans can be returned.
+// returnIdle gives back each loan that has been unneeded for idleLoanHeartbeats heartbeats. The
+// room argument counts the slots that no request needs. The spare argument counts the slots that
+// the governor has already released.
+//
+// A loan can be given back only from spare slots. The result is the total size of the loans that
+// still wait for the governor to release slots.
 func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]
@@ -222,8 +225,9 @@ func (l *loans) returnAll() {
 	l.returnEnded()
 }
 
-// convertToOwned removes a loan that the ledger has moved to this node, and returns its
-// number of slots. A reply from the lender that is still in transit will be ignored.
+// convertToOwned ends a loan whose slots the ledger has transferred to this node. It tells the
+// lender, and returns the number of slots for the caller to count as owned. Any later reply from
+// the lender about this loan is ignored.
 func (l *loans) convertToOwned(id string) int {
 	delete(l.abandonedRequests, id)
 	if l.borrowing != nil && l.borrowing.loan == id {

@@ -7,7 +7,7 @@ type bucketState struct {
 	name         string
 	limit        Limit
 	conflict     string // describes a mismatch with other nodes' max_connections; empty if none
-	appliedLimit int    // this node's configured max_connections when it last matched the ledger's limit
+	appliedLimit int    // this node's last configured max_connections that was in effect in the ledger
 
 	owned    int // slots owned according to the ledger, minus those returned since
 	disputed int // owned slots that another session may own too; they are given back, never used
@@ -22,7 +22,7 @@ type bucketState struct {
 	use       Usage
 
 	recalled int // slots that the ledger has recalled
-	surplus  int // slots unneeded for surplusHeartbeats heartbeats, or of a bucket no longer served
+	surplus  int // slots to give back to the ledger unasked; see updateSurplus
 
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
@@ -38,13 +38,14 @@ func (b *bucketState) entitled() int { return b.unlentSlots() - b.disputed + b.l
 // unlentSlots returns the number of owned slots that are not lent.
 func (b *bucketState) unlentSlots() int { return b.owned - b.loans.lentSlots() }
 
-// spare returns the number of usable slots that the bucket's governor (its pool
-// manager) has released.
+// spare returns how many of the node's usable slots are certain to have no connection. The bucket's
+// governor (its pool manager) has released them, so they can be lent or given back.
 func (b *bucketState) spare() int { return b.entitled() - b.committed }
 
 // need returns the number of slots that would serve all current requests.
 func (b *bucketState) need() int { return b.use.InUse + b.use.Waiting }
 
-// reassertable returns the count to report to a recovering ledger or a witness: the
-// owned slots, plus those moved to a borrower that may not know of the move.
+// reassertable returns how many slots this node would claim if the ledger were lost. Heartbeats
+// report this number to the witnesses. Besides the owned slots, it includes slots just transferred
+// to a borrower, because the borrower may not yet know that it owns them.
 func (b *bucketState) reassertable() int { return b.owned + b.loans.moved() }

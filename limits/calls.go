@@ -164,8 +164,8 @@ func (n *Node) nextOp() Op {
 	return n.nextMonitorOp()
 }
 
-// nextMonitorOp returns the next ledger call that monitors other sessions, or nil if none is
-// due.
+// nextMonitorOp returns the failure detector's next ledger call, or nil if none is due. If the
+// detector asks for a Recover, nextMonitorOp fills in the call and stores it as pending.
 func (n *Node) nextMonitorOp() Op {
 	if n.quit {
 		return nil
@@ -188,8 +188,9 @@ func (n *Node) nextLeave() Op {
 	return nil
 }
 
-// lastLeave shuts down a process that has no current session, once all its former
-// sessions have left the ledger.
+// lastLeave advances the shutdown of a process that has no current session. While former sessions
+// remain, it returns the next Leave that is due, if any. When none remains, it emits Left and
+// returns nil.
 func (n *Node) lastLeave() Op {
 	if len(n.former) > 0 {
 		return n.nextLeave()

@@ -12,8 +12,8 @@ type Need struct {
 	// Tenants is the total weight of the tenants with recent requests on the node, or 0
 	// if the node does not distinguish tenants.
 	Tenants int
-	// Keys is the number of pool keys in regular use on the node. With fewer slots, it
-	// keeps closing the connection of one key to log in with another.
+	// Keys is the number of pool keys in regular use on the node. A node with fewer slots than keys
+	// must keep closing one key's connection to open another's.
 	Keys int
 }
 
@@ -23,10 +23,12 @@ const maxNeed = 1 << 24
 // claim returns the demand that the node reports to the ledger.
 func (n *Node) claim(b *bucketState) int { return max(n.requestClaim(b), n.keyClaim(b)) }
 
-// keyClaim returns the slots that the node claims to keep a connection for each pool key.
-// Requests on any node come first, and the nodes divide the other slots max-min fairly. Another
-// node's need is only a sample, so that node is assumed to want twice its need, plus a slot for
-// each of its keys.
+// keyClaim returns how many slots the node asks for so that each pool key can keep a connection
+// open. It asks for at most one per key. The peers' requests come first, and the remaining slots
+// are divided among the nodes with max-min fairness.
+//
+// A peer's reported need is only a sample. To leave a margin, keyClaim assumes that each peer wants
+// twice that need, plus one slot per pool key.
 func (n *Node) keyClaim(b *bucketState) int {
 	if b.use.Keys <= 1 { // with one pool key, no connection is closed to make room for another
 		return 0
@@ -43,13 +45,15 @@ func (n *Node) keyClaim(b *bucketState) int {
 	})
 }
 
-// requestClaim returns the slots that the node claims for its requests. The ledger divides a
-// bucket evenly among nodes, so a tenant with clients on three nodes would get three
-// times as much as all the tenants of a single node. With tenant fairness, a node
-// therefore claims no more than its tenants' weighted share across the fleet.
+// requestClaim returns how many slots the node asks for to serve its requests. That is its full
+// need, unless tenant fairness reduces it.
 //
-// The needs of other nodes arrive by gossip and may be briefly stale. If a node with
-// demand reports no tenants, as older releases do, every node claims its full need.
+// The ledger divides a bucket evenly among nodes, and knows nothing of tenants. One tenant on three
+// nodes would thus get three times as many slots as all tenants of a fourth node together. So each
+// node asks for no more than its tenants' share of the bucket, by weight.
+//
+// The peers' needs arrive by gossip and may be briefly stale. If a node with demand reports no
+// tenants, as older releases do, every node asks for its full need.
 func (n *Node) requestClaim(b *bucketState) int {
 	need := b.need()
 	if b.use.Tenants == 0 || need <= 1 {

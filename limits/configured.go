@@ -29,7 +29,7 @@ func (c *configuredLimits) set(e Configure, buckets []string) {
 	}
 }
 
-// repeat declares the limits again, at most once per interval.
+// repeat schedules another Declare of all limits. It does so at most once per interval.
 func (c *configuredLimits) repeat(now, interval time.Duration) {
 	if now >= c.nextRepeat {
 		c.declareAll, c.nextRepeat = true, now+interval
@@ -38,8 +38,8 @@ func (c *configuredLimits) repeat(now, interval time.Duration) {
 
 func (c *configuredLimits) pending() bool { return c.declareAll || len(c.changed) > 0 }
 
-// declare returns the next Declare: first one with all limits, if that is due, and then
-// one with the changed limits.
+// declare builds the next Declare. If c.declareAll is set, the Declare has all limits, and the flag
+// is cleared. Otherwise it has only the limits that an operator has changed.
 func (c *configuredLimits) declare(e Epoch, s Session) Declare {
 	c.declareSeq++
 	if c.declareAll {

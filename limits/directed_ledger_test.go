@@ -102,9 +102,9 @@ func wipeAndRecover(t *testing.T, l *Ledger, op Recover) *Ledger {
 	return e
 }
 
-// lateReturnAfterRecovery: session A returns 2 of 4 slots, and the call is delayed. The
-// ledger loses its data. A cannot reach it, and is booked (credited from witness
-// reports) with the 2 slots that it still has. Then the call arrives.
+// lateReturnAfterRecovery: session A returns 2 of its 4 slots in a Sync that is delayed. The ledger
+// loses its data, and recovers without hearing from A. It credits A with the 2 slots that the
+// witnesses report. When the old Sync arrives, it must not take those slots away.
 func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
@@ -149,8 +149,8 @@ func lateJoin(t *testing.T, off ruleSet) bool {
 	return l.open
 }
 
-// reapOfAnotherEpoch: a session was silent in the old epoch, and has reached the same renewal count in
-// the new one.
+// reapOfAnotherEpoch: a Reap from the old epoch arrives after a recovery. Its renewal count happens
+// to match the session's count in the new epoch. The session must survive.
 func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	old := l.epoch
@@ -180,8 +180,8 @@ func consentOfForgetful(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// reapOfBooked: a session is known only from witness reports (booked), and its
-// witnesses keep it alive, but the ledger does not know which witnesses they are.
+// reapOfBooked: the ledger knows a session only from witness reports, and so does not know which
+// witnesses keep it alive. One consent must not be enough to reap that session.
 func reapOfBooked(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = wipeAndRecover(t, l, Recover{Have: l.epoch})
@@ -190,8 +190,9 @@ func reapOfBooked(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// listThatWasLost: the reply to session A's Reassert, which lists session C as a
-// member, is lost. Then C gets slots, and A rebuilds the next ledger without C.
+// listThatWasLost: session C joins during a recovery. Only the reply to session A's Reassert tells
+// A about C, and that reply may be lost. C must get no slots yet, because A could rebuild the next
+// ledger without C.
 func listThatWasLost(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = wipeAndRecover(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})

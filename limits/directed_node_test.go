@@ -60,8 +60,8 @@ func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 	return w.report(AskReport{}, 2*time.Second).Promises[a1].Owned[bucketB] < 4
 }
 
-// promiseOfForgetful: a restarted witness consents to declaring sessions dead as if it had promised
-// nothing, until the ledger knows its new boot ID.
+// promiseOfForgetful: a witness restarts, and acknowledges a heartbeat under its new boot ID. The
+// node must not rely on that promise while the ledger still has the old boot ID.
 func promiseOfForgetful(t *testing.T, off ruleSet) bool {
 	r := newJoinedRig(t, off, rigParams("w"), 4)
 	r.n.heartbeats.setPins(map[string]string{"w": "w#1"}, r.n.p)
@@ -76,8 +76,8 @@ func reportOfForgetful(_ *testing.T, off ruleSet) bool {
 	return testWitness(off).report(AskReport{Missing: []Session{a1}}, 5*time.Second).Old
 }
 
-// unknownAfterReport: a session reaches the witness again after the witness has
-// reported no sessions.
+// unknownAfterReport: a witness tells a recovery that it knows of no sessions. Then a session of
+// the old epoch sends a heartbeat, which the witness must reject.
 func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.report(AskReport{Epoch: Epoch{2, "t"}}, 20*time.Second)
@@ -141,8 +141,8 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 	return l.until > asked+2*time.Second
 }
 
-// observedInAnotherEpoch: a session has reached the same renewal count in the new epoch as in the
-// old one.
+// observedInAnotherEpoch: a node sees the same renewal count for a session before and after a
+// recovery. Counts restart in each epoch, so the node must not conclude that the session is silent.
 func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	r := newJoinedRig(t, off, rigParams(), 4)
 	list := func(e Epoch) {
@@ -154,8 +154,8 @@ func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	return r.n.watching.isSilent(r.n.watching.seen[b1])
 }
 
-// lateConsent: a witness's consent to declare a session dead arrives for an
-// earlier request, and the session has renewed since.
+// lateConsent: a session falls silent, and then renews. A witness's consent to declare it dead
+// arrives afterwards, and must not lead to a Reap.
 func lateConsent(t *testing.T, off ruleSet) bool {
 	r := newJoinedRig(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
@@ -178,8 +178,9 @@ func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 	return w.consent(a1, 5*time.Second).Given
 }
 
-// loanAfterFence: the borrower's session, named in the loan request, ends. The loan may have been
-// moved to that session, and is then freed with it.
+// loanAfterFence: a borrower's session ends while its loan is still valid. The borrower must drop
+// the loan. The ledger may have transferred the slot to that session, and would then free the slot
+// when it removes the session.
 func loanAfterFence(t *testing.T, off ruleSet) bool {
 	r, _ := rigWithBorrowedSlot(t, off)
 	r.now = r.n.fenceAt()

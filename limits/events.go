@@ -22,9 +22,9 @@ type Received struct {
 	Msg  Msg
 }
 
-// Usage is a report from a bucket's governor (its pool manager). Version identifies
-// the last [Entitle] that it has processed. From this report on, the governor has at
-// most max(Slots of that Entitle, Open) connections open.
+// Usage is a report from a bucket's governor (its pool manager). Version identifies the last
+// [Entitle] that the governor has applied. The report is also a guarantee: from now on, the
+// governor's connections will not exceed the larger of Open and that Entitle's Slots.
 type Usage struct {
 	Bucket  string
 	Version uint64

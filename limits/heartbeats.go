@@ -11,11 +11,11 @@ import (
 type heartbeats struct {
 	seq             uint64
 	next            time.Duration
-	until           time.Duration            // when the slots expire, based on a quorum of the witnesses in pins
+	until           time.Duration            // when the promises of a quorum of witnesses end; see updateExpiry
 	sent            map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
 	acked           map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
 	reportedBootIDs map[string]string        // by witness: the boot ID that it reported last
-	pins            map[string]string        // by witness: the boot ID in the ledger; other boots' promises do not count
+	pins            map[string]string        // by witness: its boot ID in the ledger; only promises with this ID count
 	fresh           map[Process]time.Duration
 }
 
@@ -26,9 +26,10 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// updateExpiry recomputes b.until. It takes the last heartbeat that each witness in b.pins has
-// acknowledged, and finds the latest send time that a quorum has reached. It then adds the slot
-// timeout, minus a margin for clock drift.
+// updateExpiry sets b.until to the time until which the witnesses keep the session alive. Only the
+// witnesses in b.pins count. For example, with a quorum of two, it compares the last heartbeat that
+// each witness acknowledged, and takes the second newest. b.until is that heartbeat's send time
+// plus the slot timeout, minus a margin for clock drift. Without a quorum, b.until is 0.
 func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0
 	q := p.Quorum()
@@ -63,9 +64,9 @@ func (n *Node) heartbeat() {
 	n.sendToWitnesses(m)
 }
 
-// handleHeartbeatAck records a witness's promise. The promise counts from when the heartbeat was
-// sent, and only if it comes from the boot ID recorded in the ledger, because a restarted
-// witness has forgotten its earlier promises.
+// handleHeartbeatAck records a witness's boot ID and promise. The promise runs from when the
+// heartbeat was sent. It is ignored if the ledger has a different boot ID for the witness, because
+// a restarted witness has forgotten its earlier promises.
 func (n *Node) handleHeartbeatAck(from Process, m HeartbeatAck) {
 	if m.Config != "" {
 		n.noteConflict("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
@@ -99,7 +100,8 @@ func (b *heartbeats) isValidPromise(m HeartbeatAck, off ruleSet) bool {
 // the ledger.
 func (b *heartbeats) pinsOutdated() bool { return !maps.Equal(b.reportedBootIDs, b.pins) }
 
-// setPins records the boot IDs that the ledger has accepted.
+// setPins records the witnesses' boot IDs that the ledger has accepted. It drops the promises made
+// under other boot IDs, and recomputes b.until.
 func (b *heartbeats) setPins(pins map[string]string, p Params) {
 	for w := range b.acked {
 		if pins[w] != b.pins[w] {

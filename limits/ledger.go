@@ -208,17 +208,18 @@ func (l *Ledger) isRetry(a *account, op Sync) bool {
 // store has this ID, so every later call leads to a recovery.
 const rolledBackID = "gone back"
 
-// rolledBack reports whether the store has lost data under the same replication ID,
-// because its machine or the key was restored from a snapshot. The evidence is that the
-// session knows a later member list, or that its sequence number, which has no gaps,
-// skips ahead (R6).
+// rolledBack reports whether op proves that the store has lost data (R6). Restoring the machine or
+// the key from a snapshot keeps the replication ID, so the ledger looks for two other signs:
+//
+//   - The session acknowledges a newer member list than the ledger has.
+//   - The session's sequence number skips ahead. Nodes never skip a number.
 func (l *Ledger) rolledBack(a *account, op Sync) bool {
 	return (op.Ack > l.version || a != nil && !a.booked && op.Seq > a.seq+1) && !l.disabledRules.has(RuleWentBack)
 }
 
-// markEligible sets a.eligible once every session has acknowledged a member list that
-// includes this account's session. Any of them can then report the session during a
-// recovery, so it may own slots (R13).
+// markEligible sets a.eligible, which lets a's session own slots, once all sessions know of it
+// (R13). They know of it when they have acknowledged a member list that includes it. If the ledger
+// is then lost, any survivor can tell the new ledger to wait for that session.
 func (l *Ledger) markEligible(a *account) {
 	if a.eligible {
 		return

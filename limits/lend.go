@@ -61,11 +61,12 @@ func (l *loans) handleBorrow(from Process, m Borrow, spare int, at sessionState)
 	l.loanRequests = append(l.loanRequests, &loanRequest{m, from, at.now + releaseTimeout})
 }
 
-// extend extends a loan, unless the ledger has or may have moved it to the borrower.
+// extend answers a borrower's request to extend loan x. It refuses if the ledger may have
+// transferred the slots to the borrower, or if this node's own right to them is ending.
 func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 	d := l.loanTime(at)
 	if x.state == lentMaybeMoved && at.joined && m.Epoch != nil && *m.Epoch == at.epoch {
-		x.state = lentOut // the borrower no longer accepts replies of the old epoch
+		x.state = lentOut // the borrower is in the new epoch, so it will ignore a transfer by the old ledger
 	}
 	if x.state == lentMoved || x.state == lentMaybeMoved || d <= 0 || !at.joined {
 		l.emit(Send{from, Lend{Loan: m.Loan, Try: m.Try}})
@@ -101,8 +102,8 @@ func (l *loans) lend(spare int, at sessionState) {
 	}
 }
 
-// deducted returns how many of k slots are deducted locally before they are lent. That is all of them,
-// unless a test disables the rule.
+// deducted returns how many slots the lender stops using when it lends k slots. That is k, unless a
+// test disables RuleLoanFirst.
 func (l *loans) deducted(k int) int {
 	if l.disabledRules.has(RuleLoanFirst) {
 		return 0
@@ -119,10 +120,10 @@ func (l *loans) loanTime(at sessionState) time.Duration {
 	return min(l.p.Loan, at.fenceAt-at.now)
 }
 
-// lenderExpiry returns the time until which the lender must not use slots lent for d. A
-// silent borrower may have vanished, in which case the server keeps its connections
-// until the keep-alive timeout. A live borrower returns the loan earlier, once its
-// connections are closed.
+// lenderExpiry returns when the lender may reuse slots that it lends now for the duration d. It
+// adds the keep-alive timeout to d: if the borrower vanishes, SQL Server keeps the borrower's
+// connections for that long. A live borrower returns the slots sooner, once it has closed its
+// connections.
 func (l *loans) lenderExpiry(d, now time.Duration) time.Duration {
 	until := now + plusDrift(d)
 	if !l.disabledRules.has(RuleLoanServer) {
@@ -172,7 +173,8 @@ func (l *loans) move(now time.Duration) (moves []Move) {
 	return moves
 }
 
-// settleMoves applies the ledger's reply to the pending moves.
+// settleMoves applies the ledger's reply to the loans in the state lentMoving. The loans listed in
+// moved now belong to their borrowers, which get a Nudge. The others remain loans.
 func (l *loans) settleMoves(moved []string) {
 	for _, id := range sorted(l.lent) {
 		switch x := l.lent[id]; {
@@ -187,10 +189,12 @@ func (l *loans) settleMoves(moved []string) {
 	}
 }
 
-// handleLedgerLoss is called when the epoch changes. The old ledger may have transferred
-// a loan to its borrower, which may then report the slots as its own. Or it may not
-// have, and the borrower uses the loan until it expires. The result is the number of
-// slots that count as owned again.
+// handleLedgerLoss marks every loan with a pending or finished transfer as lentMaybeMoved. It is
+// called when the epoch changes, because the lender cannot tell what the borrower knows. A borrower
+// that heard of the transfer reports the slots as its own. One that did not uses the loan until it
+// expires.
+//
+// The result is the number of slots in finished transfers. The caller counts them as owned again.
 func (l *loans) handleLedgerLoss() int {
 	again := l.moved()
 	for _, x := range l.lent {

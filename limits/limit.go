@@ -36,12 +36,12 @@ func (l *Ledger) isNewer(a *account, op Declare) bool {
 	return op.No > a.lastDeclare || l.disabledRules.has(RuleDeclareOrder)
 }
 
-// removeUnusedBuckets removes each of the given buckets if no session serves it or owns
-// any of its slots. A recovering ledger cannot know that, and removes none.
+// removeUnusedBuckets removes those of the given buckets in which no session declares a limit or
+// owns a slot. It does nothing during a recovery, when some sessions may not have reported yet.
 //
-// When a removed bucket is added again, its limit's version restarts at 1. So a bucket
-// stays while any session could report its old limit to a later epoch, where that limit
-// would appear newer.
+// It also does nothing unless all sessions have set Sync.Forgets. A bucket that is added again
+// restarts at limit version 1. A session that remembered the old limit would report it in the next
+// recovery, and its higher version would win.
 func (l *Ledger) removeUnusedBuckets(buckets []string) {
 	for _, b := range buckets {
 		if p := l.buckets[b]; p != nil && l.open && !p.isServedOrOwned() && l.allForget() {

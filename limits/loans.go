@@ -75,9 +75,12 @@ func (l *loans) borrowed() int {
 	return n
 }
 
-// expire removes expired loans and loan requests. spare is the number of slots that the
-// governor has released. The result is the number of formerly lent slots that a
-// borrower may now own.
+// expire ends the borrowed and lent loans that have expired, and abandons a loan request that has
+// timed out. The spare argument counts the slots that the governor has released. If the node loses
+// more borrowed slots than that, expire emits a Note, because connections will be aborted.
+//
+// The result counts the lent slots that came back but must not be used, because a lost ledger may
+// have transferred them to the borrower.
 func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	for _, id := range sorted(l.borrowedLoans) {
 		x := l.borrowedLoans[id]

@@ -95,8 +95,8 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 	}
 }
 
-// rigWithUnresolvedMove returns a node whose ledger was lost during the move of a loan, and that
-// ledger's epoch. The borrower may own the slot.
+// rigWithUnresolvedMove returns a lender that cannot tell whether its borrower now owns the lent
+// slot, because the ledger was lost during the transfer. It also returns the lost ledger's epoch.
 func rigWithUnresolvedMove(t *testing.T, off ruleSet) (*rig, Epoch) {
 	t.Helper()
 	r := newJoinedRig(t, off, rigParams(), 4)
@@ -130,8 +130,9 @@ func rigWithUnresolvedMove(t *testing.T, off ruleSet) (*rig, Epoch) {
 	return r, e
 }
 
-// moveInDoubt: the lender must return a slot that may be the borrower's, and never use it again. The
-// result reports whether the lender uses it.
+// moveInDoubt: a loan expires, and a lost ledger may have transferred its slot to the borrower. The
+// lender must give that slot back to the ledger without using it. The result is true if the lender
+// uses it.
 func moveInDoubt(t *testing.T, off ruleSet) bool {
 	r, _ := rigWithUnresolvedMove(t, off)
 	r.wait(4 * time.Second)
@@ -150,8 +151,9 @@ func moveInDoubt(t *testing.T, off ruleSet) bool {
 	return false
 }
 
-// A borrower that still refreshes the loan in the new epoch never learned of the old
-// ledger's move, and no longer accepts its replies. Its clients keep their connections.
+// The ledger is lost while it transfers a loan. If the borrower asks for an extension in the new
+// epoch, it never heard of the transfer, and now ignores the old ledger's replies. So the lender
+// extends the loan, and the borrower's clients keep their connections.
 func TestLoanOutlivesTheLedger(t *testing.T) {
 	r, before := rigWithUnresolvedMove(t, 0)
 	ask := func(e *Epoch) int {

@@ -79,9 +79,9 @@ type Borrow struct {
 	N       int     `json:"n"`
 	Session Session `json:"session,omitempty"` // the borrower's session, if it has one
 	Again   bool    `json:"again,omitempty"`
-	// Epoch is set in extension requests. It is the borrower's current epoch, and
-	// confirms that the loan was not transferred to the borrower in that epoch. Older
-	// versions do not send it.
+	// Epoch is the borrower's current epoch, and is set only in extension requests. It tells the
+	// lender that, in this epoch, the borrower still treats the slots as borrowed and does not own
+	// them. Older versions do not send it.
 	Epoch *Epoch `json:"epoch,omitempty"`
 }
 

@@ -292,7 +292,8 @@ func (n *Node) setPeers(ps []Process) {
 	}
 }
 
-// stop is called once the node's owner has permanently closed all connections.
+// stop begins the node's shutdown: it clears each bucket's usage, and gives back all borrowed
+// slots. The node's owner must have closed all connections for good.
 func (n *Node) stop() {
 	n.quit = true
 	for _, name := range n.names {

@@ -25,8 +25,9 @@ type Sync struct {
 	Ack     uint64            `json:"ack"`  // version of the member list that the node has
 	Pins    map[string]string `json:"pins"` // boot IDs of the witnesses that the node relies on
 	Items   []Item            `json:"items"`
-	// Forgets means that the node will not restore the limit of a bucket that it does not serve
-	// and in which it owns no slots. Nodes of the first release do restore such a limit.
+	// Forgets tells the ledger that it may remove unused buckets. The node promises that, in a
+	// recovery, it will restore a bucket's limit only if it serves the bucket or owns slots in it.
+	// Nodes of the first release restore the other limits too.
 	Forgets bool `json:"forgets"`
 }
 
@@ -62,8 +63,8 @@ type Reassert struct {
 	Members  []Session         `json:"members"` // if Memory is set, includes every session that owns slots (R13)
 }
 
-// Recover begins a new epoch if the ledger is empty, if its store's replication ID has
-// changed, or if it is behind the epoch in the Have field.
+// Recover begins a new epoch. It takes effect only if the ledger is empty, the store's replication
+// ID has changed, or the ledger's epoch is behind Recover.Have.
 type Recover struct {
 	Have    Epoch            `json:"have"`
 	Memory  bool             `json:"memory"` // true if Members includes every session that owns slots
@@ -75,9 +76,10 @@ type Recover struct {
 	Open    bool             `json:"open"` // skip recovery: an operator asserts that no node holds slots
 }
 
-// Close finishes a recovery without the Missing sessions. A quorum of witnesses has
-// declared each of them dead, except for those in Booked. A booked (witness-reported)
-// session may be alive, and is credited with the slots of its last heartbeat (R12b).
+// Close ends a recovery although the sessions in Missing have not reported (R12b). Booked lists the
+// sessions that may still be alive according to the witnesses. The ledger credits each of those
+// with the slots in its last heartbeat. A quorum of witnesses has declared the other missing
+// sessions dead.
 type Close struct {
 	Epoch   Epoch              `json:"epoch"`
 	Missing []Session          `json:"missing"`

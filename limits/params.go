@@ -52,9 +52,11 @@ func (p Params) silenceTimeout(off ruleSet) time.Duration {
 }
 
 // recoveryWait returns how long a recovery waits for sessions that may own slots (R12b).
-// That is normally the slot timeout plus the keep-alive, because a session may lose
-// contact with the fleet first and with a server later. If no known session is missing,
-// as in a new fleet, the longer of the two suffices.
+//
+// If a known session is missing, the wait is the slot timeout plus the keep-alive timeout. That
+// session may use its slots until they expire, and only then lose contact with SQL Server, which
+// keeps the connections until the keep-alive fails. If none is missing, as in a new fleet, the
+// longer of the two timeouts is enough.
 func (p Params) recoveryWait(missing []Session, off ruleSet) time.Duration {
 	if len(missing) == 0 {
 		return plusDrift(max(p.Hold, p.KeepAlive))

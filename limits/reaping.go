@@ -29,8 +29,10 @@ func (l *Ledger) mayReap(a *account, op Reap) bool {
 	return a.deathAgreed(op, l.disabledRules) || l.disabledRules.has(RuleConsent)
 }
 
-// deathAgreed reports whether so many witnesses consent to the session's death that the
-// rest cannot form a quorum to keep it alive.
+// deathAgreed reports whether op has enough consents to declare the session dead. The witnesses
+// that have not consented must be too few for a quorum, or they could keep the session alive. If
+// the ledger does not know the session's witnesses, it requires a quorum of consents with
+// Consent.Old set.
 func (a *account) deathAgreed(op Reap, off ruleSet) bool {
 	if a.onlyReported(off) {
 		old := 0

@@ -18,7 +18,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	case l.open && !a.booked:
 		return l.reply(Stale, replid)
 	}
-	if l.open { // a session known only from witness reports may own no more than they reported
+	if l.open { // the session was booked, and may claim only the slots that the witnesses reported for it
 		for b, n := range op.Owned {
 			if n > l.buckets[b].heldBy(op.Session) {
 				return l.reply(NoSession, replid)
@@ -58,8 +58,8 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	return r
 }
 
-// recordListSent marks the member list as acknowledged, but only if a test disables
-// RuleListAck. Normally a session must acknowledge the list in a Sync (R13).
+// recordListSent does nothing in production, where only a Sync acknowledges a member list (R13). If
+// a test disables RuleListAck, it treats the list as acknowledged as soon as it is sent.
 func (l *Ledger) recordListSent(a *account) {
 	if l.disabledRules.has(RuleListAck) {
 		a.ack = l.version

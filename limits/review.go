@@ -28,11 +28,14 @@ func (n *Node) mayBorrow(b *bucketState) bool {
 	return b.use.Waiting > 0 && !n.quit && n.phase != phaseFencing && !n.ledger.canGrant(n)
 }
 
-// surplusHeartbeats is the number of heartbeats for which a node keeps unneeded slots above
-// an equal share of the limit.
+// surplusHeartbeats is how many heartbeats a node waits before it gives back slots that exceed both
+// its need and an equal share of the limit.
 const surplusHeartbeats = 3
 
-// updateSurplus recomputes b.surplus.
+// updateSurplus sets b.surplus to the number of slots that the node should give back unasked. If
+// the node no longer serves the bucket, that is all of them. Otherwise it keeps its need or an
+// equal share of the limit, whichever is more. The rest becomes surplus after surplusHeartbeats
+// heartbeats.
 func (n *Node) updateSurplus(b *bucketState) {
 	need := max(b.need(), n.keyClaim(b))
 	b.surplus = 0
@@ -50,8 +53,9 @@ func (n *Node) updateSurplus(b *bucketState) {
 	}
 }
 
-// updateEntitlement tells the governor how many slots it may use, if that has changed. retire
-// is the number of borrowed slots that it must free so that they can be returned.
+// updateEntitlement sends the governor an Entitle if its number of slots has changed, or if it must
+// close connections at once. That number excludes the slots that the node is about to give back or
+// lend. The retire argument counts the borrowed slots that are to go back to their lenders.
 func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	entitled := b.entitled()
 	want := max(entitled-max(b.recalled, b.surplus)-retire-b.loans.requestedSlots(), 0)
@@ -86,8 +90,8 @@ func (n *Node) applyUsage(u Usage) {
 	}
 }
 
-// The backoff between Syncs while requests keep waiting doubles from pollMin to
-// pollMax.
+// While requests wait for slots, the node keeps sending Syncs. The pause between them starts at
+// pollMin and doubles up to pollMax.
 const (
 	pollMin = 40 * time.Millisecond
 	pollMax = time.Second

@@ -29,9 +29,9 @@ func (w *world) check(s *server, by *proc) {
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: %s has %d connections, may have %d, the last by %s", w.now.Seconds(), bucket, open, w.bound[bucket], by.node.session))
 }
 
-// lowerDrainedBounds starts checking a bucket against its lowered limit once no excess
-// is possible: the ledger knows the limit and has granted no more, and sessions outside
-// the ledger hold no slots.
+// lowerDrainedBounds lowers w.bound to a bucket's reduced limit once the fleet has adjusted to that
+// limit. The ledger and all hosts must have the new limit, and the granted slots must fit it. No
+// node may have excess connections, or slots that the ledger does not know of.
 func (w *world) lowerDrainedBounds() {
 	l := w.store.ledger
 	for b, n := range w.limit {
@@ -68,10 +68,11 @@ func (h *host) realTime(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
 
-// checkSlotCount checks that a node counts no more slots than the ledger records for
-// it. A node that has closed everything and is quitting may already have left without
-// knowing it, and a delayed Join may then have created an empty session with the same
-// name. That session needs to own only the slots that others have borrowed.
+// checkSlotCount checks that a node counts no more slots than the ledger records for it.
+//
+// For a quitting node, only the lent slots count, because its own connections are closed. Its Leave
+// may have succeeded unnoticed, and a delayed Join may then have recreated its session with no
+// slots.
 func (p *proc) checkSlotCount() {
 	w, n := p.h.w, p.node
 	l := w.store.ledger

@@ -186,9 +186,10 @@ func (w *world) restartStore() {
 	})
 }
 
-// rollBackStore rolls the store back without changing its replication ID, as a machine
-// snapshot does. Every live node has had a reply since the snapshot, as it would after
-// one heartbeat; before that, no node could detect the rollback.
+// rollBackStore restores an earlier copy of the ledger but keeps the replication ID, as restoring a
+// machine snapshot does. A node can detect this only if it has had a reply since the copy was made,
+// which takes one heartbeat. So rollBackStore picks the newest copy that all live nodes would
+// detect, and does nothing if there is none.
 func (w *world) rollBackStore() {
 	s := w.store
 	if !s.up {
@@ -206,8 +207,8 @@ func (w *world) rollBackStore() {
 	}
 }
 
-// allDetectRollback reports whether a rollback to the old ledger would be revealed by the next
-// Sync of every process with a session in it.
+// allDetectRollback reports whether every live node would expose a rollback to the old ledger with
+// its next Sync. Nodes without a session in the old ledger are ignored.
 func (w *world) allDetectRollback(old *Ledger) bool {
 	for _, h := range w.hosts {
 		if h.proc == nil || !h.proc.alive {

@@ -59,8 +59,8 @@ func (g *gov) close(force bool) {
 	g.p.later(g.p.h.w.upTo(d), func() { g.end(c) })
 }
 
-// end closes a connection's socket. Its slot stays taken until the server has acknowledged the close,
-// or must have dropped the connection.
+// end closes a connection's socket. The slot becomes free when the server acknowledges the close
+// or, if the server is unreachable, after its keep-alive timeout.
 func (g *gov) end(c *conn) {
 	w := g.p.h.w
 	free := func() {

@@ -175,9 +175,9 @@ func (h *host) vanish() {
 	}
 }
 
-// crash ends the process; the operating system closes its connections. If guard is set,
-// the crash is reported to the ledger once its lent slots can no longer be in use, and
-// no server can still have any of its connections.
+// crash ends the process, and the operating system closes its connections. If the guard flag is
+// set, a simulated guard sends a Leave for each of the process's sessions. The guard first waits
+// until the loans to peers have expired and the servers have dropped the connections.
 func (h *host) crash(guard bool) {
 	p := h.proc
 	if p == nil || !p.alive {

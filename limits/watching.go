@@ -65,9 +65,8 @@ func (w *failureDetector) trackRecovery(r Reply, now time.Duration) {
 	}
 }
 
-// mayClose reports whether the recovery has lasted long enough that every live session
-// has reported to the ledger or, if it cannot reach the ledger, to the witnesses
-// (R12b).
+// mayClose reports whether the recovery has waited long enough to end without the missing sessions
+// (R12b). By then, every live session has reached either the ledger or the witnesses.
 func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
 	wait := w.p.recoveryWait(missing, w.disabledRules) + w.p.Lag
 	if w.disabledRules.has(RuleReportWait) {
@@ -76,8 +75,9 @@ func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
 	return w.recoverySeenAt > 0 && w.recoveryEpoch == at.epoch && at.now-w.recoverySeenAt > wait
 }
 
-// op returns the next ledger call that monitors other sessions, or nil if none is due. If the
-// call is a Recover, only its Have field is set, to the epoch that the new one must exceed.
+// op returns the detector's next ledger call, or nil if none is due. Finishing a recovery comes
+// first, then reaping silent sessions, then the periodic List. The caller must complete a Recover:
+// op sets only Recover.Have, the epoch that the new one must exceed.
 func (w *failureDetector) op(at sessionState) Op {
 	if w.mayClose(nil, at) {
 		if op := w.nextClose(at); op != nil {
@@ -123,8 +123,8 @@ func (w *failureDetector) recordList(r Reply, now time.Duration) {
 	w.order = sorted(w.seen)
 }
 
-// renewalsRestarted reports whether renewal counts have restarted since they were observed
-// (R8).
+// renewalsRestarted reports whether the renewal counts in w.seen come from an epoch other than e.
+// Counts restart in each epoch, so they cannot then be compared with new ones (R8).
 func (w *failureDetector) renewalsRestarted(e Epoch) bool {
 	return w.epoch != e && !w.disabledRules.has(RuleObservedEpoch)
 }
@@ -135,14 +135,15 @@ func (w *failureDetector) isSilent(g observation) bool {
 	return g.last-g.since > w.p.silenceTimeout(w.disabledRules)
 }
 
-// isConsentUsable reports whether a consent to the session's death is usable. A consent is
-// outdated if it responds to an earlier request and the session has been renewed since.
+// isConsentUsable reports whether the observed session is still silent. If the session has renewed
+// since the witnesses were asked, their consent to declare it dead is outdated.
 func (w *failureDetector) isConsentUsable(g observation) bool {
 	return w.isSilent(g) || w.disabledRules.has(RuleObservedSilent)
 }
 
-// askWitnesses requests consent to the death of silent sessions, and requests reports
-// when a recovery has waited long enough for missing sessions.
+// askWitnesses asks the witnesses for consent to declare each silent session dead. For a session
+// that does not rely on witnesses, it queues a Reap at once. If a recovery has waited long enough
+// for missing sessions, it also asks the witnesses for their reports.
 func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 	for _, s := range w.order {
 		g := w.seen[s]

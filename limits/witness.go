@@ -72,9 +72,9 @@ func (w *Witness) isOutOfOrder(b Heartbeat, by promise) bool {
 	return b.Seq <= by.Seq && !w.disabledRules.has(RuleHeartbeatOrder)
 }
 
-// wasMissedByRecovery reports whether a session of epoch e should have been in the last report to a
-// recovery. That recovery may have finished without the session, because no other
-// session knew of it.
+// wasMissedByRecovery reports whether this witness has already sent its report to a recovery that
+// replaces epoch e. A session of e without a promise must then be rejected. If no other session
+// knew of that session, the recovery may have finished without counting its slots.
 func (w *Witness) wasMissedByRecovery(e Epoch) bool {
 	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.disabledRules.has(RuleReportAll)
 }
@@ -85,7 +85,8 @@ func (w *Witness) hasRunFor(now, d time.Duration) bool {
 	return now-w.startedAt > d || w.disabledRules.has(RuleReportOld)
 }
 
-// consent agrees to the death of s, unless a promise to s still holds (R9).
+// consent answers a request to declare s dead (R9). It refuses while a promise to s still holds.
+// Otherwise it agrees and marks s as dead, so that later heartbeats from s are rejected.
 func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
 	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.hasRunFor(now, w.p.silenceTimeout(w.disabledRules))}}
 	if w.hasPromiseTo(s, now) {

@@ -15,8 +15,8 @@ const (
 	colInfoDifferentName = 0x20
 )
 
-// appendBrowse appends TABNAME and COLINFO for a result whose columns name their source tables;
-// they follow COLMETADATA.
+// appendBrowse appends the TABNAME and COLINFO tokens, which follow COLMETADATA and tell the client
+// each column's source table. It appends nothing unless every column has Column.Base set.
 func appendBrowse(dst []byte, cols []tsql.Column) []byte {
 	type name struct{ schema, table string }
 	var tables []name

@@ -99,8 +99,9 @@ type bulkReader struct {
 
 func (r *bulkReader) discarded() bool { return r.last.EOM() && r.last.Status&tds.StatusIgnore != 0 }
 
-// readMore reads packets until the undecoded data has doubled, so that decoding it
-// again after each call takes linear time in total.
+// readMore reads packets until the undecoded data has doubled or the message ends. The caller
+// decodes an incomplete row from its start after each call. Doubling keeps that repeated work
+// linear in the row's size.
 func (r *bulkReader) readMore() error {
 	if r.at > 0 {
 		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]

@@ -46,8 +46,8 @@ func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Colu
 	return dst
 }
 
-// notNullTypes maps a nullable type and its width to the type of a NOT NULL column:
-// drivers read such values without a length (MS-TDS 2.2.5.4.1).
+// notNullTypes maps each nullable type to the fixed-length type that a NOT NULL column uses, such
+// as a 4-byte INTN to INT4. Values of those types have no length prefix (MS-TDS 2.2.5.4.1).
 var notNullTypes = map[tds.TypeInfo]tds.TypeID{
 	{ID: tds.TypeBitN, Size: 1}: tds.TypeBit,
 	{ID: tds.TypeIntN, Size: 1}: tds.TypeInt1, {ID: tds.TypeIntN, Size: 2}: tds.TypeInt2,

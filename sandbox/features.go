@@ -83,8 +83,8 @@ func (s *session) decodeBatch(payload []byte) (tds.SQLBatch, error) {
 	return tds.SQLBatch{Headers: h, Text: tds.DecodeUTF16(text)}, nil
 }
 
-// appendColumns appends the description of a result. With column encryption it
-// begins with a table of keys, which is empty: no column is encrypted.
+// appendColumns appends a COLMETADATA token. If column encryption was negotiated, the token must
+// include a table of encryption keys. That table is always empty, because no column is encrypted.
 func (s *session) appendColumns(dst []byte, cols []tds.Column) []byte {
 	from := len(dst)
 	dst = tds.AppendColMetadata(dst, cols, s.version)

@@ -19,8 +19,9 @@ func dropPackets(socket any) error {
 	})
 }
 
-// holdSilently makes a connection discard incoming packets, and returns a second descriptor of it,
-// so that closing the first sends no FIN. Closing the second sends RST.
+// holdSilently makes a socket discard incoming packets, and returns a duplicate of its file
+// descriptor. The duplicate keeps the socket open, so the caller can close the original without
+// sending a FIN. Closing the duplicate sends an RST.
 func holdSilently(socket any) (held io.Closer, err error) {
 	if err := dropPackets(socket); err != nil {
 		return nil, err

@@ -91,8 +91,8 @@ func (r *packetReader) readMessage(limit int) (message, error) {
 	return r.readRest(h, p, limit)
 }
 
-// readRest completes the message whose first packet is h and p. An attention in the
-// middle of a message is returned instead of the message.
+// readRest reads the remaining packets of a message, given the first packet's header h and payload
+// p. If an attention interrupts the message, readRest drops the message and returns the attention.
 func (r *packetReader) readRest(h tds.Header, p []byte, limit int) (message, error) {
 	m := message{typ: h.Type, status: h.Status, payload: p}
 	if h.EOM() {

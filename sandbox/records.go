@@ -7,9 +7,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// recordRules reads packets from TLS with SQL Server's rules: a record must not cross the end of a
-// packet or end within a header. Each read returns data from one record, and its buffer must be
-// larger than the packet.
+// recordRules is a reader that rejects the TLS records that SQL Server rejects: those that continue
+// past the end of a TDS packet, or end inside a packet header. It relies on src returning one
+// record per Read. The caller's buffer must be larger than a packet, or an overlong record would go
+// unnoticed.
 type recordRules struct {
 	src  io.Reader
 	left int // remaining bytes of the current packet

@@ -30,8 +30,9 @@ type recovery struct {
 	database, language string // from the client's recovery data
 }
 
-// stateCancel is the state that SQL Server 2022 reports as unrecoverable in the response
-// to a cancelled request, and as recoverable again in the next one.
+// stateCancel is the ID of a session state with which SQL Server 2022 marks a cancellation. The
+// response to the cancelled request reports this state as unrecoverable. The next response reports
+// it as recoverable again.
 const stateCancel = 254
 
 func cancelState(cancelled bool) tsql.State {
@@ -42,9 +43,9 @@ func cancelState(cancelled bool) tsql.State {
 	return s
 }
 
-// begin returns the session's state after the login, encoded for the feature
-// acknowledgement, and marks it as reported. The argument is the client's recovery
-// data, if any; ok is false if that data cannot be restored.
+// begin starts tracking a session that has just logged in. If the client sent recovery data, begin
+// first restores the session from that data; ok is false if this fails. It returns the session's
+// state, encoded for the feature acknowledgement, and marks that state as reported.
 func (r *recovery) begin(from []byte) (ack []byte, ok bool) {
 	if r.reporter == nil {
 		return nil, len(from) == 0
@@ -90,12 +91,15 @@ func (r *recovery) resume(from []byte) error {
 	return nil
 }
 
-// reset assumes that the client has reverted to the login state. State that survives a reset, such
-// as the isolation level, is reported again.
+// reset records that the client now assumes the login state, as it does after a connection reset.
+// The next response therefore reports any state that survived the reset, such as the isolation
+// level.
 func (r *recovery) reset() { r.reported = maps.Clone(r.login) }
 
-// append appends the changed states just before a response's final DONE. A token has only one
-// status, so if an unrecoverable state changed, recoverable ones wait for the next response.
+// append appends a SESSIONSTATE token with the states that have changed, and marks them as
+// reported. It is called just before a response's final DONE. One token cannot mix recoverable and
+// unrecoverable states. If both kinds have changed, the recoverable ones wait for the next
+// response.
 func (r *recovery) append(dst []byte) []byte {
 	if r.reporter == nil {
 		return dst

@@ -66,9 +66,8 @@ func (s *session) reset(status tds.Status) {
 	}
 }
 
-// checkTransaction compares the transaction descriptor of a request with the
-// session's. If they differ, the client gets an error instead of a result (MS-TDS
-// 2.2.5.3.2).
+// checkTransaction reports whether a request carries the session's transaction descriptor (MS-TDS
+// 2.2.5.3.2). If not, it sends the client error 3989 or 3971, and the request must not run.
 func (s *session) checkTransaction(h tds.AllHeaders) bool {
 	if !s.version.AtLeast(tds.V72) {
 		return true

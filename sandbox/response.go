@@ -49,8 +49,9 @@ func (w *responseWriter) begin() {
 	}
 }
 
-// value appends a value. As in SQL Server, the chunks of a long value end at packet boundaries,
-// because SqlClient fails on a character that spans two packets within one chunk.
+// value appends a value to the response. Like SQL Server, it splits a long (PLP) value into chunks
+// that end at packet boundaries. SqlClient needs that: it fails if a packet ends in the middle of a
+// character while the chunk continues.
 func (w *responseWriter) value(t *tds.TypeInfo, v tsql.Value) (err error) {
 	from := len(w.buf)
 	if w.buf, err = appendValue(w.buf, t, v); err != nil || !t.PLP() || v == nil {

@@ -135,9 +135,14 @@ func (k *sink) appendRow(values []tsql.Value) (err error) {
 	return nil
 }
 
-// Done ends a statement: with DONEINPROC inside a call, with RETURNSTATUS and DONEPROC
-// if it is an EXEC of the batch, else with DONE. Inside a call NOCOUNT suppresses the
-// token, except for results, opened cursors and failures.
+// Done ends a statement. The token depends on where the statement ran:
+//
+//   - in an RPC or in nested code: DONEINPROC;
+//   - an EXEC directly in the batch: RETURNSTATUS and DONEPROC;
+//   - anything else: DONE.
+//
+// NOCOUNT suppresses DONEINPROC, unless the statement failed, returned a result set or opened a
+// cursor.
 func (k *sink) Done(d tsql.Done) {
 	failed, kind := d.Failed || k.failed, tds.TokenDone
 	switch {

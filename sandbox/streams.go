@@ -110,8 +110,9 @@ func (s *session) serveStream(link *smp.Session) (err error) {
 	return nil // the client has ended the stream
 }
 
-// enter waits until no other stream of the login has a request running. The response is buffered
-// until leave: a client may wait for one stream's response before it continues reading another.
+// enter waits until no other MARS stream of the login is running a request. It then buffers this
+// stream's output until session.leave. A direct write could block all streams, because the client
+// may not read this stream until another one has responded.
 func (s *session) enter(ctx context.Context) error {
 	if s.streams == nil {
 		return nil

@@ -43,8 +43,8 @@ type watchResult struct {
 	err     error
 }
 
-// newWatch returns a watch that passes each read result to the notice callback, on a
-// separate goroutine, before collect returns that result.
+// newWatch returns a watch that reads from r. When a read finishes, the reading goroutine first
+// calls the notice function. Only then does watch.collect return the result.
 func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
 	return &watch{result: make(chan watchResult, 1), read: r.read, onResult: notice, watchdog: dog}
 }
@@ -76,8 +76,9 @@ func (w *watch) collect() (p watchResult, ok bool) {
 	return p, true
 }
 
-// poll starts to read if the same request has been running since the previous call. It reports
-// whether any request has run since.
+// poll is called on each tick. If one request has been running since the previous tick, poll starts
+// a goroutine that reads the next packet. It reports whether the connection has run any request
+// since that tick.
 func (w *watch) poll() (active bool) {
 	v := w.word.Load()
 	active = v != w.seen

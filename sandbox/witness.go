@@ -47,9 +47,9 @@ type Stats struct {
 	Resets           int
 }
 
-// connCounter counts connections and sessions. A connection whose client has already closed its end is
-// not counted even if its goroutine has not noticed yet: otherwise a client that closes a
-// connection and then opens another could be seen with both.
+// connCounter counts connections and sessions. It stops counting a connection when the client
+// closes it, without waiting for the serving goroutine to notice. Otherwise a client that
+// disconnects and reconnects could be counted twice.
 type connCounter struct {
 	start time.Time
 	max   int // session limit; 0: none

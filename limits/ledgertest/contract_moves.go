@@ -60,8 +60,9 @@ var moveScenarios = []scenario{
 	}},
 }
 
-// beginRecovered creates an open ledger in a second epoch, in which session "a" has
-// reasserted two slots and the booked sessions are known only from witness reports.
+// beginRecovered creates a ledger and takes it through one recovery. Session "a" reasserts two
+// slots. The booked sessions never report, and each is credited with the counts in own, as if
+// witnesses had reported them.
 func (s *scene) beginRecovered(own limits.Counts, booked ...limits.Session) {
 	s.Helper()
 	s.beginWith(10, append([]limits.Session{a}, booked...)...)

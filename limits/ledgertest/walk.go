@@ -151,8 +151,9 @@ func (s *walker) applyReply(r limits.Reply) {
 	}
 }
 
-// updateSeq maintains the sequence number as a node does: a rejected number is reused, and
-// a new session starts from the first.
+// updateSeq adjusts s.seq after a reply, as a node does. A new session restarts at 0, and the
+// number of a rejected call is used again. The last argument is the version of the member list
+// before the call.
 func (s *walker) updateSeq(op limits.Op, r limits.Reply, before uint64) {
 	switch op.(type) {
 	case limits.Join:

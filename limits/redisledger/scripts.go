@@ -12,9 +12,8 @@ import (
 //go:embed lua/*.lua
 var sources embed.FS
 
-// scriptIncludes lists the shared files that precede each op's own file in its script. A script
-// includes only those that it needs, because Redis defines the functions again on every
-// call.
+// scriptIncludes lists, for each op, the shared Lua files that are prepended to its script. The
+// lists are kept short, because Redis defines every included function again on each call.
 var scriptIncludes = map[string][]string{
 	"hello":    {"ledger"},
 	"join":     {"ledger", "sessions", "pools", "allot"},

@@ -13,9 +13,9 @@ import (
 // version is the imitated Redis version, which INFO reports.
 const version = "7.0.15"
 
-// handler implements the commands that miniredis lacks. miniredis calls handle before every
-// command. For a command from a script it holds its own lock, so the handler must not take that
-// lock.
+// handler implements the commands that miniredis lacks. miniredis calls handler.handle before every
+// command. The handler must not take the miniredis lock, which is already held when the command
+// comes from a script.
 type handler struct {
 	s    *Server
 	srv  *server.Server

@@ -91,8 +91,10 @@ func (spec *querySpec) atMostOne(sc *scope) bool {
 	return len(spec.from) == 0 || sc.grouped && len(spec.group) == 0
 }
 
-// percentile implements the SQLite function percentile(fraction, continuous, number, value): the
-// value at that fraction of the rows, ordered by number, or an interpolation between two values.
+// percentile implements the SQLite function percentile(fraction, continuous, number, value). It
+// sorts the rows by number, and finds the position at the given fraction, such as 0.5 for the
+// median. For PERCENTILE_DISC, it returns that row's value. For PERCENTILE_CONT, it interpolates
+// between the two nearest numbers.
 type percentile struct {
 	at         float64
 	continuous bool

@@ -277,8 +277,8 @@ func (c *compiler) unifyTypes(all []*boundExpr) (t typ, err error) {
 	return t, nil
 }
 
-// choose returns an expression that yields the value for the first true condition, or
-// else the last value.
+// choose builds a CASE expression. It yields vals[i] for the first conds[i] that is true. The last
+// element of vals is the ELSE value.
 func (c *compiler) choose(conds, vals []*boundExpr) (*boundExpr, error) {
 	nullable := slices.ContainsFunc(vals, func(v *boundExpr) bool { return v.nullable })
 	t, err := c.unifyTypes(vals)

@@ -255,7 +255,8 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 	return "", errNoObject(x.writtenName.full())
 }
 
-// key returns a string that is the same for equal expressions in one scope, or "" if e has none.
+// key returns a canonical string for e, so that equal expressions in one scope can be matched, as
+// GROUP BY requires. It returns "" for an expression that it cannot compare, such as a subquery.
 func (c *compiler) key(e expr, sc *scope) string {
 	switch x := e.(type) {
 	case *litExpr:

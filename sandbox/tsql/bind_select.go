@@ -51,8 +51,8 @@ func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*quer
 	return c.querySQL(sel, parent, exists, false)
 }
 
-// querySQL is like selectSQL. If raw is set, the query returns the inputs of the select
-// items (see leaf) as its columns, so that Go can evaluate the items.
+// querySQL is selectSQL with one more option. If raw is set, SQLite returns only the inputs of the
+// select list (see leaf), and Go computes the rest. For SELECT a + b, SQLite then returns a and b.
 func (c *compiler) querySQL(sel *selectStmt, parent *scope, exists, raw bool) (*query, error) {
 	if sel.format != nil {
 		return c.formattedSQL(sel, parent)
@@ -314,7 +314,8 @@ func (c *compiler) bindItems(spec *querySpec, sc *scope, q *query) error {
 	return nil
 }
 
-// rawItems replaces the columns of q with the inputs of its select items (see leaf).
+// rawItems collects in q.raw the values that SQLite must supply so that Go can compute the select
+// list (see leaf).
 func (c *compiler) rawItems(q *query) {
 	for _, col := range q.cols {
 		q.raw = appendLeaves(q.raw, col.e.leaves)

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// recursiveCTE binds "anchor UNION ALL step"; the step gets the anchor's types.
+// recursiveCTE binds a recursive CTE. It converts the recursive member's columns to the types of
+// the anchor member, and adds a hidden column that counts the depth.
 func (c *compiler) recursiveCTE(ct cte, set *setOp, info *cteInfo, sc *scope) (*query, error) {
 	anchor, err := c.operandSQL(set.l, sc)
 	if err != nil {
@@ -105,7 +106,8 @@ func refReadsTable(t tableRef, name string) bool {
 	return false
 }
 
-// operandSQL binds an operand of a set operation, without a LIMIT of its own.
+// operandSQL binds one side of UNION, EXCEPT or INTERSECT. If that side has its own ORDER BY or
+// LIMIT, or is itself a set operation, it is wrapped in a subquery.
 func (c *compiler) operandSQL(q queryExpr, sc *scope) (*query, error) {
 	inner := &selectStmt{body: q}
 	out, err := c.querySQL(inner, sc, false, false)

@@ -110,8 +110,8 @@ type identity struct {
 	seed, inc int64
 	last      int64
 	used      bool
-	// base is added to the other fields' values if the seed is too large for bigint. Only
-	// table variables support that.
+	// base holds a seed that is too large for bigint, and is added to each generated value. It is
+	// nil for other seeds. Only table variables support such a large seed.
 	base *big.Int
 }
 

@@ -11,8 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// storeClass returns the storage class of t. SQLite compares stored values of one class
-// as T-SQL does. "" means that SQLite must not compare values of t.
+// storeClass names the encoding in which SQLite stores values of type t. If two types have the same
+// encoding, SQLite can compare their values and gets the same result as T-SQL. "" means that SQLite
+// must not compare values of t.
 func storeClass(t typ) string {
 	switch {
 	case t.kind == kBool || t.isInt():

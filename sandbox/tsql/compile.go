@@ -27,8 +27,9 @@ type leaf struct {
 	col  int // column index, if the expression is bound to a row
 }
 
-// boundExpr is a bound expression. It can always be computed in Go from its leaves;
-// if sql is set SQLite can compute it too, with the same result.
+// boundExpr is an expression whose names and types have been resolved. Its eval function computes
+// it in Go, from the values that SQLite supplies (see leaf). If the sql field is set, SQLite can
+// also compute the whole expression, with the same result.
 type boundExpr struct {
 	t            typ
 	nullable     bool
@@ -61,7 +62,8 @@ type compiler struct {
 	nalias  int
 	tables  []*table // the tables that the statement reads
 	catalog []CatalogRead
-	// virtual is set if a virtual table is read, for which SQLite takes a snapshot of all tables.
+	// virtual means that the statement reads a SQLite virtual table, such as jsonb_each. Such a
+	// read makes SQLite take a snapshot of all tables.
 	virtual bool
 	// sources holds the base table sources, by their names in the SQLite text.
 	sources map[string]*source
@@ -129,8 +131,9 @@ func appendLeaves(list, more []*leaf) []*leaf {
 	return list
 }
 
-// sqlOf is the SQLite text that computes e in its stored form: e.sql if set, a
-// parameter if the value is the same for all rows, or else a callback to Go.
+// sqlOf returns SQLite text that yields e's value, encoded as SQLite stores it. That is e.sql, if
+// set. Otherwise Go must compute e, and sqlOf registers e with the compiler. A value that is the
+// same for all rows becomes a parameter, and any other becomes a callback.
 func (c *compiler) sqlOf(e *boundExpr) string {
 	if e.sql != "" {
 		return e.sql

@@ -50,8 +50,8 @@ func (r *runner) resolveCurrentOf(where expr) (expr, error) {
 	return cond, nil
 }
 
-// withKeys returns a cursor's query with the primary key appended to its columns, or nil unless the
-// rows come from one table with a primary key.
+// withKeys returns a copy of a cursor's query that also selects the primary key, and the table that
+// the query reads. Both are nil unless the rows come from one table with a primary key.
 func (r *runner) withKeys(x *queryStmt) (*queryStmt, *table) {
 	t := r.keyedTable(x.sel)
 	if t == nil {
@@ -72,7 +72,7 @@ func (r *runner) withKeys(x *queryStmt) (*queryStmt, *table) {
 	return &queryStmt{x.stmtPos, &sel}, t
 }
 
-// takeKeys removes the key columns that withKeys appended.
+// takeKeys moves the key columns that withKeys appended out of the rows and into c.keys.
 func (c *declaredCursor) takeKeys(rows *cursor) {
 	shown := len(rows.cols) - len(c.table.primary().cols)
 	rows.cols = rows.cols[:shown]

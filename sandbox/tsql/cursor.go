@@ -68,8 +68,9 @@ func (c *cursor) size() int {
 	return len(c.rows)
 }
 
-// move finds the rows that a fetch selects and makes them current. adjusted means that
-// the fetch would have started before the first row, and started at that row instead.
+// move positions the cursor for a fetch of n rows. The how argument is the fetch type, and "at" is
+// the row number or offset of an absolute or relative fetch. The result is true if the fetch would
+// have begun before the first row, and was shifted to begin at that row.
 func (c *cursor) move(how, at, n int) (adjusted bool) {
 	start := c.first
 	size := c.size()
@@ -175,7 +176,8 @@ func (c *cursorRows) Columns(cols []Column) error {
 	return nil
 }
 
-// keyedTable is the table that a query reads row by row, if it has a primary key.
+// keyedTable returns the query's table if each result row can be read again by its primary key.
+// Otherwise it returns nil, as for a join, an aggregate, DISTINCT or a table without a primary key.
 func (r *runner) keyedTable(sel *selectStmt) *table {
 	spec, ok := sel.body.(*querySpec)
 	ofMany := func(it selectItem) bool { // true if the item uses an aggregate or window function

@@ -134,7 +134,8 @@ func (r *runner) largestIdentity(t *table) (string, error) {
 	return row[0].(string), nil //nolint:forcetypeassert // the query returns text
 }
 
-// reseed makes the next identity value follow n, or be n if none was generated yet.
+// reseed implements DBCC CHECKIDENT with RESEED. The next identity value is n plus the increment,
+// or n itself if no value has been generated yet.
 func (i *identity) reseed(n int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -26,8 +26,9 @@ func (d *database) checkOnline() error {
 	return nil
 }
 
-// closeDatabase puts an unused database into a state that keeps sessions out. If evict
-// is set, it ends the other sessions. If it returns false, the state is unchanged.
+// closeDatabase gives d a state that keeps new sessions out, and waits for the other sessions to
+// leave. If evict is set, it kills them. It returns false, with the state unchanged, if d is still
+// in use or is a system database.
 func (r *runner) closeDatabase(d *database, state int64, evict bool) bool {
 	e := r.s.eng
 	evict = evict && e.opts.Kill != nil
@@ -82,8 +83,8 @@ func errDatabaseExists(name string) error {
 	return errf(1801, "Database '%s' already exists. Choose a different database name.", name).state(3)
 }
 
-// renameDatabase replaces a database by a copy that shares its rows, because sessions read
-// its name without a lock.
+// renameDatabase renames d. Sessions read a database's name without a lock, so the name cannot
+// change in place. Instead, d is replaced by a copy with the new name and the same rows.
 func (r *runner) renameDatabase(d *database, name string) error {
 	c := r.s.eng.cat
 	if err := d.checkOnline(); err != nil {

@@ -35,8 +35,8 @@ var (
 	endsFrom    = wordSet("WHERE GROUP ORDER SELECT HAVING UNION SET VALUES WHEN OPTION")
 )
 
-// namesUsed returns the names in positions where an object name can appear: after keywords such as
-// FROM, in the comma-separated list there, and before a parenthesis if schema-qualified.
+// namesUsed returns the names in toks that may refer to objects. It looks in three places: after a
+// keyword such as FROM, after a comma in a FROM list, and in a qualified call such as dbo.f(x).
 func namesUsed(toks []token) (names []tableName) {
 	expected, list := false, false
 	for i := 0; i < len(toks); i++ {

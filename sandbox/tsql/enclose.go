@@ -17,7 +17,9 @@ type queryWrapper struct {
 	extra  []selectItem
 }
 
-// wrapQuery prepares the outer query. It binds the inner one only to find its columns.
+// wrapQuery builds the select list and ORDER BY of a query that selects from inner. Sort keys that
+// inner does not select become extra columns. To learn inner's columns, wrapQuery binds it with a
+// throwaway compiler.
 func (c *compiler) wrapQuery(inner *querySpec, outer *scope, order []orderItem) (*queryWrapper, error) {
 	bare := *inner
 	bare.top, bare.distinct = nil, false

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// nesting describes how FOR JSON AUTO nests the rows of joined tables: the table whose column comes
-// first contains the next table.
+// nesting describes how FOR JSON AUTO nests the rows of joined tables. Tables nest in the order in
+// which the select list first uses them. For SELECT a.x, b.y, the rows of b are nested in those of
+// a.
 type nesting struct {
 	names  []string // table names, outermost first
 	levels []int    // nesting level of each column

@@ -284,8 +284,8 @@ func bindChoose(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	return e, err
 }
 
-// bindFixedWidth binds LEFT, RIGHT, REPLICATE and SPACE, whose length follows
-// from a literal argument.
+// bindFixedWidth binds LEFT, RIGHT, REPLICATE and SPACE. If the count is a literal, it determines
+// the length of the result type. For example, SPACE(3) is a varchar(3).
 func bindFixedWidth(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	args, err := c.bindAll(x.args, sc)
 	if err != nil {

@@ -70,8 +70,9 @@ func partFuncs(m map[string]scalarFunc) {
 	}}
 }
 
-// objectProperty returns the OBJECTPROPERTY values that depend on the object: its triggers and
-// keys, or for a trigger the statements that fire it.
+// objectProperty returns one OBJECTPROPERTY value of a table or trigger, or nil for other objects.
+// A table's properties describe its triggers and keys. A trigger's properties describe when it
+// fires.
 func (s *Session) objectProperty(id int64, name string) Value {
 	if t := s.eng.cat.byID(s.db, id); t != nil {
 		return s.tableProperty(t, name)

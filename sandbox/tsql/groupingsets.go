@@ -135,8 +135,8 @@ func (p *parser) cube(parts [][]expr) (groupClause, error) {
 	return sets, nil
 }
 
-// groupingSetsSQL binds a query with several grouping sets as the union of one
-// query for each.
+// groupingSetsSQL binds a query with several grouping sets. It makes one copy of the query per set,
+// and binds the union of the copies.
 func (c *compiler) groupingSetsSQL(spec *querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
 	var each []*querySpec
 	for i, set := range spec.sets {
@@ -152,8 +152,8 @@ func (c *compiler) groupingSetsSQL(spec *querySpec, outer *scope, sel *selectStm
 	return c.enclosedSQL(each, outer, sel, exists, raw)
 }
 
-// bindGrouping binds GROUPING and GROUPING_ID: a bit for each argument by which the
-// row is not grouped.
+// bindGrouping binds GROUPING and GROUPING_ID. The result has one bit per argument. The bit is 1 if
+// the current grouping set omits that argument.
 func bindGrouping(c *compiler, x *funcExpr, sc *scope) (*boundExpr, error) {
 	t, most := tTinyInt, 1
 	if x.name == "GROUPING_ID" {

@@ -178,8 +178,8 @@ func parentPath(path string) string {
 	return path[:at]
 }
 
-// openJSON parses OPENJSON(text [, path]) [WITH (columns)]. With columns it is a query of
-// JSON_VALUE and JSON_QUERY over the rows of plain OPENJSON.
+// openJSON parses OPENJSON(text [, path]) [WITH (columns)]. It rewrites the WITH form as a subquery
+// over OPENJSON's rows, which extracts each column with JSON_VALUE or JSON_QUERY.
 func (p *parser) openJSON() (tableRef, error) {
 	p.advance()
 	if err := p.expectOp("("); err != nil {

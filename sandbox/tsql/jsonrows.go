@@ -11,7 +11,8 @@ import (
 // from system views, functions and correlated queries. Binary values and numbers become
 // text, because JSON has no binary type and would round numbers.
 
-// fromJSON returns SQLite code that converts the JSON value text to type t.
+// fromJSON wraps a SQLite expression that yields a JSON value, so that it yields a stored value of
+// type t.
 func fromJSON(t typ, text string) string {
 	switch {
 	case storedAsBytes(t):
@@ -58,8 +59,8 @@ func jsonRows(cols []sourceColumn, rows [][]Value) (string, error) {
 	return string(text), err
 }
 
-// rowsSQL makes the rows of a view a common table expression of the statement and
-// returns its name.
+// rowsSQL generates a system view's rows, and adds them to the statement as a common table
+// expression (CTE). It returns the CTE's name.
 func (c *compiler) rowsSQL(of sysRows) (string, error) {
 	cols := of.cols
 	text, err := jsonRows(cols, of.rows(c.s))
@@ -86,7 +87,8 @@ func (c *compiler) rowsSQL(of sysRows) (string, error) {
 	return name, nil
 }
 
-// addRows adds a source to sc for the JSON rows that the SQLite expression text returns.
+// addRows adds a source of JSON rows to sc, and returns its text for the FROM clause. The text
+// argument is a SQLite expression that yields those rows.
 func (c *compiler) addRows(sc *scope, alias, text string, cols []sourceColumn) string {
 	sql := c.addSource(sc, alias, tableName{}, "jsonb_each("+text+")", cols, nil)
 	src := sc.sources[len(sc.sources)-1]

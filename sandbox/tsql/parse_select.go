@@ -368,7 +368,8 @@ func (p *parser) alias(stringOK bool) (string, error) {
 	return "", nil
 }
 
-// startsStatement distinguishes unreserved words that begin a statement from an alias.
+// startsStatement reports whether the word t begins a statement, a clause or a label, and so is not
+// an alias. An example is THROW in "SELECT 1 THROW;".
 func (p *parser) startsStatement(t *token) bool {
 	switch t.upper {
 	case "THROW":

@@ -2,8 +2,8 @@ package tsql
 
 import "strings"
 
-// browse binds a query again for SET NO_BROWSETABLE ON: its columns name their source, and missing
-// key columns are appended as hidden columns.
+// browse adapts a bound query to SET NO_BROWSETABLE ON. It records each column's source table and
+// column. If the query omits key columns, browse binds it again with those keys as hidden columns.
 func (r *runner) browse(sel *selectStmt, c *compiler, q *query) (*compiler, *query, error) {
 	shown := len(q.cols)
 	spec, ok := sel.body.(*querySpec)

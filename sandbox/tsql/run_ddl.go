@@ -108,8 +108,9 @@ func (r *runner) checkNewName(n tableName) error {
 	return nil
 }
 
-// level is the nesting level that temporary tables belong to. Table variables use level+1,
-// because they are dropped at the end of a batch while temporary tables are not.
+// level returns the level of a temporary table that is created now; see dropTemps. Each nested call
+// adds 2. Table variables take the odd levels in between, so that the end of a batch can drop them
+// and keep the batch's temporary tables.
 func (r *runner) level() int { return 2 * (r.callerDepth + r.nested) }
 
 func (s *Session) tempLevel(t *table) int {

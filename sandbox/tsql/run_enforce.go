@@ -51,9 +51,10 @@ func (r *runner) enforce(st *store, n *table, x *constraintSwitch) error {
 	return r.redefine(st, n)
 }
 
-// redefine gives a SQLite table the foreign keys of the definition n. SQLite cannot alter them, and
-// replacing the table would cascade to the rows of tables that refer to it. So its definition is
-// changed where it is stored, as SQLite's documentation of ALTER TABLE describes.
+// redefine updates a SQLite table's foreign keys to match n, and checks the existing rows. SQLite
+// cannot alter foreign keys, and dropping the table to recreate it would cascade to other tables.
+// So redefine edits the CREATE TABLE text in sqlite_schema, as SQLite's documentation of ALTER
+// TABLE describes.
 func (r *runner) redefine(st *store, n *table) error {
 	if n.session {
 		return nil // session tables have no foreign keys

@@ -75,8 +75,9 @@ type definitionSource struct {
 	releases uint64 // the value of Engine.schemaReleases before the rows were generated
 }
 
-// lockedDefinition makes reading a definition wait for its object's lock. A query waits
-// only for the rows in which it evaluates the column.
+// lockedDefinition wraps the definition column of a catalog view. The returned expression waits for
+// the object's schema lock before it yields the text. So a query blocks only on the rows for which
+// it evaluates that column.
 func (c *compiler) lockedDefinition(src *source, definition *boundExpr) *boundExpr {
 	column := func(name string) int {
 		return slices.IndexFunc(src.cols, func(col sourceColumn) bool { return col.name == name })

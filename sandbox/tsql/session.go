@@ -75,8 +75,9 @@ type frame struct {
 	result    *localVar // the return value, in a function's body
 }
 
-// recordError records an error. A procedure that returns no value of its own after
-// an error of class 11 to 16 returns -1 to -6.
+// recordError stores the number of the frame's latest error. In a procedure, an error of class 11
+// to 16 also sets the return status, to -1 through -6. That status applies unless the procedure
+// returns a value itself.
 func (f *frame) recordError(m Message) {
 	f.failure = m.Number
 	if f.isProc && m.Class <= 16 {

@@ -86,8 +86,9 @@ func (r *runner) waitUntilEmpty(d *database, most time.Duration) bool {
 	return true
 }
 
-// evict ends the other sessions that are in a database. None of them can close meanwhile: otherwise
-// a new session could reuse its ID and be killed instead.
+// evict kills all sessions in d except the given one. It holds e.mu throughout, so that no session
+// can close in the meantime. Otherwise a new session could take over a closed session's ID and be
+// killed by mistake.
 func (e *Engine) evict(d *database, but *Session) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -14,9 +14,10 @@ type sysRows struct {
 	more *series
 }
 
-// series makes SQLite generate filler rows. While the condition series.where holds for a
-// row, a copy follows in which the expressions in series.next replace the columns at
-// their positions. Expressions refer to the columns as c1, c2 and so on.
+// series describes filler rows that SQLite generates with a recursive query. Each row that
+// satisfies series.where produces another row. The new row is a copy, except for the columns in
+// series.next, which maps a column number to the expression for its new value. Expressions call the
+// columns c1, c2 and so on.
 type series struct {
 	where string
 	next  map[int]string
@@ -29,8 +30,9 @@ func (v sysRows) with(more series) sysRows {
 
 func (v sysRows) scols() []sourceColumn { return v.cols }
 
-// define creates a view from columns in colList's format. Rows may omit trailing columns, which
-// default to the value after =, to false for bits, and otherwise to NULL.
+// define creates a system view. The cols argument has colList's format, and may give a column a
+// default, as in "state:i=0". The rows function may omit trailing columns, which then get their
+// defaults. Without a default, a bit is false and any other column is NULL.
 func define(cols string, rows func(s *Session) [][]Value) sysRows {
 	var more []Value
 	specs := strings.Fields(cols)

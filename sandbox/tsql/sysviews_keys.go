@@ -178,7 +178,8 @@ func (s *Session) eachTable(f func(t *table)) {
 	}
 }
 
-// constraintRow begins the row of a constraint with the columns common to all objects.
+// constraintRow returns the first columns of a constraint's row in a system view: those that all
+// objects have, such as the name, ID and dates.
 func (s *Session) constraintRow(t *table, name string, number int, kind, text string) []Value {
 	return []Value{name, t.id*constraintIDs + int64(number), s.schemaID(t.db, t.schema), kind, text, t.created, t.modified, false, t.id}
 }

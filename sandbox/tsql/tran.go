@@ -65,7 +65,9 @@ func (s *Session) unlockWriter() {
 	}
 }
 
-// beginStore opens SQLite's transaction. If shared is set, it can write shared tables.
+// beginStore opens SQLite's transaction, unless it is already open. If the shared flag is set,
+// beginStore first takes the engine's write lock. A session needs that lock to write tables that
+// other sessions can see.
 func (s *Session) beginStore(ctx context.Context, shared bool) error {
 	st, err := s.open()
 	if err != nil {
@@ -76,8 +78,9 @@ func (s *Session) beginStore(ctx context.Context, shared bool) error {
 			return err
 		}
 		if s.tran.begun {
-			// Upgrade to a write transaction. So far it has touched only temporary tables, or
-			// has read under SNAPSHOT and its snapshot may be outdated.
+			// A dummy UPDATE makes the open transaction a write transaction. So far, the
+			// transaction has used only temporary tables, or has read under SNAPSHOT. In the second
+			// case, the UPDATE fails if the snapshot is outdated.
 			if _, err := st.exec(ctx, "UPDATE main.writer SET n=n"); err != nil {
 				s.unlockWriter()
 				return s.storeError(ctx, err)
@@ -117,7 +120,9 @@ func (s *Session) endStore(commit bool) error {
 	return s.store.control("ROLLBACK")
 }
 
-// beforeRead prepares the transaction for a statement that reads tables.
+// beforeRead enforces the isolation level before a statement in a transaction reads shared tables.
+// REPEATABLE READ (3) and SERIALIZABLE (4) take the engine's write lock. SNAPSHOT (5) only opens
+// SQLite's transaction.
 func (s *Session) beforeRead(ctx context.Context, tables []*table, virtual bool) error {
 	if s.tran.count == 0 {
 		return nil
@@ -134,8 +139,9 @@ func (s *Session) beforeRead(ctx context.Context, tables []*table, virtual bool)
 	case s.opts.isolation == 3 || s.opts.isolation == 4:
 		return s.beginStore(ctx, true)
 	case s.tran.begun && s.opts.isolation != 5:
-		// Only temporary tables were written so far. Take the write lock first, because a read
-		// would fix a snapshot that could become outdated.
+		// SQLite's transaction is open, but has written only temporary tables. This read starts a
+		// snapshot. Take the write lock first, so that no other session can make that snapshot
+		// outdated.
 		return s.beginStore(ctx, true)
 	case s.opts.isolation == 5:
 		return s.beginStore(ctx, false)

@@ -41,8 +41,8 @@ func (s *Session) viewTable(v *view) *table {
 	return t
 }
 
-// targetTableOrView is the table that a statement changes, which may be a view if it has
-// an INSTEAD OF trigger.
+// targetTableOrView returns the table that a statement changes. If n names a view with an INSTEAD
+// OF trigger for verb, it returns a stand-in table for that view.
 func (r *runner) targetTableOrView(n tableName, verb string) (*table, error) {
 	if _, v, err := r.s.lookup(r.f, n); err == nil && v != nil {
 		if t := r.s.viewTable(v); r.insteadOfTrigger(t, verb) != nil {
@@ -52,8 +52,8 @@ func (r *runner) targetTableOrView(n tableName, verb string) (*table, error) {
 	return r.target(n)
 }
 
-// insertInstead computes the rows of an INSERT for a trigger. Identity columns and keys are not
-// applied.
+// insertInstead runs the INSTEAD OF trigger g with the rows that x would have inserted. It
+// generates no identity values for them, and checks no keys.
 func (r *runner) insertInstead(g *trigger, t *table, x *insertStmt) error {
 	plain := t.clone()
 	for i, c := range t.cols {

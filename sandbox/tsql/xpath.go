@@ -45,8 +45,9 @@ func (x xmlPath) find(n *xmlNode) (nodes []*xmlNode, err error) {
 	return nodes, nil
 }
 
-// single reports whether the path selects at most one node, as value() requires: it is a function
-// call, or each step or the whole parenthesized path has an [n] predicate.
+// single reports whether the path is certain to select at most one node, as value() requires. Three
+// forms qualify: a function call such as count(/a), an indexed path such as (/a/b)[1], and a path
+// in which each step selects one node, such as /a[1]/@id.
 func (x xmlPath) single() bool {
 	inner, numbered := cutNumber(x.text)
 	if numbered && strings.HasSuffix(inner, ")") {

@@ -81,8 +81,9 @@ func compare(oldDir, newDir string) (incompatible, compatible []string, err erro
 	return incompatible, compatible, nil
 }
 
-// ignoreInternalPaths identifies the internal types that m mentions by package name and type name.
-// Importers cannot write their paths, so moving such a package breaks nothing.
+// ignoreInternalPaths rewrites the package path of the internal types that m imports to "internal/"
+// plus the package's name. Moving an internal package then does not count as a change. Such a move
+// breaks nothing, because other modules cannot import the package.
 func ignoreInternalPaths(m *apidiff.Module) {
 	for _, p := range m.Packages {
 		for _, imported := range p.Imports() {
@@ -133,10 +134,10 @@ func isInternal(p *types.Package) bool {
 	return p != nil && slices.Contains(strings.Split(p.Path(), "/"), "internal")
 }
 
-// adoptAliasedTypes makes every internal type that m exports through an alias appear as
-// if it were declared under the alias's name. Importers cannot tell the difference, and
-// the library then compares the type's fields and methods. Only names that exist in the
-// baseline count, so that a new alias changes nothing.
+// adoptAliasedTypes handles exported types that have moved to an internal package. Given "type T =
+// internal.U", it renames U to T in m's type information, since importers cannot tell them apart.
+// The apidiff library then compares the type's fields and methods with those of the old T. Aliases
+// whose names are not in the baseline are left alone.
 func adoptAliasedTypes(m, baseline *apidiff.Module) {
 	scopes := map[string]*types.Scope{}
 	for _, p := range baseline.Packages {

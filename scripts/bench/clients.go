@@ -129,7 +129,7 @@ func (c *clients) sendRequests(ctx context.Context, o clientsCommand) clientsRes
 		defer mu.Unlock()
 		*to = append(*to, waits...)
 	}
-	// The last client of the load sends the requests of all occasional clients.
+	// One extra loop.Client sends the requests of all mostly idle connections.
 	count := o.Active
 	if o.Every > 0 && len(set) > o.Active {
 		count++
@@ -154,8 +154,9 @@ func (c *clients) sendRequests(ctx context.Context, o clientsCommand) clientsRes
 	return a
 }
 
-// occasionalSender returns a client that calls send at each interval for the next idle connection,
-// without waiting for the response.
+// occasionalSender returns a client that drives the mostly idle connections. At each interval, it
+// takes the next free connection and calls send in a new goroutine, so that a slow response does
+// not delay the next request.
 func (c *clients) occasionalSender(conns []*conn, interval time.Duration, send func(*conn)) loop.Client {
 	idle := make(chan *conn, len(conns))
 	for i := range conns {

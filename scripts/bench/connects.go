@@ -18,9 +18,12 @@ func connectsTitle(clients int, delay time.Duration) string {
 	return fmt.Sprintf("connects, %d at a time, login %v", clients, delay)
 }
 
-// connects measures connect, login, SELECT 1, close. It runs 16 clients against a server with
-// instant logins, which shows the machine's capacity, and against one with slow logins. A run with
-// one client shows the gain for a single connection.
+// connects measures a cycle of connecting, logging in, running SELECT 1 and closing, in three
+// cases:
+//
+//   - 16 clients and instant logins, which shows the machine's capacity;
+//   - 16 clients and slow logins;
+//   - one client and slow logins, which shows the gain for a single connection.
 func connects(ctx context.Context, r *report, targets []target, s sizes) error {
 	for _, v := range []struct {
 		clients int

@@ -36,8 +36,8 @@ const (
 	reservedFiles     = 500 // descriptors that a node or client process needs besides its clients
 )
 
-// runMany is the command "many": very many clients in transaction pooling, of
-// which few are active, on few backends.
+// runMany runs the command "many". It measures transaction pooling with thousands of mostly idle
+// clients that share a few backends.
 func runMany(ctx context.Context, args []string) error {
 	o := options{}
 	s := manySizes{rounds: 7, length: 2 * time.Second, idleInterval: 20 * time.Millisecond}
@@ -220,7 +220,9 @@ func (c *manyNodes) settledMemory(ctx context.Context) (sum memoryUse, err error
 	return sum, nil
 }
 
-// measure alternates between the direct clients, HAProxy's and the nodes'.
+// measure adds request rates and waits to the report. It alternates between three sets of clients:
+// direct, through the nodes and, if available, through HAProxy. The last argument is each request's
+// duration on the server.
 func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration) error {
 	s := c.sizes
 	sets := []string{targetDirect, targetTransaction}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Changes that bypass Sluice are found by routine checks. The databases in use are checked
-// round-robin. The rate covers all of them within targetDelay, but is at least one check per second
-// and never exceeds Library.Budget.
+// Routine checks find code changes that did not go through Sluice. The databases in use take turns.
+// The library aims to check each of them once per targetDelay. It raises that rate to at least one
+// check per second, and then caps it at Library.Budget.
 
 const (
 	// DefaultBudget is the number of routine checks per second if Library.Budget is nil.
@@ -17,10 +17,12 @@ const (
 	// firstUseGrace is the time allowed for the request that triggered a catalog's first
 	// check to finish; see discountFirstUse.
 	firstUseGrace = 500 * time.Millisecond
-	// checkPauseFactor sets the minimum interval from the start of a check to the next one, as a
-	// multiple of the check's duration. The interval is capped at targetDelay.
+	// checkPauseFactor spaces out slow checks. After a check that took d, the next routine check
+	// starts at least checkPauseFactor*d after that one started. This pause is capped at
+	// targetDelay.
 	checkPauseFactor = 20
-	// schemaIntervalFactor is the factor by which default schemas are checked less often than catalogs.
+	// schemaIntervalFactor is how many times a catalog is checked for each check of a default
+	// schema.
 	schemaIntervalFactor = 60
 )
 
@@ -29,14 +31,14 @@ const (
 type turn struct {
 	list      *list.List // the queue that contains it; nil if it gets no routine checks
 	element   *list.Element
-	last      time.Time // when it was last due for a check, or when a later check began
+	last      time.Time // when the latest check was submitted or began
 	confirmed time.Time // when the last successful check began
 	notBefore time.Time
 }
 
 func (t *turn) inRotation() bool { return t.list != nil }
 
-// recordCheck records a successful check, routine or not.
+// recordCheck records a successful check, routine or not, and moves t to the back of its queue.
 func (t *turn) recordCheck(begun time.Time, took time.Duration) {
 	t.last, t.confirmed = begun, begun
 	t.notBefore = begun.Add(min(checkPauseFactor*took, targetDelay))
@@ -78,8 +80,9 @@ func (l *Library) rateFor(members int) float64 {
 	return min(max(float64(members)/targetDelay.Seconds(), 1/minInterval.Seconds()), budget)
 }
 
-// checkDelay returns how long it takes to check every catalog in use once at the current rate,
-// or longer if checks lag behind.
+// checkDelay returns how long a code change may go unnoticed. That is normally the duration of one
+// round of checks. If checks lag behind, it is the time since the first catalog in the queue was
+// last checked successfully.
 func (l *Library) checkDelay() time.Duration {
 	first, rate := l.rotation.catalogs.Front(), l.checkRate()
 	if first == nil || rate <= 0 {
@@ -92,9 +95,12 @@ func (l *Library) checkDelay() time.Duration {
 	return round
 }
 
-// scheduleChecks schedules routine checks for a catalog that is in use. If its checks had stopped for
-// longer than a round of all catalogs would take, requests wait for a check first. The caller holds
-// the library's lock.
+// scheduleChecks adds c to the queue of routine checks, unless c is already there or has not been
+// read yet.
+//
+// A catalog that returns to the queue may be stale. If its last successful check is older than one
+// round of all cached catalogs, c is marked overdue, so that requests wait for a new check. If that
+// check is also older than targetDelay, c is marked expired. The caller holds the library's lock.
 func (l *Library) scheduleChecks(c *catalog) {
 	t := &c.turn
 	if t.inRotation() || c.names.Load() == nil {
@@ -115,8 +121,9 @@ func (l *Library) scheduleChecks(c *catalog) {
 	l.startRotation()
 }
 
-// discountFirstUse prevents the requests that triggered a catalog's first check from counting as
-// further use, which would trigger a second check.
+// discountFirstUse avoids a second check of a database that is used only once. The requests that
+// caused the first check mark the catalog as used. So discountFirstUse clears that mark after
+// firstUseGrace, and postpones the next check by the same time.
 func (c *catalog) discountFirstUse() {
 	c.turn.notBefore = c.turn.notBefore.Add(firstUseGrace)
 	time.AfterFunc(firstUseGrace, func() { c.used.Store(false) })
@@ -155,8 +162,9 @@ func (l *Library) rotate() {
 	}
 }
 
-// takeTurn offers a routine check to the catalog or view that has waited longest, and reports
-// whether the turn was used.
+// takeTurn tries to start a routine check of the first catalog in the queue. A view goes first if
+// it has waited schemaIntervalFactor times as long. The result is false if the candidate was
+// skipped, and the caller should try the next one.
 func (l *Library) takeTurn(now time.Time) bool {
 	var c *catalog
 	var waited time.Duration
@@ -172,8 +180,9 @@ func (l *Library) takeTurn(now time.Time) bool {
 	return c == nil || l.runCatalogTurn(c, now)
 }
 
-// runCatalogTurn checks a catalog for changes if it was used since its last turn. Idle clients
-// do not count as use.
+// runCatalogTurn moves c to the back of the queue, tries to submit a check, and reports whether it
+// submitted one. If no request has used c since its last turn, c leaves the queue instead, even if
+// idle clients remain.
 func (l *Library) runCatalogTurn(c *catalog, now time.Time) bool {
 	t := &c.turn
 	t.list.MoveToBack(t.element)
@@ -195,8 +204,9 @@ func (c *catalog) hasClients() bool {
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
-// runViewTurn refreshes a view's default schema. For an unused view, that is left to the
-// next request that needs it.
+// runViewTurn tries to submit a query for v's default schema, and reports whether it submitted one.
+// An unused view instead leaves the queue and forgets its schema. The next request that needs the
+// schema asks for it again.
 func (l *Library) runViewTurn(v *View, now time.Time) bool {
 	if v.clients.Load() == 0 || !v.current.Load().turn.inRotation() {
 		l.rotation.remove(&v.turn)

@@ -33,8 +33,8 @@ type job interface {
 	run(ctx context.Context, w *worker) error
 }
 
-// task is a job that is queued or running at most once, however many clients ask for it. The
-// library's lock guards it.
+// task is a job with its scheduling state. All clients that ask for the job share one attempt, so
+// the job is never queued twice or run twice at once. The library's lock guards the task.
 type task struct {
 	job  job
 	slow bool // the job is expected to take long
@@ -55,7 +55,7 @@ func (t *task) progress() progress { return progress{t.done, t.since} }
 
 func (t *task) retryNow() { t.retryAt = time.Time{} }
 
-// end wakes the goroutines that wait for the task's attempt.
+// end marks the task as idle, and wakes the goroutines that wait for its attempt.
 func (t *task) end() {
 	close(t.done)
 	t.done, t.running, t.resubmitted, t.priority = nil, false, false, routine
@@ -70,24 +70,27 @@ type scheduler struct {
 	busy                 int // workers that run a task
 }
 
-// maxWorkers returns how many connections may read catalogs at a time: a quarter of the pool, or
-// two if that leaves one for clients.
+// maxWorkers returns how many connections may normally read catalogs at a time: a quarter of the
+// pool, but at least two. A pool of one or two connections gets one worker.
 func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1) }
 
-// usualBacklog is the queue length above which each further task allows two more workers.
+// usualBacklog is the number of queued tasks that counts as normal. For a longer queue, workerLimit
+// allows up to two workers per extra task.
 const usualBacklog = 32
 
-// workerLimit returns maxWorkers, unless a node with a cold cache has a backlog. Clients then wait
-// without connections, so workers may use the idle connections, up to three quarters of the pool. The
-// caller holds the library's lock.
+// workerLimit returns the current limit on workers, and the size of the pool. The limit is normally
+// maxWorkers. It rises to at most three quarters of the pool when tasks pile up, as they do with a
+// cold cache. Clients hold no connections while they wait for those tasks, so workers can use the
+// idle ones. The caller holds the library's lock.
 func (l *Library) workerLimit() (workers, poolSize int) {
 	s := &l.scheduler
 	size, inUse := l.pool()
 	return max(maxWorkers(size), min(2*(s.queued()-usualBacklog), s.workers+size-inUse-size/16-1, size*3/4)), size
 }
 
-// submit schedules a task, unless it is backing off. The caller holds the
-// library's lock.
+// submit queues t, starts a worker if needed, and returns the attempt to wait for. If t is already
+// running, it runs again after that attempt succeeds. The result is zero if t is backing off or the
+// library has stopped. The caller holds the library's lock.
 func (l *Library) submit(t *task, p priority) progress {
 	now := time.Now()
 	if l.work.stopped || t.done == nil && now.Before(t.retryAt) {
@@ -130,7 +133,9 @@ func (s *scheduler) dequeue(t *task) {
 	}
 }
 
-// allowedWorkers returns how many workers may run. Lookups never queue behind a slow task.
+// allowedWorkers returns how many workers may run, given the results of workerLimit. If slow tasks
+// occupy all workers, it allows one more, so that lookups need not wait for them. That extra worker
+// must fit in the pool.
 func (s *scheduler) allowedWorkers(workers, poolSize int) int {
 	return max(workers, min(s.slowWorkers+1, poolSize))
 }
@@ -154,9 +159,11 @@ func (s *scheduler) queued() (n int) {
 	return n
 }
 
-// next starts the next task for a worker, given the results of workerLimit. It returns nil if the
-// worker must exit. With several workers, one third of them serve the queue of slow tasks first,
-// so that it is not starved.
+// next takes a task off its queue and marks it as running. The arguments are the results of
+// workerLimit. If next returns nil, the calling worker is no longer counted and must exit.
+//
+// Urgent tasks normally go first. But if there are several workers, a third of them prefer slow
+// tasks, which might otherwise never run.
 func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
 	if s.workers > s.allowedWorkers(workers, poolSize) || s.runnable(workers) == 0 {
 		s.workers--
@@ -175,8 +182,8 @@ func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
 	return t, slow
 }
 
-// finish ends the attempt that scheduler.next has started. The caller holds the
-// library's lock.
+// finish ends the attempt that scheduler.next started. A failed task backs off. A successful task
+// is queued again if it was resubmitted while it ran. The caller holds the library's lock.
 func (l *Library) finish(t *task, slow bool, err error) {
 	s := &l.scheduler
 	if s.busy--; slow {

@@ -15,19 +15,20 @@ import (
 // finds those. It runs once after each change, concurrently with the lookups.
 
 const (
-	// maxUseQueries limits the queries that search for objects which depend on the backend
-	// indirectly, through other objects.
+	// maxUseQueries limits the queries of one search. The first query finds the objects that depend
+	// on the backend directly. Each later query finds the users of objects found so far.
 	maxUseQueries = 16
-	// maxQuickSearchTime is the time limit for a quick search. Requests wait for a
-	// repeated search only if the previous one was quick.
+	// maxQuickSearchTime is the longest that a search can take and still count as quick. When a
+	// search is repeated, requests wait for it only if the previous run was quick.
 	maxQuickSearchTime = 250 * time.Millisecond
 	// searchPauseFactor sets the pause before a slow search is repeated, as a multiple of
 	// its duration.
 	searchPauseFactor = 10
 )
 
-// backendWords returns the words that the server searches for in definitions. The
-// analyzer decides what they mean.
+// backendWords returns the words, such as @@spid, that can make a definition depend on the backend.
+// SQL Server only finds the definitions that contain them. The analyzer then decides whether the
+// dependency is real.
 func backendWords() []string { return append([]string{"@@spid"}, statement.LoginValueCalls...) }
 
 // findings are the result of searching a database's definitions for
@@ -49,8 +50,8 @@ func (f findings) addTo(names *statement.Names) *statement.Names {
 
 func (f findings) size() int { return 80 * len(f.uses) }
 
-// search finds the objects whose results depend on the backend, directly or through each other.
-// It starts with the given query. After an error it returns the findings so far.
+// search finds the objects whose results depend on the backend. It runs the given query, then looks
+// for objects that use the ones found, and repeats. After an error it returns the findings so far.
 func search(ask queryFunc, database string, first request) (f findings, err error) {
 	var pending []string
 	names := statement.NewNames(nil, nil)
@@ -70,7 +71,8 @@ func search(ask queryFunc, database string, first request) (f findings, err erro
 	return f, nil
 }
 
-// searchWithDigest is a search that also asks for the digest, unless the server refuses to compute it.
+// searchWithDigest is like search, but its first query also asks for the digest of the database's
+// manifest. If the server refuses that query, it searches again without the digest.
 func searchWithDigest(ask queryFunc, database string, first request, salt string) (findings, error) {
 	f, err := search(ask, database, request{first.kind, first.text + unionAll + digestSelect(database, salt)})
 	if err != nil && !transient(err) && !isDatabaseUnavailable(err) {

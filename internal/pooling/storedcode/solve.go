@@ -85,9 +85,9 @@ func (g *graphRead) summarize(component []*node) bool {
 	return true
 }
 
-// completeAnalyses prepares a strongly connected component of the call graph for sharing between databases:
-// it stores each node's summary and callees in the node's analysis. If any node or callee cannot be shared,
-// it drops the component's analyses.
+// completeAnalyses stores each node's summary and callees in node.analysis, so that other databases
+// can reuse them. The nodes form one strongly connected component, which is shared as a whole. If
+// any node or callee cannot be shared, every node's analysis is set to nil.
 func completeAnalyses(component []*node) {
 	unlisted := func(n *node) bool { return n.analysis == nil || n.provisional || len(n.module.Unread()) > 0 }
 	local := slices.ContainsFunc(component, func(n *node) bool { return unlisted(n) || slices.ContainsFunc(n.edges, unlisted) })
@@ -103,8 +103,9 @@ func completeAnalyses(component []*node) {
 	}
 }
 
-// fixedPoint returns one summary for all members of a cycle, because each can reach
-// every other.
+// fixedPoint summarizes definitions that call each other in a cycle. They share one summary,
+// because a call of any of them may run all the others. The analysis repeats until that summary
+// stops changing. If it still changes after maxPasses, the code counts as unreadable.
 func (g *graphRead) fixedPoint(cycle []*node) *statement.Module {
 	m := noEffectSummary
 	for range maxPasses {
@@ -168,7 +169,8 @@ func (g *graphRead) analyze(n *node, d definition, callee func(lookup) *statemen
 	return j.Module(d.text)
 }
 
-// moduleCode is the statement.Code of a definition that is being analyzed.
+// moduleCode implements statement.Code. It tells the analyzer about the procedures and triggers
+// that one definition refers to.
 type moduleCode struct {
 	catalogDatabase string // the catalog's database
 	node            *node  // the node that the definition belongs to

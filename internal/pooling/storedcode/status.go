@@ -56,9 +56,9 @@ func (l *Library) Status() Status {
 // problemRetention is how long the problem of a catalog is reported after its clients have left.
 const problemRetention = time.Minute
 
-// Problems returns the current problem of each catalog that has one, ordered by database. The
-// problem of a database that is no longer used, such as a dropped one, expires, because no later
-// read would clear it.
+// Problems returns the catalogs' current problems, ordered by database. For a database that is no
+// longer used, it omits problems older than problemRetention. Such a database may have been
+// dropped, and no later read would clear its problem.
 func (l *Library) Problems() (all []Problem) {
 	unlock := l.lock()
 	for _, c := range l.catalogs {

@@ -112,7 +112,9 @@ func (t trial) search() error {
 	return t.expect(q, rowLogin, "0", "1")
 }
 
-// definitions looks up names in each way that a request can write them, and some real objects.
+// definitions tests the queries that read definitions. It looks up absentName as a procedure and as
+// a table with triggers, with and without a schema. It also looks up a few real objects, and fails
+// if it finds none of them.
 func (t trial) definitions() error {
 	var lookups []lookup
 	for _, triggers := range []bool{false, true} {

@@ -63,8 +63,8 @@ func (v *View) forget() {
 	}
 }
 
-// attach returns the catalog that serves the login now. The caller holds the
-// library's lock.
+// attach points v.current to the right catalog, and returns that catalog. A private view has a
+// catalog of its own; other views share the database's. The caller holds the library's lock.
 func (v *View) attach() *catalog {
 	key := catalogKey{Database: v.place.Database}
 	if v.private {
@@ -78,9 +78,11 @@ func (v *View) attach() *catalog {
 	return c
 }
 
-// use records that a request depends on the view, and returns its catalog. A non-nil login means that
-// the request runs in the view's database, which may therefore be available again. The caller holds
-// the library's lock.
+// use returns the view's catalog, marks both as recently used, and schedules routine checks.
+//
+// Callers pass a login if a request is running in the view's database. The view keeps that login
+// for catalog queries. Such a request also suggests that an offline or absent database is back, so
+// the catalog is marked for a new check. The caller holds the library's lock.
 func (v *View) use(login Login) *catalog {
 	if login != nil {
 		v.login = login
@@ -100,8 +102,8 @@ func (v *View) use(login Login) *catalog {
 	return c
 }
 
-// forDatabase returns the login's view of a database, and records its use; "" means v itself. For any
-// other database, it takes the library's lock.
+// forDatabase returns the same login's view of the named database. For "" or v's own database, it
+// just returns v. Otherwise it takes the library's lock, and marks the other view as used.
 func (v *View) forDatabase(database string) *View {
 	if database == "" || database == v.place.Database {
 		return v
@@ -120,8 +122,8 @@ func (v *View) forDatabase(database string) *View {
 // opensDatabase reports whether the login is known to have access to the database.
 func (v *View) opensDatabase() bool { return v.place.Database == v.place.Home || v.clients.Load() > 0 }
 
-// defaultSchema returns the schema in which unqualified names resolve, "" for any. ok is false if
-// the server must be asked first.
+// defaultSchema returns the schema in which to look up unqualified names. An empty schema means
+// that they are looked up in every schema. ok is false if the server must be asked first.
 func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 	if !n.severalSchemas || v.place.User == "" {
 		return "", true
@@ -132,8 +134,9 @@ func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 	return "", n.gone
 }
 
-// names returns the object names that the analyzer needs for a request that
-// began after the given change event.
+// names returns the database's object names for the analyzer, or nil if they have not been read.
+// The event argument is the number of the last code change before the request began. If the catalog
+// is too old for that request, or the database is gone, the unverified names are returned.
 func (v *View) names(event uint64) *statement.Names {
 	c := v.current.Load()
 	valid := c.usableAt(event) // load this first: a check publishes the names before it marks the catalog usable
@@ -153,8 +156,9 @@ func (v *View) gone() bool {
 	return n != nil && n.gone
 }
 
-// summary returns an object's summary for a request that began after the given change event, or nil if
-// there is none. The hidden flag means that the summary pins for a possibly temporary reason, such as a
+// summary returns the cached summary of a procedure or, if triggers is set, of a table's triggers.
+// It returns nil if the summary is missing or too old for the request; see View.names for event.
+// The hidden result means that the summary pins clients for a reason that may pass, such as a
 // missing permission.
 func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (m *statement.Module, hidden bool) {
 	if len(name.Database) > 0 {
@@ -223,9 +227,11 @@ func (p progress) or(other progress) progress {
 // any that are dropped.
 const maxWanted = 1024
 
-// request starts the work for a request that began after the given change event: a check of the
-// database, and the lookups of refs. It returns one part of that work that is in progress. If
-// there is none, every result is cached or backing off after a failure.
+// request submits the tasks that a client's request needs: a check of the database, and the lookups
+// of refs. See View.names for event.
+//
+// It returns just one of the unfinished tasks, for the caller to wait on. A zero result means that
+// there is nothing to wait for: each result is cached, or is backing off after a failure.
 func (v *View) request(refs []statement.Reference, event uint64, how priority) (p progress) {
 	byView := map[*View][]statement.Reference{v: nil}
 	for _, ref := range refs {

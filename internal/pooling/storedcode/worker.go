@@ -22,8 +22,8 @@ type Conn interface {
 	// Query wraps a query with Batch and runs it. The query must select one text column. If the
 	// server refuses it, the error wraps a *tds.ServerError, ErrNoResult or ErrTooLong.
 	Query(ctx context.Context, query string) (rows []string, err error)
-	// Serves reports whether the connection is still usable, and equivalent to the one that
-	// Connect would return.
+	// Serves reports whether this connection is still usable, and can take the place of a new one
+	// from l.Connect for the database.
 	Serves(l Login, database string) bool
 	Release()
 }
@@ -37,7 +37,8 @@ const (
 	retryTimeout = 20 * time.Second
 	// searchTimeout limits a search of all definitions.
 	searchTimeout = 5 * time.Minute
-	// maxLease is how long a busy worker keeps a connection, so that the bucket can retire it.
+	// maxLease is how long a busy worker reuses one connection. The worker then releases the
+	// connection, which gives the bucket a chance to retire it.
 	maxLease = time.Second
 )
 
@@ -53,7 +54,7 @@ type worker struct {
 	timeout    time.Duration // query timeout of the current task
 	followUp   func()        // submits a task that follows the current one, under the lock; may be nil
 	problem    *Problem      // the current task's latest failure
-	starved    bool          // a pinned client ended the last wait for a connection; see TakeLoan
+	starved    bool          // a pinned client took over the last query that waited for a connection; see TakeLoan
 	borrowed   bool          // a query of the current task ran on a pinned client's connection
 	queryTime  time.Duration // total query time of all tasks
 	queryCount int           // total number of queries of all tasks
@@ -92,8 +93,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// withConnection calls f with a connection that uses the reader's login. The database
-// argument names the database that f reads.
+// withConnection calls f with a function that runs queries under r's login. That function gets a
+// connection when it needs one, and reports failed queries as problems of the given database.
 func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
 	return f(func(query request) ([]string, error) {
 		rows, err := w.runQuery(ctx, r, database, query)
@@ -130,8 +131,9 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 	return w.conn.Query(ctx, query.text)
 }
 
-// connectOrBorrow waits for a connection. If a client with an unread-code pin takes over the
-// query (the loan) first, it sets w.starved and waits for the loan's result.
+// connectOrBorrow waits for a connection, and stores it in w.conn. Meanwhile it offers the query in
+// loan to clients with an unread-code pin, which can run it on their own connections. If a client
+// accepts, connectOrBorrow sets w.starved and waits until the result is in loan.
 func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
 	ctx, loan.cancelWait = context.WithTimeout(ctx, queryTimeout)
 	loan.done = make(chan struct{})

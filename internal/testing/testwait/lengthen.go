@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// Lengthen helps to test a real timeout that must not expire during the test's setup. The
-// attempt function returns an error if its setup did not finish. If the attempt took at least as
-// long as the timeout, which may thus be the cause, it is repeated with twice the timeout.
+// Lengthen is for tests of a real timeout, which may expire during the test's setup on a busy
+// machine. It calls attempt, which must return an error if its setup did not finish.
+//
+// If a failed attempt lasted as long as the timeout, Lengthen doubles the timeout and tries again.
+// The test fails if an attempt fails sooner, or with a timeout above a quarter of [Timeout].
 func Lengthen(t testing.TB, timeout time.Duration, attempt func(timeout time.Duration) error) {
 	t.Helper()
 	for ; ; timeout *= 2 {
