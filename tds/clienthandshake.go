@@ -9,8 +9,9 @@ import (
 
 // ClientHandshake configures the client's side of the handshake that precedes LOGIN7.
 type ClientHandshake struct {
-	// Encryption is how much the client asks to encrypt: nothing (EncryptNotSupported),
-	// the login at least (EncryptOff) or everything. It is ignored with Strict.
+	// Encryption is the ENCRYPTION option that the client sends. EncryptNotSupported asks for no
+	// encryption, EncryptOff for at least an encrypted login, and EncryptOn for encryption of all
+	// traffic. The field is ignored if Strict is set.
 	Encryption Encryption
 	Strict     bool        // TLS comes first (TDS 8.0)
 	TLS        *tls.Config // nil: the client has no TLS
@@ -32,8 +33,11 @@ type Greeted struct {
 	plain net.Conn // with login-only encryption, the connection to use after the first login packet; otherwise nil
 }
 
-// Greet sends PRELOGIN and starts the negotiated encryption. With
-// ErrNoAgreement, the result still has the server's response.
+// Greet exchanges PRELOGIN messages with the server, and starts TLS if that was negotiated. If
+// Strict is set, TLS starts first.
+//
+// If the two sides cannot agree on encryption, Greet returns ErrNoAgreement. Greeted.Server then
+// still holds the server's PRELOGIN response.
 func (h *ClientHandshake) Greet(conn net.Conn) (Greeted, error) {
 	g := Greeted{Conn: conn}
 	ask := h.Encryption

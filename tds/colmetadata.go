@@ -99,9 +99,10 @@ func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	return cols, len(b) - len(c.b), nil
 }
 
-// decodeUnencryptedColumns is DecodeColMetadata for a server that may have acknowledged column
-// encryption: the columns then follow a table of keys, which is empty if no column is
-// encrypted.
+// decodeUnencryptedColumns decodes a COLMETADATA body, as DecodeColMetadata does. Set encryption if
+// the server acknowledged column encryption at login. Such a server sends a table of keys before
+// the columns. The table must be empty, which means that no column is encrypted; otherwise the
+// error wraps ErrNotScalar.
 func decodeUnencryptedColumns(b []byte, v Version, encryption bool) (cols []Column, n int, err error) {
 	if !encryption || len(b) < 2 || binary.LittleEndian.Uint16(b) == noMetadata {
 		return DecodeColMetadata(b, v)

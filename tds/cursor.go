@@ -2,10 +2,13 @@ package tds
 
 import "encoding/binary"
 
-// cursor reads little-endian fields off a slice. After the first read past the end
-// every further read returns zero, c.err stays ErrShort, and c.missing is the number of
-// bytes that the failed read lacked. It allocates only the strings that it returns, and
-// nothing if skipText is set.
+// cursor reads little-endian fields from a byte slice.
+//
+// A read past the end sets err to ErrShort, and stores the number of bytes that it lacked in the
+// field missing. All later reads return zero, so a caller can check err once at the end.
+//
+// A cursor allocates only the strings that it returns. If skipText is set, it skips strings and
+// allocates nothing.
 type cursor struct {
 	b        []byte
 	err      error

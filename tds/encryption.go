@@ -44,8 +44,9 @@ func AnswerEncryption(client Encryption, o Offer) (answer Encryption, ok bool) {
 	}
 }
 
-// RecordConn keeps crypto/tls from reading past the end of a TLS record. Where
-// only the login is encrypted, the bytes after its records are plain TDS.
+// RecordConn keeps crypto/tls from reading past the end of a TLS record. Login-only encryption
+// needs this: plaintext TDS follows the login's last record, and would be lost if crypto/tls read
+// it ahead.
 type RecordConn struct {
 	net.Conn
 	header [5]byte // type u8, version u16, length u16 (RFC 5246, 6.2.1)

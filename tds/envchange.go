@@ -115,8 +115,9 @@ func DecodeEnvChange(body []byte) (EnvChange, error) {
 	return e, nil
 }
 
-// Descriptor returns the transaction descriptor of an ENVCHANGE 8 to 12 or 17,
-// from its new or old value; 0 if neither has one.
+// Descriptor returns the transaction descriptor of a token that reports a transaction's start or
+// end (types 8 to 12, and 17). It reads NewBytes if that holds a descriptor, and otherwise
+// OldBytes. It returns 0 if neither does.
 func (e EnvChange) Descriptor() uint64 {
 	for _, b := range [...][]byte{e.NewBytes, e.OldBytes} {
 		if len(b) == 8 {

@@ -18,8 +18,8 @@ type ServerError struct {
 	Line   uint32
 }
 
-// maxErrorText is the longest text in UTF-16 units that leaves room for the
-// other fields in a token whose length is 16 bits.
+// maxErrorText is the maximum length of ServerError.Text on the wire, in UTF-16 units. A token's
+// body is limited to 65,535 bytes, and the other fields must fit too.
 const maxErrorText = (0xFFFF - 4 - 1 - 1 - 2 - (1 + 2*255) - (1 + 2*255) - 4) / 2
 
 // Error makes a ServerError of class 11 and above usable as a Go error.
@@ -64,9 +64,13 @@ func DecodeServerError(body []byte, v Version) (*ServerError, error) {
 	return e, nil
 }
 
-// NotPrimary reports whether the error is one that a server returns for a database of which it is
-// not the primary: the database is a mirror (954), an inaccessible or read-intent secondary (976,
-// 978), between roles (983), or read-only (3906).
+// NotPrimary reports whether the error suggests that the server is not the database's primary. The
+// error numbers mean that the database is:
+//   - 954: a mirror
+//   - 976: a secondary that is not accessible
+//   - 978: a secondary that requires read-only intent
+//   - 983: between roles
+//   - 3906: read-only
 func (e *ServerError) NotPrimary() bool {
 	return e.Number == 954 || e.Number == 976 || e.Number == 978 || e.Number == 983 || e.Number == 3906
 }

@@ -79,8 +79,9 @@ type Login7 struct {
 
 	Features []Feature // used with LoginExtension
 
-	// UserAlias is another spelling of UserName, which a server may set once it has authenticated the
-	// user. It is never encoded or decoded, so a client cannot supply it.
+	// UserAlias is another spelling of UserName. The code that accepts the login may set it after
+	// authenticating the user. The field is not part of the LOGIN7 message, so a client cannot supply
+	// it.
 	UserAlias string
 }
 
@@ -184,8 +185,8 @@ func DecodeLogin7(b []byte) (Login7, error) {
 			if l.Features, n, err = decodeFeatures(b[off:]); err != nil {
 				return l, fmt.Errorf("login7: %w", err)
 			}
-			// Reject SSPI and FeatureExt data that together exceed the message: both are copied, and each
-			// could span the whole message.
+			// The SSPI and FeatureExt data are both copied. If they could overlap, each copy could be as
+			// large as the whole message, so require that they fit side by side.
 			if len(l.SSPI)+n > len(b)-login7Fixed71 {
 				return l, errors.New("login7: SSPI and FeatureExt overlap")
 			}

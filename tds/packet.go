@@ -150,11 +150,14 @@ type Message struct {
 	Payload []byte
 }
 
-// ReadMessage reads one whole message, appending its payload to buf[:0]. It never reads
-// past the message's last byte. An attention in the middle of a request is returned
-// instead of it, because the client has abandoned the request. A payload above limit
-// bytes ends in ErrMessageTooLong, and no buffer larger than limit is ever allocated.
-// Payload aliases buf while it fits buf's capacity.
+// ReadMessage reads the packets of one message and joins their payloads. It never reads past the
+// message's last byte.
+//
+// The payload is stored in buf if it fits buf's capacity, and otherwise in a new buffer of at most
+// limit bytes. A payload longer than limit fails with ErrMessageTooLong.
+//
+// A client can abandon a partly sent request by sending an attention. ReadMessage then discards the
+// request and returns the attention.
 func ReadMessage(r io.Reader, buf []byte, limit int) (Message, error) {
 	var (
 		hb [HeaderSize]byte

@@ -109,9 +109,9 @@ func (c *cursor) skipTableRows(cols []TypeInfo) {
 	}
 }
 
-// IntParam returns the value of a 4-byte INTN parameter, such as the handle of
-// sp_execute, and the offset of its four bytes in b, where b begins with the
-// value. ok is false for NULL, other widths and other types.
+// IntParam decodes a 4-byte INTN parameter, such as the handle of sp_execute. b must start at the
+// value's length byte. The second result is the offset of the integer's four bytes in b. ok is
+// false for NULL, other widths and other types.
 func IntParam(t TypeInfo, b []byte) (value int32, at int, ok bool) {
 	if t.ID != TypeIntN || len(b) < 5 || b[0] != 4 {
 		return 0, 0, false

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// RecoveryData is the state that a client sends with its next login after losing its
-// connection, as data of FeatureSessionRecovery (MS-TDS 2.2.6.4): the session as it was
-// after the first login, and the changes since then.
+// RecoveryData is what a client sends to resume its session after losing the connection. It is the
+// data of FeatureSessionRecovery in the new LOGIN7 (MS-TDS 2.2.6.4). Initial describes the session
+// just after its first login, and Current holds the changes since then.
 type RecoveryData struct{ Initial, Current RecoveryRecord }
 
 // RecoveryRecord is the initial or current session state in RecoveryData.

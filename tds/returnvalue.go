@@ -14,9 +14,9 @@ type ReturnValue struct {
 	UserType uint32
 	Flags    uint16
 	Type     TypeInfo
-	// Value is the value as on the wire, including its length prefix. After decoding, it
-	// aliases the body from offset ValueAt to its end; it is empty where a Walker omitted
-	// a long value.
+	// Value holds the encoded value, including its length prefix. DecodeReturnValue sets it to
+	// body[ValueAt:], without copying. Value is empty if the body came from a Walker and the value was
+	// longer than MaxReturnValue.
 	Value   []byte
 	ValueAt int
 }

@@ -1,10 +1,11 @@
 package tds
 
-// ODBCCall returns the name of the procedure that the text of sp_prepexecrpc calls.
-// The text is that name alone, as Microsoft's driver sends it, or an ODBC call such
-// as {call p(?, ?)} or {? = call p(?)}, all in UTF-16LE. ok is false unless all of
-// the arguments are parameter markers, in which case the RPC's values are the
-// procedure's arguments, in order.
+// ODBCCall extracts the procedure's name from the call text that a client passes to sp_prepexecrpc.
+// Both text and name are UTF-16LE. The text can be a bare name, as Microsoft's driver sends it, or
+// an ODBC call such as {call p(?, ?)} or {? = call p(?)}.
+//
+// ok is false if the text has another form, or if any argument is not a "?" marker. When ok is
+// true, the values in the RPC are therefore the procedure's arguments, in order.
 func ODBCCall(text []byte) (name []byte, ok bool) {
 	c := callText{text: text[:len(text)&^1]}
 	c.skipSpace()

@@ -9,8 +9,9 @@ const (
 	ParamEncrypted byte = 0x08
 )
 
-// maxParamName is the longest parameter name in UTF-16 units. A length byte above this
-// value is a batch separator instead.
+// maxParamName is the maximum length of a parameter's name, in UTF-16 units. A parameter starts
+// with this length as one byte. A higher byte in that position is either a separator between calls
+// (see IsRPCSeparator) or invalid.
 const maxParamName = 128
 
 // ParamHeader holds the fields before the value of an RPC parameter.
@@ -53,9 +54,11 @@ func (p ParamHeader) Append(dst []byte) []byte {
 	return p.Type.AppendRPC(dst)
 }
 
-// IsRPCSeparator reports whether a byte where a parameter could begin separates
-// requests of a batch instead. Parameter names have at most 128 characters, and
-// 0x80 is a separator before TDS 7.2 only.
+// IsRPCSeparator reports whether b ends the current call of an RPC message. b is the byte after a
+// call's header or after a parameter.
+//
+// Any other byte in that position is the length of the next parameter's name, which is at most 128.
+// The value 128 (0x80) is a separator before TDS 7.2, and a length from 7.2 on.
 func IsRPCSeparator(b byte, v Version) bool {
 	return b == RPCBatchFlag || b == RPCNoExecFlag || b == RPCBatchFlag71 && !v.AtLeast(V72)
 }

@@ -40,11 +40,14 @@ type ParamScan struct {
 	Size    int      // size of the whole parameter in bytes; 0 while its value is incomplete
 }
 
-// ScanParam locates the parameter at the start of b, which must not be a separator
-// (IsRPCSeparator). If b ends within the parameter, it returns the fields read so
-// far and an error that wraps ErrShort; ValueAt is then above 0 if only the value
-// is incomplete. Only table-valued parameters make it allocate. The cipher
-// information after the value of an encrypted parameter is not counted.
+// ScanParam finds the name, type and value of the RPC parameter at the start of b. The caller must
+// first rule out a separator with IsRPCSeparator.
+//
+// If b ends inside the parameter, ScanParam returns the fields read so far and an error that wraps
+// ErrShort. A ValueAt above 0 then means that only the value is incomplete.
+//
+// For an encrypted parameter, Size excludes the cipher information after the value. ScanParam
+// allocates only for table-valued parameters.
 func ScanParam(b []byte) (ParamScan, error) {
 	var p ParamScan
 	err := p.scan(b)

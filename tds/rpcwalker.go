@@ -13,9 +13,11 @@ type RPCStep byte
 const (
 	// RPCCall is the header of a call, which is in RPCWalker.Call.
 	RPCCall RPCStep = iota + 1
-	// RPCParam is a parameter. RPCWalker.Param describes it, with offsets relative to
-	// RPCWalker.At, and RPCWalker.Value is its raw value with the length prefix. If Param.Size
-	// is 0, only the header has been read, and the value follows in RPCPart steps.
+	// RPCParam means that the walker has read a parameter into its Param field. The offsets in Param
+	// are relative to the walker's At field. The Value field holds the encoded value, including its
+	// length prefix.
+	//
+	// If Param.Size is 0, the value has not been read yet. It follows in RPCPart steps.
 	RPCParam
 	// RPCPart is a possibly empty part of a streamed value. RPCWalker.Value holds it without
 	// length fields.
@@ -30,12 +32,14 @@ const (
 	RPCLost
 )
 
-// maxRPCBuffered limits the bytes buffered for an incomplete call header or parameter. Values
-// of types that may be longer are streamed in parts, except table-valued parameters.
+// maxRPCBuffered is the most bytes that an RPCWalker buffers for a call header or a parameter that
+// spans packets. Values of long types, such as varchar(max), are reported in RPCPart steps instead.
+// A table-valued parameter cannot be reported in parts, so it must fit in the buffer.
 const maxRPCBuffered = 68 << 10
 
-// maxTableReread limits the total bytes of a table-valued parameter that are parsed again as more
-// of it arrives. Packets of 512 bytes stay below the limit; tiny ones would keep a processor busy.
+// maxTableReread limits the CPU time spent on one table-valued parameter. The walker parses an
+// incomplete table again from its start whenever a packet arrives, and gives up after this many
+// bytes in total. Packets of 512 bytes stay below the limit; only tiny packets reach it.
 const maxTableReread = 8 << 20
 
 // RPCWalker reads the calls of an RPC message as its bytes arrive, split anywhere:
@@ -83,8 +87,8 @@ const (
 	rpcSkip                    // inside ALL_HEADERS
 )
 
-// Reset prepares the walker for a message in TDS version v. If headers is true, the
-// input starts at the beginning of the message, and otherwise at its first call.
+// Reset prepares the walker for a new message in TDS version v. Set headers if the input will be
+// the whole message, including ALL_HEADERS. Otherwise, the input must start at the first call.
 func (w *RPCWalker) Reset(v Version, headers bool) {
 	*w = RPCWalker{version: v, buffered: w.buffered[:0]}
 	if headers && v.AtLeast(V72) {
@@ -141,7 +145,8 @@ func (w *RPCWalker) Next() bool {
 	return true
 }
 
-// consumeBytes consumes the available bytes of a part whose size is known.
+// consumeBytes takes up to w.skip bytes from the current payload. Bytes of ALL_HEADERS are
+// discarded. Bytes of a streamed value are reported as an RPCPart step.
 func (w *RPCWalker) consumeBytes() {
 	n := int(min(w.skip, uint64(len(w.rest))))
 	part := w.rest[:n]

@@ -25,11 +25,14 @@ func (v Value) Text() (string, error) {
 	return c.scalar(v.Type)
 }
 
-// Values returns the rows of a whole response whose result sets have one column
-// each. An error of the server is a *ServerError; a response without a result set
-// is ErrNotScalar. encryption means that the server acknowledged
-// FeatureColumnEncryption. It is for short responses to the caller's own queries;
-// to follow responses of any kind use a Walker.
+// Values decodes a complete response, and returns one Value per row. Every result set must have
+// exactly one column. Set encryption if the server acknowledged FeatureColumnEncryption.
+//
+// If the response contains an ERROR token, Values returns that as a *ServerError. If it contains no
+// result set, the error wraps ErrNotScalar.
+//
+// Values is meant for short responses to the caller's own queries. Use a Walker for arbitrary
+// responses.
 func Values(payload []byte, v Version, encryption bool) (rows []Value, err error) {
 	var column *TypeInfo
 	for b := payload; len(b) > 0; {

@@ -64,9 +64,9 @@ type ServerHandshake struct {
 	// LoopMark identifies a proxy's own connections; see ClientHandshake.LoopMark.
 	LoopMark uint32
 
-	// FedAuth reports whether the server supports federated authentication; nil means that
-	// it does not. It is called only for clients that support it. Without the server's
-	// support, some drivers send another kind of login.
+	// FedAuth reports whether to announce federated authentication in the PRELOGIN response. The
+	// function is called only if the client has announced support too. If FedAuth is nil or returns
+	// false, some drivers fall back to another kind of login.
 	FedAuth func() bool
 	// Shake runs a TLS handshake; nil means tls.Conn.Handshake.
 	Shake func(*tls.Conn) error
@@ -81,11 +81,14 @@ type Greeting struct {
 	MARS      bool      // traffic after the login response uses the frames of package smp
 }
 
-// Greet runs the handshake up to the client's LOGIN7. The first byte
-// distinguishes TLS (TDS 8.0), PRELOGIN (TDS 7.x) and a LOGIN7 without PRELOGIN,
-// which jTDS sends unless it encrypts. With ErrNoAgreement the response has been
-// sent, and the greeting is still usable for a client that continues in
-// plaintext.
+// Greet runs the server's side of the handshake, and stops before the client's LOGIN7. The client's
+// first byte shows how it begins:
+//   - with TLS, in TDS 8.0
+//   - with PRELOGIN, in TDS 7.x
+//   - directly with LOGIN7, as jTDS does unless it encrypts
+//
+// If PRELOGIN finds no encryption that both sides accept, Greet still sends its response, and
+// returns ErrNoAgreement. The Greeting remains usable in case the client continues in plaintext.
 func (h *ServerHandshake) Greet(conn net.Conn) (Greeting, error) {
 	var head [HeaderSize]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
@@ -199,8 +202,8 @@ func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer
 	return answer, agreed
 }
 
-// startTLS runs the server's TLS handshake over the given connection, which is shim or a
-// wrapper of it.
+// startTLS runs the server's TLS handshake, and switches g to the encrypted connection. TLS reads
+// and writes through the connection "below", which is either shim itself or a wrapper around shim.
 func (h *ServerHandshake) startTLS(g *Greeting, shim *HandshakeConn, below net.Conn, cfg *tls.Config) error {
 	sec := tls.Server(below, cfg)
 	shake := h.Shake
@@ -229,8 +232,11 @@ func ReadLogin7(r io.Reader, buf []byte, limit int) (l Login7, err error) {
 	return l, err
 }
 
-// decodeMessage is a separate function so that its large stack frame is not in use while waiting
-// for a slow client. The runtime shrinks a stack only if less than a quarter of it is in use.
+// decodeMessage decodes m into l, and reports any failure as ErrProtocol.
+//
+// Decoding needs a large stack frame. As part of ReadLogin7, that frame would stay in use during
+// the wait for a slow client. The runtime shrinks a goroutine's stack only if less than a quarter
+// of the stack is in use.
 func (l *Login7) decodeMessage(m *Message) (err error) {
 	if m.Type != PacketLogin7 {
 		return fmt.Errorf("%w: %v instead of LOGIN7", ErrProtocol, m.Type)
@@ -241,7 +247,8 @@ func (l *Login7) decodeMessage(m *Message) (err error) {
 	return nil
 }
 
-// badMessage distinguishes a protocol violation from a connection failure.
+// badMessage adds a message's name to the error from reading it. If the message was malformed or
+// too long, the result also wraps ErrProtocol. The result for a connection failure does not.
 func badMessage(what string, err error) error {
 	for _, broken := range [...]error{ErrMessageTooLong, ErrPacketLength, ErrMixedMessage, ErrEmptyPacket, ErrShort} {
 		if errors.Is(err, broken) {

@@ -1,8 +1,9 @@
 package tds
 
-// LongValue returns the data of an RPC parameter's value without its length fields. b
-// must hold the whole value, of a type that RPCWalker may stream: text, ntext, image,
-// or a type of length Max. As in TextParam, chunks are joined.
+// LongValue returns the data of a long RPC parameter, without its length fields. t must be a type
+// that RPCWalker may stream: text, ntext, image or a PLP type such as varchar(max). b must hold the
+// whole encoded value. The result aliases b, unless the value has several chunks, which are joined
+// in a new slice.
 func LongValue(t TypeInfo, b []byte) (value []byte, null bool) {
 	c := cursor{b: b}
 	if t.PLP() {

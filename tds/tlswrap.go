@@ -211,8 +211,8 @@ func (c *HandshakeConn) Close() error {
 	return c.conn.Close()
 }
 
-// NetConn returns the underlying connection. After Finish, and once the rest of
-// the last packet has been read, using it directly is equivalent.
+// NetConn returns the underlying connection. The caller may use that connection in place of c once
+// Finish has been called and the last handshake packet has been read completely.
 func (c *HandshakeConn) NetConn() net.Conn { return c.conn }
 
 // LocalAddr returns the local address of the underlying connection.

@@ -46,9 +46,9 @@ var (
 	ErrNeedsMetadata = errors.New("tds: token cannot be stepped over without metadata")
 )
 
-// MaxEnvValue bounds a token that does not carry rows, in bytes. The largest
-// known are COLMETADATA of some thousand columns with long names; a DTC
-// propagation cookie has some hundred bytes.
+// MaxEnvValue is the size limit, in bytes, for every token that carries no rows, not only for
+// ENVCHANGE. The largest known token is a COLMETADATA for a few thousand columns with long names. A
+// DTC propagation cookie has only a few hundred bytes.
 const MaxEnvValue = 1 << 20
 
 // NextToken splits the first token off a complete token stream held in memory, such as
@@ -70,10 +70,11 @@ func NextToken(b []byte, v Version) (t Token, body, rest []byte, err error) {
 	return t, b[1+head : 1+size], b[1+size:], nil
 }
 
-// tokenExtent returns the size of a token's length field (head), and the token's size
-// without its type byte (size). b begins after the type byte. If b is too short to
-// determine the size, size exceeds len(b) and is the number of bytes needed to
-// continue. It allocates nothing.
+// tokenExtent measures a token of type t, without allocating. b starts after the token's type byte.
+// The token's length field, if any, is b[:head], and its body is b[head:size].
+//
+// If size exceeds len(b), the token is incomplete and may turn out to be longer. Call tokenExtent
+// again once b has at least size bytes.
 func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	switch t {
 	case TokenDone, TokenDoneProc, TokenDoneInProc:
@@ -105,9 +106,9 @@ func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	return 0, 0, ErrUnknownToken // includes ALTMETADATA and ALTROW, which SQL Server 2012 and later never send
 }
 
-// envChangeExtent is tokenExtent for an ENVCHANGE token. The length field of type 15
-// (promote) is sent as 1; the value's own 32-bit length is the true one (MS-TDS
-// 2.2.7.9).
+// envChangeExtent measures an ENVCHANGE token for tokenExtent. EnvPromoteTransaction is a special
+// case: servers set its length field to 1, whatever its size. The size is then computed from the
+// 32-bit length of the value inside the token (MS-TDS 2.2.7.9).
 func envChangeExtent(b []byte) (head, size int, err error) {
 	if len(b) < 2 {
 		return 2, 2, nil

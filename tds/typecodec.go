@@ -82,8 +82,9 @@ func (c *cursor) readTypeInfoInto(t *TypeInfo, rpcInput bool) error {
 	return fmtTypeErr(t.ID, c.err, c.skipText)
 }
 
-// fmtTypeErr adds the type ID to err, unless bare is set. A Walker sets it, because it
-// gets ErrShort whenever metadata spans packets.
+// fmtTypeErr wraps err with the type's ID. If bare is true, it returns err unchanged, which avoids
+// an allocation. A Walker needs that, because it routinely gets ErrShort when metadata spans
+// packets.
 func fmtTypeErr(id TypeID, err error, bare bool) error {
 	if err == nil || bare {
 		return err

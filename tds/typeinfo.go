@@ -69,8 +69,9 @@ type TypeInfo struct {
 	Name      TypeName // UDT, XML with a schema collection, TVP
 }
 
-// TypeName is the name a TYPE_INFO carries. For XML, Schema is the owning
-// schema and Type the schema collection; a collection-less XML has none.
+// TypeName is the multi-part name of a user-defined type, a table type or an XML schema collection.
+// For XML, Type is the collection's name, and Schema is the schema that owns the collection.
+// Untyped XML has an empty TypeName.
 type TypeName struct {
 	Database, Schema, Type string
 	Assembly               string // set only for a UDT in a result set

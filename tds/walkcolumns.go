@@ -18,9 +18,10 @@ func (w *Walker) Columns() Columns {
 	return Columns{slices.Clone(w.columns)}
 }
 
-// Expect sets the columns for rows that arrive without metadata, which servers
-// omit at a client's request (RPCNoMetadata). It applies to the message that
-// begins now.
+// Expect tells the walker which columns the next response's rows have. Call it before walking the
+// response to a request with RPCNoMetadata, in which the server omits the column metadata. The
+// columns apply to that one message. Expect does nothing if the walker already has columns or is
+// inside a token.
 func (w *Walker) Expect(c Columns) {
 	if c.Known() && w.AtToken() && !w.hasColumns {
 		w.columns, w.hasColumns = append(w.columns[:0], c.rules...), true

@@ -11,15 +11,16 @@ var ErrLostSync = errors.New("tds: lost track of the token stream")
 
 // Handler receives the tokens that a Walker finds.
 type Handler interface {
-	// Token is called once for each token except ROW and NBCROW, in the order of the
-	// stream, when the token's last byte has been fed. body holds the bytes after the type
-	// byte and the length field, as the Decode functions expect, and is valid during the
-	// call only. For a RETURNVALUE whose value is longer than MaxReturnValue, the body
-	// ends before the value.
+	// Token is called for each token except ROW and NBCROW, in stream order, as soon as the token is
+	// complete. Returning an error ends the walk.
 	//
-	// If body lies wholly inside the current payload, the parameter at is its offset
-	// there, and changing body changes the payload in place. Otherwise the offset is -1
-	// and body is a copy. An error ends the walk.
+	// body is the token without its type byte and length field, as the Decode functions expect. It is
+	// valid only during the call. The body of a RETURNVALUE omits a value that is longer than
+	// MaxReturnValue.
+	//
+	// Usually body is payload[at:at+len(body)], where payload is the argument of Walk, so changing
+	// body changes the payload. If the token had to be assembled from several packets, body is a copy
+	// and at == -1.
 	Token(t Token, body []byte, at int) error
 }
 
@@ -125,9 +126,9 @@ func (w *Walker) Rows() uint64 { return w.rows }
 // the end of a message.
 func (w *Walker) AtToken() bool { return w.err == nil && w.state == walkToken && w.skip == 0 }
 
-// Walk walks over the payload of the next packet of the message. After the
-// first error, which wraps ErrLostSync or is the Handler's, it returns that
-// error again until Reset.
+// Walk parses the payload of the message's next packet, and calls the Handler for the tokens that
+// end in it. An error either comes from the Handler or wraps ErrLostSync. After an error, every
+// call returns that same error until Reset.
 func (w *Walker) Walk(payload []byte) error {
 	if w.err != nil {
 		return w.err

@@ -1,12 +1,11 @@
 package tds
 
-// Gathering reports whether the input so far ends inside a token that goes to
-// the Handler. It returns that token and how many bytes of its body have been
-// fed, including any length field. ok is false at the end of a token and inside
-// a row or a long value.
+// Gathering reports whether the walker is waiting for the rest of a token that it will pass to the
+// Handler. If so, t is the token's type, and body counts the bytes received after the type byte,
+// including any length field. ok is false between tokens, and inside a row or a long value.
 //
-// Together with the body that the Handler later receives, this locates the
-// token's bytes in the packets.
+// When the Handler later receives the token, the caller can use the count to work out which bytes
+// were in which packet.
 func (w *Walker) Gathering() (t Token, body int, ok bool) {
 	if w.err != nil || w.state != walkGather || w.skip > 0 {
 		return 0, 0, false

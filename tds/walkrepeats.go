@@ -10,9 +10,10 @@ const (
 	// minStreak is how many consecutive rows must repeat a size before layouts are
 	// compared.
 	minStreak = 8
-	// maxStreak caps the count of equal-sized rows, which limits the work that a mismatch wastes.
+	// maxStreak is the highest value of streak.rows. It limits how many rows are compared at once, and
+	// so how much work is wasted if one of them differs.
 	maxStreak = 128
-	// lookAhead is multiplied by the streak's length to get the most rows compared at once.
+	// lookAhead sets how many rows are compared at once: up to lookAhead*n after a streak of n rows.
 	lookAhead = 4
 )
 
@@ -33,8 +34,11 @@ func (s *streak) add(size int) bool {
 	return rows >= minStreak
 }
 
-// countRepeats counts the complete rows that follow the first row of b and have the same
-// layout. size is the first row's length in bytes. The count may be too low.
+// countRepeats returns how many complete rows directly after the first row of b have the same
+// layout as that row. size is the first row's length in bytes. It looks only a limited distance
+// ahead, so more such rows may follow.
+//
+// countRepeats also updates the streak: matching rows extend it, and a mismatch resets it.
 func (s *streak) countRepeats(cols []columnRule, b []byte, size int) int {
 	most := min(len(b)/size, lookAhead*int(s.rows))
 	if most < 2 {
@@ -48,8 +52,9 @@ func (s *streak) countRepeats(cols []columnRule, b []byte, size int) int {
 	return n - 1
 }
 
-// trimToSameLayout truncates b before the first row whose layout differs from that of its
-// first row. size is that row's length in bytes, and len(b) must be a multiple of it.
+// trimToSameLayout returns the leading rows of b that have the same layout as the first row. size
+// is the first row's length in bytes, and len(b) must be a multiple of size. If that row has a
+// value with a more complex length encoding, such as PLP, only the first row is returned.
 func trimToSameLayout(cols []columnRule, b []byte, size int) []byte {
 	b = trimToSameByte(b, 0, size)
 	at, nbc := 1, Token(b[0]) == TokenNBCRow

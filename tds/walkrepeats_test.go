@@ -60,9 +60,9 @@ func walkOutcome(w *Walker) string {
 	return fmt.Sprintf("%d rows, at a token: %t, error: %v", w.Rows(), w.AtToken(), w.Err())
 }
 
-// checkAgainstBytes walks stream in pieces of the sizes that next returns, and compares
-// the outcome after each with that of a Walker that gets single bytes. That Walker
-// never has a whole row, so it takes none of the fast paths.
+// checkAgainstBytes feeds stream to two Walkers, and checks that they agree after every piece. The
+// first Walker gets pieces of next() bytes, and is returned. The second gets one byte at a time, so
+// it never sees a whole row and takes none of the fast paths.
 func checkAgainstBytes(t *testing.T, stream []byte, next func() int) *Walker {
 	t.Helper()
 	var got, want recorder

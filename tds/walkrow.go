@@ -111,9 +111,11 @@ func (w *Walker) row(b []byte) []byte {
 	return b
 }
 
-// stepValue skips one value of any form, with one call for each packet that it
-// spans. done means that all its length fields have been read; w.skip is then
-// the number of bytes left. If done is false, all of b has been consumed.
+// stepValue skips one value of any form, by reading its length fields from b.
+//
+// It returns true once it has read the value's last length field. The caller must then still skip
+// w.skip bytes of data. It returns false after an error, or if b ran out first; in that case, call
+// it again with the next payload.
 func (w *Walker) stepValue(b []byte, r columnRule) (rest []byte, done bool) {
 	for w.err == nil {
 		if w.skip > 0 {

@@ -5,9 +5,9 @@ import (
 	"math/bits"
 )
 
-// skipRows steps over the rows at the start of b, of which there is at least one, and
-// returns the rest of b. A row that continues in the next payload, or has a value of a
-// rare form, is finished by Walker.row.
+// skipRows is the fast path for rows. It skips and counts the consecutive rows at the start of b,
+// and returns the rest of b. b must start with a ROW or NBCROW token. If a row continues in the
+// next payload or has a value of a rare form, skipRows passes it to resumeRow.
 func (w *Walker) skipRows(b []byte) []byte {
 	cols := w.columns
 	rows, at, i := 0, 0, 0
@@ -32,8 +32,9 @@ func (w *Walker) skipRows(b []byte) []byte {
 	return b[at:]
 }
 
-// resumeRow resumes the row at the start of b from column i. The given offset of
-// that column's value may be beyond the end of b.
+// resumeRow hands a row that skipRows could not finish to the slower, resumable parser, and returns
+// the rest of b. The row starts at b[0]. The next column to read is i, and its value starts at
+// b[at]. If that offset is past the end of b, the difference is skipped in the next payload.
 func (w *Walker) resumeRow(b []byte, at, i int) []byte {
 	w.token = Token(b[0])
 	w.current, w.column, w.state, w.nbc = w.columns, i, walkRow, w.token == TokenNBCRow
@@ -61,9 +62,10 @@ func bitmapSize(cols []columnRule) int { return (len(cols) + 7) >> 3 }
 
 func isNull(bitmap []byte, column int) bool { return bitmap[column>>3]&(1<<(column&7)) != 0 }
 
-// stepRow steps over the values of a ROW, starting at b[at]. It stops at the first
-// column whose length it cannot read from b, or after the last, and returns that column
-// and its offset, which may be beyond b.
+// stepRow skips the values of a ROW, starting at b[at]. It returns the offset that it reached, and
+// the index of the next column. The index is len(cols) unless stepRow met a value whose length it
+// could not read from b. The offset exceeds len(b) if the skipped values continue in the next
+// payload.
 func stepRow(cols []columnRule, b []byte, at int) (end, i int) {
 	for i = range cols {
 		switch cols[i].form {

@@ -12,8 +12,9 @@ type tokenParse struct {
 	long  bool
 }
 
-// gather passes the token that b begins or continues to the Handler if it is
-// complete, and buffers it otherwise. It returns the rest of b.
+// gather reads the current token's bytes from b, and returns the rest of b. If the token is now
+// complete, gather passes it to the Handler. Otherwise, the bytes are kept in w.scratch until the
+// next payload arrives.
 func (w *Walker) gather(b []byte) []byte {
 	for {
 		view, straddles := b, len(w.scratch) > 0
@@ -32,8 +33,9 @@ func (w *Walker) gather(b []byte) []byte {
 		case size <= len(view):
 			at := -1
 			if straddles {
-				// The length field of a long RETURNVALUE was buffered too, to detect that the
-				// value is long. Keep it for skipping the value.
+				// For a RETURNVALUE with a long value, the buffer extends past the body: it also holds the
+				// value's length field, which showed that the value is long. Save those bytes, because w.row
+				// needs them to skip the value.
 				w.partialLengthSize = copy(w.partialLength[:], view[size:])
 			} else {
 				at, b = w.payloadSize-len(b)+head, b[size:]
@@ -55,8 +57,9 @@ func (w *Walker) gather(b []byte) []byte {
 	}
 }
 
-// deliver passes a complete token to the Handler, and advances to the next token or to
-// the long value of a RETURNVALUE.
+// deliver passes a complete token to the Handler, stores the Handler's error in w.err, and empties
+// the token buffer. The walker then expects the next token. After a RETURNVALUE with a long value,
+// it first skips that value as if it were a row with one column.
 func (w *Walker) deliver(body []byte, at int) {
 	w.state = walkToken
 	if w.parse.long {
@@ -108,8 +111,9 @@ func (w *Walker) parseParts(b []byte) (size int, err error) {
 	}
 }
 
-// returnValuePart reads the header of a RETURNVALUE, then, if it is short, the
-// value. For a long value, it records the rule for skipping it.
+// returnValuePart reads the next part of a RETURNVALUE, and reports whether that was the last part.
+// The first part is the header, and the second is the value. A value longer than MaxReturnValue is
+// left unread, and w.parse.long is set so that the walker skips it later.
 func (w *Walker) returnValuePart(c *cursor) (last bool) {
 	if w.parse.stage == 0 {
 		r := c.returnValueHead(w.version, w.ColumnEncryption)

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// markdown writes the report as a part of a document: its tables and a description
-// of the run. A part that docs/results/pooling.md does not have gets every figure.
+// markdown writes the report's tables and a description of the run. part names a section of
+// docs/results/pooling.md, which determines the tables. For any other name, markdown writes every
+// figure.
 func (r *report) markdown(w io.Writer, part string) {
 	tables := r.pageTables(part)
 	for _, p := range tables {
@@ -48,8 +49,8 @@ func partMarks(name string) (from, to string) {
 	return "<!-- " + name + " -->\n", "<!-- end of " + name + " -->\n"
 }
 
-// saveMarkdown puts the report into its part of the document at path, which
-// must have such a part.
+// saveMarkdown replaces the named section of the document at path with the report. The document
+// must already contain the section's markers (see partMarks).
 func (r *report) saveMarkdown(path, name string) error {
 	doc, err := os.ReadFile(path)
 	if err != nil {

@@ -20,9 +20,11 @@ import (
 
 const measureMemory = "memory of an idle session"
 
-// memory measures what an idle session costs a node in user space, plain, with TLS
-// and with MARS. Each kind gets a node of its own, and so does the baseline; a session
-// has logged in and run one statement, and has a backend connection.
+// memory measures a node's user-space memory per idle session. Each session has logged in, has run
+// one statement, and holds a backend connection.
+//
+// Plain, TLS and MARS sessions are measured separately, each on a new node. If there is a baseline
+// binary, it gets the same three measurements.
 func (l *lab) memory(ctx context.Context, r *report, s sizes) error {
 	for _, of := range []struct{ name, path string }{{"sluice", l.opts.sluice}, {"baseline", l.opts.baseline}} {
 		for _, k := range []struct {

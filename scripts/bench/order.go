@@ -101,8 +101,8 @@ func (c rowKind) rowsFor(n int) int {
 	return (n + len(row) - 1) / len(row)
 }
 
-// writeRows sends a result, many packets at a time. The packets all have the
-// same size except for the first, which carries the metadata, and those at the end.
+// writeRows sends a result set of o.rows identical rows. The column metadata goes first, in its own
+// packet. The rows follow in full packets, many per Write; only the last packet may be shorter.
 func (o echoInstruction) writeRows(w io.Writer) error {
 	const room = packetSize - tds.HeaderSize
 	columns, row := o.cells.row()

@@ -15,7 +15,9 @@ type pageTable struct {
 	columns              []pageColumn
 }
 
-// A pageRow selects the figures of its targets. Its measure is the default for columns without one.
+// pageRow is one row of a pageTable. Each cell shows a figure that was measured on one of the row's
+// targets. The figure comes from the benchmark that the column names, or else from the one in
+// measure.
 type pageRow struct {
 	label, measure string
 	targets        []string
@@ -28,7 +30,8 @@ type pageColumn struct {
 // countNames are the figures that are whole numbers.
 var countNames = []string{"clients", "nodes", "backends", "pins", "errors", "errors 8179", "errors of the node"}
 
-// pageTables returns the tables of a part of the page, or nothing if the page has no such part.
+// pageTables returns the tables for the named section of docs/results/pooling.md, or nil if the
+// name is unknown.
 func (r *report) pageTables(part string) []pageTable {
 	switch part {
 	case "peer":

@@ -32,8 +32,9 @@ type peerLoad struct {
 	script, protocol string   // pgbench's script and query protocol
 }
 
-// haproxyClients is the number of HAProxy's clients. HAProxy does not pool, so the server has
-// the same number of busy connections behind both proxies.
+// haproxyClients returns how many clients connect through HAProxy. HAProxy opens a server
+// connection for every client, so the number is capped at the pool size. The server then has as
+// many busy connections behind HAProxy as behind the pooler.
 func (w peerLoad) haproxyClients() int { return min(w.clients, w.pool) }
 
 // Pool sizes: enough for every client, and far fewer.
@@ -128,7 +129,9 @@ func comparePeers(ctx context.Context, o options, count int) (*report, error) {
 	return r, nil
 }
 
-// sluicePairings starts a node for each pool size, and adds the clients' connections to conns.
+// sluicePairings starts a node for each pool size, and returns one pairing of Sluice and HAProxy
+// per workload. It also connects the clients, and appends their connections to conns for the caller
+// to close.
 func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing, err error) {
 	for _, pool := range []int{amplePool, scarcePool} {
 		if err := l.addSluice(ctx, poolName(pool), l.opts.sluice, nodeSettings{limit: pool, pooling: poolingTransaction}, l.targets[0]); err != nil {
@@ -219,7 +222,8 @@ func (l *lab) pgbouncerPairings(ctx context.Context, r *report) (all []pairing, 
 	return all, nil
 }
 
-// reportPeers adds the ratios of each round but the first, which is the warm-up.
+// reportPeers adds each pooler's results to the report, both as absolute values and relative to
+// HAProxy. It also adds Sluice's goals. The first round is a warm-up and is left out.
 func reportPeers(r *report, pairings []pairing) {
 	add := func(p pairing, row, unit string, pooled, haproxy []float64) {
 		r.add(measurePeer, row, p.pooler, "", pairwise(pooled[1:], haproxy[1:], ratio)...)

@@ -55,8 +55,8 @@ func newPoolingLab(ctx context.Context, o options, limit int) (*lab, error) {
 
 const profileLength = 5 * time.Second
 
-// profile writes a node's CPU profile to path. wait returns when it is complete. It does nothing if
-// n is nil or path is empty.
+// profile starts recording a node's CPU profile in the background. The returned function waits
+// until the profile has been written to path. Nothing is recorded if n is nil or path is empty.
 func profile(ctx context.Context, n *node, path string, length time.Duration) (wait func() error) {
 	if n == nil || path == "" {
 		return func() error { return nil }
@@ -80,8 +80,8 @@ func download(ctx context.Context, url, path string) error {
 	return os.WriteFile(path, page, 0o644)
 }
 
-// metricSum sums a node's series of the named metric whose labels contain a
-// substring.
+// metricSum fetches the node's metrics, and sums the series of the named metric. A series counts
+// only if its labels contain the last argument as a substring.
 func (n *node) metricSum(ctx context.Context, name, with string) (float64, error) {
 	page, err := fetch.Page(ctx, http.DefaultClient, n.metrics)
 	if err != nil {

@@ -204,7 +204,8 @@ func TestDocumentParts(t *testing.T) {
 	}
 }
 
-// buildNodeBinary builds the node once; tests that need it are slow.
+// buildNodeBinary builds the node in a temporary directory, and returns options for a short
+// benchmark of that binary. Building is slow, so it skips the test under -short.
 func buildNodeBinary(t *testing.T) options {
 	t.Helper()
 	if testing.Short() {

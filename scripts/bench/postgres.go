@@ -158,8 +158,11 @@ func (g *postgres) writeFiles(pools []int) (err error) {
 	return err
 }
 
-// load runs a script in a closed loop, for a whole number of seconds. That time includes the
-// logins, so if they use all of it on a busy machine, the block is repeated with more time.
+// load runs a pgbench script in a closed loop. length is rounded down to whole seconds, with a
+// minimum of one.
+//
+// The logins count toward that time, and on a busy machine they can use all of it. If no
+// transaction completed, load doubles the time and tries again, up to longestBlock.
 func (g *postgres) load(ctx context.Context, address, database, script, protocol string, clients int, length time.Duration) (requests, rate float64, err error) {
 	const longestBlock = 16 // seconds
 	for seconds := max(1, int(length.Seconds())); ; seconds *= 2 {

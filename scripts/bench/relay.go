@@ -66,8 +66,9 @@ type ignoreSent struct{}
 
 func (ignoreSent) Sent() {}
 
-// forwardMessage forwards one message, batching the complete packets that are available. If the message is a request,
-// it also waits for a response.
+// forwardMessage copies one TDS message between two connections. Complete packets that are already
+// buffered go out in a single write. After the last packet of a request, forwardMessage waits for
+// the response to begin.
 func forwardMessage(from, to *packets.Conn, isRequest bool) error {
 	for {
 		h, _, err := from.Next()

@@ -108,7 +108,8 @@ func closeAll(conns []*conn) {
 	}
 }
 
-// referenceName returns the name of the target to compare t with, which has the same encryption.
+// referenceName appends " tls" to name if t uses TLS, so that t is compared with a target that has
+// the same encryption.
 func referenceName(t target, name string) string {
 	if t.encrypt {
 		return name + " tls"

@@ -35,8 +35,8 @@ type lab struct {
 	skipped   map[string]string // targets that are missing, and why
 }
 
-// Databases that the node routes by: the first to the backend without a login
-// delay, the second to the other.
+// A client chooses its server by database name. The node routes slowDatabase to the server that
+// delays logins, and fastDatabase to the server that does not.
 const (
 	fastDatabase = "app1"
 	slowDatabase = "app2"
@@ -146,8 +146,9 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 	return address, p.waitReady(ctx, address, login{l.opts.user, l.opts.password, fastDatabase})
 }
 
-// startHAProxy adds HAProxy in TCP mode, or records why it is skipped. threads is a line of its
-// configuration; without it, HAProxy chooses the thread count.
+// startHAProxy starts HAProxy in TCP mode and adds it to the lab's targets. If HAProxy is not
+// installed, that is noted in l.skipped. threads is the configuration line that sets the thread
+// count, or "" to let HAProxy choose.
 func (l *lab) startHAProxy(ctx context.Context, name, threads string, direct target) error {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		l.skipped["haproxy"] = err.Error()

@@ -56,8 +56,9 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) (err 
 	return nil
 }
 
-// compare adds the per-block ratios of target i to the direct connection, the relays and the node
-// in session pooling.
+// compare divides the values of targets[i] by those of each reference target, block by block, and
+// adds the ratios to the report. The references are the direct connection, HAProxy, the bare relay
+// and the node in session pooling.
 func compare(r *report, measure string, targets []target, values [][]float64, i int) {
 	for _, name := range []string{targetDirect, targetHAProxy, targetRelay, targetSession} {
 		if base := indexOf(targets, referenceName(targets[i], name)); base >= 0 && base != i {

@@ -11,7 +11,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// ownTrip is a series of proxy_node_round_trips_total.
+// ownTrip is a kind of request that a node sends to the server on its own behalf. The fields are
+// labels of the metric proxy_node_round_trips_total.
 type ownTrip struct {
 	purpose string
 	waited  bool
@@ -52,8 +53,9 @@ func (c tripCounts) ownTrips(waited bool) (sum float64) {
 	return sum
 }
 
-// waited is the number of round trips that clients waited for. Only those that the node reports
-// as background work are excluded, so it is an upper bound for a node without that metric.
+// waited returns the number of round trips that clients waited for: all requests on the link, minus
+// the node's background requests. If the node has no metric for its background requests, the result
+// is an upper bound.
 func (c tripCounts) waited() float64 { return c.link - c.ownTrips(false) }
 
 // unexplained is the number of requests on the link that the node's metrics do not account for.
@@ -97,7 +99,8 @@ func parseTripCounts(page string) (tripCounts, error) {
 	return c, nil
 }
 
-// settleTime is longer than pool.identity_hold, after which a node sends its last request.
+// settleTime is how long countTrips waits for a node to stop sending. A node sends its last request
+// when pool.identity_hold expires, so settleTime must be longer than that setting.
 const settleTime = 25 * time.Millisecond
 
 // countTrips reads a target's counters once its link is idle, so that the node's and the link's counts match.

@@ -22,7 +22,8 @@ var operationMix = []struct {
 	weight int
 }{{opRead, 13}, {opList, 4}, {opInsert, 1}, {opUpdate, 2}}
 
-// tripsKeys is the highest key of an operation. The table has four more rows, for opList.
+// tripsKeys is the highest row key that an operation asks for. opList reads five rows starting at
+// its key, so the table has tripsKeys+4 rows.
 const tripsKeys = 100
 
 // step is one operation of one client.
@@ -73,7 +74,8 @@ func pacedPlan(random *rand.Rand, clients int, rate float64, length time.Duratio
 	return p
 }
 
-// preparingPlan runs every operation twice on every client, after which JDBC has prepared it.
+// preparingPlan returns a warm-up plan in which every client runs every operation twice. The JDBC
+// driver needs two executions to prepare a statement.
 func preparingPlan(clients int) plan {
 	var p plan
 	for client := range clients {

@@ -77,7 +77,9 @@ const (
 	columnUnexplained = "not in its metrics"
 )
 
-// A block with less of the offered load or more CPU use measures the machine instead of the link.
+// A block is reliable if the clients sent at least minReached of the planned load, and at most
+// maxCPU of the machine's CPU time was used. Otherwise, the block measures the machine instead of
+// the link.
 const (
 	minReached = 0.9
 	maxCPU     = 0.85

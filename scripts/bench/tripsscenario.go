@@ -72,8 +72,11 @@ func (p pace) rate() float64 { return min(p.halfLoadRate, p.cpuBudgetRate) }
 // load is the share of the time that the backends of an ideal pool are busy.
 func (p pace) load() float64 { return ratio(p.rate(), 2*p.halfLoadRate) }
 
-// paceOf derives the pace from closed-loop blocks on direct connections, with one client per two
-// backends. It uses the best block, because compilers and other processes can only slow a block.
+// paceOf computes the rates for the paced scenarios from calibration blocks. In those blocks, half
+// as many clients as backends ran on direct connections without pausing.
+//
+// Each rate is the highest of any block, because compilers and other processes can only slow a
+// block down.
 func paceOf(blocks []tripsBlock, cores int) (p pace) {
 	for _, b := range blocks {
 		affordable := math.Inf(1)

@@ -81,8 +81,9 @@ func walk(ctx context.Context, r *report, targets []target, c rowKind, size, blo
 	return nil
 }
 
-// transfer fetches a result of at least size bytes through each target, once per block. It returns
-// the MB per second and the proxy's milliseconds of CPU time per MB, by target and block.
+// transfer sends request through each target, once per block, and checks that the response has at
+// least size bytes. rates holds the throughput in MB per second. costs holds the proxy's CPU time
+// in milliseconds per MB. Both are indexed by target, then by block.
 func transfer(ctx context.Context, targets []target, conns []*conn, request []byte, size, blocks int, timeout time.Duration) (rates, costs [][]float64, err error) {
 	rates, costs = make([][]float64, len(targets)), make([][]float64, len(targets))
 	return rates, costs, rounds(ctx, blocks, len(targets), func(i int) error {

@@ -14,8 +14,10 @@ func (r *trial) recordMetrics(ctx context.Context) {
 	})
 }
 
-// judgeAlerts reports the shipped alerts that the run has raised. An alert that blames
-// Sluice is a violation, unless the faults exceeded the conditions of the limit guarantee.
+// judgeAlerts evaluates Sluice's Prometheus rules on the run's metrics, and adds the alerts that
+// fired to the result. An alert that indicates a bug in Sluice counts as a violation. The exception
+// is a run with a tolerated overrun, in which the faults were too severe for the limit to be
+// guaranteed.
 func (r *trial) judgeAlerts(ctx context.Context) error {
 	fired, err := r.metrics.Fired(ctx, r.dir)
 	if errors.Is(err, alerts.ErrUnavailable) {

@@ -9,9 +9,11 @@ import (
 // again.
 const serverRecoveryBound = 2 * time.Second
 
-// hadServerSession reports whether a client had a server session when the server failed, which makes an
-// error unavoidable. Such errors are immediate. A client that gets a later error should have waited
-// instead.
+// hadServerSession reports whether the client was probably using a server session when the server
+// failed. The argument is the time of the server's failure.
+//
+// Such a client cannot be spared an error, and gets it right away. A later error does not qualify,
+// because the node should have made that client wait.
 func (f failure) hadServerSession(gone time.Time) bool {
 	const noticed = 100 * time.Millisecond // for this long, a node assumes that a recently used connection is alive
 	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverDetectionTime))

@@ -92,8 +92,9 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 	return failedUnexplained, text + ": " + e.Message // no client of this rig should get this error
 }
 
-// faultGrace is how long after a fault its effects may still appear, in addition to the time that
-// the fleet needs to detect a dead node.
+// faultGrace is the margin for blaming a client's error on a fault that has ended. The fault
+// remains a possible cause for the slot timeout, in which the fleet detects a dead node, plus
+// faultGrace.
 const faultGrace = 4 * time.Second
 
 // unexplained is the result of likelyCause if no fault accounts for a failure.
@@ -129,7 +130,8 @@ const (
 	likely
 )
 
-// likelihoodOf reports whether a step can lead to a failure.
+// likelihoodOf rates the fault in s as a likely, possible or impossible cause of f. It considers
+// the kind of failure and the node, but not the time.
 func likelihoodOf(s Step, f failure) likelihood {
 	when := func(is bool, l likelihood) likelihood {
 		if is {

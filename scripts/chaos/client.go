@@ -50,8 +50,9 @@ type client struct {
 	row    int // the client's row in the bucket's table
 	home   int // node that this client always uses; 0: any
 	rng    *rand.Rand
-	// values are the row's possible values: several if the response to a write was lost. Such a write
-	// must not take effect after a later one, although scripts/load briefly allows that.
+	// values lists the values that the row may have now. There are several if the response to a write
+	// was lost. An unacknowledged write must never overwrite a later write; in this, the check is
+	// stricter than the one in scripts/load.
 	values []int64
 	handle int32 // handle of the session's prepared statement; 0: not prepared
 }
@@ -146,8 +147,11 @@ func (c *client) check(row *sql.Row) error {
 	return nil
 }
 
-// transaction uses a temporary table, which must not be left over from another client. It leaves
-// the table behind, and sometimes leaves the transaction open until the client disconnects.
+// transaction creates and reads a temporary table inside a transaction, in one of three calls on
+// average. The other calls do nothing.
+//
+// The table is never dropped, so the next client fails to create it if session state leaks.
+// Sometimes the transaction is left open too, until the client disconnects.
 func (c *client) transaction(ctx context.Context, conn *sql.Conn) error {
 	if c.rng.IntN(3) > 0 {
 		return nil

@@ -12,8 +12,10 @@ const (
 	failoverBound   = 5 * time.Second
 )
 
-// judgeRedisFailovers reports, for each failover, the longest time below the required share of the
-// limits, and when the ledgers recovered. missed lists the failovers that took too long.
+// judgeRedisFailovers returns one report line per Redis failover. The line gives the longest time
+// that clients used less than failoverPercent of the limits, their mean usage, and how long nodes
+// were without the ledger. missed repeats the lines in which usage stayed low for longer than
+// failoverBound.
 func judgeRedisFailovers(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	for i, m := range done {
 		if m.Step.Fault != RedisOver && m.Step.Fault != RedisCrash {

@@ -115,7 +115,7 @@ var faults = map[Fault]traits{
 // harmless reports whether a step should have no effect on clients. A move must not disturb other tenants.
 func (f Fault) harmless() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
 
-// namesNode reports whether a step of this kind names a node.
+// namesNode reports whether a step with this fault needs a node number in Step.Node.
 func (f Fault) namesNode() bool { return f.affectsNode() || f == LoadOn }
 
 // affectsNode reports whether a fault directly affects only one node.

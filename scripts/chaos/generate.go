@@ -164,7 +164,9 @@ func (g *generator) add(at time.Duration) {
 	}
 }
 
-// addDuringCut terminates or freezes a node while it is cut off, so that no server notices.
+// addDuringCut schedules a second fault for a node that is cut off: the node is killed, shut down
+// or frozen. Because of the cut, no server notices. Nothing is added if the fault does not fit into
+// the schedule.
 func (g *generator) addDuringCut(cut Step) {
 	var ends []Fault
 	for _, f := range []Fault{Kill, KillGuard, Leave, Freeze} {
@@ -225,7 +227,8 @@ func (g *generator) length(f Fault) time.Duration {
 	case ServerOver:
 		return g.randomDuration(100*time.Millisecond, 2*time.Second)
 	case ServerHang:
-		// The limit is not guaranteed if a node exits and the server still hangs after that node's slot timeout.
+		// Keep the hang shorter than the slot timeout. If a node exits and its slots expire while the
+		// server still hangs, the limit is not guaranteed.
 		return g.randomDuration(500*time.Millisecond, g.Hold*4/5)
 	case ServerVanish:
 		return g.randomDuration(time.Second, g.Hold*8/5)

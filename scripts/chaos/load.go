@@ -71,7 +71,8 @@ func (l *demand) openHandle(bucket, node int, addr string) error {
 	return err
 }
 
-// close waits for the clients, whose context must have ended.
+// close waits for the clients to stop, and closes the database handles. The caller must first
+// cancel the context that it passed to start.
 func (l *demand) close() error {
 	_, err := l.clients.Wait()
 	failed := []error{err}
@@ -81,8 +82,8 @@ func (l *demand) close() error {
 	return errors.Join(failed...)
 }
 
-// start runs count clients per bucket until ctx ends. home, if not nil, returns
-// client i's node.
+// start starts count clients per bucket, at most maxClients. They run in the background until ctx
+// ends. If home is not nil, client i of each bucket always connects to node home(i).
 func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
 	count = min(count, maxClients)
 	l.clients = loop.Start(ctx, loop.Config{Clients: count * len(l.inUse)}, func(n int, _ time.Time) loop.Client {

@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// judgeHotNode reports, for each phase of the scenario hot-node, the hot node's share of all limits
-// and how soon it reached the required share. missed lists the phases in which it never did.
+// judgeHotNode evaluates the scenario hot-node, in which all clients connect to one node. It
+// returns one report line per phase, with the figures from hotPhase. missed lists the phases in
+// which the node's clients never held requiredPercent of the connections.
 func judgeHotNode(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	hot, redis := 0, "Redis up"
 	for i, m := range done {
@@ -40,9 +41,11 @@ func judgeHotNode(list []Sample, done []Mark, limit int, end time.Time) (lines, 
 	return lines, missed
 }
 
-// hotPhase returns how long a node's clients took to reach the required share of
-// the limits (-1 if they never did), their mean share in the second half of the
-// phase, and their peak share.
+// hotPhase measures the connections that one node's clients held during a phase, as a share of all
+// buckets' limits. It returns:
+//   - the time until the share reached requiredPercent, or -1 if it never did
+//   - the mean share in the second half of the phase
+//   - the highest share
 func hotPhase(list []Sample, node, limit int, phase span) (after time.Duration, mean, best float64) {
 	after = -1
 	half := phase.from.Add(phase.to.Sub(phase.from) / 2)

@@ -28,8 +28,9 @@ const (
 	nodeHost    = 10 // node i has the host number nodeHost+i
 )
 
-// namespacePrefix is the environment variable with the prefix of the namespace
-// names. If it is set, this is the inner process, which runs in the hub.
+// namespacePrefix names an environment variable that runInNamespaces sets for its child process.
+// The value is the common prefix of the namespaces' names. A process that has the variable is
+// already running in the hub namespace.
 const namespacePrefix = "CHAOS_NAMESPACES"
 
 // namespaces is a network with a namespace for each node and one for Redis. A
@@ -198,9 +199,11 @@ func runTool(input string, argv ...string) error {
 	return nil
 }
 
-// runInNamespaces makes the namespaces, runs this program again within the hub
-// and removes the namespaces when it has ended. The inner process is killed by
-// the kernel if this one dies; it ends its own children by itself.
+// runInNamespaces creates the network namespaces, and runs this program again as a child process in
+// the hub namespace. When the child exits, the namespaces are removed.
+//
+// SIGINT and SIGTERM are forwarded to the child, which stops the processes that it started. If the
+// parent dies, the kernel kills the child.
 func runInNamespaces(nodes int, args []string) (err error) {
 	if os.Geteuid() != 0 {
 		return errors.New("--netns needs root")

@@ -35,7 +35,8 @@ const (
 	slotsLent        = "proxy_slots_lent"
 )
 
-// The extra goroutines allowed in a node without clients: per backend connection, and for transient
+// After the load, a node may have more goroutines than before it. The leak check allows
+// goroutinesPerBackend for each open server connection, plus goroutinesTransient for short-lived
 // work.
 const (
 	goroutinesPerBackend = 3

@@ -49,10 +49,15 @@ func shortages(list []Sample, limit int, end time.Time) []shortage {
 // independently.
 const serverDetectionTime = 2 * time.Second
 
-// recoveries measures the time from the start and from the end of each fault until the shortage
-// that it caused is over. Unreachable nodes are declared dead only after the slot timeout, so a
-// shortage that begins soon after that also counts. It omits recoveries that another fault
-// interrupts, and faults without a shortage.
+// recoveries measures how long clients were short of connections after each fault. The start and
+// the end of a fault can each cause a shortage, so they are measured separately.
+//
+// A shortage need not begin at once, because an unreachable node is declared dead only after the
+// slot timeout (hold). A shortage counts if it begins within hold+faultGrace, or within
+// serverDetectionTime of a server fault.
+//
+// A measurement is left out if there was no shortage, or if a fault began or ended before the
+// shortage was over.
 func recoveries(list []Sample, done []Mark, limit int, hold time.Duration, end time.Time) []recovery {
 	missing := shortages(list, limit, end)
 	var all []recovery

@@ -107,7 +107,8 @@ at 4s server-crash bucket-1 for 1s
 	}
 }
 
-// The node has a full pool at the hung primary and at the new one, which must raise no alert about the limit.
+// While the old primary hangs, the node has a full pool of connections to each of the two servers.
+// That must not raise an alert about the connection limit.
 func TestProgramWithAHungPrimary(t *testing.T) {
 	const schedule = `
 nodes 1

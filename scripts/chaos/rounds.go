@@ -24,8 +24,9 @@ func (c *client) runTransactionPooled(ctx context.Context, conn *sql.Conn, node 
 	return nil
 }
 
-// prepared reads the client's row by a prepared statement handle, which is valid
-// for the whole session, whichever backend runs it.
+// prepared reads and checks the client's row with sp_execute. The first call in a session prepares
+// the statement. The handle must then keep working, even if later requests run on other server
+// connections.
 func (c *client) prepared(ctx context.Context, conn *sql.Conn) error {
 	if c.handle == 0 {
 		handle, err := load.Prepare(ctx, conn, "@id int", "SELECT v, w FROM mine WHERE id = @id")

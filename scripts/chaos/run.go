@@ -142,8 +142,9 @@ func (r *trial) runUnderLoad(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
-// transactionClientFactor scales the number of clients so that they fill the pool although they use
-// connections only during transactions.
+// transactionClientFactor multiplies the number of clients in transaction pooling. In that mode a
+// client holds a server connection only during a transaction, so it takes more clients to fill the
+// pool.
 const transactionClientFactor = 1.5
 
 // warmUp waits until clients use the required share of every limit, and a little longer.

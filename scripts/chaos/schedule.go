@@ -278,8 +278,8 @@ func (s Schedule) checkStep(st Step) error {
 	return nil
 }
 
-// overlaps reports whether s, which begins first, is not over when next begins on
-// the same target.
+// overlaps reports whether two steps affect the same target at the same time. s must not start
+// later than next. duration is the length of the schedule.
 func (s Step) overlaps(next Step, duration time.Duration) bool {
 	t := faults[s.Fault].target
 	if t == targetLoad || t != faults[next.Fault].target || s.Node != next.Node || s.Bucket != next.Bucket {

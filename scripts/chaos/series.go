@@ -49,8 +49,8 @@ func (x Sample) full(limit int) bool {
 	return len(x.Held) > 0
 }
 
-// timeUntilFull returns how long after the start of a time range every bucket was first
-// full, or false if that did not happen within the range.
+// timeUntilFull finds the first sample in [from, until] in which every bucket is full. It returns
+// that sample's offset from the start of the range, or false if there is no such sample.
 func timeUntilFull(list []Sample, limit int, from, until time.Time) (time.Duration, bool) {
 	for _, x := range list {
 		if x.At.Before(from) {
@@ -66,7 +66,8 @@ func timeUntilFull(list []Sample, limit int, from, until time.Time) (time.Durati
 	return 0, false
 }
 
-// inUseAt returns each node's connections in use at the last sample up to t, or else the first sample.
+// inUseAt returns how many connections each node's clients were using at time t. It reads the last
+// sample taken at or before t. If all samples are later, it reads the first.
 func inUseAt(list []Sample, t time.Time) []int {
 	var held []int
 	for _, x := range list {

@@ -6,18 +6,25 @@ import "time"
 // that its slots have expired.
 const pauseGrace = time.Second
 
-// toleratedSpans returns the intervals in which the limit is not guaranteed: a node that was stopped until
-// the others declared it dead keeps its sockets until it resumes. A node is declared dead if it sends
-// no heartbeat for deadAfter, so a short stop also qualifies if the node was cut off before.
-// If its packets are dropped, servers close its connections after their keep-alive timeout, which is
-// too late only if the node was cut off from the fleet first. A node whose clock also stopped learns
-// of the expiry only from others, and may open connections until then.
+// toleratedSpans returns the periods in which a server may exceed its connection limit without
+// failing the run.
+//
+// The fleet declares a node dead, and reuses its slots, after deadAfter without a heartbeat. The
+// limit is not guaranteed if servers still have connections of that node. This happens in three
+// ways:
+//   - A suspended node keeps its sockets open until it resumes. Even a short suspension is enough
+//     if the node's heartbeats were already being lost.
+//   - If a node's packets are dropped, servers keep its connections for keepAlive. That is too long
+//     only if the node was cut off from the fleet earlier.
+//   - A frozen node's clock stops too. After the node resumes, it may open new connections until it
+//     is told that its slots have expired.
 func toleratedSpans(list []Mark, witnesses int, deadAfter, keepAlive time.Duration) []span {
-	// tooLong reports whether the other nodes may have declared m's node dead by a deadline,
-	// given the time at which that node went silent.
+	// tooLong reports whether the fleet may have declared m's node dead by the time "until". It
+	// searches backward from the time "silent" for the last heartbeat that could have arrived.
 	tooLong := func(m Mark, silent, until time.Time) bool {
-		// Require only part of deadAfter: the last heartbeat precedes the stop by up to one interval, and
-		// the other nodes' clocks keep running while this machine is busy.
+		// Accept a silence of only 80% of deadAfter. The last heartbeat may be up to one heartbeat
+		// interval older than the stop. Also, the other nodes' clocks keep running while this machine is
+		// busy.
 		const step, percent = 50 * time.Millisecond, 80
 		last := silent
 		for last.After(until.Add(-deadAfter)) && !heartbeatsReachable(list, m.Step.Node, witnesses, deadAfter, last) {
@@ -48,8 +55,9 @@ func toleratedSpans(list []Mark, witnesses int, deadAfter, keepAlive time.Durati
 	return spans
 }
 
-// borrowedByStoppedNodes returns how many of a bucket's slots were borrowed by the nodes that are stopped
-// at t. A borrowed slot is valid only for the loan time, which a pause can exceed.
+// borrowedByStoppedNodes counts the borrowed slots of a bucket that suspended nodes hold at time t.
+// A loan can expire while the borrower is suspended, so the limit may be exceeded by this many
+// connections. A node counts until pauseGrace after it resumes.
 func borrowedByStoppedNodes(list []Mark, bucket int, t time.Time) int {
 	sum := 0
 	for _, m := range list {
@@ -63,8 +71,9 @@ func borrowedByStoppedNodes(list []Mark, bucket int, t time.Time) int {
 // redisSettleTime is how long Redis remains unusable after it returns.
 const redisSettleTime = 2 * time.Second
 
-// heartbeatsReachable reports whether a node's heartbeats could reach Redis or a majority of the witnesses (the
-// first nodes) at t. It ignores a stop of that node that begins at t.
+// heartbeatsReachable reports whether a heartbeat that the node sent at time t could reach Redis or
+// a majority of the witnesses. The witnesses are the nodes with the lowest numbers. A node that is
+// suspended exactly at t still counts as running.
 func heartbeatsReachable(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bool {
 	redis := true
 	away := map[int]bool{} // witnesses that the node cannot reach

@@ -104,7 +104,9 @@ func (t *tenant) checkNoNewWrites(ctx context.Context, server int, when string) 
 	}
 }
 
-// command tries each console command on each node that is up, until one succeeds or time runs out.
+// command runs one of the console commands in texts, which are alternatives. It tries them in order
+// on every node that is up, and returns at the first success. It keeps retrying for the given time,
+// and then returns the last error.
 func (t *tenant) command(ctx context.Context, within time.Duration, texts ...string) (err error) {
 	err = errors.New("no node is up")
 	for deadline := time.Now().Add(within); time.Now().Before(deadline) && rig.Sleep(ctx, 4*writeEvery); {
@@ -117,7 +119,8 @@ func (t *tenant) command(ctx context.Context, within time.Duration, texts ...str
 	return err
 }
 
-// remap gives the nodes that are up the current mapping. The others keep their outdated files.
+// remap writes the tenant's current bucket into the configuration of each node that is up, and
+// reloads that node. Nodes that are down keep their outdated configuration.
 func (t *tenant) remap(ctx context.Context) (err error) {
 	for _, n := range t.cluster.Nodes {
 		if t.cluster.Probe.IsUp(n.Index) {
@@ -150,7 +153,9 @@ func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
 	}, nil
 }
 
-// settle corrects all mappings once the faults have ended. The tenant must then be served again.
+// settle runs the tenant's final checks after the last fault, and adds the findings to res. It
+// updates the nodes' mappings and resumes the tenant. New rows must then appear on the tenant's
+// current server, and none on the other server.
 func (t *tenant) settle(ctx context.Context, res *result) {
 	t.moving.Lock()
 	defer t.moving.Unlock()

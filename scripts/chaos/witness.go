@@ -20,7 +20,8 @@ type watcher struct {
 	healthyLedger string // the healthy ledger state; empty: not known yet
 }
 
-// serverCounter tracks the connection counts of one server. The limit applies to each server of a bucket.
+// serverCounter tracks the connection counts of one server. A primary and its replica have separate
+// counters, because each may have as many connections as the bucket's limit.
 type serverCounter struct {
 	*rig.Witness
 	name string

@@ -20,9 +20,11 @@ func isForOperators(name string) bool {
 		(strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "docker/")) && !strings.HasPrefix(name, "docs/dev/") && path.Ext(name) != ".go"
 }
 
-// stageManual copies the manual and the files that it links to into the work folder. It
-// returns the path of each copy with its name in the manual. A link to anything else
-// becomes text that names the file, so that every link that remains can be followed.
+// stageManual copies the manual into the work folder. A file that a page links to is copied too, if
+// isForOperators accepts it. Links to other files are replaced by plain text, so the packaged
+// manual has no broken links.
+//
+// Each returned pair holds the path of a copy and the file's name within the manual.
 func (r release) stageManual() (files [][2]string, err error) {
 	root, names := os.DirFS(r.root), []string{"LICENSE", "README.md", "CHANGELOG.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/reference/*.md"} {
@@ -62,7 +64,9 @@ func (r release) stageManual() (files [][2]string, err error) {
 	return files, nil
 }
 
-// resolveLinks returns a page without the relative links whose target is not included.
+// resolveLinks returns page with its relative links adapted for packaging. name is the page's path
+// in the repository. A link stays if include(target) is true. Otherwise, it becomes plain text that
+// says where the target is in the source code.
 func resolveLinks(name, page string, include func(target string) bool) string {
 	return markdownLink.ReplaceAllStringFunc(page, func(link string) string {
 		m := markdownLink.FindStringSubmatch(link)

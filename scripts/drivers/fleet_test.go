@@ -56,8 +56,9 @@ func TestProgramRestartsReachNoApplication(t *testing.T) {
 	})
 }
 
-// HikariCP replaces connections after their lifetime. If a node may drain for longer, even
-// continuously used connections close in time.
+// HikariCP replaces each connection when its maximum lifetime ends. If a node's shutdown timeout is
+// longer than that lifetime, the pool closes even its busiest connections before the node has to.
+// No request may fail then.
 func TestProgramRestartsOutlastPools(t *testing.T) {
 	t.Parallel()
 	rounds := fleetRounds(t)
@@ -85,10 +86,10 @@ func TestProgramKilledNodesCostRequestsUnderWay(t *testing.T) {
 	})
 }
 
-// checkFleetRestarts stops each node with a signal, and checks the drivers that can recover a
-// connection. Their idle clients must see no errors, and their busy clients no more than
-// the callback returns. Its argument crossed is the number of requests that may have
-// raced with the close of their connection.
+// checkFleetRestarts restarts each node under load, stopping it with the given signal. It then
+// checks the error counts of the drivers that can recover a connection. Idle clients must have no
+// errors. Busy clients may have up to most(f, suite, crossed), where crossed estimates the requests
+// that were in flight when their connection closed.
 func checkFleetRestarts(t *testing.T, end syscall.Signal, most func(f *fleet, suite string, crossed int) int) {
 	t.Helper()
 	rounds := fleetRounds(t)
@@ -121,9 +122,11 @@ func fleetRounds(t *testing.T) int {
 	return n
 }
 
-// run restarts all nodes once in each round. crossed is how many requests of a driver's
-// busy clients may have been in flight when their connection closed. It grows with this
-// machine's scheduling delay.
+// run restarts every node once per round, and returns each driver's request and error counts by
+// suite name.
+//
+// The second result estimates how many requests of one driver's busy clients were in flight when
+// their connection closed. The estimate grows with this machine's scheduling delay.
 func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, crossed int) {
 	f.t.Helper()
 	told = map[string]*counts{}
@@ -263,8 +266,11 @@ func missing(programs []string) string {
 	return ""
 }
 
-// runLap runs the clients of all drivers during at most the given number of rolling restarts,
-// which stop nodes with the given signal. It returns the number of rounds completed.
+// runLap starts the clients of all drivers, performs rolling restarts, and adds the clients' counts
+// to the map. Each round stops every node with the given signal and starts it again.
+//
+// runLap returns the number of rounds completed. It stops early if another round would exceed
+// maxLapDuration.
 func (f *fleet) runLap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
 	f.t.Helper()
 	folder := f.t.TempDir()

@@ -31,8 +31,9 @@ type bench struct {
 	starting    sync.Mutex // starting runtimes takes much CPU, so one round does it at a time
 }
 
-// outageDuration is the time without a primary in a round. The gaps differ so that no
-// retry interval fits all of them.
+// outageDuration returns how long neither server is the primary in the given round. Each round has
+// a different duration, so that a driver's retry interval cannot happen to match the outage every
+// time.
 func outageDuration(round int) time.Duration {
 	return time.Second + time.Duration(round)*770*time.Millisecond
 }
@@ -63,8 +64,8 @@ func (b *bench) measure(ctx context.Context, kinds []kind, planned, parallel int
 	return r, cmp.Or(ctx.Err(), err)
 }
 
-// round runs one failover for every driver, directly and through Sluice, all at
-// the same time. It stores the outcomes in rows, which has one per program.
+// round runs two failover trials per driver, one with a direct connection and one through Sluice.
+// All trials run concurrently. The outcomes for b.programs[i] are stored in rows[i].
 func (b *bench) round(ctx context.Context, rows []comparison, round int) (err error) {
 	var trials []*trial
 	var results []*outcome

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
-// tolerance is how much later than a direct client the first write through Sluice
-// may be in a planned failover. It covers the clients' pause and a login.
+// tolerance is the delay that Sluice may add to the first write after a planned failover, compared
+// with a direct connection. It allows for one login and for a client's pause between two writes.
 const tolerance = 100 * time.Millisecond
 
 // rounds are the outcomes of the repetitions of one trial.

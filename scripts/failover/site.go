@@ -85,8 +85,8 @@ func (s *site) resume(ctx context.Context, gap time.Duration, addr string) error
 	return s.second().Restart(addr)
 }
 
-// startNode starts Sluice in front of the servers and returns its endpoint.
-// Everything that affects a failover has its default.
+// startNode starts Sluice in front of the servers, and returns the endpoint that clients connect
+// to. All settings that affect a failover keep their default values.
 func (s *site) startNode(ctx context.Context, sluice string) (e endpoint, err error) {
 	l, err := s.ports.Launcher(sluice, s.dir, "node")
 	if err != nil {

@@ -86,8 +86,8 @@ func (t *trial) start(ctx context.Context) error {
 
 func (t *trial) close() error { return t.site.close() }
 
-// run fails the servers over while the busy clients write. The idle clients write
-// once, after the busy ones have recovered or the window has ended.
+// run performs the failover while the busy clients write. It waits for those clients to recover,
+// for at most t.kind.recoveryTimeout. Each idle client then writes once.
 func (t *trial) run(ctx context.Context) (outcome, error) {
 	h := history{oldPrimary: t.site.first().Name, newPrimary: t.site.second().Name}
 	var recovered atomic.Int32
@@ -115,7 +115,9 @@ func (t *trial) run(ctx context.Context) (outcome, error) {
 	return h.outcome(), errors.Join(err, busyErr, idleErr, ctx.Err())
 }
 
-// busyClient returns a client that adds its writes to h. It never retries a write.
+// busyClient returns a client that writes repeatedly and records each result in h. A failed write
+// is not retried. The client increments the counter after stableWrites consecutive writes to the
+// new primary, and decrements it if that streak breaks.
 func (t *trial) busyClient(client int, h *history, recovered *atomic.Int32) loop.Client {
 	streak := 0
 	return loop.Client{Do: func(ctx context.Context) error {

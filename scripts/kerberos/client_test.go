@@ -38,8 +38,9 @@ func (s *site) withNewTickets(t *testing.T, account string) user {
 	return u
 }
 
-// withShortTicket returns an account with a short-lived ticket for the site's node. The ticket
-// expires between the two returned times. On a slow machine, it may expire before it is used.
+// withShortTicket logs an existing account in, and gets it a short-lived ticket for the site's
+// node. The ticket is still valid at validUntil, and has expired by expiredBy. On a slow machine,
+// it may expire before the test uses it.
 func (s *site) withShortTicket(t *testing.T, account string, lifetime time.Duration) (u user, validUntil, expiredBy time.Time, err error) {
 	t.Helper()
 	u = user{account, s.Login(t, account)}

@@ -108,7 +108,8 @@ func testPooledDrivers(t *testing.T, d *domain, mode string) {
 	})
 }
 
-// A busy pool makes no new logins, so the node never sees a newer ticket.
+// testBusyPoolAtExpiry keeps SqlClient's pool busy until after the user's ticket has expired, and
+// expects no failed calls. A busy pool makes no new logins, so the node never sees a newer ticket.
 func testBusyPoolAtExpiry(t *testing.T, d *domain) {
 	sqlClient.require(t)
 	s := d.poolingSite(t, transaction)

@@ -15,8 +15,11 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Each Entra ID keyword sends the same kind of login through a node as directly. No driver
-// requests a token, because the server rejects the LOGIN7 instead of naming an Entra tenant.
+// testEntraKeywords tries each Entra ID keyword of the drivers' connection strings. A driver must
+// send the same kind of login through a node as on a direct connection.
+//
+// The server rejects every LOGIN7 without naming an Entra tenant, so no driver goes on to request a
+// token.
 func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 	requireOnlyLoopback(t)
 	ports := d.nextPorts(t)

@@ -13,8 +13,9 @@ import (
 // clientsPerAccount is the number of clients of each of two accounts, which share 10 connections.
 const clientsPerAccount = 100
 
-// clientGroup is the clients of one account. In transaction pooling they stay connected. In session
-// pooling a connection is reused only after its client leaves, so they disconnect after each round.
+// clientGroup holds the clients of one account. In transaction pooling, the clients stay connected.
+// In session pooling, they disconnect after each round, because only a disconnect frees a server
+// connection for the next client.
 type clientGroup struct {
 	user
 	site          *site
@@ -129,8 +130,9 @@ func testKDCOutage(t *testing.T, d *domain, mode string) {
 	s.Buckets[0]["max_connections"] = 20 // no login has to close another account's idle connection
 	s.start(t)
 	connected, newcomer := s.newUser(t), s.newUser(t)
-	// The clients log in one at a time. In transaction pooling, they then outnumber the
-	// open connections, and the node can open no more although it is below its limit.
+	// Log in one client at a time, so that transaction pooling opens fewer server connections than
+	// there are clients. Once the KDC is down, the node cannot open more, although it is below its
+	// limit.
 	clients := make([]client, 8)
 	for i := range clients {
 		var err error

@@ -93,8 +93,9 @@ func (d *domain) relayingSite(t *testing.T) *site {
 	return d.newSite(t, ports, false)
 }
 
-// poolingSite returns a site whose node accepts tickets, and is not started yet. Its
-// servers require a channel binding, which a relayed login cannot have.
+// poolingSite returns a site whose node has a keytab and verifies tickets itself. The caller starts
+// the node. The servers require a channel binding, so they would refuse a login that the node only
+// relayed.
 func (d *domain) poolingSite(t *testing.T, mode string) *site {
 	s := d.newSite(t, d.nextPorts(t), true)
 	s.Settings.Add(rig.Settings{"proxy.pooling": mode, "kerberos.keytab_file": d.nodeKeytab, "kerberos.kdcs": []string{d.KDC}})

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// failureMark matches the failure markers in published results, other than in a table's
-// verdict column. The last two alternatives are from the summary of scripts/chaos.
+// failureMark matches text that reports a failure in a published result. The last two alternatives
+// match the summary of scripts/chaos. A table's verdict column is checked separately, against
+// acceptedVerdicts.
 var failureMark = regexp.MustCompile(`\b(FAIL|FAILED|BROKE)\b|"passed": *false|, [1-9]\d* violations,|, [1-9]\d* runs that broke`)
 
 // acceptedVerdicts are the only values that a column of verdicts may contain. A missed speed goal is not

@@ -84,7 +84,9 @@ func documented(f *ast.File) (all []declaration) {
 	return all
 }
 
-// misnamed returns the name that a comment begins with, unless it is one of the declared names.
+// misnamed returns the first word of d's comment if that word is an identifier that d does not
+// declare, and "" otherwise. A word counts as an identifier if it starts with a lower-case letter,
+// or if known[word] is true.
 func (d declaration) misnamed(known map[string]bool) string {
 	if d.doc == nil || len(d.names) == 0 {
 		return ""
@@ -252,10 +254,10 @@ func TestRealSleepsAreFound(t *testing.T) {
 	}
 }
 
-// realSleeps returns the statements of one package that only wait for a timer, unless
-// they are known to run in a synctest bubble. That is known for the arguments of
-// synctest.Test and of functions that call it, and for helpers that call synctest.Wait,
-// which panics outside a bubble.
+// realSleeps finds the statements in one package that only wait for a timer, such as
+// <-time.After(d). It skips code that is known to run on the fake clock of a synctest bubble:
+//   - the arguments passed to synctest.Test, or to a function that calls synctest.Test
+//   - helpers that call synctest.Wait, because that call panics outside a bubble
 func realSleeps(sources []*ast.File) (found []token.Pos) {
 	var funcs []*ast.FuncDecl
 	startsBubble := map[string]bool{"synctest.Test": true}

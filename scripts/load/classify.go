@@ -39,8 +39,9 @@ type Failure struct {
 // ErrWrong means that a client did not read back the data that it had written.
 var ErrWrong = errors.New("wrong answer")
 
-// classify classifies an error. Its text is short, and identical for the same cause except in SQL
-// Server errors.
+// classify converts an error to the Failure under which it is counted. Errors with the same cause
+// get the same short text, so that they are counted together. The text of a SQL Server error or an
+// unrecognized error can vary.
 func classify(err error) Failure {
 	var e mssql.Error
 	if errors.As(err, &e) {

@@ -34,8 +34,11 @@ const (
 	maxRetryDelay   = 800 * time.Millisecond
 )
 
-// awaitTurn waits until the client is connected and its next operation is due. After its first
-// connection, a paced client reconnects on demand, and the operation waits for that.
+// awaitTurn schedules the next operation, waits until it is due, and connects the client if
+// necessary. It returns false if ctx ends.
+//
+// A client with an interval between operations reconnects only once the operation is due, so the
+// login counts toward the response time. The client's first login does not count.
 func (c *client) awaitTurn(ctx context.Context) bool {
 	if (c.due.IsZero() || c.pace.unpaced()) && !c.connectWithRetry(ctx) {
 		return false

@@ -25,8 +25,9 @@ var kinds = []Kind{Connect, Simple, ExecuteSQL, Prepared, Transaction, Procedure
 // Mix is the percentage of operations of each kind.
 type Mix map[Kind]int
 
-// NamedMix returns the mix for a kind's name, or for "mixed". The shares of excluded kinds go to
-// simple operations.
+// NamedMix returns a predefined mix. The names "simple", "executesql", "prepared" and "transaction"
+// select only that kind of operation. The name "mixed" selects a blend. If procedures or ddl is
+// false, Simple operations replace that part of the blend.
 func NamedMix(name string, procedures, ddl bool) (Mix, error) {
 	m := Mix{}
 	switch k := Kind(name); k {

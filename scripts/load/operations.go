@@ -31,7 +31,8 @@ func operation(k Kind) func(*client, context.Context) error {
 // errNoRow means that the table was set up for fewer clients.
 var errNoRow = errors.New("the client has no row of its own: run --setup with at least as many clients")
 
-// writeOneIn is the number of simple, prepared or parameterized operations per write.
+// writeOneIn sets how often Simple, ExecuteSQL and Prepared operations write: one time in
+// writeOneIn, on average. Otherwise they read.
 const writeOneIn = 5
 
 // queryer is a connection or a transaction.
@@ -58,7 +59,8 @@ func (c *client) read(ctx context.Context, q queryer) error {
 	return c.check(id, v)
 }
 
-// readError interprets a failure to read the client's row.
+// readError returns the error to report for a failed read of the client's row. A missing row is
+// ErrWrong if the client has seen the row before, and errNoRow if it has not.
 func (c *client) readError(err error) error {
 	switch {
 	case !errors.Is(err, sql.ErrNoRows):
@@ -69,7 +71,8 @@ func (c *client) readError(err error) error {
 	return errNoRow
 }
 
-// check compares the row that was read with its possible values.
+// check verifies the ID and the value that a read returned. It returns ErrWrong if the row belongs
+// to another client, or if this client's writes cannot explain the value.
 func (c *client) check(id int, v int64) error {
 	if id != c.row {
 		return fmt.Errorf("%w: asked for row %d, got row %d", ErrWrong, c.row, id)

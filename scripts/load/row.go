@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// lateWriteWindow is how long an unacknowledged write may still take effect after a later write, because
-// the server may not have dropped its connection yet.
+// lateWriteWindow is how long an unacknowledged write may still overwrite a later, acknowledged
+// write. The earlier write can still be running on a connection that the server has not dropped
+// yet.
 const lateWriteWindow = 10 * time.Second
 
 // rowValue tracks the possible values of a client's row. The zero value accepts the first value
@@ -23,7 +24,9 @@ type possibleValue struct {
 	until time.Time // when the value stops being possible; zero until a later write is acknowledged
 }
 
-// recordAcknowledged records an acknowledged write.
+// recordAcknowledged makes v the row's expected value, after the server has confirmed the write. It
+// starts lateWriteWindow for earlier unacknowledged writes, and forgets those whose window has
+// passed.
 func (r *rowValue) recordAcknowledged(v int64, now time.Time) {
 	r.known, r.value = true, v
 	r.unacknowledged = slices.DeleteFunc(r.unacknowledged, func(d possibleValue) bool { return !d.until.IsZero() && now.After(d.until) })
@@ -45,7 +48,8 @@ func (r *rowValue) recordUnacknowledged(v int64) {
 	r.unacknowledged = append(r.unacknowledged, possibleValue{value: v})
 }
 
-// isPossible reports whether the row may have the value that was read.
+// isPossible reports whether got is the row's expected value or the value of an unacknowledged
+// write. If no value is known yet, isPossible stores got as the expected value and returns true.
 func (r *rowValue) isPossible(got int64) bool {
 	if !r.known {
 		r.known, r.value = true, got

@@ -8,7 +8,8 @@ import (
 	"sluice.internal/sluice.git/scripts/internal/loop"
 )
 
-// rollbackOneIn is the number of transactions per rollback.
+// rollbackOneIn sets how often a writing transaction rolls back: one time in rollbackOneIn, on
+// average.
 const rollbackOneIn = 10
 
 // transaction reads, writes and reads the client's row and commits or rolls back.

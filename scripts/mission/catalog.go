@@ -16,12 +16,12 @@ var (
 	numberedProcedure = regexp.MustCompile(`order_step_\d{3}`)
 )
 
-// catalogCache answers the node's queries for definitions from memory; the catalog never
-// changes. The embedded engine scans its catalog, which takes several milliseconds of
-// CPU time per query, and would take that time from the node.
+// catalogCache caches the responses to the node's queries for object definitions. Without it, the
+// embedded engine would spend several milliseconds of CPU time per query, competing with the node.
+// The catalog never changes, so entries never expire.
 //
-// No tenant's schema is in the catalog, and the procedures differ only in their names.
-// One response therefore serves all queries that differ only in those names.
+// Queries that differ only in the tenant's or the procedure's name share one entry. That works
+// because the catalog has no tenant schemas, and all procedures have the same body.
 type catalogCache struct {
 	responses recordings // keyed by the query, normalized to tenant 0 and procedure 0
 }
@@ -55,7 +55,8 @@ func (r *recordings) replay(key any, sink tsql.Sink, compute func(tsql.Sink) err
 	return response.Replay(sink)
 }
 
-// renamingSink replaces the name of procedure 0 in result rows.
+// renamingSink adapts a cached response, which always describes procedure 0, to another procedure.
+// It substitutes that procedure's name in every text value.
 type renamingSink struct {
 	tsql.Sink
 	name string

@@ -16,8 +16,10 @@ const (
 	simpleHeading    = "\n## Simple workloads\n\n"
 )
 
-// replacesSection reports whether a run rewrites a whole section rather than some rows.
-// A run with --compare does, because its result is a sentence outside the table.
+// replacesSection reports whether this run rewrites the whole section under heading, instead of
+// updating single table rows. That is the case if --only is empty or names the section's whole
+// group of workloads. --compare also rewrites the realistic section, because the comparison is a
+// sentence outside the table.
 func (o options) replacesSection(heading string) bool {
 	names := strings.Split(o.only, ",")
 	if heading == simpleHeading {

@@ -135,8 +135,9 @@ func (d *driver) perform(t *tenant, op operation) error {
 	return cmp.Or(err, endErr)
 }
 
-// execute sends an operation and checks the response: the identity value of an INSERT, or else the database's
-// name.
+// execute sends op in the form that this driver would use, and checks the response. An INSERT must
+// return the call's number as its identity value. Any other operation must return the name of the
+// tenant's database.
 func (d *driver) execute(t *tenant, op operation, status tds.Status) error {
 	want, text := t.database, op.text
 	if op.kind == insert {
@@ -176,8 +177,9 @@ const intSize = 4
 
 func intType() tds.TypeInfo { return tds.TypeInfo{ID: tds.TypeIntN, Size: intSize} }
 
-// unprepare releases the handle that a response to sp_prepexec has returned. It returns
-// the part of the response before the handle, since tds.ScalarText does not parse return values.
+// unprepare finds the statement handle in r, a response to sp_prepexec, and releases it with
+// sp_unprepare. It returns r's payload up to the RETURNVALUE token, because tds.ScalarText cannot
+// parse that token.
 func unprepare(t *tenant, r tdstest.Response) (result []byte, err error) {
 	for _, token := range r.Tokens {
 		if token.Kind == tds.TokenReturnValue && len(token.Body) > intSize {

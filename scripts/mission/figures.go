@@ -24,7 +24,8 @@ func (m measurement) messagesPerCall() float64 {
 	return m.perCall(float64(m.last.messages - m.first.messages))
 }
 
-// cpuPerCall returns the nodes' CPU time in milliseconds.
+// cpuPerCall returns the milliseconds of CPU time that the nodes used per call in the measured
+// period.
 func (m measurement) cpuPerCall() float64 {
 	const cpu = "process_cpu_seconds_total"
 	return 1000 * m.perCall(m.last.nodes.Sum(cpu)-m.first.nodes.Sum(cpu))
@@ -55,7 +56,8 @@ func (m measurement) figures(direct measurement) []figure {
 		{"Calls per second", number(true, 0, float64(m.served())/(m.last.at-m.first.at).Seconds())},
 		{"p50 (ms)", number(true, 1, milliseconds(latencies, 0.5))},
 		{"p99 (ms)", number(true, 0, milliseconds(latencies, 0.99))},
-		// The baseline has no queue, and lacks a variant's own --work-time.
+		// A variant with --queue or its own --work-time is not comparable with the direct run, which has
+		// neither.
 		{"p50 relative to direct", number(pooled && m.queue == 0 && m.workTime == direct.workTime, 2, m.median(m.measured())/direct.median(direct.measured()))},
 		{"Server messages per call", number(true, 2, m.messagesPerCall())},
 		{"Server messages relative to direct", number(pooled, 2, m.messagesPerCall()/direct.messagesPerCall())},

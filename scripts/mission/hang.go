@@ -13,7 +13,9 @@ type hang struct {
 	queries  atomic.Int64 // number of blocked queries
 }
 
-// newHang chooses the database of the first write, so that a node needs its catalog from the start.
+// newHang returns the hang for a run, or nil if the options ask for none. It picks the database of
+// the tenant that writes first, so that a node needs the blocked catalog right at the start of the
+// load.
 func newHang(o options) *hang {
 	if !o.hangingCatalog {
 		return nil
@@ -32,8 +34,8 @@ func newHang(o options) *hang {
 
 func (h *hang) affects(database string) bool { return h != nil && h.database == database }
 
-// wait blocks a query about the database until it is canceled or the hang is released.
-// A query that names no tenant's database is about the current one.
+// wait blocks if sql is a query about h.database, until ctx ends or release is called. If sql names
+// no tenant's database, the query is taken to be about the session's current database.
 func (h *hang) wait(ctx context.Context, current, sql string) error {
 	if h == nil || !strings.Contains(sql, h.database) && (current != h.database || tenantSchema.MatchString(sql)) {
 		return nil

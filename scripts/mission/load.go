@@ -31,9 +31,12 @@ type call struct {
 	procedure int           // the procedure to run, if any, in the realistic workload
 }
 
-// schedule returns each tenant's calls in order. Arrivals are a Poisson process
-// with exactly rate × duration calls; they do not depend on the responses.
-// If the warm-up has enough calls, every tenant makes at least one of them.
+// schedule plans all calls of a load. The result is indexed by tenant, and each tenant's calls are
+// in time order.
+//
+// There are exactly rate × duration calls, at random times (a Poisson process). The times do not
+// depend on how fast responses arrive. If the warm-up has at least as many calls as there are
+// tenants, every tenant makes a call during the warm-up.
 func schedule(o options) [][]call {
 	r := rand.New(rand.NewPCG(o.seed, scheduleStream))
 	due := make([]time.Duration, o.calls())
@@ -76,8 +79,9 @@ func (out *outcomes) notServed() int {
 	return len(out.latencies(func(s sample) bool { return !s.served }))
 }
 
-// A sample holds a call's times, relative to the start of the load. A call that was
-// not served ends with the grace period, so that it does not improve the latencies.
+// sample records when a call was due and when it ended, relative to the start of the load. A call
+// that was not served is recorded as lasting until the end of the grace period. A quick failure
+// therefore cannot improve the latencies.
 type sample struct {
 	due, end time.Duration
 	served   bool
@@ -127,8 +131,11 @@ func (out *outcomes) recordFailure(stage string, err error) {
 
 const connectTimeout = time.Minute
 
-// connectAll connects the tenants, atOnce at a time and spread over the addresses, and returns those that logged in.
-// Tenants that log in on demand are returned too, with an address but no connection.
+// connectAll creates the tenants, gives each a random one of the addresses, and logs them in. At
+// most atOnce logins run at a time.
+//
+// If a login fails, the error is recorded and the tenant is left out of the result. Tenants that
+// log in on demand are returned without a connection.
 func connectAll(ctx context.Context, o options, w workload, addresses []string, atOnce int, out *outcomes) []*tenant {
 	all := make([]*tenant, o.tenants)
 	balancer := rand.New(rand.NewPCG(o.seed, balancerStream))
@@ -155,8 +162,8 @@ func closeAll(tenants []*tenant) {
 	}
 }
 
-// A load makes the tenants' calls for the duration of its options. Calls that have
-// not ended after the grace period are abandoned.
+// load sends the tenants' calls for the configured duration. Unfinished calls then get a grace
+// period (--grace), after which they are abandoned.
 type load struct {
 	options
 	workload workload
@@ -181,7 +188,8 @@ func (l load) offer(ctx context.Context) {
 	}).Wait()
 }
 
-// saturate keeps n calls in progress, each of a random idle tenant.
+// saturate keeps n calls in progress for the duration of the load. Whenever a call succeeds, a
+// random idle tenant starts the next one.
 func (l load) saturate(ctx context.Context, n int) {
 	ctx, cancel := l.withDeadline(ctx)
 	defer cancel()
@@ -202,7 +210,9 @@ func (l load) saturate(ctx context.Context, n int) {
 
 func (l load) deadline() time.Time { return l.start.Add(l.duration + l.grace) }
 
-// withDeadline returns a context that ends with the grace period, and then interrupts the calls in progress.
+// withDeadline returns a context that expires at the end of the grace period, and a function that
+// releases the context. It clears the socket deadlines of the connected tenants. When the context
+// expires, it sets those deadlines to the current time, which interrupts the calls in progress.
 func (l load) withDeadline(ctx context.Context) (context.Context, func()) {
 	var connected []*tdstest.Client // the other tenants set the deadline when they log in
 	for _, t := range l.tenants {

@@ -18,7 +18,8 @@ import (
 
 const (
 	module = "sluice.internal/sluice.git/"
-	// metricsAnchor is the statement after which the node is made to write the mutexes' metrics.
+	// metricsAnchor is a statement in the source of the node's metrics handler. withTimedMutexes
+	// inserts a call of locktime.WriteMetrics after it.
 	metricsAnchor = "expose(w, b.Bytes())"
 )
 
@@ -40,7 +41,9 @@ func withTimedMutexes(name, source string) string {
 	return packageClause.ReplaceAllString(timed, `$0; import "`+module+`scripts/mission/locktime"`)
 }
 
-// buildWithLockTimes builds this checkout in dir with an overlay, so the product has no code for the measurement.
+// buildWithLockTimes builds a node whose mutexes measure how long they are held, and returns the
+// path of the binary in dir. The modified source files are passed to go build -overlay, so the
+// product itself needs no code for this measurement.
 func buildWithLockTimes(ctx context.Context, dir string) (binary string, err error) {
 	const format = `{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{$.Dir}}/{{.}}{{"\n"}}{{end}}`
 	files, err := goCommand(ctx, "list", "-deps", "-f", format, module+"cmd/node")

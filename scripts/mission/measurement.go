@@ -30,7 +30,8 @@ func (p period) contains(t time.Duration) bool { return p.from <= t && t < p.to 
 
 func (o options) measured() period { return period{o.warmUp, o.warmUp + o.duration} }
 
-// third returns part i (0 to 2) of the measured period. A stall or a deployment begins when part 0 ends.
+// third returns the first, second or last third of the measured period, for i = 0, 1 or 2. A stall
+// or a deployment begins at the end of the first third.
 func (o options) third(i int) period {
 	from := o.warmUp + time.Duration(i)*o.duration/3
 	return period{from, from + o.duration/3}
@@ -61,7 +62,8 @@ type counters struct {
 	nodes                            rig.Metrics
 }
 
-// waitedRoundTrips returns the nodes' own requests for which a client waited. Nodes before 0.3.1 do not report them.
+// waitedRoundTrips counts the extra requests that the nodes sent to the server while a client
+// waited. The second result is false if the nodes lack this metric, as releases before 0.3.1 do.
 func (c counters) waitedRoundTrips() (n float64, reported bool) {
 	for name, value := range c.nodes {
 		if strings.HasPrefix(name, "proxy_node_round_trips_total{") {
@@ -176,7 +178,8 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 	return m, err
 }
 
-// observe reads the counters at both ends of the measured period, and samples a standing queue between them.
+// observe reads the counters into m.first at the start of the measured period, and into m.last at
+// its end. With --queue, it also samples the nodes' queue length in between.
 func (b testbed) observe(ctx context.Context, start time.Time, m *measurement) (err error) {
 	p := m.measured()
 	if m.first, err = b.countersAt(ctx, start, p.from); err != nil {

@@ -12,7 +12,8 @@ import (
 
 const (
 	nodeStopTimeout = 30 * time.Second
-	// releaseTimeout leaves time for the connection on which the bucket's login reads definitions.
+	// releaseTimeout is how long heldConnections waits for server connections to be released. It
+	// allows for the connection that the node uses to read definitions with the bucket's login.
 	releaseTimeout = 15 * time.Second
 )
 

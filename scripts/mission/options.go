@@ -110,8 +110,9 @@ const (
 	allSimple    = "all-simple"
 )
 
-// selectWorkloads returns the workloads that --only names. Variants of the realistic workload follow
-// their baseline.
+// selectWorkloads returns the workloads that --only names, or all of them if that flag is empty. If
+// any realistic variant is selected, the list of variants starts with the baseline run. The list
+// also includes the repeated runs for --trust and --compare.
 func selectWorkloads(o options) (realistic []variant, simple []workload, err error) {
 	for name := range strings.SplitSeq(cmp.Or(o.only, allRealistic+","+allSimple), ",") {
 		before := len(realistic) + len(simple)

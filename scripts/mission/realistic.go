@@ -58,13 +58,13 @@ func variants() []variant {
 	}
 }
 
-// withTrust returns the repetition of a variant in which the nodes read no stored code.
+// withTrust returns a copy of v that runs with --trust, so that the nodes read no stored code.
 func (v variant) withTrust() variant {
 	v.name, v.flags, v.summary, v.trust = v.name+"-trust", v.flags+" --trust", "The floor for `"+v.name+"`: no stored code is read", true
 	return v
 }
 
-// withBinary returns the repetition of a variant with another binary.
+// withBinary returns a copy of v for --compare, which runs the Sluice binary at path.
 func (v variant) withBinary(path string) variant {
 	v.name, v.summary, v.sluice = comparedVariant, "As `"+v.name+"`, with the binary `"+filepath.Base(path)+"`", path
 	return v
@@ -103,7 +103,8 @@ type operation struct {
 func (k operationKind) writes() bool { return k == insert || k == procedure }
 
 const (
-	// callParam carries the number of a tenant's call. In a batch, batchLabel replaces it and tenantParam.
+	// callParam is the RPC parameter that tells the server the number of a tenant's call. A batch has
+	// no parameters, so it carries the tenant's and the call's numbers in a comment, batchLabel.
 	callParam  = "@call"
 	batchLabel = " /* tenant %d call %d */"
 
@@ -114,8 +115,9 @@ const (
 	slowQueryTime = 500 * time.Millisecond
 )
 
-// operationOf returns 30% INSERTs, 20% procedures, 0.5% slow queries, and otherwise lookups.
-// A third of the writes are transactional.
+// operationOf returns the operation that c.choice selects. Of all calls, 30% are INSERTs, 20% run a
+// procedure, 0.5% are slow queries, and the rest are lookups. A third of the INSERTs and procedure
+// calls ask for a transaction.
 func operationOf(c call) operation {
 	switch permille := 1000 * c.choice / procedures; {
 	case permille < 300:
@@ -144,8 +146,9 @@ func mixedCall(t *tenant, c call) error {
 
 const auditTrigger = "CREATE TRIGGER dbo.orders_audit ON dbo.orders AFTER INSERT, UPDATE AS SET NOCOUNT ON; INSERT dbo.audit SELECT id, SUSER_SNAME() FROM inserted"
 
-// tenantObjects returns the batches that create the objects of a template. The other procedures are
-// only scripted, because the embedded engine would take seconds to create them.
+// tenantObjects returns the batches that create the tables, the trigger and the procedures of a
+// template database. Only the procedures that a deployment alters are created. The others exist
+// only in scripted responses, because the embedded engine would take seconds to create them all.
 func tenantObjects(revision int) []string {
 	batches := []string{
 		"CREATE TABLE dbo.orders (id int IDENTITY PRIMARY KEY, quantity int NOT NULL)",

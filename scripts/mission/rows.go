@@ -6,10 +6,14 @@ import (
 	"strings"
 )
 
-// rowsLabel starts a paragraph that lists rows and gives their stamp. The other rows have the section's stamp.
+// rowsLabel starts a note that names the table rows that were measured in a separate run. The note
+// ends with that run's stamp (commit, date and machine). The section's own stamp applies to all
+// other rows.
 const rowsLabel = "Measured separately: "
 
-// mergeRows puts the table rows of a fresh section into the old one, and adds their stamp.
+// mergeRows updates a section of the results page after a partial run. It copies each table row of
+// the fresh section into the old section, replacing any row of the same name. It then adds a note
+// with the stamp of the copied rows, and removes their names from earlier notes.
 func mergeRows(old, fresh, stamp string) (string, error) {
 	merged := paragraphs(old)
 	var names []string

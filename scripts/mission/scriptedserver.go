@@ -23,8 +23,9 @@ const (
 type scriptedEngine struct {
 	*tsql.Engine
 	workTime, catalogTime time.Duration
-	// loadEnded ends the delay of catalog queries. Routine checks would otherwise always use a
-	// connection, which cannot be distinguished from one that a client holds.
+	// loadEnded is set after the load, and turns off the delay of catalog queries. With the delay, the
+	// node's routine catalog checks would always occupy a server connection. The final check would
+	// mistake that connection for one that a client still holds.
 	loadEnded atomic.Bool
 	catalog   tenantCatalog
 	journal   journal

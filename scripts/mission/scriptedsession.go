@@ -119,16 +119,20 @@ func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) e
 	return s.Session.Run(ctx, ownSessionRow.Replace(s.substituteIdentities(sql)), sink)
 }
 
-// ownSessionRow replaces a session's row of sys.dm_exec_sessions with constants, because
-// the embedded engine needs milliseconds of CPU time for it. No tenant changes these values.
+// ownSessionRow rewrites a query for the session's own row of sys.dm_exec_sessions, so that it
+// selects constants. The embedded engine needs milliseconds of CPU time to read that view.
+// Constants suffice because no tenant changes these values.
 var ownSessionRow = strings.NewReplacer("FROM sys.dm_exec_sessions WHERE session_id = @@SPID", "",
 	"authenticating_database_id", "1", "transaction_isolation_level", "2", "date_format", "'mdy'")
 
 // identityInsert matches a statement by which the node sets identity values, either directly or inside EXEC.
 var identityInsert = regexp.MustCompile(`(EXEC \(')?DECLARE @i TABLE \(n (?:int|numeric\(38, 0\) IDENTITY\((\d+), 1\))\) INSERT @i (?:DEFAULT VALUES|VALUES \(0\))(?:'\))?`)
 
-// substituteIdentities applies a batch's changes of the identity values, and returns it with
-// the values as constants. The embedded engine does not have them, since it executes no INSERT.
+// substituteIdentities emulates @@IDENTITY and SCOPE_IDENTITY() for a batch. The embedded engine
+// cannot supply these values, because it never executes the tenants' INSERTs.
+//
+// Statements that match identityInsert update the values stored in s, and are removed from the
+// batch. In the returned text, both functions are replaced by the stored values.
 func (s *scriptedSession) substituteIdentities(sql string) string {
 	if !strings.Contains(sql, "IDENTITY") {
 		return sql

@@ -52,7 +52,8 @@ func serverOptions(o options, l layout) sandbox.Options {
 	return sandbox.Options{LoginDelay: o.loginTime, Encryption: sandbox.EncryptionOff, Databases: databases, Logins: logins}
 }
 
-// newDatabases returns an engine with the given databases. fill has the batches to run in each.
+// newDatabases returns an engine with the given databases. fill maps a database's name to the
+// batches that create its contents.
 func newDatabases(ctx context.Context, databases []string, fill map[string][]string) (*tsql.Engine, error) {
 	e, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
 	if err != nil {

@@ -22,15 +22,18 @@ func templates() []string {
 	return []string{"template_0", "template_1", "template_2", "template_3", "template_4", "template_5"}
 }
 
-// settleTime is how long the node distrusts the modification date of a new object.
-// A response that was recorded earlier would keep it polling for the whole run.
+// settleTime is how long to wait after creating the templates before any catalog response is
+// cached. The node distrusts the modification date of an object that is younger than this, and asks
+// again. If such a response were cached, the node would keep asking for the whole run.
 const settleTime = 1100 * time.Millisecond
 
 var catalogView = regexp.MustCompile(`sys\.(all_)?(objects|sql_modules|database_permissions)\b`)
 
-// tenantCatalog answers catalog queries about tenants' databases, which are empty, with the
-// embedded engine's responses about a template. A migration moves a database to the next
-// template, in which another procedure has changed.
+// tenantCatalog answers the node's catalog queries about tenant databases. Those databases are
+// really empty, so each query runs on a template database instead.
+//
+// There is one template per schema revision, and each revision changes one more procedure. A
+// migration switches a tenant's database to the next template.
 type tenantCatalog struct {
 	engine    *tsql.Engine
 	settledAt time.Time
@@ -85,7 +88,8 @@ func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, databa
 	})
 }
 
-// lookupCondition occurs once per object in a query for definitions. All object names begin with "order".
+// lookupCondition is the text by which definitionRows finds the requested objects in a query for
+// definitions. It occurs once per object, because all object names begin with "order".
 const lookupCondition = ".name = N''order"
 
 // definitionRows answers a query for definitions. There are too many combinations of names to record them.
@@ -129,7 +133,9 @@ func manifestRows(revision int) []string {
 
 var digestSalt = regexp.MustCompile(`N''(\w+)'', line`)
 
-// substituteDigest replaces the digest query at the end of a batch with its result for all procedures.
+// substituteDigest precomputes the node's digest query, which counts the definitions and sums their
+// hashes. If the batch ends with that query, the query is replaced by a SELECT of a constant. The
+// constant covers all procedures of the revision, including those that are only scripted.
 func substituteDigest(sql string, revision int) string {
 	search, digest, _ := strings.Cut(sql, digestSelect)
 	salt := digestSalt.FindStringSubmatch(digest)

@@ -21,7 +21,11 @@ type workload struct {
 	layout layout
 }
 
-// A layout determines which resources are separate for each tenant.
+// layout describes the deployment that a workload runs on. It sets the number of nodes, buckets and
+// databases, and whether each tenant has its own schema or login. It also selects the tenants'
+// permissions and drivers, the query time, and whether buckets have failover_hosts.
+//
+// In the zero value, all tenants share one node, bucket, database, schema and login.
 type layout struct {
 	ownSchema   bool
 	executeOnly bool // the tenants' login cannot read definitions; the bucket's login can

@@ -51,8 +51,9 @@ func StartDNS(host, dir string) (*DNS, error) {
 	return d, nil
 }
 
-// Command is the prefix of a command that uses this server; none for a nil DNS.
-// The command keeps the process id of the prefix.
+// Command returns the arguments to put before a command line, so that the program resolves names
+// through d. It returns nil if d is nil. The wrapper ends with exec, so the PID of the started
+// process is the program's own.
 func (d *DNS) Command() []string {
 	if d == nil {
 		return nil

@@ -61,9 +61,9 @@ func group(id int) []Kin {
 	return all
 }
 
-// nodeProcesses lists the processes of the node that was started as pid. After an
-// upgrade, several members of its process group serve; each may have a guard,
-// which has a group of its own.
+// nodeProcesses lists the processes of the node that was started as pid. members is the node's
+// process group, which has several processes after an in-place upgrade. Each member may have a
+// guard, which is a child process in a separate group.
 func nodeProcesses(pid int) (members, guards []Kin) {
 	members = group(pid)
 	for _, m := range members {

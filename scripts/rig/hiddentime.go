@@ -52,8 +52,8 @@ type machineClock struct {
 	stopped      time.Time
 }
 
-// write updates the file in place, because nodes map it into memory. Like a machine's clock, it
-// outlives their processes.
+// write stores the total suspended time in the clock file. It overwrites the file in place, because
+// nodes map the file into memory. The file survives a node's restart, as a machine's clock does.
 func (c *machineClock) write() error {
 	f, err := os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {

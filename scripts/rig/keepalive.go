@@ -8,10 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DefaultServerKeepAlive is the rig's default for pool.server_keep_alive. Within this time a server
-// drops the connection of an unreachable client, even on a busy machine. It is a tenth of the time
-// for SQL Server on Windows, which sends ten probes after 30 s of silence, and stops retransmitting
-// after about 20 s.
+// DefaultServerKeepAlive is the time within which the rig's servers drop the connection of an
+// unreachable client, even on a busy machine. Nodes get the same value as pool.server_keep_alive.
+//
+// SQL Server on Windows takes ten times as long. It sends ten keep-alive probes after 30 s of
+// silence, and stops retransmitting after about 20 s.
 const DefaultServerKeepAlive = 4 * time.Second
 
 // tcpTimeouts holds the TCP timeouts with which a server detects a dead peer.

@@ -84,8 +84,9 @@ func (l *Launcher) Gossip(join ...string) {
 	})
 }
 
-// JoinFleet adds the node to a fleet, given the fleet's first node (possibly l itself).
-// That node creates the ledger, so it must start before the others.
+// JoinFleet configures the node as a member of a fleet that uses the given Redis address. Pass the
+// same launcher as first for every member, including the first node itself. The first node creates
+// the ledger, so it must start before the others.
 func (l *Launcher) JoinFleet(redis string, first *Launcher) {
 	l.Gossip(first.Addr(first.Ports.Gossip))
 	l.Settings.Add(Settings{"redis.addr": redis, "limits.state_dir": l.Dir, "limits.bootstrap": l == first})

@@ -23,7 +23,8 @@ type Network interface {
 	Command(node int) []string
 	// Ports returns the ports of a node, which it keeps for the whole run.
 	Ports() (NodePorts, error)
-	// Port returns the port for a service. That is its usual port if it has its own address.
+	// Port returns the port on which a service should listen. If each service has its own IP address,
+	// that is the usual port. Otherwise it is a free port.
 	Port(usual int) (int, error)
 }
 
@@ -45,9 +46,11 @@ func (Loopback) Command(int) []string        { return nil }
 func (l Loopback) Ports() (NodePorts, error) { return l.picker.node() }
 func (l Loopback) Port(int) (int, error)     { return l.picker.Take() }
 
-// PortPicker finds free ports below the ephemeral range, so that a node's ports are still free when
-// it restarts. Ports come in blocks. A picker reserves a block against all other pickers and
-// processes by listening on its first port.
+// PortPicker hands out free ports. They are below the ephemeral range, so that no outgoing
+// connection takes a node's port while the node restarts.
+//
+// A picker reserves a block of ports at a time, by listening on the block's first port. Other
+// pickers then skip that block, even if they run in other processes.
 type PortPicker struct {
 	next, end    int
 	reservations []net.PacketConn // closed when the picker is garbage collected

@@ -96,8 +96,8 @@ func (n *Node) Running() bool {
 	return p != nil && p.Running()
 }
 
-// End signals the node and waits for it to exit. withGuard first kills its guards, so that nothing
-// reports the exit.
+// End sends the node a signal and waits for it to exit. If withGuard is true, End first kills the
+// node's guards, so that they cannot report the exit to the fleet.
 func (n *Node) End(s syscall.Signal, withGuard bool) error {
 	p := n.Current()
 	if p == nil || !p.Running() {

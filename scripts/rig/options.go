@@ -17,16 +17,17 @@ type Options struct {
 	Nodes int // nodes that Start starts
 	Spare int // additional nodes, which can join later
 	Limit int // max_connections of each bucket
-	// Buckets is the number of buckets, each with an in-process SQL server. External replaces those
-	// servers.
+	// Buckets is the number of buckets. The rig starts an in-process SQL server for each bucket,
+	// unless External lists existing servers to use.
 	Buckets  int
 	External []Address
-	// Homes are the servers among which an additional tenant can move, each a bucket. The tenant is on
-	// the first until Node.MapTenant is called.
+	// Homes lists extra servers for testing a tenant's move. Each server gets its own bucket. One
+	// extra tenant starts on Homes[0], and Node.MapTenant maps it to another.
 	Homes      []Address
 	LoginDelay time.Duration // time that the buckets' servers take for a login
-	// ServerForm is one of ServerForms; empty: single. Any other form gives each bucket
-	// a second server at ReplicaHost, another address of this process.
+	// ServerForm selects how nodes find a bucket's primary; see ServerForms. The default is
+	// ServersSingle. Any other form gives each bucket a second server. That server listens on
+	// ReplicaHost, which must be another IP address of this process.
 	ServerForm, ReplicaHost string
 	DNSHost                 string // address of the DNS server, for ServersDNS
 	// ServerKeepAlive is how long servers take to drop the connection of an unreachable client. Nodes

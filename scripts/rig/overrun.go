@@ -12,9 +12,11 @@ type Overrun struct {
 	Seen     int  // number of consecutive samples over the limit
 }
 
-// Certain reports whether the connections really were open together. A connection
-// that its client has closed before the server accepted it is counted for one
-// moment; it cannot be counted twice, and cannot log in.
+// Certain reports whether the overrun is real, and not an artifact of counting.
+//
+// A server briefly counts a connection that the client closed before it was accepted. Such a
+// connection never logs in, and never appears in two samples. The overrun is therefore real if too
+// many sessions were logged in, or if it lasted for more than one sample.
 func (o Overrun) Certain() bool { return o.Sessions || o.Seen > 1 }
 
 // Meter tracks the connection and session counts of one server. It is a plain

@@ -54,8 +54,9 @@ func (h *holders) start(ctx context.Context, t *testing.T, n *Node, count int) {
 	})
 }
 
-// pausedMachine stops a node with its guard and its clock, as a snapshot or a live migration does.
-// The server keeps the node's connections for longer than hold_time.
+// pausedMachine freezes a node together with its guard and its clock, as a VM snapshot or a live
+// migration does. The server keeps the frozen node's connections for longer than hold_time. The
+// fleet must still stay within the limit.
 func pausedMachine(t *testing.T, program string) {
 	const limit, paused = 12, 12 * time.Second
 	c := newTestFleet(t, program, 3, func(o *Options) {

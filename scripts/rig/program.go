@@ -46,9 +46,11 @@ func RunDir(path string) error {
 	return err
 }
 
-// WorkDir returns the directory for a run's files, and a cleanup function. If keep is set, that
-// directory is used and all its files are kept. Otherwise the directory is temporary, and its name
-// includes the second argument.
+// WorkDir creates the directory for a run's files, and returns it with a cleanup function.
+//
+// If keep is not empty, it is the directory's path, and the cleanup does nothing. Otherwise, the
+// directory is temporary and its name starts with "sluice-"+what. The cleanup then deletes the
+// files from Build, and removes the directory only if nothing else is left in it.
 func WorkDir(keep, what string) (dir string, done func(), err error) {
 	if keep != "" {
 		dir, err = filepath.Abs(keep)

@@ -167,8 +167,9 @@ func (c versionPair) routes(source string) {
 	}
 }
 
-// values compares a page for each valid value of its last parameter. The first release lists them
-// in its error for an invalid value.
+// values compares both versions' responses for every valid value of a URL parameter. query is the
+// URL up to that value. To discover the valid values, it sends an invalid one to the first release,
+// whose error message lists them.
 func (c versionPair) values(query string) {
 	c.t.Helper()
 	text, _, err := c.Probe.Get(c.t.Context(), c.Nodes[0], query+"x")
@@ -187,7 +188,8 @@ func (c versionPair) values(query string) {
 	}
 }
 
-// command runs a console command on a node, and also returns the first column.
+// command runs a console command on a node. It returns the names and types of the result's columns,
+// and the values in the first column.
 func (c versionPair) command(n *Node, text string) (f fieldTypes, first []string) {
 	c.t.Helper()
 	rows, err := c.consoles[n].QueryContext(c.t.Context(), text)
@@ -309,8 +311,9 @@ func startCompared(t *testing.T, p programs, changes ...func(*Options)) versionP
 	return c
 }
 
-// occupy gives each node a pinned client, a busy one in a transaction, a waiting one and an idle
-// one. It alternates between the nodes, so that each gets half of the connections.
+// occupy connects four clients to each node: one is pinned, one is busy in a transaction, one waits
+// in the queue, and one is idle. It alternates between the two nodes, so that each node gets half
+// of the server connections.
 func (c versionPair) occupy() {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(c.t.Context())

@@ -100,8 +100,9 @@ func callsBetweenVersions(t *testing.T, p programs) {
 	}
 }
 
-// pausesBetweenVersions pauses a database and resumes it, from each version. RESUME sends
-// the waiting client's login to both versions, from 0.6.0 on with the field UserAlias.
+// pausesBetweenVersions runs PAUSE and RESUME from every combination of the two versions, while a
+// client waits for the paused database. RESUME sends that client's login to both nodes. Since
+// 0.6.0, the login includes the field UserAlias.
 func pausesBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p)
 	for i := range 4 {
@@ -126,8 +127,9 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 	}
 }
 
-// closeIdleBetweenVersions sends both versions of the request to close idle connections. A release
-// before 0.6.0 acknowledges a request for a login's connections, and closes nothing.
+// closeIdleBetweenVersions checks the two requests by which a node asks its peers to close idle
+// connections. RECONNECT covers a whole bucket, and must work in both directions. ALTER LOGIN
+// covers one login. A release before 0.6.0 must acknowledge the second request, but close nothing.
 func closeIdleBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p, func(o *Options) { o.Limit, o.Set = 40, nil })
 	old, now := c.Nodes[0], c.Nodes[1]

@@ -95,8 +95,9 @@ func (f *mixedFleet) awaitReady() {
 	}
 }
 
-// application returns a pool for its home node, or for the next node while that is away.
-// Connections are short-lived, so that they return to the home node.
+// application returns a client-side pool that connects to f.Nodes[home]. While that node is marked
+// in f.away, the pool connects to the next available node. Connections expire quickly, so the load
+// soon moves back when the home node returns.
 func (f *mixedFleet) application(home int) *sql.DB {
 	c, err := mssql.NewConnector(fmt.Sprintf("sqlserver://%s:%s@%s?database=%s&encrypt=disable&dial timeout=30",
 		User, Password, f.Nodes[home].Addr(f.Nodes[home].Ports.TDS), Database(0)))
@@ -241,8 +242,9 @@ func (f *mixedFleet) startTwo(programs ...string) {
 	f.cut.Store(false)
 }
 
-// killedProcesses checks that slots are freed without waiting for hold_time: by the guard or, if
-// that was killed too, by the other version when it starts and reads limits.state_dir.
+// killedProcesses checks that a killed node's slots are freed before hold_time expires. Normally,
+// the node's guard frees them. The test then kills the guard too, and restarts the node with the
+// other version. That version must free the slots, using the files in limits.state_dir.
 func killedProcesses(t *testing.T, p programs) {
 	f := startMixed(t, p, 3*rebalanceTimeout, p.old, p.current, p.old, p.old, p.current)
 	f.awaitEqualShares("a mixed fleet")

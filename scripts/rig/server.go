@@ -26,8 +26,9 @@ const keepEvents = 4096
 // Host is the server's IP address.
 func (s *Server) Host() string { return s.host }
 
-// startServer starts a server of the i-th bucket with the objects that clients
-// need. With a source it is a replica, which shares the source's data and link.
+// startServer starts a server for bucket i, and calls o.Prepare to create the clients' objects. If
+// source is not nil, the new server is instead a replica that shares source's data and simulated
+// network link.
 func startServer(ctx context.Context, o Options, i int, listen string, source *Server) (*Server, error) {
 	name, link := BucketName(i), &sandbox.Link{}
 	var replicaOf *sandbox.Server

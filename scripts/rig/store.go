@@ -90,7 +90,8 @@ func (s *Store) start(ctx context.Context, fleet string) error {
 	return s.awaitReplicas(ctx, s.master)
 }
 
-// awaitReplicas waits until a master has all its replicas, and their monitors have discovered them.
+// awaitReplicas waits until the given server is the master and all its replicas are online. With
+// Sentinel, it also waits until every Sentinel has discovered the replicas and the other Sentinels.
 func (s *Store) awaitReplicas(ctx context.Context, master *Redis) error {
 	var last error
 	if !Eventually(ctx, takeOverTimeout, func() bool {

@@ -30,13 +30,15 @@ func (o *Options) AddHome(database string) (*Server, error) {
 	return s, nil
 }
 
-// MapTenant maps the tenant of Options.Homes to one of them in the node's files.
+// MapTenant rewrites the node's configuration so that the movable tenant is routed to
+// Options.Homes[home]. It does not reload the node.
 func (n *Node) MapTenant(home int) error {
 	n.home = home
 	return n.cluster.writeConfig(n)
 }
 
-// consoleTimeout is longer than a command waits for nodes that do not answer.
+// consoleTimeout is the HTTP timeout of Console. It must exceed the time that a console command
+// waits for unresponsive nodes.
 const consoleTimeout = 20 * time.Second
 
 // Console runs a console command on the node, with Options.AdminToken.

@@ -26,8 +26,8 @@ func NewWitness(s *Server, bucket, limit int) *Witness {
 	return w
 }
 
-// LookEvery is a polling interval that misses no events. Servers buffer their events between polls,
-// so it does not limit the resolution.
+// LookEvery is how often to call Witness.Look so that the server's event buffer does not overflow.
+// The server records every change between two calls, so even a shorter overrun is detected.
 const LookEvery = 15 * time.Millisecond
 
 // Look processes the events since the last call, and returns the server's current session count.
@@ -42,7 +42,8 @@ func (w *Witness) Look() (sessions int) {
 		w.last = e
 	}
 	if len(fresh) == 0 {
-		// The last event's counts still apply after closed connections were removed.
+		// Stats has removed any closed connections, and there is no new event. The last event's counts
+		// are therefore still current: record them again.
 		w.Meter.Observe(time.Now(), w.last.Connections, w.last.Sessions)
 	}
 	return stats.Sessions

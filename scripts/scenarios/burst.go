@@ -50,8 +50,9 @@ func judgeBurst(r Record) []Check {
 // settleTime is how many seconds response times must stay normal to count as settled.
 const settleTime = 3
 
-// timeToSettle returns the seconds from a start time until the median response time stayed within
-// a bound (in milliseconds) for settleTime, or infinity if it never did.
+// timeToSettle finds the first period of settleTime seconds in which every tick's median response
+// time was at most bound milliseconds. The search starts at the time "after". The result is the
+// seconds from then to the start of the period, or +Inf if there is no such period.
 func (l Load) timeToSettle(after, bound float64) float64 {
 	since := math.Inf(1)
 	for _, x := range l.Result.Series {

@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// One tenant has 500 busy clients, spread over three nodes. Ten others have one client each, on one
-// or two of the nodes. With a limit of 20, the fair share of each of the ten is one connection, and
-// it gets at least 80% of that on any node.
+// One large tenant has 500 busy clients, spread over three nodes. Ten small tenants have one client
+// each: nine on the first node, and one on the second. With a limit of 20, a small tenant's fair
+// share is one connection. Each must get at least 80% of that share, whichever node it uses.
 func TestProgramSharesAFleetByTenant(t *testing.T) {
 	const (
 		want   = 0.8
@@ -88,8 +88,8 @@ func TestProgramSharesAFleetByTenant(t *testing.T) {
 		used[i] = float64(after[i]-before[i]) * hold.Seconds() / took.Seconds()
 		all += used[i]
 	}
-	// The gap between two transactions on a connection depends on the machine's load, and counts for
-	// no tenant.
+	// A connection is unused between two transactions, and for longer on a busy machine. To exclude
+	// those gaps, take the measured use per connection as one fair share.
 	one := all / limit
 	for i, n := range used[len(c.Nodes):] {
 		t.Logf("small%d on %s: %.2f of its share", i, c.Nodes[small[i]].Name, n/one)

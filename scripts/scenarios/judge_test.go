@@ -156,7 +156,8 @@ var (
 	badHandle      = load.FailureResult{Failure: load.Failure{Class: load.SQL, Number: handleUnknown, Text: "Could not find prepared statement", Kind: load.Prepared}, Count: 1}
 )
 
-// breaks lists the possible defects in each scenario's record, by the check that must then fail.
+// breaks returns functions that each damage a passing record in one way. The outer key is the
+// scenario's name. The inner key identifies the check that must fail after the damage.
 func breaks() map[string]map[string]func(*Record) {
 	type by = map[string]func(*Record)
 	return map[string]by{

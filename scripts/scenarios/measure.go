@@ -61,8 +61,9 @@ func fit(x, y []float64) line {
 	return line{(sy - slope*sx) / n, slope}
 }
 
-// intervalMinima returns the minimum of each interval, which removes the sawtooth that garbage collection
-// causes even in a stable heap.
+// intervalMinima groups the samples into intervals of stretch seconds. It returns each interval's
+// midpoint in x and its lowest value in y. Taking the minimum removes the sawtooth that garbage
+// collection causes even in a stable heap.
 func intervalMinima(samples []NodeSample, value func(NodeSample) float64, stretch float64) (x, y []float64) {
 	least := map[int]float64{}
 	for _, s := range samples {
@@ -77,8 +78,9 @@ func intervalMinima(samples []NodeSample, value func(NodeSample) float64, stretc
 	return x, y
 }
 
-// growth fits a line through the minima (see intervalMinima) of a node's value in a
-// phase. It returns the line's rise over the phase, and its starting value.
+// growth estimates how much one of a node's metrics, such as its heap size, grew during a phase. It
+// fits a straight line through the points from intervalMinima. It returns how far the line rises
+// during the phase, and the line's value at the start.
 func (r Record) growth(node int, p Phase, value func(NodeSample) float64) (grown, start float64) {
 	const stretches = 12
 	var of []NodeSample
@@ -132,8 +134,9 @@ func largest(list []float64) float64 {
 	return slices.Max(append([]float64{0}, list...))
 }
 
-// recoveryTime returns the seconds from start until a bucket kept at least minSessions for
-// minSeconds, or infinity if it never did.
+// recoveryTime finds the first period of minSeconds in which the bucket always had at least
+// minSessions sessions. It returns the seconds from start to the beginning of that period, or +Inf
+// if there is no such period.
 func (r Record) recoveryTime(bucket int, start float64, minSessions int, minSeconds float64) float64 {
 	since := math.Inf(1)
 	for _, c := range r.Counts {

@@ -96,8 +96,9 @@ func judgeScaleOut(r Record) []Check {
 	return append(checks, atLeast("operations a second with four nodes, of those with two", ratio(l.rate(r.phase(fourNodesPhase)), before), 0.75, "%.2f"))
 }
 
-// shares returns how many nodes have connections open in a phase, and the lowest
-// of their median connection counts.
+// shares shows how the first bucket's connections were spread over the nodes during a phase. It
+// takes each node's median number of open connections, and ignores nodes whose median is 0. It
+// returns the number of remaining nodes and their lowest median.
 func (r Record) shares(p Phase) (nodes int, least float64) {
 	open := map[int][]float64{}
 	for _, s := range r.Nodes {

@@ -22,8 +22,9 @@ type command struct {
 	timeout time.Duration
 }
 
-// run runs the command in its own process group. The terminal's Ctrl-C therefore reaches it
-// only through ctx, which then stops all of its descendants.
+// run runs the command and waits for it to exit. The command gets its own process group, so the
+// terminal's Ctrl-C does not reach it directly. When ctx ends or the timeout expires, run sends
+// SIGINT to the whole group, and then kills any process that remains.
 func (c command) run(ctx context.Context, stdout, stderr io.Writer) error {
 	ctx, cancel := withTimeout(ctx, c.timeout)
 	defer cancel()
@@ -56,8 +57,9 @@ func withTimeout(ctx context.Context, limit time.Duration) (context.Context, con
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 }
 
-// poll calls attempt every second until it is done. If ctx ends first, the error
-// includes its cause and the last attempt's error.
+// poll calls attempt every second until it returns true, and returns the error of that last call.
+// If ctx ends first, the returned error wraps both context.Cause(ctx) and the latest attempt's
+// error.
 func poll(ctx context.Context, attempt func() (done bool, err error)) error {
 	var last error
 	for {

@@ -69,8 +69,9 @@ func randomHex(bytes int) string {
 	return hex.EncodeToString(b)
 }
 
-// compose returns a Compose command, which inherits ACCEPT_EULA and MSSQL_IMAGE. Compose
-// requires the variables of the stack's other services, so they get placeholders.
+// compose returns a docker compose command for this container's project. The command inherits
+// ACCEPT_EULA and MSSQL_IMAGE from the environment. Compose also insists on the variables of
+// services that are not started, so those variables get placeholder values.
 func (c *container) compose(limit time.Duration, args ...string) command {
 	return command{
 		args: append([]string{

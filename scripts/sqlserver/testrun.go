@@ -72,8 +72,9 @@ func (r *testRun) find(name string) *test {
 	return nil
 }
 
-// resultFor returns the result of a run whose purpose is the named test. The run passes
-// only if that test passed, no other failed, and the command succeeded.
+// resultFor summarizes a go test run that was meant to run the named test. The result is a pass
+// only if that test passed, no other test failed, and the command succeeded. If nothing failed but
+// the test or its parent was skipped, the result is a skip.
 func (r *testRun) resultFor(name string) result {
 	res := result{Status: failed}
 	var failures []string

@@ -82,8 +82,9 @@ func (c *client) fail(ctx context.Context, stage string, err error) {
 	}
 }
 
-// awaitTurn reconnects after an error, and waits until the next write is due: once per interval
-// after start, or immediately if the client is busy. It returns false if ctx ends.
+// awaitTurn reconnects the client if necessary, and waits until its next write is due. A busy
+// client does not wait. Any other client writes once per interval, on a fixed schedule that start
+// and c.Offset determine. awaitTurn returns false if ctx ends.
 func (c *client) awaitTurn(ctx context.Context, start time.Time) bool {
 	for c.conn == nil && loop.Sleep(ctx, retryAfter) {
 		c.connect(ctx)

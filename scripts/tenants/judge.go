@@ -83,8 +83,9 @@ func (v violations) add(r rule, format string, args ...any) {
 	v[r] = found
 }
 
-// brokenRule returns the rule that the event at a position of the journal breaks, or "".
-// m is the tenant's move, or nil.
+// brokenRule checks that the write ev.events[at] ran in the right database and on the right server.
+// It returns the rule that the write breaks, or "". m is the move of the writing tenant, or nil if
+// that tenant does not move.
 func (ev evidence) brokenRule(at int, m *move) rule {
 	e := ev.events[at]
 	switch tenant := ev.clients[e.client].Tenant; {
@@ -100,8 +101,11 @@ func (ev evidence) brokenRule(at int, m *move) rule {
 	return ""
 }
 
-// judge applies the rules. A tenant's data is what the old server had committed when PAUSE
-// returned, which a copy would contain, and what the new server committed after RESUME.
+// judge checks a run against all rules, and returns the violations.
+//
+// To find lost writes, it works out which writes a moved tenant would still have. A copy of the
+// database would contain the writes that the old server committed before PAUSE returned. The writes
+// that the new server committed after RESUME are added to those.
 func judge(ev evidence) violations {
 	v, moves := violations{}, map[int]*move{}
 	for i, m := range ev.moves {

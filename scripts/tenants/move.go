@@ -52,8 +52,9 @@ func (s *scenario) move(ctx context.Context, m *move) (err error) {
 	return s.workers.do(ctx, command{Op: opEndBusy, Tenant: m.tenant})
 }
 
-// restartPaused restarts a node while the directory still names the old bucket, and waits until
-// the paused tenant's clients are back. Only the pause keeps their writes from the old server.
+// restartPaused restarts a node in the middle of a move, and waits until a client of the paused
+// tenant is waiting on that node. The tenant directory still names the old bucket at this point. If
+// the restarted node missed the pause, it would send the tenant's writes to the old server.
 func (s *scenario) restartPaused(ctx context.Context) error {
 	began := time.Now()
 	if err := s.fleet.restart(ctx, s.o.kill); err != nil {

@@ -25,7 +25,8 @@ type move struct {
 	tenant, from, to int
 	restart          bool // a node restarts during the move
 
-	// Lengths of the journal when PAUSE had returned, and before RESUME was sent.
+	// pausedAt and resumedAt are positions in the journal: its length just after PAUSE returned, and
+	// just before RESUME was sent.
 	pausedAt, resumedAt int
 
 	pause, reload, resume, total time.Duration

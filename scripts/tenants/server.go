@@ -117,9 +117,11 @@ func (s *session) Reset(keepTransaction bool) {
 
 var usePattern = regexp.MustCompile(`\bUSE \[(\w+)\]`)
 
-// Run answers a batch of a node. Only ROLLBACK, USE and BEGIN have an effect: the clients leave no other
-// state for a node to test, restore or clean. Executing these batches for tens of thousands of
-// logins would make the shared engine the bottleneck.
+// Run answers a batch that a node sent. Catalog queries go to queryCatalog. Other batches are not
+// executed, because tens of thousands of logins would make the shared engine the bottleneck.
+//
+// Run only imitates their ROLLBACK, USE and BEGIN TRANSACTION statements. That is enough, because
+// the clients leave no other state for a node to test, restore or clean.
 func (s *session) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 	if strings.Contains(sql, "sys.") {
 		return s.queryCatalog(ctx, sql, sink)

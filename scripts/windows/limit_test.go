@@ -82,8 +82,10 @@ func testConnectionLimit(t *testing.T, m *machine) {
 
 func failed(err error) bool { return err != nil }
 
-// interrupt occupies every server connection with an endless request, queues all other clients, and
-// calls the end callback. The endless requests must fail as expected, and the others succeed.
+// interrupt tests one way of ending requests while the pool is full. It blocks every server
+// connection with a long WAITFOR, and lets all other clients queue. It then calls end to interrupt
+// the blocking requests. Each of those must return an error for which expected(err) is true, and
+// every queued transaction must commit.
 func (l *load) interrupt(t *testing.T, end func(blockers []*client, cancel func()), expected func(error) bool) {
 	l.observer.exec(t, "DELETE running")
 	var blockers []*client

@@ -102,9 +102,9 @@ func (w *wine) hostPath(path string) string {
 	return filepath.Join(w.prefix(), "drive_c", strings.ReplaceAll(strings.TrimPrefix(path, `C:\`), `\`, "/"))
 }
 
-// command returns a command line that hides the user's environment, such as the display
-// and the home directory, from Wine. It also disables libraries, so that Wine downloads
-// neither Mono nor Gecko, and starts no debugger after a crash.
+// command wraps argv so that it runs in this Wine prefix with a clean environment. Wine sees
+// neither the user's display nor the user's home directory. WINEDLLOVERRIDES keeps Wine from
+// downloading Mono and Gecko, and from starting a debugger after a crash.
 func (w *wine) command(argv ...string) []string {
 	return slices.Concat([]string{
 		"env", "--ignore-environment", "--chdir=" + w.prefix(), "PATH=" + os.Getenv("PATH"), "HOME=" + w.dir, "TMPDIR=" + w.dir, "LANG=C.UTF-8",

@@ -75,7 +75,7 @@ func (m *Mux) Open() (*Session, error) {
 	return s, m.write(h, nil)
 }
 
-// add makes a session. It is called with mu held.
+// add creates a Session with the given ID, and registers it in m.sessions. The caller holds m.mu.
 func (m *Mux) add(id uint16) *Session {
 	s := &Session{mux: m, id: id}
 	s.changed.L = &m.mu

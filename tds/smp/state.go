@@ -23,8 +23,8 @@ const (
 	// Window is how many DATA frames each side may send before the other acknowledges
 	// them. It is not negotiated: all implementations use the same value.
 	Window = 4
-	// ackThreshold is the ACK threshold: an ACK is due when more than this many frames
-	// have been consumed since the window was last announced.
+	// ackThreshold is how many received DATA frames a side may consume without announcing its new
+	// window. One more frame makes an ACK due.
 	ackThreshold = 2
 )
 
@@ -172,8 +172,9 @@ func (s *State) Send(id uint16, side Side, n int) (Header, error) {
 	return s.frame(id, side, Data, n)
 }
 
-// Take records that one of the peer's DATA frames was consumed. If due is true,
-// the caller must send ack.
+// Take records that side has consumed one DATA frame from its peer, which makes room for another.
+// If it is time to announce that room, Take returns an ACK frame and true. The caller must then
+// send the frame.
 func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 	h := s.sidesOf(id)
 	if h == nil || h[side].fin {
@@ -187,7 +188,8 @@ func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 	return ack, err == nil
 }
 
-// Took is like Take, for a side that is about to send DATA, which announces the window without an ACK.
+// Took records a consumed DATA frame, as Take does, but never produces an ACK. Use it when side is
+// about to send DATA, because that frame announces the new window anyway.
 func (s *State) Took(id uint16, side Side) {
 	if h := s.sidesOf(id); h != nil {
 		h[side].consumed++
@@ -203,7 +205,8 @@ func (s *State) Finish(id uint16, side Side) (Header, bool) {
 	return h, err == nil
 }
 
-// frame builds a side's next frame, whose window reflects the frames that the side has consumed.
+// frame builds the header of side's next frame, for a payload of n bytes, and records the frame as
+// sent. The header allows the peer to send Window frames beyond those that side has consumed.
 func (s *State) frame(id uint16, side Side, f Flag, n int) (Header, error) {
 	h := Header{Flag: f, Session: id, Length: HeaderSize + n}
 	if session := s.sidesOf(id); session != nil {

@@ -8,14 +8,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Recovery is the state that a driver keeps for session recovery. When it is
-// passed from one client to the next, each resumes the previous client's
-// session, as a driver does that finds its connection closed. The zero value
-// begins a new session.
+// Recovery holds the state that a driver keeps for session recovery. The zero value begins a new
+// session.
+//
+// To imitate a driver that finds its connection closed, give the same Recovery to a new Client.
+// That client's login then resumes the previous client's session.
 type Recovery struct {
-	// Java imitates Microsoft's JDBC driver, which treats the states in the response
-	// to a recovery login as the session's initial states. The .NET driver treats
-	// them as later changes.
+	// Java selects how to store the session states that the server returns for a recovery login. If it
+	// is true, they become the initial states, as in Microsoft's JDBC driver. Otherwise they count as
+	// later changes, as in the .NET driver.
 	Java bool
 	Data tds.RecoveryData
 	Told int // number of SESSIONSTATE tokens received

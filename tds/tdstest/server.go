@@ -51,10 +51,11 @@ type Filter func(c *ServerConn, m tds.Message) (handled bool, err error)
 // SetFilter sets the filter of all connections.
 func (s *Server) SetFilter(f Filter) { s.filter.Store(&f) }
 
-// NewServer starts a server on a loopback port. The n-th connection runs the
-// n-th script, and any further connections run the last script. The server stops
-// when the test ends; a script that failed by then fails the test, unless its
-// error only means that the connection ended, or was fetched with Wait.
+// NewServer starts a server on a loopback port. The n-th connection runs the n-th script, and any
+// further connections run the last script.
+//
+// When the test ends, the server stops, and any script's error fails the test. Two kinds of errors
+// are exempt: those that only mean that the connection ended, and those that Wait has returned.
 func NewServer(tb testing.TB, scripts ...Script) *Server {
 	tb.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -162,8 +163,8 @@ func (s *Server) WaitReceived(typ tds.PacketType, n int) {
 	})
 }
 
-// Wait waits until the scripts of the first n connections have ended and
-// returns the error of the n-th.
+// Wait waits until the scripts of the first n connections have ended. It returns the n-th script's
+// error and clears it, so that the error does not fail the test.
 func (s *Server) Wait(n int) (err error) {
 	s.waitFor(func() bool {
 		for i := range n {

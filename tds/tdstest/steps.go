@@ -93,9 +93,9 @@ func (c *ServerConn) answer(m tds.Message, answer Answer) error {
 	return c.Reply(append(b, answer(c, m)...))
 }
 
-// Serve responds to requests by their type until the client closes. An attention is
-// acknowledged unless the map has an entry for it; any other type without an entry is
-// an error.
+// Serve returns a step that responds to messages until the client disconnects. It looks up each
+// message's packet type in answers. If the type has no entry, an attention gets the usual
+// acknowledgement, and any other message fails with ErrScript.
 func Serve(answers map[tds.PacketType]Answer) Step {
 	return func(c *ServerConn) error {
 		for {

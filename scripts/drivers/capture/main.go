@@ -126,8 +126,8 @@ func pump(to io.Writer, from io.Reader, record *splitter) error {
 	return err
 }
 
-// numberedFiles returns a function that writes one message to the next file of
-// connection n, until the limit is reached. It may be called concurrently.
+// numberedFiles returns a function that saves each message of connection n in a new numbered file.
+// The function discards all messages after the first l.messages. It is safe for concurrent use.
 func numberedFiles(dir string, n int, l limits) func(m message) error {
 	var written atomic.Int64
 	return func(m message) error {

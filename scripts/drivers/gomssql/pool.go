@@ -55,9 +55,10 @@ func stateLeaks(e endpoint) []stateLeak {
 	}
 }
 
-// poolCases set session state, release the session, and check the next one. pool/ uses the driver's
-// pool, which requests a reset. reconnect/ opens a new connection, which may get the same server
-// session.
+// poolCases returns the cases that check that session state does not leak from one session to the
+// next. Each kind of state is tested in two ways:
+//   - "pool/NAME" reuses the connection through the driver's pool, which requests a reset.
+//   - "reconnect/NAME" opens a new connection, to which a proxy may give the same server session.
 func poolCases(e endpoint) []testCase {
 	var cases []testCase
 	for _, s := range stateLeaks(e) {

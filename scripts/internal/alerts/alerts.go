@@ -40,7 +40,8 @@ func BlamesSluice(alert string) bool {
 // Scrape returns the values of a node's series, by name with labels. Nodes count from 0.
 type Scrape func(ctx context.Context, node int) (map[string]float64, error)
 
-// History has the metrics of each scrape and node. An entry is nil if the node did not respond.
+// History holds the metrics of a run, indexed by scrape, then by node, then by series name. A
+// node's map is nil if the node did not respond to that scrape.
 type History [][]map[string]float64
 
 // Record scrapes the nodes until ctx ends.

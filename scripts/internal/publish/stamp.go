@@ -65,7 +65,8 @@ func checkout(ctx context.Context) (commit string, dirty bool) {
 	return strings.TrimSpace(string(head)), err != nil || len(changes) > 0
 }
 
-// dsnValue matches --dsn and its value in arguments that are separated by NUL.
+// dsnValue matches the --dsn flag and its value. It expects a command line whose arguments are
+// joined with NUL bytes.
 var dsnValue = regexp.MustCompile(`(\x00--?dsn[=\x00])[^\x00]*`)
 
 // commandLine joins a command, without the value of --dsn, which contains a password.

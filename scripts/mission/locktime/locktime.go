@@ -18,8 +18,9 @@ const (
 	LongSeconds = "lock_held_long_seconds"
 )
 
-// Long is the threshold from which the time that a lock was held also counts in LongSeconds.
-// On a busy machine, the holder has then usually been preempted.
+// Long is the threshold for a long hold. If a lock is held for at least this time, the whole hold
+// is added to LongSeconds as well as to Seconds. On a busy machine, a long hold usually means that
+// the holder was preempted.
 const Long = 500 * time.Microsecond
 
 // totals are the sums over all mutexes that share a declaration.
@@ -30,8 +31,11 @@ var (
 	epoch = time.Now()
 )
 
-// Mutex replaces both sync.Mutex and sync.RWMutex. Read locks are not measured. Site is a struct
-// whose only field has the name of the declaration in its tag "site".
+// Mutex is a replacement for sync.Mutex and sync.RWMutex that measures how long it is locked. Read
+// locks are not measured.
+//
+// The type parameter identifies the mutex's declaration in the metrics. It must be a struct with
+// one field, which has a tag of the form site:"NAME".
 type Mutex[Site any] struct {
 	sync.RWMutex
 	totals *totals

@@ -57,8 +57,9 @@ func transactions() (string, error) {
 	})
 }
 
-// idle keeps many clients connected after they have committed. With fewer server
-// connections than clients, that succeeds only if no client keeps one.
+// idle connects many clients with autocommit off. Each client in turn runs a query, commits and
+// stays connected. If the pool is smaller than the number of clients, the case passes only if a
+// commit releases the server connection.
 func idle() (string, error) {
 	n := 20
 	if v, err := strconv.Atoi(os.Getenv("TDS_IDLE_CLIENTS")); err == nil {
