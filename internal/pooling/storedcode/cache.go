@@ -36,7 +36,7 @@ type Cache struct {
 type partition struct {
 	mu       sync.Mutex // also serves as the library's lock
 	cache    *Cache
-	lru      list.List           // holds *slot, most recently used first
+	lru      list.List           // holds *lruSlot, most recently used first
 	interned []*statement.Module // deduplicated summaries; entries with equal summaries share one
 	oldest   atomic.Uint64       // last use of the next value to evict; 0: there is none
 }
