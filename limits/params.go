@@ -51,7 +51,7 @@ func (p Params) silenceTimeout(off ruleSet) time.Duration {
 	return plusDrift(p.Hold) + p.KeepAlive
 }
 
-// recoveryWait returns how long a recovery waits for sessions that may own slots (R12b).
+// recoveryWait returns how long a recovery waits for ledger sessions that may own slots (R12b).
 //
 // If a known session is missing, the wait is the slot timeout plus the keep-alive timeout. That
 // session may use its slots until they expire, and only then lose contact with SQL Server, which

@@ -176,8 +176,8 @@ func (e *Ending) wait(d time.Duration) bool {
 	}
 	switch silent := errors.Is(err, os.ErrDeadlineExceeded); {
 	case err == nil, silent && n > 0 && peerReceivedFIN(e.tcp):
-		// The server is reachable and still sending, so each further packet gets
-		// an RST.
+		// The server is reachable and still sending. After the reset, each further
+		// packet gets an RST, so the server will notice.
 		resetSocket(e.tcp)
 	case silent:
 		return false

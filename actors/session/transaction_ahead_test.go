@@ -272,7 +272,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 		done, _ := r.Done()
 		acknowledged = done.Status&tds.DoneAttention != 0
 	}
-	query(t, b, "EXEC p") // no setup is sent ahead after this call, whether it had to queue or not
+	query(t, b, "EXEC p") // no setup is sent ahead after a procedure call, so queuing cannot change the expected batches
 	s.expect(t, "!cleaning", arithAbort, "EXEC p")
 }
 

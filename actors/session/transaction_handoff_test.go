@@ -135,8 +135,8 @@ func TestHandoffWithoutAcknowledgement(t *testing.T) {
 	}
 }
 
-// A request whose reset the server refuses has not run, whatever the error number, and runs
-// on another connection. A client whose cancel makes the reset fail stays connected.
+// If the server refuses a reset, with any error number, the request has not run and is retried on
+// another connection. If the client's cancel makes the reset fail, the client stays connected.
 func TestHandoffResetFails(t *testing.T) {
 	t.Parallel()
 	for _, cancels := range []bool{false, true} {

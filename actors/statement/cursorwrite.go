@@ -12,7 +12,7 @@ import (
 
 // cursorUse describes a request's use of API cursors.
 type cursorUse struct {
-	triggers *Module // triggers of the cursors that the request opens; nil without a Code
+	triggers *Module // triggers on the tables of the request's cursors; nil if Judge.Code is nil
 	writes   bool
 }
 

@@ -14,8 +14,8 @@ func optionNamed(text []byte) (Option, bool) {
 	return 0, false
 }
 
-// valueNames are the options that take a value and have a one-word name.
-var valueNames = [...]Option{DateFirst, DateFormat, Language, LockTimeout, TextSize, RowCount, DeadlockPriority, CostLimit, ContextInfo}
+// oneWordValueOptions are the options that take a value and have a one-word name.
+var oneWordValueOptions = [...]Option{DateFirst, DateFormat, Language, LockTimeout, TextSize, RowCount, DeadlockPriority, CostLimit, ContextInfo}
 
 // doSet analyzes SET.
 func (r *reader) doSet() {
@@ -48,7 +48,7 @@ func (r *reader) doSet() {
 		r.setIdentityInsert(toks[1:])
 		return
 	}
-	for _, o := range valueNames {
+	for _, o := range oneWordValueOptions {
 		if equalsWord(t.text, optionNames[o]) {
 			r.setValue(o, toks[1:])
 			return

@@ -17,7 +17,7 @@ type clientSpec struct {
 	ID, Tenant int
 	Node       int           // node index, from 0
 	Moves      bool          // the client's tenant moves during the run
-	Offset     time.Duration // time of the client's write within each interval
+	Offset     time.Duration // how long before the end of each interval the client writes
 }
 
 // A move takes a tenant from one bucket to another.

@@ -78,7 +78,7 @@ func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.g
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	if len(n.Database) == 0 && k.view.gone() {
-		return nil // if the request runs at all, its database is available again
+		return nil // unread: the last check found the database unavailable, which is outdated if this request runs
 	}
 	m, hidden := k.view.summary(triggers, n, k.event)
 	if k.uncommittedCode() && (!triggers || m != noEffectSummary) {

@@ -36,7 +36,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 		return err
 	})
 	if err == nil && w.queryCount == asked && w.problem == nil {
-		return nil // no query ran (all lookups are cached or backing off), so keep the catalog's problem
+		return nil // no query ran (all lookups are cached or backing off), so an earlier failure stays recorded
 	}
 	if c.recordOutcome(w.problem, err, partial) {
 		w.followUp = c.startSearch

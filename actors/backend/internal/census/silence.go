@@ -131,7 +131,7 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 	return all, closed
 }
 
-// ForgetStates marks all servers as responsive. Buckets that do not call Review call it instead.
+// ForgetStates marks all servers as responsive. It replaces Review when detection is off.
 func (c *Census) ForgetStates() {
 	if !c.anyUnresponsive.Swap(false) {
 		return

@@ -80,7 +80,7 @@ func (s *Session) withDefaults(settings statement.Settings) statement.Settings {
 	return settings.WithDatabase(s.Home())
 }
 
-// WrongAfterReset returns the options that a reset may not return to the owner's defaults.
+// WrongAfterReset returns the options that might differ from the current client's defaults after a reset.
 func (s *Session) WrongAfterReset() statement.Options {
 	if s.keepsDatabase() {
 		return s.differingDefaults | 1<<statement.Database

@@ -20,7 +20,7 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 
 // Reload rereads the configuration and applies the reloadable settings. An unreadable or invalid
 // configuration changes nothing. Reload returns once the directory has been reread and is in
-// effect, or with [directory.ErrStale] if everything else was applied.
+// effect. If that read fails, Reload applies the rest and returns [directory.ErrStale].
 func (n *Node) Reload() error {
 	_, err := n.ReloadAndDescribe(0)
 	return err

@@ -183,7 +183,9 @@ func startNode(s Server, o Options, mode configs.PoolingMode, maxConnections int
 	c.Admin.Token = configs.Secret(rand.Text()) // without a token, /debug is open on loopback
 	c.Pool.ResetCheck = !o.skipResetCheck
 	c.ShutdownDelay, c.ShutdownTimeout = 0, o.Timeout
-	if s.User == "" { // the temporary node has no SPN, so its clients get a password that maps to the keytab
+	if s.User == "" {
+		// This is a Kerberos login. The temporary node has no SPN, so clients log in to it with a
+		// generated password, and it logs in to the server with the keytab.
 		k := s.Kerberos.settings
 		s.User, s.Password = "verify", configs.Secret(rand.Text())
 		c.Auth.Mode, c.Kerberos.KDCs = configs.AuthMapped, k.KDCs

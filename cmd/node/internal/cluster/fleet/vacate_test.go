@@ -53,7 +53,8 @@ func TestVacateRequests(t *testing.T) {
 	}
 }
 
-// Older nodes read a request without a database as "all databases", so a request for a login names no address.
+// A request for a login puts the server in login_at and leaves address empty. Older nodes would
+// read an address without a database as "all databases".
 func TestVacateFormats(t *testing.T) {
 	for wire, v := range map[string]Vacancy{
 		`{"asked":[{"n":1,"address":"db:1433","database":"app1"}]}`:            {Address: "db:1433", Database: "app1"},

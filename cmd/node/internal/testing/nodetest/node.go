@@ -59,8 +59,8 @@ func Bucket(id string, s *sandbox.Server, limit int, databases ...string) config
 }
 
 // Config returns the shipped defaults with the given buckets, free ports on loopback and a
-// debug log. The first login to a server runs the reset check, so a test that counts the
-// server's requests or injects a fault connects a client first.
+// debug log. The first login to a server runs the reset check, so connect a client before you
+// count the server's requests or inject a fault.
 func Config(buckets ...configs.Bucket) *configs.Config {
 	c := configs.Defaults()
 	c.Proxy.InstanceID = "node-1"
