@@ -12,6 +12,7 @@ type statusTest struct {
 func (t statusTest) granted(e *event) bool {
 	return t.lock != 0 && t.lock == e.lock && t.impliesGranted
 }
+
 func (t statusTest) refused(e *event) bool {
 	return t.lock != 0 && t.lock == e.lock && !t.impliesGranted
 }
