@@ -100,7 +100,12 @@ func (w *worker) execute(ctx context.Context, cmd command) (r reply) {
 	case opStart:
 		w.running = loop.Start(ctx, loop.Config{Clients: len(w.clients)}, func(i int, start time.Time) loop.Client {
 			c := w.clients[i]
-			return loop.Client{Wait: func(ctx context.Context) bool { return c.awaitTurn(ctx, start) }, Do: c.writeNext}
+			// Use the worker's context, whose end closes the sockets. The loop's context ends slightly
+			// later, so a client would count its closed socket as an error.
+			return loop.Client{
+				Wait: func(context.Context) bool { return c.awaitTurn(ctx, start) },
+				Do:   func(context.Context) error { return c.writeNext(ctx) },
+			}
 		})
 	case opRound:
 		r.Err = w.awaitWrites(ctx, w.clients)
