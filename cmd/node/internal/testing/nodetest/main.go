@@ -17,5 +17,8 @@ func Main(m *testing.M) {
 		// A pool that cannot reach Redis retries a second later, and only then notices that it is
 		// closed.
 		goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"),
+		// A probe of a stopped member waits for its timeout, even after Shutdown. A member that was
+		// not shut down still leaves its listeners behind.
+		goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"),
 	)
 }
