@@ -8,7 +8,7 @@ import (
 	"net/http"
 )
 
-// maxPage is the number of bytes after which a page is cut off.
+// maxPage is the size limit in bytes. A longer page is an error.
 const maxPage = 64 << 20
 
 // Get returns a page and its status code.
@@ -22,7 +22,7 @@ func Get(ctx context.Context, client *http.Client, url string) (page []byte, sta
 		return nil, 0, err
 	}
 	defer resp.Body.Close()
-	page, err = io.ReadAll(io.LimitReader(resp.Body, maxPage))
+	page, err = io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxPage))
 	return page, resp.StatusCode, err
 }
 
