@@ -34,7 +34,7 @@ func TestLendTakesFromOwn(t *testing.T) {
 func TestLendRefuses(t *testing.T) {
 	for name, do := range map[string]func(r *rig){
 		"all are in use":  func(r *rig) { r.reportUsage(4, 0) },
-		"somebody waits":  func(r *rig) { r.reportUsage(1, 1) },
+		"a request waits": func(r *rig) { r.reportUsage(1, 1) },
 		"the node leaves": func(r *rig) { r.step(Quit{}) },
 	} {
 		t.Run(name, func(t *testing.T) {

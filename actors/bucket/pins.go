@@ -10,7 +10,7 @@ import (
 // connections, called the margin, are kept for requests that do not pin.
 //
 // Some pins never end, and the bucket cannot tell which. A pinning request may therefore use the
-// margin once it has waited in vain.
+// margin once its wait for another connection has timed out.
 
 const (
 	maxMargin = 4
@@ -80,7 +80,7 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 
 // recordRelease records the end of a lease. If the lease was pinned and lasted at least marginWait,
 // the margin closes to pinning requests again. A brief pin leaves the margin open. Otherwise, in a
-// pool filled with permanent pins, every brief pin would have to wait for the margin anew.
+// pool filled with permanent pins, every brief pin would have to wait for the margin again.
 func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now

@@ -144,7 +144,7 @@ func checkFenceMetrics(t *testing.T, seen *changedFamilies) {
 	db := n.Open(t, "app1", "app name", "late")
 	failed := make(chan error, 1)
 	go func() { failed <- db.PingContext(t.Context()) }()
-	m.awaitChanges("a login is under way", nil, metricChanges{"proxy_connections_opening": "=1"})
+	m.awaitChanges("a login is in progress", nil, metricChanges{"proxy_connections_opening": "=1"})
 	m.expect("nobody hears the node", func() { r.Redis.Stop(true) }, metricChanges{
 		"proxy_fences_total": "+1", "proxy_fleet_inside": "=0", "proxy_node_ready": "=0", "proxy_slots_usable": "=0",
 		"proxy_backend_dials_total result=called_off": "+1", "proxy_backend_closes_total reason=slot_lost": "+1",
