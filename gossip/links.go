@@ -150,7 +150,13 @@ func (l *Links) Addr() net.Addr { return l.listener.Addr() }
 // message arrives at most once, and in order within one connection. Messages in transit
 // are lost if the connection breaks. The error is ErrFull, ErrUnknownPeer, ErrTooLarge
 // or ErrClosed.
-func (l *Links) Send(to string, msg []byte) error {
+func (l *Links) Send(to string, msg []byte) error { return l.send(to, msg, false) }
+
+// SendUrgent is like Send, but the message overtakes those that Send has queued, and is accepted
+// even if their queue is full.
+func (l *Links) SendUrgent(to string, msg []byte) error { return l.send(to, msg, true) }
+
+func (l *Links) send(to string, msg []byte, urgent bool) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("message of %d bytes, limit %d: %w", len(msg), MaxMessage, ErrTooLarge)
 	}
@@ -166,7 +172,7 @@ func (l *Links) Send(to string, msg []byte) error {
 		}
 		p = l.peers[to]
 	}
-	return p.enqueue(msg, time.Now())
+	return p.enqueue(msg, urgent, time.Now())
 }
 
 // startSender starts the goroutine that sends to a peer. l.mu must be held.

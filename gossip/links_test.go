@@ -256,8 +256,8 @@ func TestLinkFull(t *testing.T) {
 		a.mu.Unlock()
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if o.bytes != 0 {
-			t.Errorf("%d bytes counted in an empty queue", o.bytes)
+		if o.normal.bytes != 0 {
+			t.Errorf("%d bytes counted in an empty queue", o.normal.bytes)
 		}
 	})
 }

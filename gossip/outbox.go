@@ -5,13 +5,19 @@ import (
 	"time"
 )
 
-// outbox is the send queue for one peer. An empty outbox holds no buffer.
+// outbox is the send queue for one peer. Urgent messages go first, and have their own limits, so
+// that other messages can neither delay them nor crowd them out. An empty outbox holds no buffer.
 type outbox struct {
-	mu    sync.Mutex
-	msgs  []outgoing
-	bytes int
+	mu             sync.Mutex
+	urgent, normal lane
 	// ready has capacity 1, and is signaled while messages are queued.
 	ready chan struct{}
+}
+
+// lane is a FIFO queue of messages.
+type lane struct {
+	msgs  []outgoing
+	bytes int
 }
 
 type outgoing struct {
@@ -21,32 +27,41 @@ type outgoing struct {
 
 func newOutbox() *outbox { return &outbox{ready: make(chan struct{}, 1)} }
 
-// push adds a message unless the queue is full.
-func (o *outbox) push(m outgoing) bool {
+// push adds a message unless its lane is full.
+func (o *outbox) push(m outgoing, urgent bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.msgs) >= QueueMessages || o.bytes+len(m.msg) > QueueBytes {
+	l := &o.normal
+	if urgent {
+		l = &o.urgent
+	}
+	if len(l.msgs) >= QueueMessages || l.bytes+len(m.msg) > QueueBytes {
 		return false
 	}
-	o.msgs = append(o.msgs, m)
-	o.bytes += len(m.msg)
+	l.msgs = append(l.msgs, m)
+	l.bytes += len(m.msg)
 	o.signal()
 	return true
 }
 
-// pop removes and returns the oldest message.
+// pop removes and returns the oldest urgent message or, if there is none, the oldest message.
 func (o *outbox) pop() (m outgoing, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.msgs) == 0 {
+	l := &o.urgent
+	if len(l.msgs) == 0 {
+		l = &o.normal
+	}
+	if len(l.msgs) == 0 {
 		return outgoing{}, false
 	}
-	m = o.msgs[0]
-	o.msgs[0] = outgoing{}
-	o.bytes -= len(m.msg)
-	if o.msgs = o.msgs[1:]; len(o.msgs) == 0 {
-		o.msgs = nil
-	} else {
+	m = l.msgs[0]
+	l.msgs[0] = outgoing{}
+	l.bytes -= len(m.msg)
+	if l.msgs = l.msgs[1:]; len(l.msgs) == 0 {
+		l.msgs = nil
+	}
+	if len(o.urgent.msgs)+len(o.normal.msgs) > 0 {
 		o.signal()
 	}
 	return m, true
@@ -62,5 +77,5 @@ func (o *outbox) signal() {
 func (o *outbox) len() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.msgs)
+	return len(o.urgent.msgs) + len(o.normal.msgs)
 }

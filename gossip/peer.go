@@ -41,8 +41,8 @@ var errGone = fmt.Errorf("address is no longer known: %w", ErrUnknownPeer)
 
 // enqueue queues a message. The caller must hold Links.mu, so that nothing is queued
 // while the peer is being retired.
-func (p *peer) enqueue(msg []byte, now time.Time) error {
-	if !p.queue.push(outgoing{msg, now}) {
+func (p *peer) enqueue(msg []byte, urgent bool, now time.Time) error {
+	if !p.queue.push(outgoing{msg, now}, urgent) {
 		p.dropped.Add(1)
 		return fmt.Errorf("%s: %w", p.id, ErrFull)
 	}
