@@ -1,9 +1,7 @@
 package limits
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -30,59 +28,25 @@ type pendingBorrow struct {
 	session Session
 }
 
-// lenderBackoff is the backoff for a peer that refused to lend or did not reply.
-type lenderBackoff struct {
-	until time.Duration
-	pause time.Duration
-}
-
 const (
-	minLenderBackoff   = 50 * time.Millisecond
-	maxLenderBackoff   = time.Second
 	lendTimeout        = 500 * time.Millisecond // timeout for a lender's reply
 	idleLoanHeartbeats = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks one peer for the given number of missing slots, unless a request is already
-// pending.
-func (l *loans) borrow(lack int, peers []Process, at sessionState) {
-	if l.borrowing != nil {
-		return
-	}
-	from, spare := l.pickLender(peers, at.now)
-	if from == "" {
-		return
-	}
+// borrow asks a peer for slots. No other request may be pending.
+func (l *loans) borrow(from Process, slots int, at sessionState) {
 	l.requestSeq++
 	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.requestSeq), from: from, sent: at.now, session: at.owner()}
 	l.borrowing = w
-	if spare > 0 {
-		lack = min(lack, spare)
-	}
-	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: lack, Session: w.session}})
+	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: slots, Session: w.session}})
 }
 
-// pickLender returns the peer that reports the most spare slots, and that number. It skips peers in
-// backoff, and returns "" if none is left. On a tie, it picks the peer whose backoff ended first.
-func (l *loans) pickLender(peers []Process, now time.Duration) (Process, int) {
-	var may []Process
-	for _, p := range peers {
-		if now >= l.refusals[p].until {
-			may = append(may, p)
-		}
-	}
-	if len(may) == 0 {
-		return "", 0
-	}
-	best := slices.MaxFunc(may, func(x, y Process) int {
-		return cmp.Or(cmp.Compare(l.spare[x][l.bucket], l.spare[y][l.bucket]), cmp.Compare(l.refusals[y].until, l.refusals[x].until))
-	})
-	return best, l.spare[best][l.bucket]
-}
+func (l *loans) recordRefusal(p Process, now time.Duration) { l.lenders.refused(p, now+l.p.Loan) }
 
-func (l *loans) recordRefusal(p Process, now time.Duration) {
-	pause := min(max(2*l.refusals[p].pause, minLenderBackoff), maxLenderBackoff)
-	l.refusals[p] = lenderBackoff{now + pause, pause}
+// expects reports whether a Lend for the loan concerns this bucket.
+func (l *loans) expects(loan string) bool {
+	_, abandoned := l.abandonedRequests[loan]
+	return abandoned || l.borrowedLoans[loan] != nil || l.borrowing != nil && l.borrowing.loan == loan
 }
 
 // refresh asks lenders to extend the loans whose refresh is due.
@@ -141,11 +105,7 @@ func (l *loans) acceptLoan(w *pendingBorrow, from Process, m Lend, at sessionSta
 		l.emit(Send{from, Return{m.Loan, 0}})
 		return
 	}
-	delete(l.refusals, from)
 	l.borrowedLoans[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, nextRefresh: w.sent + l.p.Loan/4}
-	if s := l.spare[from]; s[l.bucket] > 0 {
-		s[l.bucket] = max(s[l.bucket]-m.N, 0)
-	}
 }
 
 // loanEnd returns when a loan expires for the borrower. It counts from when the request

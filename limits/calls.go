@@ -30,7 +30,6 @@ const (
 	minSyncInterval = 5 * time.Millisecond   // minimum interval between Syncs
 	slowCall        = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
 	retryMin        = 20 * time.Millisecond
-	busyTick        = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
 )
 
 // canGrant reports whether the ledger can be expected to grant slots now.
@@ -74,7 +73,7 @@ func (n *Node) wakeFor(b *bucketState) time.Duration {
 	switch l := &n.ledger; {
 	case b.use.Waiting == 0:
 	case !l.canGrant(n):
-		at = min(at, n.now+busyTick)
+		at = min(at, n.now+probeInterval)
 	case l.busy:
 		at = min(at, l.sent+slowCall)
 	case b.need() > b.unlentSlots():
@@ -249,7 +248,7 @@ func (n *Node) syncItem(b *bucketState) Item {
 	b.reportedDemand = i.Demand
 	if b.use.Waiting > 0 {
 		b.pollAfter = min(max(2*b.pollAfter, pollMin), pollMax)
-		b.nextPoll = n.now + b.pollAfter
+		b.nextPoll = n.now.Truncate(b.pollAfter) + b.pollAfter // aligned, so that buckets share a Sync
 	}
 	if n.ledger.open && n.ledger.eligible {
 		i.Moves = b.loans.move(n.now)

@@ -17,6 +17,9 @@ func TestWorkedExample(t *testing.T) {
 	w.hosts[0].setDemand("b0", 6)
 	w.hosts[1].setDemand("b0", 4)
 	w.run(2 * time.Minute)
+	for n, before := w.hosts[0].proc.node, w.hosts[0].proc.node.ValidUntil(); n.ValidUntil() == before; { // the example begins at a renewal
+		w.run(w.now + 10*time.Millisecond)
+	}
 	w.hosts[1].setDemand("b0", 10)
 	start := w.now
 	w.isolate(0)

@@ -16,7 +16,7 @@ type loans struct {
 
 	borrowedLoans     map[string]*borrowedLoan // loans from peers, by loan ID
 	borrowing         *pendingBorrow
-	refusals          map[Process]lenderBackoff
+	lenders           lenders
 	abandonedRequests map[string]time.Duration // loan requests that timed out, and when
 	// ended maps the ID of each ended loan to its lender, until all connections that used
 	// the loan are closed.
@@ -28,18 +28,18 @@ type lending struct {
 	p             Params
 	disabledRules ruleSet
 	emit          func(Effect)
-	requestSeq    uint64             // sequence number of the last loan request
-	spare         map[Process]Counts // spare slots, as each peer last reported them
+	requestSeq    uint64 // sequence number of the last loan request
+	prober        prober
 }
 
 func newLending(p Params, emit func(Effect)) *lending {
-	return &lending{p: p, emit: emit, spare: map[Process]Counts{}}
+	return &lending{p: p, emit: emit}
 }
 
 func (c *lending) newLoans(bucket string) *loans {
 	return &loans{
 		lending: c, bucket: bucket, lent: map[string]*lentLoan{}, borrowedLoans: map[string]*borrowedLoan{},
-		refusals: map[Process]lenderBackoff{}, abandonedRequests: map[string]time.Duration{}, ended: map[string]Process{},
+		lenders: lenders{offers: map[Process]offer{}}, abandonedRequests: map[string]time.Duration{}, ended: map[string]Process{},
 	}
 }
 

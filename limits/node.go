@@ -40,6 +40,7 @@ type Node struct {
 	names         []string // the keys of buckets, sorted
 	rotationStart int      // index in names where the next periodic Sync resumes its round-robin of buckets
 	lending       *lending
+	outdated      outdatedBuckets
 
 	peers    []Process
 	needs    map[Process]map[string]Need // each peer's last reported needs, by bucket
@@ -101,11 +102,28 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	// Check expiry first: a process that was paused must not use slots that have
 	// expired meanwhile.
 	n.fenceIfDue()
+	n.apply(e)
+	n.updateBuckets()
+	n.finishFencing()
+	n.callLedgerIfDue()
+	out := n.effects
+	n.effects = nil
+	return out
+}
+
+// apply applies an event, and marks the buckets that it concerns for updateBuckets.
+func (n *Node) apply(e Event) {
 	switch e := e.(type) {
+	case batch:
+		for _, each := range e {
+			n.apply(each)
+		}
 	case Tick:
 		n.tick()
+		n.outdated.all = true
 	case Answer:
 		n.handleAnswer(e)
+		n.outdated.all = true
 	case Received:
 		n.handleMessage(e)
 	case Usage:
@@ -113,30 +131,21 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	case Peers:
 		n.setPeers(e.Processes)
 	case Hint:
-		n.lending.spare[e.From], n.needs[e.From] = e.Spare.clone(), e.Needs
+		n.needs[e.From] = e.Needs
+		for _, name := range n.names {
+			if b := n.buckets[name]; b.loans.lenders.report(e.From, e.Spare[name]) && b.use.Waiting > 0 {
+				n.outdated.add(b)
+			}
+		}
 	case Configure:
 		n.configure(e)
+		n.outdated.all = true
 	case Quit:
 		n.stop()
+		n.outdated.all = true
 	case Witnessing:
 		n.setWitnessing(e.On)
 	}
-	switch e := e.(type) {
-	case Usage:
-		if b := n.buckets[e.Bucket]; b != nil {
-			n.updateBucket(b)
-		}
-	case Hint, Peers:
-	default:
-		for _, b := range n.names {
-			n.updateBucket(n.buckets[b])
-		}
-	}
-	n.finishFencing()
-	n.callLedgerIfDue()
-	out := n.effects
-	n.effects = nil
-	return out
 }
 
 func (n *Node) emit(e Effect) { n.effects = append(n.effects, e) }
@@ -221,7 +230,7 @@ func (n *Node) fence(format string, args ...any) {
 		return
 	}
 	n.note(NoteFence, format, args...)
-	n.phase = phaseFencing
+	n.phase, n.outdated.all = phaseFencing, true
 	n.sync, n.reassert, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
 	n.former = append(n.former, formerSession{n.session, n.lentUntil()})
 	for _, b := range n.buckets {
@@ -261,6 +270,7 @@ func (n *Node) configure(c Configure) {
 	for _, b := range sorted(c.Declared) {
 		if n.buckets[b] == nil {
 			n.buckets[b] = &bucketState{name: b, loans: n.lending.newLoans(b), urgent: true}
+			n.buckets[b].loans.lenders.turn = len(n.buckets) - 1 // spreads the first probes over the peers
 		}
 	}
 	n.names = sorted(n.buckets)
@@ -286,7 +296,9 @@ func (n *Node) setPeers(ps []Process) {
 	n.nameTaken = nameTaken
 	for p := range n.needs {
 		if !slices.Contains(n.peers, p) {
-			delete(n.lending.spare, p)
+			for _, b := range n.buckets {
+				b.loans.lenders.report(p, 0)
+			}
 			delete(n.needs, p)
 		}
 	}

@@ -28,17 +28,23 @@ func (n *Node) handleMessage(r Received) {
 	case Borrow:
 		if b := n.buckets[m.Bucket]; b != nil {
 			b.loans.handleBorrow(r.From, m, n.lendableSlots(b), n.sessionState())
+			n.outdated.add(b)
 		} else {
 			n.emit(Send{r.From, Lend{Loan: m.Loan, Try: m.Try}})
 		}
 	case Lend:
-		at := n.sessionState()
 		for _, b := range n.buckets {
-			b.loans.handleLend(r.From, m, at)
+			if b.loans.expects(m.Loan) {
+				b.loans.handleLend(r.From, m, n.sessionState())
+				n.outdated.add(b)
+			}
 		}
 	case Return:
 		for _, b := range n.buckets {
-			b.loans.handleReturn(m)
+			if b.loans.lent[m.Loan] != nil {
+				b.loans.handleReturn(m)
+				n.outdated.add(b)
+			}
 		}
 	case Nudge:
 		for _, name := range m.Buckets {

@@ -1,6 +1,46 @@
 package limits
 
-import "time"
+import (
+	"slices"
+	"time"
+)
+
+// outdatedBuckets is the set of buckets that the events of a step concern.
+type outdatedBuckets struct {
+	all  bool
+	some []*bucketState
+}
+
+func (o *outdatedBuckets) add(b *bucketState) {
+	if !slices.Contains(o.some, b) {
+		o.some = append(o.some, b)
+	}
+}
+
+// updateBuckets updates each outdated bucket once, and sends a probe if one is due.
+func (n *Node) updateBuckets() {
+	if n.outdated.all {
+		for _, name := range n.names {
+			n.updateBucket(n.buckets[name])
+		}
+	} else {
+		for _, b := range n.outdated.some {
+			n.updateBucket(b)
+		}
+	}
+	n.outdated = outdatedBuckets{some: n.outdated.some[:0]}
+	if len(n.peers) == 0 || n.ledger.canGrant(n) {
+		return
+	}
+	n.lending.prober.probeIfDue(n.now, n.names, func(name string) bool {
+		b := n.buckets[name]
+		lack := n.slotsToBorrow(b)
+		if lack > 0 {
+			b.loans.borrow(b.loans.lenders.nextToProbe(n.peers), lack, n.sessionState())
+		}
+		return lack > 0
+	})
+}
 
 // updateBucket updates one bucket: it expires, returns, grants and requests loans, and
 // recomputes the governor's entitlement.
@@ -14,8 +54,10 @@ func (n *Node) updateBucket(b *bucketState) {
 	at := n.sessionState()
 	b.loans.lend(min(b.spare(), b.unlentSlots()-b.disputed), at)
 	n.updateEntitlement(b, retire)
-	if lack := b.need() - b.entitled(); lack > 0 && n.mayBorrow(b) {
-		b.loans.borrow(lack, n.peers, at)
+	if lack := n.slotsToBorrow(b); lack > 0 {
+		if from, spare := b.loans.lenders.best(n.peers, n.now); from != "" {
+			b.loans.borrow(from, min(lack, spare), at)
+		}
 	}
 	b.loans.refresh(at)
 	if b.committed <= max(b.entitled(), 0) {
@@ -23,9 +65,13 @@ func (n *Node) updateBucket(b *bucketState) {
 	}
 }
 
-// mayBorrow reports whether requests are waiting and the ledger cannot grant slots.
-func (n *Node) mayBorrow(b *bucketState) bool {
-	return b.use.Waiting > 0 && !n.quit && n.phase != phaseFencing && !n.ledger.canGrant(n)
+// slotsToBorrow returns how many slots to ask a peer for. It is 0 unless requests are waiting, the
+// ledger cannot grant slots, and no loan request is pending.
+func (n *Node) slotsToBorrow(b *bucketState) int {
+	if b.use.Waiting == 0 || b.loans.borrowing != nil || n.quit || n.phase == phaseFencing || n.ledger.canGrant(n) {
+		return 0
+	}
+	return max(b.need()-b.entitled(), 0)
 }
 
 // surplusHeartbeats is how many heartbeats a node waits before it gives back slots that exceed both
@@ -79,6 +125,7 @@ func (n *Node) applyUsage(u Usage) {
 		return
 	}
 	b.use = u
+	n.outdated.add(b)
 	if u.Version == b.version {
 		b.committed = max(b.target, u.Open)
 		if b.committed <= max(b.entitled(), 0) {

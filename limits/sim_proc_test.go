@@ -12,7 +12,7 @@ func (h *host) start() {
 	if h.proc != nil && h.proc.alive {
 		return
 	}
-	p := &proc{h: h, alive: true, govs: map[string]*gov{}}
+	p := &proc{h: h, alive: true, govs: map[string]*gov{}, notes: map[NoteKind]int{}}
 	h.proc = p
 	p.node = NewNode(NewProcess(h.name, w.rnd.Uint64()), w.p, w.tag, h.clock())
 	p.node.disableRules(w.disabledRules)
@@ -20,7 +20,7 @@ func (h *host) start() {
 		p.govs[b] = &gov{p: p, bucket: b}
 	}
 	p.step(Configure{Declared: maps.Clone(Counts(h.conf))})
-	p.ticking()
+	p.step(Tick{})
 	p.gossip()
 }
 
@@ -43,12 +43,6 @@ func (p *proc) later(d time.Duration, f func()) {
 	})
 }
 
-func (p *proc) ticking() {
-	p.step(Tick{})
-	d := max(p.node.Wake()-p.h.clock(), time.Millisecond)
-	p.later(d, p.ticking)
-}
-
 // gossip sends the process its list of peers and their lendable slots, with some delay.
 func (p *proc) gossip() {
 	w := p.h.w
@@ -59,37 +53,24 @@ func (p *proc) gossip() {
 		}
 		if o.proc.alive {
 			peers = append(peers, o.proc.node.self)
-			spare := Counts{}
-			for b, g := range o.proc.govs {
-				if bk := o.proc.node.buckets[b]; bk != nil {
-					spare[b] = max(bk.owned-bk.loans.lentSlots()-g.inUse, 0)
-				}
+			if !w.noReports {
+				p.step(Hint{From: o.proc.node.self, Spare: o.proc.spare()})
 			}
-			p.step(Hint{From: o.proc.node.self, Spare: spare})
 		}
 	}
 	p.step(Peers{peers})
 	p.later(600*time.Millisecond+w.upTo(600*time.Millisecond), p.gossip)
 }
 
-func (p *proc) step(e Event) {
-	if !p.alive || p.left {
-		return
-	}
-	if p.h.w.steps != nil {
-		p.h.w.steps[fmt.Sprintf("%T", e)]++
-	}
-	for _, x := range p.node.Step(p.h.clock(), e) {
-		p.do(x)
-	}
-	switch e := e.(type) {
-	case Answer:
-		p.checkSlotCount()
-	case Received:
-		if _, lend := e.Msg.(Lend); lend {
-			p.h.w.checkLoans()
+// spare returns the spare slots that the process reports to its peers.
+func (p *proc) spare() Counts {
+	spare := Counts{}
+	for name, b := range p.node.buckets {
+		if n := p.node.lendableSlots(b); n > 0 {
+			spare[name] = n
 		}
 	}
+	return spare
 }
 
 func (p *proc) do(x Effect) {
@@ -108,11 +89,13 @@ func (p *proc) do(x Effect) {
 			}
 		}
 	case CallLedger:
+		p.sent++
 		p.callLedger(x)
 	case Left:
 		p.left = true
 		p.h.crash(false)
 	case Note:
+		p.notes[x.Kind]++
 		if len(w.violations) == 0 {
 			w.log = append(w.log, fmt.Sprintf("%8.3f   %s: %s", w.now.Seconds(), p.h.name, x.Text))
 		}
@@ -137,6 +120,7 @@ func (w *world) delay() time.Duration {
 func (p *proc) send(o *host, m Msg) {
 	w := p.h.w
 	to := o.proc
+	p.sent++
 	deliver := func() {
 		if w.cut[[2]int{p.h.index, o.index}] {
 			return

@@ -42,6 +42,8 @@ func setupOf(seed uint64) simSetup {
 		setup.pace, setup.kinds = 6*time.Second, []int{0, 1, 4, 4, 5, 6, 8, 9, 12, 13, 17, 20}
 	case 6: // witnesses that restart, and few slots
 		setup.limit, setup.pace, setup.kinds = 4, 5*time.Second, []int{0, 1, 2, 4, 8, 9, 10, 11, 13, 17}
+	case 7: // slow keepers, so that events form batches and overtake each other
+		setup.buckets, setup.limit, setup.cpu = 2, 6, 0.005
 	}
 	setup.p = simParams(setup.witnesses)
 	return setup

@@ -62,7 +62,9 @@ type world struct {
 	slowUntil       time.Duration   // the store is slow until this time
 	loss            float64
 	calm            bool
-	stopAtViolation bool // stop at the first violation
+	noReports       bool    // gossip delivers no reports of spare slots
+	cpu             float64 // the share of a core that each keeper gets; 0 means unlimited
+	stopAtViolation bool    // stop at the first violation
 	peak            map[string]int
 
 	log        []string // the injected faults, for the failure report
@@ -108,6 +110,12 @@ type proc struct {
 	govs       map[string]*gov
 	quitting   bool
 	left       bool
+
+	inbox  Inbox
+	busy   bool          // the keeper is using its CPU time for the last batch
+	wakeAt time.Duration // when the keeper's timer fires, by the host's clock; 0 if it is not set
+	sent   int           // number of ledger calls, and of messages to simulated nodes
+	notes  map[NoteKind]int
 }
 
 func (h *host) clock() time.Duration { return h.base + time.Duration(float64(h.w.now)*h.rate) - h.lost }
@@ -118,6 +126,7 @@ type simSetup struct {
 	witnesses             int
 	pace                  time.Duration // maximum time between two faults
 	kinds                 []int         // the kinds of faults to inject (see injectFaults); empty means all
+	cpu                   float64       // see world.cpu
 	p                     Params
 }
 
@@ -133,7 +142,7 @@ func hostName(i int) string { return fmt.Sprintf("n%d", i) }
 
 func newWorld(seed uint64, s simSetup, off ruleSet) *world {
 	w := &world{
-		size: s.limit, pace: s.pace, kinds: s.kinds,
+		size: s.limit, pace: s.pace, kinds: s.kinds, cpu: s.cpu,
 		rnd: rand.New(rand.NewPCG(seed, 1)), disabledRules: off, p: s.p, limit: map[string]int{}, bound: map[string]int{}, cut: map[[2]int]bool{}, noStore: map[int]bool{},
 		peak: map[string]int{}, loss: 0.01, servers: map[string]*server{}, keepAlive: s.p.KeepAlive,
 	}

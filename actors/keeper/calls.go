@@ -45,7 +45,12 @@ func (k *Keeper) send(x limits.Send) {
 	if l, ok := x.Msg.(limits.Lend); ok && l.Try == 0 {
 		k.registry.lent.Add(uint64(l.N))
 	}
-	k.cfg.Send(x.To, append([]byte{tagMsg}, b...))
+	switch frame := append([]byte{tagMsg}, b...); x.Msg.(type) {
+	case limits.Heartbeat, limits.HeartbeatAck:
+		k.cfg.SendRenewal(x.To, frame)
+	default:
+		k.cfg.Send(x.To, frame)
+	}
 }
 
 // Nudge returns a sync hint: a message that makes a keeper synchronize buckets with the
@@ -79,14 +84,11 @@ func (k *Keeper) read(c *actor.Context[Msg], m Received) error {
 	body := m.Bytes[1:]
 	switch m.Bytes[0] {
 	case tagMsg:
-		msg, err := limits.DecodeMsg(body)
+		e, err := k.registry.decode(m.From, body)
 		if err != nil {
 			return err
 		}
-		if l, ok := msg.(limits.Lend); ok && l.Try == 0 {
-			k.registry.borrowed.Add(uint64(max(l.N, 0)))
-		}
-		k.step(c, limits.Received{From: m.From, Msg: msg})
+		k.step(c, e)
 		return nil
 	case tagCall:
 		var r relayedCall
@@ -121,7 +123,8 @@ func (k *Keeper) call(x limits.CallLedger) {
 	}
 	k.runAsync(func() Msg {
 		reply, err := k.callLedger(x.Op)
-		return ledgerResult{answer: limits.Answer{Call: x.Call, Reply: reply, Failed: err != nil}, calledDirectly: true, err: err}
+		k.registry.intake.put(limits.Answer{Call: x.Call, Reply: reply, Failed: err != nil})
+		return ledgerResult{calledDirectly: true, err: err}
 	})
 }
 
@@ -149,7 +152,7 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 		k.cfg.Log.Error("failed to start ledger call", "err", err)
 	} else {
 		k.callsViaPeers[x.Call] = true
-		k.cfg.Send(x.Via, append([]byte{tagCall}, op...))
+		k.cfg.SendRenewal(x.Via, append([]byte{tagCall}, op...))
 	}
 	k.runAsync(func() Msg { // reports a timeout, which the node ignores if the reply arrives first
 		ctx, cancel := context.WithTimeout(k.ctx, k.cfg.CallTimeout)
@@ -181,8 +184,10 @@ func (k *Keeper) handleLedgerResult(c *actor.Context[Msg], m ledgerResult) {
 		k.recordLedgerFailure(m.err)
 	}
 	if m.relay == "" {
-		delete(k.callsViaPeers, m.answer.Call)
-		k.step(c, m.answer)
+		if !m.calledDirectly {
+			delete(k.callsViaPeers, m.answer.Call)
+			k.step(c, m.answer)
+		}
 		return
 	}
 	if k.relayedPerPeer[m.relay]--; k.relayedPerPeer[m.relay] <= 0 {
@@ -193,5 +198,5 @@ func (k *Keeper) handleLedgerResult(c *actor.Context[Msg], m ledgerResult) {
 		k.cfg.Log.Error("failed to deliver ledger reply", "err", err)
 		return
 	}
-	k.cfg.Send(m.relay, append([]byte{tagReply}, b...))
+	k.cfg.SendRenewal(m.relay, append([]byte{tagReply}, b...))
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -30,6 +29,9 @@ type Config struct {
 	// Send sends a message to another process. It must not block, and drops a message
 	// that it cannot send.
 	Send func(to limits.Process, msg []byte)
+	// SendRenewal is like Send, for heartbeats, their acknowledgments and relayed ledger calls. They
+	// should overtake the messages that Send has queued. If it is nil, Send is used.
+	SendRenewal func(to limits.Process, msg []byte)
 	// Publish announces a bucket's status to the fleet, at most once per second per
 	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
@@ -109,7 +111,8 @@ type (
 		Done actor.Reply[struct{}]
 	}
 
-	usageReady   struct{}
+	inboxReady struct{}
+	// ledgerResult reports the end of a call. The answer to a direct call of our own is in the inbox already.
 	ledgerResult struct {
 		answer         limits.Answer
 		relay          limits.Process // the peer for which the call was relayed; empty for our own call
@@ -125,7 +128,7 @@ func (Hint) keeperMsg()         {}
 func (Configure) keeperMsg()    {}
 func (Quit) keeperMsg()         {}
 func (Connected) keeperMsg()    {}
-func (usageReady) keeperMsg()   {}
+func (inboxReady) keeperMsg()   {}
 func (ledgerResult) keeperMsg() {}
 func (wake) keeperMsg()         {}
 
@@ -140,11 +143,14 @@ func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup) (Ref, *Registry
 	k := newKeeper(cfg, workers)
 	sh := k.registry
 	ref := actor.Spawn(s, "keeper", func() actor.Actor[Msg] { return k }, actor.With(actor.Mailbox(mailboxSize)))
-	sh.setNotify(func() error { return ref.Tell(usageReady{}) })
+	sh.intake.connect(ref.Tell)
 	return ref, sh
 }
 
 func newKeeper(cfg Config, workers *sync.WaitGroup) *Keeper {
+	if cfg.SendRenewal == nil {
+		cfg.SendRenewal = cfg.Send
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Keeper{
 		cfg: cfg, ctx: ctx, cancel: cancel, workers: workers, registry: newRegistry(cfg.Clock), callsViaPeers: map[uint64]bool{},
@@ -176,10 +182,9 @@ func (k *Keeper) Stopped(reason error) {
 // Receive implements actor.Actor.
 func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 	switch m := m.(type) {
-	case usageReady:
-		for _, u := range k.registry.takeReports() {
-			k.step(c, k.usage(u))
-		}
+	case inboxReady:
+		k.registry.intake.acknowledge()
+		k.step(c)
 	case Received:
 		k.handlePeerMessage(c, m)
 	case ledgerResult:
@@ -187,14 +192,8 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 	case wake:
 		k.timer = nil
 		k.step(c, limits.Tick{})
-	case Peers:
-		k.step(c, limits.Peers{Processes: m.Processes})
-	case Hint:
-		spare, needs := limits.Counts{}, map[string]limits.Need{}
-		for b, s := range m.Status {
-			spare[b], needs[b] = s.Spare, limits.Need{Slots: s.InUse + s.Waiting, Tenants: s.Tenants, Keys: s.Keys}
-		}
-		k.step(c, limits.Hint{From: m.From, Spare: spare, Needs: needs})
+	case Peers, Hint:
+		k.step(c, k.registry.eventOf(m))
 	case Configure:
 		k.step(c, limits.Configure{Declared: m.Declared, Changed: m.Changed})
 	case Quit:
@@ -218,12 +217,14 @@ func (k *Keeper) setConnected(c *actor.Context[Msg], m Connected) {
 	}
 }
 
-// step passes an event to the limits.Node and executes the resulting effects.
-func (k *Keeper) step(c *actor.Context[Msg], e limits.Event) {
-	if k.hasLeftLedger {
+// step adds events to the inbox, passes the inbox's next batch to the limits.Node, and executes the
+// resulting effects. That batch includes every command and ledger reply among the events.
+func (k *Keeper) step(c *actor.Context[Msg], events ...limits.Event) {
+	now, batch := k.registry.intake.take(events...)
+	if k.hasLeftLedger || batch == nil {
 		return
 	}
-	effects := k.node.Step(k.cfg.Clock(), e)
+	effects := k.node.Step(now, batch)
 	k.registry.publishSlotExpiry(k.node)
 	k.persist()
 	noted := false
@@ -292,15 +293,6 @@ func (k *Keeper) log(x limits.Note) {
 		k.registry.fences.Add(1)
 	}
 	k.cfg.Log.Log(k.ctx, level, string(x.Kind), "what", x.Text)
-}
-
-// usage converts a governor's report to a node event.
-func (k *Keeper) usage(u bucket.Usage) limits.Usage {
-	var age time.Duration
-	if !u.Oldest.IsZero() {
-		age = time.Since(u.Oldest)
-	}
-	return limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants, Keys: u.Keys}
 }
 
 // armTickTimer sets the timer for the node's next Tick.

@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -59,9 +60,7 @@ func TestFirstSlotsCanBeUsedAtOnce(t *testing.T) {
 		defer r.close()
 		n := r.spawn("a", testParams, nil)
 		synctest.Wait()
-		n.shared.mu.Lock()
-		n.shared.notified = true // suppresses notifications, so the keeper takes no further step
-		n.shared.mu.Unlock()
+		n.shared.intake.connect(func(Msg) error { return nil }) // suppresses notifications, so the keeper takes no further step
 		n.shared.entitle(limits.Entitle{Bucket: "new", Version: 1, Slots: 5}, time.Duration(math.MaxInt64))
 		if !n.shared.Admit("new")() {
 			t.Error("a governor has slots and may not dial")
@@ -101,7 +100,7 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 func TestReportsAreCoalesced(t *testing.T) {
 	s := newRegistry(func() time.Duration { return 0 })
 	pokes, full := 0, true
-	s.setNotify(func() error {
+	s.intake.connect(func(Msg) error {
 		pokes++
 		if full {
 			return actor.ErrFull
@@ -121,11 +120,14 @@ func TestReportsAreCoalesced(t *testing.T) {
 	if pokes != 3 {
 		t.Errorf("200 reports took %d messages, not one", pokes-2)
 	}
-	got := s.takeReports()
-	if len(got) != 2 || got[0].Bucket != "a" || got[0].Open != -99 || got[1].Open != 99 {
+	s.intake.acknowledge()
+	var want limits.Inbox
+	want.Put(0, limits.Usage{Bucket: "b", Open: 99})
+	want.Put(0, limits.Usage{Bucket: "a", Open: -99})
+	if _, got := s.intake.take(); !reflect.DeepEqual(got, want.Take(0)) {
 		t.Errorf("took %+v", got)
 	}
-	if len(s.takeReports()) != 0 {
+	if _, again := s.intake.take(); again != nil {
 		t.Error("taken twice")
 	}
 	s.Report(bucket.Usage{Bucket: "b"})

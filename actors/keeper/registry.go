@@ -1,7 +1,6 @@
 package keeper
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/limits"
 )
@@ -21,18 +19,16 @@ import (
 type Registry struct {
 	counters
 	clock      func() time.Duration
-	notify     func() error
+	intake     *intake
 	view       atomic.Pointer[limits.View]
 	validUntil atomic.Int64 // the latest expiry time that any slot, owned or borrowed, has had
 
 	ledgerError atomic.Pointer[string]
 
-	mu            sync.Mutex
-	buckets       map[string]*entry
-	entries       []*entry                // the values of the buckets map; append-only
-	unreadReports map[string]bucket.Usage // reports that the keeper has not read yet
-	notified      bool
-	closed        bool
+	mu      sync.Mutex
+	buckets map[string]*entry
+	entries []*entry // the values of the buckets map; append-only
+	closed  bool
 }
 
 // entry is the state of one bucket.
@@ -59,18 +55,9 @@ func (st *entry) sendEntitlement() {
 var revokeAll = bucket.Entitle{Version: math.MaxUint64, Force: true}
 
 func newRegistry(clock func() time.Duration) *Registry {
-	s := &Registry{clock: clock, buckets: map[string]*entry{}, unreadReports: map[string]bucket.Usage{}}
-	s.notify = func() error { return actor.ErrStopped }
+	s := &Registry{clock: clock, intake: newIntake(clock), buckets: map[string]*entry{}}
 	s.view.Store(&limits.View{})
 	return s
-}
-
-// setNotify sets the function that tells the keeper that reports are ready.
-func (s *Registry) setNotify(notify func() error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.notify = notify
-	s.notified = len(s.unreadReports) > 0 && notify() == nil
 }
 
 func (s *Registry) entry(name string) *entry {
@@ -106,19 +93,11 @@ func (s *Registry) Report(u bucket.Usage) {
 }
 
 func (s *Registry) report(u bucket.Usage) {
-	s.unreadReports[u.Bucket] = u
-	if !s.notified {
-		s.notified = s.notify() == nil // on failure, the next report retries
+	var age time.Duration
+	if !u.Oldest.IsZero() {
+		age = time.Since(u.Oldest)
 	}
-}
-
-// takeReports removes and returns the unread reports.
-func (s *Registry) takeReports() []bucket.Usage {
-	ready := make(map[string]bucket.Usage)
-	s.mu.Lock()
-	ready, s.unreadReports, s.notified = s.unreadReports, ready, false
-	s.mu.Unlock()
-	return slices.SortedFunc(maps.Values(ready), func(a, b bucket.Usage) int { return strings.Compare(a.Bucket, b.Bucket) })
+	s.intake.put(limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants, Keys: u.Keys})
 }
 
 // Register makes g the governor of a bucket and sends it the current entitlement. If

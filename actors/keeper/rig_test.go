@@ -109,7 +109,7 @@ func (r *rig) spawn(name string, p limits.Params, change func(*testNode, *Config
 	}
 	cfg.Send = func(to limits.Process, msg []byte) {
 		if other := r.nodes[to]; other != nil {
-			_ = other.ref.Tell(Received{From: n.self, Bytes: bytes.Clone(msg)})
+			_ = other.shared.Deliver(Received{From: n.self, Bytes: bytes.Clone(msg)})
 		}
 	}
 	if change != nil {

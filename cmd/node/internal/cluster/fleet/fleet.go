@@ -128,24 +128,24 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	f.Handle(topicSibling, f.forwardToSibling)
 	kc := keeper.Config{
 		Self: f.self, Params: f.params, Clock: monotonic, Tag: randomTag, CallTimeout: callTimeout(f.params), Log: o.Log,
-		Send: f.send,
+		Send: f.send, SendRenewal: renewalSender(&f.links, o.Log),
 	}
 	f.Strangers.After = 2*f.params.Hold + f.params.KeepAlive + 15*time.Second
 	if f.standalone {
 		f.ledger = memoryLedger(o.Predecessor)
+		kc.Ledger = f.ledger
 	} else {
 		var err error
 		if f.shared, err = openLedger(cfg, o.Observe); err != nil {
 			return nil, err
 		}
-		f.ledger = f.shared
+		f.ledger, kc.Ledger = f.shared, f.shared.Renewals()
 		if f.state, err = openOwnState(cfg, o.Predecessor); err != nil {
 			_ = f.shared.Close()
 			return nil, err
 		}
 		kc.Publish, kc.Remember = f.publish, announceJoins(f.state.remember, o.Joins)
 	}
-	kc.Ledger = f.ledger
 	f.keeper, f.slots = keeper.Spawn(o.System, kc, o.Workers)
 	if p := o.Predecessor; p != nil {
 		// The old process is still the node's witness, so this process must not act as one yet. The

@@ -59,7 +59,7 @@ func (f *Fleet) listen(ctx context.Context) {
 
 func (f *Fleet) readGossip(ctx context.Context) {
 	alive := f.livePeers()
-	_ = f.keeper.Tell(keeper.Peers{Processes: alive})
+	_ = f.slots.Deliver(keeper.Peers{Processes: alive})
 	f.vacating.forget(alive)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,7 +98,7 @@ func (f *Fleet) readGossip(ctx context.Context) {
 		for b, h := range f.peerStatuses[p] {
 			all[b] = h.status
 		}
-		_ = f.keeper.Tell(keeper.Hint{From: p, Status: all})
+		_ = f.slots.Deliver(keeper.Hint{From: p, Status: all})
 	}
 }
 

@@ -5,9 +5,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/configs"
@@ -94,7 +96,7 @@ func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 			return g != nil && g.Alive(id)
 		},
 		Handle: func(from string, msg []byte) {
-			_ = f.keeper.Tell(keeper.Received{From: limits.Process(from), Bytes: msg}) // a full mailbox drops the message, as a network might
+			_ = f.slots.Deliver(keeper.Received{From: limits.Process(from), Bytes: msg}) // a full queue drops the message, as a network might
 			if s := f.overlap.sibling.Load(); s != nil {
 				s.sendSyncHint(s.process, msg)
 			}
@@ -147,6 +149,20 @@ func (f *Fleet) send(to limits.Process, msg []byte) {
 		return
 	}
 	f.sendToPeer(to, msg)
+}
+
+// renewalSender returns the function that sends renewals to peers, ahead of other messages. The
+// other process of an upgrade is not a peer, and gets none.
+func renewalSender(links *atomic.Pointer[gossip.Links], log *slog.Logger) func(limits.Process, []byte) {
+	return func(to limits.Process, msg []byte) {
+		l := links.Load()
+		if l == nil {
+			return
+		}
+		if err := l.SendUrgent(string(to), msg); err != nil && !errors.Is(err, gossip.ErrUnknownPeer) {
+			log.Debug("failed to send message to peer", "to", to, "err", err)
+		}
+	}
 }
 
 func (f *Fleet) sendToPeer(to limits.Process, msg []byte) {

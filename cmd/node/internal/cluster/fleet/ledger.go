@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 // sharedLedger is the ledger of a fleet, in a store that all its nodes reach.
 type sharedLedger interface {
 	keeper.Ledger
+	// Renewals returns the same ledger on connections that only the keeper uses, so that its calls
+	// never wait for a connection behind reports or registers.
+	Renewals() keeper.Ledger
 	// LogIn changes the login that is used from now on, if the store accepts it.
 	LogIn(ctx context.Context, username, password string) error
 	// Register returns a handle to a named value that all nodes share, stored alongside the ledger.
@@ -32,7 +36,21 @@ type Register interface {
 
 // redisLedger is the sharedLedger in Redis. Keep Redis types out of Fleet's fields and signatures:
 // each package that can reach them compiles 1,500 of the library's method wrappers again.
-type redisLedger struct{ *redisledger.Ledger }
+type redisLedger struct {
+	*redisledger.Ledger
+	renewals *redisledger.Ledger
+}
+
+func (l redisLedger) Renewals() keeper.Ledger { return l.renewals }
+
+func (l redisLedger) LogIn(ctx context.Context, username, password string) error {
+	if err := l.renewals.LogIn(ctx, username, password); err != nil {
+		return err
+	}
+	return l.Ledger.LogIn(ctx, username, password)
+}
+
+func (l redisLedger) Close() error { return errors.Join(l.renewals.Close(), l.Ledger.Close()) }
 
 func (l redisLedger) Register(name string) Register { return l.Ledger.Register(name) }
 
@@ -65,7 +83,12 @@ func openLedger(cfg *configs.Config, observe func(operation, status string, took
 	if err != nil {
 		return nil, err
 	}
-	return redisLedger{l}, nil
+	renewals, err := redisledger.Open(rc)
+	if err != nil {
+		_ = l.Close()
+		return nil, err
+	}
+	return redisLedger{l, renewals}, nil
 }
 
 // redisConfig returns the ledger's connection settings.

@@ -46,7 +46,7 @@ func (f *Fleet) WriteMetrics(w io.Writer) {
 	one("proxy_gossip_members", f.Members())
 	one("proxy_fleet_conflicts", len(f.problems()))
 	one(fmt.Sprintf("proxy_instance_heartbeat{instance_id=%q}", f.self.Name()), max(v.HeardAgo.Seconds(), -1))
-	one(`proxy_actor_mailbox_depth{kind="keeper"}`, f.keeper.Queued())
+	one(`proxy_actor_mailbox_depth{kind="keeper"}`, f.keeper.Queued()+f.slots.Queued())
 	if g := f.gossip.Load(); g != nil {
 		s := g.Stats()
 		one("proxy_gossip_bytes_total", s.BytesSent)

@@ -74,7 +74,7 @@ func (f *Fleet) siblingProcess() limits.Process {
 func (f *Fleet) attachSibling(l *handover.Link, p limits.Process) {
 	handle(l, kindNudge, func(_ context.Context, n nudge) (any, error) {
 		if n.To == f.self {
-			return nil, f.keeper.Tell(keeper.Received{From: p, Bytes: n.Message})
+			return nil, f.slots.Deliver(keeper.Received{From: p, Bytes: n.Message})
 		}
 		f.sendToPeer(n.To, n.Message)
 		return nil, nil

@@ -116,7 +116,7 @@ func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 					f.send(s.Process(), msg)
 				}
 			}
-			_ = f.keeper.Tell(keeper.Received{From: f.self, Bytes: msg})
+			_ = f.slots.Deliver(keeper.Received{From: f.self, Bytes: msg})
 		}
 		select {
 		case <-ctx.Done():
