@@ -61,7 +61,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; rows that were not run are kept")
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
-	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic: how long calls are made before they are measured")
+	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic and fleet-half-load: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
 	f.DurationVar(&o.catalogTime, "catalog-time", 0, "realistic: additional time of a catalog query")
 	f.BoolVar(&o.hangingCatalog, "hanging-catalog", false, "realistic: catalog queries about one database never end; only its tenant may get errors")

@@ -19,7 +19,7 @@ func (r result) tableRow() string {
 // simpleSection returns the part of the page about the simple workloads.
 func simpleSection(o options, results []result) string {
 	w := new(strings.Builder)
-	fmt.Fprintf(w, `%d tenants connect at once, and then offer %g calls per second for %v. Unless its workload says otherwise, a run has one node, one login and one database, with default transaction pooling and `+"`max_connections: %d`"+`. Workloads with several databases set `+"`pool.share_databases`"+`. Each workload starts new nodes, and there is no warm-up. The embedded server takes %v per login and at least %v per query or commit; it is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
+	fmt.Fprintf(w, `%d tenants connect at once, and then offer %g calls per second for %v. Unless its workload says otherwise, a run has one node, one login and one database, with default transaction pooling and `+"`max_connections: %d`"+`. Workloads with several databases set `+"`pool.share_databases`"+`. Each workload starts new nodes, and only `+"`fleet-half-load`"+` has a warm-up. The embedded server takes %v per login and at least %v per query or commit; it is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
 
 %s
 

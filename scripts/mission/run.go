@@ -26,6 +26,7 @@ func runDir(o options, parent, name string) (dir string, cleanUp func(), err err
 
 // run measures one workload on a new server and new nodes, whose files are below dir.
 func run(ctx context.Context, o options, w workload, dir string) (r result, err error) {
+	warmUp := min(o.warmUp, o.duration)
 	o.warmUp = 0
 	dir, cleanUp, err := runDir(o, dir, w.name)
 	if err != nil {
@@ -46,6 +47,13 @@ func run(ctx context.Context, o options, w workload, dir string) (r result, err 
 	var out outcomes
 	tenants := connectAll(ctx, o, w, f.addresses(), o.tenants, &out)
 	defer closeAll(tenants)
+	if w.layout.halfLoad && warmUp > 0 {
+		// Catalog queries are as slow as the tenants' here, so a cold start would dominate the p99.
+		unmeasured := o
+		unmeasured.duration, unmeasured.grace = warmUp, connectTimeout
+		load{unmeasured, w, tenants, &out, time.Now()}.offer(ctx)
+		out.samples = nil
+	}
 	warm := make(chan counts, 1)
 	time.AfterFunc(o.duration/warmUpDivisor, func() { warm <- counts{s.Stats().TotalLogins, s.engine.observations().requests} })
 	load{o, w, tenants, &out, time.Now()}.offer(ctx)
