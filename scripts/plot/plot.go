@@ -2,6 +2,7 @@
 package plot
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"math"
@@ -23,12 +24,15 @@ type Mark struct {
 	Text string
 }
 
-// Chart is a chart of lines over time.
+// Chart is a chart of lines, by default over time.
 type Chart struct {
 	Title string
 	Unit  string // unit of the vertical axis
-	Lines []Line
-	Marks []Mark
+	// XUnit follows each number of the horizontal axis; the default is seconds. XTitle is
+	// written below that axis.
+	XUnit, XTitle string
+	Lines         []Line
+	Marks         []Mark
 	// Limit is drawn as a horizontal line; 0: none.
 	Limit     float64
 	LimitText string
@@ -36,7 +40,8 @@ type Chart struct {
 
 // The size and margins of a chart.
 const (
-	width, height            = 760, 280
+	fullWidth, height        = 760, 280
+	widthInRow               = 320
 	left, right, top, bottom = 64, 12, 56, 52
 	markRows, rowHeight      = 3, 11 // labels of marks rotate through these rows
 )
@@ -45,14 +50,33 @@ const (
 var colours = [...]string{"#1f6fb4", "#d1582a", "#3a8f4d", "#8a4fb0", "#a67a1e", "#4a4a4a"}
 
 // SVG returns the chart as an SVG element.
-func (c Chart) SVG() string {
+func (c Chart) SVG() string { return c.draw(fullWidth, 0) }
+
+// Row returns narrow charts side by side as one SVG element. Their vertical axes have the same scale.
+func Row(charts []Chart) string {
+	highest := 0.0
+	for _, c := range charts {
+		_, y := c.extent()
+		highest = max(highest, y)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d" role="img">`+"\n", widthInRow*len(charts), height)
+	for i, c := range charts {
+		fmt.Fprintf(&b, `<g transform="translate(%d)">%s</g>`+"\n", i*widthInRow, c.draw(widthInRow, highest))
+	}
+	return b.String() + "</svg>\n"
+}
+
+// draw returns an SVG element whose vertical axis reaches at least highest.
+func (c Chart) draw(width, highest float64) string {
 	maxX, maxY := c.extent()
+	maxY = max(maxY, highest)
 	stepX, stepY := step(maxX), step(maxY)
 	maxY = math.Ceil(maxY/stepY) * stepY
 	x := func(v float64) float64 { return left + v/maxX*(width-left-right) }
 	y := func(v float64) float64 { return height - bottom - v/maxY*(height-top-bottom) }
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" font-family="sans-serif" font-size="11" role="img">`, width, height, width, height)
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %g %d" width="%g" height="%d" font-family="sans-serif" font-size="11" role="img">`, width, height, width, height)
 	fmt.Fprintf(&b, "\n<title>%s</title>\n"+`<rect width="100%%" height="100%%" fill="#ffffff"/>`+"\n", html.EscapeString(c.Title))
 	text(&b, left, 16, "start", "#111111", c.Title+unit(c.Unit))
 	for v := 0.0; v <= maxY*1.0001; v += stepY {
@@ -61,7 +85,10 @@ func (c Chart) SVG() string {
 	}
 	for v := 0.0; v <= maxX*1.0001; v += stepX {
 		line(&b, x(v), height-bottom, x(v), height-bottom+4, "#444444", "")
-		text(&b, x(v), height-bottom+16, "middle", "#444444", number(v)+" s")
+		text(&b, x(v), height-bottom+16, "middle", "#444444", number(v)+cmp.Or(c.XUnit, " s"))
+	}
+	if c.XTitle != "" {
+		text(&b, (left+width-right)/2, height-bottom+29, "middle", "#444444", c.XTitle)
 	}
 	for i, m := range c.Marks {
 		y := float64(28 + rowHeight*(i%markRows))
@@ -81,7 +108,7 @@ func (c Chart) SVG() string {
 			}
 			fmt.Fprintf(&b, `<polyline fill="none" stroke="%s" stroke-width="1.4" points="%s"/>`+"\n", colour, strings.Join(points, " "))
 		}
-		at := float64(left + i*(width-left-right)/max(len(c.Lines), 1))
+		at := left + math.Floor(float64(i)*(width-left-right)/float64(len(c.Lines)))
 		line(&b, at, height-12, at+16, height-12, colour, "")
 		text(&b, at+20, height-8, "start", "#222222", l.Name)
 	}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/loop"
+)
+
+// errNoClient means that a call was not made, because all clients were busy.
+var errNoClient = errors.New("not sent")
+
+// A sample is the course of one call.
+type sample struct {
+	due, began, ended time.Time
+	err               error
+}
+
+// A pool is the clients of one kind of call. Like a driver's pool, it opens a connection only if
+// none is idle.
+type pool struct {
+	clients      []*client
+	idle, closed chan *client
+	keep         bool // connections stay open between calls
+
+	mu      sync.Mutex
+	samples []sample
+}
+
+// newPool spreads n clients evenly over the nodes and buckets.
+func newPool(d *driver, n, buckets int, keep bool) *pool {
+	p := &pool{idle: make(chan *client, n), closed: make(chan *client, n), keep: keep}
+	for i := range n {
+		c := &client{driver: d, node: i % nodes, bucket: i / nodes % buckets}
+		p.clients = append(p.clients, c)
+		p.closed <- c
+	}
+	return p
+}
+
+// warmUp connects every client, and makes a call with it.
+func (p *pool) warmUp(ctx context.Context) error {
+	const parallel = 96
+	err := loop.Each(ctx, len(p.clients), parallel, func(i int) (err error) {
+		c := p.clients[i]
+		for node, deadline := c.node, time.Now().Add(patience); ; c.node = node {
+			if err = c.call(ctx); err == nil || time.Now().After(deadline) || ctx.Err() != nil {
+				return err
+			}
+		}
+	})
+	for range p.clients {
+		p.put(<-p.closed)
+	}
+	return errors.Join(err, ctx.Err())
+}
+
+func (p *pool) take() *client {
+	for _, clients := range []chan *client{p.idle, p.closed} {
+		select {
+		case c := <-clients:
+			return c
+		default:
+		}
+	}
+	return nil
+}
+
+func (p *pool) put(c *client) {
+	if p.keep && c.conn != nil {
+		p.idle <- c
+		return
+	}
+	c.close()
+	p.closed <- c
+}
+
+// call makes a call and records it.
+func (p *pool) call(ctx context.Context, due time.Time) {
+	s := sample{due: due, began: time.Now(), err: errNoClient}
+	if c := p.take(); c != nil {
+		s.err = c.call(ctx)
+		p.put(c)
+	}
+	s.ended = time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.samples = append(p.samples, s)
+}
+
+// saturate keeps n calls in progress, and returns how many per second complete after a warm-up.
+func (p *pool) saturate(ctx context.Context, n int, timeout time.Duration) float64 {
+	l := loop.Start(ctx, loop.Config{Clients: n, RampUp: timeout / 2, Duration: 2 * timeout}, func(int, time.Time) loop.Client {
+		return loop.Client{Do: func(ctx context.Context) error { p.call(ctx, time.Now()); return nil }}
+	})
+	_, _ = l.Wait() // no call returns an error
+	return completedRate(p.samples, window{l.Started.Add(timeout / 2), l.Started.Add(2 * timeout)})
+}
+
+// offer makes calls at random times (a Poisson process), however slowly they are answered. The
+// times are the same for every fleet. It returns when all calls have ended.
+func (p *pool) offer(ctx context.Context, start time.Time, steps []step, rate func(step) float64) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	random := rand.New(rand.NewPCG(1, 1))
+	for i, w := range windows(start, steps) {
+		for due := start; ; {
+			at := due.Add(time.Duration(random.ExpFloat64() / rate(steps[i]) * float64(time.Second)))
+			if !at.Before(w.to) || !loop.Sleep(ctx, time.Until(at)) {
+				break
+			}
+			calls.Go(func() { p.call(ctx, at) })
+			due = at
+		}
+		start = w.to
+	}
+}
+
+// finish closes all connections. A nil pool has none.
+func (p *pool) finish() {
+	if p != nil {
+		_ = loop.All(p.clients, func(_ int, c *client) error { c.finish(); return nil })
+	}
+}
+
+// completedRate returns the calls per second that succeeded in a window.
+func completedRate(samples []sample, w window) float64 {
+	n := 0
+	for _, s := range samples {
+		if s.err == nil && w.contains(s.ended) {
+			n++
+		}
+	}
+	return float64(n) / w.seconds()
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+const database = "app"
+
+// engine answers the clients' calls without executing them, so that it uses little CPU time. One
+// server with this engine stands for all buckets of a fleet. Each bucket has its own login.
+type engine struct {
+	*tsql.Engine
+	queryTime atomic.Int64 // nanoseconds
+	catalog   sync.Map     // func() (rig.Recording, error), by query
+}
+
+func startServer(buckets int) (*sandbox.Server, *engine, error) {
+	inner, err := tsql.New(tsql.Options{Databases: []string{database}})
+	if err != nil {
+		return nil, nil, err
+	}
+	e, logins := &engine{Engine: inner}, map[string]sandbox.Login{}
+	for i := range buckets {
+		logins[rig.BucketName(i)] = sandbox.Login{Password: rig.Password}
+	}
+	s, err := sandbox.Start(sandbox.Options{Engine: e, Logins: logins, Encryption: sandbox.EncryptionOff})
+	return s, e, err
+}
+
+// NewSession implements sandbox.Engine.
+func (e *engine) NewSession(spid int, o tsql.LoginOptions) (sandbox.EngineSession, error) {
+	s, err := e.Engine.NewSession(spid, o)
+	if err != nil {
+		return nil, err
+	}
+	return session{s, e}, nil
+}
+
+type session struct {
+	*tsql.Session
+	engine *engine
+}
+
+// Run answers a node's own batch. Each catalog query is executed once. Other batches are not
+// executed, apart from their transactions, because the clients leave no other state.
+func (s session) Run(ctx context.Context, sql string, sink tsql.Sink) error {
+	if !strings.Contains(sql, "sys.") {
+		if strings.Contains(sql, "ROLLBACK") && s.Transaction() != 0 {
+			if err := s.Rollback("", sink); err != nil {
+				return err
+			}
+		}
+		if strings.HasSuffix(sql, "BEGIN TRANSACTION") {
+			return s.Begin(0, "", sink)
+		}
+		sink.Done(tsql.Done{})
+		return nil
+	}
+	record, _ := s.engine.catalog.LoadOrStore(sql, sync.OnceValues(func() (r rig.Recording, err error) {
+		err = s.Session.Run(context.WithoutCancel(ctx), sql, &r)
+		return r, err
+	}))
+	response, err := record.(func() (rig.Recording, error))()
+	if err != nil {
+		return err
+	}
+	return response.Replay(sink)
+}
+
+func (s session) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
+	if len(params) == 0 || params[len(params)-1].Name != callParam {
+		return s.Session.Execute(ctx, proc, params, sink)
+	}
+	if !rig.Sleep(ctx, time.Duration(s.engine.queryTime.Load())) {
+		return ctx.Err()
+	}
+	const curCmdUpdate = 0xC5
+	sink.Done(tsql.Done{CurCmd: curCmdUpdate, Count: 1, HasCount: true})
+	sink.ReturnStatus(0)
+	return nil
+}

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+const (
+	throttleTick = 2 * time.Millisecond
+	// throttlePeriod is the longest time for which a node can save its quota, as in a container.
+	throttlePeriod = 100 * time.Millisecond
+	// shortestStop limits the number of signals, which cost the node CPU time.
+	shortestStop = 40 * time.Millisecond
+	// longestStop bounds the debt of a node that ran on while this process waited for a CPU.
+	// Without it, the rig's own delays would look like slow health checks.
+	longestStop = 200 * time.Millisecond
+)
+
+// cpuTime reads a process's CPU clock, which is more precise than /proc. It is 0 after the exit.
+func cpuTime(p *rig.Process) time.Duration {
+	const schedulerClock = 2 // see clock_getcpuclockid(3)
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^p.PID()<<3|schedulerClock), &t)
+	return time.Duration(t.Nano())
+}
+
+// throttle stops and continues processes until ctx ends, so that each gets the given share of a
+// core. Unlike a cgroup, this needs no privileges.
+func throttle(ctx context.Context, processes []*rig.Process, cores float64) {
+	type account struct {
+		used    time.Duration
+		credit  float64 // CPU seconds
+		stopped bool
+	}
+	accounts := make([]account, len(processes))
+	for i, p := range processes {
+		accounts[i].used = cpuTime(p)
+		defer p.Signal(syscall.SIGCONT) //nolint:errcheck // an exit is reported elsewhere
+	}
+	ticker := time.NewTicker(throttleTick)
+	defer ticker.Stop()
+	for then := time.Now(); ctx.Err() == nil; {
+		<-ticker.C
+		now := time.Now()
+		for i, p := range processes {
+			a, used := &accounts[i], cpuTime(p)
+			a.credit += now.Sub(then).Seconds()*cores - (used - a.used).Seconds()
+			a.credit, a.used = max(-longestStop.Seconds()*cores, min(a.credit, throttlePeriod.Seconds()*cores)), used
+			if stop := a.credit < 0 || a.stopped && a.credit < shortestStop.Seconds()*cores; stop != a.stopped {
+				signal := syscall.SIGCONT
+				if a.stopped = stop; stop {
+					signal = syscall.SIGSTOP
+				}
+				_ = p.Signal(signal) // an exit is reported elsewhere
+			}
+		}
+		then = now
+	}
+}
