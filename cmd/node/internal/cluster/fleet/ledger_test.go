@@ -29,7 +29,7 @@ func TestRenewalsHaveTheirOwnConnections(t *testing.T) {
 	}
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	defer l.Close()
+	defer func() { _ = l.Close() }()
 	for i, call := range []func(context.Context){
 		func(ctx context.Context) { _, _ = l.Register("r").Load(ctx) },
 		func(ctx context.Context) { _, _ = l.Renewals().Do(ctx, limits.Hello{}) },
