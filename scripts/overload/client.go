@@ -19,6 +19,8 @@ const (
 	callParam = "@call"
 	callSQL   = "UPDATE dbo.orders SET quantity = quantity + 1 WHERE id = " + callParam
 	attempts  = 3 // of a call, as long as its timeout has not expired
+
+	cancelTimeout = 5 * time.Second
 )
 
 // Ways in which a call fails, apart from an error from the node.
@@ -43,7 +45,7 @@ type driver struct {
 func newDriver(o options, addresses []string, useTLS bool) *driver {
 	return &driver{
 		addresses: addresses, tls: useTLS,
-		command: o.timeout, login: o.scaled(15 * time.Second), cancel: o.scaled(5 * time.Second), retryGap: o.scaled(3 * time.Second),
+		command: o.timeout, login: o.scaled(15 * time.Second), cancel: o.scaled(cancelTimeout), retryGap: o.scaled(3 * time.Second),
 	}
 }
 

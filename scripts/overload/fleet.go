@@ -152,7 +152,13 @@ func (f *fleet) fences(ctx context.Context) (sum int, err error) {
 }
 
 func (f *fleet) stop() error {
-	err := loop.All(f.nodes, func(_ int, p *rig.Process) error { return p.End(syscall.SIGTERM, patience) })
+	err := loop.All(f.nodes, func(_ int, p *rig.Process) error {
+		// The watchdog of a node that fails to leave the ledger would try to reach Redis for minutes.
+		for _, watchdog := range rig.Children(p.PID()) {
+			defer watchdog.Kill()
+		}
+		return p.End(syscall.SIGTERM, patience)
+	})
 	if f.redis != nil {
 		err = errors.Join(err, f.redis.End(syscall.SIGTERM, patience))
 	}

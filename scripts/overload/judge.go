@@ -22,6 +22,8 @@ const (
 	minOffered = 0.95
 	// maxQuotaUse is the share of its CPU quota above which the throttle has failed.
 	maxQuotaUse = 1.15
+	// Nodes that use less than minQuotaUse need no more only if the machine has minIdleCores.
+	minQuotaUse, minIdleCores = 0.85, 0.1
 	// cpuInterval is the time between two readings of the nodes' CPU time. Each interval
 	// includes a whole number of heartbeats.
 	cpuInterval = 2 * time.Second
@@ -69,14 +71,15 @@ func (c comparison) figures(p *pool, step int) figures {
 	return summarize(p.samples, c.windows[step], c.options.timeout/10)
 }
 
-// cpuUse returns the cores that each node used in a step, on average.
-func (c comparison) cpuUse(t *trial, step int) float64 {
+// cpuUse returns the cores that each node used in a step, and those that were idle, on average.
+func (c comparison) cpuUse(t *trial, step int) (perNode, idle float64) {
 	r := t.readings(c.windows[step])
 	if len(r) < 2 {
-		return 0
+		return 0, 0
 	}
 	first, last := r[0], r[len(r)-1]
-	return (last.used - first.used).Seconds() / last.at.Sub(first.at).Seconds() / nodes
+	seconds := last.at.Sub(first.at).Seconds()
+	return (last.used - first.used).Seconds() / seconds / nodes, (last.idle - first.idle).Seconds() / seconds
 }
 
 func (t *trial) readings(w window) []cpuReading {
@@ -167,7 +170,11 @@ func (c comparison) shortfalls(t *trial) (all []string) {
 			all = append(all, fmt.Sprintf("%s was offered only %s of the load: %d calls were late, and %d found no free client (`--clients`).",
 				where, percent(f.offered()), f.late, f.unsent))
 		}
-		if use := c.cpuUse(t, i) / c.cores; use > maxQuotaUse {
+		cores, idle := c.cpuUse(t, i)
+		if idle < minIdleCores && cores < minQuotaUse*c.cores {
+			all = append(all, where+" may not have got its CPU quota, because the machine was saturated.")
+		}
+		if use := cores / c.cores; use > maxQuotaUse {
 			all = append(all, fmt.Sprintf("%s used %s of its CPU quota, because the throttle was late.", where, percent(use)))
 		}
 	}

@@ -32,7 +32,7 @@ func ideal(t *testing.T) comparison {
 			}
 		}
 		for at := start; at.Before(c.windows[len(c.windows)-1].to); at = at.Add(cpuInterval) {
-			tr.cpu = append(tr.cpu, cpuReading{at, at.Sub(start) * testCapacity / 2 / 1000})
+			tr.cpu = append(tr.cpu, cpuReading{at, at.Sub(start) * testCapacity / 2 / 1000, at.Sub(start)})
 		}
 		c.trials = append(c.trials, tr)
 	}
@@ -67,6 +67,11 @@ func TestEachFaultHasItsVerdict(t *testing.T) {
 				tr.cpu[i].used += tr.cpu[i].used / 10
 			}
 		}, slower, "1100 µs in 300 calls (+10.0% ± 0.0%): **missed**"},
+		"busy machine": {func(_ comparison, tr *trial) {
+			for i := range tr.cpu {
+				tr.cpu[i].idle = 0
+			}
+		}, failed, "new may not have got its CPU quota"},
 		"late throttle": {func(_ comparison, tr *trial) {
 			for i := range tr.cpu {
 				tr.cpu[i].used *= 120

@@ -93,11 +93,12 @@ func (p *pool) call(ctx context.Context, due time.Time) {
 
 // saturate keeps n calls in progress, and returns how many per second complete after a warm-up.
 func (p *pool) saturate(ctx context.Context, n int, timeout time.Duration) float64 {
-	l := loop.Start(ctx, loop.Config{Clients: n, RampUp: timeout / 2, Duration: 2 * timeout}, func(int, time.Time) loop.Client {
+	warmUp, total := timeout/2, 5*timeout/2
+	l := loop.Start(ctx, loop.Config{Clients: n, RampUp: warmUp, Duration: total}, func(int, time.Time) loop.Client {
 		return loop.Client{Do: func(ctx context.Context) error { p.call(ctx, time.Now()); return nil }}
 	})
 	_, _ = l.Wait() // no call returns an error
-	return completedRate(p.samples, window{l.Started.Add(timeout / 2), l.Started.Add(2 * timeout)})
+	return completedRate(p.samples, window{l.Started.Add(warmUp), l.Started.Add(total)})
 }
 
 // offer makes calls at random times (a Poisson process), however slowly they are answered. The

@@ -29,6 +29,7 @@ type options struct {
 	cores                      float64       // 0: the bottleneck's own quota
 	timeout                    time.Duration // the drivers' command timeout
 	steps                      []step
+	calibrations               int // how often the capacity may be measured
 }
 
 // scaled shortens a default timeout by the same factor as the drivers' command timeout of 30 s.
@@ -51,7 +52,7 @@ func parseOptions(args []string) (o options, err error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	o.steps = steps(o.timeout)
+	o.steps, o.calibrations = steps(o.timeout), 3
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))

@@ -29,13 +29,18 @@ const bystanderRate = 5
 func (o options) bottlenecks() []bottleneck {
 	all := []bottleneck{
 		{name: "servers", title: "Slow servers", cores: 0.2, connections: nodes, queryTime: o.timeout / 4, saturating: 2 * nodes * o.buckets},
-		{name: "cpu", title: "Nodes short of CPU", cores: 0.08, connections: 2 * nodes, statements: 8, saturating: 64 * nodes},
-		{name: "logins", title: "TLS logins", cores: 0.1, connections: 2 * nodes, logins: true, saturating: 16 * nodes},
+		{name: "cpu", title: "Nodes short of CPU", cores: 0.12, connections: 2 * nodes, statements: 16, saturating: 64 * nodes},
+		{name: "logins", title: "TLS logins", cores: 0.12, connections: 2 * nodes, logins: true, saturating: 16 * nodes},
 	}
 	for i := range all {
 		all[i].cores = cmp.Or(o.cores, all[i].cores)
 	}
 	return slices.DeleteFunc(all, func(b bottleneck) bool { return o.only != "" && o.only != b.name })
+}
+
+// highestCapacity is the capacity at whose fivefold every client is busy, if all calls time out.
+func (o options) highestCapacity() float64 {
+	return float64(o.clients) / (5 * (o.timeout + o.scaled(cancelTimeout)).Seconds())
 }
 
 // A step offers a constant load. It is measured only after the queues have had time to settle.

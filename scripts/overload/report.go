@@ -60,8 +60,9 @@ func (c comparison) section() string {
 			for _, kind := range slices.Sorted(maps.Keys(f.failures)) {
 				failures = append(failures, fmt.Sprintf("%d × %s", f.failures[kind], kind))
 			}
+			cores, _ := c.cpuUse(t, i)
 			row(t.name, fmt.Sprint(s.load), fmt.Sprintf("%.0f", float64(f.due-f.unsent)/c.windows[i].seconds()), fmt.Sprintf("%.0f", f.completed),
-				median, fmt.Sprintf("%.3f", c.cpuUse(t, i)), strings.Join(failures, "; "))
+				median, fmt.Sprintf("%.3f", cores), strings.Join(failures, "; "))
 		}
 	}
 	for _, t := range c.trials {

@@ -36,6 +36,7 @@ type trial struct {
 type cpuReading struct {
 	at   time.Time
 	used time.Duration
+	idle time.Duration // of the machine's cores together
 }
 
 // A comparison is the trials of one bottleneck. They run at the same time and get the same calls,
@@ -79,11 +80,19 @@ func compare(ctx context.Context, o options, b bottleneck, binaries []binary, di
 	defer throttling.Wait()
 	defer release()
 
-	progress("measuring the capacity")
-	if err := each(func(t *trial) error { return t.measureCapacity(ctx, o, b) }); err != nil {
-		return c, err
+	// On a fast machine, transactions are made longer until there are enough clients.
+	for round := 1; ; round++ {
+		progress("measuring the capacity")
+		if err := each(func(t *trial) error { return t.measureCapacity(ctx, o, c.bottleneck) }); err != nil {
+			return c, err
+		}
+		c.capacity = c.trials[0].capacity
+		excess := c.capacity / o.highestCapacity()
+		if c.statements == 0 || excess <= 1 || round == o.calibrations {
+			break
+		}
+		c.statements = int(1.5 * excess * float64(c.statements)) // the margin allows for a call's fixed cost
 	}
-	c.capacity = c.trials[0].capacity
 	progress(fmt.Sprintf("offering multiples of %.0f calls per second", c.capacity))
 	start := time.Now()
 	c.windows = windows(start, o.steps)
@@ -106,12 +115,12 @@ func (t *trial) warmUp(ctx context.Context, o options, b bottleneck) (err error)
 		return err
 	}
 	t.fleet.engine.queryTime.Store(int64(b.queryTime))
-	t.driver.statements = b.statements
 	t.fences, err = t.fleet.fences(ctx)
 	return err
 }
 
 func (t *trial) measureCapacity(ctx context.Context, o options, b bottleneck) error {
+	t.driver.statements = b.statements
 	if t.capacity = t.calls.saturate(ctx, b.saturating, o.timeout); t.capacity == 0 {
 		return fmt.Errorf("%s completed no call while its capacity was measured", t.name)
 	}
@@ -129,7 +138,7 @@ func (t *trial) offer(ctx context.Context, start time.Time, steps []step, capaci
 	}
 	others.Go(func() {
 		for next := start; loop.Sleep(watching, time.Until(next)); next = next.Add(cpuInterval) {
-			t.cpu = append(t.cpu, cpuReading{time.Now(), t.fleet.cpuTime()})
+			t.cpu = append(t.cpu, cpuReading{time.Now(), t.fleet.cpuTime(), idleTime()})
 		}
 	})
 	if t.bystanders != nil {

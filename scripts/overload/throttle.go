@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"syscall"
 	"time"
 
@@ -27,6 +29,14 @@ func cpuTime(p *rig.Process) time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(int32(^p.PID()<<3|schedulerClock), &t)
 	return time.Duration(t.Nano())
+}
+
+// idleTime returns how long the machine's cores have been idle in total, or 0 if that is unknown.
+func idleTime() time.Duration {
+	text, _ := os.ReadFile("/proc/stat")
+	var other, idle, ioWait time.Duration // hundredths of a second
+	_, _ = fmt.Sscanf(string(text), "cpu %d %d %d %d %d", &other, &other, &other, &idle, &ioWait)
+	return (idle + ioWait) * 10 * time.Millisecond
 }
 
 // throttle stops and continues processes until ctx ends, so that each gets the given share of a
