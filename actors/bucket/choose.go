@@ -83,6 +83,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if c.mayReplace(first, rival) || rival == nil && c.blocksStranded(q) {
 		return first
 	}
+	c.queue.keepTurn(q, first, c.now)
 	if rival == nil {
 		return nil
 	}
@@ -91,6 +92,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtakenAt.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
 		loser.overtakenAt = c.now
+		c.queue.keepTurn(q, loser, c.now)
 	}
 	return rival
 }

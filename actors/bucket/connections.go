@@ -143,6 +143,9 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 		ID: cs.nextID, Conn: c, Warm: warm, Waited: r.waited, dedicated: r.Dedicated,
 		session: r.Session, process: r.Process, charge: r.charge, cancelWatch: r.cancelWatch, onConnDied: r.onConnDied,
 	}
+	if r.waited > 0 && r.Trusted {
+		l.queuedAs = r
+	}
 	if l.dedicated {
 		l.socket = newDedicatedSocket(r.loginDeadline)
 	} else if r.Trusted {

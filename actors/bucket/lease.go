@@ -35,6 +35,9 @@ type Lease struct {
 	restsSince, resumedAt atomic.Int64
 	socket                *dedicatedSocket // nil unless the lease is dedicated
 	user                  atomic.Value     // holds a User once SetUser has been called
+
+	queuedAs    *Request                  // the request, if it waited in the queue after its login
+	abandonedAt atomic.Pointer[time.Time] // nil until Abandon is called
 }
 
 // User is the client that has a lease.
@@ -46,6 +49,10 @@ type User interface {
 // SetUser lets the bucket distinguish a connection that awaits a response from one
 // whose client is idle. Every call must pass the same concrete type.
 func (l *Lease) SetUser(u User) { l.user.Store(u) }
+
+// Abandon records that the client gave up on the request that waited for this lease, before any
+// response. The lease must still be released. Abandon may be called from any goroutine.
+func (l *Lease) Abandon(now time.Time) { l.abandonedAt.Store(&now) }
 
 // Lost reports whether the bucket has revoked the lease. Its connection is
 // then closed or closing, and need not be released.

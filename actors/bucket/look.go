@@ -39,6 +39,8 @@ type Info struct {
 	Waiting     int  `json:"waiting"`
 	Closed      bool `json:"closed,omitempty"`
 	Paused      bool `json:"paused,omitempty"`
+	// NewestFirst is how many of the Waiting requests are served newest first.
+	NewestFirst int `json:"newest_first,omitempty"`
 	// Leaving is the number of leased connections that will be closed on
 	// release.
 	Leaving int `json:"leaving,omitempty"`
@@ -51,7 +53,7 @@ type Info struct {
 	// Why is the reason why requests wait, or "" if none does.
 	Why     string       `json:"why,omitempty"`
 	Pools   []PoolInfo   `json:"pools,omitempty"`
-	Waiters []WaiterInfo `json:"waiters,omitempty"` // in queue order; at most 100
+	Waiters []WaiterInfo `json:"waiters,omitempty"` // in arrival order; at most 100
 	Leases  []LeaseInfo  `json:"leases,omitempty"`  // oldest first; at most 200
 }
 
@@ -93,8 +95,9 @@ func (g *Governor) Inspect() any {
 		Dialing: s.reach.dialing, Cleaning: len(s.conns.cleanings), Closing: s.conns.closing, Unanswered: s.conns.unacknowledgedCloses,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
 		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.minIdleKey()), Why: g.waitReason(),
-		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
-		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
+		NewestFirst: s.queue.yielding,
+		ResetCheck:  g.cfg.Metrics.Gauges.Reset().Text,
+		Leases:      s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
 	}
 	if !slices.ContainsFunc(info.Waiters, func(w WaiterInfo) bool { return w.Why == "" }) && len(info.Waiters) > 0 {
 		info.Why = info.Waiters[0].Why

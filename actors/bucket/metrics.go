@@ -73,6 +73,8 @@ type Gauges struct {
 	// nanoseconds; 0 if none waits.
 	Oldest atomic.Int64
 	Paused atomic.Int64 // 1 while the bucket is paused, otherwise 0
+	// NewestFirst is 1 while some waiters are served newest first, otherwise 0.
+	NewestFirst atomic.Int64
 	// Failure is the error of the last attempt to reach the server, or nil if
 	// it succeeded or there was none.
 	Failure atomic.Pointer[string]
@@ -148,6 +150,9 @@ func (g *Governor) publish() {
 	}
 	if m.Oldest.Load() != oldest {
 		m.Oldest.Store(oldest)
+	}
+	if newest := int64(min(s.queue.yielding, 1)); m.NewestFirst.Load() != newest {
+		m.NewestFirst.Store(newest)
 	}
 	if paused := m.Paused.Load() != 0; paused != s.paused {
 		m.Paused.Store(1 - m.Paused.Load())

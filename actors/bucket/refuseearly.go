@@ -40,11 +40,18 @@ var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue t
 // The estimate is the number of requests ahead of r, divided by the recent throughput. With fair
 // queuing, tenants take turns. For example, if r is third among its tenant's requests and five
 // tenants are waiting, about 15 requests are ahead at most.
+//
+// A request that keeps its place does not count the waiters that yield to it. One that yields counts
+// them all, because it competes with as many newer ones.
 func (s *state) wouldTimeOut(r *Request) bool {
 	if !s.settings.RefuseEarly || r.Background || s.queue.throughput.rate < 1 || s.reach.degraded() {
 		return false
 	}
-	ahead := min(s.queue.waiting, (r.tenant.queued+1)*(s.accounts.waiting+1))
+	waiting := s.queue.waiting
+	if !s.queue.order.yields(r, s.now) {
+		waiting -= s.queue.yielding
+	}
+	ahead := min(waiting, (r.tenant.queued+1)*(s.accounts.waiting+1))
 	wait := time.Duration(float64(ahead) / s.queue.throughput.rate * float64(time.Second))
 	return wait > earlyRefusalFactor*r.deadline.Sub(r.arrived)
 }

@@ -210,6 +210,7 @@ func (s *state) forget(r *Request) {
 func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}
+		s.recordLoss(r, s.now)
 	}
 	s.forget(r)
 	return out

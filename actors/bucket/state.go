@@ -77,6 +77,8 @@ type Request struct {
 	loginDeadline     time.Time     // deadline for a login response, queued or not; zero if there is none
 	order             uint64        // position in arrival order
 	waited            time.Duration // time spent in the queue
+	yields            bool          // the request is queued, and is served newest first; see order.go
+	hadTurn           bool          // the request was first in the queue, but had to wait for a replacement
 	queued            bool          // the request is in the queue
 	reply             actor.Reply[Grant]
 	cancelWatch       func()       // stops the governor's watch on the session

@@ -16,6 +16,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.markSlowLogins(s.conns.dials)
 	s.queue.throughput.tick()
+	s.reviewOrder()
 	s.keyUsage.tick(now)
 	s.reach.expireBreakers(now)
 	out := append(s.recallAll(now), s.refuseOverdueLogins(now)...)

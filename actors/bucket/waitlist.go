@@ -20,6 +20,8 @@ type waitList struct {
 	head        *Request                     // the longest-waiting request; nil if none waits
 	background  []*Request                   // the waiting background requests, in arrival order
 	pinning     []*Request                   // the waiting requests that will pin, in arrival order
+	yielding    int                          // waiters that are served newest first
+	order       serviceOrder
 	groups      keyGroups
 	throughput  throughput
 
@@ -66,13 +68,13 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	if e.ask == nil {
 		e.ask = func(q *queue.State[*Request]) { e.err = q.Enqueue(e.waiter, e.again, s.now) }
 	}
-	e.waiter = queue.Waiter[*Request]{
-		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.totalCharge, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
-	}
+	s.queue.setYields(r, s.queue.order.yields(r, s.now))
+	e.waiter = r.waiter()
 	e.again, e.err = again || r.Background, nil // err stays nil if the queue has failed; the next queue gets r
 	s.queue.ask(e.ask)
 	e.waiter.Request = nil
 	if e.err != nil {
+		s.queue.setYields(r, false)
 		s.accounts.recordDequeue(r)
 		return s.refuse(r, e.err)
 	}
@@ -87,6 +89,13 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	return nil
 }
 
+func (r *Request) waiter() queue.Waiter[*Request] {
+	return queue.Waiter[*Request]{
+		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.totalCharge, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
+		Yields: r.yields,
+	}
+}
+
 // requeue is enqueue for a request that was dequeued but could not be served.
 func (s *state) requeue(r *Request) []effect {
 	if r.AtOnce {
@@ -98,8 +107,9 @@ func (s *state) requeue(r *Request) []effect {
 // recordDequeue records that r has left the queue.
 func (l *waitList) recordDequeue(r *Request, a *accounts) {
 	if l.waiting--; l.waiting == 0 {
-		l.head = nil
+		l.head, l.order = nil, serviceOrder{} // an empty queue ends an overload
 	}
+	l.setYields(r, false)
 	l.groups.leave(r)
 	if r.Pins {
 		l.pinning = slices.DeleteFunc(l.pinning, func(o *Request) bool { return o == r })
@@ -157,6 +167,9 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 	p.choose = choose
 	s.queue.ask(p.ask)
 	if r, p.found, p.choose = p.found, nil, nil; r != nil {
+		if r.yields {
+			s.queue.order.recordServed(r)
+		}
 		s.queue.recordDequeue(r, s.accounts)
 	}
 	return r
@@ -189,6 +202,7 @@ func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 	var late []*Request
 	s.queue.ask(func(q *queue.State[*Request]) { late = q.Expire(now) })
 	for _, r := range late {
+		s.recordLoss(r, now)
 		s.queue.recordDequeue(r, s.accounts)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}

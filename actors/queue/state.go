@@ -1,17 +1,15 @@
 // Package queue holds the requests that wait for a connection to one bucket. The queue
 // is bounded, and each request has a deadline. Requests of one tenant are served in
-// FIFO order, with fair queuing between tenants. The package knows nothing of
-// connections.
+// FIFO order unless they yield, with fair queuing between tenants. The package knows
+// nothing of connections.
 //
 // The queue has the only list of waiters. A bucket's governor asks it synchronously for the next
 // request whenever it can serve one, so no request arrives or leaves during that call.
 package queue
 
 import (
-	"cmp"
 	"container/heap"
 	"iter"
-	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
@@ -26,6 +24,9 @@ type Waiter[R any] struct {
 	Arrived  time.Time
 	Deadline time.Time
 	Request  R
+	// Yields puts the waiter behind those that do not yield, and behind newer ones that do. Between
+	// tenants it only breaks a tie in Paid.
+	Yields bool
 }
 
 // Reason is the error for a request that is rejected or has left the queue unserved.
@@ -47,21 +48,16 @@ type State[R any] struct {
 	first, last *entry[R]                  // ends of the list of all waiters, in order of arrival
 	tenants     map[string]*tenantQueue[R] // keyed by Waiter.Tenant
 	next        tenantHeap[R]              // heap of the non-empty tenant queues
-	earliest    time.Time                  // lower bound on the waiters' deadlines; zero only if the queue is empty
+	deadlines   deadlineHeap[R]
+	earliest    time.Time // lower bound on the waiters' deadlines; zero only if the queue is empty
 }
 
 // entry is a waiter's node in the list of all waiters.
 type entry[R any] struct {
 	Waiter[R]
-	queue      *tenantQueue[R]
-	prev, next *entry[R]
-}
-
-// tenantQueue holds the waiters of one tenant, in order of arrival.
-type tenantQueue[R any] struct {
-	virtualTime float64
-	waiting     []*entry[R]
-	heapIndex   int // index in State.next
+	queue         *tenantQueue[R]
+	prev, next    *entry[R]
+	deadlineIndex int // index in State.deadlines
 }
 
 // NewState returns an empty queue for at most limit waiters; 0 means unlimited.
@@ -91,6 +87,7 @@ func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 	s.byID[w.ID] = p
 	s.insert(p)
 	s.addToTenantQueue(p)
+	heap.Push(&s.deadlines, p)
 	s.noteDeadline(w.Deadline)
 	return nil
 }
@@ -122,9 +119,8 @@ func (s *State[R]) addToTenantQueue(p *entry[R]) {
 		s.tenants[p.Tenant] = l
 	}
 	p.queue, l.virtualTime = l, p.Paid
-	at, _ := slices.BinarySearchFunc(l.waiting, p, func(a, b *entry[R]) int { return cmp.Compare(a.Order, b.Order) })
-	l.waiting = slices.Insert(l.waiting, at, p)
-	if len(l.waiting) == 1 {
+	l.laneOf(p).insert(p)
+	if l.len() == 1 {
 		heap.Push(&s.next, l)
 	} else {
 		heap.Fix(&s.next, l.heapIndex)
@@ -133,6 +129,7 @@ func (s *State[R]) addToTenantQueue(p *entry[R]) {
 
 func (s *State[R]) remove(p *entry[R]) {
 	delete(s.byID, p.ID)
+	heap.Remove(&s.deadlines, p.deadlineIndex)
 	if p.prev == nil {
 		s.first = p.next
 	} else {
@@ -144,17 +141,8 @@ func (s *State[R]) remove(p *entry[R]) {
 		p.next.prev = p.prev
 	}
 	l := p.queue
-	switch at := slices.Index(l.waiting, p); {
-	case len(l.waiting) == 1: // keep the backing array for the next waiter
-		l.waiting[0] = nil
-		l.waiting = l.waiting[:0]
-	case at == 0:
-		l.waiting[0] = nil
-		l.waiting = l.waiting[1:]
-	default:
-		l.waiting = slices.Delete(l.waiting, at, at+1)
-	}
-	if len(l.waiting) > 0 {
+	l.laneOf(p).remove(p)
+	if l.len() > 0 {
 		heap.Fix(&s.next, l.heapIndex)
 		return
 	}
@@ -171,34 +159,6 @@ func (s *State[R]) Remove(id actor.ID) bool {
 		s.remove(p)
 	}
 	return p != nil
-}
-
-// Expire removes and returns the requests whose deadline has passed.
-func (s *State[R]) Expire(now time.Time) (late []R) {
-	for p := s.first; p != nil; p = p.next {
-		if !p.Deadline.After(now) {
-			s.remove(p)
-			late = append(late, p.Request)
-		}
-	}
-	s.due(now)
-	return late
-}
-
-// due reports whether a deadline has passed. It recomputes s.earliest, because the
-// request with that deadline may have been served.
-func (s *State[R]) due(now time.Time) bool {
-	s.earliest = time.Time{}
-	for p := s.first; p != nil; p = p.next {
-		s.noteDeadline(p.Deadline)
-	}
-	return !s.earliest.IsZero() && !s.earliest.After(now)
-}
-
-func (s *State[R]) noteDeadline(deadline time.Time) {
-	if s.earliest.IsZero() || deadline.Before(s.earliest) {
-		s.earliest = deadline
-	}
 }
 
 // Oldest returns the request that has waited longest, or the zero value if the queue is

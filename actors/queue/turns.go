@@ -8,7 +8,7 @@ import (
 // Pay sets the total service charged to a tenant (its virtual time in fair queuing).
 // Among waiting tenants, the one with the lowest total is served next.
 func (s *State[R]) Pay(tenant string, paid float64) {
-	if l := s.tenants[tenant]; l != nil && len(l.waiting) > 0 {
+	if l := s.tenants[tenant]; l != nil && l.len() > 0 {
 		l.virtualTime = paid
 		heap.Fix(&s.next, l.heapIndex)
 	}
@@ -38,7 +38,7 @@ func (s *State[R]) Peek(fits func(R) bool, now time.Time) (r R, ok bool) {
 // is empty.
 func (s *State[R]) Upcoming() (r R) {
 	if len(s.next) > 0 {
-		r = s.next[0].waiting[0].Request
+		r = s.next[0].at(0).Request
 	}
 	return r
 }
@@ -51,7 +51,8 @@ func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time)
 	if i >= len(s.next) {
 		return best
 	}
-	for at, p := range s.next[i].waiting {
+	for at := range s.next[i].len() {
+		p := s.next[i].at(at)
 		late := best != nil && !p.before(best)
 		if !late && !(fits(p.Request) && p.Deadline.After(now)) {
 			continue
@@ -69,17 +70,22 @@ func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time)
 
 // before reports whether p is to be served before o.
 func (p *entry[R]) before(o *entry[R]) bool {
-	if p.queue.virtualTime == o.queue.virtualTime {
-		return p.Order < o.Order
+	switch {
+	case p.queue.virtualTime != o.queue.virtualTime:
+		return p.queue.virtualTime < o.queue.virtualTime
+	case p.Yields != o.Yields:
+		return o.Yields
+	case p.Yields:
+		return p.Order > o.Order
 	}
-	return p.queue.virtualTime < o.queue.virtualTime
+	return p.Order < o.Order
 }
 
 // tenantHeap implements heap.Interface, with the tenant to serve next at the root.
 type tenantHeap[R any] []*tenantQueue[R]
 
 func (t tenantHeap[R]) Len() int           { return len(t) }
-func (t tenantHeap[R]) Less(i, j int) bool { return t[i].waiting[0].before(t[j].waiting[0]) }
+func (t tenantHeap[R]) Less(i, j int) bool { return t[i].at(0).before(t[j].at(0)) }
 
 func (t tenantHeap[R]) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]

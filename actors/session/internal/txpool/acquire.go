@@ -149,7 +149,7 @@ func (r *request) watchClient(since time.Time) {
 // cancelled meanwhile, attach returns the lease to the bucket.
 func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 	c, r := w.c, w.r
-	c.control.setBackend(l.Conn)
+	c.control.setBackend(l)
 	d := c.stepKind(txstate.EvGranted)
 	if d.Release {
 		c.control.setBackend(nil)

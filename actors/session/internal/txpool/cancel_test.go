@@ -136,7 +136,7 @@ func TestSilentServerIsGivenUpInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer theirs.Close()
-		c := control{backend: &backend.Conn{Net: ours}}
+		c := control{lease: &bucket.Lease{Conn: &backend.Conn{Net: ours}}}
 		c.step(txstate.Event{Kind: txstate.EvRequest})
 		c.step(txstate.Event{Kind: txstate.EvGranted})
 		c.beginQuery(time.Time{})

@@ -15,9 +15,9 @@ import (
 type control struct {
 	mu      sync.Mutex
 	machine txstate.Machine
-	backend *backend.Conn
-	waiting *acquisition // the wait in progress, if any
-	shared  *sharedState // state for concurrent MARS requests; nil if none may run
+	lease   *bucket.Lease // nil without a backend
+	waiting *acquisition  // the wait in progress, if any
+	shared  *sharedState  // state for concurrent MARS requests; nil if none may run
 
 	// These fields describe the message that is being sent or executed.
 	sent             bool // the server has the whole message, so an attention may follow
@@ -25,6 +25,10 @@ type control struct {
 	querying         bool // the message is the node's own query, not the client's request
 	hasDeadline      bool // a read deadline is set on the backend
 	graceGiven       bool // the node's query has had its grace period, and may now be cancelled
+
+	// queued means that the request waited in the queue for its lease, and the client has no response
+	// yet. A later cancel says nothing about the wait: drivers also cancel to skip the rest of a result.
+	queued bool
 
 	stopped bool // the session's actor has stopped
 	broken  bool // the session has ended, and its backend must be closed
@@ -48,13 +52,32 @@ func (c *control) current() txstate.Machine {
 	return c.machine
 }
 
-// setBackend records the session's backend, or nil. It reports whether the previous backend must be
-// closed.
-func (c *control) setBackend(b *backend.Conn) (broken bool) {
+// setBackend records the lease of the session's backend, or nil. It reports whether the previous
+// backend must be closed.
+func (c *control) setBackend(l *bucket.Lease) (broken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.backend, c.hasDeadline = b, false
+	c.lease, c.hasDeadline, c.queued = l, false, false
+	if l != nil {
+		_, waited := l.Held()
+		c.queued = waited > 0
+	}
 	return c.broken
+}
+
+// backend returns the session's backend, or nil. The caller must hold mu.
+func (c *control) backend() *backend.Conn {
+	if c.lease == nil {
+		return nil
+	}
+	return c.lease.Conn
+}
+
+// responseBegan records that the client gets a part of the response.
+func (c *control) responseBegan() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queued = false
 }
 
 // interrupt applies an attention or a disconnect at any stage of a request. If cancel is not nil, the
@@ -63,6 +86,10 @@ func (c *control) setBackend(b *backend.Conn) (broken bool) {
 func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.Decision, cancel *backend.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.queued {
+		c.queued = false
+		c.lease.Abandon(time.Now())
+	}
 	switch d = c.machine.Step(txstate.Event{Kind: kind}); d.Act {
 	case txstate.ActWithdraw:
 		c.waiting.wake()
@@ -76,7 +103,7 @@ func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.D
 		fallthrough
 	case txstate.ActForward:
 		if c.sent && !c.attentionPending { // one acknowledgement answers repeated attentions
-			cancel = c.backend
+			cancel = c.backend()
 		}
 		c.attentionPending = true
 	}
@@ -89,7 +116,7 @@ var longAgo = time.Unix(1, 0)
 func (c *control) setDeadline(t time.Time) {
 	if c.hasDeadline || !t.IsZero() {
 		c.hasDeadline = !t.IsZero()
-		_ = c.backend.Net.SetReadDeadline(t)
+		_ = c.backend().Net.SetReadDeadline(t)
 	}
 }
 
@@ -103,7 +130,7 @@ func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	}
 	c.attentionPending = true
 	c.setDeadline(time.Now().Add(grace))
-	return c.backend
+	return c.backend()
 }
 
 // requestSent records that the request has been sent. It returns true if an attention arrived
@@ -246,7 +273,7 @@ func (c *control) unblock(stopped bool, grace time.Duration) {
 	case txstate.Waiting: // there may be no goroutine reading from the client to notice the close
 		c.machine.Step(txstate.Event{Kind: txstate.EvLeft})
 	case txstate.Preparing, txstate.Running, txstate.Concluding:
-		_ = c.backend.Net.SetWriteDeadline(time.Now().Add(grace))
+		_ = c.backend().Net.SetWriteDeadline(time.Now().Add(grace))
 	}
 	if c.stopped || c.machine.Left() {
 		c.waiting.wake()
@@ -265,7 +292,7 @@ func (c *control) close(how bucket.GiveBack) (abort *backend.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.machine.Stage(); s >= txstate.Preparing && s <= txstate.Concluding {
-		how, abort = bucket.Broken, c.backend
+		how, abort = bucket.Broken, c.backend()
 	}
 	c.broken = c.broken || how == bucket.Broken
 	c.machine.Step(txstate.Event{Kind: txstate.EvLeft})

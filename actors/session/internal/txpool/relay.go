@@ -288,6 +288,9 @@ func (f *relayedResponse) sendLast() {
 // message, and last means that this message ends the response.
 func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
+	if c.lease != nil && c.lease.Waited > 0 {
+		c.control.responseBegan()
+	}
 	var prefix []byte
 	if f.needsPrefix && (eom || !r.next.wanted) {
 		prefix = c.resets.responsePrefix(r)

@@ -167,6 +167,7 @@ func TestEveryMetricMoves(t *testing.T) {
 			"sessions": checkSessionMetrics, "queue": checkQueueMetrics, "backends": checkBackendMetrics, "idle backends": checkIdleBackendMetrics,
 			"transaction pooling": checkTransactionPoolingMetrics, "observing": checkObserveMetrics, "node": checkNodeMetrics,
 			"fleet": checkFleetMetrics, "relaying": checkRelayMetrics, "fence": checkFenceMetrics, "queue timeout": checkQueueTimeoutMetrics,
+			"queue order": checkQueueOrderMetrics,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
