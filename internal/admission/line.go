@@ -1,0 +1,71 @@
+package admission
+
+import (
+	"container/list"
+	"time"
+)
+
+// turnsPerLoss is how many of the newest waiters are admitted for each waiter that has given up.
+//
+// In a lasting overload, arrival order would admit each waiter just before its client gives up, and
+// nothing would finish. With this ratio, an excess load of 6% keeps a line in newest-first order. A
+// burst in which no waiter gives up is served in arrival order, and one impatient client delays the
+// others by at most this many turns.
+const turnsPerLoss = 16
+
+// maxNewestTurns bounds the turns that a line saves up, so that it soon returns to arrival order.
+const maxNewestTurns = 64 * turnsPerLoss
+
+type waiter struct {
+	since    time.Time
+	admitted chan struct{}
+	place    *list.Element // nil once the waiter has left its line
+}
+
+// line orders the waiters of one kind.
+type line struct {
+	waiters     list.List // oldest first
+	newestTurns int       // how many of the next turns go to the newest waiter
+}
+
+func (l *line) len() int { return l.waiters.Len() }
+
+func (l *line) join(w *waiter) { w.place = l.waiters.PushBack(w) }
+
+// next removes the waiter whose turn it is. The line must not be empty.
+func (l *line) next() *waiter {
+	e := l.waiters.Front()
+	if l.newestTurns > 0 {
+		l.newestTurns--
+		e = l.waiters.Back()
+	}
+	w := e.Value.(*waiter)
+	l.remove(w)
+	return w
+}
+
+// abandon removes a waiter that has given up. It returns false if the waiter had left the line already.
+func (l *line) abandon(w *waiter) bool {
+	if w.place == nil {
+		return false
+	}
+	l.newestTurns = min(l.newestTurns+turnsPerLoss, maxNewestTurns)
+	l.remove(w)
+	return true
+}
+
+func (l *line) remove(w *waiter) {
+	l.waiters.Remove(w.place)
+	w.place = nil
+	if l.len() == 0 {
+		l.newestTurns = 0
+	}
+}
+
+// oldest returns how long the oldest waiter has waited, or 0 if the line is empty.
+func (l *line) oldest(now time.Time) time.Duration {
+	if e := l.waiters.Front(); e != nil {
+		return now.Sub(e.Value.(*waiter).since)
+	}
+	return 0
+}

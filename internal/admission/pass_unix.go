@@ -1,0 +1,66 @@
+//go:build unix
+
+package admission
+
+import (
+	"errors"
+	"os"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// passes detects the end of a pass by sending a byte through a pipe. The runtime polls for that byte
+// when it has nothing else to run, and finds it behind the sockets that were ready earlier.
+// runtime.Gosched would not do: while a goroutine keeps yielding, sockets are polled only every 10 ms.
+type passes struct {
+	r, w *os.File
+	raw  syscall.RawConn // of r
+	sent bool
+	b    [1]byte
+	step func(fd uintptr) bool
+}
+
+func newPasses() (*passes, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	p := &passes{r: r, w: w}
+	p.step = p.sendOrReceive
+	if p.raw, err = r.SyscallConn(); err != nil {
+		p.close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// await returns after one pass.
+func (p *passes) await() {
+	if p.sent = false; p.raw.Read(p.step) != nil {
+		runtime.Gosched()
+	}
+}
+
+// sendOrReceive is the callback of RawConn.Read. It returns false to wait for the poller.
+func (p *passes) sendOrReceive(fd uintptr) (done bool) {
+	if !p.sent {
+		p.sent = true
+		_, err := p.w.Write(p.b[:])
+		return err != nil
+	}
+	_, err := syscall.Read(int(fd), p.b[:])
+	return !errors.Is(err, syscall.EAGAIN)
+}
+
+func (p *passes) close() {
+	_ = p.r.Close()
+	_ = p.w.Close()
+}
+
+// cpuTime returns the CPU time that the process has used.
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail with these arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

@@ -1,0 +1,111 @@
+package admission
+
+import (
+	"runtime"
+	"time"
+)
+
+// Resource is something that a node can be short of.
+type Resource uint8
+
+// The resources.
+const (
+	CPU Resource = iota
+	Memory
+	resources
+)
+
+// Resources lists all resources.
+var Resources = [resources]Resource{CPU, Memory}
+
+// String returns the resource's label in metrics and the log.
+func (r Resource) String() string { return [...]string{"cpu", "memory"}[r] }
+
+const (
+	// idlePassInterval is how often a node without arrivals measures a pass and its memory.
+	idlePassInterval = time.Second
+	// memoryInterval is the minimum time between two readings of the memory in use.
+	memoryInterval = 20 * time.Millisecond
+	// A node is short of CPU once passes or waits have taken longer than slowPass for cpuOnset.
+	slowPass, cpuOnset = 250 * time.Millisecond, 3 * time.Second
+	// recovery is how long a shortage is still reported after its last sign, so that it does not flap.
+	recovery = 10 * time.Second
+)
+
+// run completes a pass whenever one is requested, and continuously while there are waiters.
+func (q *Queue) run(o *Options) {
+	tick := time.NewTicker(idlePassInterval)
+	defer tick.Stop()
+	quota := quota{cores: runtime.GOMAXPROCS(0)}
+	var (
+		scarce     shortage // of memory
+		memoryRead time.Time
+		cpuBefore  time.Duration // CPU time after the last pass; 0 if that left no waiters
+	)
+	for {
+		select {
+		case <-q.stop:
+			return
+		case <-tick.C:
+			quota.cores = runtime.GOMAXPROCS(0) // follows a container's CPU limit
+		case <-q.wake:
+		}
+		began := time.Now()
+		o.Pass()
+		now, used := time.Now(), time.Duration(0)
+		if cpuBefore > 0 {
+			used = cpuTime() - cpuBefore
+		}
+		oldest, waiting := q.admit(&quota, used, now)
+		switch {
+		case !waiting:
+			cpuBefore = 0
+		case cpuBefore == 0:
+			cpuBefore = cpuTime()
+		default:
+			cpuBefore += used
+		}
+		if waiting {
+			q.requestPass()
+		}
+
+		if slow := max(now.Sub(began), oldest) > slowPass; q.observeCPU(slow, now) {
+			o.Changed(CPU, slow)
+		}
+		if q.memory.limited() && now.Sub(memoryRead) >= memoryInterval {
+			memoryRead = now
+			if near := q.memory.observe(o.MemoryInUse()); scarce.observe(near, now, 0) {
+				q.memory.short.Store(near)
+				o.Changed(Memory, near)
+			}
+		}
+	}
+}
+
+func (q *Queue) observeCPU(slow bool, now time.Time) (changed bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.cpu.observe(slow, now, cpuOnset)
+}
+
+// shortage turns single observations into a state that does not flap.
+type shortage struct {
+	active bool
+	since  time.Time // when observations began to contradict active; zero if the last one agreed
+}
+
+// observe records an observation, and reports whether it has begun or ended the shortage.
+func (s *shortage) observe(short bool, now time.Time, onset time.Duration) (changed bool) {
+	if short == s.active {
+		s.since = time.Time{}
+		return false
+	}
+	if s.since.IsZero() {
+		s.since = now
+	}
+	if s.active && now.Sub(s.since) < recovery || !s.active && now.Sub(s.since) < onset {
+		return false
+	}
+	s.active, s.since = short, time.Time{}
+	return true
+}
