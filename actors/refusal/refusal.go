@@ -211,8 +211,9 @@ type Error struct {
 	Node   string
 	Waited time.Duration // time spent in the queue
 	Detail string
-	Err    error // the underlying error, for logs only; clients see Detail
-	Fatal  bool  // the error closes the connection, even if its Cause usually does not
+	Remedy string // replaces the Cause's usual advice, if that does not apply
+	Err    error  // the underlying error, for logs only; clients see Detail
+	Fatal  bool   // the error closes the connection, even if its Cause usually does not
 }
 
 // fatalClass is the severity at which drivers consider a connection closed.
@@ -265,7 +266,7 @@ func (e *Error) Error() string {
 		b.WriteString(" (" + strings.Join(about, ", ") + ")")
 	}
 	b.WriteString(".")
-	if remedy := e.Cause.remedy(); remedy != "" {
+	if remedy := cmp.Or(e.Remedy, e.Cause.remedy()); remedy != "" {
 		b.WriteString(" " + remedy)
 	}
 	return b.String()

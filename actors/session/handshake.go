@@ -19,7 +19,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 	srv, conn := s.srv, s.conn
 	offer := login.Offer{
 		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.MARS.Limit > 0,
-		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake, LoopMark: srv.LoopMark,
+		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake, LoopMark: srv.LoopMark, Gate: conn.Host(),
 	}
 	if r := srv.Routing.Load(); r != nil {
 		offer.FedAuth, offer.PreferTLS12 = r.FedAuth, r.PreferTLS12

@@ -23,6 +23,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
@@ -124,6 +125,7 @@ type setup struct {
 	transaction  *TransactionSettings
 	mars         int // memory limit for unread MARS results, in bytes
 	roundTrips   *roundtrip.Counters
+	admission    admission.Options
 }
 
 // abortsSilentServers makes the node free a slot after one second if the server ignores the
@@ -197,6 +199,9 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		},
 		MaxHandshakes: d.Clients.MaxHandshakes, Product: tds.ProductVersion{Major: 16}, MARS: mars.Memory{Limit: o.mars},
 	}
+	if n.srv.Admission, err = admission.New(o.admission); err != nil {
+		t.Fatal(err)
+	}
 	n.srv.Metrics = &Metrics{LoginSeconds: &count{}, Dropped: n.dropped.of, Statements: workload.NewTable(d.Admin.Statements)}
 	if o.tls {
 		n.cert = tdstest.Certificate(t, 0)
@@ -247,6 +252,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		n.listener.Close()
 		<-accepting
 		n.srv.KillAll(refusal.Draining)
+		n.srv.Admission.Close()
 		if o.transaction != nil && o.transaction.StoredCode != nil {
 			o.transaction.StoredCode.Close()
 		}

@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
@@ -57,6 +58,8 @@ type Server struct {
 	// Poller waits for input from parked clients (idle clients without a goroutine), and detects
 	// closed dedicated connections.
 	Poller *idle.Poller
+	// Admission delays logins and requests while the node is short of CPU; nil admits everything.
+	Admission *admission.Queue
 
 	Serving        sync.WaitGroup // goroutines that serve clients
 	sessions       registry
@@ -110,7 +113,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout,
-			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
+			Poller: s.Poller, Admission: s.Admission, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/clienterrors"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/internal/trace"
@@ -29,9 +30,10 @@ type Host struct {
 	ErrorStyle refusal.Style
 	// Grace limits two waits at the end of a session: for a client to read an error, and for a
 	// server to acknowledge a cancel.
-	Grace   time.Duration
-	Poller  *idle.Poller    // watches idle clients that have no goroutine; see Conn.Park
-	Serving *sync.WaitGroup // counts the goroutines that serve clients
+	Grace     time.Duration
+	Poller    *idle.Poller     // watches idle clients that have no goroutine; see Conn.Park
+	Admission *admission.Queue // nil admits everything
+	Serving   *sync.WaitGroup  // counts the goroutines that serve clients
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.
 	Terms func() (of func(Client) Terms, generation uint64)

@@ -38,6 +38,15 @@ type Offer struct {
 	Balancers   []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
+	Gate       Gate
+}
+
+// Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
+type Gate interface {
+	// AdmitLogin waits for the login's turn.
+	AdmitLogin(socket net.Conn, deadline time.Time) error
+	// HungUp reports, without reading, whether the client has closed its connection.
+	HungUp(socket net.Conn) bool
 }
 
 // Hello holds the data that a client has sent up to its login.
@@ -77,9 +86,14 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	if err != nil {
 		return hello, err
 	}
-	if hello.Login, err = readLogin(greeted.Login, deadline); err != nil {
+	l, err := readLogin(greeted.Login, deadline)
+	if err == nil && !shake.admitted { // a login waits once: before its TLS handshake, or else here
+		err = o.Gate.AdmitLogin(socket, deadline)
+	}
+	if err != nil {
 		return hello, err
 	}
+	hello.Login = l
 	hello.Claimed = dropUnverifiedName(hello.Login)
 	hello.Conn, hello.Encrypted, hello.MARS = greeted.Conn, greeted.Encrypted, greeted.MARS
 	_ = socket.SetDeadline(time.Time{})

@@ -3,6 +3,7 @@ package login
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -12,8 +13,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// In a connection storm, thousands of concurrent TLS handshakes would all finish late. So each needs a
-// handshake slot. It takes the slot when its ClientHello arrives, so a silent client holds none.
+// In a connection storm, thousands of concurrent TLS handshakes would all finish late. So each waits
+// for admission, and then for a handshake slot. It does so when its ClientHello arrives, so a silent
+// client delays no other.
 
 // handshakeSlotTimeout is how long a client may take for the rest of its handshake while it holds a
 // handshake slot.
@@ -42,9 +44,9 @@ func (t *TLS) Set(cfg *tls.Config, maxHandshakes int) {
 			case !ok:
 				return nil, nil
 			case h.offer.PreferTLS12 && c.MinVersion <= tls.VersionTLS12 && slices.Contains(hello.SupportedVersions, tls.VersionTLS12):
-				return tls12, h.acquireSlot()
+				return tls12, h.begin()
 			}
-			return nil, h.acquireSlot()
+			return nil, h.begin()
 		}
 	}
 	t.config.Store(&config)
@@ -65,8 +67,24 @@ type tlsHandshake struct {
 	offer       *Offer
 	socket      net.Conn
 	deadline    time.Time // the login deadline
+	admitted    bool
 	hasSlot     bool
 	certificate *Certificate
+}
+
+// begin waits until the node may compute the handshake. It fails if the client has left by then.
+func (h *tlsHandshake) begin() error {
+	if err := h.offer.Gate.AdmitLogin(h.socket, h.deadline); err != nil {
+		return err
+	}
+	h.admitted = true
+	if err := h.acquireSlot(); err != nil {
+		return err
+	}
+	if h.offer.Gate.HungUp(h.socket) {
+		return io.EOF
+	}
+	return nil
 }
 
 func (h *tlsHandshake) acquireSlot() error {

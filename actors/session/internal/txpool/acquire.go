@@ -21,11 +21,14 @@ type checkout struct {
 	r *request
 }
 
-// acquire gets a backend for the request. First it waits for any pause to end, and for the
-// request's stored code to be read. Then it tries to take back the client's previous backend. If
+// acquire gets a backend for the request. First it waits for admission, for any pause to end, and for
+// the request's stored code to be read. Then it tries to take back the client's previous backend. If
 // that one is no longer available, it asks the bucket and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
+	if r.err = w.passAdmission(); r.err != nil {
+		return w.failWait()
+	}
 	if r.err = w.passGate(); r.err != nil {
 		return w.failWait()
 	}
@@ -33,7 +36,7 @@ func (w checkout) acquire() txstate.Decision {
 		return w.failWait()
 	}
 	now := r.msg.start
-	if r.msg.packets != 1 || r.run.lookedUp { // the start time may be stale, for example after a slow send
+	if r.msg.packets != 1 || r.run.lookedUp || r.run.queuedForCPU { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
 	}
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
@@ -47,7 +50,7 @@ func (w checkout) acquire() txstate.Decision {
 		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
 			req := &bucket.Request{Print: c.setupFingerprint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
-			req.Pins = r.willPin()
+			req.Pins, req.AtOnce = r.willPin(), c.conn.Host().Admission.Full()
 			g = w.requestBackend(req, r.run.assumed)
 			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}
@@ -57,7 +60,9 @@ func (w checkout) acquire() txstate.Decision {
 	}
 	r.watchClient(now)
 	if g.Lease == nil {
-		r.err = g.Err
+		if r.err = g.Err; errors.Is(r.err, bucket.ErrNotNow) {
+			r.err = errMemoryFull
+		}
 		return w.failWait()
 	}
 	return w.attach(g.Lease)
@@ -118,6 +123,9 @@ func (w checkout) await(a *acquisition) bool {
 		}
 		waits.begin(a, c.settings.Idle)
 		defer a.waits.Add(1)
+		queue := c.conn.Host().Admission
+		queue.AddWaiters(1)
+		defer queue.AddWaiters(-1)
 	}
 	for {
 		<-a.signal

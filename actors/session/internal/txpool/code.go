@@ -8,7 +8,6 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -122,26 +121,6 @@ func (r *request) awaitLookup(deadline time.Time) error {
 		r.analyzeAgain(true)
 	}
 	return nil
-}
-
-// await calls wait, and signals its stop channel if the client sends an attention or disconnects.
-func (r *request) await(wait func(stop <-chan struct{})) error {
-	c := r.client
-	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
-	if c.control.beginWait(a) {
-		r.watchClient(c.conn.Now())
-		wait(a.signal)
-		if refused := c.control.endWait(); refused != nil {
-			return refused
-		}
-		if !a.mustWithdraw.Load() {
-			return nil
-		}
-	}
-	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
-		c.stepKind(txstate.EvLeft)
-	}
-	return bucket.ErrWithdrawn
 }
 
 // admissionInterval is how often a delayed request checks again whether it may run.

@@ -72,23 +72,17 @@ func (w checkout) passGate() error {
 }
 
 // awaitResume waits for the end of a pause. An attention or a disconnect interrupts the wait.
-func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
+func (w checkout) awaitResume(v *client.Verdict) (next *client.Verdict, err error) {
 	c, r := w.c, w.r
-	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
-	if c.control.beginWait(a) {
-		r.watchClient(c.conn.Now())
-		next, err := c.conn.AwaitResume(v, r.msg.start, a.signal)
-		refused := c.control.endWait()
-		if !errors.Is(err, client.ErrWoken) {
-			return next, err
-		} else if refused != nil {
-			return nil, refused
+	interrupted := r.await(func(stop <-chan struct{}) {
+		if next, err = c.conn.AwaitResume(v, r.msg.start, stop); errors.Is(err, client.ErrWoken) {
+			c.control.withdraw() // AwaitResume also notices a disconnect by itself
 		}
+	})
+	if interrupted != nil {
+		return nil, interrupted
 	}
-	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
-		c.stepKind(txstate.EvLeft)
-	}
-	return nil, bucket.ErrWithdrawn
+	return next, err
 }
 
 // gateError wraps a refusal during the prepare step, for example by the pause gate or after a

@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"math/bits"
 	"sync"
 	"time"
 
@@ -12,18 +13,39 @@ const (
 	// maxBuffered is how many bytes of a request's payload are read before it gets a backend. Longer
 	// requests are analyzed to their end while they are forwarded.
 	maxBuffered = 64 << 10
-	// smallPayload is how many bytes of payload fit without a largeBuffer.
+	// smallPayload is how many bytes of payload fit in the message itself.
 	smallPayload = 2 << 10
 )
 
-type largeBuffer [tds.HeaderSize + maxBuffered]byte
+// largeBuffer has room for a header, followed by a payload above smallPayload.
+type largeBuffer struct{ bytes []byte }
 
-var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
+// largeBuffers has a pool for each power of two from 4 KiB to maxBuffered. A buffer is at most twice as
+// large as its payload, because thousands of requests may be queued.
+var largeBuffers [5]sync.Pool
+
+// sizeClass returns the index in largeBuffers for a payload above smallPayload.
+func sizeClass(payload int) int { return bits.Len(uint(payload-1)/smallPayload) - 1 }
+
+func newLargeBuffer(payload int) *largeBuffer {
+	class := sizeClass(payload)
+	if b, ok := largeBuffers[class].Get().(*largeBuffer); ok {
+		return b
+	}
+	return &largeBuffer{make([]byte, tds.HeaderSize+2*smallPayload<<class)}
+}
+
+// free returns the buffer to its pool. b may be nil.
+func (b *largeBuffer) free() {
+	if b != nil {
+		largeBuffers[sizeClass(len(b.bytes)-tds.HeaderSize)].Put(b)
+	}
+}
 
 // message is the buffered part of a client's request.
 type message struct {
 	envelope
-	large *largeBuffer                        // allocated only for a payload above smallPayload, because many requests may be queued
+	large *largeBuffer                        // nil if the payload fits in small
 	small [tds.HeaderSize + smallPayload]byte // room for a header, followed by the payload
 }
 
@@ -38,6 +60,7 @@ type envelope struct {
 	complete          bool          // the client has sent its last packet
 	ignored           bool          // the last packet has the IGNORE bit
 	abandoned         bool          // an attention arrived before the end of the message
+	admitted          bool          // the request has passed the node's admission queue
 	ackPending        bool          // the interrupting attention must be acknowledged after the node's response
 	reset             bool          // the message asks for a reset
 	hasNodeDescriptor bool          // the message has a transaction descriptor that the node issued
@@ -45,13 +68,15 @@ type envelope struct {
 	idleBefore        time.Duration // how long the client was idle before the message
 }
 
-// packet returns room for a header, followed by the payload.
-func (m *message) packet() []byte {
+func (m *message) buffer() []byte {
 	if m.large != nil {
-		return m.large[:tds.HeaderSize+m.n]
+		return m.large.bytes
 	}
-	return m.small[:tds.HeaderSize+m.n]
+	return m.small[:]
 }
+
+// packet returns room for a header, followed by the payload.
+func (m *message) packet() []byte { return m.buffer()[:tds.HeaderSize+m.n] }
 
 func (m *message) payload() []byte { return m.packet()[tds.HeaderSize:] }
 
@@ -59,13 +84,14 @@ func (m *message) payload() []byte { return m.packet()[tds.HeaderSize:] }
 func (m *message) body() []byte { return m.payload()[m.headers.Size:] }
 
 // setPayload replaces the payload from the given offset on with b. The result is truncated to
-// maxBuffered.
+// maxBuffered. A buffer that the payload outgrows is not recycled, because the request's analysis may
+// refer to it.
 func (m *message) setPayload(at int, b []byte) {
-	if m.large == nil && at+len(b) > smallPayload {
-		m.large = largeBuffers.Get().(*largeBuffer)
-		copy(m.large[:], m.small[:tds.HeaderSize+at])
-	}
 	m.n = min(at+len(b), maxBuffered)
+	if old := m.buffer(); tds.HeaderSize+m.n > len(old) {
+		m.large = newLargeBuffer(m.n)
+		copy(m.large.bytes, old[:tds.HeaderSize+at])
+	}
 	copy(m.payload()[at:], b)
 }
 
@@ -107,7 +133,11 @@ func (m *message) add(h tds.Header, packet []byte) bool {
 	if m.n+h.Length-tds.HeaderSize > maxBuffered {
 		return false
 	}
+	old := m.large
 	m.setPayload(m.n, packet[tds.HeaderSize:h.Length])
+	if m.large != old {
+		old.free() // nothing has been analyzed yet
+	}
 	m.packets++
 	m.complete, m.ignored = h.EOM(), h.EOM() && h.Status&tds.StatusIgnore != 0
 	return true
@@ -115,9 +145,7 @@ func (m *message) add(h tds.Header, packet []byte) bool {
 
 // free makes the message empty.
 func (m *message) free() {
-	if m.large != nil {
-		largeBuffers.Put(m.large)
-	}
+	m.large.free()
 	m.envelope, m.large = envelope{}, nil
 }
 

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,5 +28,21 @@ func TestPayloadOutgrowsSmallBuffer(t *testing.T) {
 			}
 			r.free()
 		}
+	}
+}
+
+// A queued request must not take much more memory than its payload.
+func TestBufferFitsThePayload(t *testing.T) {
+	const size = tds.DefaultPacketSize - tds.HeaderSize
+	want := bytes.Repeat([]byte("0123456789a"), maxBuffered/10)
+	for _, total := range []int{smallPayload + 1, 3000, 4096, 4097, 9000, 32 << 10, 32<<10 + 1, maxBuffered} {
+		r := newRequest(nil, time.Time{})
+		for part := range slices.Chunk(want[:total], size) {
+			r.msg.add(tds.Header{Length: tds.HeaderSize + len(part)}, append(make([]byte, tds.HeaderSize), part...))
+		}
+		if room := len(r.msg.buffer()) - tds.HeaderSize; room >= 2*total || !bytes.Equal(r.msg.payload(), want[:total]) {
+			t.Errorf("%d bytes: a buffer of %d bytes, with a payload of %d", total, room, len(r.msg.payload()))
+		}
+		r.free()
 	}
 }

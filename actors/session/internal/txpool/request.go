@@ -53,6 +53,7 @@ type analysis struct {
 type backendRun struct {
 	fresh              bool         // the backend was acquired for this request
 	lookedUp           bool         // the request has waited for stored code to be read
+	queuedForCPU       bool         // the request has waited in the admission queue
 	needsLivenessCheck bool         // the backend's liveness check is still due
 	resetsFirst        bool         // the backend needs a reset, which the request carries
 	resetAhead         bool         // the client's reset was sent before the request; see finishReset
