@@ -767,6 +767,33 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceNodeOverloaded fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="cpu"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceNodeOverloaded
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', kind: cpu, severity: warning}
+            exp_annotations:
+              summary: 'n1:9090 is short of cpu'
+              description: 'The node delays or rejects new work, whatever the speed of the servers. Add nodes, or give the node more cpu.'
+              runbook_url: docs/runbook.md#sluicenodeoverloaded
+
+  - name: SluiceNodeOverloaded does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="memory"}'
+        values: '0x57 1x2'
+      - series: 'proxy_problems{instance="n1:9090",kind="server"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceNodeOverloaded
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceProblem fires
     interval: 15s
     input_series:

@@ -136,6 +136,11 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
 		return nil, err
 	}
+	if n.sessions.Admission, err = newAdmission(o.Log.Logger); err != nil {
+		n.Close()
+		return nil, err
+	}
+	n.metrics.RegisterAdmission(n.sessions.Admission)
 	if err := n.assemble(o.Version, o.predecessor); err != nil {
 		n.Close()
 		return nil, err
@@ -362,6 +367,7 @@ func (n *Node) Close() {
 	n.cancelConsole()
 	n.upgrade.takeoverWG.Wait()
 	n.sessions.KillAll(refusal.Draining)
+	n.sessions.Admission.Close()
 	n.closedAtServers = n.closeBuckets(ctx)
 	if n.fleet != nil {
 		n.fleet.Leave(ctx, n.closedAtServers)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/clienterrors"
 )
 
@@ -20,7 +21,7 @@ type Problem struct {
 }
 
 // ProblemKinds are the labels of the metric proxy_problems.
-var ProblemKinds = []string{"node", "ledger", "fleet", "certificate", "reload", "directory", "kerberos", "moves", "min_idle", "stored_code", "server", "client_errors"}
+var ProblemKinds = []string{"node", "ledger", "fleet", "certificate", "reload", "directory", "kerberos", "moves", "min_idle", "stored_code", "server", "client_errors", "cpu", "memory"}
 
 // FailingBuckets is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
 const FailingBuckets = "buckets with an error: "
@@ -28,11 +29,22 @@ const FailingBuckets = "buckets with an error: "
 // Problems returns the problems shown by SHOW HEALTH, sluice status, the status page and proxy_problems.
 func (n *Node) Problems() []Problem { return n.problems(n.Health()) }
 
-// problems returns the problems in h, plus one for each kind of error that clients have often received
-// in the last minute. /health leaves those errors out. Anyone who can reach the client port can cause
-// them, and could thereby change the status that a load balancer reads.
+// shortages has the problem text for each resource that a node can be short of.
+var shortages = map[admission.Resource]string{
+	admission.CPU:    "the node is short of CPU, so logins and requests wait before they reach a server; add nodes or cores",
+	admission.Memory: "the node is near its memory limit, so few requests may wait and others get error 50005; add nodes or memory",
+}
+
+// problems returns the problems in h, the node's shortages, and each kind of error that clients have
+// often received in the last minute. /health has only the first group. Anyone who can reach the client
+// port can cause the others, and could thereby change the status that a load balancer reads.
 func (n *Node) problems(h Health) []Problem {
-	all := h.problems()
+	all, short := h.problems(), n.Sessions.Admission.Status().Short
+	for _, r := range admission.Resources {
+		if short[r] {
+			all = append(all, Problem{r.String(), shortages[r]})
+		}
+	}
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
 		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
 		all = append(all, Problem{"client_errors", fmt.Sprintf("%s failed with %s at least %d times in the last minute; see FLEET SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})

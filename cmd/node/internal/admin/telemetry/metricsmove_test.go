@@ -144,6 +144,10 @@ var unchangedMetrics = map[string]string{
 	"proxy_tls_client_crl_expiry_timestamp_seconds": "TestRevokedCertificatesAreRefused does",
 	"proxy_backend_reset_check_failed":              "TestFailedResetCheckStopsSharing does",
 
+	"proxy_admission_waiting":            "TestAdmissionMetrics does",
+	"proxy_admission_waits_total":        "TestAdmissionMetrics does",
+	"proxy_admission_wait_seconds_total": "TestAdmissionMetrics does",
+
 	"proxy_code_cache_bytes":           "TestCodeCacheMetrics does",
 	"proxy_code_cache_max_bytes":       "TestCodeCacheMetrics does",
 	"proxy_code_cache_evictions_total": "TestCodeCacheMetrics does",

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"log/slog"
+	"runtime/debug"
+
+	"sluice.internal/sluice.git/internal/admission"
+)
+
+// newAdmission starts the node's admission queue, which logs when a shortage begins and ends.
+func newAdmission(log *slog.Logger) (*admission.Queue, error) {
+	return admission.New(admission.Options{
+		MemoryLimit: debug.SetMemoryLimit(-1),
+		Changed: func(r admission.Resource, short bool) {
+			if short {
+				log.Warn("node is overloaded", "short_of", r.String())
+			} else {
+				log.Info("node is no longer overloaded", "short_of", r.String())
+			}
+		},
+	})
+}
