@@ -119,11 +119,13 @@ func TestFullNeedsLittleMemoryAndManyWaiters(t *testing.T) {
 			inUse.Store(tt.inUse)
 			q := start(t, Options{MemoryLimit: tt.limit, Pass: func() {}, MemoryInUse: inUse.Load})
 			q.AddWaiters(tt.waiters)
-			if sleep(idlePassInterval); q.Full() != tt.full || q.Status().Short[Memory] != tt.short {
+			sleep(idlePassInterval)
+			if q.Full() != tt.full || q.Status().Short[Memory] != tt.short {
 				t.Errorf("%s: full %t, status %+v", name, q.Full(), q.Status())
 			}
 			inUse.Store(0)
-			if sleep(idlePassInterval); q.Full() {
+			sleep(idlePassInterval)
+			if q.Full() {
 				t.Errorf("%s: still full after the memory was freed", name)
 			}
 		})
