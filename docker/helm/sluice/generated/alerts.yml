@@ -251,9 +251,18 @@ groups:
           description: 'A client of {{ $labels.instance }} has had a transaction open in {{ $labels.bucket_id }} for more than ten minutes.'
           runbook_url: docs/runbook.md#sluicelongtransaction
 
+      - alert: SluiceNodeOverloaded
+        expr: proxy_problems{kind=~"cpu|memory"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is short of {{ $labels.kind }}'
+          description: 'The node delays or rejects new work, whatever the speed of the servers. Add nodes, or give the node more {{ $labels.kind }}.'
+          runbook_url: docs/runbook.md#sluicenodeoverloaded
+
       # The excluded kinds have their own alerts.
       - alert: SluiceProblem
-        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server"} > 0
+        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server|cpu|memory"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
