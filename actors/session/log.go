@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/loglimit"
+	"sluice.internal/sluice.git/tds"
 )
 
 // logEnd logs the end of a session. The level is info if the session failed, waited long for a
@@ -20,21 +23,23 @@ import (
 func (s *Session) logEnd(err error) {
 	r := s.srv.Routing.Load()
 	longestWait := s.conn.Usage.Settle()
-	level := slog.LevelDebug
+	level, requested := slog.LevelDebug, false
 	suppress, suppressed := s.srv.logThrottle.suppresses(err, time.Now())
 	switch {
 	case suppress:
-	case err != nil, r.ClientSlow > 0 && longestWait >= r.ClientSlow:
-		level = slog.LevelInfo
-	case r.ClientSample > 0 && s.srv.endedSessions.Add(1)%uint64(r.ClientSample) == 0:
+	case r.ClientSlow > 0 && longestWait >= r.ClientSlow, r.ClientSample > 0 && s.srv.endedSessions.Add(1)%uint64(r.ClientSample) == 0:
+		level, requested = slog.LevelInfo, true
+	case err != nil:
 		level = slog.LevelInfo
 	}
 	if s.srv.Log.Enabled(context.Background(), level) {
-		s.writeEnd(level, err, suppressed)
+		s.writeEnd(level, err, suppressed, requested)
 	}
 }
 
-func (s *Session) writeEnd(level slog.Level, err error, suppressed int) {
+// writeEnd writes the line. One that a setting has requested, or that records a failed
+// authentication, is never omitted as a repeat.
+func (s *Session) writeEnd(level slog.Level, err error, suppressed int, requested bool) {
 	text := "client disconnected"
 	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) {
 		text = "login rejected by the server"
@@ -53,7 +58,22 @@ func (s *Session) writeEnd(level slog.Level, err error, suppressed int) {
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("others_before", suppressed))
 	}
-	s.srv.Log.LogAttrs(context.Background(), level, text, attrs...)
+	log := s.srv.Log
+	if requested || failedAuthentication(err) {
+		log = loglimit.Unlimited(log)
+	}
+	log.LogAttrs(context.Background(), level, text, attrs...)
+}
+
+func failedAuthentication(err error) bool {
+	if e, ok := errors.AsType[*refusal.Error](err); ok {
+		switch e.Cause {
+		case refusal.LoginRejected, refusal.BucketForbidden, refusal.WrongCertificate, refusal.CredentialRejected:
+			return true
+		}
+	}
+	refused, ok := errors.AsType[*backend.LoginError](err)
+	return ok && slices.ContainsFunc(refused.Errors, func(e *tds.ServerError) bool { return e.Number == refusal.LoginFailed })
 }
 
 // endReason returns the log's "reason" field.

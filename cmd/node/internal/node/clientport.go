@@ -189,9 +189,7 @@ func (p *clientPort) accept(l net.Listener) {
 				return
 			}
 			// Usually the node is out of file descriptors, until some clients disconnect.
-			if log, more := p.admission.recordAcceptError(time.Now()); log {
-				n.log.Error("accept failed", "err", err, "others_before", more)
-			}
+			n.log.Error("accept failed", "err", err, "others_before", 0) // the logger counts the repeats
 			time.Sleep(acceptRetry)
 			continue
 		}

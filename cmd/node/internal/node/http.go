@@ -14,11 +14,11 @@ import (
 // openHTTP opens the health and metrics ports, and one for /debug alone if configured.
 func (n *Node) openHTTP() error {
 	pages := web.Pages{
-		Node: n.status, Metrics: n.metrics, Log: n.log.Logger, Admin: func() configs.Admin { return n.config().Admin },
+		Node: n.status, Metrics: n.metrics, Log: n.log.Audit(), Admin: func() configs.Admin { return n.config().Admin },
 		Reload: n.Reload, Upgrade: n.Upgrade, Users: n.operatorLogins, Report: n.report, AskNodes: n.askNodes,
 		TryReload: func() error { return tryReload(n) },
 		Command: func(who, role, from, text string) session.ConsoleAnswer {
-			return console.Run(n.consoleCtx, n, n.status, n.log.Logger, who, role, from, text)
+			return console.Run(n.consoleCtx, n, n.status, n.log.Audit(), who, role, from, text)
 		},
 	}
 	n.background.Go(func() { pages.RecordWaits(n.consoleCtx) })

@@ -211,7 +211,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		},
 	}
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
-	console.ServeFleet(n, n.status, n.log.Logger)
+	console.ServeFleet(n, n.status, n.log.Audit())
 	n.fleet.Handle(reportTopic, n.serveReport)
 	n.fleet.Handle(pageTopic, n.servePage)
 	n.fleet.Handle(topicRevoked, n.handleRevoked)
@@ -386,6 +386,7 @@ func (n *Node) Close() {
 	}
 	n.http.close()
 	n.background.Wait()
+	n.log.Flush()
 }
 
 const (

@@ -14,7 +14,7 @@ import (
 func (n *Node) attachPauses() error {
 	name := url.PathEscape(n.cfg.Proxy.InstanceID)
 	o := pause.Options{
-		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Logger,
+		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Audit(),
 		Vacate: func(database string) { n.vacateLocally(fleet.Vacancy{Address: everyServer, Database: database}) }, KeepVacant: n.keepVacant,
 		FindDatabase: func(name string) (bool, string) { return n.routing.Table().FindDatabase(name) },
 		FindUser:     func(name string) (bool, string) { return n.routing.Table().FindUser(name) },

@@ -163,7 +163,7 @@ func (n *Node) publishRouting() {
 	router := n.routing.Table().Router
 	r := session.Routing{
 		Mapping:      loginMapping(n.cfg, n.sessions.Credentials, n.keytabs),
-		Console:      console.New(n.consoleCtx, n.cfg, n, n.status, n.log.Logger),
+		Console:      console.New(n.consoleCtx, n.cfg, n, n.status, n.log.Audit()),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
 		Pooling: n.poolingSelector(n.cfg), Buckets: map[string]*session.Bucket{},
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
 )
@@ -12,9 +11,6 @@ import (
 type clientAdmission struct {
 	maxClients int // maximum clients; 0 for unlimited
 	maxFiles   int // maximum file descriptors; 0 for unlimited
-
-	lastError time.Time // when an error was last logged
-	errors    int       // errors suppressed since lastError
 }
 
 const (
@@ -23,8 +19,6 @@ const (
 	// maxConcurrentRejections limits the rejected clients that are sent an error concurrently. Others are just
 	// closed.
 	maxConcurrentRejections = 32
-	// acceptErrorLogInterval is how often a failing accept is logged.
-	acceptErrorLogInterval = 10 * time.Second
 )
 
 // checkCapacity returns nil if the node has room for another client, given its current numbers of
@@ -40,16 +34,6 @@ func (r *clientAdmission) checkCapacity(clients, backends int) (why *refusal.Err
 		}
 	}
 	return nil, false
-}
-
-// recordAcceptError reports whether to log a failed accept, and how many failures were suppressed.
-func (r *clientAdmission) recordAcceptError(now time.Time) (log bool, more int) {
-	if now.Sub(r.lastError) < acceptErrorLogInterval {
-		r.errors++
-		return false, 0
-	}
-	more, r.errors, r.lastError = r.errors, 0, now
-	return true, more
 }
 
 // openBackendCount returns how many connections to servers are open. It takes no lock, so that a

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
 )
@@ -24,5 +23,7 @@ func guardCommand() *cobra.Command {
 
 // guard runs the watchdog process, which reads its instructions from standard input.
 func guard(ctx context.Context, errs io.Writer) error {
-	return fleet.Guard(ctx, os.Stdin, func(c configs.Log) *slog.Logger { return telemetry.NewLogger(errs, c).Logger })
+	q := newLogQueue(errs)
+	defer q.close()
+	return fleet.Guard(ctx, os.Stdin, func(c configs.Log) *slog.Logger { return q.logger(c).Logger })
 }

@@ -19,11 +19,12 @@ import (
 // main process, which the service manager watches. An upgrade starts a new process to serve clients.
 // The main process stays alive until the node ends.
 type process struct {
-	args    []string // the arguments after "serve"
-	reload  chan os.Signal
-	upgrade chan os.Signal
-	log     *slog.Logger
-	node    *node.Node
+	args     []string // the arguments after "serve"
+	reload   chan os.Signal
+	upgrade  chan os.Signal
+	log      *slog.Logger
+	logQueue *logQueue
+	node     *node.Node
 
 	interrupted int // clients that were still busy when the drain ended
 
@@ -226,6 +227,7 @@ func (p *process) exec(ctx context.Context, listening *sockets.Sockets, prepare 
 	}
 	terminated := signals.Await(syscall.SIGINT, syscall.SIGTERM)
 	proceed := prepare()
+	p.logQueue.close() // before the last check for a signal, because it may wait
 	if told, err := terminated(); err != nil || told || !proceed || ctx.Err() != nil {
 		return err
 	}

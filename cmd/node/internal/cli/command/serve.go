@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
@@ -57,6 +56,8 @@ func serve(ctx context.Context, args []string, h host) error {
 	signal.Notify(p.upgrade, upgradeSignal)
 	defer signal.Stop(p.reload)
 	defer signal.Stop(p.upgrade)
+	p.logQueue = newLogQueue(h.log)
+	defer p.logQueue.close()
 	old, err := handover.Inherited()
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 		return nil, node.Options{}, err
 	}
 	raiseFileLimit()
-	log := telemetry.NewLogger(h.log, cfg.Log)
+	log := p.logQueue.logger(cfg.Log)
 	if limit := limitMemory(); limit > 0 {
 		log.Info("memory limit set for the garbage collector", "bytes", limit)
 	}

@@ -1,4 +1,4 @@
-// Package logfile writes a log to a file of limited size, without ever delaying its caller.
+// Package logfile writes a log to a stream or a file of limited size, without ever delaying its caller.
 //
 // Rotation libraries rename the file, and lose every line while that fails. On Windows it fails for
 // as long as a viewer has the file open, so this package then copies and truncates the file instead.
@@ -10,12 +10,19 @@ import (
 	"sync"
 )
 
-// maxPending is how many bytes may wait for the disk. Further lines are dropped and counted.
+// maxPending is how many bytes may wait to be written. Further lines are dropped and counted.
 const maxPending = 4 << 20
 
-// Writer queues lines for a goroutine that writes them to the file.
+// destination is a file or a stream.
+type destination interface {
+	write(lines []byte) (int, error)
+	close()
+}
+
+// Writer queues lines for a goroutine that writes them to their destination.
 type Writer struct {
-	file   file
+	to     destination
+	name   string
 	report func(problem string)
 	wake   chan struct{}
 	done   chan struct{}
@@ -32,7 +39,12 @@ type Writer struct {
 // The Writer calls report when writes begin to fail. It calls report again when they recover, with the
 // number of lost lines.
 func Open(path string, maxSize int64, keep int, report func(problem string)) *Writer {
-	w := &Writer{file: newFile(path, maxSize, keep), report: report, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	f := newFile(path, maxSize, keep)
+	return start(&f, path, report)
+}
+
+func start(to destination, name string, report func(problem string)) *Writer {
+	w := &Writer{to: to, name: name, report: report, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go w.run()
 	return w
 }
@@ -68,7 +80,7 @@ func (w *Writer) Close() <-chan struct{} {
 
 func (w *Writer) run() {
 	defer close(w.done)
-	defer w.file.close()
+	defer w.to.close()
 	lost, failing := 0, false
 	for range w.wake {
 		w.mu.Lock()
@@ -79,13 +91,13 @@ func (w *Writer) run() {
 		if len(batch) == 0 {
 			continue
 		}
-		n, err := w.file.write(batch)
+		n, err := w.to.write(batch)
 		lost += countLines(batch[n:])
 		switch {
 		case err != nil && !failing:
 			w.report(fmt.Sprintf("failed to write the log; lines are dropped until it works again: %v", err))
 		case err == nil && lost > 0:
-			w.report(fmt.Sprintf("lines missing from %s: %d", w.file.path, lost))
+			w.report(fmt.Sprintf("lines missing from %s: %d", w.name, lost))
 			lost = 0
 		}
 		failing = err != nil
