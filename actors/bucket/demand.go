@@ -18,6 +18,8 @@ func (s *state) demand() int {
 	switch {
 	case s.paused || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
+	case s.reach.server.failures > 0: // the server is unreachable, so logins start one at a time
+		return 1
 	case !s.sharesConnections():
 		return kept + s.queue.waiting
 	}

@@ -179,6 +179,9 @@ func (m *model) checkReport(u Usage) {
 	if m.st.sharesConnections() && u.Waiting < waiting && (u.Waiting > 0 || m.st.now.Sub(u.Oldest) < localWait) {
 		waiting = u.Waiting // the unreported requests still wait for the node's own connections
 	}
+	if m.st.reach.server.failures > 0 {
+		waiting = min(waiting, 1) // more slots are of no use while the server is unreachable
+	}
 	idle := 0
 	for _, p := range m.places {
 		switch p {

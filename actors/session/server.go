@@ -55,6 +55,11 @@ type Server struct {
 	// RetireLogin is like LetGo, for the connections of a login.
 	RetireLogin func(bucket, login string)
 
+	// Releasing returns an error while the node cannot serve and its clients should go elsewhere.
+	// A client whose request then waits in vain is disconnected with that error, which must be
+	// one that closes the connection. The function may be nil.
+	Releasing func() *refusal.Error
+
 	// Poller waits for input from parked clients (idle clients without a goroutine), and detects
 	// closed dedicated connections.
 	Poller *idle.Poller
@@ -112,7 +117,7 @@ func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
 func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
-			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout,
+			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
 			Poller: s.Poller, Admission: s.Admission, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 )
 
@@ -147,5 +148,20 @@ func (s *Server) Drain() {
 	}
 	for _, r := range all {
 		_ = r.Tell(Drain{}) // a session with a full mailbox is ending anyway
+	}
+}
+
+// MoveIdleClients disconnects clients whose drivers will recover their sessions on another node
+// without an error. Call it repeatedly: each call moves at most a tenth of the clients, or minDrainBatch.
+func (s *Server) MoveIdleClients(cause refusal.Cause) {
+	var all []*client.Conn
+	s.sessions.each(func(m member) { all = append(all, m.conn) })
+	left := max(len(all)/10, minDrainBatch)
+	for _, c := range all {
+		if c.Status(c.Now()).Movable && c.DrainIfUnnoticed(cause) {
+			if left--; left == 0 {
+				return
+			}
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
@@ -28,13 +29,32 @@ const minIdleForSilentDrain = 2 * time.Second
 // DrainIfUnnoticed drains the client only if the application will not notice. The driver must
 // support session recovery. The client must have been idle for minIdleForSilentDrain, with no
 // transaction or other state to lose.
-func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
+func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) (drained bool) {
 	c.mu.Lock()
 	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.phaseStart >= minIdleForSilentDrain
 	c.mu.Unlock()
 	if unnoticed {
 		c.Drain(cause, time.Time{})
 	}
+	return unnoticed
+}
+
+// WaitFailed returns the error for a request whose wait for a backend has ended with err. If the node
+// is releasing its clients, that error closes the connection. A request that the driver has canceled,
+// usually at its own timeout, can get no error, so its client is drained.
+func (c *Conn) WaitFailed(err error) error {
+	if c.host.Releasing == nil || c.Lane().IsBranch() {
+		return err
+	}
+	why := c.host.Releasing()
+	if why == nil {
+		return err
+	}
+	c.Drain(why.Cause, time.Time{})
+	if own, ok := errors.AsType[*refusal.Error](err); ok && !own.Closes() {
+		return why.After(own.Waited)
+	}
+	return err
 }
 
 // ResumeDrain disconnects the client if a drain is waiting for it and this is a suitable moment.

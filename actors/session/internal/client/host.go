@@ -44,6 +44,8 @@ type Host struct {
 	// Misplaced returns the bucket of a database that a client creates, if that bucket's server
 	// differs from the client's. It may be nil, and may wait for a bounded time.
 	Misplaced func(c *Profile, database string) (bucket string)
+	// Releasing is session.Server.Releasing.
+	Releasing func() *refusal.Error
 	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
 

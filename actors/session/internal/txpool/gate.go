@@ -35,6 +35,7 @@ func (w checkout) failWait() txstate.Decision {
 		r.err = nil
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
+	r.err = c.conn.WaitFailed(r.err)
 	return c.stepKind(txstate.EvRefused)
 }
 

@@ -5,12 +5,10 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +27,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/auth/entraoffer"
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/availability"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
@@ -37,7 +36,6 @@ import (
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
-	"sluice.internal/sluice.git/limits"
 )
 
 // Node is one running node.
@@ -50,6 +48,8 @@ type Node struct {
 	status    *status.Node
 	pauses    pause.Pauses
 	agreement agreement.Monitor
+	isolation *availability.Isolation
+	release   *availability.Release
 	texts     *statement.Texts
 	code      storedcode.Cache // stored code cache, shared by all buckets
 	changes   *codeevents.Relay
@@ -180,6 +180,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	if err != nil {
 		return err
 	}
+	watchAvailability(n)
 	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
 	var names routing.Store
 	if !n.fleet.Alone() {
@@ -265,6 +266,8 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.routing.Run(n.consoleCtx) })
 	if !n.fleet.Alone() {
 		n.background.Go(func() { n.agreement.Run(n.consoleCtx) })
+		n.background.Go(func() { n.isolation.Run(n.consoleCtx) })
+		n.background.Go(func() { n.release.Run(n.consoleCtx) })
 	}
 	n.background.Go(func() { n.changes.Run(n.consoleCtx) })
 	n.background.Go(func() { n.status.Record(n.consoleCtx) })
@@ -305,58 +308,6 @@ func (n *Node) config() *configs.Config {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cfg
-}
-
-// condition reports whether the node can serve.
-func (n *Node) condition() status.Condition {
-	switch {
-	case n.leaving.Load():
-		return status.Draining
-	case !n.fleet.Serving(), n.pauses.NotReadyReason() != "", n.started.Load() && !n.port.isOpen():
-		return status.Outside
-	}
-	return status.OK
-}
-
-// notReadyReason returns why the node is not ready for clients, "" if it is.
-func (n *Node) notReadyReason() string {
-	why := n.cannotServeReason()
-	switch {
-	case why != "":
-	case n.leaving.Load():
-		why = reasonDraining
-	case !n.port.isOpen():
-		why = "the client port is about to open"
-	}
-	return why
-}
-
-// cannotServeReason returns why the node cannot serve any client, "" if it can.
-func (n *Node) cannotServeReason() string {
-	switch {
-	case n.draining.Load():
-		return reasonDraining
-	case !n.started.Load():
-		return "starting"
-	case !n.fleet.Serving():
-		return whyNotInFleet(n.fleet.View(), n.ledgerRecoveryTime)
-	}
-	return n.pauses.NotReadyReason()
-}
-
-// whyNotInFleet explains why a node is not part of its fleet. firstStart is how long the ledger of
-// a new fleet may take to recover.
-func whyNotInFleet(v limits.View, firstStart time.Duration) string {
-	ledger := v.Ledger
-	switch {
-	case ledger == "open" && v.Phase == "outside" && len(v.Conflicts) > 0:
-		return "not part of the fleet: " + strings.Join(v.Conflicts, "; ")
-	case ledger == "open":
-		return "not part of the fleet yet: waiting for the ledger to grant slots"
-	case ledger == "recovering":
-		ledger += fmt.Sprintf(" (up to %s at a fleet's first start)", firstStart)
-	}
-	return "not part of the fleet: the ledger is " + ledger
 }
 
 // Close shuts the node down immediately. It may be called at any stage of startup.

@@ -62,7 +62,7 @@ type Condition string
 // Conditions of a node.
 const (
 	OK       Condition = "ok"
-	Outside  Condition = "outside"  // not part of its fleet
+	Outside  Condition = "outside"  // not part of its fleet, or cut off from the servers
 	Draining Condition = "draining" // shutting down
 )
 
