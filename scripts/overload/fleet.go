@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -78,12 +79,13 @@ func configure(l *rig.Launcher, o options, b bottleneck, serverPort int, certifi
 		"proxy.pooling": "transaction", "routes": routes, "backend_tls.mode": "off", "tls.cert_file": certificate, "tls.key_file": certificate,
 		"limits.witnesses": []string{rig.NodeName(1), rig.NodeName(2), rig.NodeName(3)}, "shutdown_timeout": "1s",
 	})
-	for key, seconds := range map[string]time.Duration{
-		"proxy.queue_timeout": 30, "proxy.login_wait": 12, "proxy.login_timeout": 15,
-		"limits.hold_time": 45, "limits.loan_time": 10, "redis.heartbeat_interval": 3,
-	} {
+	for key, seconds := range map[string]time.Duration{"proxy.queue_timeout": 30, "proxy.login_wait": 12, "proxy.login_timeout": 15} {
 		l.Settings[key] = o.scaled(seconds * time.Second).String()
 	}
+	// The slot protocol keeps its defaults, because the delays of a busy node do not scale.
+	d := configs.Defaults()
+	l.Settings["limits.hold_time"], l.Settings["limits.loan_time"] = d.Limits.HoldTime.String(), d.Limits.LoanTime.String()
+	l.Settings["redis.heartbeat_interval"] = d.Redis.HeartbeatInterval.String()
 }
 
 func (f *fleet) startRedis(ctx context.Context, dir string, ports *rig.PortPicker) (address string, err error) {

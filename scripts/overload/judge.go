@@ -20,6 +20,8 @@ const (
 const (
 	// minOffered is the share of a step's calls that the rig must send on time for a valid run.
 	minOffered = 0.95
+	// maxCompleted is the share of a fleet's capacity above which that capacity cannot be right.
+	maxCompleted = 1.5
 	// maxQuotaUse is the share of its CPU quota above which the throttle has failed.
 	maxQuotaUse = 1.15
 	// Nodes that use less than minQuotaUse need no more only if the machine has minIdleCores.
@@ -169,6 +171,9 @@ func (c comparison) shortfalls(t *trial) (all []string) {
 		if f := c.figures(t.calls, i); f.offered() < minOffered {
 			all = append(all, fmt.Sprintf("%s was offered only %s of the load: %d calls were late, and %d found no free client (`--clients`).",
 				where, percent(f.offered()), f.late, f.unsent))
+		}
+		if share := c.figures(t.calls, i).completed / t.capacity; share > maxCompleted {
+			all = append(all, fmt.Sprintf("%s completed %s of its own capacity, which was therefore measured too low.", where, percent(share)))
 		}
 		cores, idle := c.cpuUse(t, i)
 		if idle < minIdleCores && cores < minQuotaUse*c.cores {

@@ -53,15 +53,16 @@ func TestEachFaultHasItsVerdict(t *testing.T) {
 		fault         func(comparison, *trial)
 		outcome, text string
 	}{
-		"none":        {func(comparison, *trial) {}, passed, "| 100%: met | 100%: met |"},
-		"collapse":    {inStep(3, func(s *sample) { s.err = errCanceled }), failed, "| 100%: met | 0%: **missed** |"},
-		"fence":       {func(_ comparison, tr *trial) { tr.fences = 2 }, failed, "(times) | 0 | 0: met | 2: **missed** |"},
-		"disconnect":  {func(_ comparison, tr *trial) { tr.disconnects = 1 }, failed, "node | 0 | 0: met | 1: **missed** |"},
-		"health":      {func(_ comparison, tr *trial) { tr.slowestHealth[2] = 2 * time.Second }, slower, "2.0 s: **missed**"},
-		"latency":     {inStep(4, func(s *sample) { s.ended = s.began.Add(16 * time.Millisecond) }), slower, "10 ms, 16 ms: **missed**"},
-		"no recovery": {inStep(4, func(s *sample) { s.err = errLoginClosed }), failed, "10 ms, most calls fail: **missed**"},
-		"late rig":    {inStep(3, func(s *sample) { s.began = s.due.Add(2 * time.Second) }), failed, "new was offered only 0% of the load: 3500 calls were late"},
-		"few clients": {inStep(1, func(s *sample) { s.err = errNoClient }), failed, "300 found no free client"},
+		"none":         {func(comparison, *trial) {}, passed, "| 100%: met | 100%: met |"},
+		"collapse":     {inStep(3, func(s *sample) { s.err = errCanceled }), failed, "| 100%: met | 0%: **missed** |"},
+		"low capacity": {inStep(3, func(s *sample) { s.err = nil }), failed, "new completed 500% of its own capacity"},
+		"fence":        {func(_ comparison, tr *trial) { tr.fences = 2 }, failed, "(times) | 0 | 0: met | 2: **missed** |"},
+		"disconnect":   {func(_ comparison, tr *trial) { tr.disconnects = 1 }, failed, "node | 0 | 0: met | 1: **missed** |"},
+		"health":       {func(_ comparison, tr *trial) { tr.slowestHealth[2] = 2 * time.Second }, slower, "2.0 s: **missed**"},
+		"latency":      {inStep(4, func(s *sample) { s.ended = s.began.Add(16 * time.Millisecond) }), slower, "10 ms, 16 ms: **missed**"},
+		"no recovery":  {inStep(4, func(s *sample) { s.err = errLoginClosed }), failed, "10 ms, most calls fail: **missed**"},
+		"late rig":     {inStep(3, func(s *sample) { s.began = s.due.Add(2 * time.Second) }), failed, "new was offered only 0% of the load: 3500 calls were late"},
+		"few clients":  {inStep(1, func(s *sample) { s.err = errNoClient }), failed, "300 found no free client"},
 		"CPU": {func(_ comparison, tr *trial) {
 			for i := range tr.cpu {
 				tr.cpu[i].used += tr.cpu[i].used / 10

@@ -14,7 +14,7 @@ import (
 func document(o options, stamp publish.Stamp, image string, all []comparison) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Overload\n\nThree nodes with Redis serve %d buckets in transaction pooling, and are offered up to five times their capacity. "+
-		"Clients cancel a call after %v instead of the usual 30s, and the nodes' timeouts are scaled alike. "+
+		"Clients cancel a call after %v instead of the usual 30s, and the nodes' timeouts for clients are scaled alike. "+
 		"The servers are emulated, not Microsoft SQL Server. [scripts/overload](../../scripts/overload/README.md) explains the method.\n\n", o.buckets, o.timeout)
 	fmt.Fprintf(&b, "%s Clients, nodes, Redis and servers share the machine.\n\n", stamp.Sentence())
 	fmt.Fprintf(&b, "![Completed calls against offered load](%s)\n\n## Result: %s\n\n", image, outcome(all))
@@ -110,7 +110,7 @@ func chart(all []comparison) string {
 	var charts []plot.Chart
 	for _, c := range all {
 		p := plot.Chart{
-			Title: c.title, Unit: "% of capacity completed", XUnit: "×", XTitle: "Offered load, as a multiple of the capacity",
+			Title: c.title, Unit: "% of capacity", XUnit: "×", XTitle: "Offered load, as a multiple of the capacity",
 			Limit: 100 * minCompleted, LimitText: "target",
 		}
 		for _, t := range slices.Backward(c.trials) {
