@@ -8,6 +8,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"sluice.internal/sluice.git/internal/admission"
 )
 
 // By default, Go lets the heap grow to twice its live size before it collects garbage. That wastes
@@ -15,7 +17,8 @@ import (
 //
 // The collector's CPU cost is proportional to the allocation rate divided by the GC percentage (GOGC),
 // whatever the heap size. So when the rate falls, the node lowers the percentage in proportion, and
-// saves memory at a constant cost.
+// saves memory at a constant cost. But a node that is short of CPU also allocates little, and cannot
+// afford that cost.
 
 const (
 	// defaultGCAllocRate is an allocation rate in bytes per second. At or above it, the node uses Go's
@@ -43,20 +46,20 @@ func gcPercent(live, perSecond uint64) int {
 }
 
 // paceCollector adjusts the GC percentage to the load until stop is called. GOGC overrides it.
-func paceCollector() (stop func()) {
+func paceCollector(load *admission.Queue) (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var pacing sync.WaitGroup
-	pacing.Go(func() { runGCPacer(ctx) })
+	pacing.Go(func() { runGCPacer(ctx, load) })
 	return func() {
 		cancel()
 		pacing.Wait()
 	}
 }
 
-func runGCPacer(ctx context.Context) {
+func runGCPacer(ctx context.Context, load *admission.Queue) {
 	const every = time.Second
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -72,7 +75,11 @@ func runGCPacer(ctx context.Context) {
 		}
 		metrics.Read(heap)
 		all := heap[1].Value.Uint64()
-		changed, calm := pace.step(gcPercent(heap[0].Value.Uint64(), (all-allocated)/uint64(every/time.Second)))
+		want := defaultGCPercent
+		if !load.Status().Short[admission.CPU] {
+			want = gcPercent(heap[0].Value.Uint64(), (all-allocated)/uint64(every/time.Second))
+		}
+		changed, calm := pace.step(want)
 		allocated = all
 		if changed {
 			debug.SetGCPercent(pace.percent)

@@ -70,7 +70,6 @@ func serve(ctx context.Context, args []string, h host) error {
 		return err
 	}
 	defer given.Close()
-	defer paceCollector()()
 	configure := func() (*configs.Config, node.Options, error) { return p.configure(h, given) }
 	if p.isMain {
 		p.node, err = startConfigured(configure)
@@ -80,6 +79,7 @@ func serve(ctx context.Context, args []string, h host) error {
 	if err != nil {
 		return err
 	}
+	defer paceCollector(p.node.Status().Sessions.Admission)()
 	if h.serving != nil {
 		h.serving(p)
 	}
