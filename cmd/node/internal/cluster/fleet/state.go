@@ -220,6 +220,7 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 	}
 	wait := socketCloseDelay + max(r.LentUntil-now, 0)
 	closes := orphans{since: now, keepAlive: r.KeepAlive, dropAfter: orphanTimeout()}
+	mayBeOpen := r.KeepAlive > 0 && r.Boot == bootID()
 	for pause := wait; ; pause = deathReportRetryDelay {
 		t := time.NewTimer(pause)
 		select {
@@ -231,10 +232,12 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 		if r.PID != 0 && r.Boot == bootID() && r.Started == startedAt(r.PID) && r.Started != 0 {
 			continue // the process is still exiting
 		}
-		if r.KeepAlive > 0 && r.Boot == bootID() {
-			if all, unheard, err := unended(r.Ports); err == nil && closes.pending(all, unheard, monotonic()) {
+		if mayBeOpen { // reading the socket table is expensive, so stop once the connections have ended
+			all, unheard, err := unended(r.Ports)
+			if err == nil && closes.pending(all, unheard, monotonic()) {
 				continue
 			}
+			mayBeOpen = err != nil
 		}
 		if err := leaveAll(ctx, l, r.Sessions); err != nil {
 			log.Debug("failed to report a dead process to the ledger", "err", err)
