@@ -29,20 +29,18 @@ func (s *scheduler) pass() {
 	runtime.Gosched()
 }
 
-// saturate makes all new work wait, until resume is called.
-func (s *scheduler) saturate(n *node) (resume func()) {
+// saturate makes new work of one kind wait, until resume is called.
+func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 	resumed := make(chan struct{})
 	s.resumed.Store(&resumed)
 	resume = sync.OnceFunc(func() { close(resumed) })
 	n.t.Cleanup(resume)
-	eventually(n.t, "all new work has to wait", func() bool {
-		blocked, enters := s.blocked.Load(), false
-		for _, k := range admission.Kinds {
-			for range 100 {
-				enters = n.srv.Admission.Enter(k) || enters
-			}
+	eventually(n.t, "new work has to wait", func() bool {
+		blocked := s.blocked.Load()
+		for n.srv.Admission.Enter(k) {
+			blocked = false // check again when the allowance is used up
 		}
-		return blocked && !enters
+		return blocked
 	})
 	return resume
 }
@@ -75,7 +73,7 @@ func TestSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
 	holder, patient, cancels, leaves := n.connect(credentials()), n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
 	query(t, holder, "BEGIN TRANSACTION")
 	query(t, holder, "SELECT 'first'")
-	resume := cpu.saturate(n)
+	resume := cpu.saturate(n, admission.Request)
 
 	sendBatch(t, patient, "SELECT 'patient'")
 	sendBatch(t, cancels, "SELECT 'canceled'")
@@ -108,52 +106,54 @@ func TestSaturatedNodeDoesNotDelaySessionPooling(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) { o.admission.Pass = cpu.pass })
 	c := n.connect(credentials())
-	cpu.saturate(n)
+	cpu.saturate(n, admission.Request)
 	query(t, c, "SELECT 1")
 	if got := n.srv.Admission.Status().Totals[admission.Request]; got != (admission.Totals{}) {
 		t.Errorf("the request has waited: %+v", got)
 	}
 }
 
-func TestLoginWaitsForAdmissionOnce(t *testing.T) {
+func TestLoginWaitsForAdmission(t *testing.T) {
 	for name, change := range map[string]func(*node, *tdstest.ClientConfig){
 		"unencrypted": func(*node, *tdstest.ClientConfig) {},
 		"TLS":         func(n *node, c *tdstest.ClientConfig) { c.Encryption, c.TLS = tds.EncryptOn, n.clientTLS() },
 		"TDS 8.0":     func(n *node, c *tdstest.ClientConfig) { c.Strict, c.TLS = true, n.clientTLS() },
 	} {
-		t.Run(name, func(t *testing.T) {
-			cpu := &scheduler{}
-			n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
-				transactionPooled(2)(o)
-				o.tls, o.admission.Pass = name != "unencrypted", cpu.pass
+		for _, kind := range []admission.Kind{admission.Connection, admission.Login} {
+			t.Run(name+"/"+kind.String(), func(t *testing.T) {
+				cpu := &scheduler{}
+				n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
+					transactionPooled(2)(o)
+					o.tls, o.admission.Pass = name != "unencrypted", cpu.pass
+				})
+				cfg := credentials()
+				change(n, &cfg)
+				resume := cpu.saturate(n, kind)
+				stays, leaves := n.dial(), n.dial()
+				left, results := leaves.Conn(), make(chan error, 2)
+				go func() { results <- stays.Connect(cfg) }()
+				go func() { results <- leaves.Connect(cfg) }()
+				n.awaitAdmissionWaiters(kind, 2)
+				_ = left.Close()
+				if err := <-results; err == nil {
+					t.Fatal("a login has bypassed the queue")
+				}
+				want := admission.Totals{Admitted: 2}
+				if idle.Supported {
+					n.awaitAdmissionWaiters(kind, 1)
+					want = admission.Totals{Admitted: 1, Abandoned: 1}
+				}
+				resume()
+				if err := <-results; err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
+				got := n.srv.Admission.Status().Totals[kind]
+				if got.Waited = 0; got != want {
+					t.Errorf("%+v, want %+v", got, want)
+				}
 			})
-			cfg := credentials()
-			change(n, &cfg)
-			resume := cpu.saturate(n)
-			stays, leaves := n.dial(), n.dial()
-			left, results := leaves.Conn(), make(chan error, 2)
-			go func() { results <- stays.Connect(cfg) }()
-			go func() { results <- leaves.Connect(cfg) }()
-			n.awaitAdmissionWaiters(admission.Login, 2)
-			_ = left.Close()
-			if err := <-results; err == nil {
-				t.Fatal("a login has bypassed the queue")
-			}
-			want := admission.Totals{Admitted: 2}
-			if idle.Supported {
-				n.awaitAdmissionWaiters(admission.Login, 1)
-				want = admission.Totals{Admitted: 1, Abandoned: 1}
-			}
-			resume()
-			if err := <-results; err != nil {
-				t.Fatal(err)
-			}
-			eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
-			got := n.srv.Admission.Status().Totals[admission.Login]
-			if got.Waited = 0; got != want {
-				t.Errorf("%+v, want %+v", got, want)
-			}
-		})
+		}
 	}
 }
 

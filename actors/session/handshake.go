@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/mars"
+	"sluice.internal/sluice.git/internal/admission"
 )
 
 // runHandshake reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
@@ -31,6 +32,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 		if hello.Login != nil {
 			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
+		srv.Admission.Canceled(admission.Connection)
 		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
 		conn.Close(bucket.Unused, err)
 		return

@@ -16,6 +16,9 @@ const turnsPerLoss = 16
 // maxNewestTurns bounds the turns that a line saves up, so that it soon returns to arrival order.
 const maxNewestTurns = 64 * turnsPerLoss
 
+// longWait is the wait from which a line is the likely cause of a cancel.
+const longWait = 2 * time.Second
+
 type waiter struct {
 	since    time.Time
 	admitted chan struct{}
@@ -49,10 +52,20 @@ func (l *line) abandon(w *waiter) bool {
 	if w.place == nil {
 		return false
 	}
-	l.newestTurns = min(l.newestTurns+turnsPerLoss, maxNewestTurns)
+	l.addLoss()
 	l.remove(w)
 	return true
 }
+
+// canceled notes that a client has given up on work that may have been admitted from this line. That is
+// a loss if the line is long. Otherwise a line could stay just too short for its waiters to give up in it.
+func (l *line) canceled(now time.Time) {
+	if l.oldest(now) >= longWait {
+		l.addLoss()
+	}
+}
+
+func (l *line) addLoss() { l.newestTurns = min(l.newestTurns+turnsPerLoss, maxNewestTurns) }
 
 func (l *line) remove(w *waiter) {
 	l.waiters.Remove(w.place)

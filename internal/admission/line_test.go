@@ -97,33 +97,87 @@ func TestOneImpatientClientDelaysTheOldestByFewTurns(t *testing.T) {
 	}
 }
 
+func TestCancelCountsOnlyAgainstALongLine(t *testing.T) {
+	var l line
+	now := time.Now()
+	l.canceled(now)
+	oldest, newest := &waiter{since: now}, &waiter{since: now}
+	for _, w := range []*waiter{oldest, {since: now}, newest} {
+		l.join(w)
+	}
+	l.canceled(now.Add(longWait - 1))
+	if l.next() != oldest {
+		t.Error("a cancel has changed the order of a short line")
+	}
+	l.canceled(now.Add(longWait))
+	if l.next() != newest {
+		t.Error("a cancel has not changed the order of a long line")
+	}
+}
+
 func TestQuota(t *testing.T) {
-	const many = 10000
+	const many, ms = 10000, time.Millisecond
 	for name, tt := range map[string]struct {
-		used             time.Duration
-		requests, logins int
-		want             [kinds]allowance
+		pass    pass
+		waiting [kinds]int
+		want    [kinds]allowance
 	}{
-		"nothing waits":             {0, 0, 0, [kinds]allowance{{0, 64}, {0, 8}}},
-		"a login storm":             {0, 3, many, [kinds]allowance{{3, 64}, {2, 0}}},
-		"requests go first":         {9 * time.Millisecond, many, many, [kinds]allowance{{25, 0}, {0, 0}}},
-		"no login passes a request": {0, many, 0, [kinds]allowance{{16, 0}, {0, 0}}},
-		"long passes admit more":    {50 * time.Millisecond, many, many, [kinds]allowance{{66, 0}, {5, 0}}},
-		"but not without limit":     {time.Hour, many, many, [kinds]allowance{{272, 0}, {32, 0}}},
+		"nothing waits":               {pass{}, [kinds]int{}, [kinds]allowance{{0, 64}, {0, 8}, {0, 64}}},
+		"a login storm":               {pass{ms, ms}, [kinds]int{3, many, many}, [kinds]allowance{{3, 64}, {2, 0}, {0, 0}}},
+		"handshakes keep up":          {pass{ms, ms}, [kinds]int{3, 2, many}, [kinds]allowance{{3, 64}, {2, 8}, {2, 0}}},
+		"requests go first":           {pass{9 * ms, 9 * ms}, [kinds]int{many, many, many}, [kinds]allowance{{16, 0}, {0, 0}, {0, 0}}},
+		"no login passes a request":   {pass{}, [kinds]int{many, 0, 0}, [kinds]allowance{{16, 0}, {0, 0}, {0, 0}}},
+		"a long pass":                 {pass{60 * ms, 10 * ms}, [kinds]int{1, 0, 0}, [kinds]allowance{}},
+		"a suspended process":         {pass{time.Second, ms}, [kinds]int{1, 0, 0}, [kinds]allowance{{1, 64}, {0, 8}, {0, 64}}},
+		"long passes starve nothing":  {pass{100 * ms, 100 * ms}, [kinds]int{many, many, many}, [kinds]allowance{{5, 0}, {5, 0}, {4, 0}}},
+		"shares do not become a rush": {pass{time.Hour, time.Hour}, [kinds]int{many, many, many}, [kinds]allowance{{64, 0}, {8, 0}, {64, 0}}},
 	} {
-		if got := (&quota{cores: 2}).next(tt.used, tt.requests, tt.logins); got != tt.want {
+		if got := (&quota{cores: 2}).next(tt.pass, tt.waiting); got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
 	}
 }
 
-func TestLoginsDoNotStarveBehindRequests(t *testing.T) {
-	q, logins := quota{cores: 2}, 0
-	for range 1000 {
-		logins += q.next(300*time.Microsecond, 10000, 10000)[Login].waiters
+func TestOneShortPassDoesNotOpenTheQueue(t *testing.T) {
+	q, waiting := quota{cores: 1}, [kinds]int{Request: 1000}
+	q.next(pass{time.Second, busyPass}, waiting)
+	if first, second := q.next(pass{}, waiting), q.next(pass{}, waiting); first[Request].waiters != 0 || second[Request].waiters != 8 {
+		t.Errorf("the two short passes after a long one admit %v and %v", first, second)
 	}
-	if logins != 30 {
-		t.Errorf("%d logins in 300 ms of CPU time, want 30", logins)
+}
+
+func TestLoginsDoNotStarveBehindRequests(t *testing.T) {
+	q, logins, connections := quota{cores: 2}, 0, 0
+	for range 1000 {
+		a := q.next(pass{time.Millisecond, time.Millisecond}, [kinds]int{10000, 10000, 10000})
+		logins, connections = logins+a[Login].waiters, connections+a[Connection].waiters
+	}
+	if logins != 50 || connections != 40 {
+		t.Errorf("%d logins and %d connections in a second of CPU time, want 50 and 40", logins, connections)
+	}
+}
+
+// Each admitted request begins a transaction that uses CPU time in the following passes, on a node with
+// a tenth of a core. The node must stay busy without running so many that none ends in time.
+func TestLongTransactionsDoNotPileUp(t *testing.T) {
+	const cost, slowdown = 200 * time.Microsecond, 10
+	for _, statements := range []int{1, 4, 16, 64} {
+		q, running := quota{cores: 1}, make([]int, statements) // transactions by their next statement
+		var longest time.Duration
+		for i := range 2000 {
+			var p pass
+			for _, n := range running {
+				p.cpu += time.Duration(n) * cost
+			}
+			p.took = p.cpu * slowdown
+			if longest = max(longest, p.took); i > 0 && p.cpu == 0 && statements == 1 {
+				t.Fatal("the node is idle while requests wait")
+			}
+			running = append([]int{q.next(p, [kinds]int{Request: 10000})[Request].waiters}, running[:statements-1]...)
+		}
+		if longest > 4*longPass {
+			t.Errorf("with %d statements, a pass takes %v", statements, longest)
+		}
 	}
 }
 

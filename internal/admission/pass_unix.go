@@ -12,7 +12,7 @@ import (
 
 // passes detects the end of a pass by sending a byte through a pipe. The runtime polls for that byte
 // when it has nothing else to run, and finds it behind the sockets that were ready earlier.
-// runtime.Gosched would not do: while a goroutine keeps yielding, sockets are polled only every 10 ms.
+// runtime.Gosched alone would not do: while a goroutine keeps yielding, sockets are polled only every 10 ms.
 type passes struct {
 	r, w *os.File
 	raw  syscall.RawConn // of r
@@ -37,9 +37,9 @@ func newPasses() (*passes, error) {
 
 // await returns after one pass.
 func (p *passes) await() {
-	if p.sent = false; p.raw.Read(p.step) != nil {
-		runtime.Gosched()
-	}
+	p.sent = false
+	_ = p.raw.Read(p.step) // if the pipe cannot be polled, the yield must do
+	runtime.Gosched()      // the goroutines that one poll has found run in no particular order
 }
 
 // sendOrReceive is the callback of RawConn.Read. It returns false to wait for the poller.

@@ -22,18 +22,20 @@ import (
 // Kind is a class of work. Each has its own line in the Queue.
 type Kind uint8
 
-// The kinds of work.
+// The kinds of work, in order of priority. A new client passes twice, as a Connection and as a Login.
+// The first keeps it cheap if it is never served, and the second paces the expensive step.
 const (
-	Request Kind = iota // a request whose client has no server connection
-	Login               // a TLS handshake, or an unencrypted login
+	Request    Kind = iota // a request whose client has no server connection
+	Login                  // a TLS handshake, or an unencrypted login
+	Connection             // the first bytes of a new client
 	kinds
 )
 
 // Kinds lists all kinds of work.
-var Kinds = [kinds]Kind{Request, Login}
+var Kinds = [kinds]Kind{Request, Login, Connection}
 
 // String returns the kind's label in metrics.
-func (k Kind) String() string { return [...]string{"request", "login"}[k] }
+func (k Kind) String() string { return [...]string{"request", "login", "connection"}[k] }
 
 // The errors of Wait.
 var (
@@ -97,7 +99,7 @@ func New(o Options) (*Queue, error) {
 	}
 	q := &Queue{wake: make(chan struct{}, 1), stop: make(chan struct{})}
 	q.memory.limit = o.MemoryLimit
-	q.admit(&quota{cores: runtime.GOMAXPROCS(0)}, 0, time.Now())
+	q.admit(&quota{cores: runtime.GOMAXPROCS(0)}, pass{}, time.Now())
 	q.loop.Go(func() {
 		defer p.close()
 		q.run(&o)
@@ -178,6 +180,16 @@ func (q *Queue) abandon(k Kind, w *waiter) bool {
 	return true
 }
 
+// Canceled reports that a client has given up on work of the given kind, at any stage.
+func (q *Queue) Canceled(k Kind) {
+	if q == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lines[k].canceled(time.Now())
+}
+
 func (q *Queue) requestPass() {
 	select {
 	case q.wake <- struct{}{}:
@@ -185,17 +197,24 @@ func (q *Queue) requestPass() {
 	}
 }
 
-// admit ends a pass that has used the given CPU time. It returns how long the oldest remaining
-// waiter has waited, and whether there is one.
-func (q *Queue) admit(quota *quota, used time.Duration, now time.Time) (oldest time.Duration, waiting bool) {
+// admit ends a pass. It returns how long the oldest remaining waiter has waited, and whether there is one.
+func (q *Queue) admit(quota *quota, p pass, now time.Time) (oldest time.Duration, waiting bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for k, share := range quota.next(used, q.lines[Request].len(), q.lines[Login].len()) {
+	for k, share := range quota.next(p, q.waiting()) {
 		q.release(Kind(k), share.waiters, now)
 		q.bypass[k].set(int64(share.arrivals))
 		oldest, waiting = max(oldest, q.lines[k].oldest(now)), waiting || q.lines[k].len() > 0
 	}
 	return oldest, waiting
+}
+
+// waiting returns the length of each line. mu must be held.
+func (q *Queue) waiting() (n [kinds]int) {
+	for k := range n {
+		n[k] = q.lines[k].len()
+	}
+	return n
 }
 
 // release admits up to n waiters. mu must be held.
@@ -229,9 +248,7 @@ func (q *Queue) Status() (s Status) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, k := range Kinds {
-		s.Waiting[k] = q.lines[k].len()
-	}
-	s.Totals, s.Short[CPU], s.Short[Memory] = q.totals, q.cpu.active, q.memory.short.Load()
+	s.Waiting, s.Totals = q.waiting(), q.totals
+	s.Short[CPU], s.Short[Memory] = q.cpu.active, q.memory.short.Load()
 	return s
 }

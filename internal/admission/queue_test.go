@@ -171,7 +171,7 @@ func TestFloodIsAdmittedInPortions(t *testing.T) {
 	testwait.Until(t, "all logins wait", func() bool { return q.Status().Waiting[Login] == flood })
 	close(arrived)
 	work.Wait()
-	most := (rates[Login].waiters + 4*rates[Login].arrivals) * runtime.GOMAXPROCS(0)
+	most := (rates[Login].waiters + rates[Login].arrivals) * runtime.GOMAXPROCS(0)
 	if started.Load() != flood || int(passes.Load())*most < flood {
 		t.Errorf("%d of %d logins started, in %d passes", started.Load(), flood, passes.Load())
 	}

@@ -40,7 +40,6 @@ func (q *Queue) run(o *Options) {
 	var (
 		scarce     shortage // of memory
 		memoryRead time.Time
-		cpuBefore  time.Duration // CPU time after the last pass; 0 if that left no waiters
 	)
 	for {
 		select {
@@ -50,21 +49,10 @@ func (q *Queue) run(o *Options) {
 			quota.cores = runtime.GOMAXPROCS(0) // follows a container's CPU limit
 		case <-q.wake:
 		}
-		began := time.Now()
+		began, cpuBefore := time.Now(), cpuTime()
 		o.Pass()
-		now, used := time.Now(), time.Duration(0)
-		if cpuBefore > 0 {
-			used = cpuTime() - cpuBefore
-		}
-		oldest, waiting := q.admit(&quota, used, now)
-		switch {
-		case !waiting:
-			cpuBefore = 0
-		case cpuBefore == 0:
-			cpuBefore = cpuTime()
-		default:
-			cpuBefore += used
-		}
+		now := time.Now()
+		oldest, waiting := q.admit(&quota, pass{took: now.Sub(began), cpu: cpuTime() - cpuBefore}, now)
 		if waiting {
 			q.requestPass()
 		}

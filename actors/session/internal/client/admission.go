@@ -11,16 +11,16 @@ import (
 	"sluice.internal/sluice.git/internal/admission"
 )
 
-// AdmitLogin implements login.Gate. It returns io.EOF if the client disconnects while it waits, and
+// Admit implements login.Gate. It returns io.EOF if the client disconnects while it waits, and
 // os.ErrDeadlineExceeded at the deadline.
-func (h *Host) AdmitLogin(socket net.Conn, deadline time.Time) error {
-	if h.Admission.Enter(admission.Login) {
+func (h *Host) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
+	if h.Admission.Enter(k) {
 		return nil
 	}
 	left := make(chan struct{})
 	ticket, _ := h.Poller.Add(socket, idle.HungUp, idle.Func(func() { close(left) }))
 	defer h.Poller.Remove(ticket)
-	switch err := h.Admission.Wait(admission.Login, deadline, left); {
+	switch err := h.Admission.Wait(k, deadline, left); {
 	case errors.Is(err, admission.ErrTimeout):
 		return os.ErrDeadlineExceeded
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -43,8 +44,8 @@ type Offer struct {
 
 // Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
 type Gate interface {
-	// AdmitLogin waits for the login's turn.
-	AdmitLogin(socket net.Conn, deadline time.Time) error
+	// Admit waits for the client's turn.
+	Admit(k admission.Kind, socket net.Conn, deadline time.Time) error
 	// HungUp reports, without reading, whether the client has closed its connection.
 	HungUp(socket net.Conn) bool
 }
@@ -64,6 +65,9 @@ type Hello struct {
 // Handshake reads up to the client's LOGIN7. After an error, hello has the data received so far, and
 // hello.Login is set only if the client sent its login unencrypted although encryption is required.
 func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err error) {
+	if err = o.Gate.Admit(admission.Connection, socket, deadline); err != nil {
+		return hello, err
+	}
 	_ = socket.SetDeadline(deadline)
 	var head [tds.HeaderSize]byte
 	if head, hello.From, err = readFirstBytes(socket, o.Balancers); err != nil {
@@ -88,7 +92,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	}
 	l, err := readLogin(greeted.Login, deadline)
 	if err == nil && !shake.admitted { // a login waits once: before its TLS handshake, or else here
-		err = o.Gate.AdmitLogin(socket, deadline)
+		err = o.Gate.Admit(admission.Login, socket, deadline)
 	}
 	if err != nil {
 		return hello, err

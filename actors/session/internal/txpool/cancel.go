@@ -6,6 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -29,6 +30,7 @@ func (c *Client) handleAttention(size int) {
 func (c *Client) takeAttention(size int) {
 	c.conn.Wire.CountPacket(tds.PacketAttention)
 	client.Inc(c.conn.Bucket().Metrics.Cancels)
+	c.conn.Host().Admission.Canceled(admission.Request)
 	c.conn.Wire.Input().Take(size)
 }
 
@@ -42,6 +44,7 @@ func (c *Client) ClientLost(err error, _ bool) {
 	c.conn.Disconnect() // a client that has stopped reading would block the writer
 	if cancel != nil {
 		client.Inc(c.conn.Bucket().Metrics.Abandoned)
+		c.conn.Host().Admission.Canceled(admission.Request)
 		c.sendAttention(cancel)
 	}
 }
