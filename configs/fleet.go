@@ -23,7 +23,7 @@ type Redis struct {
 	TLSCAFile         string        `mapstructure:"tls_ca_file" usage:"PEM, .cer or .p7b file with the certificates to trust (empty: the system's trust store)"`
 	TLSServerName     string        `mapstructure:"tls_server_name" usage:"name expected in the certificate of Redis (empty: the host connected to)"`
 	TLSSkipVerify     bool          `mapstructure:"tls_skip_verify" usage:"do not verify the certificate of Redis"`
-	PoolSize          int           `mapstructure:"pool_size" usage:"size of the Redis connection pool"`
+	PoolSize          int           `mapstructure:"pool_size" usage:"size of the Redis connection pool (slot renewals have a second pool)"`
 	DialTimeout       time.Duration `mapstructure:"dial_timeout" usage:"timeout for connecting to Redis"`
 	ReadTimeout       time.Duration `mapstructure:"read_timeout" usage:"timeout for reading a reply from Redis"`
 	WriteTimeout      time.Duration `mapstructure:"write_timeout" usage:"timeout for sending a command to Redis"`
