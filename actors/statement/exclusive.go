@@ -32,10 +32,11 @@ func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Ver
 }
 
 // Affected returns AffectedDatabases, and the logins that the request drops, disables, renames or
-// assigns new defaults to.
+// assigns new defaults to. A login whose password the request changes is listed only if the request
+// also drops or disables it.
 func Affected(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created, logins []string) {
 	found := databasesIn(typ, payload, whole, v)
-	return sorted(found.exclusive), sorted(found.created), sorted(found.logins)
+	return sorted(found.exclusive), sorted(found.created), found.logins.outdated()
 }
 
 func databasesIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) databases {
@@ -102,7 +103,10 @@ func isDatabaseWord(payload []byte, at int) bool {
 }
 
 // databases collects the names for Affected.
-type databases struct{ exclusive, created, logins databaseNames }
+type databases struct {
+	exclusive, created databaseNames
+	logins             loginChanges
+}
 
 type databaseNames []string
 
@@ -128,8 +132,8 @@ func (d *databases) scanText(text []byte, whole bool) {
 			} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(e.toks[:i-1], e.toks[i+1:]) {
 				d.created.addList(e.toks[i+1:])
 			}
-			if (verb == kwAlter || verb == kwDrop) && t.kind == tokWord && equalsWord(t.text, "LOGIN") && outdatesSessions(verb == kwDrop, e.toks[i+1:]) {
-				d.logins.add(e.toks[i+1].value())
+			if (verb == kwAlter || verb == kwDrop) && t.kind == tokWord && equalsWord(t.text, "LOGIN") {
+				d.logins.scanStatement(verb == kwDrop, e.toks[i+1:])
 			}
 		}
 		for proc, rest := range e.calls() {
@@ -140,25 +144,6 @@ func (d *databases) scanText(text []byte, whole bool) {
 		}
 		return true
 	})
-}
-
-// maxLoginTokens is enough tokens for all options of one ALTER LOGIN.
-const maxLoginTokens = 40
-
-// outdatesSessions reports whether an ALTER or DROP LOGIN makes the login's connections unfit for
-// new clients. toks starts at the login name. A password change does not count: connected clients
-// that have the old password could not open replacement connections.
-func outdatesSessions(drops bool, toks []token) bool {
-	if len(toks) == 0 || !toks[0].isName() {
-		return false
-	}
-	for i := 1; i < min(len(toks), maxLoginTokens) && !toks[i].is(';') && toks[i].kw != kwAlter; i++ {
-		is := func(word string) bool { return toks[i].kind == tokWord && equalsWord(toks[i].text, word) }
-		if i == 1 && is("DISABLE") || (i == 2 || toks[i-1].is(',')) && (is("DEFAULT_DATABASE") || is("DEFAULT_LANGUAGE") || is("NAME")) {
-			return true
-		}
-	}
-	return drops
 }
 
 // isPermission reports whether the words CREATE DATABASE name a permission, as in GRANT CREATE
@@ -199,9 +184,15 @@ func (d *databases) scanCall(proc string, args []argument) {
 	switch strings.ToLower(proc) {
 	case "sp_renamedb", "sp_detach_db", "sp_dboption":
 		name, _ = findArgument(args, "@dbname", 0).text()
-	case "sp_defaultdb", "sp_defaultlanguage", "sp_droplogin":
+	case "sp_defaultdb", "sp_defaultlanguage":
 		login, _ := findArgument(args, "@loginame", 0).text()
-		d.logins.add(login)
+		d.logins.altered.add(login)
+	case "sp_droplogin":
+		login, _ := findArgument(args, "@loginame", 0).text()
+		d.logins.revoked.add(login)
+	case "sp_password":
+		login, _ := findArgument(args, "@loginame", 2).text()
+		d.logins.newPassword.add(login)
 	case "sp_rename":
 		if a := findArgument(args, "@objtype", 2); a != nil && strings.EqualFold(a.value.value(), "DATABASE") {
 			name, _ = findArgument(args, "@objname", 0).text()

@@ -153,19 +153,18 @@ func FuzzExecutedText(f *testing.F) {
 
 func TestAffectedLogins(t *testing.T) {
 	for text, want := range map[string]string{
-		"alter login [a b] with default_database = x":                   "a b",
-		"ALTER LOGIN a WITH PASSWORD = 'p', DEFAULT_LANGUAGE = British": "a",
-		"ALTER LOGIN a WITH NAME = c DROP/**/LOGIN b":                   "a,b",
-		"ALTER LOGIN a WITH PASSWORD = 'p' ALTER LOGIN b DISABLE":       "b",
-		"EXEC('DROP LOGIN a')":                                          "a",
-		"EXEC sp_defaultdb 'a', 'x'":                                    "a",
-		"EXEC sp_defaultlanguage 'a', 'x'":                              "a",
-		"EXEC sp_droplogin @loginame = 'a'":                             "a",
-		"ALTER LOGIN a ENABLE":                                          "",
-		"GRANT ALTER ANY LOGIN TO a":                                    "",
-		"PRINT 'DROP LOGIN a' -- DROP LOGIN b":                          "",
-		"CREATE PROCEDURE p AS DROP LOGIN a":                            "",
-		"DROP LOGIN":                                                    "",
+		"alter login [a b] with default_database = x":             "a b",
+		"ALTER LOGIN a WITH NAME = c DROP/**/LOGIN b":             "a,b",
+		"ALTER LOGIN a WITH PASSWORD = 'p' ALTER LOGIN b DISABLE": "b",
+		"EXEC('DROP LOGIN a')":                                    "a",
+		"EXEC sp_defaultdb 'a', 'x'":                              "a",
+		"EXEC sp_defaultlanguage 'a', 'x'":                        "a",
+		"EXEC sp_droplogin @loginame = 'a'":                       "a",
+		"ALTER LOGIN a ENABLE":                                    "",
+		"GRANT ALTER ANY LOGIN TO a":                              "",
+		"PRINT 'DROP LOGIN a' -- DROP LOGIN b":                    "",
+		"CREATE PROCEDURE p AS DROP LOGIN a":                      "",
+		"DROP LOGIN":                                              "",
 	} {
 		_, _, logins := Affected(tds.PacketSQLBatch, tds.AppendUTF16(nil, text), true, tds.V71)
 		if got := strings.Join(logins, ","); got != want {

@@ -105,3 +105,24 @@ func TestChangedLoginIsRetiredByAllNodes(t *testing.T) {
 		})
 	}
 }
+
+// Connected clients have only the old password, so they depend on the connections that are open.
+func TestNewPasswordAndDefaultsKeepClientsWorking(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
+	runDirectly(t, s, createShop)
+	c := nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 10))
+	c.DefaultBucket, c.Proxy.Pooling = "bucket-001", configs.PoolingTransaction
+	n := nodetest.Start(t, c)
+	early, err := shopPool(t, n).Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nodetest.MustClose(t, early)
+	wantDefaults(t, early, "before the change", oldDefaults)
+	executeAll(t, n.Conn(t, "app1"), "ALTER LOGIN shop WITH PASSWORD = 'new', DEFAULT_DATABASE = app2")
+	wantDefaults(t, early, "after the change", oldDefaults)
+	late := nodetest.Open(t, fmt.Sprintf("sqlserver://shop:new@%s?encrypt=disable", n.TDS()))
+	wantDefaults(t, late, "a new client", "app2 us_english 7")
+	wantDefaults(t, early, "after a new client", oldDefaults)
+}
