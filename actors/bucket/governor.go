@@ -145,6 +145,9 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 		m = own.msg
 	}
 	g.state.now = now
+	if len(g.state.vacancies.open) > 0 {
+		g.state.vacancies.noteEnds(g.state.logins, now)
+	}
 	g.recountExemptConnections()
 	switch m := m.(type) {
 	case Acquire:

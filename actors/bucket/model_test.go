@@ -163,7 +163,7 @@ func (m *model) run(n int) (err error) {
 		case p == 43 && m.vacates:
 			db := []string{"db1", "db2"}[m.rng.IntN(2)]
 			m.vacant[db] = m.now.Add(vacateDuration)
-			m.step(append(m.st.vacate(Vacate{Database: db}.scope(), m.now), m.st.serveNext()...))
+			m.step(append(m.st.vacate(Vacate{Database: db}, m.now), m.st.serveNext()...))
 		default:
 			m.progress()
 		}

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,9 @@ type Vacate struct {
 	// Login, if set, selects the connections of a login that is about to be altered or
 	// dropped, instead of those to a database.
 	Login string
+	// Until, if not nil, replaces the fixed period: released connections are closed until this
+	// channel is closed. A connection that was opened before then is never reused.
+	Until <-chan struct{}
 	// Done, if not nil, is called once, when the idle connections are closed.
 	// It must not block.
 	Done func()
@@ -32,13 +36,12 @@ func (v Vacate) Discarded() {
 	}
 }
 
-// vacateDuration is how long a Vacate stays in effect. During that time, connections
+// vacateDuration is how long a Vacate without Until stays in effect. During that time, connections
 // to the database are closed on release, and none is opened for MinIdle.
 const vacateDuration = 5 * time.Second
 
-// loginChangeDelay is the assumed time from a login's Vacate until the server has run the ALTER
-// LOGIN or DROP LOGIN. It includes the wait for other nodes. A connection opened during that time
-// may still have the login's old defaults.
+// loginChangeDelay is the assumed time from a login's Vacate without Until to the end of the ALTER
+// LOGIN or DROP LOGIN. A connection opened during that time may still have the login's old defaults.
 const loginChangeDelay = 3 * time.Second
 
 // scope selects the connections of a login or to a database, by lowercase name. The zero value selects all.
@@ -69,13 +72,21 @@ func (s scope) mayInclude(user, database string) bool {
 	return s.all() || database == "" || strings.EqualFold(database, s.database)
 }
 
-// vacancy is the period during which one Vacate is in effect.
+// vacancy is the remaining effect of Vacate messages. Connections that were opened before since, or
+// are released before until, are closed.
 type vacancy struct{ since, until time.Time }
 
-// vacancies tracks the databases for which a Vacate is in effect, and all
+// openVacancy is a Vacate whose Until channel has not been seen closed.
+type openVacancy struct {
+	which scope
+	until <-chan struct{}
+}
+
+// vacancies tracks the databases and logins for which a Vacate is in effect, and all
 // connections that are being closed.
 type vacancies struct {
 	vacant  map[scope]vacancy
+	open    []openVacancy
 	closing map[*backend.Conn]struct{} // connections that are being closed, for any reason
 }
 
@@ -83,19 +94,41 @@ func newVacancies() vacancies {
 	return vacancies{vacant: map[scope]vacancy{}, closing: map[*backend.Conn]struct{}{}}
 }
 
+// extend records a vacancy without shortening an earlier one of the same scope.
+func (s *vacancies) extend(which scope, since, until time.Time) {
+	v := s.vacant[which]
+	if since.After(v.since) {
+		v.since = since
+	}
+	if until.After(v.until) {
+		v.until = until
+	}
+	s.vacant[which] = v
+}
+
+// isOpen reports whether a Vacate of this scope is waiting for its Until channel.
+func (s *vacancies) isOpen(which scope) bool {
+	return slices.ContainsFunc(s.open, func(o openVacancy) bool { return o.which == which })
+}
+
 // vacate closes the idle connections to a database or of a login. It records the scope, so that
 // leased connections are closed on release. It also drops the matching cached login responses, so
 // that the next login reaches the server.
-func (s *state) vacate(which scope, now time.Time) []effect {
-	why := "database released"
+func (s *state) vacate(m Vacate, now time.Time) []effect {
+	which, why := m.scope(), "database released"
 	if which.login != "" {
-		changed := now.Add(loginChangeDelay)
-		s.vacancies.vacant[which], why = vacancy{changed, changed}, "login changed"
-		s.logins.ForgetLogin(which.login)
-	} else {
-		s.vacancies.vacant[which] = vacancy{now, now.Add(vacateDuration)}
-		s.logins.ForgetDatabase(which.database)
+		why = "login changed"
 	}
+	switch {
+	case m.Until != nil:
+		s.vacancies.open = append(s.vacancies.open, openVacancy{which, m.Until})
+		s.vacancies.extend(which, now, now)
+	case which.login != "":
+		s.vacancies.extend(which, now.Add(loginChangeDelay), now.Add(loginChangeDelay))
+	default:
+		s.vacancies.extend(which, now, now.Add(vacateDuration))
+	}
+	which.forgetLogins(s.logins)
 	out := s.recallAll(now)
 	for _, c := range s.conns.idle.oldestFirst() {
 		if which.has(c) {
@@ -106,11 +139,35 @@ func (s *state) vacate(which scope, now time.Time) []effect {
 	return out
 }
 
+func (s scope) forgetLogins(cache *logins.Cache) {
+	if s.login != "" {
+		cache.ForgetLogin(s.login)
+	} else {
+		cache.ForgetDatabase(s.database)
+	}
+}
+
+// noteEnds ends the open vacancies whose channels are closed. The governor calls it at the start of
+// each turn, so the end needs no message that a full mailbox could lose. The statement may have taken
+// effect at any time until now, so all earlier connections and logins are outdated.
+func (s *vacancies) noteEnds(cache *logins.Cache, now time.Time) {
+	s.open = slices.DeleteFunc(s.open, func(o openVacancy) bool {
+		select {
+		case <-o.until:
+			s.extend(o.which, now, now)
+			o.which.forgetLogins(cache)
+			return true
+		default:
+			return false
+		}
+	})
+}
+
 // mustClose reports whether a released connection must be closed because a Vacate
 // applies to its database or login.
 func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	for which, v := range s.vacant {
-		if (c.Born.Before(v.since) || !which.all() && now.Before(v.until)) && which.has(c) {
+		if which.has(c) && (c.Born.Before(v.since) || !which.all() && now.Before(v.until) || s.isOpen(which)) {
 			return true
 		}
 	}
@@ -139,7 +196,7 @@ func (s *vacancies) countToClose(cs *connections) (n int) {
 // connection with key k.
 func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	for which, v := range s.vacant {
-		if now.Before(v.until) && !which.all() && which.mayInclude(k.User, k.Database) {
+		if !which.all() && which.mayInclude(k.User, k.Database) && (now.Before(v.until) || s.isOpen(which)) {
 			return true
 		}
 	}
@@ -147,7 +204,7 @@ func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 }
 
 // expire forgets the Vacate messages that no longer have an effect. A Vacate is kept until its
-// period is over and no connection from before that period is still in use.
+// period is over and no connection from before that period is still in use or being opened.
 func (s *vacancies) expire(cs *connections, now time.Time) {
 	if len(s.vacant) == 0 {
 		return
@@ -158,8 +215,13 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 			oldest = c.Born
 		}
 	}
+	for _, d := range cs.dials {
+		if d.began.Before(oldest) {
+			oldest = d.began
+		}
+	}
 	for which, v := range s.vacant {
-		if !now.Before(v.until) && !oldest.Before(v.since) {
+		if !now.Before(v.until) && !oldest.Before(v.since) && !s.isOpen(which) {
 			delete(s.vacant, which)
 		}
 	}
@@ -209,7 +271,7 @@ const (
 )
 
 func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
-	g.run(c, append(g.state.vacate(m.scope(), now), g.state.serveNext()...))
+	g.run(c, append(g.state.vacate(m, now), g.state.serveNext()...))
 	g.pollVacate(c, vacatePoll{m, now.Add(vacateLeaseGrace)}, now)
 }
 

@@ -54,6 +54,9 @@ type Server struct {
 	LetGo func(bucket, database string)
 	// RetireLogin is like LetGo, for the connections of a login.
 	RetireLogin func(bucket, login string)
+	// Vacate, if set, is called instead of LetGo and RetireLogin, with either a database or a login.
+	// ended is closed when the request that changes it has ended.
+	Vacate func(bucket, database, login string, ended <-chan struct{})
 
 	// Releasing returns an error while the node cannot serve and its clients should go elsewhere.
 	// A client whose request then waits in vain is disconnected with that error, which must be
@@ -113,12 +116,26 @@ func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
 	return a.ref
 }
 
+// vacateHook returns s.Vacate, or its equivalent for a Server that has only the hooks without an end.
+func vacateHook(s *Server) func(bucket, database, login string, ended <-chan struct{}) {
+	if s.Vacate != nil {
+		return s.Vacate
+	}
+	return func(bucket, database, login string, _ <-chan struct{}) {
+		if login != "" && s.RetireLogin != nil {
+			s.RetireLogin(bucket, login)
+		} else if login == "" && s.LetGo != nil {
+			s.LetGo(bucket, database)
+		}
+	}
+}
+
 // clientHost returns the part of the Server that connections use.
 func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
-			Poller: s.Poller, Admission: s.Admission, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
+			Poller: s.Poller, Admission: s.Admission, Serving: &s.Serving, Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

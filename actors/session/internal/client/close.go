@@ -21,6 +21,7 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	}
 	now := c.Age()
 	c.setPhase(phase.Done, now)
+	c.host.changes.end(c)
 	ticket, parked := c.parking.leave()
 	service, moves := c.service, c.drain.Active() && c.movable
 	c.mu.Unlock()

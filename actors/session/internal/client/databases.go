@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"sync"
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -14,35 +16,112 @@ const maxCreatedDatabaseChecks = 4
 
 // BeforeDatabaseChange runs before a request that may create, drop, rename, restore or alter a
 // database or login. It closes the idle connections that would block the request, and retires those
-// of a changed login. It also warns if a database is created on the wrong server. It may block for
-// a bounded time.
+// of a changed login, until the request ends. It also warns if a database is created on the wrong
+// server. It may block for a bounded time.
 //
 // The first argument is the client's current database, or "" for the login's database. If whole is
 // false, payload is only the start of the request. If pipelined is true, another response is in
 // progress, so warnings go only to the log.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
 	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
-	if c.host.RetireLogin != nil {
-		for _, login := range logins {
-			c.host.RetireLogin(c.Bucket().ID, login)
+	if c.host.Vacate != nil && len(exclusive)+len(logins) > 0 {
+		if ended := c.host.changes.begin(c, logins); ended != nil {
+			retireLogins(&c.Profile, logins, ended)
+			closeIdle(&c.Profile, exclusive, in, ended)
 		}
-	}
-	if c.host.CloseIdle != nil {
-		closeIdle(&c.Profile, exclusive, in)
 	}
 	if c.host.Misplaced != nil {
 		warnOfMisplaced(&c.Profile, &c.Wire, created, !pipelined)
 	}
 }
 
+// maxUncommittedLogins limits the changed logins that are remembered until a transaction ends.
+const maxUncommittedLogins = 1024
+
+// runningChanges tracks the clients that are changing a database or a login. So few clients do that
+// Conn has no field for it. The client's mu guards its entry.
+type runningChanges struct {
+	byClient sync.Map // maps *Conn to *runningChange
+}
+
+type runningChange struct {
+	ended  chan struct{} // closed at the end of the exchange; nil between exchanges
+	logins []string      // changed since the client was last outside a transaction
+	// uncommitted means that an exchange has changed a login and left a transaction open.
+	uncommitted bool
+}
+
+// begin returns a channel that is closed when the client's exchange ends, or nil if the client is gone.
+func (r *runningChanges) begin(c *Conn, logins []string) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Closed() {
+		return nil
+	}
+	entry, _ := r.byClient.LoadOrStore(c, new(runningChange))
+	change := entry.(*runningChange)
+	if change.ended == nil {
+		change.ended = make(chan struct{})
+	}
+	for _, login := range logins {
+		if len(change.logins) < maxUncommittedLogins && !slices.Contains(change.logins, login) {
+			change.logins = append(change.logins, login)
+		}
+	}
+	return change.ended
+}
+
+// end is called, with c.mu held, when an exchange or the session ends.
+//
+// A login that was changed in a transaction is retired once more when the transaction ends, because
+// connections opened in between have its old properties. Pooling continues meanwhile.
+func (r *runningChanges) end(c *Conn) {
+	entry, ok := r.byClient.Load(c)
+	if !ok {
+		return
+	}
+	change := entry.(*runningChange)
+	if change.ended != nil {
+		close(change.ended)
+		change.ended = nil
+	}
+	if len(change.logins) > 0 && c.tran.open() && !c.Closed() {
+		change.uncommitted = true
+		return
+	}
+	r.byClient.Delete(c)
+	if change.uncommitted && !c.Closed() {
+		ended := make(chan struct{})
+		close(ended)
+		c.Go(func() { retireLogins(&c.Profile, change.logins, ended) })
+	}
+}
+
+// EndDatabaseChange ends the effect of BeforeDatabaseChange ahead of EndRequest. A service that allows
+// pipelining calls it before the client gets the end of the last response, because the client's next
+// request could otherwise prolong the exchange.
+func EndDatabaseChange(c *Conn) {
+	if _, ok := c.host.changes.byClient.Load(c); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.host.changes.end(c)
+	}
+}
+
+func retireLogins(c *Profile, logins []string, ended <-chan struct{}) {
+	for _, login := range logins {
+		c.host.Vacate(c.Bucket().ID, "", login, ended)
+	}
+}
+
 // closeIdle closes the idle connections that would block exclusive access to databases.
-func closeIdle(c *Profile, databases []string, in string) {
+func closeIdle(c *Profile, databases []string, in string, ended <-chan struct{}) {
 	for _, database := range databases {
 		if database == statement.CurrentDatabase {
 			database = cmp.Or(in, c.hello.database)
 		}
 		if database != "" {
-			c.host.CloseIdle(c.Bucket().ID, database)
+			c.host.Vacate(c.Bucket().ID, database, "", ended)
 		}
 	}
 }

@@ -37,10 +37,9 @@ type Host struct {
 	// Terms returns a function that looks up a client's limits, or nil if no limits
 	// are set. It also returns a generation number that changes with each reload.
 	Terms func() (of func(Client) Terms, generation uint64)
-	// CloseIdle closes the idle connections to a database on all nodes; it may be nil.
-	CloseIdle func(bucket, database string)
-	// RetireLogin is like CloseIdle, for the connections of a login.
-	RetireLogin func(bucket, login string)
+	// Vacate closes the idle connections to a database, or of a login, on all nodes. Released ones are
+	// closed too, until ended is closed. It waits for a bounded time, and may be nil.
+	Vacate func(bucket, database, login string, ended <-chan struct{})
 	// Misplaced returns the bucket of a database that a client creates, if that bucket's server
 	// differs from the client's. It may be nil, and may wait for a bounded time.
 	Misplaced func(c *Profile, database string) (bucket string)
@@ -51,6 +50,7 @@ type Host struct {
 
 	watches  watch.Timer
 	unparsed logLimit
+	changes  runningChanges
 }
 
 // Bucket is the bucket that a connection was routed to.

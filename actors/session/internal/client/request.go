@@ -227,6 +227,7 @@ func (c *Conn) EndRequest(r Result) Next {
 		c.mu.Unlock()
 		return NextResponse
 	}
+	c.host.changes.end(c)
 	watched := c.watch.End()
 	update := c.Usage.EndStatement(now, r.Rows, r.Failed, c.Pins.Any())
 	c.drain.EndExchange(now+r.Hold, r.Stateful)

@@ -130,6 +130,9 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 		p.conn.SetTransaction(prior.state)
 	}
 	p.changes.onResponseEnd(p.conn, last, f.changed, f.summary.Transaction.Ended)
+	if last {
+		client.EndDatabaseChange(p.conn)
+	}
 	if p.observer != nil && last {
 		p.observer.onResponseEnd(&f.summary, f.rolledBack)
 	}

@@ -348,6 +348,8 @@ func TestNodeWithOnlySessionPoolingAnnouncesChanges(t *testing.T) {
 	// Before a database restore, older nodes announce no code change. They only ask to close the database's
 	// idle connections.
 	executeAll(t, direct, "ALTER"+harmlessBody)
-	f.Nodes[0].Vacate("bucket-001", "app1")
+	if err := f.Nodes[0].Vacate("bucket-001", "app1"); err != nil {
+		t.Fatal(err)
+	}
 	awaitAnalysisOfP(t, caching, "")
 }

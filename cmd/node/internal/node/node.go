@@ -31,6 +31,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/vacate"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
@@ -53,6 +54,7 @@ type Node struct {
 	texts     *statement.Texts
 	code      storedcode.Cache // stored code cache, shared by all buckets
 	changes   *codeevents.Relay
+	vacating  *vacate.Relay
 	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
 	routing             *routing.Live // the routing state, whose lock also serializes reloads
@@ -131,8 +133,6 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
 	n.code.MaxBytes, n.sessions.MARS.Limit = cfg.MemoryBudgets(debug.SetMemoryLimit(-1))
 	n.metrics.RegisterCodeCache(&n.code)
-	n.sessions.LetGo = n.Vacate
-	n.sessions.RetireLogin = func(id, login string) { vacateFleet(n, id, fleet.Vacancy{Login: login}) }
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
 		return nil, err
 	}
@@ -181,6 +181,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	watchAvailability(n)
+	attachVacating(n)
 	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
 	var names routing.Store
 	if !n.fleet.Alone() {
@@ -321,6 +322,7 @@ func (n *Node) Close() {
 	n.sessions.Admission.Close()
 	n.closedAtServers = n.closeBuckets(ctx)
 	if n.fleet != nil {
+		n.vacating.Close()
 		n.fleet.Leave(ctx, n.closedAtServers)
 	}
 	_ = n.sessions.System.Shutdown(ctx, errors.New("the node is shutting down"))

@@ -2,71 +2,87 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/vacate"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// vacateTimeout bounds the wait for this node's connections to be closed.
-const vacateTimeout = 2 * time.Second
+// attachVacating connects the requests to close connections to the node's sessions, pools and fleet.
+func attachVacating(n *Node) {
+	n.vacating = vacate.New(fleet.NewVacateNetwork(n.fleet), func(t vacate.Target, ended <-chan struct{}) func() bool {
+		return vacateBuckets(n.bucketList(), t, ended)
+	}, n.log.Logger)
+	n.fleet.HandlePublic(vacate.Topic, n.vacating.Receive)
+	n.sessions.Vacate = func(id, database, login string, ended <-chan struct{}) {
+		// The request runs even if a node has not confirmed, and the relay has logged that.
+		_ = vacateFleet(n, vacate.Target{Bucket: id, Database: database, Login: login}, ended)
+	}
+}
 
 // Vacate makes all nodes close their idle connections to a database on a bucket's server, or to
-// every database if database is "". It returns when the connections are closed, or after a
-// timeout.
-func (n *Node) Vacate(id, database string) { vacateFleet(n, id, fleet.Vacancy{Database: database}) }
+// every database if database is "". It returns an error unless all nodes confirm in time.
+func (n *Node) Vacate(id, database string) error {
+	return vacateFleet(n, vacate.Target{Bucket: id, Database: database}, nil)
+}
 
-// vacateFleet is Vacate for a database or a login. It fills in the server's address.
-func vacateFleet(n *Node, id string, v fleet.Vacancy) {
+// vacateFleet fills in the server's address, and announces t to all nodes.
+func vacateFleet(n *Node, t vacate.Target, ended <-chan struct{}) error {
 	n.mu.Lock()
-	rb := n.buckets[id]
+	if rb := n.buckets[t.Bucket]; rb != nil {
+		t.Address = rb.target.Address
+	}
 	n.mu.Unlock()
-	if rb == nil {
-		return
+	if t.Address == "" {
+		return nil
 	}
-	if v.Login != "" {
-		v.LoginAt = rb.target.Address
-	} else {
-		v.Address = rb.target.Address
-	}
-	var both sync.WaitGroup
-	both.Go(func() { n.vacateLocally(v) })
-	both.Go(func() { n.fleet.Vacate(v) })
-	both.Wait()
-	n.log.Debug("closed idle connections", "bucket", id, "database", v.Database, "user", v.Login)
+	err := n.vacating.Vacate(t, ended)
+	n.log.Debug("closed idle connections", "bucket", t.Bucket, "database", t.Database, "user", t.Login)
+	return err
 }
 
 // everyServer is the address that stands for all buckets.
 const everyServer = "*"
 
-// vacateLocally is like Vacate, but for this node alone. Several buckets may lead to one server.
+// vacateLocally closes this node's connections for a pause, or at the request of an older node.
 func (n *Node) vacateLocally(v fleet.Vacancy) {
-	address := cmp.Or(v.Address, v.LoginAt)
-	var all sync.WaitGroup
-	for _, rb := range n.bucketList() {
-		if address != everyServer && !strings.EqualFold(rb.target.Address, address) {
+	vacateBuckets(n.bucketList(), vacate.Target{Address: cmp.Or(v.Address, v.LoginAt), Database: v.Database, Login: v.Login}, nil)()
+}
+
+// vacateBuckets is the node's vacate.Pool. Several buckets may lead to t's server.
+func vacateBuckets(all []*runningBucket, t vacate.Target, ended <-chan struct{}) (await func() bool) {
+	here := t.Address
+	if i := slices.IndexFunc(all, func(rb *runningBucket) bool { return rb.ID == t.Bucket }); i >= 0 {
+		here = all[i].target.Address
+	}
+	closed, told, refused := make(chan struct{}, len(all)), 0, false
+	for _, rb := range all {
+		if a := rb.target.Address; t.Address != everyServer && !strings.EqualFold(a, here) && !strings.EqualFold(a, t.Address) {
 			continue
 		}
-		if v.Login == "" {
-			rb.pool.code.Vacate(cmp.Or(v.Database, storedcode.AnyDatabase))
+		if t.Login == "" {
+			rb.pool.code.Vacate(cmp.Or(t.Database, storedcode.AnyDatabase))
 		}
-		all.Add(1)
-		if rb.Governor.Tell(bucket.Vacate{Database: v.Database, Login: v.Login, Done: all.Done}) != nil {
-			all.Done()
+		if rb.Governor.Tell(bucket.Vacate{Database: t.Database, Login: t.Login, Until: ended, Done: func() { closed <- struct{}{} }}) == nil {
+			told++
+		} else {
+			refused = true
 		}
 	}
-	done := make(chan struct{})
-	go func() {
-		all.Wait()
-		close(done)
-	}()
-	timer := time.NewTimer(vacateTimeout)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
+	return func() bool {
+		timeout := time.NewTimer(vacate.CloseTimeout)
+		defer timeout.Stop()
+		for range told {
+			select {
+			case <-closed:
+			case <-timeout.C:
+				return !refused
+			}
+		}
+		return !refused
 	}
 }

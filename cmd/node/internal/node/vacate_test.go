@@ -47,7 +47,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 			c.DefaultBucket, c.Proxy.Pooling = "bucket-001", pooling
 			n := nodetest.Start(t, c)
 			via := n.TDS()
-			// Each case has its own database, because a vacated database stays empty for a while.
+			// Each case has its own database, because RECONNECT keeps a database empty for a while.
 			leaveIdle := func(database string) {
 				t.Helper()
 				connectAndDisconnect(t, via, database)

@@ -28,8 +28,8 @@ type Node interface {
 	// fallbacks is that number.
 	ReloadAndDescribe(fallbacks int) (Reloaded, error)
 	// Vacate makes all nodes close their idle connections to a database of a bucket's server. An
-	// empty database means all databases.
-	Vacate(bucket, database string)
+	// empty database means all databases. The error names the nodes that have not confirmed.
+	Vacate(bucket, database string) error
 	// Stop drains the node and shuts it down.
 	Stop()
 }

@@ -258,12 +258,18 @@ func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 		database = args[1].text
 		text = "idle backends in " + database + " are closed; busy backends will be closed on release"
 	}
+	var failure *refusal.Error
 	seen := map[string]bool{} // one call covers all buckets of a server
 	for _, b := range about {
 		if server := strings.ToLower(b.Address); !seen[server] {
 			seen[server] = true
-			o.node.Vacate(b.ID, database)
+			if err := o.node.Vacate(b.ID, database); err != nil && failure == nil {
+				failure = badCommand("RECONNECT may have left connections of bucket %s open: %v. Run it again", b.ID, err)
+			}
 		}
+	}
+	if failure != nil {
+		return status.Table{}, failure
 	}
 	return bucketStateTable(about, func(status.Bucket) string { return text }), nil
 }

@@ -74,7 +74,9 @@ func startNodeWithAllMetrics(t *testing.T) *nodetest.Node {
 		t.Error("a wrong password was taken")
 	}
 	nodetest.Eventually(t, "its connection is idle", func() bool { return n.Gauges().Unused() > 0 })
-	n.Vacate("bucket-001", "")
+	if err := n.Vacate("bucket-001", ""); err != nil {
+		t.Fatal(err)
+	}
 	return n
 }
 

@@ -13,15 +13,18 @@ import (
 )
 
 // vacateKey is the gossip key for vacate requests, which ask other nodes to close idle connections.
-// Buckets gossip under their names, and no bucket can have this one. Older versions ignore the key.
+// They are used only to and from nodes before 0.8.0; package vacate replaces them with calls.
+// Buckets gossip under their names, and no bucket can have this one.
 const vacateKey = "/let-go"
 
 // vacateGossip is the value that a node publishes under vacateKey. It carries the node's own requests,
-// and acknowledges the requests of other nodes. Vacate waits only for nodes that have published such a
-// value.
+// and acknowledges the requests of other nodes. A request waits only for nodes that have published such
+// a value.
 type vacateGossip struct {
 	Asked []vacateRequest           `json:"asked,omitempty"` // this node's requests, newest last
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
+	// Calls means that the node sends and accepts calls instead. Two such nodes ignore each other's requests.
+	Calls bool `json:"calls,omitempty"`
 }
 
 // Vacancy selects the idle connections to close. To select by database, set Address and Database. To
@@ -89,6 +92,9 @@ func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequ
 	l.others[from] = n
 	close(l.changed)
 	l.changed = make(chan struct{})
+	if n.Calls {
+		return nil
+	}
 	had := uint64(0)
 	if k := len(known.Asked); k > 0 {
 		had = known.Asked[k-1].N
@@ -108,17 +114,26 @@ func (l *vacateRequests) markDone(from limits.Process, n uint64) {
 	}
 }
 
-// pending reports whether any live node has yet to complete this process's request number n. The
+// pending reports whether any older live node has yet to complete this process's request number n. The
 // returned channel is closed at the next update.
 func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n uint64) (more bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range alive {
-		if news, takesPart := l.others[p]; takesPart && news.Done[self] < n {
+		if news, takesPart := l.others[p]; takesPart && !news.Calls && news.Done[self] < n {
 			return true, l.changed
 		}
 	}
 	return false, l.changed
+}
+
+// usesCalls reports whether a process has announced that it uses calls. known is false if it has
+// published nothing yet.
+func (l *vacateRequests) usesCalls(p limits.Process) (uses, known bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	news, known := l.others[p]
+	return news.Calls, known
 }
 
 // forget drops the state of departed nodes.
@@ -179,35 +194,9 @@ func (f *Fleet) vacateFor(ctx context.Context, from limits.Process, value []byte
 	})
 }
 
-// VacatingNodes is how many other nodes take part in Vacate.
+// VacatingNodes is how many other nodes have announced that they close connections on request.
 func (f *Fleet) VacatingNodes() int {
 	f.vacating.mu.Lock()
 	defer f.vacating.mu.Unlock()
 	return len(f.vacating.others)
-}
-
-// Vacate asks the other nodes to close some idle connections. It returns when they have done so, or
-// after a timeout.
-func (f *Fleet) Vacate(v Vacancy) {
-	f.vacateSibling(v)
-	alive := f.livePeers()
-	if len(alive) == 0 {
-		return
-	}
-	n := f.vacating.add(v, time.Now())
-	f.publishVacateRequests()
-	timer := time.NewTimer(vacateTimeout)
-	defer timer.Stop()
-	for {
-		more, changed := f.vacating.pending(f.self, alive, n)
-		if !more {
-			return
-		}
-		select {
-		case <-changed:
-		case <-timer.C:
-			f.log.Warn("timed out waiting for peers to close their connections to a database", "database", v.Database, "user", v.Login)
-			return
-		}
-	}
 }

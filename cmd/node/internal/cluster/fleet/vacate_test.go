@@ -70,3 +70,20 @@ func TestVacateFormats(t *testing.T) {
 		}
 	}
 }
+
+// Nodes that use calls gossip their requests only for older nodes.
+func TestGossipedRequestsAreIgnoredBetweenNewerNodes(t *testing.T) {
+	a, b := newVacateRequests(), newVacateRequests()
+	a.local.Calls, b.local.Calls = true, true
+	n := a.add(Vacancy{Address: "db:1433", Database: "app1"}, time.Now())
+	if got, want := string(a.encode()), `{"asked":[{"n":1,"address":"db:1433","database":"app1"}],"calls":true}`; got != want {
+		t.Errorf("encoded %s, want %s", got, want)
+	}
+	if got := b.receive("a", a.encode()); len(got) > 0 {
+		t.Errorf("carried out %+v", got)
+	}
+	a.receive("b", b.encode())
+	if more, _ := a.pending("a", []limits.Process{"b"}, n); more {
+		t.Error("it waits for a node that gets a call")
+	}
+}
