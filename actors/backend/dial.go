@@ -52,6 +52,9 @@ const maxLoginResponse = 64 << 10
 // maxRedirects bounds how many routing redirects one login follows.
 const maxRedirects = 5
 
+// maxLoginRetries bounds how often a login is repeated because a check left the connection unusable.
+const maxLoginRetries = 4
+
 // Open connects to address and completes the handshake up to LOGIN7. fedAuth
 // tells the server that the client supports federated authentication.
 func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
@@ -210,7 +213,7 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 	address, login, probe := t.Address, *l, t.ShareDatabases
 	sharingQuery := ShareableQuery
 	login.ServerName = t.LoginName()
-	for range maxRedirects {
+	for redirects, retries := 0, 0; ; {
 		if c, err = dialOnce(ctx, t, address, &login); err != nil {
 			return nil, "", err
 		}
@@ -235,15 +238,20 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 			if err := c.closeForRetry(ctx, address); err != nil {
 				return nil, "", err
 			}
+			if retries++; retries > maxLoginRetries {
+				return nil, "", &DialError{StageLogin, address, fmt.Errorf("the checks of a new connection failed %d times", retries)}
+			}
 			continue
 		}
 		if err := c.closeForRetry(ctx, address); err != nil {
 			return nil, "", err
 		}
+		if redirects++; redirects > maxRedirects {
+			return nil, "", &DialError{StageLogin, address, fmt.Errorf("more than %d redirects", maxRedirects)}
+		}
 		address, sharingQuery = Redirect(&login, r), redirectedShareableQuery
 		probe = probe && login.Database == l.Database
 	}
-	return nil, "", &DialError{StageLogin, address, fmt.Errorf("more than %d redirects", maxRedirects)}
 }
 
 // Redirect changes a login as a routing redirect asks, and returns the address to send it to.

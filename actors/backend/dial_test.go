@@ -394,6 +394,20 @@ func TestDialFollowsRedirects(t *testing.T) {
 	}
 }
 
+func TestDialFollowsTheLastAllowedRedirect(t *testing.T) {
+	t.Parallel()
+	s := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()})
+	for range maxRedirects {
+		host, port := hostPort(t, s)
+		s = tdstest.NewServer(t, tdstest.Script{plain(), redirect(func() (string, int) { return host, port }, ""), serveBatches()})
+	}
+	c, err := Dial(context.Background(), target(s), login(), Key{User: "u"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}
+
 func TestDialBoundsRedirects(t *testing.T) {
 	t.Parallel()
 	var s *tdstest.Server
@@ -402,7 +416,7 @@ func TestDialBoundsRedirects(t *testing.T) {
 	if d := (*DialError)(nil); !errors.As(err, &d) || !strings.Contains(err.Error(), "redirects") {
 		t.Errorf("got %v", err)
 	}
-	if n := len(received(s, tds.PacketLogin7)); n != maxRedirects {
+	if n := len(received(s, tds.PacketLogin7)); n != maxRedirects+1 {
 		t.Errorf("%d logins", n)
 	}
 	testwait.Until(t, "all connections end", func() bool { return s.Open() == 0 })
