@@ -185,17 +185,17 @@ func (m *Conn) dequeue(s *stream) {
 const bulkRowsTimeout = 5 * time.Second
 
 // limitBulkWait ends the main lane's turn after bulkRowsTimeout if it still waits for the
-// rows of an INSERT BULK.
+// rows of an INSERT BULK. The timer applies only to the current turn, so it cannot end a later load.
 func (m *Conn) limitBulkWait() {
 	l := &m.main
-	s := l.stream
-	if s == nil || !l.turn.awaitsBulkRows {
+	if l.stream == nil || !l.turn.awaitsBulkRows {
 		return
 	}
+	began := l.since
 	time.AfterFunc(bulkRowsTimeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if l.stream == s && l.turn.unanswered.None() && !l.turn.reading {
+		if l.since.Equal(began) && l.turn.unanswered.None() && !l.turn.reading {
 			l.turn.awaitsBulkRows = false
 			m.passTurn(l)
 		}
