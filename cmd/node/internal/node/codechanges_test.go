@@ -3,6 +3,7 @@ package node_test
 import (
 	"database/sql"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -65,8 +66,12 @@ func codeFleet(t *testing.T) (f *nodetest.Fleet, direct *sql.Conn) {
 		c := withoutChecks(f.Config(name))
 		f.Start(c)
 	}
+	f.AwaitGrants()
 	for _, n := range f.Nodes {
-		nodetest.Eventually(t, "the nodes see each other", func() bool { return n.Fleet().Members() == 2 && n.Fleet().Serving() })
+		nodetest.Eventually(t, "the client port is open", func() bool {
+			conn, err := net.Dial("tcp", n.TDS().String())
+			return err == nil && conn.Close() == nil
+		})
 		awaitAnalysisOfP(t, n, "")
 	}
 	return f, direct
