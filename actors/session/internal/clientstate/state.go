@@ -1,6 +1,7 @@
 // Package clientstate tracks the state that a client has left in its server session, and decides whether
-// the client must keep its backend for it. It has no sockets, goroutines or timers: events go in, and
-// decisions with reasons come out. Transaction pooling performs them, and observe mode counts them.
+// the client must keep its backend for it. It has no sockets, goroutines or timers, but it is not pure: it
+// sends probe queries, reports DDL to the cache of stored code, and updates the server session. Transaction
+// pooling performs its decisions, and observe mode counts them.
 //
 //	Plan    before a request    what it needs from its backend (plan.go)
 //	Apply   after the response  what to ask the server, and whether to keep the backend (conclusion.go)
