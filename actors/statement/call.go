@@ -7,6 +7,11 @@ import "strings"
 func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 	p := r.classifyCallee(name)
 	ok = nameByPosition(args, p.parameters()) && ok
+	if p == procText || p.parameters() != nil {
+		for i := range args {
+			r.bind(&args[i])
+		}
+	}
 	r.noteDatabaseCall(name)
 	switch p {
 	case procUser:
@@ -65,7 +70,7 @@ func (r *reader) analyzeCall(name string, args []argument, ok bool) {
 			r.noteDatabaseReplaced(AnyName)
 		}
 		// A renamed #table can no longer be tracked by name.
-		if a := findArgument(args, "@objname", 0); a != nil && (a.value.hasPrefix("#") || a.value.kind == tokVar) || !ok {
+		if a := findArgument(args, "@objname", 0); a != nil && (strings.Contains(a.value.value(), "#") || a.value.kind == tokVar) || !ok {
 			r.addEvent(event{kind: pinMade, reason: TempTable})
 		}
 	}
@@ -81,8 +86,10 @@ func (r *reader) executeSQLCall(args []argument, ok bool) {
 	for i := range args[:min(len(args), 2)] {
 		switch a := &args[i]; {
 		case i > 0 && !equalFold(a.name, "@stmt") && !equalFold(a.name, "@statement"):
+		case a.value.isText() && i == 0 && ok && r.tracer == nil:
+			r.analyzeLiteralScope(&a.value, inlineParameters(args))
 		case a.value.isText():
-			r.analyzeLiteralScope(&a.value)
+			r.analyzeLiteralScope(&a.value, parameters{})
 		default:
 			r.noteUnseenCode("sp_executesql")
 		}
@@ -118,44 +125,5 @@ func (r *reader) closeCursor(a *argument, ok bool) {
 	}
 	if n, isInt := a.value.integer(); isInt && !a.minus && n < 1<<31 {
 		r.notePinEnded(event{reason: Cursor, name: CursorName(int32(n)), exact: true})
-	}
-}
-
-// getAppLock analyzes sp_getapplock. A transaction-owned lock ends with its
-// transaction and needs no pin.
-func (r *reader) getAppLock(args []argument, ok bool) {
-	owner := findArgument(args, "@LockOwner", 2)
-	if ok && owner == nil {
-		return // the default owner is the transaction
-	}
-	if s, isText := owner.text(); ok && isText && equalFold(strings.TrimRight(s, " "), "Transaction") {
-		return
-	}
-	name, _ := findArgument(args, "@Resource", 0).text()
-	kind := pinWithStatus
-	if r.isModule { // inside stored code, sp_getapplock's return status does not reach the response
-		kind = pinMade
-	}
-	r.addEvent(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})
-	r.noteLockStatusStored()
-}
-
-// canProbeLock reports whether APPLOCK_MODE can check a lock. That function sees
-// only the locks of the current database, for one principal.
-func (r *reader) canProbeLock(name string, args []argument) bool {
-	plain := name == truncateName(name) && strings.IndexFunc(name, func(c rune) bool { return c < ' ' || c > '~' }) < 0
-	return plain && r.runsInSessionDatabase(r.callee) && findAny(args, "@DbPrincipal", 4) == nil
-}
-
-// releaseAppLock analyzes sp_releaseapplock, which must run as often as
-// sp_getapplock did.
-func (r *reader) releaseAppLock(args []argument, ok bool) {
-	owner, isText := findArgument(args, "@LockOwner", 1).text()
-	if !ok || !isText || !equalFold(strings.TrimRight(owner, " "), "Session") {
-		return
-	}
-	if resource := findArgument(args, "@Resource", 0); resource != nil {
-		name, _ := resource.text() // "" stands for an unknown lock of the session; see State.pinEndedBy
-		r.notePinEnded(event{reason: AppLock, name: truncateName(name), exact: true})
 	}
 }

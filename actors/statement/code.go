@@ -59,7 +59,7 @@ func (j Judge) Module(definition string) *Module {
 	r.beginStored(j)
 	r.lex.b, r.lex.final = text, true
 	r.skipModuleHeader()
-	r.text = text[r.lex.pos:]
+	r.text, r.params = text[r.lex.pos:], parameters{declaration: text[:r.lex.pos], textStart: r.lex.pos}
 	r.run()
 	r.end()
 	m := r.module()

@@ -1,6 +1,10 @@
 package statement
 
-import "sluice.internal/sluice.git/tds"
+import (
+	"bytes"
+
+	"sluice.internal/sluice.git/tds"
+)
 
 // Statements looks up a client's prepared statements.
 type Statements interface {
@@ -10,25 +14,23 @@ type Statements interface {
 	Runs(i int) *PreparedText
 }
 
-// escapedSystemProc returns the procedure name from an ODBC call escape such as {call sp_getapplock(?,
-// ?)}. It returns "" unless this is a system procedure whose effect on the session depends on its
-// arguments.
-func escapedSystemProc(text []byte) string {
-	if name, ok := tds.ODBCCall(text); ok {
-		if last := lastPart(tds.DecodeUTF16(name)); procedureNamed(last) > procHandle {
-			return last
-		}
-	}
-	return ""
-}
-
-// resolveCallEscape checks whether escapedSystemProc finds a procedure in text. If so, it turns c.call
-// into a direct call of that procedure, and returns true. The remaining RPC parameters become the
-// procedure's arguments.
+// resolveCallEscape handles an ODBC call escape such as {call sp_getapplock(?, ?)}, for the system
+// procedures whose effect on the session depends on their arguments. It turns c.call into a direct
+// call of the procedure, and returns true. The remaining RPC parameters become its arguments.
 func (c *rpc) resolveCallEscape(text []byte) bool {
-	name := escapedSystemProc(text)
-	if name == "" {
+	escaped, ok := tds.ODBCCall(text)
+	if !ok {
 		return false
+	}
+	var toks [12]token
+	parsed := parseName(toks[:lexInto(toks[:], bytes.Clone(escaped))])
+	callee := parsed.objectName()
+	name := tds.DecodeUTF16(callee.Name)
+	if procedureNamed(name) <= procHandle {
+		return false
+	}
+	if len(callee.Database) > 0 {
+		c.outer.callee = callee
 	}
 	r := &c.call
 	r.name, r.proc, r.textIndex, r.firstArgIndex = name, procedureNamed(name), -1, r.n+1
@@ -55,5 +57,5 @@ func (c *rpc) execute(p *PreparedText) {
 	}
 	c.beginText(!opens)
 	c.runText(p.Text, p)
-	c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
+	c.applyText()
 }

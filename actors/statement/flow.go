@@ -334,12 +334,10 @@ func (r *reader) notePinEnded(e event) {
 	if r.cond && r.noExecOptions() == 0 && r.undo(e) {
 		return
 	}
-	switch {
-	case r.noExecOptions() != 0:
+	switch cond := r.cond || r.noExecOptions() != 0; {
+	case r.noExecOptions()&^r.v.Settings.unknown != 0, cond && e.kind == pinsAllEnded:
 		return
-	case r.cond && e.kind == pinsAllEnded:
-		return
-	case r.cond:
+	case cond:
 		e.kind = pinMayHaveEnded
 	case e.kind != pinsAllEnded:
 		e.kind = pinEnded

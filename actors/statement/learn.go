@@ -68,8 +68,15 @@ func (st *State) applyPossibleRuns(m *Module, call Pin, now time.Time) {
 		if c.ends > 0 || c.mayEnd {
 			st.markUncertain(c.reason)
 		}
+		if c.stateKey == (stateKey{reason: AppLock}) && (c.acquisitions > 0 || c.transient) {
+			st.distrustLockNames() // as in applyEvent
+		}
 		if c.acquisitions > 0 || c.transient && call.uncertain {
-			p := st.pin(c.reason, c.name, call.Digest, now)
+			name := c.name
+			if c.hasLockParameter() {
+				name = "" // the arguments of the calls were not kept
+			}
+			p := st.pin(c.reason, name, call.Digest, now)
 			p.inCurrentDB = call.inCurrentDB && !c.cannotProbe && (p.count == 1 || p.inCurrentDB)
 			p.uncertain, p.uncounted, p.inTran, p.probed = true, true, false, false
 		}

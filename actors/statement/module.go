@@ -192,6 +192,9 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.pinForUnknownCode(truncateName(m.unread[i].Name))
 	}
 	expand(m.changes, func(e event) {
+		if (stateKey{e.reason, e.name}).hasLockParameter() {
+			r.bindCalleeLock(&e)
+		}
 		if e.kind == pinEnded || e.kind == pinsAllEnded {
 			if !triggers {
 				r.notePinEnded(e)

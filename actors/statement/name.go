@@ -121,20 +121,24 @@ func parseName(toks []token) (n name) {
 	return n
 }
 
+// lexInto fills toks with the first tokens of a text, and returns their number.
+func lexInto(toks []token, text []byte) int {
+	l := lexer{b: text, final: true}
+	for n := range toks {
+		l.next(&toks[n])
+		if toks[n].kind == tokEnd {
+			return n
+		}
+	}
+	return len(toks)
+}
+
 // lastPart returns the last part of a procedure name in an RPC request, such
 // as [db].dbo.[name];1.
 func lastPart(s string) string {
 	b := tds.AppendUTF16(make([]byte, 0, 2*len(s)), s)
-	l := lexer{b: b, final: true}
 	var toks [12]token
-	n := 0
-	for ; n < len(toks); n++ {
-		l.next(&toks[n])
-		if toks[n].kind == tokEnd {
-			break
-		}
-	}
-	nm := parseName(toks[:n])
+	nm := parseName(toks[:lexInto(toks[:], b)])
 	if t := nm.last(); t != nil {
 		return t.value()
 	}

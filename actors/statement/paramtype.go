@@ -90,3 +90,49 @@ func (t token) convertTo(typ string) token {
 
 // binarySize is the number of bytes of a binary value.
 func (t *token) binarySize() int { return (len(t.text)/2 - len("0x")) / 2 }
+
+// declaredParamName returns the name of parameter i of a declaration such as
+// @a int, @b decimal(5, 2) OUTPUT.
+func declaredParamName(text []byte, i int) []byte {
+	l := lexer{b: text, final: true}
+	var t token
+	depth, begins := 0, true
+	for l.next(&t); t.kind > tokCut; l.next(&t) {
+		switch {
+		case t.is('('):
+			depth++
+		case t.is(')'):
+			depth--
+		case t.is(',') && depth == 0:
+			i--
+			begins = true
+			continue
+		}
+		if begins && i == 0 && t.kind == tokVar {
+			return t.text
+		}
+		begins = false
+	}
+	return nil
+}
+
+// declaredPosition returns the position of a parameter in a declaration. It returns -1 if the
+// parameter is missing, or if another one differs from it only in case.
+func declaredPosition(declaration []byte, name string) int {
+	l := lexer{b: declaration[:len(declaration)&^1], final: true}
+	var t token
+	position, n := -1, 0
+	for l.next(&t); t.kind > tokCut; l.next(&t) {
+		if t.kind != tokVar {
+			continue
+		}
+		if equalFold(t.value(), name) {
+			if position >= 0 {
+				return -1
+			}
+			position = n
+		}
+		n++
+	}
+	return position
+}

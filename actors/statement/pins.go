@@ -65,15 +65,23 @@ func (st *State) release(e *event) {
 	}
 	p := &st.pins[i]
 	if p.Reason == AppLock && (p.Name != e.name || e.name == "") {
-		for k := range st.pins {
-			st.pins[k].inCurrentDB = false // it is unknown which lock was released, so no lock can be checked by name
-		}
+		st.distrustLockNames()
 	}
 	if p.Reason.counted() && (p.uncounted || p.count > 1) {
 		p.count, p.uncertain = max(p.count-1, 1), true // the count is an upper bound at best
 		return
 	}
 	st.drop(func(q *Pin) bool { return q == p })
+}
+
+// distrustLockNames stops probes for the current locks. It is needed once a release may have been
+// counted for the wrong lock: a pin may then stand for a lock of another name.
+func (st *State) distrustLockNames() {
+	for i := range st.pins {
+		if p := &st.pins[i]; p.Reason == AppLock || p.unread != nil {
+			p.inCurrentDB = false
+		}
+	}
 }
 
 // pinEndedBy returns the index of the pin that event e ends, or -1.

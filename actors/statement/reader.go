@@ -42,7 +42,6 @@ type readerState struct {
 
 	currentStatement
 	controlFlow
-	paramBindings
 	statementEffects
 	identityInserts
 	randSeed
@@ -50,6 +49,7 @@ type readerState struct {
 	dynamicSites
 	lockStatus
 	tracing
+	params        parameters
 	spid          spidUse
 	setConfig     setConfigCall
 	loginFunction LoginValues // the value that the last token names, if it is a function such as HOST_NAME
@@ -58,6 +58,8 @@ type readerState struct {
 
 	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
 	callee         ObjectName // the procedure of the current EXEC
+	firstArgToken  int        // index in toks of the current EXEC's first argument
+	locksPending   bool       // some events have a lockParameter that awaits the arguments of an RPC
 	isModule       bool       // the text is a module's definition
 	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
 	text           []byte     // the whole text; nil if it is streamed
@@ -178,6 +180,7 @@ func (r *reader) end() {
 		r.v.Effects |= LeavesLast
 	}
 	r.analyzeIndirect()
+	r.bindPendingLocks(nil)
 	open := r.frameCount > 0 || r.overflowFrames > 0 || r.paren != 0
 	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.inModuleBody && r.v.Effects&Cut == 0) {
 		r.addEvent(event{kind: pinMade, reason: NotUnderstood})
@@ -195,7 +198,7 @@ func (r *reader) end() {
 		e := &r.v.events[i]
 		e.uncounted = e.uncounted || r.hasGoto
 		if e.kind == pinWithStatus && (r.nested || r.calls > 1 || e.uncounted) {
-			e.kind = pinMade // the response's return status belongs to another call
+			e.kind, e.cond = pinMade, true // the response does not show whether the lock was granted
 		}
 	}
 }

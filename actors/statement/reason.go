@@ -25,7 +25,7 @@ const (
 	OpenKey                       // OPEN SYMMETRIC KEY or OPEN MASTER KEY; ended by CLOSE
 	OLEObject                     // unused, since sp_OACreate objects end with their batch; kept for configurations that name it
 	Prepared                      // a statement prepared inside a batch; never ends
-	UnseenCode                    // a procedure or dynamic SQL that was not analyzed; never ends
+	UnseenCode                    // a procedure or dynamic SQL that was not analyzed; ends if the procedure is read later
 	TooLong                       // SQL text that was not analyzed completely; never ends
 	NotUnderstood                 // text that the server may parse differently from this package; never ends
 	OutOfStep                     // the session lost track of a response; never ends
@@ -69,6 +69,8 @@ func ParseReason(name string) (Reason, bool) {
 
 // ReasonSet is a set of reasons.
 type ReasonSet uint32
+
+const _ ReasonSet = 1 << (reasonCount - 1) // does not compile if there are more reasons than bits
 
 // SetOf returns the set of the given reasons.
 func SetOf(rs ...Reason) (s ReasonSet) {

@@ -3,7 +3,6 @@ package statement
 import (
 	"encoding/binary"
 	"errors"
-	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/tds"
@@ -76,8 +75,8 @@ func TestParametersAreRestoredExactly(t *testing.T) {
 // parameter must not be taken for the key's final value.
 func TestParameterIsOverwritten(t *testing.T) {
 	v := Judge{Version: tds.V74}.RPC(withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', NULL"), true, Settings{})
-	if got := formatVerdict(&v, 0); !strings.HasSuffix(got, "session_context k") {
-		t.Errorf("the value is not read back: %s", got)
+	if got := formatVerdict(&v, 0); got != "" {
+		t.Errorf("the key still has a value or a pin: %s", got)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 // Limits on the data that is examined in RPC requests.
 const (
-	maxArgs        = 8       // maximum parameters kept for a system procedure, or for a text's pending assignments
+	maxArgs        = 16      // maximum parameters whose values are kept for a call
 	maxValue       = 1 << 10 // maximum bytes kept of a long argument of a system procedure
 	rpcDigestBytes = 256     // maximum bytes of SQL text used for the digest
 	// maxDeclarationBytes is how much of a declaration of parameters is kept, in bytes.
@@ -20,6 +20,7 @@ type rpc struct {
 	outer     reader     // accumulates the verdict of the whole message
 	inner     reader     // reads the current SQL text
 	textParts partReader // passes streamed SQL text to the inner reader
+	text      []byte     // the current SQL text, if it may be analyzed again; see rpcbind.go
 	call      rpcCall
 	param     parameter
 	calls     int // calls started so far
@@ -36,7 +37,7 @@ type rpc struct {
 
 func (c *rpc) begin(j Judge, s Settings) {
 	c.outer.begin(j, s, false, 0)
-	c.call.name, c.call.proc = "", procUser
+	c.call.name, c.call.proc, c.call.beforeText = "", procUser, nil
 	c.param.awaitsParts, c.textParts.carry = false, c.textParts.carry[:0]
 	c.afterSeparator, c.messageEnded, c.truncated, c.unparsable = false, false, false, false
 	c.headLen, c.textStart, c.calls = 0, 0, 0

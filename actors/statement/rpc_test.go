@@ -83,7 +83,7 @@ func rpcBodies() []struct {
 		{"context by parameter", withParam("EXEC sp_set_session_context @key=N'Tenant', @value=@id; SELECT 1"), "EXEC sys.sp_set_session_context N'Tenant', 42"},
 		{"context by a variable of its own", withParam("SELECT @id = 5; EXEC sp_set_session_context @key=N'Tenant', @value=@id"), "session_context Tenant"},
 		{"context by another parameter", withParam("EXEC sp_set_session_context @key=N'Tenant', @value=@other"), "session_context Tenant"},
-		{"context by parameter, set again", withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', 7"), "EXEC sys.sp_set_session_context N'k', 42 | session_context k"},
+		{"context by parameter, set again", withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', 7"), "EXEC sys.sp_set_session_context N'k', 7"},
 		{"context by parameter, or not", withParam("IF 1=1 EXEC sp_set_session_context N'k', @id"), "session_context k"},
 		{"context info by int", withParam("SET CONTEXT_INFO @id"), "unknown CONTEXT_INFO"},
 		{"prepare", nvarchar(nvarchar(intParam(proc(tds.ProcPrepare), "", 0), "", ""), "", "SET CONTEXT_INFO 0x01"), "Handles"},

@@ -10,12 +10,14 @@ import (
 type rpcCall struct {
 	systemProc
 	args          [maxArgs]argument
-	n             int  // parameters seen
-	firstArgIndex int  // number of leading parameters that are not the procedure's arguments
-	textAnalyzed  bool // the call's SQL text has been analyzed
-	// declaration is the declaration of the text's parameters, for drivers that send
-	// them without names.
-	declaration []byte
+	n             int    // parameters seen
+	firstArgIndex int    // number of leading parameters that are not the procedure's arguments
+	textAnalyzed  bool   // the call's SQL text has been analyzed
+	bindsText     bool   // the text runs with the call's parameter values, and is short enough to be kept
+	declaration   []byte // the declaration of the text's parameters
+	// beforeText is the state of the outer reader before the text was applied. It is nil unless the
+	// text waits for parameter values.
+	beforeText *readerState
 }
 
 // systemProc describes a system procedure.
@@ -75,15 +77,7 @@ func (c *rpc) beginCall(h *tds.RPCScan) {
 // resolveProcedure identifies the called procedure from a name such as [db].dbo.[p];1.
 func (c *rpc) resolveProcedure(text []byte) {
 	var toks [12]token
-	l := lexer{b: text, final: true}
-	n := 0
-	for n < len(toks) {
-		l.next(&toks[n])
-		if toks[n].kind == tokEnd {
-			break
-		}
-		n++
-	}
+	n := lexInto(toks[:], text)
 	parsed := parseName(toks[:n])
 	c.outer.callee = parsed.objectName()
 	switch t := parsed.last(); {
@@ -113,6 +107,10 @@ func (c *rpc) setProcedure(s systemProc) {
 // endCall analyzes a call after its parameters have been read.
 func (c *rpc) endCall() {
 	r, q := &c.outer, &c.call
+	if q.beforeText != nil {
+		c.bindText()
+	}
+	r.bindPendingLocks(q.args[:min(q.n, maxArgs)])
 	r.didSetRowCount = r.didSetRowCount || !q.mayKeepRowCount(&c.inner)
 	r.noteDatabaseCall(q.name)
 	switch q.proc {
@@ -122,14 +120,9 @@ func (c *rpc) endCall() {
 	case procText:
 		if !q.textAnalyzed {
 			r.noteUnseenCode(q.name)
-		} else if len(c.inner.awaiting) > 0 {
-			r.bindParams(&c.inner, q.args[:], q.declaration)
 		}
 	case procPrepare:
 		r.v.Effects |= Handles
-		if q.name == "sp_prepexec" && len(c.inner.awaiting) > 0 {
-			r.bindParams(&c.inner, q.args[:], q.declaration)
-		}
 		if q.name == "sp_cursorprepare" {
 			r.addEvent(event{kind: pinMade, reason: Prepared, name: preparedCursorName(0)})
 		}

@@ -19,25 +19,18 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 	// The SQL text is found by position, whatever its name. Later parameters
 	// belong to the text.
 	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.firstValueIndex && (equalsWord(h.Name, "@STMT") || equalsWord(h.Name, "@STATEMENT"))
-	if i := r.n - r.firstArgIndex; i >= 0 && i < maxArgs && r.proc > procHandle && !p.text {
+	if i := r.n - r.firstArgIndex; i >= 0 && i < maxArgs && (r.proc > procHandle || c.outer.locksPending) && !p.text {
 		p.arg = i
 		r.args[i].omitted = h.Status&tds.ParamDefault != 0
 		if len(h.Name) > 0 {
 			r.args[i].name = tds.DecodeUTF16(h.Name)
 		}
 	}
-	waits := r.textAnalyzed && len(c.inner.awaiting) > 0
+	waits := r.beforeText != nil
 	// In sp_prepexec the declaration comes before the text; sp_execute has none.
 	p.isDeclaration = r.n == 1 && r.firstValueIndex > 1 && !p.text && (r.name == "sp_prepexec" || r.proc == procText && waits)
 	if waits && r.n >= r.firstValueIndex {
-		name := h.Name
-		if len(name) == 0 {
-			name = declaredParamName(r.declaration, r.n-r.firstValueIndex)
-		}
-		var by string
-		if p.arg, by = c.inner.awaitedParam(name); p.arg >= 0 {
-			r.args[p.arg].name = by
-		}
+		c.beginValue(h)
 	}
 	if p.text {
 		c.beginText(r.proc == procText || r.name == "sp_prepexec")
@@ -48,7 +41,7 @@ func (c *rpc) beginParam(h *tds.ParamScan) {
 // call's parameter values.
 func (c *rpc) beginText(params bool) {
 	c.outer.initInnerReader(&c.inner)
-	c.inner.params = params
+	c.text, c.call.bindsText, c.call.beforeText = c.text[:0], params, nil
 	c.call.textAnalyzed, c.textStart = true, c.headLen
 }
 
@@ -59,6 +52,9 @@ func (c *rpc) runText(b []byte, p *PreparedText) {
 		c.inner.analyzeCached(b, p)
 	} else {
 		c.inner.analyzeWhole(b)
+	}
+	if len(c.inner.params.used) > 0 {
+		c.keepText(b)
 	}
 	if c.call.opensCursor() {
 		c.inner.lookUpCursorTriggers(b)
@@ -119,6 +115,7 @@ func (c *rpc) handleValuePart(b []byte) {
 	case len(b) == 0:
 	case p.text && p.unicode():
 		c.keepHead(b)
+		c.keepText(b)
 		c.textParts.read(&c.inner, b)
 	case p.isDeclaration:
 		c.keepDeclaration(b)
@@ -151,7 +148,7 @@ func (c *rpc) endParam() {
 	switch {
 	case c.param.text:
 		if c.param.unicode() && r.name != "sp_prepare" && !c.resolvePrepExecRPC() { // sp_prepare runs nothing
-			c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
+			c.applyText()
 		}
 	case r.n == 0 && (r.name == "sp_execute" || r.name == "sp_cursorexecute") && c.outer.j.Prepared != nil:
 		if p := c.outer.j.Prepared.Runs(c.calls - 1); p != nil {

@@ -15,8 +15,8 @@ const (
 // headSize is how much of a long text is kept for its digest, in bytes.
 const headSize = 1 << 10
 
-// Scan analyzes a streamed request of any length. It holds about 10 KB, and up
-// to twice maxPartialTokenBytes more if tokens span parts, so keep it no longer than the
+// Scan analyzes a streamed request of any length. It holds about 10 KB. A text that
+// spans parts adds up to maxBoundText and twice maxPartialTokenBytes, so keep it no longer than the
 // request. It is not safe for concurrent use.
 type Scan struct {
 	j         Judge

@@ -165,13 +165,11 @@ func (r *reader) setSessionContext(args []argument, ok bool) {
 		return
 	}
 	mode := modeOf(findArgument(args, "@read_only", 2))
-	switch {
-	case !r.isModule && r.deferToParams(pendingAssignment{option: SessionKeys, key: *key, value: *value, mode: mode}):
-	case r.isModule || len(r.awaiting) > 0: // the key's previous value is unknown here
+	if r.isModule { // the key's previous value is unknown here
 		r.pinKey(key, mode)
-	default:
-		r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)
+		return
 	}
+	r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)
 }
 
 // assignKey sets a session context key, or pins if it cannot be tracked. cond

@@ -121,6 +121,9 @@ func (st *State) settingsAfter(v *Verdict, o Outcome) Settings {
 }
 
 func (st *State) applyEvent(e *event, v *Verdict, o Outcome) {
+	if e.reason == AppLock && e.name == "" && (e.kind == pinMade || e.kind == pinTransient || e.kind == pinUndone) {
+		st.distrustLockNames() // the analysis may have paired this lock with the release of another
+	}
 	switch e.kind {
 	case pinMade:
 		st.addEventPin(e, v, o)
@@ -148,7 +151,9 @@ func (st *State) applyEvent(e *event, v *Verdict, o Outcome) {
 		i := st.pinEndedBy(e)
 		switch {
 		case e.kind == pinMayHaveEnded || o.Errors:
-			if i >= 0 {
+			if e.reason == AppLock && e.name == "" { // it may have been any lock
+				st.markUncertain(AppLock)
+			} else if i >= 0 {
 				st.pins[i].uncertain = true
 			}
 		case !e.reason.transactional() || !tran:

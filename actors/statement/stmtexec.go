@@ -57,6 +57,7 @@ func isNumberedProcedure(after []token) bool {
 // analyzeTextCall analyzes a procedure call in SQL text. It recognizes user
 // procedures without allocating.
 func (r *reader) analyzeTextCall(proc *token, toks []token) {
+	r.firstArgToken = r.n - len(toks)
 	if !proc.isSystem() {
 		r.userProcedure(proc)
 		return
@@ -168,11 +169,11 @@ func (r *reader) execDynamicSQL(toks []token) {
 		r.noteUnseenCode("EXEC ... AT")
 		return
 	}
-	r.analyzeLiteralScope(&toks[1])
+	r.analyzeLiteralScope(&toks[1], parameters{})
 }
 
 // analyzeLiteralScope analyzes a literal text that runs in a scope of its own.
-func (r *reader) analyzeLiteralScope(text *token) {
+func (r *reader) analyzeLiteralScope(text *token, params parameters) {
 	if text.incomplete {
 		r.v.Effects |= Unseen
 		r.addEvent(event{kind: pinMade, reason: TooLong})
@@ -186,18 +187,9 @@ func (r *reader) analyzeLiteralScope(text *token) {
 	if text.doubled {
 		b = tds.AppendUTF16(nil, text.value())
 	}
-	r.runScope(b, true)
-}
-
-func (r *reader) runScope(b []byte, complete bool) {
 	n := r.newInnerReader()
-	n.lex.b, n.lex.final = b[:len(b)&^1], complete
-	n.text = n.lex.b
-	n.run()
-	if !complete {
-		n.noteTruncated()
-	}
-	n.end()
+	n.params = params
+	n.analyzeWhole(b)
 	r.mayKeepRowCount = !n.didSetRowCount
 	r.applyInnerScope(n, r.j.LastingInside)
 }

@@ -166,15 +166,14 @@ func (r *reader) setValue(o Option, toks []token) {
 			ok = next.setNumber(o, -n)
 		}
 	case len(toks) != 1 || toks[0].incomplete:
-	case o == ContextInfo && r.deferToParams(pendingAssignment{option: o, value: argument{value: toks[0]}}):
-		return
-	case o == ContextInfo && len(r.awaiting) > 0: // the previous value is not known yet
+	case o == ContextInfo:
+		a := argument{value: toks[0]}
+		r.bind(&a)
+		ok = a.value.kind == tokBinary && next.setContextInfo(a.value.value())
 	case toks[0].kind == tokNumber:
 		if n, isInt := toks[0].integer(); isInt {
 			ok = next.setNumber(o, n)
 		}
-	case toks[0].kind == tokBinary && o == ContextInfo:
-		ok = next.setContextInfo(toks[0].value())
 	case toks[0].isName() || toks[0].isText():
 		ok = next.setWord(o, &toks[0])
 	}

@@ -31,7 +31,7 @@ type change struct {
 	acquisitions int  // upper bound on the acquisitions that are not released
 	cond         bool // the acquisitions might not happen
 	uncounted    bool // there may be more acquisitions than counted
-	cannotProbe  bool // the state is a lock that APPLOCK_MODE cannot report; see canProbeLock
+	cannotProbe  bool // the state is a lock that APPLOCK_MODE cannot report; see getAppLock
 }
 
 // summary folds events into one change per reason and name.
@@ -117,6 +117,8 @@ func (s *summary) end(c *change, e *event) {
 	case !c.reason.counted():
 		c.ends = 1
 		s.release(c, c.acquisitions)
+	case c.acquisitions == 0 && s.mayHaveTaken(c.stateKey):
+		c.mayEnd = true
 	case c.acquisitions == 0:
 		c.ends++
 	case c.uncounted:
@@ -127,6 +129,15 @@ func (s *summary) end(c *change, e *event) {
 	}
 }
 
+// mayHaveTaken reports whether k is a lock that the code may hold under another name. Its release
+// then need not end a lock that existed before.
+func (s *summary) mayHaveTaken(k stateKey) bool {
+	vague := func(k stateKey) bool { return k.name == "" || k.hasLockParameter() }
+	return k.reason == AppLock && slices.ContainsFunc(s.changes, func(c change) bool {
+		return c.reason == AppLock && c.acquisitions > 0 && (vague(k) || vague(c.stateKey))
+	})
+}
+
 // release subtracts n from c.acquisitions, and marks the state as transient. If a rollback may restore
 // the dropped table, the acquisitions stay and become conditional instead.
 func (s *summary) release(c *change, n int) {
@@ -134,6 +145,12 @@ func (s *summary) release(c *change, n int) {
 		return
 	}
 	c.transient, c.cond = true, true
+	if c.stateKey == (stateKey{reason: AppLock}) { // see State.distrustLockNames
+		for i := range s.changes {
+			other := &s.changes[i]
+			other.cannotProbe = other.cannotProbe || other.acquisitions > 0
+		}
+	}
 	if c.reason.transactional() && s.mayRollBack {
 		return
 	}

@@ -190,11 +190,11 @@ func (r *reader) analyzeWhole(text []byte) {
 }
 
 // cacheable reports whether the text leaves the session unchanged under any
-// settings, and runs no other code.
+// settings and parameter values, and runs no other code.
 func (r *reader) cacheable() bool {
 	const shown = Identity | BatchIdentity | Writes | ReadsLast | Implicit | Remembered | ReadsRemembered | ReadsScopeIdentity | Uncounted | LeavesLast |
 		NeedsEarlier | MayNeedIdentity | UsesHostName | Inserts
 	v := &r.v
 	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.hasGoto && len(r.awaiting) == 0 && !r.mentions.namesIndirectCode && (!r.mentions.writes || v.Effects&Writes != 0)
+		!r.assigned && !r.hasGoto && len(r.params.used) == 0 && !r.mentions.namesIndirectCode && (!r.mentions.writes || v.Effects&Writes != 0)
 }

@@ -95,7 +95,7 @@ func (r *reader) undo(e event) (undone bool) {
 		switch {
 		case e.kind == pinsAllEnded:
 			undone = closedByAll(m.name) && r.conditionsHoldSince(i) && r.undoAt(i) || undone
-		case equalFold(m.name, e.name):
+		case m.name == e.name || e.reason != AppLock && equalFold(m.name, e.name):
 			return r.conditionsHoldSince(i) && r.undoAt(i)
 		}
 	}

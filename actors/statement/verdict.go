@@ -200,10 +200,10 @@ type event struct {
 	kind        eventKind
 	reason      Reason
 	exact       bool // the name must match case-sensitively
-	cond        bool // the statement might not have run
+	cond        bool // the statement might not have run, or might not have had this effect
 	loose       bool // reader.undo can no longer cancel the event, for example after a RETURN
 	uncounted   bool // the statement may have run many times
-	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
+	inCurrentDB bool // a lock that APPLOCK_MODE can check; see getAppLock
 	tran        tranState
 	lock        int // identifies an sp_getapplock call whose return status is stored; see lockStatus
 	endedInTry  int // number of the TRY block that releases the state; 0 if none
