@@ -222,7 +222,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		s.recordAbandoned(l)
 	}
 	s.accounts.chargeUntil(l, now)
-	s.pins.recordRelease(l, now)
+	s.pins.recordRelease(l, s.currentPinLoad, now)
 	switch {
 	case l.Conn == nil:
 		return s.serveNext()

@@ -10,7 +10,8 @@ import (
 // connections, called the margin, are kept for requests that do not pin.
 //
 // Some pins never end, and the bucket cannot tell which. A pinning request may therefore use the
-// margin once its wait for another connection has timed out.
+// margin once its wait for another connection has timed out. One connection is enough to prevent
+// the deadlock, so the rest of the margin is kept only while other requests have to queue.
 
 const (
 	maxMargin = 4
@@ -31,6 +32,7 @@ type pinMargin struct {
 	servedAt   time.Time // when a pinning request last got a connection
 	releasedAt time.Time // when a pinned connection was last released
 	neededAt   time.Time // when a non-pinning request last needed a connection, or pinning ones began to wait
+	queuedAt   time.Time // when a non-pinning request was last seen in the queue
 }
 
 // pinLoad describes how a node's connections are being used.
@@ -61,6 +63,9 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	}
 	long := min(lastConnectionWait, first.deadline.Sub(first.arrived)/2)
 	short := min(marginWait, long/2)
+	if left > 1 && now.Sub(m.queuedAt) >= short {
+		return
+	}
 	stuckSince := later(first.arrived, m.servedAt)
 	due, cede := stuckSince.Add(long), margin
 	switch unusedAt := later(stuckSince, m.neededAt).Add(short); {
@@ -81,13 +86,35 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 // recordRelease records the end of a lease. If the lease was pinned and lasted at least marginWait,
 // the margin closes to pinning requests again. A brief pin leaves the margin open. Otherwise, in a
 // pool filled with permanent pins, every brief pin would have to wait for the margin again.
-func (m *pinMargin) recordRelease(l *Lease, now time.Time) {
+//
+// The margin also stays open after the newest pin, if that had the last connection and no other
+// pinning request waits. Its client has finished without a second connection, and the other pins
+// did not end in that time, so another wait would achieve nothing. load is called only if needed.
+func (m *pinMargin) recordRelease(l *Lease, load func() pinLoad, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now
 		return
 	}
 	m.releasedAt = now
-	if now.Sub(l.servedAt) >= marginWait {
+	if m.openedToPins == 0 || now.Sub(l.servedAt) < marginWait {
+		return
+	}
+	if rest := load(); rest.usable-rest.pinned > 1 || rest.waiting > 0 || l.Granted.Before(m.servedAt) {
+		m.openedToPins = 0
+	}
+}
+
+// recordQueued notes that r joins the queue.
+func (m *pinMargin) recordQueued(r *Request, now time.Time) {
+	if !r.Pins && !r.Background {
+		m.queuedAt = now
+	}
+}
+
+// recordLoss closes the margin if a non-pinning request has expired or was canceled in the queue,
+// which is how a pool deadlock ends.
+func (m *pinMargin) recordLoss(r *Request) {
+	if !r.Pins && !r.Background {
 		m.openedToPins = 0
 	}
 }
@@ -163,7 +190,15 @@ func (s *state) reviewPins(arriving *Request) {
 		load.pinned = s.conns.countPinned()
 	}
 	load.hasNonPinning = s.queue.waiting > waiting || s.limit()-s.headroom() > load.pinned
+	if s.queue.waiting > waiting+len(s.queue.background) {
+		s.pins.queuedAt = s.now
+	}
 	s.pins.review(load, first, s.now)
+}
+
+// currentPinLoad counts the pinned connections and the pinning waiters.
+func (s *state) currentPinLoad() pinLoad {
+	return pinLoad{usable: s.limit() - s.reserveSize(), pinned: s.conns.countPinned(), waiting: len(s.queue.pinning)}
 }
 
 // blockedByPinMargin reports whether r must wait because it will pin, and the remaining

@@ -61,7 +61,7 @@ func TestUnusedMarginCanBePinned(t *testing.T) {
 	for _, limit := range []int{1, 2, 12, 50} {
 		x := pinTraffic(t, limit)
 		x.pin(limit, holdForever)
-		x.wantPinned(marginWait/2, limit-marginOf(limit))
+		x.wantPinned(marginWait/2, max(limit-1, 1))
 		x.wantPinned(2*marginWait, limit)
 	}
 }
@@ -116,4 +116,39 @@ func TestLeaseInTheMarginCannotBePinned(t *testing.T) {
 			t.Errorf("with %d of 3 pinned, TryPin is %v", pinned, got)
 		}
 	}
+}
+
+// Permanent pins reach into the margin. A job pins another connection from time to time, beside short requests.
+func TestJobsBesidePermanentPinsWaitAtMostOnce(t *testing.T) {
+	for locks, first := range map[int]time.Duration{13: 0, 14: 0, 15: lastConnectionWait} {
+		x := pinTraffic(t, 16)
+		x.pin(locks, holdForever)
+		x.run(time.Minute)
+		var short func()
+		short = func() { x.send("app", "", func() {}); x.after(200*time.Millisecond, short) }
+		short()
+		for job := range 5 {
+			x.run(2 * time.Second)
+			began, waited := x.now, time.Hour
+			x.pin(1, func(release func()) { waited = x.now.Sub(began); x.after(1200*time.Millisecond, release) })
+			x.run(lastConnectionWait + 2*time.Second)
+			if waited > first+5*x.login {
+				t.Errorf("%d locks: job %d waited for %v", locks, job, waited)
+			}
+			first = 0
+		}
+	}
+}
+
+func TestLostRequestClosesTheMargin(t *testing.T) {
+	x := pinTraffic(t, 4)
+	x.pin(3, holdForever)
+	x.pin(1, func(release func()) {
+		x.send("app", "", func() {})
+		second := x.st.pending[x.sessions]
+		x.after(5*time.Second, func() { x.st.withdraw(second); release() })
+	})
+	x.wantPinned(10*time.Second, 3)
+	x.pin(1, holdForever)
+	x.wantPinned(marginWait/2, 3)
 }

@@ -211,6 +211,7 @@ func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}
 		s.recordLoss(r, s.now)
+		s.pins.recordLoss(r)
 	}
 	s.forget(r)
 	return out

@@ -79,6 +79,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 		return s.refuse(r, e.err)
 	}
 	s.queue.waiting++
+	s.pins.recordQueued(r, s.now)
 	s.queue.groups.join(r)
 	if r.Pins {
 		s.queue.pinning = append(s.queue.pinning, r)
@@ -203,6 +204,7 @@ func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 	s.queue.ask(func(q *queue.State[*Request]) { late = q.Expire(now) })
 	for _, r := range late {
 		s.recordLoss(r, now)
+		s.pins.recordLoss(r)
 		s.queue.recordDequeue(r, s.accounts)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}
