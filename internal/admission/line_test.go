@@ -181,6 +181,22 @@ func TestLongTransactionsDoNotPileUp(t *testing.T) {
 	}
 }
 
+func TestOnlyRepeatedlyLateTimersCount(t *testing.T) {
+	var l lateness
+	l.add(time.Minute)
+	if l.mean > lateTimers {
+		t.Errorf("one suspension gives a mean of %v", l.mean)
+	}
+	for range 5 {
+		l.add(0)
+		l.add(3 * lateTimers)
+	}
+	l.add(0)
+	if l.mean <= lateTimers {
+		t.Errorf("a process that is suspended half of the time has a mean of %v", l.mean)
+	}
+}
+
 func TestShortageNeedsLastingEvidenceAndDoesNotFlap(t *testing.T) {
 	var s shortage
 	got, start := "", time.Now()

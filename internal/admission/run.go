@@ -28,6 +28,9 @@ const (
 	memoryInterval = 20 * time.Millisecond
 	// A node is short of CPU once passes or waits have taken longer than slowPass for cpuOnset.
 	slowPass, cpuOnset = 250 * time.Millisecond, 3 * time.Second
+	// It is also short of CPU if its timers fire later than lateTimers on average. A node with small
+	// pools has little running work, so its passes are short even if it is suspended most of the time.
+	lateTimers = 100 * time.Millisecond
 	// recovery is how long a shortage is still reported after its last sign, so that it does not flap.
 	recovery = 10 * time.Second
 )
@@ -40,12 +43,14 @@ func (q *Queue) run(o *Options) {
 	var (
 		scarce     shortage // of memory
 		memoryRead time.Time
+		late       lateness
 	)
 	for {
 		select {
 		case <-q.stop:
 			return
-		case <-tick.C:
+		case due := <-tick.C:
+			late.add(time.Since(due))
 			quota.cores = runtime.GOMAXPROCS(0) // follows a container's CPU limit
 		case <-q.wake:
 		}
@@ -57,7 +62,7 @@ func (q *Queue) run(o *Options) {
 			q.requestPass()
 		}
 
-		if slow := max(now.Sub(began), oldest) > slowPass; q.observeCPU(slow, now) {
+		if slow := max(now.Sub(began), oldest) > slowPass || late.mean > lateTimers; q.observeCPU(slow, now) {
 			o.Changed(CPU, slow)
 		}
 		if q.memory.limited() && now.Sub(memoryRead) >= memoryInterval {
@@ -75,6 +80,12 @@ func (q *Queue) observeCPU(slow bool, now time.Time) (changed bool) {
 	defer q.mu.Unlock()
 	return q.cpu.observe(slow, now, cpuOnset)
 }
+
+// lateness is a moving average of how late a timer fires.
+type lateness struct{ mean time.Duration }
+
+// add limits each sample, so that one long suspension of the process is no shortage.
+func (l *lateness) add(d time.Duration) { l.mean += (min(d, 3*lateTimers) - l.mean) / 4 }
 
 // shortage turns single observations into a state that does not flap.
 type shortage struct {
