@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )

@@ -23,7 +23,7 @@ func TestABlockedStreamDropsAndCountsLines(t *testing.T) {
 	}
 	go func() {
 		<-w.Close()
-		pipe.Close()
+		_ = pipe.Close()
 	}()
 	n, err := io.Copy(io.Discard, r)
 	if err != nil || missing == 0 || int(n)/size+missing != lines {
