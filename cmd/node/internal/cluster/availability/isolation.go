@@ -25,6 +25,8 @@ const (
 	askTimeout    = probeTimeout + 2*time.Second
 	// maxAsked is the number of buckets in one question. Each probe needs a slot.
 	maxAsked = 4
+	// recheckRounds is the number of rounds between probes of the servers that have failed a probe.
+	recheckRounds = 5
 )
 
 // Bucket is one of the node's buckets.
@@ -50,11 +52,12 @@ type Isolation struct {
 	mu       sync.Mutex
 	standing standing
 	reason   string
+	silent   map[string]bool // buckets whose last probe got no response
 }
 
 // NewIsolation returns an Isolation that answers the peers' questions. Call it before f.Start.
 func NewIsolation(f *fleet.Fleet, buckets func() []Bucket, ready func() bool, log *slog.Logger) *Isolation {
-	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log}
+	i := &Isolation{fleet: f, buckets: buckets, ready: ready, log: log, silent: map[string]bool{}}
 	f.Handle(topicReach, i.answer)
 	return i
 }
@@ -71,7 +74,7 @@ func (i *Isolation) Reason() string {
 
 // Run checks the node until ctx ends.
 func (i *Isolation) Run(ctx context.Context) {
-	for was := ""; pause(ctx, roundInterval); {
+	for was, round := "", 1; pause(ctx, roundInterval); round++ {
 		i.check(ctx)
 		why := i.Reason()
 		switch {
@@ -79,11 +82,22 @@ func (i *Isolation) Run(ctx context.Context) {
 			i.log.Warn("node is cut off from the servers; reporting not ready", "why", why)
 		case was != "" && why == "":
 			i.log.Info("node no longer reports that it is cut off from the servers")
-			// Probes have marked every bucket as unreachable, and some may get no client for a long time.
-			i.probe(ctx, func(s server) bool { return s.failing })
+			i.recheck(ctx)
+		case why == "" && round%recheckRounds == 0:
+			i.recheck(ctx)
 		}
 		was = why
 	}
+}
+
+// recheck probes the buckets that a probe has marked as unreachable. They may get no client for a
+// long time, and would keep that mark after their servers have recovered.
+func (i *Isolation) recheck(ctx context.Context) {
+	i.mu.Lock()
+	silent := i.silent
+	i.silent = map[string]bool{}
+	i.mu.Unlock()
+	i.probe(ctx, func(s server) bool { return s.failing && silent[s.bucket] })
 }
 
 func (i *Isolation) suspects() (failing []string, all bool) {
@@ -94,7 +108,7 @@ func (i *Isolation) suspects() (failing []string, all bool) {
 	return suspects(servers)
 }
 
-// check asks the peers first, and probes afterwards. A server that has just returned thus isolates nobody.
+// check asks the peers before it probes the failing buckets. A server that has just returned thus isolates nobody.
 func (i *Isolation) check(ctx context.Context) {
 	failing, all := i.suspects()
 	asked := time.Now()
@@ -107,6 +121,16 @@ func (i *Isolation) check(ctx context.Context) {
 	if len(failing) == 0 || before.held(asked) {
 		return
 	}
+	others := 0
+	if i.probe(ctx, func(s server) bool {
+		if !s.failing {
+			others++
+		}
+		return !s.failing && others <= maxAsked
+	}) != "" {
+		return // only some servers are down, so the peers need not be troubled
+	}
+	asked = time.Now()
 	peer, id := i.ask(ctx, failing)
 	if id == "" {
 		return
@@ -139,8 +163,8 @@ func (i *Isolation) ask(ctx context.Context, failing []string) (peer, id string)
 	return "", ""
 }
 
-// answer handles topicReach. It skips servers that this node fails to reach too, so an outage causes
-// at most one probe of each server.
+// answer handles topicReach. It skips servers that this node fails to reach too, so the peers'
+// questions cause at most one probe of each server in an outage.
 func (i *Isolation) answer(ctx context.Context, _ string, question []byte) ([]byte, error) {
 	var ids []string
 	if err := json.Unmarshal(question, &ids); err != nil {
@@ -158,12 +182,16 @@ func (i *Isolation) probe(ctx context.Context, selected func(server) bool) (id s
 	buckets := slices.DeleteFunc(i.buckets(), func(b Bucket) bool { s := b.server(); return s.paused || !selected(s) })
 	responded, done := make(chan string, 1), make(chan struct{}, len(buckets))
 	for _, b := range buckets {
+		i.mu.Lock()
+		i.silent[b.ID] = true
+		i.mu.Unlock()
 		cancel := prelogin.Probe{
 			Background: true,
 			Responded: func(tds.PreLogin) {
 				i.mu.Lock()
 				defer i.mu.Unlock()
 				i.standing.reached(time.Now())
+				delete(i.silent, b.ID)
 				select {
 				case responded <- b.ID:
 				default:
