@@ -66,6 +66,7 @@ func TestPoolingResumesWhenTheRequestEnds(t *testing.T) {
 				nodetest.Eventually(t, "both nodes pool again", func() bool {
 					visitAsShop(t, a)
 					visitAsShop(t, b)
+					nodetest.Eventually(t, "the connection is released", func() bool { return b.Gauges().Unused() == b.Gauges().Open.Load() })
 					return b.Gauges().Unused() > 0 && shopSessions(t, observer) >= 2
 				})
 			}
