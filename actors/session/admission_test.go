@@ -1,12 +1,14 @@
 package session
 
 import (
+	"errors"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
@@ -35,6 +37,12 @@ func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 	s.resumed.Store(&resumed)
 	resume = sync.OnceFunc(func() { close(resumed) })
 	n.t.Cleanup(resume)
+	s.exhaust(n, k)
+	return resume
+}
+
+// exhaust uses up the allowance of one kind, after passes have been stopped.
+func (s *scheduler) exhaust(n *node, k admission.Kind) {
 	eventually(n.t, "new work has to wait", func() bool {
 		blocked := s.blocked.Load()
 		for n.srv.Admission.Enter(k) {
@@ -42,7 +50,6 @@ func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 		}
 		return blocked
 	})
-	return resume
 }
 
 func (n *node) awaitAdmissionWaiters(k admission.Kind, want int) {
@@ -124,7 +131,7 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 				cpu := &scheduler{}
 				n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
 					transactionPooled(2)(o)
-					o.tls, o.admission.Pass = name != "unencrypted", cpu.pass
+					o.tls, o.encryption, o.admission.Pass = true, tds.OfferOptional, cpu.pass
 				})
 				cfg := credentials()
 				change(n, &cfg)
@@ -154,6 +161,20 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
+	cpu := &scheduler{}
+	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
+		transactionPooled(2)(o)
+		o.loginTimeout, o.admission.Pass = 5*time.Second, cpu.pass
+	})
+	cpu.saturate(n, admission.Connection)
+	cpu.exhaust(n, admission.Login)
+	err := n.dial().Connect(credentials())
+	if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.QueueTimeout) || !strings.Contains(e.Text, "short of CPU") {
+		t.Errorf("the login got %v", err)
 	}
 }
 

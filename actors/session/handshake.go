@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
+	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/rawio"
@@ -12,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/internal/admission"
+	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
 // runHandshake reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
@@ -37,8 +40,12 @@ func (s *Session) runHandshake(socket net.Conn) {
 		conn.Close(bucket.Unused, err)
 		return
 	}
-	identified, err := s.authenticate(&hello)
-	refused := refusalOfLogin(err)
+	var identified *credential.Login
+	refused, err := admitUnencrypted(conn, &hello, socket, srv.LoginTimeout)
+	if refused == nil && err == nil {
+		identified, err = s.authenticate(&hello)
+		refused = refusalOfLogin(err)
+	}
 	if err != nil && refused == nil {
 		conn.Greeted(greeting)
 		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
@@ -64,6 +71,19 @@ func (s *Session) runHandshake(socket net.Conn) {
 		return
 	}
 	conn.StartReading()
+}
+
+// admitUnencrypted waits for the turn of a login that had no TLS handshake. It gives up with a refusal
+// before the login timeout, while the client still waits for a response.
+func admitUnencrypted(conn *client.Conn, hello *login.Hello, socket net.Conn, timeout time.Duration) (refused, err error) {
+	if hello.Admitted {
+		return nil, nil
+	}
+	err = conn.Host().Admit(admission.Login, socket, conn.Born().Add(timeout*4/5))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return client.ShortOfCPU(conn.Age()), nil
+	}
+	return nil, err
 }
 
 func (s *Server) countHandshake(version string) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/admission"
 )
 
@@ -27,6 +28,11 @@ func (h *Host) Admit(k admission.Kind, socket net.Conn, deadline time.Time) erro
 		return io.EOF
 	}
 	return nil
+}
+
+// ShortOfCPU returns the error for a login or request whose wait for admission has timed out.
+func ShortOfCPU(waited time.Duration) *refusal.Error {
+	return &refusal.Error{Cause: refusal.QueueTimeout, Detail: "this node is short of CPU", Remedy: "Retry later, or add nodes or cores.", Waited: waited}
 }
 
 // HungUp implements login.Gate.

@@ -57,6 +57,7 @@ type Hello struct {
 	From        *net.TCPAddr // the client's address from a PROXY protocol header, or nil
 	Conn        net.Conn     // carries the traffic after the login: the socket, or TLS over it
 	Encrypted   bool         // Conn is TLS
+	Admitted    bool         // the login was admitted before its TLS handshake
 	AsksMARS    bool
 	MARS        bool // MARS was negotiated
 	Certificate *Certificate
@@ -65,8 +66,10 @@ type Hello struct {
 // Handshake reads up to the client's LOGIN7. After an error, hello has the data received so far, and
 // hello.Login is set only if the client sent its login unencrypted although encryption is required.
 func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err error) {
-	if err = o.Gate.Admit(admission.Connection, socket, deadline); err != nil {
-		return hello, err
+	if o.TLS.config.Load() != nil { // without TLS, it costs little to read the login and reject it with a reason
+		if err = o.Gate.Admit(admission.Connection, socket, deadline); err != nil {
+			return hello, err
+		}
 	}
 	_ = socket.SetDeadline(deadline)
 	var head [tds.HeaderSize]byte
@@ -90,14 +93,10 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	if err != nil {
 		return hello, err
 	}
-	l, err := readLogin(greeted.Login, deadline)
-	if err == nil && !shake.admitted { // a login waits once: before its TLS handshake, or else here
-		err = o.Gate.Admit(admission.Login, socket, deadline)
-	}
-	if err != nil {
+	if hello.Login, err = readLogin(greeted.Login, deadline); err != nil {
 		return hello, err
 	}
-	hello.Login = l
+	hello.Admitted = shake.admitted
 	hello.Claimed = dropUnverifiedName(hello.Login)
 	hello.Conn, hello.Encrypted, hello.MARS = greeted.Conn, greeted.Encrypted, greeted.MARS
 	_ = socket.SetDeadline(time.Time{})

@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/internal/admission"
 )
@@ -34,7 +35,7 @@ func (w checkout) passAdmission() error {
 	now := c.conn.Now()
 	c.conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, now) // counts as time in the queue
 	if err == nil && errors.Is(result, admission.ErrTimeout) {
-		return &refusal.Error{Cause: refusal.QueueTimeout, Detail: "this node is short of CPU", Remedy: "Retry later, or add nodes or cores.", Waited: now.Sub(begun)}
+		return client.ShortOfCPU(now.Sub(begun))
 	}
 	r.msg.admitted, r.run.queuedForCPU = err == nil, true
 	return err
