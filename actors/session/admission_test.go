@@ -37,12 +37,6 @@ func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 	s.resumed.Store(&resumed)
 	resume = sync.OnceFunc(func() { close(resumed) })
 	n.t.Cleanup(resume)
-	s.exhaust(n, k)
-	return resume
-}
-
-// exhaust uses up the allowance of one kind, after passes have been stopped.
-func (s *scheduler) exhaust(n *node, k admission.Kind) {
 	eventually(n.t, "new work has to wait", func() bool {
 		blocked := s.blocked.Load()
 		for n.srv.Admission.Enter(k) {
@@ -50,6 +44,7 @@ func (s *scheduler) exhaust(n *node, k admission.Kind) {
 		}
 		return blocked
 	})
+	return resume
 }
 
 func (n *node) awaitAdmissionWaiters(k admission.Kind, want int) {
@@ -126,41 +121,40 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 		"TLS":         func(n *node, c *tdstest.ClientConfig) { c.Encryption, c.TLS = tds.EncryptOn, n.clientTLS() },
 		"TDS 8.0":     func(n *node, c *tdstest.ClientConfig) { c.Strict, c.TLS = true, n.clientTLS() },
 	} {
-		for _, kind := range []admission.Kind{admission.Connection, admission.Login} {
-			t.Run(name+"/"+kind.String(), func(t *testing.T) {
-				cpu := &scheduler{}
-				n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
-					transactionPooled(2)(o)
-					o.tls, o.encryption, o.admission.Pass = true, tds.OfferOptional, cpu.pass
-				})
-				cfg := credentials()
-				change(n, &cfg)
-				resume := cpu.saturate(n, kind)
-				stays, leaves := n.dial(), n.dial()
-				left, results := leaves.Conn(), make(chan error, 2)
-				go func() { results <- stays.Connect(cfg) }()
-				go func() { results <- leaves.Connect(cfg) }()
-				n.awaitAdmissionWaiters(kind, 2)
-				_ = left.Close()
-				if err := <-results; err == nil {
-					t.Fatal("a login has bypassed the queue")
-				}
-				want := admission.Totals{Admitted: 2}
-				if idle.Supported {
-					n.awaitAdmissionWaiters(kind, 1)
-					want = admission.Totals{Admitted: 1, Abandoned: 1}
-				}
-				resume()
-				if err := <-results; err != nil {
-					t.Fatal(err)
-				}
-				eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
-				got := n.srv.Admission.Status().Totals[kind]
-				if got.Waited = 0; got != want {
-					t.Errorf("%+v, want %+v", got, want)
-				}
+		t.Run(name, func(t *testing.T) {
+			const kind = admission.Login
+			cpu := &scheduler{}
+			n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
+				transactionPooled(2)(o)
+				o.tls, o.encryption, o.admission.Pass = true, tds.OfferOptional, cpu.pass
 			})
-		}
+			cfg := credentials()
+			change(n, &cfg)
+			resume := cpu.saturate(n, kind)
+			stays, leaves := n.dial(), n.dial()
+			left, results := leaves.Conn(), make(chan error, 2)
+			go func() { results <- stays.Connect(cfg) }()
+			go func() { results <- leaves.Connect(cfg) }()
+			n.awaitAdmissionWaiters(kind, 2)
+			_ = left.Close()
+			if err := <-results; err == nil {
+				t.Fatal("a login has bypassed the queue")
+			}
+			want := admission.Totals{Admitted: 2}
+			if idle.Supported {
+				n.awaitAdmissionWaiters(kind, 1)
+				want = admission.Totals{Admitted: 1, Abandoned: 1}
+			}
+			resume()
+			if err := <-results; err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
+			got := n.srv.Admission.Status().Totals[kind]
+			if got.Waited = 0; got != want {
+				t.Errorf("%+v, want %+v", got, want)
+			}
+		})
 	}
 }
 
@@ -170,8 +164,7 @@ func TestUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
 		transactionPooled(2)(o)
 		o.loginTimeout, o.admission.Pass = 5*time.Second, cpu.pass
 	})
-	cpu.saturate(n, admission.Connection)
-	cpu.exhaust(n, admission.Login)
+	cpu.saturate(n, admission.Login)
 	err := n.dial().Connect(credentials())
 	if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.QueueTimeout) || !strings.Contains(e.Text, "short of CPU") {
 		t.Errorf("the login got %v", err)

@@ -35,7 +35,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 		if hello.Login != nil {
 			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
-		srv.Admission.Canceled(admission.Connection)
+		srv.Admission.Canceled(admission.Login)
 		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
 		conn.Close(bucket.Unused, err)
 		return
@@ -79,7 +79,7 @@ func admitUnencrypted(conn *client.Conn, hello *login.Hello, socket net.Conn, ti
 	if hello.Admitted {
 		return nil, nil
 	}
-	err = conn.Host().Admit(admission.Login, socket, conn.Born().Add(timeout*4/5))
+	err = conn.Host().Admit(socket, conn.Born().Add(timeout*4/5))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return client.ShortOfCPU(conn.Age()), nil
 	}

@@ -22,20 +22,18 @@ import (
 // Kind is a class of work. Each has its own line in the Queue.
 type Kind uint8
 
-// The kinds of work, in order of priority. A new client passes twice, as a Connection and as a Login.
-// The first keeps it cheap if it is never served, and the second paces the expensive step.
+// The kinds of work, in order of priority.
 const (
-	Request    Kind = iota // a request whose client has no server connection
-	Login                  // a TLS handshake, or an unencrypted login
-	Connection             // the first bytes of a new client
+	Request Kind = iota // a request whose client has no server connection
+	Login               // a TLS handshake, or an unencrypted login
 	kinds
 )
 
 // Kinds lists all kinds of work.
-var Kinds = [kinds]Kind{Request, Login, Connection}
+var Kinds = [kinds]Kind{Request, Login}
 
 // String returns the kind's label in metrics.
-func (k Kind) String() string { return [...]string{"request", "login", "connection"}[k] }
+func (k Kind) String() string { return [...]string{"request", "login"}[k] }
 
 // The errors of Wait.
 var (

@@ -14,14 +14,14 @@ import (
 
 // Admit implements login.Gate. It returns io.EOF if the client disconnects while it waits, and
 // os.ErrDeadlineExceeded at the deadline.
-func (h *Host) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
-	if h.Admission.Enter(k) {
+func (h *Host) Admit(socket net.Conn, deadline time.Time) error {
+	if h.Admission.Enter(admission.Login) {
 		return nil
 	}
 	left := make(chan struct{})
 	ticket, _ := h.Poller.Add(socket, idle.HungUp, idle.Func(func() { close(left) }))
 	defer h.Poller.Remove(ticket)
-	switch err := h.Admission.Wait(k, deadline, left); {
+	switch err := h.Admission.Wait(admission.Login, deadline, left); {
 	case errors.Is(err, admission.ErrTimeout):
 		return os.ErrDeadlineExceeded
 	case err != nil:

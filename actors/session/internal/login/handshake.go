@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
-	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -45,7 +44,7 @@ type Offer struct {
 // Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
 type Gate interface {
 	// Admit waits for the client's turn.
-	Admit(k admission.Kind, socket net.Conn, deadline time.Time) error
+	Admit(socket net.Conn, deadline time.Time) error
 	// HungUp reports, without reading, whether the client has closed its connection.
 	HungUp(socket net.Conn) bool
 }
@@ -66,11 +65,6 @@ type Hello struct {
 // Handshake reads up to the client's LOGIN7. After an error, hello has the data received so far, and
 // hello.Login is set only if the client sent its login unencrypted although encryption is required.
 func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err error) {
-	if o.TLS.config.Load() != nil { // without TLS, it costs little to read the login and reject it with a reason
-		if err = o.Gate.Admit(admission.Connection, socket, deadline); err != nil {
-			return hello, err
-		}
-	}
 	_ = socket.SetDeadline(deadline)
 	var head [tds.HeaderSize]byte
 	if head, hello.From, err = readFirstBytes(socket, o.Balancers); err != nil {

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -75,7 +74,7 @@ type tlsHandshake struct {
 
 // begin waits until the node may compute the handshake. It fails if the client has left by then.
 func (h *tlsHandshake) begin() error {
-	if err := h.offer.Gate.Admit(admission.Login, h.socket, h.deadline); err != nil {
+	if err := h.offer.Gate.Admit(h.socket, h.deadline); err != nil {
 		return err
 	}
 	h.admitted = true
