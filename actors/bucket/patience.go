@@ -12,7 +12,7 @@ const (
 	minReviewInterval = 5 * time.Second
 )
 
-// loss is a request that waited in vain. It expired, or its client gave up before any response.
+// loss is a queued request that expired, or whose client gave up before any response.
 type loss struct {
 	arrived, ended time.Time
 	of             source

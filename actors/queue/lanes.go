@@ -53,7 +53,7 @@ func (l *lane[R]) remove(p *entry[R]) {
 	*l = slices.Delete(*l, at, at+1)
 }
 
-// Reorder sets Waiter.Yields anew for every waiter. Its time is linear in their number.
+// Reorder recomputes Waiter.Yields for every waiter. Its time is linear in their number.
 func (s *State[R]) Reorder(yields func(R) bool) {
 	for _, t := range s.next {
 		clear(t.inOrder)

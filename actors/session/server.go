@@ -59,7 +59,7 @@ type Server struct {
 	Vacate func(bucket, database, login string, ended <-chan struct{})
 
 	// Releasing returns an error while the node cannot serve and its clients should go elsewhere.
-	// A client whose request then waits in vain is disconnected with that error, which must be
+	// A client whose wait then fails is disconnected with that error, which must be
 	// one that closes the connection. The function may be nil.
 	Releasing func() *refusal.Error
 
