@@ -19,6 +19,7 @@ func (m *model) step(effects []effect) {
 	m.carryOut(m.st.updateResting(m.now))
 	m.check()
 	m.checkReporting()
+	m.checkYielding()
 }
 
 func (m *model) carryOut(effects []effect) {
@@ -154,9 +155,30 @@ func (m *model) checkWarmGrant(c *client, l *Lease) {
 	}
 }
 
-// precedes reports whether c must be served before o: background requests go first, in any order.
+// precedes reports whether the waiter c must be served before o. Background requests go first, in any
+// order. A waiter that yields has no place in arrival order; checkYielding says when that is allowed.
 func (c *client) precedes(o *client) bool {
-	return !o.req.Background && (c.req.Background || c.arrival < o.arrival)
+	return !o.req.Background && (c.req.Background || c.arrival < o.arrival && !c.req.yields)
+}
+
+// checkYielding checks that arrival order is given up only after two waiters have been lost, and only
+// by connected clients.
+func (m *model) checkYielding() {
+	if m.st.queue.yielding == 0 {
+		return
+	}
+	lost := 0
+	for _, c := range m.clients {
+		if c.waited && c.lease == nil && (c.stopped || !c.req.deadline.After(m.now)) {
+			lost++
+		}
+		if c.req.yields && (!c.req.Trusted || c.req.Background) {
+			m.fail("session %d yields, although others depend on it", c.req.Session)
+		}
+	}
+	if lost < 2 {
+		m.fail("%d waiters yield after %d losses", m.st.queue.yielding, lost)
+	}
 }
 
 func (m *model) proven(r *Request) bool {
