@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -30,6 +31,9 @@ type Acquire struct {
 	// Died is called when the server closes the granted connection. It must not
 	// block.
 	Died func(*Lease)
+	// Held is called before Reply if the session can end the request's wait, for example by having its
+	// stored code read, and again if the reason changes. See Request.Code. It may be nil, and must not block.
+	Held func(coderisk.Reason)
 }
 
 // Grant is the reply to Acquire: a lease or an error. The error is a
@@ -48,7 +52,12 @@ type Grant struct {
 
 // Withdraw cancels a pending Acquire, which then fails with ErrWithdrawn. It
 // has no effect after the reply, and a granted lease must still be released.
-type Withdraw struct{ Request *Request }
+type Withdraw struct {
+	Request *Request
+	// Again means that the session will send another request in this one's place. The message then
+	// affects only a request that is in the queue, which fails with coderisk.ErrChanged.
+	Again bool
+}
 
 // ErrWithdrawn is the error of a request that was withdrawn.
 var ErrWithdrawn = errors.New("bucket: the request was withdrawn")

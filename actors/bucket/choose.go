@@ -10,7 +10,10 @@ import (
 func (s *state) next() *Request {
 	s.pace.next = time.Time{}
 	s.reviewPins(nil)
-	if s.queue.waiting == 0 || s.closed || s.paused || s.conns.recovering() {
+	if s.room.waiting > 0 {
+		s.countCodeLoad()
+	}
+	if s.queue.waiting == 0 || s.room.blocksAll(s.queue.waiting, s.now) || s.closed || s.paused || s.conns.recovering() {
 		return nil
 	}
 	c := &s.queue.chooser
@@ -58,14 +61,15 @@ func (c *chooser) hasAnythingToOffer() bool {
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && !c.room.blocks(r) &&
+		(c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
 }
 
 // canServe reports whether r could be served now, by replacing a connection if
 // necessary. A request whose server or database is unavailable, or whose tenant
 // is at its limit, does not block others.
 func (c *chooser) canServe(r *Request) bool {
-	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && c.mayOpen(r)
+	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.blockedByPinMargin(r) && !c.room.blocks(r) && c.mayOpen(r)
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {

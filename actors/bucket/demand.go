@@ -15,19 +15,24 @@ func (s *state) demand() int {
 	if s.pins.full {
 		kept += marginOf(s.limit() + len(s.queue.pinning))
 	}
+	// Waiters that are over the share of unread code count as one, because they could not use more.
+	waiting := s.queue.waiting - max(s.room.overShare-1, 0)
+	if s.room.blocked > 0 {
+		kept++ // the connection for lookups
+	}
 	switch {
 	case s.paused || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
 	case s.reach.server.failures > 0: // the server is unreachable, so logins start one at a time
 		return 1
 	case !s.sharesConnections():
-		return kept + s.queue.waiting
+		return kept + waiting
 	}
 	// Count the requests that have waited for localWait, assuming that they arrived
 	// at a steady rate. Asking for slots for the whole queue would leave other nodes
 	// short, and they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
-	return kept + 1 + int(time.Duration(s.queue.waiting-1)*(waited-localWait)/waited)
+	return kept + 1 + int(time.Duration(waiting-1)*(waited-localWait)/waited)
 }
 
 // sharesConnections reports whether the queue's first request could reuse a

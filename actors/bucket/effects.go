@@ -77,6 +77,8 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		c.After(e.after, reservationExpired{})
 	case doNotifyDied:
 		e.lease.onConnDied(e.lease)
+	case doNotifyHeld:
+		e.held(e.why)
 	case doCancelled:
 		g.cfg.Metrics.Cancelled.Inc()
 	}

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/queue"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // errClosed is the internal error for a request to a bucket that has received
@@ -172,7 +173,11 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked bool) {
 	switch m := m.(type) {
 	case Withdraw:
-		g.run(c, g.state.withdraw(m.Request))
+		if m.Again {
+			g.run(c, g.state.withdrawToReplace(m.Request))
+		} else {
+			g.run(c, g.state.withdraw(m.Request))
+		}
 	case dialed:
 		g.handleDialDone(c, m, now)
 	case closed:
@@ -303,7 +308,7 @@ func (g *Governor) retryReply(c *actor.Context[Msg], e effect) {
 
 func (g *Governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
 	r := m.Request
-	r.arrived, r.reply, r.onConnDied = now, m.Reply, m.Died
+	r.arrived, r.reply, r.onConnDied, r.onHeld = now, m.Reply, m.Died, m.Held
 	g.cfg.Queue.setDeadlines(r)
 	id := r.Session
 	r.cancelWatch = m.Watch(c, func(actor.Down) Msg { return down{id} })
@@ -338,7 +343,10 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 		if !r.deadline.After(r.arrived) {
 			err.Cause, err.Waited = refusal.PoolExhausted, 0
 		}
-		if err.Detail = cmp.Or(g.state.tenantLimitReason(r), g.state.pinReason(r)); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.settings.Limit {
+		if r.heldBy == coderisk.OverShare || r.heldBy == coderisk.LastForHolds {
+			err.Cause = refusal.CodeUnread
+		}
+		if err.Detail = cmp.Or(g.state.tenantLimitReason(r), string(r.heldBy), g.state.pinReason(r)); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.settings.Limit {
 			err.Detail = g.slotShortage()
 		}
 		m.QueueTimeout.Inc()

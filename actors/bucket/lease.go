@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // Lease is the right to use one backend connection until it is released or
@@ -20,6 +21,9 @@ type Lease struct {
 	// Granted is when the lease was handed over.
 	Granted time.Time
 	Target  *backend.Target // the target that the session of a dedicated lease dials
+	// Code shows whether the client may keep the connection until stored code is read. The session
+	// updates it.
+	Code coderisk.Mark
 
 	session actor.ID
 	charge

@@ -6,16 +6,18 @@ import "time"
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
 // scheduleNextLogin starts a timer for waiters that are blocked only for a time. The timer calls
-// serveNext at the earlier of two moments: when the rate limits allow the next login or
-// replacement, and when a request that will pin may be served. No timer is started if one will
-// already fire by then.
+// serveNext at the earliest of three moments: when the rate limits allow the next login or
+// replacement, when a request that will pin may be served, and when requests that wait for stored
+// code are reviewed. No timer is started if one will already fire by then.
 func (s *state) scheduleNextLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil
 	}
 	after := max(s.rate.Delay(s.now), s.pace.next.Sub(s.now))
-	if pin := s.pins.due.Sub(s.now); pin > 0 && (after == 0 || pin < after) {
-		after = pin
+	for _, due := range [...]time.Time{s.pins.due, s.room.due} {
+		if wait := due.Sub(s.now); wait > 0 && (after == 0 || wait < after) {
+			after = wait
+		}
 	}
 	at := s.now.Add(after)
 	if after == 0 || s.loginAt.After(s.now) && !s.loginAt.After(at) {

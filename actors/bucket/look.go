@@ -222,7 +222,7 @@ func (s *state) firstWaiters(now time.Time) []WaiterInfo {
 			if len(out) == maxWaiterInfos {
 				break
 			}
-			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.deadline.Sub(now), cmp.Or(s.tenantLimitReason(r), s.pinReason(r))})
+			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.deadline.Sub(now), cmp.Or(s.tenantLimitReason(r), string(r.heldBy), s.pinReason(r))})
 		}
 	})
 	return out

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 var errBroken = errors.New("broken")
@@ -186,8 +187,9 @@ func (m *model) proven(r *Request) bool {
 	return known && p.digest == r.Digest && m.now.Sub(p.verified) < m.st.settings.ReverifyAfter
 }
 
+// waits reports whether c is in the queue and may not be passed for the sake of lookups.
 func (m *model) waits(c *client) bool {
-	return c.queued && !c.req.finished && c.req.deadline.After(m.now)
+	return c.queued && c.req.Code.Level == coderisk.None && !c.req.finished && c.req.deadline.After(m.now)
 }
 
 // outage makes the server or one of its databases unavailable, or available again.
@@ -369,10 +371,11 @@ func (m *model) check() {
 			m.fail("session %d waits for a login with an idle connection of its key", r.Session)
 		}
 	}
-	if r := st.queue.head; r != nil && r.Trusted && r.deadline.After(m.now) && st.conns.idle.has(&r.Key) && st.conns.open <= st.limit() && !st.closed && !m.tenants && !m.noQueue {
+	if r := st.queue.head; r != nil && r.Trusted && r.Code.Level == coderisk.None && r.deadline.After(m.now) && st.conns.idle.has(&r.Key) && st.conns.open <= st.limit() && !st.closed && !m.tenants && !m.noQueue {
 		m.fail("session %d is first in line with an idle connection of its key", r.Session)
 	}
 	m.checkTenantAccounts()
+	m.checkLookupRoom()
 	m.lastOpen = open
 }
 

@@ -173,6 +173,9 @@ func (m *model) checkReport(u Usage) {
 			oldest = c.req.arrived
 		}
 	}
+	if room := &m.st.room; waiting > 0 && room.blocked > 0 { // checkLookupRoom checks these counts
+		waiting += 1 - max(room.overShare-1, 0)
+	}
 	if m.noQueue { // Usage.Oldest is unknown until the failed queue is replaced
 		oldest = u.Oldest
 	}

@@ -44,6 +44,8 @@ type client struct {
 // and checks the invariants after every step. External events happen in any order.
 type model struct {
 	background bool // this run includes background requests
+	risks      bool // in this run, requests may run unread stored code
+	lastNeedy  int  // connections that might need a lookup, after the previous step
 
 	rng         *rand.Rand
 	st          *state
@@ -215,6 +217,7 @@ func (m *model) arrive() {
 	r.Background = m.background && !r.Dedicated && id%16 == 0
 	r.arrived, r.deadline = m.now, m.now.Add(m.timeout)
 	m.tenantOf(r)
+	m.riskOf(r)
 	c := &client{req: r, arrival: len(m.clients), password: password}
 	m.clients[id] = c
 	if m.rng.IntN(8) == 0 {

@@ -120,6 +120,8 @@ func (x *traffic) carryOut(effects []effect) {
 			x.onServer(x.login, func() { x.carryOut(x.st.handleDialResult(e.dial, newConn(e.dial.req.Key, x.now), nil, x.now)) })
 		case doClose:
 			x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleCloseResult(e.slotRecipient)) })
+		case doNotifyHeld:
+			e.held(e.why)
 		case doAwaitLogin:
 			x.after(e.after, func() { x.carryOut(x.st.handleLoginDue(x.now)) })
 		case doStartReservationTimer:

@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // errDuplicateRequest refuses a session that already has a request or a lease. A second
@@ -26,6 +27,10 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	s.reach.route(r)
 	s.arrivals++
 	r.order = s.arrivals
+	replaces := r.Replaces != nil
+	if replaces {
+		r.takePlace(now)
+	}
 	s.accounts.lookUp(r)
 	s.pending[r.Session] = r
 	if out := s.replyFromCache(r, now); out != nil {
@@ -40,6 +45,8 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	back := s.recallFor(r, now)
 	// If all waiters would pin, r may pass them and use the connections kept for non-pinning requests.
 	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning)
+	// It may also pass waiters whose unread code has used up its share of the pool.
+	yielded = yielded || r.Code.Level != coderisk.Unread && s.queue.waiting == s.room.overShare
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.hasConnectionLimit() && r.tenant.queued > 0) || s.paused && s.servedDuringPause(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
@@ -48,10 +55,18 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	if r.AtOnce {
 		return append(back, s.refuse(r, ErrNotNow)...)
 	}
-	if s.wouldTimeOut(r) {
+	if r.Code.Level != coderisk.None {
+		s.countCodeLoad()
+		if s.room.reason(r, s.headroom() > 0) != "" {
+			r.deadline = later(r.deadline, r.arrived.Add(minCodeWait))
+		}
+	}
+	if !replaces && s.wouldTimeOut(r) {
 		return append(back, s.refuse(r, errWouldTimeOut)...)
 	}
-	out := append(back, s.enqueue(r, false)...)
+	// One database's unread code must not fill the queue for all others.
+	crowdedOut := r.Code.Level != coderisk.Unread && 2*s.room.overShare > s.queue.waiting
+	out := append(back, s.enqueue(r, replaces || crowdedOut)...)
 	return append(out, s.serveNext()...)
 }
 
@@ -76,7 +91,10 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if r.Pins && !chosen {
 		s.reviewPins(r)
 	}
-	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.blockedByPinMargin(r) || s.blockedByReserve(r) {
+	if r.Code.Level != coderisk.None && !chosen {
+		s.countCodeLoad()
+	}
+	if s.paused && !s.servedDuringPause(r) || s.conns.recovering() || s.atTenantLimit(r) || s.blockedByPinMargin(r) || s.room.blocks(r) || s.blockedByReserve(r) {
 		return nil, false
 	}
 	if out := s.replyFromCache(r, now); out != nil { // the same login may have succeeded while r waited
@@ -132,6 +150,7 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	s.accounts.chargeInAdvance(r, s.now)
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
+	l.Code.Set(r.Code)
 	if c != nil {
 		s.keyUsage.recordGrant(c, r, s.now)
 	}
@@ -199,7 +218,7 @@ func (s *state) withdraw(r *Request) []effect {
 func (s *state) forget(r *Request) {
 	if r.queued {
 		s.queue.ask(func(q *queue.State[*Request]) { q.Remove(r.Session) })
-		s.queue.recordDequeue(r, s.accounts)
+		s.recordDequeue(r)
 	}
 	if s.pending[r.Session] == r {
 		delete(s.pending, r.Session)

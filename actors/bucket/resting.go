@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // restEpoch is the base time for a lease's Rest and Resume timestamps, which are
@@ -98,6 +99,7 @@ func (l *Lease) Rest(now time.Time) bool {
 		return false
 	}
 	l.pinned.Store(false)
+	l.Code.Set(coderisk.Use{})
 	if r.metrics != nil {
 		r.metrics.Released.Inc()
 	}

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/queue"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -62,6 +63,11 @@ type Request struct {
 	AtOnce bool
 	// Pins means that the session is expected to keep the connection after its request. See pins.go.
 	Pins bool
+	// Code is the risk that the session keeps the connection until stored code is read. See lookups.go.
+	Code coderisk.Use
+	// Replaces is an answered request of the same session to the same bucket, whose place in the
+	// queue this one takes. It may be nil.
+	Replaces *Request
 	// Background marks the node's own work, which is served before clients. See background.go.
 	Background bool
 	// From is the address of a client that logs in.
@@ -85,7 +91,9 @@ type Request struct {
 	onConnDied        func(*Lease) // tells the session that its backend is gone
 	finished          bool         // the session has stopped, or has been sent a reply
 	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
+	why               string       // see WaitReason
 	charge
+	codeWait
 	group          *keyGroup    // the waiters with an equivalent pool key; set while the request is queued
 	overtakenAt    time.Time    // when another request was first served ahead of this one; zero if never
 	dialStartNanos atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
@@ -144,6 +152,7 @@ type state struct {
 	lockout   *logins.Lockout
 	stall     stall
 	pins      pinMargin
+	room      lookupRoom
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace

@@ -53,6 +53,9 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.lockout.Expire(now)
 	out = append(out, s.refuseLockedOut()...)
 	s.checkStall(now)
+	if !s.room.lastSince.IsZero() { // leases end their risk without a message
+		s.countCodeLoad()
+	}
 	s.conns.idle.purge()
 	s.queue.groups.purge()
 	s.logins.Expire(now)

@@ -80,6 +80,8 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	}
 	s.queue.waiting++
 	s.pins.recordQueued(r, s.now)
+	s.recordWaitReason(r)
+	s.room.track(r, 1)
 	s.queue.groups.join(r)
 	if r.Pins {
 		s.queue.pinning = append(s.queue.pinning, r)
@@ -106,7 +108,9 @@ func (s *state) requeue(r *Request) []effect {
 }
 
 // recordDequeue records that r has left the queue.
-func (l *waitList) recordDequeue(r *Request, a *accounts) {
+func (s *state) recordDequeue(r *Request) {
+	l := &s.queue
+	s.room.track(r, -1)
 	if l.waiting--; l.waiting == 0 {
 		l.head, l.order = nil, serviceOrder{} // an empty queue ends an overload
 	}
@@ -118,7 +122,7 @@ func (l *waitList) recordDequeue(r *Request, a *accounts) {
 	if r.Background {
 		l.background = slices.DeleteFunc(l.background, func(o *Request) bool { return o == r })
 	}
-	a.recordDequeue(r)
+	s.accounts.recordDequeue(r)
 }
 
 // serveNext serves one waiting request, and returns a doServeNext to continue with the next. If no
@@ -126,7 +130,11 @@ func (l *waitList) recordDequeue(r *Request, a *accounts) {
 func (s *state) serveNext() []effect {
 	r := s.next()
 	if r == nil {
-		return s.scheduleNextLogin()
+		var held []effect
+		if s.room.due = (time.Time{}); s.room.waiting > 0 {
+			held = s.room.review(s)
+		}
+		return join(held, s.scheduleNextLogin())
 	}
 	waited := r.waited
 	r.waited = s.now.Sub(r.arrived)
@@ -171,7 +179,7 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 		if r.yields {
 			s.queue.order.recordServed(r)
 		}
-		s.queue.recordDequeue(r, s.accounts)
+		s.recordDequeue(r)
 	}
 	return r
 }
@@ -205,7 +213,7 @@ func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 	for _, r := range late {
 		s.recordLoss(r, now)
 		s.pins.recordLoss(r)
-		s.queue.recordDequeue(r, s.accounts)
+		s.recordDequeue(r)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}
 	return append(out, s.serveNext()...)
@@ -215,7 +223,7 @@ func (s *state) refuseTimedOut(now time.Time) (out []effect) {
 func (s *state) refillQueue() (out []effect) {
 	all := s.queuedRequests()
 	for _, r := range all {
-		s.queue.recordDequeue(r, s.accounts)
+		s.recordDequeue(r)
 	}
 	s.queue.head = nil
 	for _, r := range all {

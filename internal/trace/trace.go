@@ -33,6 +33,7 @@ type Line struct {
 	Rows           uint64
 	Error          int32
 	Batches        string // batches that the node itself sent
+	WaitReason     string // why the request waited; "" if it did not
 	Reason         string // why the connection was kept or released, or the cause of the error
 }
 

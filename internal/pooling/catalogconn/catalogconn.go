@@ -117,11 +117,27 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			}
 			err = classify(g.Err, stored)
 		case <-ctx.Done():
+			withdraw(governor, r, granted)
 			err = storedcode.WaitError{Err: ctx.Err()}
 		}
 	}
 	self.Stop(nil)
 	return nil, err
+}
+
+// withdraw returns once the request can no longer take a connection. Stopping its holder is not enough:
+// until the governor noticed, it could grant a client's connection, and would then have to discard it.
+func withdraw(governor bucket.Ref, r *bucket.Request, granted <-chan bucket.Grant) {
+	if governor.Tell(bucket.Withdraw{Request: r}) != nil {
+		return
+	}
+	select {
+	case g := <-granted:
+		if g.Lease != nil {
+			_ = governor.Tell(bucket.Release{Session: r.Session, Lease: g.Lease, How: bucket.Unused}) // on failure, the death watch frees the lease
+		}
+	case <-governor.Done():
+	}
 }
 
 // classify converts a rejected login into the matching storedcode error, and returns other errors

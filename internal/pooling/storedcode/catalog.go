@@ -40,6 +40,7 @@ type catalog struct {
 	// The rest is guarded by the library's lock.
 	slot           lruSlot
 	evicted        bool
+	reconnectedAt  uint64            // the last event that only closed all of the bucket's connections, if no change was unchecked then
 	entries        map[string]*entry // by lookup.key; they take precedence over shared summaries
 	shared         codeSetRef
 	databases      map[string]*database // databases that the entries come from; "" is the catalog's own
@@ -49,14 +50,13 @@ type catalog struct {
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
 	slowSearch     bool                 // the last search was slow, so requests do not wait for the next one
 
-	wanted           map[wantedRef]struct{} // references that the read task looks up on its next run
-	checkDue         bool                   // the read task's next run also checks for code changes
-	preloadDue       bool                   // the read task's next run also preloads the code (room.go)
-	preloadedVersion uint64                 // catalog version at which the code was last preloaded
-	read, search     task
-	readers          readerChoice
-	turn             turn
-	problem          *Problem // why some of the code cannot be read
+	wanted       map[wantedRef]struct{} // references that the read task looks up on its next run
+	checkDue     bool                   // the read task's next run also checks for code changes
+	preload      preload
+	read, search task
+	readers      readerChoice
+	turn         turn
+	problem      *Problem // why some of the code cannot be read
 }
 
 // names holds the object names found by the last change check and definition search, in
@@ -111,6 +111,12 @@ func (c *catalog) recordChange(event uint64) {
 	c.retryNow()
 }
 
+// unchanged reports whether no change of the code has been announced since the last check. The caller
+// holds the library's lock.
+func (c *catalog) unchanged() bool {
+	return max(c.checkedEvent.Load(), c.reconnectedAt) >= c.changedAt.Load()
+}
+
 func (c *catalog) retryNow() {
 	c.readers.refusedUntil = time.Time{}
 	c.read.retryNow()
@@ -125,6 +131,7 @@ func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
 	c.recordChange(event)
 	c.clear(everything)
+	c.preload.reset()
 	c.shared.leave(c.lib.cache())
 	if own := c.databases[""]; own != nil {
 		c.databases = map[string]*database{"": own.outdatedCopy()}

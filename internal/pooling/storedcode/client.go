@@ -14,11 +14,10 @@ const MaxWait = 2 * time.Second
 // Client gives one client's requests access to stored code, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view         *View
-	event        uint64 // the last change event before the current request
-	version      uint64 // the catalog's version when the current request was analyzed
-	counted      bool   // the client is included in view.clients
-	occupiesConn bool   // the client counts as keeping its connection; see Occupy
+	view    *View
+	event   uint64 // the last change event before the current request
+	version uint64 // the catalog's version when the current request was analyzed
+	counted bool   // the client is included in view.clients
 	ddl
 	holder *holder // nil unless the client keeps its connection until code is read
 	hidden *[]Call // the current request's calls to unreadable code; usually nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // holders tracks the clients that keep a connection until some code is read. It also tracks the
@@ -19,18 +20,18 @@ import (
 type holders struct {
 	unread atomic.Int32 // number of holders with an unread-code pin
 
-	mu          sync.Mutex // may be taken under the library's lock
-	all         []*holder
-	loans       []*Loan
-	recountedAt time.Time
+	mu    sync.Mutex // may be taken under the library's lock
+	all   []*holder
+	loans []*Loan
 }
 
 // holder is a client that keeps its connection until some code is read. holders.mu guards it.
 type holder struct {
 	view        *View
 	calls       []Call
-	databases   []string // the databases that contain the called code
-	unread      bool     // counts as an unread-code pin; false if all called code is unreadable, perhaps permanently
+	databases   []string       // the databases that contain the called code
+	unread      bool           // the client has an unread-code pin; otherwise all called code is unreadable
+	mark        *coderisk.Mark // the mark of the client's lease; may be nil
 	since       time.Time
 	attemptDone <-chan struct{} // closed when the attempt to read the code ends
 	wake        func()          // wakes the client; nil until its request has run
@@ -38,39 +39,45 @@ type holder struct {
 
 // set adds or updates a holder. mu is held.
 func (h *holders) set(k *Client, to holder) {
-	switch {
-	case k.holder == nil:
+	if k.holder == nil {
 		k.holder = &holder{since: time.Now()}
 		h.all = append(h.all, k.holder)
-	case k.holder.unread:
+	}
+	unread := to.unread
+	to.since, to.unread, to.mark = k.holder.since, k.holder.unread, k.holder.mark
+	*k.holder = to
+	h.setUnread(k.holder, unread)
+}
+
+// setUnread updates a holder, the count, and the mark that the governor reads. mu is held.
+func (h *holders) setUnread(member *holder, unread bool) {
+	switch {
+	case unread && !member.unread:
+		h.unread.Add(1)
+	case !unread && member.unread:
 		h.unread.Add(-1)
 	}
-	if to.unread {
-		h.unread.Add(1)
-	}
-	to.since = k.holder.since
-	*k.holder = to
+	member.unread = unread
+	member.mark.Hold(unread, member.view.place.Database)
 }
 
 func (h *holders) remove(member *holder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all = slices.DeleteFunc(h.all, func(o *holder) bool { return o == member })
-	if member.unread {
-		member.unread = false
-		h.unread.Add(-1)
-	}
+	h.setUnread(member, false)
 }
 
-// recountUnread corrects the count of unread-code pins, at most once per firstRetry. It subtracts
-// the clients whose code has been read by now. A client normally updates the count itself, but
-// cannot while it runs a long request.
+// recountUnread ends the unread-code pins of clients whose code has been read by now. A client
+// normally does that itself, but cannot while its request runs.
 func (h *holders) recountUnread() {
+	if h.unread.Load() == 0 {
+		return
+	}
 	calls := map[*holder][]Call{}
 	h.mu.Lock()
-	if time.Since(h.recountedAt) >= firstRetry {
-		h.recountedAt = time.Now()
-		for _, member := range h.all {
+	for _, member := range h.all {
+		if member.unread {
 			calls[member] = member.calls
 		}
 	}
@@ -79,8 +86,7 @@ func (h *holders) recountUnread() {
 		known := !slices.ContainsFunc(made, func(c Call) bool { return c.view.known(c.Ref, c.event) == nil })
 		h.mu.Lock()
 		if known && member.unread && slices.Equal(member.calls, made) {
-			member.unread = false
-			h.unread.Add(-1)
+			h.setUnread(member, false)
 		}
 		h.mu.Unlock()
 	}
@@ -104,43 +110,16 @@ func (h *holder) wakeIfDone() {
 	}
 }
 
-// Pressure describes how much of a pool is taken by unread-code pins, and how many lookups are
-// queued. Admit passes it to the rule that decides whether a request may run.
-type Pressure struct {
-	Pool     int // pool size, in connections
-	Holds    int // clients that have, or are about to get, an unread-code pin
-	Database int // number of those clients that use the caller's database
-	Backlog  int // lookups that wait for a worker
-}
-
-// Admit reports whether a request may run now. refs lists the code that the request calls and that
-// has not been analyzed yet. If refs is not empty, an admitted client counts as having an
-// unread-code pin until the next Follow.
-//
-// The rule function decides. It is skipped, and the request admitted, if the client is already a
-// holder, or if refs is empty and no client has an unread-code pin.
-func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pressure) bool) bool {
-	unread := len(refs) > 0
-	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
-		return true
+// Expect records that the client is about to run the unread code in refs. It then counts as having an
+// unread-code pin until the code is read, or until the next Follow or Unfollow.
+func (k *Client) Expect(refs []statement.Reference) {
+	if k.holder != nil {
+		return
 	}
 	h := &k.view.lib.holders
-	h.recountUnread()
-	defer k.view.lib.lock()()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := Pressure{Holds: int(h.unread.Load()), Backlog: k.view.lib.scheduler.quick[requested].Len()}
-	p.Pool, _ = k.view.lib.pool()
-	for _, o := range h.all {
-		if o.unread && o.view.place.Database == k.view.place.Database {
-			p.Database++
-		}
-	}
-	admitted := rule(unread, p)
-	if admitted && unread {
-		h.set(k, holder{view: k.view, calls: k.unreadCalls(refs), unread: true})
-	}
-	return admitted
+	h.set(k, holder{view: k.view, calls: k.unreadCalls(refs), unread: true})
 }
 
 // Follow starts reading the called code, and records that the client keeps its connection until

@@ -2,13 +2,12 @@ package storedcode
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
@@ -151,50 +150,40 @@ func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
 	}, proc("p", opensKey))
 }
 
-func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
+func TestHoldsShowOnTheLease(t *testing.T) {
 	simulate(t, func(r *rig) {
-		var seen []Pressure
-		for _, database := range []string{"db", "other", "db", "db", "other"} {
-			k := r.app(database)
-			k.Begin(r.lib, k.place, k.login)
-			k.Admit(k.analyzeBatch("EXEC p").Unread(), func(_ bool, p Pressure) bool {
-				seen = append(seen, p)
-				return p.Database < 2
-			})
+		var mark coderisk.Mark
+		unread := func() []int {
+			var load coderisk.Load
+			load.AddLease(&mark, false)
+			return []int{load.Holds, r.lib.Status().Holds}
 		}
-		r.equal("pressure", seen, "[{8 0 0 0} {8 1 0 0} {8 2 1 0} {8 3 2 0} {8 3 1 0}]")
-		advanceTime(time.Second)
 		k := r.app("db")
-		k.expect("EXEC p", "")
-		r.equal("clients that still run known code do not count", k.Admit(nil, func(_ bool, p Pressure) bool { return p.Database == 0 }), true)
+		k.Begin(r.lib, k.place, k.login)
+		k.Expect(k.analyzeBatch("EXEC p").Unread())
+		k.Show(&mark)
+		r.equal("before the lookup", unread(), "[1 1]")
+		r.app("db").expect("EXEC p", "")
+		r.equal("clients that still run known code do not count", unread(), "[0 0]")
+		k.Unfollow()
+		r.equal("holders", len(r.lib.holders.all), 0)
 	})
 }
 
-func TestLastConnectionLeavesRoom(t *testing.T) {
+func TestRiskOfATransaction(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.lib.Pool, r.lib.Budget = func() (int, int) { return 2, 2 }, func() float64 { return 0 }
-		first, last := r.app("db"), r.app("db")
-		last.Begin(r.lib, last.place, last.login)
-		first.Begin(r.lib, first.place, first.login)
-		wait := func(k *client, meanwhile func()) string {
-			begun := time.Now()
-			time.AfterFunc(10*ms, meanwhile)
-			return fmt.Sprint(k.AwaitRoom(0, nil), time.Since(begun))
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		level := func(queries bool) coderisk.Level {
+			k.prepare("EXEC p")
+			return k.Risk(nil, true, queries).Level
 		}
-		r.equal("occupied", []bool{first.Occupy(false), last.Occupy(false)}, "[true false]")
-		r.equal("until another transaction ends", wait(last, first.Vacate), "false 10ms")
-		r.equal("if none ends, and the code is not read in advance", wait(first, func() {}), "true 1s")
-		advanceTime(ms)
-		r.equal("if none ends", wait(first, func() {}), "false 1s")
-		first.Vacate()
-		r.equal("the next time", wait(first, func() {}), "false 0s")
-		first.Vacate()
-		last.Vacate()
-		first.Occupy(false)
-		first.Admit([]statement.Reference{{Name: "q"}}, func(bool, Pressure) bool { return true })
-		r.equal("while a client has unread code", wait(last, func() {}), "true 1s")
-		other := r.app("other")
-		other.Begin(r.lib, other.place, starvedLogin{Login: other.login})
-		r.equal("if a lookup needs it", wait(last, func() { other.Request(other.analyzeBatch("EXEC p"), true) }), "true 10ms")
+		r.equal("a client that can run lookups", level(true), coderisk.None)
+		r.equal("one that cannot", level(false), coderisk.Unprepared)
+		<-k.Preload()
+		r.equal("after the preload", level(false), coderisk.None)
+		r.lib.Reread("db")
+		r.equal("after the code was dropped", level(false), coderisk.Unprepared)
+		r.equal("with unread code", k.Risk(k.analyzeBatch("EXEC q").Unread(), false, true).Level, coderisk.Unread)
 	})
 }

@@ -42,7 +42,6 @@ type Library struct {
 	login     atomic.Pointer[bucketLogin]
 	stateless atomic.Pointer[[]string]
 	holders   holders
-	room      occupancy
 
 	// Guarded by the partition's mu.
 	part          partition
@@ -157,6 +156,9 @@ func (l *Library) Vacate(database string) {
 	defer l.lock()()
 	event := l.events.Add(1)
 	l.forEachCatalog(database, func(c *catalog) {
+		if database == AnyDatabase && c.unchanged() {
+			c.reconnectedAt = event
+		}
 		c.recordChange(event)
 		c.checkDue = false
 		c.used.Store(false)
@@ -217,6 +219,7 @@ func (l *Library) SetLogin(login Login) {
 		c.retryNow()
 		c.clear(provisionalOnly)
 		c.overdue.Store(true)
+		c.preload.reset()
 	}
 }
 

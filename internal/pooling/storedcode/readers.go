@@ -203,6 +203,13 @@ func (b *bucketLogin) allows(database string, now time.Time) bool {
 	return !now.Before(b.lockedUntil) && (database != "" || !now.Before(b.directUntil))
 }
 
+// rejected reports whether the server has rejected the credentials, and has not accepted them since.
+func (b *bucketLogin) rejected() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lockouts > 0
+}
+
 func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error) {
 	b.mu.Lock()
 	accepted := b.accepted

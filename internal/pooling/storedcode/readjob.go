@@ -18,7 +18,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lock()
 	wanted, checkDue := c.wanted, c.checkDue
 	c.wanted, c.checkDue = nil, false
-	idle := c.evicted || c.readers.lastView == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
+	idle := c.evicted || c.readers.lastView == nil || len(wanted) == 0 && !checkDue && !c.preload.due && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
 		return nil
@@ -58,7 +58,13 @@ func (s source) update(wanted map[wantedRef]struct{}, checkDue bool) (hidden str
 			return "", err
 		}
 	}
-	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.codeToPreload()...)))
+	unlock := c.lib.lock()
+	changed := c.prefetch == prefetchDue
+	unlock()
+	if hidden, err = s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted)))); err != nil {
+		return hidden, err
+	}
+	return hidden, s.preloadIfDue(changed)
 }
 
 // lookupsFor converts the references that clients want into lookups. The first result has those
@@ -76,6 +82,9 @@ func (c *catalog) lookupsFor(wanted []wantedRef) (needed, optional []lookup) {
 		if lacks && !slices.Contains(needed, l) {
 			needed = append(needed, l)
 		}
+	}
+	if len(needed) > 0 {
+		c.preload.missedAt.Store(&now)
 	}
 	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
 		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.commonCodeKey != codeKey{}
@@ -212,6 +221,7 @@ func (s source) refresh(needed bool) error {
 	switch {
 	case changed:
 		c.databases = after
+		c.preload.reset()
 		c.shared.current = c.shared.current && own.status == offline
 		c.searchDue.Store(own.status == readable)
 		c.prefetch = prefetchWithLookups

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -67,7 +68,8 @@ type scheduler struct {
 	quick                [blocking + 1]list.List // queues of *task, by priority
 	slow                 list.List
 	workers, slowWorkers int
-	busy                 int // workers that run a task
+	busy                 int          // workers that run a task
+	backlog              atomic.Int32 // length of quick[requested], for readers without the lock
 }
 
 // maxWorkers returns how many connections may normally read catalogs at a time: a quarter of the
@@ -123,6 +125,7 @@ func (s *scheduler) enqueue(t *task) {
 	if t.lane != lane {
 		s.dequeue(t)
 		t.lane, t.element = lane, lane.PushBack(t)
+		s.backlog.Store(int32(s.quick[requested].Len()))
 	}
 }
 
@@ -130,6 +133,7 @@ func (s *scheduler) dequeue(t *task) {
 	if t.lane != nil {
 		t.lane.Remove(t.element)
 		t.lane, t.element = nil, nil
+		s.backlog.Store(int32(s.quick[requested].Len()))
 	}
 }
 

@@ -181,6 +181,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 		c.publish()
 		if differs { // summaries depend on the findings
 			c.clear(everything)
+			c.preload.reset()
 		} else {
 			c.version.Store(c.lib.cache().versions.Add(1))
 		}

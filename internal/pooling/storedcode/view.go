@@ -20,8 +20,8 @@ type View struct {
 	current        atomic.Pointer[catalog] // the catalog that serves this view; never nil
 	schema         atomic.Pointer[string]  // default schema; nil until queried; "" if the server reported none
 	clients        atomic.Int32            // number of clients whose last request used this view
-	access         atomic.Pointer[access]  // cached result of Client.ReadsAlone
 	hiddenReported atomic.Bool             // Library.Hidden was called
+	access         access
 
 	// The rest is guarded by the library's lock.
 	slot       lruSlot
@@ -56,6 +56,7 @@ func (v *View) evict() {
 func (v *View) forget() {
 	v.private = false
 	v.schema.Store(nil)
+	v.access.answer.Store(nil)
 	v.hiddenReported.Store(false)
 	v.schemaTask.retryNow()
 	if c := v.current.Load(); c.key.private() {
@@ -185,7 +186,12 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 	if doubtful && m != nil && m.CallsMissing() {
 		return nil, false
 	}
-	return m, provisional && m != nil && m.Unseen() != ""
+	if hidden = provisional && m != nil && m.Unseen() != ""; hidden {
+		if last := v.lastAnalysis(triggers, name); last != nil {
+			return last, false
+		}
+	}
+	return m, hidden
 }
 
 func (v *View) known(ref statement.Reference, event uint64) *statement.Module {

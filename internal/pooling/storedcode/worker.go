@@ -77,6 +77,7 @@ func (w *worker) run(ctx context.Context) {
 		}
 		unlock()
 		err := t.job.run(ctx, w)
+		l.holders.recountUnread()
 		unlock = l.lock()
 		// After the last task, release the connection before waking the task's clients, so that
 		// they can use it.
@@ -141,7 +142,6 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err
 		loan.due = time.Now().Add(loanAfter)
 	}
 	fits := w.lib.holders.post(loan)
-	w.lib.room.notify()
 	if r.bucket != nil {
 		w.conn, err = r.bucket.connect(ctx, r.database)
 	} else {

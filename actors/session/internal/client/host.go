@@ -130,8 +130,10 @@ type BucketMetrics struct {
 	// Replays counts batches that restored a client's settings. Resets counts the
 	// resets that the node requested.
 	Replays, Resets Counter
-	// AwaitingCode counts the requests that may not join the queue until stored code is analyzed.
+	// AwaitingCode counts the requests that wait for a lookup of stored code before they ask for a
+	// backend. CodeWait gets the duration of each such wait, in seconds.
 	AwaitingCode atomic.Int64
+	CodeWait     bucket.Summary
 	// RoundTrips counts the node's own requests.
 	RoundTrips *roundtrip.Counters
 	// Failures counts and logs the node's own requests that fail.

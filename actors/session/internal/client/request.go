@@ -201,6 +201,7 @@ type Result struct {
 	// The remaining fields are copied to the trace.Line. A request without a Reason is not traced.
 	Error           int32
 	Batches, Reason string
+	WaitReason      string
 	Statement       string // set for a request that the node has answered itself
 }
 

@@ -29,7 +29,7 @@ func (p *Profile) Trace(l trace.Line) {
 func requestLine(r *Result, u *usage.Update) trace.Line {
 	l := u.Line()
 	l.Event, l.Rows, l.Error, l.Batches, l.Reason = "request", r.Rows, r.Error, r.Batches, r.Reason
-	l.Statement = cmp.Or(l.Statement, r.Statement)
+	l.Statement, l.WaitReason = cmp.Or(l.Statement, r.Statement), r.WaitReason
 	return l
 }
 

@@ -63,23 +63,6 @@ func (s *State) Plan(r Request) (n Needs) {
 	return n
 }
 
-// Admits keeps unread-code pins from filling the pool. It reports whether a client without a
-// backend may start its request now.
-//
-// If unread is true, the request calls unanalyzed code. Such requests may use three quarters of the
-// pool, which leaves the rest for code lookups. Clients of the same database count twice, so one
-// database gets at most half of that share. Queued lookups count too, because they need connections
-// and prolong each pin.
-//
-// If unread is false, the request's transaction may call such code later. It waits only if
-// unread-code pins in its database already take more than half of the pool.
-func Admits(unread bool, p storedcode.Pressure) bool {
-	if unread {
-		return p.Holds+p.Database+p.Backlog < max(p.Pool-max(p.Pool/4, 1), 1)
-	}
-	return p.Database <= p.Pool/2
-}
-
 // OwnValues returns the login values, such as HOST_NAME(), that must be the same for the client and
 // any backend that it uses.
 func (s *State) OwnValues() statement.LoginValues { return s.ownValues }

@@ -10,7 +10,7 @@
 //
 // State is never dropped on a guess. A client that has run unanalyzed stored code keeps its backend
 // until the code is read (calls.go), so the pool can be protected only before a request runs
-// (Admits). The node's own queries go through a query.Prober that the caller provides.
+// (package coderisk). The node's own queries go through a query.Prober that the caller provides.
 package clientstate
 
 import (

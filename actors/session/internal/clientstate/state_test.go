@@ -252,30 +252,6 @@ func TestLendsOnlyASessionThatStaysAsItIs(t *testing.T) {
 	}
 }
 
-func TestAdmissionLeavesRoom(t *testing.T) {
-	for pool := 1; pool <= 200; pool++ {
-		random := rand.New(rand.NewPCG(uint64(pool), 0))
-		holds, total := make([]int, 1+random.IntN(pool)), 0
-		for range 10 * pool {
-			own := &holds[random.IntN(len(holds))]
-			p := storedcode.Pressure{Pool: pool, Holds: total, Database: *own}
-			if pool > 1 && !Admits(false, p) {
-				t.Fatalf("unread calls alone have stopped transactions: %+v", p)
-			}
-			if Admits(true, p) {
-				*own, total = *own+1, total+1
-			}
-		}
-		if total == 0 || pool > 1 && (total >= pool || slices.Max(holds) > pool/2) {
-			t.Errorf("pool of %d: holds %v", pool, holds)
-		}
-		full := storedcode.Pressure{Pool: pool, Holds: pool, Database: pool}
-		if Admits(false, full) || !Admits(false, storedcode.Pressure{Pool: pool, Holds: pool}) {
-			t.Errorf("pool of %d: only the holders' database must wait to begin transactions", pool)
-		}
-	}
-}
-
 func TestLateLookupsNeedTheClientsOwnValues(t *testing.T) {
 	s := newShell()
 	s.run("BEGIN TRAN", false)

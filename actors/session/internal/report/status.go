@@ -77,7 +77,7 @@ func (s Status) Wait() Wait {
 	case s.Usage.Paused:
 		w.For, w.Time = WaitResume, s.Usage.WaitingFor
 	case s.Usage.Waiting:
-		w.For, w.Time = WaitBackend, s.Usage.WaitingFor
+		w.For, w.Time, w.Why = WaitBackend, s.Usage.WaitingFor, s.Usage.Why
 	case s.Unread >= blockedWriteThreshold:
 		w.For, w.Time = WaitReader, s.Unread
 	case s.Phase == phase.Idle:

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 )
 
 // checkout is the step in which a request gets a backend. r is nil when a MARS branch asks for its
@@ -32,16 +33,19 @@ func (w checkout) acquire() txstate.Decision {
 	if r.err = w.passGate(); r.err != nil {
 		return w.failWait()
 	}
-	if r.err = w.awaitCode(); r.err != nil {
+	assumed := r.run.assumed
+	var risk coderisk.Use
+	if risk, r.err = w.awaitCode(); r.err != nil {
 		return w.failWait()
 	}
+	r.run.claim.allowed = risk.Level
 	now := r.msg.start
 	if r.msg.packets != 1 || r.run.lookedUp || r.run.queuedForCPU { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
 	}
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
 	if g.Lease == nil {
-		if g.Lease = c.resume(now); g.Lease != nil && (g.Lease.Claim(now) == bucket.Revoking || r.willPin() && !g.Lease.TryPin()) {
+		if g.Lease = c.resume(now); g.Lease != nil && !r.mayResume(g.Lease, risk, now) {
 			c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(g.Lease, bucket.Known)))
 			g.Lease = nil
 		}
@@ -50,13 +54,20 @@ func (w checkout) acquire() txstate.Decision {
 		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
 			req := &bucket.Request{Print: c.setupFingerprint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
-			req.Pins, req.AtOnce = r.willPin(), c.conn.Host().Admission.Full()
+			req.Pins, req.Code, req.AtOnce = r.willPin(), risk, c.conn.Host().Admission.Full()
+			if claim := &r.run.claim; claim.lastBucket == c.conn.Bucket() && (claim.moved || claim.revised) {
+				req.Replaces = claim.last
+			}
 			g = w.requestBackend(req, r.run.assumed)
 			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
 		r.decideNeeds() // during the wait, other clients may have shown that login values must match
+	}
+	if errors.Is(g.Err, coderisk.ErrChanged) {
+		r.run.assumed, r.run.claim.revised = assumed, true
+		return txstate.Decision{Act: txstate.ActAcquire}
 	}
 	r.watchClient(now)
 	if g.Lease == nil {
@@ -66,6 +77,11 @@ func (w checkout) acquire() txstate.Decision {
 		return w.failWait()
 	}
 	return w.attach(g.Lease)
+}
+
+// mayResume reports whether the request may use its client's previous lease without asking the bucket.
+func (r *request) mayResume(l *bucket.Lease, risk coderisk.Use, now time.Time) bool {
+	return l.Claim(now) != bucket.Revoking && !risk.Asks && l.TryKeep(risk) && (!r.willPin() || l.TryPin())
 }
 
 // requestBackend fills in the client's login in req, sends req to the bucket, and waits for the
@@ -98,17 +114,23 @@ func (w checkout) send(req *bucket.Request) bucket.Grant {
 		a.free()
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
-	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.onBackendLost})
+	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.onBackendLost, Held: a.onHeld})
 	if err == nil && !a.replied.Load() && !w.await(a) {
 		_ = c.control.endWait() // a reply may still arrive, so the acquisition is not reused
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
 	refused, g := c.control.endWait(), a.grant
 	a.free()
+	if r := w.r; r != nil && err == nil {
+		r.run.claim.last, r.run.claim.lastBucket = req, c.conn.Bucket()
+		if why := req.WaitReason(); why != "" && (g.Lease == nil || g.Lease.Waited > 0) {
+			r.trace.wait = why
+		}
+	}
 	switch {
 	case err != nil:
 		g.Err = c.conn.Unreachable(err)
-	case refused != nil && errors.Is(g.Err, bucket.ErrWithdrawn):
+	case refused != nil && (errors.Is(g.Err, bucket.ErrWithdrawn) || errors.Is(g.Err, coderisk.ErrChanged)):
 		g.Err = refused
 	}
 	return g
@@ -127,8 +149,13 @@ func (w checkout) await(a *acquisition) bool {
 		queue.AddWaiters(1)
 		defer queue.AddWaiters(-1)
 	}
+	reader := codeReader{r: r, queued: a.request.Code}
 	for {
-		<-a.signal
+		if why := a.held.Load(); why == nil {
+			<-a.signal
+		} else if reader.wait(*why, a.signal) {
+			_ = c.conn.Bucket().Governor.Tell(bucket.Withdraw{Request: a.request, Again: true})
+		}
 		if a.replied.Load() {
 			return true
 		}
@@ -183,15 +210,17 @@ type acquisition struct {
 
 	replied      atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
 	grant        bucket.Grant
-	mustWithdraw atomic.Bool   // the request must be withdrawn from the queue
-	needsWatch   atomic.Bool   // the wait is so long that the client must be watched for an attention or disconnect
-	signal       chan struct{} // signals a change of one of the three flags above
+	mustWithdraw atomic.Bool                     // the request must be withdrawn from the queue
+	needsWatch   atomic.Bool                     // the wait is so long that the client must be watched for an attention or disconnect
+	held         atomic.Pointer[coderisk.Reason] // not nil if reading stored code can end the wait
+	signal       chan struct{}                   // signals a change of replied, mustWithdraw, needsWatch or held
 
 	waits atomic.Uint64 // number of completed waits
 
 	// The bucket's callbacks, allocated once and reused with the acquisition.
-	watch func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()
-	reply actor.Reply[bucket.Grant]
+	watch  func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()
+	reply  actor.Reply[bucket.Grant]
+	onHeld func(coderisk.Reason)
 }
 
 var acquisitions = sync.Pool{New: func() any {
@@ -204,6 +233,10 @@ var acquisitions = sync.Pool{New: func() any {
 		a.replied.Store(true)
 		a.notify()
 		return nil
+	}
+	a.onHeld = func(why coderisk.Reason) {
+		a.held.Store(&why)
+		a.notify()
 	}
 	return a
 }}
@@ -232,6 +265,7 @@ func (a *acquisition) free() {
 	a.replied.Store(false)
 	a.mustWithdraw.Store(false)
 	a.needsWatch.Store(false)
+	a.held.Store(nil)
 	a.request, a.owner, a.refused, a.grant = nil, nil, nil, bucket.Grant{}
 	acquisitions.Put(a)
 }

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/internal/admission"
 )
 
@@ -27,7 +28,8 @@ func (w checkout) passAdmission() error {
 		return nil
 	}
 	begun := c.conn.Now()
-	c.conn.Usage.BeginWait(nil)
+	r.trace.wait = usage.ForCPU.String()
+	c.conn.Usage.BeginWaitFor(usage.ForCPU)
 	var result error
 	err := r.await(func(stop <-chan struct{}) {
 		result = queue.Wait(admission.Request, begun.Add(max(c.settings.QueueTimeout, minAdmissionWait)), stop)

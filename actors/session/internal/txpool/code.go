@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -8,7 +9,9 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -114,8 +117,11 @@ func (r *request) awaitLookup(deadline time.Time) error {
 		if lookup == nil {
 			break
 		}
-		r.run.lookedUp = true
-		if err := r.await(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
+		r.run.lookedUp, r.trace.wait = true, cmp.Or(r.trace.wait, usage.ForLookup.String())
+		if err := r.await(func(stop <-chan struct{}) {
+			defer r.showLookupWait()()
+			lookup.Wait(deadline, stop)
+		}); err != nil {
 			return err
 		}
 		r.analyzeAgain(true)
@@ -123,63 +129,59 @@ func (r *request) awaitLookup(deadline time.Time) error {
 	return nil
 }
 
-// admissionInterval is how often a delayed request checks again whether it may run.
-const admissionInterval = 250 * time.Millisecond
+// showLookupWait makes the queue metrics and the console show that a request without a backend waits
+// for a lookup. The request is not in the bucket's queue, because a connection would not help it.
+func (r *request) showLookupWait() (end func()) {
+	if r.client.lease != nil {
+		return func() {}
+	}
+	conn := r.client.conn
+	metrics, begun := conn.Bucket().Metrics, conn.Now()
+	conn.Usage.BeginWaitFor(usage.ForLookup)
+	metrics.AwaitingCode.Add(1)
+	return func() {
+		now := conn.Now()
+		metrics.AwaitingCode.Add(-1)
+		conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, now)
+		if metrics.CodeWait != nil {
+			metrics.CodeWait.Update(now.Sub(begun).Seconds())
+		}
+	}
+}
 
-// awaitProgress waits for a lookup to make progress, for at most admissionInterval.
+// lookupRetryInterval is how often a waiting request asks for its code again, because lookups pause after a failure.
+const lookupRetryInterval = 250 * time.Millisecond
+
+// awaitProgress waits for a lookup to make progress, for at most lookupRetryInterval.
 func (r *request) awaitProgress(progress <-chan struct{}) error {
-	r.run.lookedUp = true
+	r.run.lookedUp, r.trace.wait = true, cmp.Or(r.trace.wait, usage.ForLookup.String())
 	return r.await(func(stop <-chan struct{}) {
 		select {
 		case <-progress:
-		case <-time.After(admissionInterval):
+		case <-time.After(lookupRetryInterval):
 		case <-stop:
 		}
 	})
 }
 
-// awaitCode waits, without a backend, until the request's stored code has been analyzed or is
-// allowed to run without analysis.
-func (w checkout) awaitCode() error {
-	c, r := w.c, w.r
-	if c.conn.Lane().IsBranch() || !r.mayRunCode() || r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
-		return nil // a lookup could reset the backend that holds @@ERROR and @@ROWCOUNT
-	}
-	begun := c.conn.Now()
-	if err := r.awaitLookup(begun.Add(storedcode.MaxWait)); err != nil {
-		return err
-	}
-	if !w.isAdmitted() {
-		if err := w.awaitAdmission(begun); err != nil {
-			return err
-		}
-	}
-	r.run.assumed |= clientstate.Assumed(r.analysisGaps())
-	return nil
+// mayAwaitCode reports whether the request may wait for stored code without a backend. It may not if
+// it reads @@ERROR or @@ROWCOUNT, because a lookup could reset the backend that has those values.
+func (r *request) mayAwaitCode() bool {
+	return !r.client.conn.Lane().IsBranch() && r.mayRunCode() && r.effects()&(statement.NeedsError|statement.NeedsRowCount) == 0
 }
 
-// awaitAdmission waits until the request's stored code has been read or may run unread. It fails
-// after codeTimeout. The request is not in the bucket's queue yet, but the wait counts as queue
-// time.
-func (w checkout) awaitAdmission(begun time.Time) error {
-	conn, r := w.c.conn, w.r
-	waiting := &conn.Bucket().Metrics.AwaitingCode
-	waiting.Add(1)
-	conn.Usage.BeginWait(nil)
-	defer func() {
-		conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, time.Now()) // counts as time in the queue
-		waiting.Add(-1)
-	}()
-	for admitted := false; !admitted; admitted = w.isAdmitted() {
-		if e := r.codeTimeout(begun); e != nil {
-			return e
-		}
-		if err := r.awaitProgress(r.lookUp().Done()); err != nil {
-			return err
-		}
-		r.analyzeAgain(true)
+// awaitCode waits briefly, without a backend, for the request's stored code to be read. It returns
+// the risk that remains.
+func (w checkout) awaitCode() (coderisk.Use, error) {
+	r := w.r
+	if !r.mayAwaitCode() {
+		return coderisk.Use{}, nil
 	}
-	return nil
+	if err := r.awaitLookup(w.c.conn.Now().Add(storedcode.MaxWait)); err != nil {
+		return coderisk.Use{}, err
+	}
+	r.run.assumed |= clientstate.Assumed(r.analysisGaps())
+	return r.codeRisk(), nil
 }
 
 // codeTimeout returns the error for a request that has waited too long for code to be read, or nil.
@@ -190,14 +192,6 @@ func (r *request) codeTimeout(since time.Time) *refusal.Error {
 	e := r.client.conn.Error(refusal.CodeUnread, nil, "")
 	e.Waited = time.Since(since)
 	return e
-}
-
-func (w checkout) isAdmitted() bool {
-	unread := w.r.verdictSoFar().Unread()
-	if len(unread) == 0 && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
-		return true
-	}
-	return w.c.code.Admit(unread, clientstate.Admits)
 }
 
 // lookupWaitWithBackend is how long a request that holds a backend waits for a lookup before it moves to
@@ -252,6 +246,7 @@ func (w preparation) readBeforeRunning() error {
 			return gateError{e}
 		}
 		if late = c.code.Precede(r.verdictSoFar().Unread(), wake); late {
+			c.code.Show(&c.lease.Code)
 			if err := w.runCatalogQueryOrWait(woken); err != nil {
 				return err
 			}
@@ -277,41 +272,4 @@ func (w preparation) runCatalogQueryOrWait(progress <-chan struct{}) error {
 		return query.ErrCancelled
 	}
 	return nil
-}
-
-// leaveConnectionForLookups keeps one connection of the pool available for reading stored code. A
-// request that would tie up the last connection, as with a transaction, waits here. It need not
-// wait if its own session can run the catalog queries. If a lookup needs the connection meanwhile,
-// the result is errPostponed.
-func (w preparation) leaveConnectionForLookups() error {
-	c, r, v := w.c, w.r, w.r.verdictSoFar()
-	if !r.mayRunCode() || !r.mayTieToBackend(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {
-		return nil
-	}
-	var broken error
-	lends := c.state.RunsCatalogQueries() && c.code.ReadsAlone(func(q *storedcode.Loan) (rows []string, err error) {
-		rows, _, broken = r.prober().Texts(q.Kind, 0, storedcode.Batch(q.Query), storedcode.MaxResponse)
-		return rows, broken
-	})
-	if errors.Is(broken, query.ErrCancelled) || !query.Answered(broken) {
-		return broken
-	}
-	if c.code.Occupy(lends) {
-		return nil
-	}
-	var needed bool
-	if r.await(func(stop <-chan struct{}) { needed = c.code.AwaitRoom(r.run.yields, stop) }) != nil {
-		return query.ErrCancelled
-	}
-	if !needed {
-		return nil
-	}
-	if r.run.yields == 0 {
-		r.run.yieldedAt = time.Now()
-	}
-	r.run.yields++
-	if e := r.codeTimeout(r.run.yieldedAt); e != nil {
-		return gateError{e}
-	}
-	return w.moveToOtherBackend()
 }

@@ -163,7 +163,7 @@ func (w *conclusion) readCode() error {
 		}
 		select {
 		case <-woken.signal:
-		case <-time.After(admissionInterval):
+		case <-time.After(lookupRetryInterval):
 		}
 	}
 	c.state.CodeRead(w.Now)

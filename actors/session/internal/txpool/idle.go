@@ -40,6 +40,7 @@ func (w idler) scheduleWake() clientstate.Rest {
 	} else {
 		c.code.Unfollow()
 	}
+	c.code.Show(&c.lease.Code)
 	if rest.Reclaimable && w.c.resetHistory != nil {
 		w.c.listedAsReclaimable = true
 		c.settings.Idle.Add(w, w.c.resetHistory, c.conn.Born().Add(rest.Since))
@@ -204,7 +205,7 @@ func (w idler) endHoldUnlessUsable(r *request) {
 	reads := r.valuesRequest(r.verdictSoFar())
 	// A request gives up the backend while its stored code is read, unless it needs a value of an
 	// earlier request.
-	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.isAdmitted())
+	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || r.codeRisk().Asks)
 	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
 		w.wake(clientstate.Displaced)
 	}

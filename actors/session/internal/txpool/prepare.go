@@ -90,7 +90,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		err = w.enforcePinMargin()
 	}
 	if err == nil && answer == nil {
-		err = w.leaveConnectionForLookups()
+		err = w.enforceCodeRisk()
 	}
 	if err == nil && answer == nil && w.c.machine.Deferred() {
 		answer, err = w.beginTransaction()

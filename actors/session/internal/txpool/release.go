@@ -54,7 +54,7 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 // The caller proposes how to release the backend. leaveSession returns that proposal, unless the
 // backend must be cleaned (bucket.Used) or closed (bucket.Broken).
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
-	c.code.Vacate()
+	c.code.Unfollow()
 	if !c.state.Detach(how == bucket.Used) {
 		how = bucket.Broken
 	}

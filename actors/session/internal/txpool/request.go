@@ -67,8 +67,7 @@ type backendRun struct {
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
-	yields       int                   // how often the request has given up a backend for a lookup
-	yieldedAt    time.Time             // when the request first gave up a backend
+	claim        codeClaim
 }
 
 var (

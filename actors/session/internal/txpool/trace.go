@@ -15,10 +15,13 @@ import (
 // catalog queries.
 const maxTracedBatches = 16
 
+const waitForResume = "the client's database or bucket is paused"
+
 // requestTrace holds the data that a request collects for its trace line.
 type requestTrace struct {
 	batches   []string
 	fate      string
+	wait      string // why the request last waited
 	statement string
 }
 
@@ -27,6 +30,7 @@ type requestTrace struct {
 func (r *request) addTraceDetails(result *client.Result) {
 	c := r.client
 	result.Statement, result.Batches, result.Error = r.trace.statement, strings.Join(r.trace.batches, ", "), r.response.summary.Number()
+	result.WaitReason = r.trace.wait
 	if e, ok := errors.AsType[*refusal.Error](r.err); ok && e != nil {
 		result.Error = int32(e.Cause)
 	}

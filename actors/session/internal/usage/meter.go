@@ -72,6 +72,7 @@ type Reading struct {
 	Waiting    bool          // the client waits for a backend or, if Paused is set, for the end of a pause
 	Paused     bool          // the client waits for the end of a pause
 	WaitingFor time.Duration // 0 unless Waiting
+	Why        string        // the reason for a wait that BeginWaitFor began
 
 	Attached bool    // the client has a backend
 	Backend  Backend // zero unless Attached
@@ -92,7 +93,7 @@ func (m *Meter) Read(now time.Duration) (r Reading) {
 	w, b, s := &m.waits, &m.backend, &m.statement
 	r.Waits = Waits{Queued: w.queued, Connecting: w.connecting, Longest: w.longest, Count: w.count}
 	if r.Waiting, r.Paused = w.since > 0, w.paused; r.Waiting {
-		r.WaitingFor = now - w.since
+		r.WaitingFor, r.Why = now-w.since, w.why.String()
 	}
 	r.Waited, r.Held = b.pending.waited, b.pending.held
 	if r.Attached = b.attached; r.Attached {

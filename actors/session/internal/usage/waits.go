@@ -16,6 +16,20 @@ type Waits struct {
 	Count      uint32        // the number of waits in the queue
 }
 
+// Delay is why a client cannot ask its bucket for a backend yet. The zero value means that it can.
+type Delay uint8
+
+// The values of Delay.
+const (
+	ForLookup Delay = iota + 1
+	ForCPU
+)
+
+// String returns the reason as operators see it, or "" for the zero value.
+func (d Delay) String() string {
+	return [...]string{ForLookup: "a lookup of stored code is in progress", ForCPU: "this node is short of CPU"}[d]
+}
+
 // waits holds the totals for Waits, and the wait in progress.
 type waits struct {
 	queued, connecting, longest time.Duration
@@ -24,6 +38,7 @@ type waits struct {
 	login  *bucket.Request // set if the current wait is for the client's login
 	count  uint32
 	paused bool // the current wait is for the end of a pause
+	why    Delay
 }
 
 // BeginWait records that the client has asked its bucket for a backend. login is the request if
@@ -33,6 +48,15 @@ func (m *Meter) BeginWait(login *bucket.Request) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.waits.since, m.waits.login = now, login
+}
+
+// BeginWaitFor records that the client cannot ask its bucket yet, for the given reason. End the wait
+// with bucket.ErrWithdrawn, so that it counts as time in the queue.
+func (m *Meter) BeginWaitFor(why Delay) {
+	now := m.now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waits.since, m.waits.why = now, why
 }
 
 // EndWait ends the current wait with the bucket's reply.
@@ -76,7 +100,7 @@ func (w *waits) end(now time.Duration, g bucket.Grant) (took, queued time.Durati
 		return 0, 0
 	}
 	took, login := now-w.since, w.login
-	w.since, w.login = 0, nil
+	w.since, w.login, w.why = 0, nil, 0
 	if g.Lease != nil {
 		queued = min(g.Lease.Waited, took)
 	} else if refused, ok := errors.AsType[*refusal.Error](g.Err); ok {

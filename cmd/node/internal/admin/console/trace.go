@@ -51,7 +51,7 @@ func (o *operator) trace(st parsedStatement) (status.Table, *refusal.Error) {
 func traceTable(b trace.Batch) status.Table {
 	const sortable = "2006-01-02T15:04:05.000000Z"
 	t := status.NewTable("time", "event", "reason", "client:i", "bucket", "database", "user", "app", "address",
-		"spid:i", "wait_ms:f", "server_ms:f", "rows:i", "error:i", "batches", "statement")
+		"spid:i", "wait_ms:f", "server_ms:f", "rows:i", "error:i", "batches", "statement", "wait_reason")
 	notice := func(event, reason string) {
 		row := make([]any, len(t.Columns))
 		row[0], row[1], row[2] = time.Now().UTC().Format(sortable), event, reason
@@ -63,7 +63,7 @@ func traceTable(b trace.Batch) status.Table {
 	}
 	for _, l := range b.Lines {
 		t.Add(l.At.UTC().Format(sortable), l.Event, l.Reason, l.ID, l.Bucket, l.Database, l.User, l.App, l.Address,
-			l.SPID, ms(l.Waited), ms(l.Served), l.Rows, int(l.Error), l.Batches, l.Statement)
+			l.SPID, ms(l.Waited), ms(l.Served), l.Rows, int(l.Error), l.Batches, l.Statement, l.WaitReason)
 	}
 	if b.Lost > 0 {
 		notice("lost", fmt.Sprintf("%d lines were dropped; narrow the filter or read faster", b.Lost))

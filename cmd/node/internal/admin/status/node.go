@@ -124,7 +124,7 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 	for i := range list {
 		c := &list[i]
 		b, ok := byID[c.Bucket]
-		if c.Wait.For != session.WaitBackend || !ok {
+		if c.Wait.For != session.WaitBackend || c.Wait.Why != "" || !ok {
 			continue
 		}
 		g, ok := known[c.Bucket]
@@ -133,9 +133,6 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 			known[c.Bucket] = g
 		}
 		c.Wait.Why = "a login to the server is in progress"
-		if b.Sessions.AwaitingCode.Load() > 0 {
-			c.Wait.Why = "a lookup of stored code, or a login to the server, is in progress"
-		}
 		for at, w := range g.Waiters {
 			if w.Session == c.ID {
 				c.Wait.Position, c.Wait.Why = at+1, cmp.Or(w.Why, g.Why)

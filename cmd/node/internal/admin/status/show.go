@@ -81,7 +81,9 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 	// A governor's snapshot may list only the start of a queue. Note those buckets, and the clients
 	// already listed, so that the remaining waiters can be found below.
 	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{}
+	awaitingCode := false
 	for _, b := range n.bucketsNamed(q.Bucket) {
+		awaitingCode = awaitingCode || b.Sessions.AwaitingCode.Load() > 0
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
 		}
@@ -96,15 +98,26 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 			t.LeftOut += i.Waiting - len(i.Waiters)
 		}
 	}
-	if len(longer) == 0 || !q.needsFullScan() {
+	if !q.needsFullScan() {
+		clear(longer)
+	}
+	if len(longer) == 0 && !awaitingCode {
 		return t
 	}
-	var rest []session.Info
-	rest, t.LeftOut = n.find(q, session.ByWait, func(c session.Info) bool {
-		return c.Wait.For == session.WaitBackend && longer[c.Bucket].Waiting > 0 && !listed[c.ID]
+	if len(longer) > 0 {
+		t.LeftOut = 0
+	}
+	// A client with a reason of its own waits before it joins the queue, as for a lookup of stored code.
+	rest, more := n.find(q, session.ByWait, func(c session.Info) bool {
+		return c.Wait.For == session.WaitBackend && (c.Wait.Why != "" || longer[c.Bucket].Waiting > 0) && !listed[c.ID]
 	})
+	t.LeftOut += more
 	for _, c := range rest {
-		t.Add(c.Bucket, nil, longer[c.Bucket].Waiting, uint64(c.ID), ms(c.Wait.Time), nil, c.User, c.Database, c.App, c.Client, longer[c.Bucket].Why)
+		var of any
+		if c.Wait.Why == "" {
+			of = longer[c.Bucket].Waiting
+		}
+		t.Add(c.Bucket, nil, of, uint64(c.ID), ms(c.Wait.Time), nil, c.User, c.Database, c.App, c.Client, cmp.Or(c.Wait.Why, longer[c.Bucket].Why))
 	}
 	return t
 }

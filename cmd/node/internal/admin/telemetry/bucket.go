@@ -91,6 +91,7 @@ func (m *Metrics) Bucket(id string) *BucketMetrics {
 		Pins: &pinMetrics{set: set, byReason: map[string]pinMetric{}},
 	}
 	b.Governor, b.Session = set.governor(b.counters), set.session(b.counters)
+	b.Session.CodeWait = b.Governor.QueueWait
 	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.AwaitingCode.Load()) })
 	return b
 }

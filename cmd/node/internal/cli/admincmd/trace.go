@@ -134,6 +134,9 @@ func (l line) String() string {
 			parts = append(parts, column+"="+v)
 		}
 	}
+	if why := l.text("wait_reason"); why != "" {
+		parts = append(parts, "wait_reason=["+why+"]")
+	}
 	if batches := l.text("batches"); batches != "" {
 		parts = append(parts, "batches=["+batches+"]")
 	}

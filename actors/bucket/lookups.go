@@ -1,0 +1,192 @@
+package bucket
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
+)
+
+// This file applies the rules of package coderisk, which keep connections available for lookups of
+// stored code, to the requests in the queue.
+
+const (
+	// codeReviewInterval is how often blocked waiters are reviewed. Leases change their marks, and the
+	// backlog of lookups shrinks, without a message.
+	codeReviewInterval = 100 * time.Millisecond
+	// codeStallAfter is how long the last connection is kept before the pool counts as stalled.
+	codeStallAfter = time.Second
+	// preloadInterval limits how often a pool that is not stalled asks a session to read its database's
+	// code in advance. A busy pool with many tenants would otherwise do so at every release.
+	preloadInterval = 250 * time.Millisecond
+	// minCodeWait is the minimum queue timeout of a request that arrives blocked by these rules. A short
+	// timeout concerns a busy server, so it must not fail a request beside a free connection.
+	minCodeWait = 3 * time.Second
+)
+
+// codeWait is the part of a Request that lookupRoom manages.
+type codeWait struct {
+	onHeld   func(coderisk.Reason) // see Acquire.Held
+	notified coderisk.Reason       // the argument of the last call of onHeld
+	heldBy   coderisk.Reason       // as of the last review
+	withdrew bool                  // the session has withdrawn the request in order to replace it
+}
+
+// lookupRoom decides which waiters must leave connections to lookups.
+type lookupRoom struct {
+	load      coderisk.Load
+	lastSince time.Time // since when load.AtLast has been true; zero if it is not
+
+	waiting    int // waiters with a risk
+	unprepared int // those of them that cannot have the last connection, even during a stall
+
+	// The results of the last review.
+	blocked, overShare int
+	holdsThen          int // load.Holds at that time
+	reviewAt           time.Time
+	due                time.Time // reviewAt, or zero if no review is needed
+	preloadAt          time.Time // when the next session may be asked to read code in advance
+}
+
+// count updates the load. pool is the number of the node's connections.
+func (m *lookupRoom) count(cs *connections, pool int, now time.Time) {
+	m.load.Reset(pool)
+	for _, l := range cs.leases {
+		m.load.AddLease(&l.Code, l.pinned.Load())
+	}
+	for _, d := range cs.dials {
+		if !d.unclaimed() {
+			m.load.AddRequest(&d.req.Code, d.req.Pins)
+		}
+	}
+	for _, r := range cs.slotRecipients {
+		m.load.AddRequest(&r.Code, r.Pins)
+	}
+	switch {
+	case !m.load.AtLast():
+		m.lastSince = time.Time{}
+	case m.lastSince.IsZero():
+		m.lastSince = now
+	default:
+		m.load.Stalled = now.Sub(m.lastSince) >= codeStallAfter
+	}
+}
+
+// blocks reports whether r must wait, as of the last count.
+func (m *lookupRoom) blocks(r *Request) bool { return m.load.Blocks(&r.Code) != "" }
+
+// blocksAll reports whether all n waiters are known to be blocked, so that the queue need not be searched.
+func (m *lookupRoom) blocksAll(n int, now time.Time) bool {
+	return m.unprepared == n && m.load.AtLast() || m.overShare == n && m.load.Holds >= m.holdsThen && now.Before(m.reviewAt)
+}
+
+// track counts r when it joins the queue (1) or leaves it (-1).
+func (m *lookupRoom) track(r *Request, by int) {
+	if r.Code.Level == coderisk.None {
+		return
+	}
+	m.waiting += by
+	if r.Code.Level >= coderisk.Unprepared && !r.Code.Lends {
+		m.unprepared += by
+	}
+	if r.heldBy != "" {
+		m.blocked += by
+	}
+	if r.heldBy == coderisk.OverShare {
+		m.overShare += by
+	}
+}
+
+// reason returns the rule that makes r wait. If no connection is free, the rule for the last one is
+// not what r waits for.
+func (m *lookupRoom) reason(r *Request, free bool) coderisk.Reason {
+	if why := m.load.Blocks(&r.Code); free || why == coderisk.OverShare {
+		return why
+	}
+	return ""
+}
+
+// review records why each waiter is blocked, if that is due. It notifies the sessions that can end
+// their wait by reading code.
+func (m *lookupRoom) review(s *state) (out []effect) {
+	if m.due = m.reviewAt; s.now.Before(m.reviewAt) {
+		return nil
+	}
+	var oldest *Request
+	notify := func(r *Request) {
+		out, r.notified = append(out, doNotifyHeld{r.onHeld, r.heldBy}), r.heldBy
+	}
+	for _, r := range s.pending {
+		if !r.queued || r.Code.Level == coderisk.None || !r.deadline.After(s.now) {
+			continue
+		}
+		m.track(r, -1)
+		s.recordWaitReason(r)
+		m.track(r, 1)
+		if r.heldBy == "" {
+			continue
+		}
+		m.due = s.now.Add(codeReviewInterval)
+		switch prepares := r.Code.Level == coderisk.Unprepared && r.heldBy == coderisk.LastForCalls; {
+		case r.onHeld == nil, r.notified == r.heldBy:
+		case r.Code.Level == coderisk.Unread, r.heldBy == coderisk.LastForHolds, prepares && m.load.Stalled:
+			notify(r)
+		case prepares && (oldest == nil || r.order < oldest.order):
+			oldest = r
+		}
+	}
+	if oldest != nil && !s.now.Before(m.preloadAt) {
+		m.preloadAt = s.now.Add(preloadInterval)
+		notify(oldest)
+	}
+	if !m.due.After(s.now) {
+		m.due = time.Time{}
+	}
+	m.reviewAt, m.holdsThen = s.now.Add(codeReviewInterval), m.load.Holds
+	return out
+}
+
+// doNotifyHeld calls a request's Acquire.Held.
+type doNotifyHeld struct {
+	held func(coderisk.Reason)
+	why  coderisk.Reason
+}
+
+func (doNotifyHeld) effect() {}
+
+// countCodeLoad updates the load of the lookup rules. A node with fewer than two slots counts two,
+// because a waiting lookup makes it ask the fleet for another.
+func (s *state) countCodeLoad() {
+	s.publishCrowding(1) // set the flag before the count; see TryPin
+	s.room.count(&s.conns, max(s.limit(), min(2, s.settings.Limit)), s.now)
+}
+
+// TryKeep marks the lease for a request with the given risk, unless the pool may be short of
+// connections for lookups. If it returns false, the session should release the lease and ask again
+// with Request.Code.
+func (l *Lease) TryKeep(u coderisk.Use) bool {
+	l.Code.Set(u)
+	if u.Level == coderisk.None || u.Lends || l.rests == nil || !l.rests.crowded.Load() {
+		return true
+	}
+	l.Code.Set(coderisk.Use{})
+	return false
+}
+
+// takePlace gives r the place in the queue of the request that it replaces. If that one was still
+// waiting, r also gets its deadline.
+func (r *Request) takePlace(now time.Time) {
+	old := r.Replaces
+	r.Replaces, r.order = nil, old.order
+	if old.withdrew {
+		r.arrived, r.deadline, r.waited, r.why = old.arrived, old.deadline, now.Sub(old.arrived), old.why
+	}
+}
+
+// withdrawToReplace ends the wait of a queued request whose session will send another in its place.
+func (s *state) withdrawToReplace(r *Request) []effect {
+	if s.pending[r.Session] != r || !r.queued {
+		return nil
+	}
+	r.withdrew = true
+	return s.refuse(r, coderisk.ErrChanged)
+}

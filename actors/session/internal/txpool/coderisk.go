@@ -1,0 +1,112 @@
+package txpool
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+)
+
+// This file tells the bucket what stored code a request may run. The bucket decides whether the
+// request may have a connection; see package coderisk.
+
+// codeClaim is what a request has told the bucket about its stored code.
+type codeClaim struct {
+	allowed    coderisk.Level  // the level with which the request got its backend
+	moved      bool            // the request has given up a backend because its level rose
+	revised    bool            // the request has left the queue because its level changed
+	preloadEnd time.Time       // when the request stops waiting for a preload; zero if it has started none
+	last       *bucket.Request // the request's latest answered request, whose place in the queue it may take again
+	lastBucket *client.Bucket
+}
+
+// codeRisk returns the request's risk of running unread code.
+func (r *request) codeRisk() coderisk.Use {
+	c, v := r.client, r.verdictSoFar()
+	if !r.mayRunCode() || !r.mayTieToBackend(v) && len(v.Unread()) == 0 || c.settings.Silenced.Has(statement.UnseenCode) {
+		return coderisk.Use{}
+	}
+	u := c.code.Risk(v.Unread(), r.needs.Any(clientstate.NeedsTransaction), c.state.RunsCatalogQueries())
+	if end := r.run.claim.preloadEnd; u.Level == coderisk.Unprepared && !end.IsZero() && time.Now().After(end) {
+		u.Level = coderisk.Partial
+	}
+	return u
+}
+
+// enforceCodeRisk marks the lease with the request's risk. If the risk has risen since the request
+// got the backend, and the pool is crowded, the result is errPostponed and the bucket decides again.
+// That happens only once, so that frequent DDL cannot starve the request.
+func (w preparation) enforceCodeRisk() error {
+	c, r, claim := w.c, w.r, &w.r.run.claim
+	if !c.machine.Free() {
+		return nil
+	}
+	u := r.codeRisk()
+	if u.Level > claim.allowed && !claim.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove(r.verdictSoFar()) {
+		claim.moved = true
+		return w.moveToOtherBackend()
+	}
+	c.lease.Code.Set(u)
+	if u.Level == coderisk.Unread {
+		c.code.Expect(r.verdictSoFar().Unread())
+		c.code.Show(&c.lease.Code)
+	}
+	return nil
+}
+
+// codeReader reads the code for which the bucket keeps a request in its queue.
+type codeReader struct {
+	r         *request
+	queued    coderisk.Use    // the risk that the queued request has stated
+	started   bool            // wait has been called; the first call only checks the risk
+	preloaded <-chan struct{} // closed when the preload in progress ends
+	preloadAt time.Time       // when the next preload may start
+}
+
+// wait returns when signal fires, or after the reading has made progress or is due for a retry. It
+// reports whether the request's risk has changed.
+func (w *codeReader) wait(why coderisk.Reason, signal <-chan struct{}) (changed bool) {
+	r := w.r
+	if w.started && !w.awaitProgress(why, signal) {
+		return false
+	}
+	w.started, r.run.lookedUp = true, true
+	r.analyzeAgain(true)
+	u := r.codeRisk()
+	return u.Level != w.queued.Level || u.Lends != w.queued.Lends
+}
+
+// awaitProgress starts the reading if it is not in progress. It returns false if signal fires.
+func (w *codeReader) awaitProgress(why coderisk.Reason, signal <-chan struct{}) bool {
+	r, c := w.r, w.r.client
+	var checked, read <-chan struct{}
+	if why != coderisk.OverShare && c.state.RunsCatalogQueries() {
+		checked = c.code.CheckAccess()
+	}
+	switch now := time.Now(); w.queued.Level {
+	case coderisk.Unread:
+		read = r.lookUp().Done()
+	case coderisk.Unprepared:
+		if r.run.claim.preloadEnd.IsZero() {
+			r.run.claim.preloadEnd = now.Add(storedcode.MaxWait)
+		}
+		if checked == nil && w.preloaded == nil && !now.Before(w.preloadAt) {
+			w.preloaded, w.preloadAt = c.code.Preload(), now.Add(lookupRetryInterval)
+		}
+		read = w.preloaded
+	default:
+	}
+	select {
+	case <-signal:
+		return false
+	case <-checked:
+	case <-read:
+		w.preloaded = nil
+	case <-time.After(lookupRetryInterval):
+	}
+	return true
+}

@@ -1,0 +1,141 @@
+package node_test
+
+import (
+	"database/sql"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/sandbox"
+)
+
+// traceWaits starts a trace, and returns a function that lists the wait reasons since its last call.
+func traceWaits(t *testing.T, n *nodetest.Node) func() string {
+	t.Helper()
+	fetch := func() (reasons string) {
+		batch, err := n.Status().Sessions.Metrics.Traces.Fetch("waits", func(*trace.Line) bool { return true })
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range batch.Lines {
+			reasons += l.WaitReason
+		}
+		return reasons
+	}
+	fetch()
+	return fetch
+}
+
+// Only the bucket's login can read code. Once it has, transactions fill the pool without waiting for it.
+func TestKnownCodeNeedsNoSpareConnection(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, withoutChecks(readerConfig(executeOnlyServer(t), 3, nodetest.Password)))
+	clients, waits := []*sql.Conn{n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")}, traceWaits(t, n)
+	nodetest.Eventually(t, "no transaction waits for a lookup's connection", func() bool {
+		for _, text := range []string{"BEGIN TRAN EXEC usp_1", "COMMIT"} {
+			for _, c := range clients {
+				executeAll(t, c, text)
+			}
+		}
+		return !strings.Contains(waits(), "stored code")
+	})
+}
+
+// Callers of code that has never been read are pinned while the server rejects the bucket's login. They
+// may have every connection.
+func TestCallsRunWhileTheBucketsLoginIsRejected(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, readerConfig(executeOnlyServer(t), 3, "wrong"))
+	executeAll(t, n.Conn(t, "app1"), "EXEC usp_1")
+	executeAll(t, n.Conn(t, "app1"), "BEGIN TRAN EXEC usp_2")
+	executeAll(t, n.Conn(t, "app1"), "EXEC usp_3")
+}
+
+// RECONNECT makes the node check its code again. If the server rejects the bucket's login by then, the
+// last analysis applies until DDL passes through a node.
+func TestKnownCodeStaysKnownWhileTheBucketsLoginIsRejected(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
+	executeAll(t, direct, "CREATE LOGIN sluice WITH PASSWORD = 'first-Pw1'")
+	config := withoutChecks(readerConfig(s, 3, "first-Pw1"))
+	config.Buckets[0].Username = "sluice"
+	n := nodetest.Start(t, config)
+	settles := func(text, want string) {
+		t.Helper()
+		nodetest.Eventually(t, text+" causes the pins "+want, func() bool { return pinsAfter(t, n, text) == want })
+	}
+	settles("EXEC usp_1", "")
+	settles("EXEC opens", "open_key")
+	executeAll(t, direct, "ALTER LOGIN sluice WITH PASSWORD = 'second-Pw2'")
+	if err := n.Vacate("bucket-001", ""); err != nil {
+		t.Fatal(err)
+	}
+	settles("EXEC usp_2", "unseen_code")
+	settles("EXEC usp_1", "")
+	settles("EXEC opens", "open_key")
+	libraryOf(n).Changed("app1")
+	if err := n.Vacate("bucket-001", ""); err != nil {
+		t.Fatal(err)
+	}
+	if got := pinsAfter(t, n, "EXEC usp_1"); got != "unseen_code" {
+		t.Errorf("after DDL, the call causes the pins %q", got)
+	}
+}
+
+// A client with VIEW DEFINITION can run any lookup itself, so the last connection is not kept from it.
+func TestClientThatSeesAllCodeGetsTheLastConnection(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	n := nodetest.Start(t, withoutChecks(readerConfig(s, 2, nodetest.Password)))
+	first, second := n.Conn(t, "app1"), n.Conn(t, "app1", "user", "reader")
+	executeAll(t, first, "EXEC usp_1")
+	defer s.SetCatalogFault(sandbox.CatalogFault{View: "sys.sql_modules", LockTimeout: true}).Release()
+	executeAll(t, first, "EXEC usp_2")
+	if got := pinsOf(t, n); got != "unseen_code" {
+		t.Fatalf("the first client has the pins %q", got)
+	}
+	executeAll(t, second, "BEGIN TRAN SELECT 1", "COMMIT")
+}
+
+func TestWaitForALookupIsVisible(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	n := nodetest.Start(t, withoutChecks(readerConfig(s, 8, nodetest.Password)))
+	c, console, waits := n.Conn(t, "app1"), n.Console(t, "admin"), traceWaits(t, n)
+	const reason, label = "a lookup of stored code is in progress", `{bucket_id="bucket-001"}`
+	blocked := s.SetCatalogFault(sandbox.CatalogFault{Block: true})
+	var call sync.WaitGroup
+	call.Go(func() { executeAll(t, c, "EXEC usp_1") })
+	for _, view := range []string{"QUEUE", "CLIENTS"} {
+		nodetest.Eventually(t, "the wait is in the metrics and in "+view, func() bool {
+			return n.Metrics(t)["proxy_queue_length"+label] == 1 && strings.Contains(fmt.Sprint(nodetest.Rows(t, console, "SHOW "+view)), reason)
+		})
+	}
+	blocked.Release()
+	call.Wait()
+	nodetest.Eventually(t, "the trace has the reason", func() bool { return strings.Contains(waits(), reason) })
+	if m := n.Metrics(t); m["proxy_queue_length"+label] != 0 || m["proxy_queue_wait_seconds_sum"+label] == 0 {
+		t.Errorf("queue length %v, time in the queue %v", m["proxy_queue_length"+label], m["proxy_queue_wait_seconds_sum"+label])
+	}
+}
+
+func TestUnreadCodeTimesOutInTheQueue(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	c := readerConfig(s, 2, nodetest.Password)
+	c.Proxy.QueueTimeout = time.Second
+	n := nodetest.Start(t, c)
+	first, second := n.Conn(t, "app1"), n.Conn(t, "app1")
+	locked := s.SetCatalogFault(sandbox.CatalogFault{LockTimeout: true})
+	nodetest.Eventually(t, "the first call runs unread", func() bool { return execute(t, first, "EXEC usp_1") == nil })
+	if err := execute(t, second, "EXEC usp_2"); !strings.Contains(fmt.Sprint(err), "could not be read within queue_timeout") {
+		t.Errorf("the second call got %v", err)
+	}
+	locked.Release()
+	nodetest.Eventually(t, "the second call runs", func() bool { return execute(t, second, "EXEC usp_2") == nil })
+}

@@ -1,0 +1,155 @@
+// Package coderisk has the rules that keep stored code from taking the connections that are needed
+// to read it.
+//
+// A client that has run unread code keeps its connection until the code is read. That is a hold. If
+// holds took every connection, and no holder could run the lookup in its own session, none would
+// ever end. So each request states its risk (Use), each lease shows what its client does (Mark),
+// and the bucket's governor serves a request only if the sum (Load) allows it.
+package coderisk
+
+import (
+	"errors"
+	"sync/atomic"
+)
+
+// Level is how likely a request is to leave its client with a hold.
+type Level uint8
+
+// The levels, in ascending order. Known, Partial and Unprepared are for requests whose own code is
+// known, but whose client keeps the connection, as in a transaction, and may call other code later.
+const (
+	None       Level = iota
+	Known            // later calls will need no other connection, but other clients have holds
+	Partial          // only some of the database's code could be read in advance
+	Unprepared       // the database's code has not been read in advance
+	Unread           // the request calls code that has not been read
+)
+
+// Use is a request's risk. Its zero value never waits.
+type Use struct {
+	Level       Level
+	Lends       bool // the client's own session can run any lookup that it needs
+	Transaction bool
+	// Asks means that the request may exceed the share of holds, even if connections are free.
+	Asks     bool
+	Database string
+	Backlog  *atomic.Int32 // the bucket's queued lookups; may be nil
+}
+
+// ErrChanged ends the wait of a request that its session withdraws because its Use has changed.
+var ErrChanged = errors.New("the request's stored code has been read")
+
+// Mark is the part of a lease that shows its risk. It is safe for concurrent use.
+type Mark struct {
+	atRisk atomic.Bool
+	hold   atomic.Pointer[string] // the database of the client's hold; nil if it has none
+}
+
+func (u *Use) atRisk() bool { return u.Level >= Partial && !u.Lends }
+
+// Set records the request that starts on the lease.
+func (m *Mark) Set(u Use) {
+	if m.atRisk.Load() != u.atRisk() {
+		m.atRisk.Store(u.atRisk())
+	}
+	m.Hold(u.Level == Unread, u.Database)
+}
+
+// Hold records whether the client has a hold. m may be nil.
+func (m *Mark) Hold(holds bool, database string) {
+	switch {
+	case m == nil:
+	case holds:
+		m.hold.Store(new(database))
+	case m.hold.Load() != nil:
+		m.hold.Store(nil)
+	}
+}
+
+// Load is what a node's connections are used for.
+type Load struct {
+	Pool  int // the node's connections
+	Kept  int // connections that may never be released without a lookup: pinned, held or at risk
+	Holds int
+	// Stalled means that AtLast has been true for so long that no transaction is expected to end.
+	Stalled bool
+
+	byDatabase map[string]int // parts of Holds
+}
+
+// Reset starts a new count.
+func (l *Load) Reset(pool int) {
+	clear(l.byDatabase)
+	*l = Load{Pool: pool, byDatabase: l.byDatabase}
+}
+
+// AddLease counts a connection that a client has.
+func (l *Load) AddLease(m *Mark, pinned bool) {
+	l.add(m.hold.Load(), pinned, m.atRisk.Load())
+}
+
+// AddRequest counts a connection that is being opened for a request.
+func (l *Load) AddRequest(u *Use, pins bool) {
+	var hold *string
+	if u.Level == Unread {
+		hold = &u.Database
+	}
+	l.add(hold, pins, u.atRisk())
+}
+
+func (l *Load) add(hold *string, pinned, atRisk bool) {
+	if hold != nil || pinned || atRisk {
+		l.Kept++
+	}
+	if hold != nil {
+		if l.byDatabase == nil {
+			l.byDatabase = map[string]int{}
+		}
+		l.Holds++
+		l.byDatabase[*hold]++
+	}
+}
+
+// AtLast reports whether at most one connection is sure to become available for a lookup.
+func (l *Load) AtLast() bool { return l.Pool > 1 && l.Kept >= l.Pool-1 }
+
+// Reason is why a request must wait. It is empty if the request need not.
+type Reason string
+
+// The reasons, as operators see them.
+const (
+	OverShare    Reason = "clients that have run unread stored code, and lookups of such code, have their share of the connections (see SHOW POOLING)"
+	LastForHolds Reason = "the last connection is kept for the lookup of stored code that is not read yet (see SHOW POOLING)"
+	LastForCalls Reason = "the last connection is kept until the stored code that the client may call has been read"
+)
+
+// Blocks returns why a request may not have a connection now.
+//
+// Requests with unread code may use three quarters of the pool. Holds in the same database count
+// twice, so one database gets at most half of that share. Queued lookups count too, because they
+// need connections and prolong each hold. A transaction waits if its database's holds already take
+// more than half of the pool.
+//
+// The last connection never goes to a hold, nor to a client that would keep it while a hold exists,
+// unless that client can lend it. It goes to a transaction once its database's code is read. If that
+// was possible only in part, it does so during a stall, since the others may be waiting for this one.
+func (l *Load) Blocks(u *Use) Reason {
+	if u.Level == None {
+		return ""
+	}
+	own, backlog := l.byDatabase[u.Database], 0
+	if u.Backlog != nil {
+		backlog = int(u.Backlog.Load())
+	}
+	switch {
+	case u.Level == Unread && l.Holds+own+backlog >= max(l.Pool-max(l.Pool/4, 1), 1), u.Transaction && own > l.Pool/2:
+		return OverShare
+	case u.Lends || !l.AtLast():
+		return ""
+	case u.Level == Unread || l.Holds > 0:
+		return LastForHolds
+	case u.Level == Unprepared, u.Level == Partial && !l.Stalled:
+		return LastForCalls
+	}
+	return ""
+}

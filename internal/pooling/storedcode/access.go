@@ -1,0 +1,115 @@
+package storedcode
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// access records whether a view's login sees every definition in its database. Its clients can then
+// run any lookup in their own sessions, so no connection need be kept for them.
+type access struct {
+	answer atomic.Pointer[accessAnswer] // nil until the server has been asked
+	task   *task                        // nil until first needed; guarded by the library's lock
+}
+
+type accessAnswer struct {
+	seesAll bool
+	at      time.Time
+	event   uint64 // the last change event before the query
+}
+
+// currentAccess returns the last answer, or nil if a permission may have changed since.
+func (k *Client) currentAccess() *accessAnswer {
+	a := k.view.access.answer.Load()
+	if a == nil || time.Since(a.at) >= permissionCacheTTL || a.event < min(k.view.current.Load().changedAt.Load(), k.event) {
+		return nil
+	}
+	return a
+}
+
+// readsAlone reports whether the client is known to need no other login to read its code.
+func (k *Client) readsAlone() bool {
+	if !k.view.lib.HasLogin() { // no other login could read more
+		return true
+	}
+	a := k.currentAccess()
+	return a != nil && a.seesAll
+}
+
+// CheckAccess starts finding out whether the client can do without the bucket's login, which lowers its
+// Risk. It returns a channel that is closed when the attempt ends, or nil if there is nothing to wait for.
+func (k *Client) CheckAccess() <-chan struct{} {
+	v := k.view
+	if !v.lib.HasLogin() || k.currentAccess() != nil {
+		return nil
+	}
+	defer v.lib.lock()()
+	if v.access.task == nil {
+		v.access.task = &task{job: (*accessJob)(v)}
+	}
+	if v.access.task.done != nil {
+		return v.access.task.done
+	}
+	return v.lib.submit(v.access.task, blocking).done
+}
+
+// accessJob asks whether a view's login sees every definition.
+type accessJob View
+
+func (j *accessJob) run(ctx context.Context, w *worker) error {
+	v := (*View)(j)
+	unlock := v.lib.lock()
+	login, event := v.login, v.lib.events.Load()
+	unlock()
+	if login == nil {
+		return errNoLogin
+	}
+	return w.withConnection(ctx, reader{login: login, view: v}, v.place.Database, func(ask queryFunc) error {
+		rows, err := ask(fullVisibilityQuery(v.place.Database))
+		if err != nil && transient(err) {
+			return err
+		}
+		answer, _ := findTaggedRow(rows, rowLogin)
+		v.access.answer.Store(&accessAnswer{answer == "1", time.Now(), event})
+		return nil
+	})
+}
+
+// lacksBucketLogin reports whether the view sees less code because the server has rejected the
+// bucket's login.
+func (v *View) lacksBucketLogin() bool {
+	b := v.lib.login.Load()
+	return b != nil && v.current.Load().key.private() && b.rejected()
+}
+
+// lastAnalysis returns the summary that the bucket's login read before it was rejected, or nil. Without
+// it, every caller would be pinned, until no connection is left for the lookup that could release them.
+// The summary applies until DDL in the database passes through a node.
+func (v *View) lastAnalysis(triggers bool, name statement.ObjectName) *statement.Module {
+	if !v.lacksBucketLogin() {
+		return nil
+	}
+	unlock := v.lib.lock()
+	c := v.lib.catalogs[catalogKey{Database: v.place.Database}]
+	applies := c != nil && c.readers.byBucket && c.unchanged()
+	unlock()
+	if !applies {
+		return nil
+	}
+	n := c.names.Load()
+	if n == nil || n.gone {
+		return nil
+	}
+	schema, ok := v.defaultSchema(n)
+	if !ok && len(name.Schema) == 0 {
+		return nil
+	}
+	m, _, provisional := c.get(appendKeyOf(nil, triggers, name, schema))
+	if m == nil || provisional || m.CallsMissing() {
+		return nil
+	}
+	return m
+}

@@ -1,0 +1,49 @@
+package storedcode
+
+import (
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
+)
+
+// Risk describes a request that may keep its connection, for the bucket's governor. unread lists
+// the request's calls of unread code. The flag "queries" means that the client's session is fit for
+// catalog queries.
+func (k *Client) Risk(unread []statement.Reference, transaction, queries bool) (u coderisk.Use) {
+	if k.view == nil {
+		return u
+	}
+	lib, c := k.view.lib, k.view.current.Load()
+	u = coderisk.Use{Lends: queries && k.readsAlone(), Transaction: transaction, Database: k.view.place.Database, Backlog: &lib.scheduler.backlog}
+	switch {
+	case len(unread) > 0:
+		u.Level, u.Asks = coderisk.Unread, true
+	case u.Lends, k.view.lacksBucketLogin(): // no lookup on another connection could learn more
+		u.Level = coderisk.Known
+	case !c.validAt(k.event):
+		u.Level = coderisk.Unprepared
+	default:
+		u.Level = c.preload.level()
+	}
+	holds := int(lib.holders.unread.Load())
+	if holds == 0 && u.Level == coderisk.Known {
+		return coderisk.Use{}
+	}
+	if holds > 0 && transaction {
+		size, _ := lib.pool()
+		u.Asks = u.Asks || holds > size/2
+	}
+	return u
+}
+
+// Show makes the mark of the client's lease show the client's hold, if any, until that ends.
+func (k *Client) Show(m *coderisk.Mark) {
+	if k.holder == nil {
+		m.Hold(false, "")
+		return
+	}
+	h := &k.holder.view.lib.holders
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	k.holder.mark = m
+	h.setUnread(k.holder, k.holder.unread)
+}
