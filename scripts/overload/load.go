@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,24 +21,26 @@ type sample struct {
 }
 
 // A pool is the clients of one kind of call. Like a driver's pool, it opens a connection only if
-// none is idle.
+// none is idle. It picks clients at random, as independent applications would make calls. In the order
+// in which they became free, those that one node had released together would overload it again.
 type pool struct {
-	clients      []*client
-	idle, closed chan *client
-	keep         bool // connections stay open between calls
+	clients []*client
+	keep    bool // connections stay open between calls
 
-	mu      sync.Mutex
-	samples []sample
+	mu           sync.Mutex
+	idle, closed []*client
+	random       *rand.Rand
+	samples      []sample
 }
 
 // newPool spreads n clients evenly over the nodes and buckets.
 func newPool(d *driver, n, buckets int, keep bool) *pool {
-	p := &pool{idle: make(chan *client, n), closed: make(chan *client, n), keep: keep}
+	p := &pool{keep: keep, random: rand.New(rand.NewPCG(2, 2))}
 	for i := range n {
 		c := &client{driver: d, node: i % nodes, bucket: i / nodes % buckets}
 		p.clients = append(p.clients, c)
-		p.closed <- c
 	}
+	p.closed = slices.Clone(p.clients)
 	return p
 }
 
@@ -52,30 +55,36 @@ func (p *pool) warmUp(ctx context.Context) error {
 			}
 		}
 	})
-	for range p.clients {
-		p.put(<-p.closed)
+	p.closed = nil
+	for _, c := range p.clients {
+		p.put(c)
 	}
 	return errors.Join(err, ctx.Err())
 }
 
 func (p *pool) take() *client {
-	for _, clients := range []chan *client{p.idle, p.closed} {
-		select {
-		case c := <-clients:
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, from := range []*[]*client{&p.idle, &p.closed} {
+		if free := *from; len(free) > 0 {
+			i, last := p.random.IntN(len(free)), len(free)-1
+			c := free[i]
+			free[i], *from = free[last], free[:last]
 			return c
-		default:
 		}
 	}
 	return nil
 }
 
 func (p *pool) put(c *client) {
-	if p.keep && c.conn != nil {
-		p.idle <- c
-		return
+	to := &p.idle
+	if !p.keep || c.conn == nil {
+		c.close()
+		to = &p.closed
 	}
-	c.close()
-	p.closed <- c
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*to = append(*to, c)
 }
 
 // call makes a call and records it.
