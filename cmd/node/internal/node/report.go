@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -107,12 +109,16 @@ const sampleInterval = 100 * time.Millisecond
 func (n *Node) measureUse(ctx context.Context) {
 	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
+	var buckets []*runningBucket // sorting a new list would cost more than the samples
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			for _, rb := range n.bucketList() {
+			n.mu.Lock()
+			buckets = slices.AppendSeq(buckets[:0], maps.Values(n.buckets))
+			n.mu.Unlock()
+			for _, rb := range buckets {
 				rb.sampleUse(now)
 			}
 		}
