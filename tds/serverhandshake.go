@@ -68,6 +68,9 @@ type ServerHandshake struct {
 	// function is called only if the client has announced support too. If FedAuth is nil or returns
 	// false, some drivers fall back to another kind of login.
 	FedAuth func() bool
+	// BeforeTLS may delay the server's first step toward a TLS handshake, or end the exchange with an
+	// error. That step is the PRELOGIN response or, in TDS 8.0, the handshake itself. It may be nil.
+	BeforeTLS func() error
 	// Shake runs a TLS handshake; nil means tls.Conn.Handshake.
 	Shake func(*tls.Conn) error
 }
@@ -107,6 +110,9 @@ func (h *ServerHandshake) GreetFrom(head [HeaderSize]byte, conn net.Conn) (Greet
 		if h.TLS.Strict == nil {
 			return g, ErrStrictOff
 		}
+		if err := h.beforeTLS(); err != nil {
+			return g, err
+		}
 		below := NewStrictHandshakeConn(from, h.Budget)
 		if err := h.startTLS(&g, below, below, h.TLS.Strict); err != nil {
 			return g, err
@@ -122,6 +128,13 @@ func (h *ServerHandshake) GreetFrom(head [HeaderSize]byte, conn net.Conn) (Greet
 		return g, fmt.Errorf("%w: the client logs in without PRELOGIN, which is unencrypted", ErrNoAgreement)
 	}
 	return g, nil
+}
+
+func (h *ServerHandshake) beforeTLS() error {
+	if h.BeforeTLS == nil {
+		return nil
+	}
+	return h.BeforeTLS()
 }
 
 // recordTypeHandshake is the first byte of a TLS ClientHello.
@@ -141,6 +154,12 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	}
 	answer, agreed := h.preLoginResponse(&g.Asked, g.Encrypted)
 	g.MARS = answer.MARS != 0
+	startsTLS := agreed && !g.Encrypted && answer.Encryption != EncryptNotSupported
+	if startsTLS {
+		if err := h.beforeTLS(); err != nil {
+			return err
+		}
+	}
 	if _, err := from.Write(AppendMessage(nil, PacketReply, 0, 0, DefaultPacketSize, answer.Append(nil))); err != nil {
 		return err
 	}
@@ -148,7 +167,7 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	switch {
 	case !agreed:
 		return fmt.Errorf("%w: the client asked for %d, the answer was %d", ErrNoAgreement, g.Asked.Encryption, answer.Encryption)
-	case g.Encrypted || answer.Encryption == EncryptNotSupported:
+	case !startsTLS:
 		return nil
 	}
 	plain := g.Conn

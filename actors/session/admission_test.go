@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -34,9 +35,16 @@ func (s *scheduler) pass() {
 // saturate makes new work of one kind wait, until resume is called.
 func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 	resumed := make(chan struct{})
+	s.blocked.Store(false)
 	s.resumed.Store(&resumed)
 	resume = sync.OnceFunc(func() { close(resumed) })
 	n.t.Cleanup(resume)
+	s.exhaust(n, k)
+	return resume
+}
+
+// exhaust uses up the allowance of one kind, after passes have been stopped.
+func (s *scheduler) exhaust(n *node, k admission.Kind) {
 	eventually(n.t, "new work has to wait", func() bool {
 		blocked := s.blocked.Load()
 		for n.srv.Admission.Enter(k) {
@@ -44,7 +52,6 @@ func (s *scheduler) saturate(n *node, k admission.Kind) (resume func()) {
 		}
 		return blocked
 	})
-	return resume
 }
 
 func (n *node) awaitAdmissionWaiters(k admission.Kind, want int) {
@@ -104,6 +111,113 @@ func TestSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
 	}
 }
 
+func TestWaitForAdmissionEndsOnEveryKindOfStream(t *testing.T) {
+	for name, connect := range map[string]func(*node) *tdstest.Client{
+		"TLS": func(n *node) *tdstest.Client {
+			cfg := credentials()
+			cfg.Encryption, cfg.TLS = tds.EncryptOn, n.clientTLS()
+			return n.connect(cfg)
+		},
+		"MARS": func(n *node) *tdstest.Client { return openStream(n.t, n.connectMux()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, cpu := &txServer{}, &scheduler{}
+			n, _ := startTransactionPooling(t, s, func(o *setup) {
+				transactionPooled(2)(o)
+				o.tls, o.admission.Pass = true, cpu.pass
+			})
+			c, long := connect(n), connect(n)
+			resume := cpu.saturate(n, admission.Request)
+			sendBatch(t, c, "SELECT 'canceled'")
+			n.awaitAdmissionWaiters(admission.Request, 1)
+			if err := c.Attention(); err != nil {
+				t.Fatal(err)
+			}
+			if got := readDoneStatuses(t, c, 2); got[1]&tds.DoneAttention == 0 {
+				t.Errorf("the cancel was answered with %v", got)
+			}
+			sendBatch(t, c, "SELECT 'patient'")
+			sent := make(chan error, 1)
+			go func() { sent <- long.Batch("SELECT 1"+strings.Repeat(" ", 100<<10), 0) }()
+			n.awaitAdmissionWaiters(admission.Request, 2)
+			resume()
+			if err := <-sent; err != nil {
+				t.Fatal(err)
+			}
+			readSuccess(t, c)
+			readSuccess(t, long)
+			query(t, c, "SELECT 'again'")
+			if slices.Contains(s.texts(), "SELECT 'canceled'") {
+				t.Error("the server ran a canceled request")
+			}
+		})
+	}
+}
+
+func TestTransactionIsAdmittedOnceAtItsBegin(t *testing.T) {
+	s, cpu := &txServer{}, &scheduler{}
+	n, _ := startTransactionPooling(t, s, func(o *setup) {
+		transactionPooled(2)(o)
+		o.admission.Pass = cpu.pass
+	})
+	begun, empty, late := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
+	mustBegin(t, empty)
+	commitAndBegin(t, empty) // uses the turn of the BEGIN
+	resume := cpu.saturate(n, admission.Request)
+
+	if err := late.TransMgr(tds.TransMgr{Type: tds.TMBegin}); err != nil {
+		t.Fatal(err)
+	}
+	n.awaitAdmissionWaiters(admission.Request, 1)
+	if r := runTransMgr(t, empty, tds.TransMgr{Type: tds.TMRollback}); r.Err() != nil || empty.Transaction != 0 {
+		t.Errorf("the end of an empty transaction got %+v", r)
+	}
+	resume()
+	readSuccess(t, late)
+
+	// A statement keeps the turn only if it follows quickly, so a busy machine may need another attempt.
+	for attempt := range 5 {
+		text, waited := fmt.Sprint("SELECT ", attempt), false
+		mustBegin(t, begun)
+		resume = cpu.saturate(n, admission.Request)
+		sendBatch(t, begun, text)
+		eventually(t, "the statement runs or waits", func() bool {
+			waited = n.srv.Admission.Status().Waiting[admission.Request] > 0
+			return waited || slices.Contains(s.texts(), text)
+		})
+		if !waited {
+			return
+		}
+		resume()
+		readSuccess(t, begun)
+		runTransMgr(t, begun, tds.TransMgr{Type: tds.TMCommit})
+	}
+	t.Error("the first statement of a transaction waits for admission again")
+}
+
+func TestCanceledWaitForAdmissionKeepsItsReset(t *testing.T) {
+	s, cpu := &txServer{}, &scheduler{}
+	n, _ := startTransactionPooling(t, s, func(o *setup) {
+		transactionPooled(2)(o)
+		o.admission.Pass = cpu.pass
+	})
+	c := n.connect(credentials())
+	mustBegin(t, c)
+	commitAndBegin(t, c)
+	cpu.saturate(n, admission.Request)
+	if err := errors.Join(c.Batch("SELECT 1", tds.StatusReset), c.Attention()); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if _, err := c.Read(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c.Transaction != 0 {
+		t.Error("the reset has not ended the transaction")
+	}
+}
+
 func TestSaturatedNodeDoesNotDelaySessionPooling(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) { o.admission.Pass = cpu.pass })
@@ -121,40 +235,44 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 		"TLS":         func(n *node, c *tdstest.ClientConfig) { c.Encryption, c.TLS = tds.EncryptOn, n.clientTLS() },
 		"TDS 8.0":     func(n *node, c *tdstest.ClientConfig) { c.Strict, c.TLS = true, n.clientTLS() },
 	} {
-		t.Run(name, func(t *testing.T) {
-			const kind = admission.Login
-			cpu := &scheduler{}
-			n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
-				transactionPooled(2)(o)
-				o.tls, o.encryption, o.admission.Pass = true, tds.OfferOptional, cpu.pass
+		for _, kind := range []admission.Kind{admission.Connection, admission.Login} {
+			if name == "unencrypted" && kind == admission.Connection {
+				continue // see TestUnencryptedLoginLearnsWhyItWasNotAdmitted
+			}
+			t.Run(name+"/"+kind.String(), func(t *testing.T) {
+				cpu := &scheduler{}
+				n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
+					transactionPooled(2)(o)
+					o.tls, o.encryption, o.admission.Pass = true, tds.OfferOptional, cpu.pass
+				})
+				cfg := credentials()
+				change(n, &cfg)
+				resume := cpu.saturate(n, kind)
+				stays, leaves := n.dial(), n.dial()
+				left, results := leaves.Conn(), make(chan error, 2)
+				go func() { results <- stays.Connect(cfg) }()
+				go func() { results <- leaves.Connect(cfg) }()
+				n.awaitAdmissionWaiters(kind, 2)
+				_ = left.Close()
+				if err := <-results; err == nil {
+					t.Fatal("a login has bypassed the queue")
+				}
+				want := admission.Totals{Admitted: 2}
+				if idle.Supported {
+					n.awaitAdmissionWaiters(kind, 1)
+					want = admission.Totals{Admitted: 1, Abandoned: 1}
+				}
+				resume()
+				if err := <-results; err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
+				got := n.srv.Admission.Status().Totals[kind]
+				if got.Waited = 0; got != want {
+					t.Errorf("%+v, want %+v", got, want)
+				}
 			})
-			cfg := credentials()
-			change(n, &cfg)
-			resume := cpu.saturate(n, kind)
-			stays, leaves := n.dial(), n.dial()
-			left, results := leaves.Conn(), make(chan error, 2)
-			go func() { results <- stays.Connect(cfg) }()
-			go func() { results <- leaves.Connect(cfg) }()
-			n.awaitAdmissionWaiters(kind, 2)
-			_ = left.Close()
-			if err := <-results; err == nil {
-				t.Fatal("a login has bypassed the queue")
-			}
-			want := admission.Totals{Admitted: 2}
-			if idle.Supported {
-				n.awaitAdmissionWaiters(kind, 1)
-				want = admission.Totals{Admitted: 1, Abandoned: 1}
-			}
-			resume()
-			if err := <-results; err != nil {
-				t.Fatal(err)
-			}
-			eventually(t, "the other client is counted as gone", func() bool { return n.dropped.get("hung_up") == 1 })
-			got := n.srv.Admission.Status().Totals[kind]
-			if got.Waited = 0; got != want {
-				t.Errorf("%+v, want %+v", got, want)
-			}
-		})
+		}
 	}
 }
 
@@ -163,8 +281,10 @@ func TestUnencryptedLoginLearnsWhyItWasNotAdmitted(t *testing.T) {
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
 		transactionPooled(2)(o)
 		o.loginTimeout, o.admission.Pass = 5*time.Second, cpu.pass
+		o.tls, o.encryption = true, tds.OfferOptional
 	})
-	cpu.saturate(n, admission.Login)
+	cpu.saturate(n, admission.Connection)
+	cpu.exhaust(n, admission.Login)
 	err := n.dial().Connect(credentials())
 	if e, ok := errors.AsType[*tds.ServerError](err); !ok || e.Number != int32(refusal.QueueTimeout) || !strings.Contains(e.Text, "short of CPU") {
 		t.Errorf("the login got %v", err)

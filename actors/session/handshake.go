@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/internal/auth/credential"
@@ -20,6 +21,7 @@ import (
 // runHandshake reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
 // over from then on, because the TLS handshake has grown this one's stack.
 func (s *Session) runHandshake(socket net.Conn) {
+	stack.ForHandshake()
 	srv, conn := s.srv, s.conn
 	offer := login.Offer{
 		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.MARS.Limit > 0,
@@ -35,7 +37,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 		if hello.Login != nil {
 			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
-		srv.Admission.Canceled(admission.Login)
+		srv.Admission.Canceled(admission.Connection)
 		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
 		conn.Close(bucket.Unused, err)
 		return
@@ -79,7 +81,7 @@ func admitUnencrypted(conn *client.Conn, hello *login.Hello, socket net.Conn, ti
 	if hello.Admitted {
 		return nil, nil
 	}
-	err = conn.Host().Admit(socket, conn.Born().Add(timeout*4/5))
+	err = conn.Host().Admit(admission.Login, socket, conn.Born().Add(timeout*4/5))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return client.ShortOfCPU(conn.Age()), nil
 	}

@@ -115,7 +115,7 @@ func (s *logThrottle) suppresses(err error, now time.Time) (suppress bool, suppr
 	}
 	reason, refused := "", (*refusal.Error)(nil)
 	if !errors.As(err, &refused) {
-		if reason = endReason(err); reason != login.TimedOut {
+		if reason = endReason(err); reason != login.TimedOut && !errors.Is(err, client.ErrLeftQueue) {
 			return false, 0
 		}
 	} else {

@@ -20,9 +20,9 @@ const maxNewestTurns = 64 * turnsPerLoss
 const longWait = 2 * time.Second
 
 type waiter struct {
-	since    time.Time
-	admitted chan struct{}
-	place    *list.Element // nil once the waiter has left its line
+	since time.Time
+	admit func()
+	place *list.Element // nil once the waiter has left its line
 }
 
 // line orders the waiters of one kind.

@@ -22,18 +22,20 @@ import (
 // Kind is a class of work. Each has its own line in the Queue.
 type Kind uint8
 
-// The kinds of work, in order of priority.
+// The kinds of work, in order of priority. A client that uses TLS passes twice, as a Connection and as
+// a Login. The first keeps it cheap if it is never served, and the second paces the expensive step.
 const (
-	Request Kind = iota // a request whose client has no server connection
-	Login               // a TLS handshake, or an unencrypted login
+	Request    Kind = iota // a request whose client has no server connection
+	Login                  // a TLS handshake, or an unencrypted login
+	Connection             // the step that leads to a TLS handshake
 	kinds
 )
 
 // Kinds lists all kinds of work.
-var Kinds = [kinds]Kind{Request, Login}
+var Kinds = [kinds]Kind{Request, Login, Connection}
 
 // String returns the kind's label in metrics.
-func (k Kind) String() string { return [...]string{"request", "login"}[k] }
+func (k Kind) String() string { return [...]string{"request", "login", "connection"}[k] }
 
 // The errors of Wait.
 var (
@@ -139,34 +141,41 @@ func (q *Queue) Enter(k Kind) bool {
 
 // Wait blocks until the work may start. It returns ErrTimeout at the deadline, and ErrWithdrawn
 // if stop is signaled first.
-func (q *Queue) Wait(k Kind, deadline time.Time, stop <-chan struct{}) error {
-	w := &waiter{since: time.Now(), admitted: make(chan struct{})}
+func (q *Queue) Wait(k Kind, deadline time.Time, stop <-chan struct{}) (err error) {
+	turn := make(chan struct{})
+	admitted := q.WaitIn(k, func() {
+		timeout := time.NewTimer(time.Until(deadline))
+		defer timeout.Stop()
+		select {
+		case <-turn:
+		case <-stop:
+			err = ErrWithdrawn
+		case <-timeout.C:
+		}
+	}, func() { close(turn) })
+	if err == nil && !admitted {
+		return ErrTimeout
+	}
+	return err
+}
+
+// WaitIn waits in line for as long as block runs, and reports whether the work was admitted by then.
+// Admission calls unblock, which must not block or use the Queue. It is not called after WaitIn returns.
+func (q *Queue) WaitIn(k Kind, block, unblock func()) (admitted bool) {
+	w := &waiter{since: time.Now(), admit: unblock}
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
-		return nil
+		return true
 	}
 	q.lines[k].join(w)
 	q.mu.Unlock()
 	q.requestPass()
-
-	timeout := time.NewTimer(deadline.Sub(w.since))
-	defer timeout.Stop()
-	select {
-	case <-w.admitted:
-		return nil
-	case <-stop:
-		q.abandon(k, w)
-		return ErrWithdrawn
-	case <-timeout.C:
-		if q.abandon(k, w) {
-			return ErrTimeout
-		}
-		return nil
-	}
+	block()
+	return !q.abandon(k, w)
 }
 
-// abandon removes a waiter. It returns false if the waiter has just been admitted.
+// abandon removes a waiter. It returns false if the waiter has been admitted.
 func (q *Queue) abandon(k Kind, w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -221,7 +230,7 @@ func (q *Queue) release(k Kind, n int, now time.Time) {
 		w := q.lines[k].next()
 		q.totals[k].Admitted++
 		q.totals[k].Waited += max(now.Sub(w.since), 0)
-		close(w.admitted)
+		w.admit()
 	}
 }
 

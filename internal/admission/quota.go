@@ -19,8 +19,9 @@ type rate struct {
 // A request costs 0.05 to 0.3 ms of CPU time, and a TLS handshake 1 to 3 ms. So the waiters of a pass
 // take a few milliseconds.
 var rates = [kinds]rate{
-	Request: {waiters: 8, arrivals: 32, share: 20 * time.Millisecond},
-	Login:   {waiters: 1, arrivals: 4, share: 20 * time.Millisecond},
+	Request:    {waiters: 8, arrivals: 32, share: 20 * time.Millisecond},
+	Login:      {waiters: 1, arrivals: 4, share: 20 * time.Millisecond},
+	Connection: {waiters: 1, arrivals: 32, share: 25 * time.Millisecond},
 }
 
 // quota decides how much work each pass admits.

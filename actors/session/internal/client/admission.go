@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -10,24 +11,58 @@ import (
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/admission"
+	"sluice.internal/sluice.git/tds"
 )
 
-// Admit implements login.Gate. It returns io.EOF if the client disconnects while it waits, and
+// ErrLeftQueue means that a client has disconnected while its login waited for admission. It wraps io.EOF.
+var ErrLeftQueue = fmt.Errorf("%w while the login waited for CPU time", io.EOF)
+
+// Admit implements login.Gate. It returns ErrLeftQueue if the client disconnects while it waits, and
 // os.ErrDeadlineExceeded at the deadline.
-func (h *Host) Admit(socket net.Conn, deadline time.Time) error {
-	if h.Admission.Enter(admission.Login) {
+func (h *Host) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
+	if h.Admission.Enter(k) {
 		return nil
 	}
 	left := make(chan struct{})
 	ticket, _ := h.Poller.Add(socket, idle.HungUp, idle.Func(func() { close(left) }))
 	defer h.Poller.Remove(ticket)
-	switch err := h.Admission.Wait(admission.Login, deadline, left); {
+	switch err := h.Admission.Wait(k, deadline, left); {
 	case errors.Is(err, admission.ErrTimeout):
 		return os.ErrDeadlineExceeded
 	case err != nil:
-		return io.EOF
+		return ErrLeftQueue
 	}
 	return nil
+}
+
+// AdmitRequest waits for the turn of a request that the caller has read completely. It returns
+// admission.ErrTimeout at the deadline, and admission.ErrWithdrawn if the client sends an attention, which
+// stays buffered. Any other error means that the client cannot be read any more.
+//
+// Most waiters of an overloaded node give up, so they must cost little. The caller's goroutine reads the
+// client during the wait, and admission interrupts that read, as parking does.
+func (h *Host) AdmitRequest(c *Conn, deadline time.Time) error {
+	var (
+		next tds.Header
+		err  error
+	)
+	_ = c.socket.SetReadDeadline(deadline)
+	admitted := h.Admission.WaitIn(admission.Request,
+		func() { next, _, err = c.Wire.stream.Next() },
+		func() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) })
+	_ = c.socket.SetReadDeadline(time.Time{})
+	c.Lane().StayAwake()
+	switch {
+	case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
+		return err
+	case next.Type == tds.PacketAttention:
+		return admission.ErrWithdrawn
+	case admitted:
+		return nil
+	case !time.Now().Before(deadline):
+		return admission.ErrTimeout
+	}
+	return h.Admission.Wait(admission.Request, deadline, nil) // the client has sent its next request already
 }
 
 // ShortOfCPU returns the error for a login or request whose wait for admission has timed out.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -44,7 +45,7 @@ type Offer struct {
 // Gate keeps the node from spending CPU time on a login while it has none to spare, or after the client has left.
 type Gate interface {
 	// Admit waits for the client's turn.
-	Admit(socket net.Conn, deadline time.Time) error
+	Admit(k admission.Kind, socket net.Conn, deadline time.Time) error
 	// HungUp reports, without reading, whether the client has closed its connection.
 	HungUp(socket net.Conn) bool
 }
@@ -72,6 +73,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
 	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: maxHandshakeBytes, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
+	h.BeforeTLS = shake.offerTLS
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -72,9 +73,14 @@ type tlsHandshake struct {
 	certificate *Certificate
 }
 
+// offerTLS waits until the node may invite the client to start a handshake.
+func (h *tlsHandshake) offerTLS() error {
+	return h.offer.Gate.Admit(admission.Connection, h.socket, h.deadline)
+}
+
 // begin waits until the node may compute the handshake. It fails if the client has left by then.
 func (h *tlsHandshake) begin() error {
-	if err := h.offer.Gate.Admit(h.socket, h.deadline); err != nil {
+	if err := h.offer.Gate.Admit(admission.Login, h.socket, h.deadline); err != nil {
 		return err
 	}
 	h.admitted = true

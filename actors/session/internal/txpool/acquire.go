@@ -22,12 +22,12 @@ type checkout struct {
 	r *request
 }
 
-// acquire gets a backend for the request. First it waits for admission, for any pause to end, and for
+// acquire gets a backend for the request. First it waits for any pause to end, and for
 // the request's stored code to be read. Then it tries to take back the client's previous backend. If
 // that one is no longer available, it asks the bucket and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
-	if r.err = w.passAdmission(); r.err != nil {
+	if c.hasTurn, r.err = false, r.run.notAdmitted; r.err != nil {
 		return w.failWait()
 	}
 	if r.err = w.passGate(); r.err != nil {

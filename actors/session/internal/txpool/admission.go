@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"errors"
+	"io"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -10,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/internal/admission"
+	"sluice.internal/sluice.git/tds"
 )
 
 // minAdmissionWait is how long a request may wait for CPU time even if queue_timeout is shorter. That
@@ -19,28 +21,86 @@ const minAdmissionWait = 10 * time.Second
 // errMemoryFull refuses a request that would have to wait while the node is near its memory limit.
 var errMemoryFull = &refusal.Error{Cause: refusal.QueueFull, Detail: "this node is near its memory limit", Remedy: "Retry later, or add nodes or memory."}
 
-// passAdmission waits in the node's admission queue, unless the node keeps up with its load. A request
-// is admitted once. A MARS branch does not wait, because it has its backend already.
-func (w checkout) passAdmission() error {
+// admissionLasts is how long a client keeps its turn after a request that needed no server. The first
+// statement of a transaction then follows its BEGIN without a second wait.
+const admissionLasts = 2 * time.Second
+
+// entrance is the step in which a request passes the node's admission queue. It precedes the analysis, so
+// that a request which is never served costs little.
+type entrance struct {
+	c *Client
+	r *request
+}
+
+// pass waits unless the node keeps up with its load. A request that is not admitted gets its error only
+// when it needs a backend. The result is admission.ErrWithdrawn after an attention, or a read error.
+func (w entrance) pass() error {
 	c, r := w.c, w.r
 	queue := c.conn.Host().Admission
-	if r.msg.admitted = r.msg.admitted || c.conn.Lane().IsBranch() || queue.Enter(admission.Request); r.msg.admitted {
+	if c.machine.Held() || c.conn.Lane().IsBranch() || c.hasTurn && r.msg.idleBefore < admissionLasts || r.msg.abandoned || r.msg.ignored {
+		c.hasTurn = false
+		return nil
+	}
+	if c.hasTurn = queue.Enter(admission.Request); c.hasTurn || w.endsTransaction() {
+		return nil
+	}
+	if queue.Full() {
+		r.run.notAdmitted = errMemoryFull
 		return nil
 	}
 	begun := c.conn.Now()
-	r.trace.wait = usage.ForCPU.String()
-	c.conn.Usage.BeginWaitFor(usage.ForCPU)
-	var result error
-	err := r.await(func(stop <-chan struct{}) {
-		result = queue.Wait(admission.Request, begun.Add(max(c.settings.QueueTimeout, minAdmissionWait)), stop)
-	})
-	now := c.conn.Now()
-	c.conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, now) // counts as time in the queue
-	if err == nil && errors.Is(result, admission.ErrTimeout) {
-		return client.ShortOfCPU(now.Sub(begun))
+	err := w.wait(begun.Add(max(c.settings.QueueTimeout, minAdmissionWait)))
+	if c.hasTurn, r.run.queuedForCPU = err == nil, true; errors.Is(err, admission.ErrTimeout) {
+		r.run.notAdmitted = client.ShortOfCPU(c.conn.Now().Sub(begun))
+		return nil
 	}
-	r.msg.admitted, r.run.queuedForCPU = err == nil, true
 	return err
+}
+
+func (w entrance) wait(deadline time.Time) error {
+	conn, host := w.c.conn, w.c.conn.Host()
+	w.r.trace.wait = usage.ForCPU.String()
+	conn.Usage.BeginWaitFor(usage.ForCPU)
+	host.Admission.AddWaiters(1)
+	defer func() {
+		host.Admission.AddWaiters(-1)
+		conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, conn.Now()) // counts as time in the queue
+	}()
+	if !w.r.msg.complete { // an attention would be behind the rest of the request
+		return host.Admission.Wait(admission.Request, deadline, nil)
+	}
+	return host.AdmitRequest(conn, deadline)
+}
+
+// endsTransaction reports whether the request ends a transaction in which nothing has run. It needs no
+// server, and drivers send it to clean up after a request that has timed out.
+func (w entrance) endsTransaction() bool {
+	r := w.r
+	if !w.c.machine.Deferred() {
+		return false
+	}
+	if r.msg.typ == tds.PacketTransMgr {
+		r.manager, _ = tds.DecodeTransMgr(r.msg.payload(), w.c.conn.Version()) // the analysis handles an error
+	}
+	m, ok := r.transactionRequest()
+	return ok && (m.Type == tds.TMCommit || m.Type == tds.TMRollback)
+}
+
+// withdraw answers a request whose wait has ended with an attention or a read error. It returns false if
+// the session has ended.
+func (w entrance) withdraw(err error) bool {
+	c := w.c
+	if !errors.Is(err, admission.ErrWithdrawn) {
+		if errors.Is(err, io.EOF) {
+			err = nil // a normal disconnect
+		}
+		c.conn.Close(bucket.Used, client.ClientLost(err))
+		return false
+	}
+	c.takeAttention(tds.HeaderSize)
+	w.r.respondDropped()
+	c.acknowledgeAttention()
+	return true
 }
 
 // await calls wait, and signals its stop channel if the client sends an attention or disconnects. A

@@ -15,6 +15,12 @@ func (c *Client) respond(r *request, tokens []byte) {
 	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
 }
 
+// respondDropped answers a request that was canceled before it was sent to a server.
+func (r *request) respondDropped() {
+	c := r.client
+	c.respond(r, tds.Done{Status: tds.DoneError}.Append(c.resets.appendRollback(nil), c.conn.Version()))
+}
+
 // acknowledgeAttention answers an attention that was not forwarded to a server. Any goroutine may call it while
 // the client is idle.
 func (c *Client) acknowledgeAttention() {

@@ -49,6 +49,7 @@ type Client struct {
 	// are shared across databases. See stopSharing.
 	sharesFrom          uint32
 	listedAsReclaimable bool // the client is listed in Settings.Idle
+	hasTurn             bool // the last request was admitted, but needed no backend
 }
 
 // New returns the service of a client whose login the bucket has verified.

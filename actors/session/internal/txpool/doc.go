@@ -5,14 +5,15 @@
 //
 // # Steps of a request
 //
-// Receive (serve.go) reads a request and analyzes it. Then carryOut runs the other steps. Each step
-// reports an event to package txstate and gets the next action, because an attention (a cancel), a
-// disconnect or a dead backend can interrupt any step.
+// Receive (serve.go) reads a request, waits for CPU time on a saturated node (admission.go), and
+// analyzes the request. Then carryOut runs the other steps. Each step reports an event to package
+// txstate and gets the next action, because an attention (a cancel), a disconnect or a dead backend can
+// interrupt any step.
 //
 //  1. Analyze (analyze.go) predicts what the request does to its session. The node answers some
 //     requests itself, such as BEGIN (begin.go). For the others, clientstate decides which optional
 //     mechanisms apply.
-//  2. Acquire (ActAcquire, type checkout, acquire.go) waits for CPU time (admission.go), for pauses
+//  2. Acquire (ActAcquire, type checkout, acquire.go) waits for pauses
 //     (gate.go) and for definitions of stored code (code.go). It then resumes the client's last
 //     backend, or asks the bucket for one. A client that still has a backend skips this step.
 //  3. Prepare (ActPrepare, type preparation, prepare.go) restores what the request needs: settings,

@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
@@ -68,7 +69,7 @@ func (w idler) wakeIn(d time.Duration) {
 		return
 	}
 	w.c.timer = time.AfterFunc(d, func() {
-		growStack(false)
+		stack.ForRequest()
 		w.c.owner.submit(w.onTimer)
 	})
 }

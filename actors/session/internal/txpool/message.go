@@ -60,7 +60,6 @@ type envelope struct {
 	complete          bool          // the client has sent its last packet
 	ignored           bool          // the last packet has the IGNORE bit
 	abandoned         bool          // an attention arrived before the end of the message
-	admitted          bool          // the request has passed the node's admission queue
 	ackPending        bool          // the interrupting attention must be acknowledged after the node's response
 	reset             bool          // the message asks for a reset
 	hasNodeDescriptor bool          // the message has a transaction descriptor that the node issued

@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/stack"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
@@ -20,7 +21,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 		c.handleAttention(m.Header.Length)
 		return true
 	}
-	growStack(false)
+	stack.ForRequest()
 	c.owner.acquire()
 	defer c.owner.release()
 	if c.machine.Stage() == txstate.Over {
@@ -31,6 +32,9 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	if err := c.readRequest(r, m); err != nil {
 		c.conn.Close(bucket.Used, client.ClientLost(err))
 		return false
+	}
+	if err := (entrance{c, r}).pass(); err != nil {
+		return entrance{c, r}.withdraw(err) && c.endRequest(r)
 	}
 	return c.serve(r) && c.endRequest(r)
 }
@@ -102,7 +106,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			c.respond(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
 			return true
 		case txstate.ActDropped:
-			c.respond(r, tds.Done{Status: tds.DoneError}.Append(c.resets.appendRollback(nil), c.conn.Version()))
+			r.respondDropped()
 			fallthrough
 		case txstate.ActAck:
 			c.answerAttention()
