@@ -3,6 +3,7 @@ package backend
 import (
 	"testing"
 
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -151,5 +152,19 @@ func TestRequest(t *testing.T) {
 	l.Version = tds.V72
 	if r, _ := Request(&l, Match{}); len(r.Features) != 0 {
 		t.Errorf("a login for TDS 7.2 asks for features %v", r.Features)
+	}
+}
+
+// Identities of the same name may have different permissions.
+func TestLoginOfAKeyKeepsTheIdentity(t *testing.T) {
+	t.Parallel()
+	first := Key{User: "u", Transaction: true, Holder: new(credential.Holder)}
+	otherDriver, otherIdentity, sqlLogin := first, first, first
+	otherDriver.PacketSize, otherIdentity.Holder, sqlLogin.Holder = 8000, new(credential.Holder), nil
+	if otherDriver.Login() != first.Login() {
+		t.Error("the packet size separates logins")
+	}
+	if otherIdentity.Login() == first.Login() || sqlLogin.Login() == first.Login() {
+		t.Error("another identity of the same name counts as the same login")
 	}
 }

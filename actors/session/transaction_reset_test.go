@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -193,4 +194,38 @@ func TestUndoneTransactionIsTold(t *testing.T) {
 			n.awaitGauges(1, 1, 0)
 		}
 	}
+}
+
+// Only the server can answer the reset of an impersonating session. If the request with the reset is
+// refused, the next request carries the reset to the same backend.
+func TestRefusedResetOfAnImpersonationIsSentLater(t *testing.T) {
+	t.Parallel()
+	srv := newServer(t, (&txServer{}).script())
+	c := startNode(t, srv.Addr(), transactionPooled(1)).connect(credentials())
+	query(t, c, "EXECUTE AS USER = 'x'")
+	const endedTransaction = 4711
+	sendReset(t, c, tds.PacketSQLBatch, 0, batchOf("SELECT 1", endedTransaction))
+	if r, err := c.Read(); err != nil || r.Err() == nil {
+		t.Fatalf("the request is not refused: %+v, %v", r, err)
+	}
+	query(t, c, "SELECT 2")
+	if got, want := batches(t, srv, tds.V74), []string{"EXECUTE AS USER = 'x'", "!SELECT 2"}; !slices.Equal(got, want) {
+		t.Errorf("the server got %q, want %q", got, want)
+	}
+}
+
+// Without an acknowledgement, the session may still have the state of the connection's previous user.
+func TestUnacknowledgedResetOfAPinnedClientClosesTheBackend(t *testing.T) {
+	t.Parallel()
+	n, _ := startTransactionPooling(t, &txServer{ignoresResets: true}, transactionPooled(1))
+	c := n.connect(credentials())
+	query(t, c, "EXECUTE AS USER = 'x'")
+	sendReset(t, c, tds.PacketSQLBatch, 0, batchOf("SELECT 1", 0))
+	if _, err := c.Read(); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := c.Query("SELECT 2"); err == nil && r.Err() == nil {
+		t.Fatal("the client goes on in a session that was not reset")
+	}
+	n.awaitGauges(0, 0, 0)
 }

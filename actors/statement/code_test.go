@@ -162,3 +162,35 @@ func TestTriggersOfDDL(t *testing.T) {
 		}
 	}
 }
+
+// A statement need not fire a table's trigger, so the trigger's release may not have run.
+func TestTriggerDoesNotEndAPin(t *testing.T) {
+	j := Judge{Code: newFakeCode(
+		[2]string{"on t", "CREATE TRIGGER x ON t AFTER DELETE AS CLOSE SYMMETRIC KEY k"},
+		[2]string{"p", "CREATE PROCEDURE p AS CLOSE SYMMETRIC KEY k"},
+	)}
+	for text, want := range map[string]bool{"UPDATE t SET a = 1": true, "EXEC p": false} {
+		var st State
+		v := j.Batch(u16("OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c; "+text), true, st.Settings)
+		if st.Apply(&v, Outcome{}); st.Pinned() != want {
+			t.Errorf("%s: pins %q", text, pinsOf(&st))
+		}
+	}
+}
+
+// The cache of stored code keeps one copy of modules that are the Same.
+func TestModulesDifferByTheirLoginValues(t *testing.T) {
+	code := newFakeCode(
+		[2]string{"host", "CREATE PROCEDURE host AS SELECT HOST_NAME()"},
+		[2]string{"app", "CREATE PROCEDURE app AS SELECT APP_NAME()"},
+		[2]string{"process", "CREATE PROCEDURE process AS SELECT HOST_ID()"},
+		[2]string{"none", "CREATE PROCEDURE none AS SELECT 1"},
+	)
+	for a, m := range code.modules {
+		for b, o := range code.modules {
+			if m.Same(o) != (a == b) {
+				t.Errorf("%s and %s: Same is %t", a, b, m.Same(o))
+			}
+		}
+	}
+}

@@ -279,3 +279,25 @@ func TestManyDocuments(t *testing.T) {
 		t.Errorf("pins %v", st.Pins())
 	}
 }
+
+// The connection must still be closed after a pin that no longer fits in the list.
+func TestPinBeyondTheLimitOutlivesAReset(t *testing.T) {
+	var st State
+	for i := range maxPins {
+		st.Pin(TempTable, "#"+itoa(int64(i)), "", time.Time{})
+	}
+	st.Pin(ExecuteAs, "", "", time.Time{})
+	if st.Reset(); !st.Lasting() {
+		t.Errorf("the impersonation is forgotten; pins: %q", pinsOf(&st))
+	}
+}
+
+// The CREATE may have failed because the table existed before the transaction.
+func TestRollbackKeepsATableWhoseCreateFailed(t *testing.T) {
+	play(t, new(State), []step{
+		{"CREATE TABLE #t (a int)", Outcome{}, "temp_table #t"},
+		{"BEGIN TRAN", Outcome{IsOpen: true}, "temp_table #t"},
+		{"CREATE TABLE #t (a int)", Outcome{WasOpen: true, IsOpen: true, Errors: true}, "temp_table #t"},
+		{"ROLLBACK", Outcome{WasOpen: true, RolledBack: true}, "temp_table #t"},
+	})
+}

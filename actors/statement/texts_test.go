@@ -152,3 +152,15 @@ func TestSoupAgain(t *testing.T) {
 		t.Errorf("only %d times something was known", known)
 	}
 }
+
+// A text that only reads is analyzed again in a database where its view depends on the backend.
+func TestCachedReadOfAViewThatUsesTheHostName(t *testing.T) {
+	plain, texts := NewNames(nil, nil), NewTexts()
+	audited := plain.WithBackendUses(map[string]BackendUse{"v": plain.BackendUseOf("CREATE VIEW v AS SELECT HOST_NAME() h")})
+	for i, names := range []*Names{plain, plain, plain, audited, audited} {
+		v := Judge{Texts: texts, Code: database{names: names}}.Batch(u16("SELECT h FROM v"), true, Settings{})
+		if got := v.LoginValues()&LoginHostName != 0; got != (names == audited) {
+			t.Errorf("request %d: reads the host name: %t", i, got)
+		}
+	}
+}

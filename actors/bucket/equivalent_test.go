@@ -1,0 +1,21 @@
+package bucket
+
+import (
+	"testing"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+// Some features change the encoding of results, so only those that the server has ignored may differ.
+func TestEquivalentConnectionHasTheSameFeaturesInEffect(t *testing.T) {
+	key := backend.Key{User: "u", Features: "utf8 json"}
+	for _, c := range []struct {
+		connection, request string // Answer.Negotiated
+		want                bool
+	}{{"utf8", "utf8", true}, {"utf8 json", "utf8", false}, {"utf8", "", false}, {"", "", false}} {
+		r := Request{Key: backend.Key{User: "u", Features: "utf8"}, Negotiated: c.request}
+		if got := equivalent(&key, c.connection, &r); got != c.want {
+			t.Errorf("a connection with %q serves a request with %q: %t", c.connection, c.request, got)
+		}
+	}
+}
