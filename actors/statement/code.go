@@ -43,7 +43,7 @@ type Reference struct {
 // duplicates. Each entry pins the client until State.Learn is called for it.
 func (v *Verdict) Unread() []Reference { return v.unread }
 
-// HidesErrors reports whether stored code that has not been analyzed ran inside TRY, so that it may
+// HidesErrors reports whether unread or unreadable stored code ran inside TRY, so that it may
 // have failed without an error in the response.
 func (v *Verdict) HidesErrors() bool { return v.hidesErrors }
 

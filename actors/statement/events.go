@@ -28,6 +28,9 @@ func (r *reader) addEvent(e event) {
 }
 
 func (r *reader) record(e event) {
+	if e.reason == UnseenCode && r.inTry() { // unreadable code may become readable while its pin lasts
+		r.v.hidesErrors = true
+	}
 	n := len(r.v.events)
 	if n > 0 && (e.kind == pinTransient || e.kind == pinMade && e.reason == UnseenCode) && r.v.events[n-1] == e {
 		return
@@ -67,11 +70,11 @@ func (r *reader) noteUnreadCall(n ObjectName, triggers bool) {
 		r.pinForUnknownCode("a name that is too long")
 		return
 	}
-	r.v.hidesErrors = r.v.hidesErrors || r.inTry()
 	r.addUnread(Reference{triggers, tds.DecodeUTF16(n.Database), tds.DecodeUTF16(n.Schema), tds.DecodeUTF16(n.Name)})
 }
 
 func (r *reader) addUnread(ref Reference) {
+	r.v.hidesErrors = r.v.hidesErrors || r.inTry()
 	switch {
 	case len(r.v.unread) > 0 && r.v.unread[0] == ref, r.moreUnread[ref]:
 		return

@@ -237,7 +237,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	for _, database := range n.v.changed {
 		r.v.addChanged(database)
 	}
-	r.v.defines, r.v.hidesErrors, r.v.compacted = r.v.defines || n.v.defines, r.v.hidesErrors || n.v.hidesErrors || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
+	r.v.defines, r.v.hidesErrors, r.v.compacted = r.v.defines || n.v.defines, r.v.hidesErrors || n.v.hidesErrors, r.v.compacted || n.v.compacted
 	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
 	r.v.dropsDatabase = r.v.dropsDatabase || n.v.dropsDatabase
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes

@@ -116,7 +116,7 @@ type Verdict struct {
 	leavesOpen       bool // the request begins a transaction and runs no query in it; see LeavesTransactionOpen
 	namesObjects     bool
 	login            LoginValues
-	hidesErrors      bool // stored code that has not been analyzed ran inside TRY, which hides its errors
+	hidesErrors      bool // unread or unreadable code ran inside TRY, which hides its errors
 	compacted        bool // events were replaced by their net effect
 	cursor           cursorUse
 	initial          Settings // the settings before the request
