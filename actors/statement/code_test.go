@@ -172,7 +172,8 @@ func TestTriggerDoesNotEndAPin(t *testing.T) {
 	for text, want := range map[string]bool{"UPDATE t SET a = 1": true, "EXEC p": false} {
 		var st State
 		v := j.Batch(u16("OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c; "+text), true, st.Settings)
-		if st.Apply(&v, Outcome{}); st.Pinned() != want {
+		st.Apply(&v, Outcome{})
+		if st.Pinned() != want {
 			t.Errorf("%s: pins %q", text, pinsOf(&st))
 		}
 	}

@@ -287,7 +287,8 @@ func TestPinBeyondTheLimitOutlivesAReset(t *testing.T) {
 		st.Pin(TempTable, "#"+itoa(int64(i)), "", time.Time{})
 	}
 	st.Pin(ExecuteAs, "", "", time.Time{})
-	if st.Reset(); !st.Lasting() {
+	st.Reset()
+	if !st.Lasting() {
 		t.Errorf("the impersonation is forgotten; pins: %q", pinsOf(&st))
 	}
 }

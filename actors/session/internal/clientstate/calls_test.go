@@ -93,7 +93,8 @@ func TestUnreadCallOfADroppedDatabaseStaysPinned(t *testing.T) {
 		s.run("EXEC d.dbo.p", false)
 		s.run("DROP DATABASE d", false)
 		s.summaries["p"] = summary
-		if s.stayIdle(time.Minute); s.Reason() != Pinned {
+		s.stayIdle(time.Minute)
+		if s.Reason() != Pinned {
 			t.Errorf("with the summary %v: %q", summary, s.Reason())
 		}
 	}
