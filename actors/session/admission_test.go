@@ -218,6 +218,28 @@ func TestCanceledWaitForAdmissionKeepsItsReset(t *testing.T) {
 	}
 }
 
+func TestWaitForAdmissionFailsOnlyRequestsThatNeedAServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes the shortest timeout of that wait, 10 s")
+	}
+	t.Parallel()
+	cpu := &scheduler{}
+	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) {
+		transactionPooled(2)(o)
+		o.transaction.QueueTimeout, o.admission.Pass = time.Second, cpu.pass
+	})
+	queries, begins := n.connect(credentials()), n.connect(credentials())
+	resume := cpu.saturate(n, admission.Request)
+	sendBatch(t, queries, "SELECT 1")
+	mustBegin(t, begins)
+	r, err := queries.Read()
+	if got := errorNumbers(r); err != nil || !slices.Equal(got, []int32{int32(refusal.QueueTimeout)}) || !strings.Contains(r.Err().Error(), "short of CPU") {
+		t.Fatalf("the query got %v, %v", r.Err(), err)
+	}
+	resume()
+	query(t, queries, "SELECT 1")
+}
+
 func TestSaturatedNodeDoesNotDelaySessionPooling(t *testing.T) {
 	cpu := &scheduler{}
 	n, _ := startTransactionPooling(t, &txServer{}, func(o *setup) { o.admission.Pass = cpu.pass })

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/actors/session/internal/stack"
 )
 
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
@@ -97,10 +98,16 @@ func (c *Conn) unpark() {
 	if parked {
 		c.host.Serving.Add(1)
 	}
+	deep := c.traits.LeasesPerRequest
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
-		go c.runCounted()
+		go func() {
+			if deep { // before the first read, which would grow the stack too
+				stack.ForRequest()
+			}
+			c.runCounted()
+		}()
 	}
 }
 

@@ -83,9 +83,12 @@ func (w *Wire) Packets(tokens []byte) []byte {
 	return tds.AppendMessage(nil, tds.PacketReply, 0, 0, int(w.profile.packetSize), tokens)
 }
 
-// Reply sends one of the node's own responses. It fails if the client does not read it in time.
-func (w *Wire) Reply(tokens []byte) error {
-	packets := w.Packets(tokens)
+// Reply sends the node's own responses, in one write. It fails if the client does not read them in time.
+func (w *Wire) Reply(responses ...[]byte) error {
+	var packets []byte
+	for _, tokens := range responses {
+		packets = tds.AppendMessage(packets, tds.PacketReply, 0, 0, int(w.profile.packetSize), tokens)
+	}
 	w.bytesOut.Add(uint64(len(packets)))
 	return w.sendWithTimeout(packets)
 }

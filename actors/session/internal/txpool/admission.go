@@ -98,8 +98,7 @@ func (w entrance) withdraw(err error) bool {
 		return false
 	}
 	c.takeAttention(tds.HeaderSize)
-	w.r.respondDropped()
-	c.acknowledgeAttention()
+	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(w.r, w.r.droppedResponse()), attentionAcknowledgement(c.conn.Version())))
 	return true
 }
 

@@ -15,16 +15,19 @@ func (c *Client) respond(r *request, tokens []byte) {
 	c.checkWriteError(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
 }
 
-// respondDropped answers a request that was canceled before it was sent to a server.
-func (r *request) respondDropped() {
-	c := r.client
-	c.respond(r, tds.Done{Status: tds.DoneError}.Append(c.resets.appendRollback(nil), c.conn.Version()))
+// droppedResponse returns the response to a request that was canceled before it was sent to a server.
+func (r *request) droppedResponse() []byte {
+	return tds.Done{Status: tds.DoneError}.Append(r.client.resets.appendRollback(nil), r.client.conn.Version())
+}
+
+func attentionAcknowledgement(v tds.Version) []byte {
+	return tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, v)
 }
 
 // acknowledgeAttention answers an attention that was not forwarded to a server. Any goroutine may call it while
 // the client is idle.
 func (c *Client) acknowledgeAttention() {
-	c.checkWriteError(c.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.conn.Version())))
+	c.checkWriteError(c.conn.Wire.Reply(attentionAcknowledgement(c.conn.Version())))
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended

@@ -106,7 +106,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			c.respond(r, tds.Done{Status: tds.DoneError}.Append(nil, c.conn.Version()))
 			return true
 		case txstate.ActDropped:
-			r.respondDropped()
+			c.respond(r, r.droppedResponse())
 			fallthrough
 		case txstate.ActAck:
 			c.answerAttention()
