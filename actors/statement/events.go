@@ -32,8 +32,13 @@ func (r *reader) record(e event) {
 		r.v.hidesErrors = true
 	}
 	n := len(r.v.events)
-	if n > 0 && (e.kind == pinTransient || e.kind == pinMade && e.reason == UnseenCode) && r.v.events[n-1] == e {
-		return
+	if n > 0 && (e.kind == pinTransient || e.kind == pinMade && e.reason == UnseenCode) {
+		last, merged := &r.v.events[n-1], e
+		merged.uncounted = e.uncounted || e.reason.counted() // errors may leave the state of both
+		if *last == e || *last == merged {
+			*last = merged
+			return
+		}
 	}
 	if n >= maxEvents {
 		r.compact()

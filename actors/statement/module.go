@@ -95,6 +95,7 @@ func Join(a, b *Module) *Module {
 		j := s.changeFor(c.stateKey)
 		j.mayEnd, j.all, j.anyCase = j.mayEnd || c.mayEnd || c.ends > 0, j.all || c.all, j.anyCase || c.anyCase
 		j.transient, j.cannotProbe = j.transient || c.transient, j.cannotProbe || c.cannotProbe
+		j.several = j.transient && c.reason.counted()
 		if c.acquisitions > 0 {
 			j.acquisitions, j.cond, j.uncounted = 1, true, true
 		}
@@ -142,7 +143,8 @@ func (c change) saturated() change {
 		c.ends, c.mayEnd = maxCount, true
 	}
 	c.cond = c.cond && c.reason != UnseenCode
-	c.transient = c.transient && c.acquisitions == 0
+	c.transient = c.leftOnlyByError()
+	c.several = c.several && c.transient
 	return c
 }
 

@@ -227,7 +227,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 			r.record(e)
 		}
 		if e.kind == pinTransient || e.kind == pinUndone && r.inTry() {
-			r.addEvent(event{kind: pinTransient, reason: e.reason, name: e.name, inCurrentDB: e.inCurrentDB})
+			r.addEvent(event{kind: pinTransient, reason: e.reason, name: e.name, inCurrentDB: e.inCurrentDB, uncounted: e.uncounted})
 		}
 	}
 	for _, ref := range n.v.unread {

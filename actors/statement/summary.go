@@ -28,10 +28,21 @@ type change struct {
 	all          bool // the code runs CLOSE ALL SYMMETRIC KEYS; see closedByAll
 	anyCase      bool // the code also ends state whose name differs only in case
 	transient    bool // the code creates and ends the state, so it remains only after an error
+	several      bool // an error may leave more than one acquisition of the transient state
 	acquisitions int  // upper bound on the acquisitions that are not released
 	cond         bool // the acquisitions might not happen
 	uncounted    bool // there may be more acquisitions than counted
 	cannotProbe  bool // the state is a lock that APPLOCK_MODE cannot report; see getAppLock
+}
+
+// noteAcquisition updates c.several before event e is added to c.
+func (c *change) noteAcquisition(e *event) {
+	c.several = c.reason.counted() && (c.several || c.transient || c.acquisitions > 0 || e.repeats > 0 || e.uncounted)
+}
+
+// leftOnlyByError reports whether an error may leave state that c.acquisitions does not cover.
+func (c *change) leftOnlyByError() bool {
+	return c.transient && (c.acquisitions == 0 || c.several && !c.uncounted)
 }
 
 // summary folds events into one change per reason and name.
@@ -85,11 +96,13 @@ func (s *summary) add(e *event) {
 	switch e.kind {
 	case pinMade, pinWithStatus:
 		c := s.changeFor(stateKey{e.reason, e.name})
+		c.noteAcquisition(e)
 		c.acquisitions += 1 + e.repeats
 		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
 		c.cannotProbe = c.cannotProbe || !e.inCurrentDB
 	case pinTransient, keySet:
 		c := s.changeFor(stateKey{e.reason, e.name})
+		c.noteAcquisition(e)
 		c.transient, c.cannotProbe = true, c.cannotProbe || !e.inCurrentDB
 	case pinUndone:
 		s.release(s.changeFor(stateKey{e.reason, e.name}), 1)
@@ -227,11 +240,12 @@ func expand(changes []change, emit func(event)) {
 	for i := range changes {
 		c := &changes[i]
 		e := event{kind: pinTransient, reason: c.reason, name: c.name, inCurrentDB: !c.cannotProbe, tran: tranUnclear}
-		if c.acquisitions > 0 {
-			e.kind, e.repeats, e.cond, e.uncounted = pinMade, c.acquisitions-1, c.cond, c.uncounted
-			e.loose = c.uncounted && c.reason.counted()
+		if made := e; c.acquisitions > 0 {
+			made.kind, made.repeats, made.cond, made.uncounted = pinMade, c.acquisitions-1, c.cond, c.uncounted
+			made.loose = c.uncounted && c.reason.counted()
+			emit(made)
 		}
-		if c.acquisitions > 0 || c.transient {
+		if e.uncounted = c.several; c.leftOnlyByError() {
 			emit(e)
 		}
 	}
