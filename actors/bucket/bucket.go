@@ -32,7 +32,8 @@ type Acquire struct {
 	// block.
 	Died func(*Lease)
 	// Held is called before Reply if the session can end the request's wait, for example by having its
-	// stored code read, and again if the reason changes. See Request.Code. It may be nil, and must not block.
+	// stored code read, and again if the reason changes. See Request.Code. A background request gets
+	// coderisk.Starved. Held may be nil, and must not block.
 	Held func(coderisk.Reason)
 }
 

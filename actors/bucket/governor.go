@@ -178,6 +178,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		} else {
 			g.run(c, g.state.withdraw(m.Request))
 		}
+	case AllHeld:
+		m.Reply(g.state.loans.allHeld(g.state))
+		g.run(c, g.state.serveNext()) // the sender's hold may have starved a lookup
 	case dialed:
 		g.handleDialDone(c, m, now)
 	case closed:

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -110,10 +111,87 @@ func TestBusyPoolAsksForFewPreloads(t *testing.T) {
 	}
 }
 
+// lookup sends a background request. The result becomes true once it is starved.
+func (x *traffic) lookup() (r *Request, starved *bool) {
+	x.sessions++
+	r, starved = request(x.sessions, "app", "db", "p"), new(false)
+	r.Trusted, r.Key.Transaction, r.Login, r.Background = true, true, nil, true
+	r.arrived, r.deadline, x.holds[r] = x.now, x.now.Add(time.Hour), holdForever
+	r.onHeld = func(why coderisk.Reason) { *starved = why == coderisk.Starved }
+	x.carryOut(x.st.acquire(r, x.now))
+	return r, starved
+}
+
+func TestLookupIsStarvedAtOnceIfAllConnectionsAreHeld(t *testing.T) {
+	x := pinTraffic(t, 1)
+	x.risky(coderisk.Unread, holdForever)
+	x.run(time.Second)
+	if _, starved := x.lookup(); !*starved || !x.st.loans.allHeld(x.st) {
+		t.Error("the lookup waits for the client that waits for it")
+	}
+}
+
+func TestWaitingLookupIsDemand(t *testing.T) {
+	x := pinTraffic(t, 30)
+	x.carryOut(x.st.entitle(Entitle{Version: 1, Slots: 1}))
+	x.risky(coderisk.Unread, holdForever)
+	x.run(time.Second)
+	x.lookup()
+	x.run(2 * localWait)
+	if x.st.now = x.now; x.st.demand() != 1 {
+		t.Errorf("the node asks for %d slots", x.st.demand())
+	}
+}
+
+func TestLookupFirstWaitsForABusyConnection(t *testing.T) {
+	x := pinTraffic(t, 2)
+	var release func()
+	x.risky(coderisk.Unread, holdForever)
+	x.risky(coderisk.None, func(f func()) { release = f })
+	x.run(time.Second)
+	first, starved := x.lookup()
+	if x.run(starvedAfter - time.Millisecond); *starved || x.st.loans.allHeld(x.st) {
+		t.Error("the lookup is starved early")
+	}
+	if x.run(2 * time.Millisecond); !*starved {
+		t.Error("the lookup is not starved")
+	}
+	x.st.withdraw(first)
+	if _, starved = x.lookup(); !*starved {
+		t.Error("the next query waits again")
+	}
+	release()
+	if _, starved = x.lookup(); *starved {
+		t.Error("a lookup is starved at once, although the previous one got a connection")
+	}
+}
+
 // riskOf gives some requests a risk, in runs that have them.
 func (m *model) riskOf(r *Request) {
 	if m.risks && r.Trusted && !r.Background {
 		r.Code = coderisk.Use{Level: coderisk.Level(m.rng.IntN(int(coderisk.Unread) + 1)), Database: r.Key.Database, Transaction: m.rng.IntN(2) == 0}
+	}
+	if m.risks && r.Background {
+		r.onHeld = func(coderisk.Reason) {}
+	}
+}
+
+// checkStarved checks a notification of a background request.
+func (m *model) checkStarved() {
+	st, pinned := m.st, 0
+	for _, r := range st.pending {
+		if !r.queued && r.Code.Level == coderisk.Unread {
+			pinned++
+		}
+	}
+	for id := range st.conns.leases {
+		if m.clients[id].req.Code.Level == coderisk.Unread {
+			pinned++
+		}
+	}
+	waited := slices.ContainsFunc(st.queue.background, func(r *Request) bool { return m.now.Sub(r.arrived) >= starvedAfter })
+	if m.starved = m.starved || waited || pinned >= st.limit(); !m.starved {
+		m.fail("a lookup is starved although %d of %d connections may be released", st.limit()-pinned, st.limit())
 	}
 }
 
@@ -143,6 +221,11 @@ func (m *model) checkLookupRoom() {
 		m.fail("%d of %d connections may need a lookup", needy, m.limit)
 	}
 	m.lastNeedy = needy
+	for _, r := range st.queue.background {
+		if r.onHeld != nil && r.notified == "" && !m.noQueue && (st.loginAt.IsZero() || st.loginAt.After(later(m.now, r.arrived.Add(starvedAfter)))) {
+			m.fail("no timer will tell the lookup of session %d that it is starved", r.Session)
+		}
+	}
 	for _, r := range st.queuedRequests() {
 		want.track(r, 1)
 	}

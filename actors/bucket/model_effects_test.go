@@ -40,6 +40,7 @@ func (m *model) carryOut(effects []effect) {
 func (m *model) do(e effect) []effect {
 	switch e := e.(type) {
 	case doGrant:
+		m.starved = false
 		return m.grant(e)
 	case doRefuse:
 		if r := e.req; m.outageDetected && !m.fleet.on && errors.Is(e.err, errUnreachable) && r.deadline.After(m.now) && !m.st.closed {
@@ -73,6 +74,8 @@ func (m *model) do(e effect) []effect {
 		return m.st.serveNext()
 	case doRetry:
 		m.later(func() { m.step(m.st.retry(e.breaker)) })
+	case doNotifyHeld:
+		m.checkStarved()
 	case doAwaitLogin:
 		m.later(func() {
 			m.now = m.now.Add(e.after)

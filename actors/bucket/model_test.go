@@ -45,6 +45,7 @@ type client struct {
 type model struct {
 	background bool // this run includes background requests
 	risks      bool // in this run, requests may run unread stored code
+	starved    bool // a lookup was rightly starved, and nothing has been granted since
 	lastNeedy  int  // connections that might need a lookup, after the previous step
 
 	rng         *rand.Rand

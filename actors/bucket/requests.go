@@ -151,6 +151,7 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	l := s.conns.lease(r, c, warm)
 	l.Granted = s.now
 	l.Code.Set(r.Code)
+	s.loans.starving = false
 	if c != nil {
 		s.keyUsage.recordGrant(c, r, s.now)
 	}

@@ -86,7 +86,7 @@ func (r *restSignals) publish(wanted, stopped bool, oldest time.Time, lifetime t
 // false, the session must release the lease instead.
 func (l *Lease) Rest(now time.Time) bool {
 	r := l.rests
-	if r == nil || r.wanted.Load() || l.Claim(now) != Unclaimed {
+	if r == nil || r.wanted.Load() || l.Lost() || l.Claim(now) != Unclaimed {
 		return false
 	}
 	l.restsSince.Store(int64(now.Sub(restEpoch)))

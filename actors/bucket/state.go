@@ -153,6 +153,7 @@ type state struct {
 	stall     stall
 	pins      pinMargin
 	room      lookupRoom
+	loans     lender
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace

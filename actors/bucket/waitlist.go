@@ -134,6 +134,7 @@ func (s *state) serveNext() []effect {
 		if s.room.due = (time.Time{}); s.room.waiting > 0 {
 			held = s.room.review(s)
 		}
+		held = append(held, s.loans.review(s)...)
 		return join(held, s.scheduleNextLogin())
 	}
 	waited := r.waited

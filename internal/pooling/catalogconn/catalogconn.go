@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/pooling/coderisk"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -108,6 +109,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			return nil
 		},
 		Died: func(*bucket.Lease) {}, // nothing to do: the next query fails
+		Held: func(coderisk.Reason) { storedcode.Starved(ctx) },
 	})
 	if err == nil {
 		select {

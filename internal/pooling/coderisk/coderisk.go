@@ -68,9 +68,10 @@ func (m *Mark) Hold(holds bool, database string) {
 
 // Load is what a node's connections are used for.
 type Load struct {
-	Pool  int // the node's connections
-	Kept  int // connections that may never be released without a lookup: pinned, held or at risk
-	Holds int
+	Pool   int // the node's connections
+	Kept   int // connections that may never be released without a lookup: pinned, held or at risk
+	Pinned int // those of them that are pinned or held
+	Holds  int
 	// Stalled means that AtLast has been true for so long that no transaction is expected to end.
 	Stalled bool
 
@@ -101,6 +102,9 @@ func (l *Load) add(hold *string, pinned, atRisk bool) {
 	if hold != nil || pinned || atRisk {
 		l.Kept++
 	}
+	if hold != nil || pinned {
+		l.Pinned++
+	}
 	if hold != nil {
 		if l.byDatabase == nil {
 			l.byDatabase = map[string]int{}
@@ -121,6 +125,8 @@ const (
 	OverShare    Reason = "clients that have run unread stored code, and lookups of such code, have their share of the connections (see SHOW POOLING)"
 	LastForHolds Reason = "the last connection is kept for the lookup of stored code that is not read yet (see SHOW POOLING)"
 	LastForCalls Reason = "the last connection is kept until the stored code that the client may call has been read"
+	// Starved is the reason of a lookup that should run on a holder's connection instead.
+	Starved Reason = "no connection is available for a lookup of stored code"
 )
 
 // Blocks returns why a request may not have a connection now.

@@ -124,7 +124,7 @@ func (k *Client) Expect(refs []statement.Reference) {
 
 // Follow starts reading the called code, and records that the client keeps its connection until
 // Unfollow. It reports whether a read attempt is in progress. The wake function, which must not
-// block, is called when the attempt ends and when a Loan is urgent. The caller repeats Follow until
+// block, is called when the attempt ends and when a Loan is on offer. The caller repeats Follow until
 // all the code is known.
 func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	next := holder{view: k.view, calls: calls, wake: wake}
@@ -171,13 +171,6 @@ func (k *Client) Unfollow() {
 		k.holder.view.lib.holders.remove(k.holder)
 		k.holder = nil
 	}
-}
-
-// Exhausted reports whether all connections have unread-code pins, so that the code can be read only on a
-// client's connection (see Loan).
-func (l *Library) Exhausted() bool {
-	size, _ := l.pool()
-	return int(l.holders.unread.Load()) >= max(size, 1)
 }
 
 // Stuck explains why clients cannot release their connections, if their code could not be read for

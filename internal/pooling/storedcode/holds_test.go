@@ -91,6 +91,7 @@ func (s starvedLogin) Connect(ctx context.Context, _ string) (Conn, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
+	Starved(ctx)
 	<-ctx.Done()
 	return nil, ctx.Err()
 }

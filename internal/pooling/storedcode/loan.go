@@ -9,9 +9,18 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// loanAfter is how long a worker waits for a pooled connection before a client with an
-// unread-code pin may run the query for it.
-const loanAfter = 500 * time.Millisecond
+// refusedLoanTimeout is how long a query stays on offer after its login has failed.
+const refusedLoanTimeout = time.Second
+
+type starvedKey struct{}
+
+// Starved reports the pool's decision that the Login.Connect with this context should not count on a
+// connection. Clients with an unread-code pin may then run the query. Starved does not block.
+func Starved(ctx context.Context) {
+	if offer, ok := ctx.Value(starvedKey{}).(func()); ok {
+		offer()
+	}
+}
 
 // errStarved makes a worker stop waiting for a connection. The worker can then try another login or
 // another query, which a client with an unread-code pin may be able to run for it.
@@ -26,7 +35,7 @@ type Loan struct {
 
 	view       *View // the view whose login must run the query; nil: the bucket's login
 	database   string
-	due        time.Time
+	offered    bool // clients may take the query; see Starved
 	noFallback bool // the worker cannot fall back to a pinned client's login
 	cancelWait context.CancelFunc
 	done       chan struct{}
@@ -50,14 +59,21 @@ func (l *Loan) runnableBy(h *holder) bool {
 	return l.awaitedBy(h) && l.view != nil && l.view.place.User == h.view.place.User && l.view.place.Home == h.view.place.Home
 }
 
-// post offers a worker's query to the clients with an unread-code pin, and reports whether any of
-// them could run it.
-func (h *holders) post(l *Loan) (fits bool) {
+// post records a query whose worker is about to ask for a connection.
+func (h *holders) post(l *Loan) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.loans = append(h.loans, l)
+}
+
+// offer lets the clients with an unread-code pin take a posted query, and reports whether any of them
+// could run it.
+func (h *holders) offer(l *Loan) (fits bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	l.offered = true
 	for _, member := range h.all {
-		if member.wake != nil && l.due.IsZero() {
+		if member.wake != nil {
 			member.wake()
 		}
 		fits = fits || l.runnableBy(member)
@@ -65,7 +81,13 @@ func (h *holders) post(l *Loan) (fits bool) {
 	return fits
 }
 
-// withdraw removes a query that post has offered. It returns false if a client
+// available reports whether clients may take l. Queries of the bucket's login go together, because only
+// one of them reaches the pool until the server has accepted that login. The caller holds h.mu.
+func (h *holders) available(l *Loan) bool {
+	return l.offered || l.view == nil && slices.ContainsFunc(h.loans, func(o *Loan) bool { return o.offered && o.view == nil })
+}
+
+// withdraw removes a query that post has recorded. It returns false if a client
 // has already taken it.
 func (h *holders) withdraw(l *Loan) bool {
 	h.mu.Lock()
@@ -94,20 +116,19 @@ func (k *Client) TakeLoan() *Loan {
 	if k.holder == nil {
 		return nil
 	}
-	lib, now := k.holder.view.lib, time.Now()
+	lib := k.holder.view.lib
 	size, _ := lib.pool()
 	h := &lib.holders
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	due := func(l *Loan) bool { return lib.Exhausted() || !now.Before(l.due) }
-	if l := h.take(func(l *Loan) bool { return due(l) && l.runnableBy(k.holder) }); l != nil {
+	if l := h.take(func(l *Loan) bool { return h.available(l) && l.runnableBy(k.holder) }); l != nil {
 		return l
 	}
 	own := func(l *Loan) bool { return l.awaitedBy(k.holder) }
 	queued := k.holder.attemptDone != nil && len(h.loans) >= maxWorkers(size) && !slices.ContainsFunc(h.loans, own)
 	inTheWay := func(l *Loan) bool {
 		another := slices.ContainsFunc(h.all, l.runnableBy) // another pinned client can run the query; give it time
-		return due(l) && !another && (own(l) && !l.noFallback || queued && !slices.ContainsFunc(h.all, l.awaitedBy))
+		return h.available(l) && !another && (own(l) && !l.noFallback || queued && !slices.ContainsFunc(h.all, l.awaitedBy))
 	}
 	if l := h.take(inTheWay); l != nil {
 		l.Return(nil, connectError{errStarved})
@@ -115,7 +136,7 @@ func (k *Client) TakeLoan() *Loan {
 	return nil
 }
 
-// LoanDue reports whether a worker's query is waiting, so that the client
+// LoanDue reports whether a worker's query is on offer, so that the client
 // should call TakeLoan.
 func (k *Client) LoanDue() bool {
 	if k.holder == nil {
@@ -124,5 +145,5 @@ func (k *Client) LoanDue() bool {
 	h := &k.holder.view.lib.holders
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.loans) > 0
+	return slices.ContainsFunc(h.loans, h.available)
 }

@@ -13,7 +13,8 @@ type Login interface {
 	User() string
 	// Connect returns a connection. A client's login ignores the database argument. The bucket's
 	// login logs in to that database, or to its default database if the argument is "". If the server
-	// rejects the bucket's login, the error wraps ErrCredentials or ErrDatabase.
+	// rejects the bucket's login, the error wraps ErrCredentials or ErrDatabase. Connect calls Starved
+	// if the pool decides so.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
@@ -54,7 +55,6 @@ type worker struct {
 	timeout    time.Duration // query timeout of the current task
 	followUp   func()        // submits a task that follows the current one, under the lock; may be nil
 	problem    *Problem      // the current task's latest failure
-	starved    bool          // a pinned client took over the last query that waited for a connection; see TakeLoan
 	borrowed   bool          // a query of the current task ran on a pinned client's connection
 	queryTime  time.Duration // total query time of all tasks
 	queryCount int           // total number of queries of all tasks
@@ -71,7 +71,7 @@ func (w *worker) run(ctx context.Context) {
 			unlock()
 			return
 		}
-		w.awaited, w.timeout, w.problem, w.starved, w.borrowed = t.priority != routine, queryTimeout, nil, false, false
+		w.awaited, w.timeout, w.problem, w.borrowed = t.priority != routine, queryTimeout, nil, false
 		if t.hung {
 			w.timeout = retryTimeout
 		}
@@ -112,8 +112,8 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 	}
 	if w.conn == nil {
 		loan := &Loan{Kind: query.kind, Query: query.text, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
-		switch err := w.connectOrBorrow(ctx, r, loan); {
-		case w.starved:
+		switch taken, err := w.connectOrBorrow(ctx, r, loan); {
+		case taken:
 			w.queryCount++
 			w.borrowed = w.borrowed || !errors.Is(loan.err, errStarved)
 			return loan.rows, loan.err
@@ -132,33 +132,31 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 	return w.conn.Query(ctx, query.text)
 }
 
-// connectOrBorrow waits for a connection, and stores it in w.conn. Meanwhile it offers the query in
-// loan to clients with an unread-code pin, which can run it on their own connections. If a client
-// accepts, connectOrBorrow sets w.starved and waits until the result is in loan.
-func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
-	ctx, loan.cancelWait = context.WithTimeout(ctx, queryTimeout)
+// connectOrBorrow waits for a connection, and stores it in w.conn. If the pool has none, it offers the
+// query in loan to clients with an unread-code pin, which can run it on their own connections. If a
+// client takes it, connectOrBorrow waits until the result is in loan.
+func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (taken bool, err error) {
+	h := &w.lib.holders
+	ctx, loan.cancelWait = context.WithTimeout(context.WithValue(ctx, starvedKey{}, func() { h.offer(loan) }), queryTimeout)
 	loan.done = make(chan struct{})
-	if !w.starved && !w.lib.Exhausted() {
-		loan.due = time.Now().Add(loanAfter)
-	}
-	fits := w.lib.holders.post(loan)
+	h.post(loan)
 	if r.bucket != nil {
 		w.conn, err = r.bucket.connect(ctx, r.database)
 	} else {
 		w.conn, err = r.login.Connect(ctx, "")
 	}
 	w.leasedAt = time.Now()
-	if err != nil && fits { // wait for a pinned client, whose session works even if its password no longer does
+	// A pinned client's session works even if its password no longer does.
+	if err != nil && r.bucket == nil && ctx.Err() == nil && h.offer(loan) {
 		select {
 		case <-ctx.Done():
-		case <-time.After(2 * loanAfter):
+		case <-time.After(refusedLoanTimeout):
 		}
 	}
-	w.starved = !w.lib.holders.withdraw(loan)
-	if w.starved {
+	if taken = !h.withdraw(loan); taken {
 		<-loan.done
 	}
-	return err
+	return taken, err
 }
 
 // fail reports a failure of the current task.

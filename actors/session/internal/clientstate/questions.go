@@ -185,7 +185,8 @@ func readBackChecksum(s *statement.State) uint32 {
 
 // ReadBack reads the uncertain state from the server.
 func (s *State) ReadBack(server *query.Prober) error {
-	if s.values.IsReader() { // the probes overwrite @@ROWCOUNT, which this client may read next
+	// The probes overwrite @@ROWCOUNT. This client may read it next, or is probed only because a lookup is late.
+	if s.values.IsReader() || s.calls.anyUnread() {
 		if err := s.values.SaveRowCount(&s.server.Values, server); err != nil {
 			return err
 		}

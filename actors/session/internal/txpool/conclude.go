@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
@@ -155,7 +156,7 @@ func (w *conclusion) readCode() error {
 		return nil
 	}
 	woken, deadline := &acquisition{signal: make(chan struct{}, 1)}, w.Now.Add(storedcode.MaxWait)
-	for c.state.CodeRead(w.Now) && c.code.Follow(c.state.Calls(), woken.notify) && c.settings.library().Exhausted() && time.Now().Before(deadline) {
+	for c.state.CodeRead(w.Now) && c.code.Follow(c.state.Calls(), woken.notify) && w.allHeld(deadline) && time.Now().Before(deadline) {
 		if loan := c.code.TakeLoan(); loan != nil {
 			if err := c.idleLink(storedcode.MaxWait).runCatalogQuery(loan); !query.Answered(err) {
 				return err
@@ -168,4 +169,19 @@ func (w *conclusion) readCode() error {
 	}
 	c.state.CodeRead(w.Now)
 	return nil
+}
+
+// allHeld asks the bucket whether unread-code pins, including this client's, hold every connection.
+func (w *conclusion) allHeld(deadline time.Time) bool {
+	c, answer := w.c, make(chan bool, 1)
+	c.code.Show(&c.lease.Code)
+	if c.conn.Bucket().Governor.TellHere(bucket.AllHeld{Reply: func(all bool) { answer <- all }}) != nil {
+		return false
+	}
+	select {
+	case all := <-answer:
+		return all
+	case <-time.After(time.Until(deadline)):
+		return false
+	}
 }
