@@ -150,10 +150,12 @@ func TestLookupFirstWaitsForABusyConnection(t *testing.T) {
 	x.risky(coderisk.None, func(f func()) { release = f })
 	x.run(time.Second)
 	first, starved := x.lookup()
-	if x.run(starvedAfter - time.Millisecond); *starved || x.st.loans.allHeld(x.st) {
+	x.run(starvedAfter - time.Millisecond)
+	if *starved || x.st.loans.allHeld(x.st) {
 		t.Error("the lookup is starved early")
 	}
-	if x.run(2 * time.Millisecond); !*starved {
+	x.run(2 * time.Millisecond)
+	if !*starved {
 		t.Error("the lookup is not starved")
 	}
 	x.st.withdraw(first)

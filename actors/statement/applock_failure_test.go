@@ -24,10 +24,12 @@ func TestFailedProcedureMayLeaveSeveralLocks(t *testing.T) {
 		call, release := j.Batch(u16(text), true, Settings{}), j.Batch(u16(give("'a'")), true, Settings{})
 		var failed, succeeded State
 		failed.Apply(&call, Outcome{Errors: true})
-		if failed.Apply(&release, Outcome{}); failed.Pinned() != several {
+		failed.Apply(&release, Outcome{})
+		if failed.Pinned() != several {
 			t.Errorf("%s, after an error and one release: pinned by %q", text, pinsOf(&failed))
 		}
-		if succeeded.Apply(&call, Outcome{}); text == "EXEC keeps" {
+		succeeded.Apply(&call, Outcome{})
+		if text == "EXEC keeps" {
 			succeeded.Apply(&release, Outcome{})
 		}
 		if succeeded.Pinned() {
