@@ -76,9 +76,9 @@ final class FleetCases {
         }
     }
 
-    private static HikariDataSource pool(Endpoint e) {
+    private static HikariDataSource pool(Endpoint e, int size) {
         HikariConfig config = PoolCases.config(e);
-        config.setMaximumPoolSize(CLIENTS);
+        config.setMaximumPoolSize(size);
         String lifetime = Endpoint.env("TDS_POOL_LIFETIME", "");
         if (!lifetime.isEmpty()) {
             config.setMaxLifetime(Long.parseLong(lifetime));
@@ -97,10 +97,13 @@ final class FleetCases {
         var served = new CountDownLatch(2 * CLIENTS);
         List<Client> busy = new ArrayList<>();
         List<Client> idle = new ArrayList<>();
-        try (HikariDataSource ofBusy = pool(e); HikariDataSource ofIdle = pool(e)) {
+        // Each idle client has its own pool: HikariCP does not validate a connection that another has just used.
+        List<HikariDataSource> ofIdle = new ArrayList<>();
+        try (HikariDataSource ofBusy = pool(e, CLIENTS)) {
             for (int i = 0; i < CLIENTS; i++) {
+                ofIdle.add(pool(e, 1));
                 busy.add(new Client(ofBusy, busyPause, over, served));
-                idle.add(new Client(ofIdle, idlePause, over, served));
+                idle.add(new Client(ofIdle.get(i), idlePause, over, served));
             }
             busy.forEach(Thread::start);
             idle.forEach(Thread::start);
@@ -110,6 +113,8 @@ final class FleetCases {
             busy.addAll(idle);
             busy.stream().flatMap(c -> c.errors.stream()).distinct().limit(5).forEach(told::add);
             return String.join("; ", told);
+        } finally {
+            ofIdle.forEach(HikariDataSource::close);
         }
     }
 
