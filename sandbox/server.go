@@ -168,6 +168,15 @@ func (s *Server) TotalLogins() int { return s.Stats().TotalLogins }
 // Refused is the number of logins refused because MaxConnections was reached.
 func (s *Server) Refused() int { return s.Stats().Refused }
 
+// BoundState lists the kinds of state that tie a client to the session; see tsql.Engine.BoundState.
+// The list is empty with a custom Options.Engine.
+func (s *Server) BoundState(spid int) []string {
+	if e, ok := s.engine.(tsqlEngine); ok {
+		return e.BoundState(spid)
+	}
+	return nil
+}
+
 // Events returns the latest events, oldest first; see Options.KeepEvents.
 func (s *Server) Events() []Event { return s.counter.log() }
 

@@ -16,6 +16,7 @@ type Session struct {
 	login     LoginOptions
 	loginTime time.Time
 	info      atomic.Pointer[SessionInfo]
+	bound     atomic.Uint32 // the boundState after the last request
 
 	db    *database
 	opts  options
@@ -96,6 +97,8 @@ func (s *Session) publish(running bool) {
 	status := "sleeping"
 	if running {
 		status = "running"
+	} else {
+		s.bound.Store(uint32(s.boundState()))
 	}
 	authenticatedBy := ""
 	if s.login.Contained {

@@ -50,8 +50,7 @@ func (s *Session) States() []State {
 	if s.tran.count > 0 {
 		bound |= 1
 	}
-	lives := func(t *table) bool { return s.eng.cat.get(s.eng.tempdb, "dbo", t.name) == any(t) }
-	if slices.ContainsFunc(s.globals, lives) || slices.ContainsFunc(s.temps, func(t tempTable) bool { return t.level == 0 }) {
+	if s.boundState()&(boundTempTable|boundGlobalTemp) != 0 {
 		bound |= 2
 	}
 	if s.eng.locks.hasSessionLock(s) {
