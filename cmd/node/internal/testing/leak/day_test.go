@@ -13,14 +13,13 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
 var (
 	flagDaySeed     = flag.Uint64("day.seed", 1, "ordinary day: first seed")
-	flagDaySeeds    = flag.Uint64("day.seeds", 4, "ordinary day: number of seeds")
+	flagDaySeeds    = flag.Uint64("day.seeds", 5, "ordinary day: number of seeds")
 	flagDayEvents   = flag.Int("day.events", 5, "ordinary day: events per seed")
 	flagDayOnly     = flag.String("day.only", "", "ordinary day: events to choose from, separated by commas (default: all)")
 	flagDayDirect   = flag.Bool("day.direct", false, "ordinary day: bypass the node on both sides, to check the test itself")
@@ -30,7 +29,7 @@ var (
 )
 
 // While databases, logins and nodes change, clients of a full pool get the same responses as
-// direct clients, and no pin outlasts its cause.
+// direct clients, and are pinned only while they have state.
 func TestOrdinaryDay(t *testing.T) {
 	var events []dayEvent
 	for _, e := range dayEvents {
@@ -43,8 +42,10 @@ func TestOrdinaryDay(t *testing.T) {
 	}
 	totals := new(dayTotals)
 	t.Cleanup(func() {
-		t.Logf("%d seeds, %d responses compared\nevents: %s\nexceptions: %s\nfailed seeds: %s",
-			*flagDaySeeds, totals.compared.Load(), totals.events.list(), totals.exceptions.list(dayExceptions...), totals.failures.list())
+		t.Logf("%d seeds, %d responses compared\nevents: %s\nforms: %s\nidle clients by state: %s\n"+
+			"exceptions of the schedule: %s\npins without state: %s\nfailed seeds: %s",
+			*flagDaySeeds, totals.compared.Load(), totals.events.list(), totals.forms.list(), totals.states.list(),
+			totals.exceptions.list(dayExceptions...), totals.excusedPins.list(pinExceptions...), totals.failures.list())
 	})
 	for i := range *flagDaySeeds {
 		seed := *flagDaySeed + i
@@ -56,8 +57,9 @@ func TestOrdinaryDay(t *testing.T) {
 }
 
 type dayTotals struct {
-	compared                     atomic.Int64
-	events, exceptions, failures counters
+	compared                          atomic.Int64
+	events, forms, states             counters
+	exceptions, excusedPins, failures counters
 }
 
 // day is the run of one seed. Only the test's goroutine changes it.
@@ -70,8 +72,8 @@ type day struct {
 	event    string // name of the current or last event
 	timeline []string
 
-	servers [2]*sandbox.Server // the server behind the node, and the one for direct connections
-	node    *nodetest.Node
+	servers [2]*sandbox.Server // the server behind the nodes, and the one for direct connections
+	nodes   dayNodes
 	clients []*dayClient
 
 	pool           int
@@ -86,7 +88,8 @@ type day struct {
 	// Restrictions that the current event places on clients.
 	archiveDown, reportLocked bool
 	closedShop                string
-	workers                   int // number of active clients
+	workers                   int  // number of active clients
+	unreadable                bool // no login can read the code of some database
 }
 
 func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
@@ -95,11 +98,19 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 		defaultShop: shops[0], appPassword: nodetest.Password, readerPassword: nodetest.Password,
 	}
 	d.pool = []int{1, 2, 4, 6}[seed%4]
+	d.nodes = dayNodes{day: d, all: make([]*nodetest.Node, 1)}
+	if seed%5 == 0 {
+		d.pool, d.nodes.all = []int{6, 12}[seed/5%2], make([]*nodetest.Node, 3)
+	}
 	d.bucketLogin, d.shareDatabases = d.r.IntN(2) == 0, d.r.IntN(4) == 0
-	d.executeOnly = d.bucketLogin && d.pool > 1 && d.r.IntN(2) == 0
+	d.executeOnly = d.bucketLogin && d.r.IntN(2) == 0
+	if d.executeOnly && d.pool == 1 {
+		d.executeOnly = false
+		totals.exceptions.add(exceptPoolOfOne)
+	}
 	d.workers = d.pool + 3
 	for i := range d.servers {
-		d.servers[i] = nodetest.Server(t, sandbox.Options{Databases: []string{"shop1", "shop2", "archive", "staging"}, SchemaLocks: true})
+		d.servers[i] = nodetest.Server(t, sandbox.Options{Databases: []string{"shop1", "shop2", "archive", "staging"}, SchemaLocks: true, KeepEvents: 1 << 12})
 	}
 	d.install()
 	delay := pickRandom(d.r, 0, 0, 5*time.Millisecond, 20*time.Millisecond)
@@ -108,14 +119,14 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 		d.clients = append(d.clients, &dayClient{day: d, id: i, shop: shops[i%len(shops)], r: rand.New(rand.NewPCG(seed, uint64(i+1)))})
 	}
 	d.timeline = nil
-	d.note("%d clients, max_connections %d, bucket login %t, clients lack VIEW DEFINITION %t, share_databases %t, catalog delay %v",
-		len(d.clients), d.pool, d.bucketLogin, d.executeOnly, d.shareDatabases, delay)
+	d.note("%d nodes, %d clients, max_connections %d, bucket login %t, clients lack VIEW DEFINITION %t, share_databases %t, catalog delay %v",
+		len(d.nodes.all), len(d.clients), d.pool, d.bucketLogin, d.executeOnly, d.shareDatabases, delay)
 	return d
 }
 
 func (d *day) run(events []dayEvent) {
 	defer d.disconnect(shops...)
-	d.coldStart()
+	d.nodes.start()
 	for range *flagDayEvents {
 		d.work()
 		e := pickRandom(d.r, events...)
@@ -123,22 +134,13 @@ func (d *day) run(events []dayEvent) {
 		d.totals.events.add(e.name)
 		d.note("EVENT %s", e.name)
 		e.run(d)
+		if d.r.IntN(2) == 0 { // otherwise the next event meets the pins that remain
+			d.awaitNoPins()
+		}
 	}
 	d.awaitNoPins() // while the clients are idle
 	d.work()
 	d.awaitNoPins()
-}
-
-func (d *day) config() *configs.Config {
-	b := nodetest.Bucket("bucket-001", d.servers[0], d.pool)
-	if d.bucketLogin {
-		b.Username, b.Password = "reader", configs.Secret(d.readerPassword)
-	}
-	c := nodetest.ConsoleConfig(b)
-	c.DefaultBucket, c.Log.Level = b.ID, *flagDayLog
-	c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, *flagDayTimeout
-	c.Pool.ShareDatabases, c.BackendTLS.Mode = d.shareDatabases, configs.BackendTLSOff
-	return c
 }
 
 // work lets the clients run a few tasks each, concurrently, and waits for them. The
@@ -176,31 +178,15 @@ func (d *day) disconnect(databases ...string) {
 	}
 }
 
-// awaitNoPins waits until no client keeps a connection. On a fresh node, no task
-// causes a pin.
-func (d *day) awaitNoPins() {
-	d.note("clients are idle")
-	deadline, released := time.Now().Add(*flagDayTimeout), false
-	testwait.Within(d.t, *flagDayTimeout+responseTimeout, "pins end", func() bool {
-		released = d.node.InUse() == 0 && d.pins() == ""
-		return released || time.Now().After(deadline)
-	})
-	if !released {
-		d.check(&dayError{"pin remains", fmt.Sprintf("%d connections are in use", d.node.InUse())})
-	}
-}
-
-func (d *day) pins() string {
-	if d.node == nil {
-		return ""
-	}
-	var b strings.Builder
-	for _, s := range d.node.Sessions(d.t, "bucket-001") {
-		for _, p := range s.Pins {
-			fmt.Fprintf(&b, "\n  %s in %s: %s %s for %v", s.Host, s.Database, p.Reason, p.Name, p.For.Round(time.Millisecond))
+// await polls cond, and reports whether it became true within the timeout. Unlike testwait.Until,
+// it may run on a client's goroutine.
+func (d *day) await(cond func() bool) bool {
+	for deadline := time.Now().Add(*flagDayTimeout); !cond(); testwait.Pause(d.t.Context(), time.Millisecond) {
+		if time.Now().After(deadline) {
+			return cond()
 		}
 	}
-	return b.String()
+	return true
 }
 
 func (d *day) note(format string, args ...any) {

@@ -16,7 +16,7 @@ var shops = []string{"shop1", "shop2"}
 
 var shopSchema = []string{
 	"CREATE TABLE orders (client int, n int) CREATE TABLE visits (client int, n int) CREATE TABLE invoices (paid int) " +
-		"CREATE TABLE audit (client int, n int, host nvarchar(128))",
+		"CREATE TABLE audit (client int, n int, host nvarchar(128)) CREATE TABLE tickets (id int IDENTITY, n int)",
 	"CREATE PROC set_tenant @n int AS EXEC sp_set_session_context N'tenant', @n",
 	"CREATE PROC set_info @n int AS DECLARE @b varbinary(128) = CAST(@n AS binary(4)) SET CONTEXT_INFO @b",
 	"CREATE PROC sign_in @n int AS EXEC dbo.set_tenant @n",
@@ -43,8 +43,12 @@ func (d *day) install() {
 		}
 		script = append(script, fmt.Sprintf("BACKUP DATABASE %s TO DISK = '%[1]s'", database))
 	}
-	add("shop1", append(slices.Clone(shopSchema), auditTrigger)...)
-	add("shop2", shopSchema...)
+	schema := slices.Clone(shopSchema)
+	for _, o := range operations {
+		schema = append(schema, o.procedure())
+	}
+	add("shop1", append(slices.Clone(schema), auditTrigger)...)
+	add("shop2", schema...)
 	add("archive", versionedProcedure("note", d.r.IntN(3)))
 	d.admin(bypass, script...)
 }
@@ -57,6 +61,7 @@ type dayClient struct {
 	shop string
 	r    *rand.Rand
 	conn dayConn
+	form form // the form of all operations; "" for a random one each time
 }
 
 func (c *dayClient) login() tds.Login7 {
@@ -70,60 +75,140 @@ func (c *dayClient) login() tds.Login7 {
 // usesDefaults reports whether the client relies on its login's default database and language.
 func (c *dayClient) usesDefaults() bool { return *flagDayDefaults && c.id%3 == 0 }
 
-// runTask runs a random task. It reads the session state before and after, because other
-// clients have used the pool since the last task.
-func (c *dayClient) runTask() (err error) {
+// connect logs in at a random node, unless the client's database is closed.
+func (c *dayClient) connect() (err error) {
+	c.conn.close()
+	if c.usesDefaults() {
+		c.shop = c.day.defaultShop
+	}
+	if c.shop != c.day.closedShop {
+		c.conn, err = c.day.connect(pickRandom(c.r, c.day.nodes.all...), c.login())
+	}
+	return err
+}
+
+// runTask runs a random task.
+func (c *dayClient) runTask() error {
 	if !c.conn.open || c.r.IntN(20) == 0 {
-		c.conn.close()
-		if c.usesDefaults() {
-			c.shop = c.day.defaultShop
-		}
-		if c.shop == c.day.closedShop {
-			return nil
-		}
-		if c.conn, err = c.day.connect(viaNode, c.login()); err != nil {
+		if err := c.connect(); err != nil || !c.conn.open {
 			return err
 		}
 	}
-	state := comparedRequest{what: "read the session state", send: batchOf("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
-		"N' a=', CAST(SESSION_CONTEXT(N'a') AS int), N' b=', CAST(SESSION_CONTEXT(N'b') AS int), N' info=', CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int))").send}
-	return c.conn.run(slices.Concat([]comparedRequest{state}, c.task(), []comparedRequest{state})...)
+	n := 1 + c.r.Int32N(1e6)
+	switch kind := c.r.IntN(12); {
+	case len(c.conn.history) == 1 && c.r.IntN(4) > 0: // the first task: transactions fill a cold node's pool
+		return c.runRequests([]dayRequest{batchOf("BEGIN TRAN"), batchOf("EXEC sign_in %d", n), c.endTransaction()})
+	case kind == 0:
+		return c.runRefusedLock()
+	case kind < 5:
+		return c.runRequests(c.stateTask(c.r.IntN(stateTasks), n))
+	}
+	return c.runRequests(c.statelessTask(n))
 }
 
-func (c *dayClient) task() []comparedRequest {
-	n := 1 + c.r.Int32N(1e6)
-	write := batchOf("INSERT %s VALUES (%d, %d)", pickRandom(c.r, "orders", "orders", "visits"), c.id, n)
+// runRequests runs a task. It reads the session state before and after, because other clients have
+// used the pool since the last task.
+func (c *dayClient) runRequests(task []dayRequest) error {
+	state := batchOf("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' ', @@LOCK_TIMEOUT, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
+		"N' a=', CAST(SESSION_CONTEXT(N'a') AS int), N' b=', CAST(SESSION_CONTEXT(N'b') AS int), N' info=', CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int))")
+	state.what = "read the session state"
+	if err := c.conn.run(slices.Concat([]dayRequest{state}, task, []dayRequest{state})...); err != nil {
+		return err
+	}
+	return c.conn.endDoubt()
+}
+
+func (c *dayClient) endTransaction() dayRequest {
+	return batchOf("%s", pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
+}
+
+func resetRequest() dayRequest {
+	r := requestOf("reset", func(c *tdstest.Client, _ int) error { return c.Batch("SELECT 1", tds.StatusReset) })
+	r.reset = true
+	return r
+}
+
+// statelessTask returns requests that leave only state that a node can restore.
+func (c *dayClient) statelessTask(n int32) []dayRequest {
+	write := func() []dayRequest { return c.send(pickRandom(c.r, opOrder, opOrder, opVisit), int32(c.id), n) }
 	written := batchOf("SELECT CONCAT(N'audited host ', host) FROM audit WHERE client = %d AND n = %d UNION ALL "+
 		"SELECT CONCAT(COUNT(*), N' orders') FROM orders WHERE client = %[1]d UNION ALL SELECT CONCAT(COUNT(*), N' visits') FROM visits WHERE client = %[1]d", c.id, n)
 	written.what = "read the audit row and the row counts"
-	begin, end := batchOf("BEGIN TRAN"), batchOf("%s", pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
-	reset := comparedRequest{what: "reset", send: func(c *tdstest.Client, _ int) error { return c.Batch("SELECT 1", tds.StatusReset) }}
-	if len(c.conn.history) == 1 && c.r.IntN(4) > 0 { // the first task: transactions fill a cold node's pool
-		return []comparedRequest{begin, batchOf("EXEC sign_in %d", n), end}
+	begin, end := []dayRequest{batchOf("BEGIN TRAN")}, []dayRequest{c.endTransaction()}
+	switch c.r.IntN(7) {
+	case 0:
+		return c.call(n)
+	case 1:
+		return slices.Concat(c.call(n), c.call(n+1))
+	case 2:
+		return append([]dayRequest{resetRequest()}, c.call(n)...)
+	case 3:
+		return append(write(), written)
+	case 4:
+		return slices.Concat(c.send(opSetOption), c.send(opSetContext, pickRandom(c.r, "tenant", "a"), n))
+	case 5:
+		return slices.Concat(begin, c.call(n), c.call(n+1), end)
 	}
-	return pickRandom(c.r,
-		[]comparedRequest{c.call(n)},
-		[]comparedRequest{c.call(n), c.call(n + 1)},
-		[]comparedRequest{reset, c.call(n)},
-		[]comparedRequest{write, written},
-		[]comparedRequest{begin, c.call(n), c.call(n + 1), end},
-		[]comparedRequest{begin, c.call(n), write, end, written},
-	)
+	return append(slices.Concat(begin, c.call(n), write(), end), written)
 }
 
-// call calls a procedure that can run now, in a batch or as an RPC.
-func (c *dayClient) call(n int32) comparedRequest {
+const stateTasks = 9
+
+// stateTask returns requests that may create state that pins, and then remove it. In some forms the
+// state ends with the request that created it.
+func (c *dayClient) stateTask(kind int, n int32) []dayRequest {
+	lock, begin := fmt.Sprint("job", n, "-", c.id), []dayRequest{batchOf("BEGIN TRAN")}
+	var create, remove []dayRequest
+	switch {
+	case kind == 0:
+		return slices.Concat(begin, c.send(opGetLock, lock, "Transaction"), c.call(n), []dayRequest{c.endTransaction()})
+	case kind == 1:
+		return slices.Concat(begin, c.send(opCreateTemp, n), []dayRequest{batchOf("ROLLBACK")})
+	case kind == 2:
+		create, remove = c.send(opCreateTemp, n), c.send(opDropTemp)
+	case kind == 3:
+		create, remove = c.send(opOpenCursor), c.send(opCloseCursor)
+	case kind == 4:
+		create, remove = c.send(opOpenKey), c.send(opCloseKey)
+	case kind == 5: // a scope cannot undo the option of its caller
+		create, remove = c.send(opIdentityInsert), []dayRequest{batchOf("SET IDENTITY_INSERT tickets OFF")}
+	case kind == 6 && c.id == 1: // all sessions share the table's name
+		create, remove = c.send(opCreateGlobal), c.send(opDropGlobal)
+	default:
+		create, remove = c.send(opGetLock, lock, "Session"), c.send(opReleaseLock, lock, "Session")
+	}
+	if c.r.IntN(6) == 0 && c.form == "" && kind != 4 { // a reset is not known to close keys
+		remove = []dayRequest{resetRequest()}
+	}
+	return slices.Concat(create, c.call(n), remove)
+}
+
+// runRefusedLock asks for a lock that a direct connection holds.
+func (c *dayClient) runRefusedLock() error {
+	lock := fmt.Sprint("busy", c.id, "-", c.r.Uint32())
+	rival, err := c.day.connect(nil, adminLogin(c.shop))
+	if err != nil {
+		return err
+	}
+	defer rival.close()
+	if err := rival.run(batchOf("EXEC sp_getapplock '%s', 'Exclusive', 'Session'", lock)); err != nil {
+		return err
+	}
+	if c.form != "" || c.r.IntN(4) > 0 {
+		return c.runRequests(c.send(opGetLock, lock, "Session"))
+	}
+	computed := batchOf("DECLARE @name nvarchar(64) = LOWER('%s') EXEC sp_getapplock @name, 'Exclusive', 'Session', 0", lock)
+	return c.runRequests([]dayRequest{computed})
+}
+
+// call calls a procedure that can run now.
+func (c *dayClient) call(n int32) []dayRequest {
 	name := pickRandom(c.r, "set_tenant", "set_info", "sign_in", "price", "checkout", "checkout", "report", "report")
 	switch {
 	case name == "report" && c.day.reportLocked:
 		name = "price"
 	case name == "checkout" && !c.day.archiveDown && c.r.IntN(2) == 0:
-		return batchOf("EXEC checkout %d, @archive = 1", n)
+		return c.send(opArchive, n)
 	}
-	if c.r.IntN(2) == 0 {
-		return batchOf("EXEC %s %d", name, n)
-	}
-	return comparedRequest{what: fmt.Sprintf("RPC dbo.%s %d", name, n), send: func(c *tdstest.Client, _ int) error {
-		return c.RPC(tds.RPCHeader{Name: "dbo." + name}, intParam(n, 0), 0)
-	}}
+	return c.send(callOf(name), n)
 }

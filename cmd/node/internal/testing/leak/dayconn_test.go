@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -23,16 +24,24 @@ const (
 // dayConn is a connection to each of the two servers.
 type dayConn struct {
 	day     *day
+	node    *nodetest.Node // nil if both sides are direct
 	sides   [2]side
+	handles [2]int32 // each side's last prepared handle
 	open    bool
 	history []string
+	slowest time.Duration // the longest response time of the pooled side
+
+	codeKnown bool   // the node has read all code that the client calls
+	doubt     string // the last dayRequest.doubt of the current task
 }
 
-func (d *day) connect(via route, login tds.Login7) (dayConn, error) {
+// connect logs in to both servers. It bypasses the nodes if node is nil.
+func (d *day) connect(node *nodetest.Node, login tds.Login7) (dayConn, error) {
 	c := dayConn{day: d, open: true, history: []string{d.withTimestamp("login")}}
 	c.sides[0].addr, c.sides[1].addr = d.servers[0].Addr().String(), d.servers[1].Addr().String()
-	if via == viaNode && !*flagDayDirect {
-		c.sides[0].addr = d.node.TDS().String()
+	if node != nil && !*flagDayDirect {
+		c.node, c.sides[0].addr = node, node.TDS().String()
+		c.history[0] += " at " + node.Config.Proxy.InstanceID
 	}
 	login.Version, login.OptionFlags2 = tds.V74, tds.LoginODBC
 	for i := range c.sides {
@@ -53,41 +62,75 @@ func (c *dayConn) close() {
 	}
 }
 
-func batchOf(format string, args ...any) comparedRequest {
+// dayRequest is a request, and what the test knows about it.
+type dayRequest struct {
+	comparedRequest
+	doubt string // the reason of a pin that may remain if the request runs before its code is read
+}
+
+func batchOf(format string, args ...any) dayRequest {
 	text := fmt.Sprintf(format, args...)
-	return comparedRequest{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
+	return requestOf(text, func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) })
+}
+
+func requestOf(what string, send func(c *tdstest.Client, side int) error) dayRequest {
+	return dayRequest{comparedRequest: comparedRequest{what: what, send: send}}
 }
 
 // run sends all requests to the direct side, where they must succeed, and then compares the
-// other side's responses. A transaction on one side thus never waits for the other side.
-func (c *dayConn) run(requests ...comparedRequest) error {
-	direct := make([]tdstest.Response, len(requests))
+// other side's responses and pins. A transaction on one side thus never waits for the other side.
+func (c *dayConn) run(requests ...dayRequest) error {
+	direct, states := make([]tdstest.Response, len(requests)), make([][]string, len(requests))
 	for i, a := range requests {
-		r, err := c.sides[1].send(&a, 1)
-		if err := errors.Join(err, r.Err()); err != nil {
+		r, err := c.send(&a, 1)
+		if err != nil {
 			return c.fail("error on the direct side", "%s: %v", a.what, err)
 		}
-		direct[i] = r
+		direct[i], states[i] = r, c.day.servers[1].BoundState(int(r.Message.SPID))
 	}
 	for i, a := range requests {
 		c.history = append(c.history, c.day.withTimestamp(a.what))
-		got, err := c.sides[0].send(&a, 0)
-		if err := errors.Join(err, got.Err()); err != nil {
+		sent := time.Now()
+		got, err := c.send(&a, 0)
+		if err != nil {
 			return c.fail(kindOf(err), "%s\n  %v", a.what, err)
 		}
-		c.day.totals.compared.Add(1)
-		if !bytes.Equal(maskResponse(got.Message.Payload, tds.V74, false).b, maskResponse(direct[i].Message.Payload, tds.V74, false).b) {
-			pooled, want := rowsOf(&got), rowsOf(&direct[i])
-			if pooled == want {
-				return c.fail("different tokens", "%s\n  pooled %x\n  direct %x", a.what, got.Message.Payload, direct[i].Message.Payload)
-			}
-			return c.fail("different rows", "%s\n  pooled %s\n  direct %s", a.what, pooled, want)
+		c.slowest = max(c.slowest, time.Since(sent))
+		if err := c.compare(&a, &got, &direct[i]); err != nil {
+			return err
+		}
+		if a.reset || a.doubt != "" {
+			c.doubt = a.doubt
 		}
 		if c.sides[0].client.Transaction != 0 {
 			testwait.Pause(c.day.t.Context(), time.Millisecond) // so that transactions fill the pool
+		} else if err := c.checkPins(states[i]); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// send sends a request on one side, and keeps the handle that it returns.
+func (c *dayConn) send(a *dayRequest, side int) (tdstest.Response, error) {
+	r, err := c.sides[side].send(&a.comparedRequest, side)
+	if a.handle {
+		h, _ := handleIn([2]tdstest.Response{r, r}, tds.V74)
+		c.handles[side] = h[0]
+	}
+	return r, errors.Join(err, r.Err())
+}
+
+func (c *dayConn) compare(a *dayRequest, got, direct *tdstest.Response) error {
+	c.day.totals.compared.Add(1)
+	if bytes.Equal(maskResponse(got.Message.Payload, tds.V74, a.handle).b, maskResponse(direct.Message.Payload, tds.V74, a.handle).b) {
+		return nil
+	}
+	pooled, want := rowsOf(got), rowsOf(direct)
+	if pooled == want {
+		return c.fail("different tokens", "%s\n  pooled %x\n  direct %x", a.what, got.Message.Payload, direct.Message.Payload)
+	}
+	return c.fail("different rows", "%s\n  pooled %s\n  direct %s", a.what, pooled, want)
 }
 
 // fail returns an error and closes the connection, because other clients may be waiting for its locks.

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -37,6 +36,9 @@ var dayEvents = []dayEvent{
 	{"reader-password", (*day).changeReaderPassword},
 	{"permissions", (*day).denyDefinitions},
 	{"defaults", (*day).changeDefaults},
+	{"tenants-together", (*day).changeTenantsTogether},
+	{"tenant-script", (*day).runTenantScript},
+	{"every-form", (*day).runEveryForm},
 }
 
 func (d *day) route() route { return pickRandom(d.r, viaNode, bypass) }
@@ -46,14 +48,23 @@ func (d *day) nextVersion() int {
 	return d.versions
 }
 
+func adminLogin(database string) tds.Login7 {
+	return tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: database, AppName: "admin", HostName: "admin"}
+}
+
 // adminSession connects to master on both servers. exec compares the responses to its batches.
 func (d *day) adminSession(via route) (exec func(batches ...string), disconnect func()) {
-	c, err := d.connect(via, tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: "master", AppName: "admin", HostName: "admin"})
+	var node *nodetest.Node
+	if via == viaNode {
+		node = pickRandom(d.r, d.nodes.all...)
+	}
+	c, err := d.connect(node, adminLogin("master"))
 	d.check(err)
 	return func(batches ...string) {
 		for _, text := range batches {
 			d.note("  %s: %s", via, text)
 			d.check(c.run(batchOf("%s", text)))
+			d.nodes.noteChange(&c)
 		}
 	}, c.close
 }
@@ -64,14 +75,17 @@ func (d *day) admin(via route, batches ...string) {
 	exec(batches...)
 }
 
-// announce runs REREAD after new code or a GRANT that bypassed the node, as the manual advises.
+// announce runs REREAD after new code or a GRANT that a node may not know of, as the manual advises.
 func (d *day) announce(via route, database string) {
-	if via == viaNode {
+	switch {
+	case via == bypass:
+		d.totals.exceptions.add(exceptReread)
+	case d.nodes.takeLate():
+		d.totals.exceptions.add(exceptLatePeer)
+	default:
 		return
 	}
-	d.totals.exceptions.add(exceptReread)
-	d.note("  console: REREAD DATABASE %s", database)
-	nodetest.Rows(d.t, d.node.Console(d.t, configs.RoleAdmin), "REREAD DATABASE "+database)
+	d.nodes.command("REREAD DATABASE " + database)
 }
 
 // workDisturbed runs the clients' tasks, often with a second event that makes the node read
@@ -91,17 +105,13 @@ func (d *day) workDisturbed() {
 }
 
 func (d *day) coldStart() {
-	d.note("  the node starts")
 	d.disconnect(shops...)
-	if d.node != nil {
-		d.node.End(d.node.Close)
-	}
-	d.node = nodetest.Start(d.t, d.config())
+	d.nodes.restart(d.r.IntN(len(d.nodes.all)))
 }
 
 func (d *day) reload() {
 	d.note("  reload, bucket login %t", d.bucketLogin)
-	d.node.ReloadWith(d.t, d.config())
+	d.nodes.reload()
 }
 
 func (d *day) toggleBucketLogin() {
@@ -149,7 +159,8 @@ func (d *day) replaceShop(format string) {
 // migrate keeps a procedure and a column default locked while clients use other objects.
 func (d *day) migrate() {
 	via, shop, version := d.route(), pickRandom(d.r, shops...), d.nextVersion()
-	if d.pool == 1 || d.pool == 2 && d.executeOnly {
+	if via == viaNode && (d.pool == 1 || d.pool == 2 && d.executeOnly) {
+		d.totals.exceptions.add(exceptSmallPool)
 		via = bypass // the migration's transaction would take the clients' only connection
 	}
 	exec, disconnect := d.adminSession(via)
@@ -196,7 +207,7 @@ func (d *day) changeReaderPassword() {
 		d.servers[0].KillSession(id)
 	}
 	if d.executeOnly {
-		d.workPinned(d.pool - 1)
+		d.workPinned()
 	} else {
 		d.workDisturbed()
 	}
@@ -207,14 +218,14 @@ func (d *day) changeReaderPassword() {
 // workPinned runs client tasks while no login can read the stored code. Clients that call the
 // code are then pinned, as intended, so the number of active clients is limited to the
 // available connections.
-func (d *day) workPinned(connections int) {
+func (d *day) workPinned() {
 	d.totals.exceptions.add(exceptUnreadable)
 	if d.r.IntN(2) == 0 {
 		d.coldStart()
 	}
-	d.workers = connections
+	d.workers, d.unreadable = max(1, d.pool-len(d.nodes.all)), true
 	d.work()
-	d.workers = len(d.clients)
+	d.workers, d.unreadable = len(d.clients), false
 }
 
 // denyDefinitions denies VIEW DEFINITION to a login for a while.
@@ -223,12 +234,13 @@ func (d *day) denyDefinitions() {
 	if d.executeOnly || d.bucketLogin && d.r.IntN(2) == 0 {
 		login = "reader"
 	}
-	if d.pool == 1 {
+	if via == viaNode && d.pool == 1 {
+		d.totals.exceptions.add(exceptSmallPool)
 		via = bypass // a pinned client may have the only connection
 	}
 	d.admin(via, "USE "+shop, "DENY VIEW DEFINITION TO "+login)
 	if d.executeOnly || login == "app" && (!d.bucketLogin || d.pool == 1) {
-		d.workPinned(max(1, d.pool-1))
+		d.workPinned()
 	} else {
 		d.workDisturbed()
 	}
@@ -241,6 +253,11 @@ func (d *day) denyDefinitions() {
 func (d *day) changeDefaults() {
 	d.defaultShop = pickRandom(d.r, shops...)
 	options := fmt.Sprintf(" WITH DEFAULT_DATABASE = %s, DEFAULT_LANGUAGE = %s", d.defaultShop, pickRandom(d.r, "us_english", "Deutsch", "British"))
-	d.admin(viaNode, "ALTER LOGIN app"+options)
+	via := d.route()
+	d.admin(via, "ALTER LOGIN app"+options)
+	if via == bypass {
+		d.totals.exceptions.add(exceptDefaults)
+		d.nodes.command("RECONNECT")
+	}
 	d.admin(d.route(), "ALTER LOGIN reader WITH DEFAULT_LANGUAGE = "+pickRandom(d.r, "us_english", "Deutsch"))
 }

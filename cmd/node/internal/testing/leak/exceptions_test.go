@@ -19,11 +19,23 @@ const (
 	exceptReread      = "reread"
 	exceptNewPassword = "new-password"
 	exceptUnreadable  = "unreadable-code"
+	exceptSmallPool   = "small-pool"
+	exceptPoolOfOne   = "pool-of-one"
+	exceptDefaults    = "login-defaults"
+	exceptLatePeer    = "late-peer"
+)
+
+// The exceptions to "an idle client is pinned only while it has state".
+const (
+	pinUnread     = "unread-code"
+	pinUnreadable = "unreadable-code"
+	pinRanUnread  = "ran-unread"
 )
 
 var (
 	oracleExceptions = []string{exceptFault, exceptNodeEnded, exceptNoRecovery, exceptCancelled, exceptUncompared, exceptIdentity, exceptStatusOnly, exceptNumberOnly}
-	dayExceptions    = []string{exceptReread, exceptNewPassword, exceptUnreadable}
+	dayExceptions    = []string{exceptReread, exceptNewPassword, exceptUnreadable, exceptSmallPool, exceptPoolOfOne, exceptDefaults, exceptLatePeer}
+	pinExceptions    = []string{pinUnread, pinUnreadable, pinRanUnread}
 )
 
 // counters is a set of named counters. It is safe for concurrent use.
