@@ -29,7 +29,7 @@ var (
 )
 
 // While databases, logins and nodes change, clients of a full pool get the same responses as
-// direct clients, and are pinned only while they have state.
+// direct clients, are pinned only while they have state, and wait only for a reason that is true.
 func TestOrdinaryDay(t *testing.T) {
 	var events []dayEvent
 	for _, e := range dayEvents {
@@ -43,9 +43,9 @@ func TestOrdinaryDay(t *testing.T) {
 	totals := new(dayTotals)
 	t.Cleanup(func() {
 		t.Logf("%d seeds, %d responses compared\nevents: %s\nforms: %s\nidle clients by state: %s\n"+
-			"exceptions of the schedule: %s\npins without state: %s\nfailed seeds: %s",
+			"waits by reason: %s\nwaits seen in the queue: %d\nexceptions of the schedule: %s\npins without state: %s\nfailed seeds: %s",
 			*flagDaySeeds, totals.compared.Load(), totals.events.list(), totals.forms.list(), totals.states.list(),
-			totals.exceptions.list(dayExceptions...), totals.excusedPins.list(pinExceptions...), totals.failures.list())
+			totals.waits.list(), totals.seenWaiting.Load(), totals.exceptions.list(dayExceptions...), totals.excusedPins.list(pinExceptions...), totals.failures.list())
 	})
 	for i := range *flagDaySeeds {
 		seed := *flagDaySeed + i
@@ -57,8 +57,8 @@ func TestOrdinaryDay(t *testing.T) {
 }
 
 type dayTotals struct {
-	compared                          atomic.Int64
-	events, forms, states             counters
+	compared, seenWaiting             atomic.Int64
+	events, forms, states, waits      counters
 	exceptions, excusedPins, failures counters
 }
 
@@ -75,6 +75,10 @@ type day struct {
 	servers [2]*sandbox.Server // the server behind the nodes, and the one for direct connections
 	nodes   dayNodes
 	clients []*dayClient
+
+	connections atomic.Int64 // numbers the connections
+	activity    *activity
+	waits       *waitLog
 
 	pool           int
 	bucketLogin    bool
@@ -112,6 +116,7 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 	for i := range d.servers {
 		d.servers[i] = nodetest.Server(t, sandbox.Options{Databases: []string{"shop1", "shop2", "archive", "staging"}, SchemaLocks: true, KeepEvents: 1 << 12})
 	}
+	d.activity, d.waits = newActivity(d), newWaitLog()
 	d.install()
 	delay := pickRandom(d.r, 0, 0, 5*time.Millisecond, 20*time.Millisecond)
 	d.servers[0].SetCatalogFault(sandbox.CatalogFault{Delay: delay})
@@ -140,13 +145,17 @@ func (d *day) run(events []dayEvent) {
 	}
 	d.awaitNoPins() // while the clients are idle
 	d.work()
-	d.awaitNoPins()
+	d.event = "the last work"
+	d.fillPool()
 }
 
 // work lets the clients run a few tasks each, concurrently, and waits for them. The
 // given actions run at the same time, so they must not affect any response.
 func (d *day) work(actions ...func()) {
 	d.note("clients work")
+	if d.archiveDown || d.reportLocked || d.closedShop != "" || d.unreadable {
+		d.activity.impair()
+	}
 	var first atomic.Pointer[error]
 	var wg sync.WaitGroup
 	defer wg.Wait() // also waits for the clients if an action fails the test

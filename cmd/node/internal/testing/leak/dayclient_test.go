@@ -97,7 +97,7 @@ func (c *dayClient) runTask() error {
 	n := 1 + c.r.Int32N(1e6)
 	switch kind := c.r.IntN(12); {
 	case len(c.conn.history) == 1 && c.r.IntN(4) > 0: // the first task: transactions fill a cold node's pool
-		return c.runRequests([]dayRequest{batchOf("BEGIN TRAN"), batchOf("EXEC sign_in %d", n), c.endTransaction()})
+		return c.runRequests([]dayRequest{plainBatch("BEGIN TRAN"), batchOf("EXEC sign_in %d", n), c.endTransaction()})
 	case kind == 0:
 		return c.runRefusedLock()
 	case kind < 5:
@@ -109,7 +109,7 @@ func (c *dayClient) runTask() error {
 // runRequests runs a task. It reads the session state before and after, because other clients have
 // used the pool since the last task.
 func (c *dayClient) runRequests(task []dayRequest) error {
-	state := batchOf("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' ', @@LOCK_TIMEOUT, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
+	state := plainBatch("SELECT CONCAT(DB_NAME(), N' ', @@LANGUAGE, N' ', @@LOCK_TIMEOUT, N' tenant=', CAST(SESSION_CONTEXT(N'tenant') AS int), " +
 		"N' a=', CAST(SESSION_CONTEXT(N'a') AS int), N' b=', CAST(SESSION_CONTEXT(N'b') AS int), N' info=', CAST(SUBSTRING(CONTEXT_INFO(), 1, 4) AS int))")
 	state.what = "read the session state"
 	if err := c.conn.run(slices.Concat([]dayRequest{state}, task, []dayRequest{state})...); err != nil {
@@ -119,7 +119,7 @@ func (c *dayClient) runRequests(task []dayRequest) error {
 }
 
 func (c *dayClient) endTransaction() dayRequest {
-	return batchOf("%s", pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
+	return plainBatch(pickRandom(c.r, "COMMIT", "COMMIT", "ROLLBACK"))
 }
 
 func resetRequest() dayRequest {
@@ -134,7 +134,7 @@ func (c *dayClient) statelessTask(n int32) []dayRequest {
 	written := batchOf("SELECT CONCAT(N'audited host ', host) FROM audit WHERE client = %d AND n = %d UNION ALL "+
 		"SELECT CONCAT(COUNT(*), N' orders') FROM orders WHERE client = %[1]d UNION ALL SELECT CONCAT(COUNT(*), N' visits') FROM visits WHERE client = %[1]d", c.id, n)
 	written.what = "read the audit row and the row counts"
-	begin, end := []dayRequest{batchOf("BEGIN TRAN")}, []dayRequest{c.endTransaction()}
+	begin, end := []dayRequest{plainBatch("BEGIN TRAN")}, []dayRequest{c.endTransaction()}
 	switch c.r.IntN(7) {
 	case 0:
 		return c.call(n)
@@ -157,7 +157,7 @@ const stateTasks = 9
 // stateTask returns requests that may create state that pins, and then remove it. In some forms the
 // state ends with the request that created it.
 func (c *dayClient) stateTask(kind int, n int32) []dayRequest {
-	lock, begin := fmt.Sprint("job", n, "-", c.id), []dayRequest{batchOf("BEGIN TRAN")}
+	lock, begin := fmt.Sprint("job", n, "-", c.id), []dayRequest{plainBatch("BEGIN TRAN")}
 	var create, remove []dayRequest
 	switch {
 	case kind == 0:

@@ -24,6 +24,7 @@ const (
 // dayConn is a connection to each of the two servers.
 type dayConn struct {
 	day     *day
+	id      int64
 	node    *nodetest.Node // nil if both sides are direct
 	sides   [2]side
 	handles [2]int32 // each side's last prepared handle
@@ -37,11 +38,12 @@ type dayConn struct {
 
 // connect logs in to both servers. It bypasses the nodes if node is nil.
 func (d *day) connect(node *nodetest.Node, login tds.Login7) (dayConn, error) {
-	c := dayConn{day: d, open: true, history: []string{d.withTimestamp("login")}}
+	c := dayConn{day: d, id: d.connections.Add(1), open: true, history: []string{d.withTimestamp("login")}}
 	c.sides[0].addr, c.sides[1].addr = d.servers[0].Addr().String(), d.servers[1].Addr().String()
 	if node != nil && !*flagDayDirect {
 		c.node, c.sides[0].addr = node, node.TDS().String()
 		c.history[0] += " at " + node.Config.Proxy.InstanceID
+		d.activity.record(&c, true)
 	}
 	login.Version, login.OptionFlags2 = tds.V74, tds.LoginODBC
 	for i := range c.sides {
@@ -65,6 +67,7 @@ func (c *dayConn) close() {
 // dayRequest is a request, and what the test knows about it.
 type dayRequest struct {
 	comparedRequest
+	plain bool   // the request runs no stored code and creates no session state
 	doubt string // the reason of a pin that may remain if the request runs before its code is read
 }
 
@@ -73,12 +76,18 @@ func batchOf(format string, args ...any) dayRequest {
 	return requestOf(text, func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) })
 }
 
+func plainBatch(text string) dayRequest {
+	r := batchOf("%s", text)
+	r.plain = true
+	return r
+}
+
 func requestOf(what string, send func(c *tdstest.Client, side int) error) dayRequest {
 	return dayRequest{comparedRequest: comparedRequest{what: what, send: send}}
 }
 
 // run sends all requests to the direct side, where they must succeed, and then compares the
-// other side's responses and pins. A transaction on one side thus never waits for the other side.
+// other side's responses, pins and waits. A transaction on one side thus never waits for the other side.
 func (c *dayConn) run(requests ...dayRequest) error {
 	direct, states := make([]tdstest.Response, len(requests)), make([][]string, len(requests))
 	for i, a := range requests {
@@ -88,14 +97,19 @@ func (c *dayConn) run(requests ...dayRequest) error {
 		}
 		direct[i], states[i] = r, c.day.servers[1].BoundState(int(r.Message.SPID))
 	}
+	sent := make([]sentRequest, len(requests))
 	for i, a := range requests {
 		c.history = append(c.history, c.day.withTimestamp(a.what))
-		sent := time.Now()
+		if err := c.beforeRequest(&a); err != nil {
+			return err
+		}
+		from := time.Now()
 		got, err := c.send(&a, 0)
 		if err != nil {
 			return c.fail(kindOf(err), "%s\n  %v", a.what, err)
 		}
-		c.slowest = max(c.slowest, time.Since(sent))
+		sent[i] = sentRequest{a.what, span{from, time.Now()}, c.day.activity.facts(c, a.plain)}
+		c.slowest = max(c.slowest, sent[i].to.Sub(from))
 		if err := c.compare(&a, &got, &direct[i]); err != nil {
 			return err
 		}
@@ -108,7 +122,7 @@ func (c *dayConn) run(requests ...dayRequest) error {
 			return err
 		}
 	}
-	return nil
+	return c.checkWaits(sent)
 }
 
 // send sends a request on one side, and keeps the handle that it returns.

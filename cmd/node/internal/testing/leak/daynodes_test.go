@@ -118,3 +118,11 @@ func (ns *dayNodes) inUse() (n int) {
 	}
 	return n
 }
+
+// atRest reports whether no request waits, and no connection is being opened, reset or closed.
+func (ns *dayNodes) atRest() bool {
+	return !slices.ContainsFunc(ns.all, func(n *nodetest.Node) bool {
+		g := n.Gauges()
+		return g.Waiting.Load()+g.Dialing.Load()+g.Cleaning.Load()+g.Closing.Load() > 0
+	})
+}

@@ -106,6 +106,7 @@ func (d *day) awaitNoPins() {
 	if !d.await(func() bool { return d.nodes.inUse() == 0 && d.pins() == "" }) {
 		d.check(&dayError{"pin remains", fmt.Sprintf("%d connections are in use", d.nodes.inUse())})
 	}
+	d.settle(0)
 }
 
 func (d *day) pins() string {
