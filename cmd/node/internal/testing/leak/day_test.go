@@ -132,9 +132,12 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 func (d *day) run(events []dayEvent) {
 	defer d.disconnect(shops...)
 	d.nodes.start()
-	for range *flagDayEvents {
+	for i := range *flagDayEvents {
 		d.work()
 		e := pickRandom(d.r, events...)
+		if i == 0 {
+			e = events[(d.seed-1)%uint64(len(events))]
+		}
 		d.event = e.name
 		d.totals.events.add(e.name)
 		d.note("EVENT %s", e.name)

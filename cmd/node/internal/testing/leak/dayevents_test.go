@@ -15,9 +15,14 @@ type dayEvent struct {
 	run  func(*day)
 }
 
+// Seed n begins with the nth event. So the default seeds always run the first five, and tenants-together
+// in a fleet.
 var dayEvents = []dayEvent{
+	{"every-form", (*day).runEveryForm},
+	{"tenant-script", (*day).runTenantScript},
 	{"cold-start", (*day).coldStart},
 	{"reload", func(d *day) { d.work(d.reload) }},
+	{"tenants-together", (*day).changeTenantsTogether},
 	{"bucket-login", (*day).toggleBucketLogin},
 	{"archive-offline", func(d *day) {
 		d.withoutArchive(d.route(), "ALTER DATABASE archive SET OFFLINE WITH ROLLBACK IMMEDIATE", "ALTER DATABASE archive SET ONLINE")
@@ -36,9 +41,6 @@ var dayEvents = []dayEvent{
 	{"reader-password", (*day).changeReaderPassword},
 	{"permissions", (*day).denyDefinitions},
 	{"defaults", (*day).changeDefaults},
-	{"tenants-together", (*day).changeTenantsTogether},
-	{"tenant-script", (*day).runTenantScript},
-	{"every-form", (*day).runEveryForm},
 }
 
 func (d *day) route() route { return pickRandom(d.r, viaNode, bypass) }
