@@ -96,6 +96,9 @@ type day struct {
 	unreadable                bool // no login can read the code of some database
 }
 
+// roomyPool is so large that nodes keep their idle connections, because no other node needs the slots.
+const roomyPool = 60
+
 func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 	d := &day{
 		t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 0)), totals: totals, began: time.Now(), event: "start",
@@ -104,7 +107,7 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 	d.pool = []int{1, 2, 4, 6}[seed%4]
 	d.nodes = dayNodes{day: d, all: make([]*nodetest.Node, 1)}
 	if seed%5 == 0 {
-		d.pool, d.nodes.all = []int{6, 12}[seed/5%2], make([]*nodetest.Node, 3)
+		d.pool, d.nodes.all = []int{6, roomyPool, 12}[seed/5%3], make([]*nodetest.Node, 3)
 	}
 	d.bucketLogin, d.shareDatabases = d.r.IntN(2) == 0, d.r.IntN(4) == 0
 	d.executeOnly = d.bucketLogin && d.r.IntN(2) == 0
@@ -112,7 +115,7 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 		d.executeOnly = false
 		totals.exceptions.add(exceptPoolOfOne)
 	}
-	d.workers = d.pool + 3
+	d.workers = min(d.pool, 12) + 3
 	for i := range d.servers {
 		d.servers[i] = nodetest.Server(t, sandbox.Options{Databases: []string{"shop1", "shop2", "archive", "staging"}, SchemaLocks: true, KeepEvents: 1 << 12})
 	}

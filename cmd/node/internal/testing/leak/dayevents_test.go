@@ -225,7 +225,7 @@ func (d *day) workPinned() {
 	if d.r.IntN(2) == 0 {
 		d.coldStart()
 	}
-	d.workers, d.unreadable = max(1, d.pool-len(d.nodes.all)), true
+	d.workers, d.unreadable = min(max(1, d.pool-len(d.nodes.all)), len(d.clients)), true
 	d.work()
 	d.workers, d.unreadable = len(d.clients), false
 }

@@ -42,20 +42,27 @@ func (d *day) visit(node *nodetest.Node, t dayTenant) {
 // changeTenantsTogether changes many logins and databases at the same moment. Most changes pass
 // through one node, while another has the tenants' idle connections and cached logins.
 func (d *day) changeTenantsTogether() {
-	tenants, first := d.addTenants(8), d.r.IntN(len(d.nodes.all))
+	tenants, first := d.addTenants(12), d.r.IntN(len(d.nodes.all))
 	node := func(i int) *nodetest.Node { return d.nodes.all[(first+i)%len(d.nodes.all)] }
 	admins, changes := make([]dayConn, len(tenants)), make([]dayRequest, len(tenants))
 	for i, t := range tenants {
 		var err error
-		admins[i], err = d.connect(node(2*(i/6)), adminLogin("master"))
+		admins[i], err = d.connect(node(2*(i/10)), adminLogin("master"))
 		d.check(err)
 		defer admins[i].close()
 		changes[i] = batchOf("ALTER LOGIN %s WITH DEFAULT_DATABASE = master, DEFAULT_LANGUAGE = Deutsch"+
 			pickRandom(d.r, "", "; DROP DATABASE %[1]s", "; ALTER DATABASE %[1]s MODIFY NAME = former_%[1]s"), t)
-		d.note("  together at %s: %s", node(2*(i/6)).Config.Proxy.InstanceID, changes[i].what)
+		d.note("  together at %s: %s", node(2*(i/10)).Config.Proxy.InstanceID, changes[i].what)
 	}
 	for _, t := range tenants {
 		d.visit(node(1), t)
+	}
+	if d.pool == roomyPool { // open a connection for each change, so that none waits for a slot
+		for _, text := range []string{"BEGIN TRAN SELECT 1", "COMMIT"} {
+			for i := range admins {
+				d.check(admins[i].run(batchOf("%s", text)))
+			}
+		}
 	}
 	errs := make([]error, len(tenants))
 	var wg sync.WaitGroup
