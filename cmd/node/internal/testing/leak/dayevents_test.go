@@ -62,13 +62,14 @@ func (d *day) adminSession(via route) (exec func(batches ...string), disconnect 
 	}
 	c, err := d.connect(node, adminLogin("master"))
 	d.check(err)
-	return func(batches ...string) {
+	exec = func(batches ...string) {
 		for _, text := range batches {
 			d.note("  %s: %s", via, text)
 			d.check(c.run(batchOf("%s", text)))
 			d.nodes.noteChange(&c)
 		}
-	}, c.close
+	}
+	return exec, c.close
 }
 
 func (d *day) admin(via route, batches ...string) {
