@@ -111,6 +111,9 @@ func newDay(t *testing.T, seed uint64, totals *dayTotals) *day {
 	}
 	d.bucketLogin, d.shareDatabases = d.r.IntN(2) == 0, d.r.IntN(4) == 0
 	d.executeOnly = d.bucketLogin && d.r.IntN(2) == 0
+	if seed%8 == 2 { // one of the default seeds has the logins that the manual advises
+		d.bucketLogin, d.executeOnly = true, true
+	}
 	if d.executeOnly && d.pool == 1 {
 		d.executeOnly = false
 		totals.exceptions.add(exceptPoolOfOne)
