@@ -24,6 +24,7 @@ type dayNodes struct {
 func (ns *dayNodes) config(i int) *configs.Config {
 	d := ns.day
 	b := nodetest.Bucket("bucket-001", d.servers[0], d.pool)
+	b.ConnectionTimeout = new(responseTimeout) // a busy machine must not look like an outage
 	if d.bucketLogin {
 		b.Username, b.Password = "reader", configs.Secret(d.readerPassword)
 	}

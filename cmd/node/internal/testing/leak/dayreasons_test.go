@@ -21,6 +21,7 @@ type waitFacts struct {
 
 	serverCounts
 	Impaired  bool // an event has made some code or database inaccessible
+	Refused   bool // the server has refused a login today; a node learns of its recovery only by trying again
 	CodeKnown bool // the same request has run before, and no code has changed
 }
 
@@ -46,7 +47,7 @@ var waitReasons = []struct {
 	{"turnover", "a connection must first be reset, replaced or allowed to log in", func(f waitFacts) bool {
 		return f.Active+f.Catalog+f.Connects > 0
 	}},
-	{"unavailable", "the server or the database is unavailable", func(f waitFacts) bool { return f.Impaired }},
+	{"unavailable", "the server or the database is unavailable", func(f waitFacts) bool { return f.Impaired || f.Refused }},
 	{"lookup", "a lookup of stored code is in progress", waitFacts.readsCode},
 	{"unread-share", "clients that have run unread stored code", waitFacts.runsUnreadCode},
 	{"last-for-lookup", "the last connection is kept for the lookup", func(f waitFacts) bool {
@@ -138,6 +139,7 @@ func (a *activity) facts(c *dayConn, plain bool) waitFacts {
 	defer a.mu.Unlock()
 	f := waitFacts{Held: a.held, Plain: plain, Impaired: a.impaired[0] || a.impaired[1], CodeKnown: c.codeKnown}
 	f.serverCounts = serverCounts{now.Catalog - a.counts[0].Catalog, now.Definitions - a.counts[0].Definitions, now.Connects - a.counts[1].Connects}
+	f.Refused = a.day.servers[0].Stats().FailedLogins > 0
 	if len(a.day.nodes.all) == 1 {
 		f.Pool = a.day.pool
 	}
