@@ -22,7 +22,7 @@ func (s *scenario) moveAll(ctx context.Context) error {
 	return nil
 }
 
-// move follows the procedure of docs/tenants.md while the tenant's clients are busy.
+// move follows the procedure of docs/moves.md while the tenant's clients are busy.
 func (s *scenario) move(ctx context.Context, m *move) (err error) {
 	if err := s.workers.do(ctx, command{Op: opBusy, Tenant: m.tenant}); err != nil {
 		return err

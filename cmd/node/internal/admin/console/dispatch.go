@@ -11,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
-	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 )
 
 // This file runs the commands that change state.
@@ -211,19 +210,6 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	}
 	o.wait(inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
 	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
-}
-
-// checkAgreement returns an error if resuming the given buckets could split writes between servers. It
-// compares the routing settings of all nodes. A difference counts only if it affects one of these
-// buckets, and that bucket is paused.
-func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
-	found := slices.DeleteFunc(o.status.Agreement.Differences(o.ctx), func(d agreement.Difference) bool {
-		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return b.Gauges.Paused.Load() == 1 && (d.Bucket == "" || d.Bucket == b.ID) })
-	})
-	if len(found) == 0 {
-		return nil
-	}
-	return badCommand("nothing was resumed, because writes could reach different servers: %.*s. Correct the files and run FLEET RELOAD, or add FORCE", maxNodeListLength, agreement.Describe(found))
 }
 
 // disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.

@@ -162,7 +162,7 @@ func TestReloadAFleet(t *testing.T) {
 	o.expect(1, []string{"console", "--token-file", token, "FLEET SHOW HEALTH"}, "node-1", "the result is incomplete")
 }
 
-// This test follows "Move a tenant" in docs/tenants.md.
+// This test follows "Move a tenant" in docs/moves.md.
 func TestMoveATenant(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{})
