@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -61,16 +62,12 @@ func (n *PausedClients) add(id actor.ID, a report.Activity) {
 	}
 }
 
-// eachPaused calls f for each client that one of the pauses selects. It skips idle clients that have
-// no backend and are not waiting.
-func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activity)) {
-	set := gate.NewSet(pauses...)
+// eachEngaged calls f for each client, except idle ones that have no backend and are not waiting.
+func (s *Server) eachEngaged(f func(member, *gate.Client, report.Activity)) {
 	s.sessions.each(func(m member) {
 		if a := m.conn.Status(m.conn.Now()).Activity(); a != (report.Activity{}) {
 			subject := m.conn.Pass.Subject()
-			if p, applies := set.Match(&subject); applies {
-				f(m, p, a)
-			}
+			f(m, &subject, a)
 		}
 	})
 }
@@ -81,28 +78,102 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activit
 // n.Example is the client with the oldest transaction, because that client is the most likely to block
 // the others.
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
-	var oldest time.Time
-	var blocker actor.ID
-	s.eachPaused([]Pause{p}, func(m member, _ Pause, a report.Activity) {
-		n.add(m.ref.ID(), a)
-		if st := m.conn.Status(m.conn.Now()); st.Transaction > 0 {
-			if began := st.At.Add(-st.Transaction); blocker == 0 || began.Before(oldest) {
-				blocker, oldest = m.ref.ID(), began
-			}
+	counts, _ := s.quiesce([]Pause{p})
+	return counts[p]
+}
+
+// quiesce is Quiesce for several pauses, in one scan. A client counts for each pause that selects it.
+// It also returns the active clients.
+func (s *Server) quiesce(pauses []Pause) (counts map[Pause]PausedClients, active []member) {
+	type transaction struct {
+		client actor.ID
+		began  time.Time
+	}
+	set, oldest := gate.NewSet(pauses...), map[Pause]transaction{}
+	counts = map[Pause]PausedClients{}
+	s.eachEngaged(func(m member, subject *gate.Client, a report.Activity) {
+		matches := set.MatchAll(subject)
+		if len(matches) == 0 {
+			return
 		}
-		if pool, ok := m.conn.Service().(*txpool.Client); ok && a.Active {
-			pool.Requeue()
+		st := m.conn.Status(m.conn.Now())
+		for _, p := range matches {
+			n, t := counts[p], oldest[p]
+			n.add(m.ref.ID(), a)
+			if began := st.At.Add(-st.Transaction); st.Transaction > 0 && (t.client == 0 || began.Before(t.began)) {
+				t = transaction{m.ref.ID(), began}
+			}
+			n.Example = cmp.Or(t.client, n.Example)
+			counts[p], oldest[p] = n, t
+		}
+		if a.Active {
+			active = append(active, m)
+			requeue(m)
 		}
 	})
-	n.Example = cmp.Or(blocker, n.Example)
-	return n
+	return counts, active
+}
+
+func requeue(m member) {
+	if pool, ok := m.conn.Service().(*txpool.Client); ok {
+		pool.Requeue()
+	}
+}
+
+// AwaitQuiet is like Quiesce for each of several distinct pauses, but waits until no client is active or
+// ctx ends. It scans all clients once, and once more if it had to wait.
+func (s *Server) AwaitQuiet(ctx context.Context, pauses []Pause) []PausedClients {
+	final := map[Pause]PausedClients{}
+	for pending := slices.Clone(pauses); len(pending) > 0; {
+		last := ctx.Err() != nil
+		counts, active := s.quiesce(pending)
+		// The first count without an active client is final. A later scan could see a request that is
+		// only on its way to the gate.
+		pending = slices.DeleteFunc(pending, func(p Pause) bool {
+			final[p] = counts[p]
+			return last || counts[p].Active == 0
+		})
+		awaitInactive(ctx, active)
+	}
+	all := make([]PausedClients, len(pauses))
+	for i, p := range pauses {
+		all[i] = final[p]
+	}
+	return all
+}
+
+// inactivePoll is how often awaitInactive looks at a client. Requests do not report their end, so
+// that a pause costs them nothing.
+const inactivePoll = 5 * time.Millisecond
+
+// awaitInactive waits until each client has been seen without a request or transaction, or ctx ends.
+func awaitInactive(ctx context.Context, active []member) {
+	for len(active) > 0 {
+		// Many active clients are checked less often, so that the wait takes a bounded share of the CPU.
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(inactivePoll * time.Duration(1+len(active)/1000)):
+		}
+		active = slices.DeleteFunc(active, func(m member) bool {
+			if m.conn.Closed() || !m.conn.Status(m.conn.Now()).Activity().Active {
+				return true
+			}
+			requeue(m)
+			return false
+		})
+	}
 }
 
 // CountPaused counts the clients of each pause. A client counts for one pause only.
 func (s *Server) CountPaused(pauses []Pause) []PausedClients {
-	counts := make([]PausedClients, len(pauses))
+	counts, set := make([]PausedClients, len(pauses)), gate.NewSet(pauses...)
 	if len(pauses) > 0 {
-		s.eachPaused(pauses, func(m member, p Pause, a report.Activity) { counts[slices.Index(pauses, p)].add(m.ref.ID(), a) })
+		s.eachEngaged(func(m member, subject *gate.Client, a report.Activity) {
+			if p, applies := set.Match(subject); applies {
+				counts[slices.Index(pauses, p)].add(m.ref.ID(), a)
+			}
+		})
 	}
 	return counts
 }
@@ -110,20 +181,25 @@ func (s *Server) CountPaused(pauses []Pause) []PausedClients {
 // PausedLogins returns up to n distinct logins of the clients that p selects. The Bucket field of each
 // login is empty. Console clients are skipped.
 func (s *Server) PausedLogins(p Pause, n int) (logins []Client) {
-	set := gate.NewSet(p)
+	return s.LoginsOfPauses([]Pause{p}, n)[0]
+}
+
+// LoginsOfPauses is PausedLogins for each of several distinct pauses, in one scan.
+func (s *Server) LoginsOfPauses(pauses []Pause, n int) [][]Client {
+	set, found := gate.NewSet(pauses...), map[Pause][]Client{}
 	s.sessions.each(func(m member) {
-		if len(logins) == n {
-			return
-		}
 		subject := m.conn.Pass.Subject()
-		if _, applies := set.Match(&subject); !applies {
-			return
-		}
-		if who, ok := m.conn.Login(); ok && !m.conn.Service().Traits().Console && !slices.Contains(logins, who) {
-			logins = append(logins, who)
+		for _, p := range set.MatchAll(&subject) {
+			if who, ok := m.conn.Login(); ok && len(found[p]) < n && !m.conn.Service().Traits().Console && !slices.Contains(found[p], who) {
+				found[p] = append(found[p], who)
+			}
 		}
 	})
-	return logins
+	all := make([][]Client, len(pauses))
+	for i, p := range pauses {
+		all[i] = found[p]
+	}
+	return all
 }
 
 // BucketOf returns the bucket to which a login goes now, "" if there is none.

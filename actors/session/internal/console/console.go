@@ -37,6 +37,9 @@ type Answer struct {
 	After func()
 	// Nodes has each node's result for a FLEET command that ended in Err. SQL clients do not get it.
 	Nodes *Result
+	// Outcomes has each name's result for a command with a list of names that ended in Err. SQL clients
+	// get it after the error, because many drivers miss an error that follows rows.
+	Outcomes *Result
 }
 
 // Result is a result set, a message, or both.

@@ -108,10 +108,8 @@ func (p *service) badRequest(detail string) *refusal.Error {
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
 	a := p.operator.Run(text)
-	dones := len(a.Results) // DONE tokens still to write; an error adds one more
-	end := func(d tds.Done) {
-		dones--
-		if d.Kind = done; dones > 0 || dones == 0 && a.Err != nil || done != tds.TokenDone {
+	end := func(d tds.Done, more bool) {
+		if d.Kind = done; more || done != tds.TokenDone {
 			d.Status |= tds.DoneMore
 		}
 		dst = d.Append(dst, v)
@@ -122,11 +120,10 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 			dst = m.Append(dst, v)
 		}
 	}
-	for _, r := range a.Results {
+	result := func(r Result) tds.Done {
 		if len(r.Columns) == 0 {
 			inform(r.Message)
-			end(tds.Done{CurCmd: tds.CurCmdNone})
-			continue
+			return tds.Done{CurCmd: tds.CurCmdNone}
 		}
 		dst = tds.AppendResultColumns(dst, tds.FitColumns(r.Columns, r.Rows), v)
 		for _, row := range r.Rows {
@@ -136,13 +133,20 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 			}
 		}
 		inform(r.Message)
-		end(tds.Done{Status: tds.DoneCount, CurCmd: tds.CurCmdSelect, Count: uint64(len(r.Rows))})
+		return tds.Done{Status: tds.DoneCount, CurCmd: tds.CurCmdSelect, Count: uint64(len(r.Rows))}
+	}
+	for i, r := range a.Results {
+		d := result(r)
+		end(d, i < len(a.Results)-1 || a.Err != nil)
 	}
 	if a.Err != nil {
 		dst = p.conn.Wire.AppendRefusal(dst, a.Err)
-		end(tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone})
+		end(tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}, a.Outcomes != nil)
+		if a.Outcomes != nil {
+			end(result(*a.Outcomes), false)
+		}
 	} else if len(a.Results) == 0 && done == tds.TokenDone {
-		end(tds.Done{CurCmd: tds.CurCmdNone})
+		end(tds.Done{CurCmd: tds.CurCmdNone}, false)
 	}
 	return dst, a.After
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -105,24 +106,43 @@ func NewSet(pauses ...Pause) Set {
 func (s *Set) Empty() bool { return len(s.byKey) == 0 }
 
 // Match returns a pause that applies to a client.
-func (s *Set) Match(c *Client) (Pause, bool) {
+func (s *Set) Match(c *Client) (first Pause, found bool) {
+	s.each(c, func(p Pause) bool {
+		first, found = p, true
+		return false
+	})
+	return first, found
+}
+
+// MatchAll returns every pause that applies to a client, once each.
+func (s *Set) MatchAll(c *Client) (all []Pause) {
+	s.each(c, func(p Pause) bool {
+		if !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+		return true
+	})
+	return all
+}
+
+// each calls yield with the pauses that apply to a client, until it returns false. It may repeat one.
+func (s *Set) each(c *Client, yield func(Pause) bool) {
 	if s.Empty() {
-		return Pause{}, false
+		return
 	}
 	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {User, cmp.Or(c.UserAlias, c.User)}, {Application, c.App}} {
-		if p, ok := s.byKey[key.Key()]; ok {
-			return p, true
+		if p, ok := s.byKey[key.Key()]; ok && !yield(p) {
+			return
 		}
 	}
 	for _, other := range c.Others {
-		if p, ok := s.byKey[Pause{Database, other.Name}.Key()]; ok {
-			return p, true
+		if p, ok := s.byKey[Pause{Database, other.Name}.Key()]; ok && !yield(p) {
+			return
 		}
 	}
 	for _, n := range s.networks {
-		if n.prefix.Contains(c.Address.Unmap().WithZone("")) {
-			return n.pause, true
+		if n.prefix.Contains(c.Address.Unmap().WithZone("")) && !yield(n.pause) {
+			return
 		}
 	}
-	return Pause{}, false
 }

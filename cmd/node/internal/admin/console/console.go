@@ -130,6 +130,8 @@ type operator struct {
 	rank int
 	from string
 
+	outcomes func() status.Table // the rows of the last PAUSE or RESUME of clients; nil unless it had a list
+
 	dryRun dryRun
 	remote bool // true when running this node's part of a FLEET command
 }
@@ -137,7 +139,11 @@ type operator struct {
 // Run implements session.Operator. It escapes text values, because tools print them to terminals as is.
 func (o *operator) Run(batch string) session.ConsoleAnswer {
 	a := o.run(batch)
-	for _, r := range a.Results {
+	results := a.Results
+	if a.Outcomes != nil {
+		results = append(slices.Clip(results), *a.Outcomes)
+	}
+	for _, r := range results {
 		for _, row := range r.Rows {
 			for i, v := range row {
 				if s, ok := v.(string); ok {
@@ -214,7 +220,9 @@ func (o *operator) execute(st parsedStatement, a *session.ConsoleAnswer) (t stat
 	switch {
 	case o.reachedReplacedProcess(st):
 	case o.pausesClients(st):
-		t, err = o.pauseClients(st)
+		t, err = o.pauseClients(st, a)
+	case st.verb == "SHOW" && len(st.args) > 0 && st.args[0].is("OUTCOMES"):
+		t, err = o.showOutcomes(st)
 	case st.fleet:
 		t, err = o.runOnAllNodes(st, a)
 	case st.verb == "SHOW":

@@ -42,93 +42,103 @@ func (o *operator) pausesClients(st parsedStatement) bool {
 
 // pauseCommand is a PAUSE or RESUME of clients.
 type pauseCommand struct {
-	session.Pause
-	seconds []token // the timeout of PAUSE; at most one token
-	to      []token // the target bucket of RESUME; at most one token
+	names   []session.Pause // more than one if the command has a list, even if the list repeats a name
+	seconds []token         // the timeout of PAUSE; at most one token
+	to      []token         // the target bucket of RESUME; at most one token
 	force   bool
 }
 
-// parsePause reads "kind name [options]" or "[options] WHERE kind = name".
+// parsePause reads "kind name [, name]... [options]" or "[options] WHERE kind = name".
 func parsePause(st parsedStatement) (c pauseCommand, ok bool) {
+	var kind session.PauseKind
 	var rest []token
 	switch {
 	case len(st.where) == 1:
-		c.Pause, rest = session.Pause{Kind: pauseKinds[st.where[0].Key], Name: st.where[0].Value}, st.args
+		kind, rest = pauseKinds[st.where[0].Key], st.args
+		c.names = []session.Pause{{Kind: kind, Name: st.where[0].Value}}
 	case len(st.where) == 0 && len(st.args) > 1:
-		c.Pause, rest = session.Pause{Kind: pauseKinds[strings.ToLower(st.args[0].text)], Name: st.args[1].text}, st.args[2:]
+		kind = pauseKinds[strings.ToLower(st.args[0].text)]
+		var names []token
+		names, rest = cutList(st.args[1:])
+		for _, t := range names {
+			if len(names) > 1 && (t.is("FORCE") || !t.quoted && !isWordByte(t.text[0])) { // a stray comma
+				return c, false
+			}
+			c.names = append(c.names, session.Pause{Kind: kind, Name: t.text})
+		}
 	}
 	if c.force = len(rest) > 0 && rest[len(rest)-1].is("FORCE"); c.force {
 		rest = rest[:len(rest)-1]
 	}
 	switch {
-	case st.verb == "PAUSE" && len(rest) == 1:
+	case st.verb == "PAUSE" && len(rest) == 1 && !rest[0].is(","):
 		c.seconds, rest = rest, nil
-	case st.verb == "RESUME" && len(rest) == 2 && rest[0].is("TO") && (c.Kind == session.PauseDatabase || c.Kind == session.PauseUser):
+	case st.verb == "RESUME" && len(rest) == 2 && rest[0].is("TO") && (kind == session.PauseDatabase || kind == session.PauseUser):
 		c.to, rest = rest[1:], nil
 	}
-	return c, c.Kind != "" && len(rest) == 0
+	return c, kind != "" && len(rest) == 0
+}
+
+// cutList splits off the comma-separated tokens with which ts begins. ts must not be empty.
+func cutList(ts []token) (items, rest []token) {
+	items, rest = []token{ts[0]}, ts[1:]
+	for len(rest) > 1 && rest[0].is(",") {
+		items, rest = append(items, rest[1]), rest[2:]
+	}
+	return items, rest
 }
 
 // authorName returns "user on node", which is recorded as the author of pauses and moves.
 func (o *operator) authorName() string { return o.user + " on " + o.status.Name() }
 
-func (o *operator) pauseClients(st parsedStatement) (status.Table, *refusal.Error) {
+func (o *operator) pauseClients(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+	o.outcomes = nil
 	c, ok := parsePause(st)
 	if !ok {
-		return status.Table{}, badCommand("expected PAUSE DATABASE name [seconds] [FORCE] or RESUME DATABASE name [TO bucket] [FORCE], or the same with one USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
+		return status.Table{}, badCommand("expected PAUSE DATABASE name [, name]... [seconds] [FORCE] or RESUME DATABASE name [, name]... [TO bucket] [FORCE], or the same with USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
 	}
+	if len(c.names) > pause.MaxPauses {
+		return status.Table{}, badCommand("%s: nothing was changed, because the list has %d names, and the limit is %d", st.verb, len(c.names), pause.MaxPauses)
+	}
+	run, byNode, byName := o.runPause, pausedNodes, pausedNames
 	if st.verb == "RESUME" {
-		return o.resumeClients(c)
+		run, byNode, byName = o.runResume, o.resumedNodes, resumedNames
 	}
-	wait, bad := parseTimeout("PAUSE", c.seconds)
-	if bad != nil {
+	all, bad := run(c)
+	switch {
+	case bad != nil:
 		return status.Table{}, bad
-	}
-	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Command{Pause: c.Pause, By: o.authorName(), Wait: wait, Force: c.force})
-	if err != nil {
-		return status.Table{}, badCommand("PAUSE %v: %v", c.Pause, err)
-	}
-	t := status.NewTable("node", "bucket", "waiting:i", "holding:i", "result")
-	for _, n := range nodes {
-		result := "paused: no request is running and no transaction is open"
-		if n.Holding > 0 {
-			result += "; " + strconv.Itoa(n.Holding) + " idle clients still hold a server connection"
+	case len(c.names) > 1:
+		o.outcomes = func() status.Table { return byName(all) }
+		if bad = listError(st.verb, all); bad != nil {
+			a.Outcomes = new(session.ConsoleResult(byName(all)))
+			return status.Table{}, bad
 		}
-		if n.Warning != "" {
-			result += "; warning: " + n.Warning
-		}
-		t.Add(n.Name, n.Bucket, n.Waiting, n.Holding, result)
+		return byName(all), nil
+	case all[0].Err != nil:
+		return status.Table{}, badCommand("%s %v: %v", st.verb, all[0].Pause, all[0].Err)
 	}
-	return t, nil
+	return byNode(all[0]), nil
 }
 
-func (o *operator) resumeClients(c pauseCommand) (status.Table, *refusal.Error) {
-	order := pause.ResumeCommand{Pause: c.Pause, By: o.authorName(), Force: c.force}
+func (o *operator) runPause(c pauseCommand) ([]pause.Outcome, *refusal.Error) {
+	wait, bad := parseTimeout("PAUSE", c.seconds)
+	if bad != nil {
+		return nil, bad
+	}
+	return o.status.Pauses.Pause(o.ctx, pause.Command{Names: c.names, By: o.authorName(), Wait: wait, Force: c.force}), nil
+}
+
+func (o *operator) runResume(c pauseCommand) ([]pause.Outcome, *refusal.Error) {
+	order := pause.ResumeCommand{Names: c.names, By: o.authorName(), Force: c.force}
 	for _, to := range c.to {
 		b, bad := o.bucket(to)
 		if bad != nil {
-			return status.Table{}, bad
+			return nil, bad
 		}
 		order.To = b.ID
 	}
-	nodes, err := o.status.Pauses.Resume(o.ctx, order)
-	if err != nil {
-		return status.Table{}, badCommand("RESUME %v: %v", c.Pause, err)
-	}
-	t := status.NewTable("node", "bucket", "result", "recorded:b")
-	if len(nodes) == 0 {
-		t.Add(o.status.Name(), "", c.String()+" is not paused", false)
-	}
-	for _, n := range nodes {
-		result := "resumed"
-		if n.Err != nil {
-			result = "not confirmed (" + n.Err.Error() + "): the node resumes when it next reads the pauses"
-		} else if n.Held != "" {
-			result = "held until its mapping is corrected: " + n.Held
-		}
-		t.Add(n.Name, n.Bucket, result, n.Recorded)
-	}
-	return t, nil
+	return o.status.Pauses.Resume(o.ctx, order), nil
 }
 
 // forgetMoves carries out FORGET MOVE and FORGET ALL MOVES.

@@ -27,6 +27,9 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 	if a.After != nil {
 		defer a.After()
 	}
+	if a.Outcomes != nil {
+		a.Results = append(a.Results, *a.Outcomes)
+	}
 	code := http.StatusOK
 	switch {
 	case a.Err != nil && a.Err.Cause == refusal.NotAllowed:

@@ -205,7 +205,7 @@ func (m *model) operate() {
 			}
 		}
 	default:
-		o := ResumeCommand{Pause: database(tenant), Force: m.rng.IntN(2) == 0}
+		o := resumeOne{Pause: database(tenant), Force: m.rng.IntN(2) == 0}
 		// The operator gives the bucket with TO, and omits it only if this node's mapping is correct.
 		if m.rng.IntN(2) == 0 || n.sessions.Routing.Load().HomeOf(o.Pause).Bucket != m.home[tenant] {
 			o.To = m.home[tenant]
@@ -375,7 +375,7 @@ func (m *model) heal() {
 	m.wait()
 	var failed error
 	for _, tenant := range modelTenants {
-		o := ResumeCommand{Pause: database(tenant)}
+		o := resumeOne{Pause: database(tenant)}
 		if m.copying[tenant] && m.copied[tenant] {
 			o.To = m.home[tenant]
 		}

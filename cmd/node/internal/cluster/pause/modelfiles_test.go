@@ -139,7 +139,7 @@ func (m *filesModel) step() {
 		wantError(m.t, m.fleet[1].pause(p), "")
 		f.listedBy[tenant] = bucket
 		m.deploy("move", f)
-		wantError(m.t, m.fleet[1].resumeAs(ResumeCommand{Pause: p, To: modelBuckets[bucket], Force: true}), "")
+		wantError(m.t, m.fleet[1].resumeAs(resumeOne{Pause: p, To: modelBuckets[bucket], Force: true}), "")
 	case 1:
 		f.host[bucket]++
 		m.deploy("address", f)

@@ -41,7 +41,7 @@ func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
 		n.routeTo("old")
 	}
 	wantError(t, a.resume(false), "add TO")
-	wantError(t, a.resumeAs(ResumeCommand{Pause: app1, To: "old"}), "")
+	wantError(t, a.resumeAs(resumeOne{Pause: app1, To: "old"}), "")
 	wantWrites(t, "old", a, b)
 	wantWrites(t, "", b.routeTo("new"))
 }
@@ -52,14 +52,14 @@ func TestPauseWithoutAMoveLeavesNoRecord(t *testing.T) {
 	w.move("old", a)
 	user := session.Pause{Kind: session.PauseUser, Name: "reports"}
 	wantError(t, a.pause(user), "")
-	wantError(t, a.resumeAs(ResumeCommand{Pause: user, Force: true}), "")
+	wantError(t, a.resumeAs(resumeOne{Pause: user, Force: true}), "")
 	wantWrites(t, "new", a.routeTo("new").polled())
 	if len(a.Moves()) != 0 {
 		t.Errorf("recorded: %v", a.Moves())
 	}
 
 	wantError(t, a.pause(user), "")
-	wantError(t, a.routeTo("third").resumeAs(ResumeCommand{Pause: user}), "")
+	wantError(t, a.routeTo("third").resumeAs(resumeOne{Pause: user}), "")
 	if why := a.routeTo("new").sessions.HoldOf(session.Client{User: "Reports", Database: "app7"}); !strings.Contains(why, "has moved to bucket third") {
 		t.Errorf("a user that has moved: %q", why)
 	}
@@ -70,8 +70,7 @@ func TestPauseOfAnUnknownUserFails(t *testing.T) {
 	typo := session.Pause{Kind: session.PauseUser, Name: "reprots"}
 	wantError(t, a.pause(typo), `no mapping names this user and no client uses it (did you mean "reports"?)`)
 	wantPaused(t, 0, a)
-	_, err := a.Pause(t.Context(), Command{Pause: typo, Force: true})
-	wantError(t, err, "")
+	wantError(t, a.forcePause(typo), "")
 	wantPaused(t, 1, a)
 }
 
@@ -80,7 +79,7 @@ func TestForcedResumeRecordsABucket(t *testing.T) {
 	a, b, frozen := w.start("a").polled(), w.start("b").polled(), w.start("frozen").polled()
 	wantError(t, a.pause(app1), "")
 	frozen.err = fleet.ErrNoAnswer
-	wantError(t, b.resumeAs(ResumeCommand{Pause: app1, To: "new"}), "frozen: timed out")
+	wantError(t, b.resumeAs(resumeOne{Pause: app1, To: "new"}), "frozen: timed out")
 	a.routeTo("new")
 	wantError(t, b.resume(true), "add TO bucket")
 	wantError(t, a.resume(true), "")
@@ -89,10 +88,10 @@ func TestForcedResumeRecordsABucket(t *testing.T) {
 	wantWrites(t, "", b, frozen, frozen.polled())
 
 	wantError(t, a.routeTo("old").pause(app1), "")
-	wantError(t, a.resumeAs(ResumeCommand{Pause: app1, To: "third"}), "all nodes route it to bucket old")
-	wantError(t, a.resumeAs(ResumeCommand{Pause: app1, To: "third", Force: true}), "")
+	wantError(t, a.resumeAs(resumeOne{Pause: app1, To: "third"}), "all nodes route it to bucket old")
+	wantError(t, a.resumeAs(resumeOne{Pause: app1, To: "third", Force: true}), "")
 	wantWrites(t, "", a, b)
-	wantError(t, a.resumeAs(ResumeCommand{Pause: app1, To: "old", Force: true}), "run PAUSE first")
+	wantError(t, a.resumeAs(resumeOne{Pause: app1, To: "old", Force: true}), "run PAUSE first")
 	wantWrites(t, "third", b.routeTo("third"))
 }
 
@@ -111,7 +110,7 @@ func TestPauseDoesNotApproveAnOutdatedMapping(t *testing.T) {
 	wantError(t, a.routeTo("new").resume(false), "")
 
 	wantError(t, a.routeTo("old").pause(app1), "")
-	wantError(t, a.resumeAs(ResumeCommand{Pause: app1, To: "old"}), "")
+	wantError(t, a.resumeAs(resumeOne{Pause: app1, To: "old"}), "")
 	wantWrites(t, "old", a)
 }
 

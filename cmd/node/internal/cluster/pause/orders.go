@@ -2,10 +2,9 @@ package pause
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -13,34 +12,79 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-const (
-	quiescePoll = 25 * time.Millisecond
-	// maxName is the maximum length of a name in a login, in characters.
-	maxName = 128
-)
+// maxName is the maximum length of a name in a login, in characters.
+const maxName = 128
+
+// Outcome is a command's result for one of its names.
+type Outcome struct {
+	session.Pause
+	Err    error        // why the command failed for this name
+	Nodes  []NodeResult // empty if no node was asked to carry it out
+	Paused bool         // a pause is in force after the command
+
+	// The remaining fields are set only by Pause.
+	Since time.Time // when the pause began; repeating PAUSE does not change it
+	// Source is the bucket that last served the tenant, and so has its latest writes; "" if unknown.
+	Source  string
+	Warning string
+}
 
 // NodeResult is one node's result of a command.
 type NodeResult struct {
 	Name string
 	session.PausedClients
-	Bucket  string // where the node routes the database; "" if nowhere, or if the pause is not of a database
-	Warning string // set only by Pause
+	Bucket string // where the node routes the database; "" if nowhere, or if the pause is not of a database
 
-	// The next two fields are set only by Resume.
+	// The remaining fields are set only by Resume.
 	Recorded bool   // Bucket is in the record of moves
 	Held     string // why the node still quarantines the tenant
 	Err      error  // why the node has not confirmed the command; it will still read the change from the store
 }
 
-type pauseRequest struct {
-	State state         `json:"state"`
-	Pause session.Pause `json:"pause"`
-	Wait  time.Duration `json:"wait_ns"`
+// batch has the outcomes of a command in progress. Each step works on those that have not failed.
+type batch []*Outcome
+
+// newBatch returns one outcome for each distinct name.
+func newBatch(names []session.Pause) (b batch) {
+	seen := map[session.Pause]bool{}
+	for _, name := range names {
+		if !seen[name.Key()] {
+			seen[name.Key()], b = true, append(b, &Outcome{Pause: name})
+		}
+	}
+	return b
 }
 
-type pauseReply struct {
-	session.PausedClients
-	Bucket string `json:"bucket"`
+func (b batch) only(keep func(*Outcome) bool) batch {
+	return slices.DeleteFunc(slices.Clone(b), func(o *Outcome) bool { return !keep(o) })
+}
+
+func (b batch) pending() batch { return b.only(func(o *Outcome) bool { return o.Err == nil }) }
+
+// fail sets the error of each outcome that has none.
+func (b batch) fail(err error) {
+	for _, o := range b.pending() {
+		o.Err = err
+	}
+}
+
+func (b batch) pauses() []session.Pause {
+	all := make([]session.Pause, len(b))
+	for i, o := range b {
+		all[i] = o.Pause
+	}
+	return all
+}
+
+// outcomes returns the final outcomes, given the record after the command.
+func (b batch) outcomes(r record) []Outcome {
+	all, entries := make([]Outcome, len(b)), r.pauses.byKey()
+	for i, o := range b {
+		e, known := entries[o.Key()]
+		all[i] = *o
+		all[i].Paused = known && !e.Resumed
+	}
+	return all
 }
 
 func check(p session.Pause) error {
@@ -55,151 +99,139 @@ func check(p session.Pause) error {
 
 // Command is a PAUSE command.
 type Command struct {
-	session.Pause
+	Names []session.Pause // 1 to MaxPauses, all of one kind
 	By    string
 	Wait  time.Duration // how long to wait for running requests and open transactions
 	Force bool          // pause even if the database or user is not known to exist
 }
 
-// Pause puts a pause in force on all nodes, and waits up to o.Wait until none of its clients runs a
-// request or has an open transaction. It may be repeated. An error says whether the pause is in force.
-func (p *Pauses) Pause(ctx context.Context, o Command) ([]NodeResult, error) {
-	if err := check(o.Pause); err != nil {
-		return nil, err
+// Pause puts pauses in force on all nodes, as one change. It then waits up to c.Wait until none of their
+// clients runs a request or has an open transaction. It may be repeated. It returns an outcome for each
+// distinct name, and each name succeeds or fails on its own.
+func (p *Pauses) Pause(ctx context.Context, c Command) []Outcome {
+	b := newBatch(c.Names)
+	for _, o := range b {
+		o.Err = check(o.Pause)
 	}
-	from, err := p.sourceBucket(ctx, o)
-	var warning string
-	if errors.Is(err, errOnlyFallback) {
-		warning = err.Error()
-	} else if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because %w", err)
+	if pending := b.pending(); len(pending) > 0 {
+		p.findSources(ctx, c, pending)
 	}
-	if err := p.begin(ctx, o, from); err != nil {
-		return nil, err
-	}
-	request, _ := json.Marshal(pauseRequest{p.snapshot().pauses, o.Pause, o.Wait})
-	var nodes []NodeResult
-	var problems []string
-	for _, r := range p.call(ctx, o.Wait+replyTimeout, topicPause, request) {
-		var reply pauseReply
-		if err := decodeReply(r, &reply); err != nil {
-			problems = append(problems, r.Node+": "+err.Error())
-		} else if reply.Active > 0 {
-			problems = append(problems, fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", r.Node, reply.Active, reply.Example))
+	if ctx.Err() != nil {
+		for _, o := range b {
+			o.Err = errInterrupted
 		}
-		nodes = append(nodes, NodeResult{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Warning: warning})
 	}
-	if len(problems) > 0 {
-		return nil, fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
+	if pending := b.pending(); len(pending) > 0 {
+		// Finish the write even after an interruption, so that its outcome is known.
+		pending.fail(p.begin(context.WithoutCancel(ctx), c.By, pending))
 	}
-	return nodes, nil
+	if pending := b.pending(); len(pending) > 0 {
+		p.awaitNodes(ctx, pending, c.Wait)
+	}
+	return b.outcomes(p.snapshot())
 }
 
-// sourceBucket validates a PAUSE, and returns the bucket to which the tenant is routed now. RESUME
-// later uses that bucket to detect a move. The result is "" if nodes disagree about a database, or if
-// the pause is not of a tenant.
+var errInterrupted = errors.New("nothing was changed, because the command was interrupted")
+
+// findSources validates the names of a PAUSE, and sets each Source to the bucket to which the tenant is
+// routed now. RESUME later uses that bucket to detect a move. It stays "" if nodes disagree about a
+// database, or if the pause is not of a tenant.
 //
 // Pausing a database fails unless all nodes respond, because a move is safe only if all of them stop
 // writing. Other pauses are useful even on only some nodes.
-func (p *Pauses) sourceBucket(ctx context.Context, o Command) (string, error) {
-	switch o.Kind {
+func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
+	switch b[0].Kind {
 	case session.PauseDatabase:
+		s := survey{unresponsive: fleet.Failures(p.exchange(ctx, replyTimeout, b.pauses()).results)}
+		if s.unresponsive == "" {
+			s = p.survey(ctx, b.pauses(), true)
+		}
+		if s.unresponsive != "" {
+			b.fail(fmt.Errorf("nothing was changed, because not all nodes can confirm the pause: %s", s.unresponsive))
+			return
+		}
+		for _, o := range b {
+			if s.disagreement(o.Pause) == nil { // otherwise some node knows the name, and RESUME records its bucket
+				o.Source = s.routes[session.LoginOf(o.Pause)][0].bucket
+				p.checkName(o, c.Force, p.o.FindDatabase, func() bool { return len(s.clients[o.Pause]) > 0 })
+			}
+		}
 	case session.PauseUser:
-		err := p.checkName(o, p.o.FindUser, func() bool { return len(p.survey(ctx, o.Pause, true).logins) != 1 })
-		return p.o.Sessions.BucketOf(session.LoginOf(o.Pause)), err
-	default:
-		return "", nil
+		var s *survey // only an unknown name needs it
+		for _, o := range b {
+			o.Source = p.o.Sessions.BucketOf(session.LoginOf(o.Pause))
+			p.checkName(o, c.Force, p.o.FindUser, func() bool {
+				if s == nil {
+					s = new(p.survey(ctx, b.pauses(), true))
+				}
+				return s.unresponsive != "" || len(s.clients[o.Pause]) > 0
+			})
+		}
 	}
-	s := survey{unresponsive: fleet.Failures(p.exchange(ctx, replyTimeout, o.Pause).results)}
-	if s.unresponsive == "" {
-		s = p.survey(ctx, o.Pause, true)
-	}
-	if s.unresponsive != "" {
-		return "", fmt.Errorf("not all nodes can confirm the pause: %s", s.unresponsive)
-	}
-	if s.disagreement() != nil {
-		return "", nil //nolint:nilerr // some node knows the name, and RESUME records its bucket
-	}
-	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
 }
 
-// errOnlyFallback means that the database matches only a fallback route. It is reported as a warning.
-var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
-
-// checkName returns an error if a tenant is not known to exist, because its name may be a typo.
-func (p *Pauses) checkName(o Command, find func(string) (bool, string), mayHaveClients func() bool) error {
+// checkName fails o if its tenant is not known to exist, because the name may be a typo. A database
+// that matches only a fallback route gets a warning instead.
+func (p *Pauses) checkName(o *Outcome, force bool, find func(string) (bool, string), mayHaveClients func() bool) {
 	r := p.snapshot()
-	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.inForce(o.Pause) {
-		return nil
+	if _, pausedBefore := r.moves.byTenant[o.Key()]; force || pausedBefore || r.pauses.inForce(o.Pause) {
+		return
 	}
 	found, nearest := find(o.Name)
 	if found || mayHaveClients() {
-		return nil
+		return
 	}
 	if nearest == "" && o.Kind == session.PauseDatabase && p.o.Sessions.BucketOf(session.LoginOf(o.Pause)) != "" {
-		return errOnlyFallback
+		o.Warning = "no mapping names this database and no client uses it, so check its spelling"
+		return
 	}
 	if nearest != "" {
 		nearest = fmt.Sprintf(" (did you mean %q?)", nearest)
 	}
-	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
+	o.Source, o.Err = "", fmt.Errorf("nothing was changed, because no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
-// begin writes a pause to the store, and applies it on this node. from is the tenant's current bucket.
+// begin writes pauses to the store, and applies them on this node.
 //
 // Repeating a PAUSE gives it a new serial number. A node that has since dropped out of the fleet may
 // have run RESUME on the earlier pause, and that RESUME must not end this one.
-func (p *Pauses) begin(ctx context.Context, o Command, from string) error {
-	err := p.update(ctx, record{})
-	r, now := p.snapshot(), time.Now().UTC()
-	_, recorded := r.moves.home(o.Pause)
-	e, known := r.pauses.find(o.Pause)
-	repeated := known && !e.Resumed
-	if !repeated {
-		e = entry{Pause: o.Pause, By: o.By, At: now, From: from}
-	}
-	switch e.Serial = r.nextSerial(o.Pause, now.UnixMilli()); {
-	case err != nil, repeated:
-	case r.pauses.activeCount() >= MaxPauses:
-		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", MaxPauses)
-	case o.Kind == session.PauseDatabase && !recorded && r.moves.recorded >= MaxMoves:
-		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
-	}
-	if err == nil {
-		err = p.update(ctx, record{pauses: state{e}})
-	}
-	if err != nil {
+func (p *Pauses) begin(ctx context.Context, by string, b batch) error {
+	if err := p.update(ctx, record{}); err != nil {
 		return fmt.Errorf("the pause could not be stored: %w", err)
 	}
+	r, now := p.snapshot(), time.Now().UTC()
+	entries, order := r.pauses.byKey(), make(state, len(b))
+	var newPauses, newMoves int
+	for i, o := range b {
+		e, known := entries[o.Key()]
+		if !known || e.Resumed {
+			e = entry{Pause: o.Pause, By: by, At: now, From: o.Source}
+			newPauses++
+			if _, recorded := r.moves.home(o.Pause); !recorded && o.Kind == session.PauseDatabase {
+				newMoves++
+			}
+		}
+		e.Serial = r.nextSerial(o.Pause, now.UnixMilli())
+		order[i] = e
+	}
+	switch active := r.pauses.activeCount(); {
+	case newPauses > 0 && active >= MaxPauses:
+		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", MaxPauses)
+	case newPauses > 0 && active+newPauses > MaxPauses:
+		return fmt.Errorf("nothing was changed: the limit of %d active pauses leaves room for only %d more", MaxPauses, MaxPauses-active)
+	case newMoves > 0 && r.moves.recorded+newMoves > MaxMoves:
+		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
+	}
+	if err := p.update(ctx, record{pauses: order}); err != nil {
+		return fmt.Errorf("the pause could not be stored: %w", err)
+	}
+	routing := p.o.Sessions.Routing.Load()
+	for i, o := range b {
+		o.Since, o.Source = order[i].At, order[i].From
+		// A mapping that contradicts the record has served nothing: the tenant was quarantined.
+		if home, moved := r.moves.home(o.Pause); moved && misroutesTo(routing, o.Source, o.Pause, home) != "" {
+			o.Source = home.Bucket
+		}
+	}
 	return nil
-}
-
-func (p *Pauses) handlePause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var r pauseRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
-	order, _ := p.adopt(ctx, record{pauses: r.State}).pauses.find(r.Pause)
-	poll := time.NewTicker(quiescePoll)
-	defer poll.Stop()
-	deadline, reply := time.Now().Add(r.Wait), pauseReply{}
-	for {
-		if reply.PausedClients = p.o.Sessions.Quiesce(r.Pause); reply.Active == 0 || !time.Now().Before(deadline) {
-			break
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-poll.C:
-		}
-	}
-	if r.Pause.Kind == session.PauseDatabase {
-		if reply.Bucket = p.o.Sessions.BucketOf(session.LoginOf(r.Pause)); reply.Active == 0 {
-			p.o.Vacate(r.Pause.Name)
-		}
-	}
-	if last, _ := p.snapshot().pauses.find(r.Pause); last.Resumed || last.Serial != order.Serial {
-		return nil, errors.New("another operator resumed or repeated the pause in the meantime")
-	}
-	return json.Marshal(reply)
 }

@@ -86,6 +86,8 @@ func (p *Pauses) Attach(o Options) error {
 	o.Fleet.Handle(topicState, p.handleState)
 	o.Fleet.Handle(topicExchange, p.handleExchange)
 	o.Fleet.Handle(topicPause, p.handlePause)
+	o.Fleet.Handle(topicPauseList, p.handlePauseList)
+	o.Fleet.Handle(topicLogins, p.handleLogins)
 	o.Fleet.Handle(topicRoutes, p.handleRoutes)
 	if !o.Fleet.Alone() {
 		p.Invalidate()
@@ -195,7 +197,7 @@ func (p *Pauses) poll(ctx context.Context) error {
 	var peers peerCounts
 	catchingUp := member && !p.current.Load()
 	if catchingUp || storeErr != nil && (p.snapshot().pauses.activeCount() > 0 || len(p.quarantinedTenants()) > 0) {
-		peers = p.exchange(ctx, storeTimeout, session.Pause{}).peers()
+		peers = p.exchange(ctx, storeTimeout, nil).peers()
 	}
 	if member {
 		p.settleInherited(ctx)
@@ -298,17 +300,18 @@ func (p *Pauses) adopt(ctx context.Context, news record) record {
 // enforce applies new pauses and moves to the sessions, and logs the pauses that have started and ended.
 func (p *Pauses) enforce(before, now record) {
 	var pauses []session.Pause
+	was, is := before.pauses.byKey(), now.pauses.byKey()
 	for _, e := range now.pauses {
 		if e.Resumed {
 			continue
 		}
-		if pauses = append(pauses, e.Pause); !before.pauses.inForce(e.Pause) {
+		pauses = append(pauses, e.Pause)
+		if last, known := was[e.Key()]; !known || last.Resumed {
 			p.o.Log.Info("pause started", "kind", e.Kind, "name", e.Name, "by", e.By)
 		}
 	}
 	for _, e := range before.pauses {
-		if !e.Resumed && !now.pauses.inForce(e.Pause) {
-			end, _ := now.pauses.find(e.Pause)
+		if end, known := is[e.Key()]; !e.Resumed && (!known || end.Resumed) {
 			p.o.Log.Info("pause ended", "kind", e.Kind, "name", e.Name, "by", end.By)
 		}
 	}

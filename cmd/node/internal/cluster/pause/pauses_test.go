@@ -85,10 +85,9 @@ func TestPauseOfAnUnknownDatabase(t *testing.T) {
 	typo := database("pap1")
 	wantError(t, a.pause(typo), `no client uses it (did you mean "app1"?)`)
 	wantPaused(t, 0, a, b)
-	_, err := a.Pause(t.Context(), Command{Pause: typo, Force: true})
-	wantError(t, err, "")
+	wantError(t, a.forcePause(typo), "")
 	wantError(t, b.pause(typo), "") // PAUSE may be repeated
-	wantError(t, a.resumeAs(ResumeCommand{Pause: typo}), "")
+	wantError(t, a.resumeAs(resumeOne{Pause: typo}), "")
 	wantError(t, b.pause(typo), "") // FORCE is not needed again, because an operator has confirmed the name
 	b.routeTo("new")
 	wantError(t, a.pause(database("only on b")), "")

@@ -13,10 +13,12 @@ import (
 
 // The topics of calls between nodes.
 const (
-	topicState    = "pause.state.v1" // for release 0.3, which has no moves
-	topicExchange = "pause.state.v2"
-	topicPause    = "pause.quiesce.v1"
-	topicRoutes   = "pause.routes.v1"
+	topicState     = "pause.state.v1" // for release 0.3, which has no moves
+	topicExchange  = "pause.state.v2"
+	topicPause     = "pause.quiesce.v1" // for releases before 0.9, which have no lists
+	topicPauseList = "pause.quiesce.v2"
+	topicRoutes    = "pause.routes.v1"
+	topicLogins    = "pause.logins.v1"
 )
 
 // replyTimeout is how long a node may take to respond, in addition to any wait for transactions.
@@ -33,6 +35,22 @@ func decodeReply(r fleet.Result, into any) error {
 		return r.Err
 	}
 	return json.Unmarshal(r.Reply, into)
+}
+
+// decodeList decodes a reply that has n items. It returns n items even with an error, but then empty ones.
+func decodeList[T any](r fleet.Result, n int) (items []T, err error) {
+	if err = decodeReply(r, &items); err == nil && len(items) != n {
+		err = errIncompleteReply
+	}
+	if err != nil {
+		items = make([]T, n)
+	}
+	return items, err
+}
+
+// lacksTopic reports whether some node is too old for a call.
+func lacksTopic(results []fleet.Result) bool {
+	return slices.ContainsFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) })
 }
 
 // exchangeRequest is what exchange sends to every node. Record has all of the sender's pauses, but
@@ -91,18 +109,23 @@ func (p *Pauses) handleState(ctx context.Context, _ string, payload []byte) ([]b
 
 // exchangeResults holds the call results of an exchange, and the decoded reply for each at the same index.
 type exchangeResults struct {
+	about   []session.Pause
 	results []fleet.Result
 	replies []exchangeReply
 }
 
-// exchange sends this node's pauses and the given moves to all nodes, and merges their replies.
-func (p *Pauses) exchange(ctx context.Context, within time.Duration, about session.Pause, news ...move) exchangeResults {
-	own := p.snapshot()
-	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, about})
+// exchange sends this node's pauses and the given moves to all nodes, and merges their replies. about
+// has the names of the command, if any.
+func (p *Pauses) exchange(ctx context.Context, within time.Duration, about []session.Pause, news ...move) exchangeResults {
+	own, only := p.snapshot(), session.Pause{}
+	if len(about) == 1 {
+		only = about[0]
+	}
+	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, only})
 	results := p.call(ctx, within, topicExchange, request)
-	a := exchangeResults{results, make([]exchangeReply, len(results))}
+	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
 	var older []fleet.Result
-	if slices.ContainsFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }) {
+	if lacksTopic(results) {
 		older = p.call(ctx, within, topicState, own.pauses.encode())
 	}
 	for i, r := range results {

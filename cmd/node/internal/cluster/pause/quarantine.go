@@ -177,14 +177,15 @@ func (p *Pauses) settleInherited(ctx context.Context) {
 	if len(open) == 0 {
 		return
 	}
-	replies, silent := p.routes(ctx, session.Pause{}, logins)
+	routes, silent := p.routes(ctx, logins)
 	if silent != "" {
 		return
 	}
 	var settled []move
 	for i, m := range open {
-		agrees := func(r routesReply) bool { return r.Buckets[i] == m.Bucket }
-		differs := func(r routesReply) bool { return !agrees(r) }
+		replies := routes[logins[i]]
+		agrees := func(r route) bool { return r.bucket == m.Bucket }
+		differs := func(r route) bool { return !agrees(r) }
 		switch home := routing.HomeOf(m.Pause); {
 		case home.Bucket == m.Bucket && !slices.ContainsFunc(replies, differs):
 			m.Home, m.Inherited = home, false

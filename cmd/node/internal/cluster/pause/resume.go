@@ -14,31 +14,104 @@ import (
 
 // ResumeCommand is a RESUME command.
 type ResumeCommand struct {
-	session.Pause
+	Names []session.Pause // 1 to MaxPauses, all of one kind
 	By    string
-	To    string // the tenant's new bucket; if empty, the mapping decides
-	Force bool   // resume even if nodes are unresponsive or route the tenant elsewhere; they then block its requests
+	To    string // the tenants' new bucket; if empty, the mapping decides
+	Force bool   // resume even if nodes are unresponsive or route a tenant elsewhere; they then block its requests
 }
 
-// Resume ends a pause on all nodes, and returns each node's result. If the tenant has moved, it also
-// records the new bucket. It returns no results if there is no such pause.
+// Resume ends pauses on all nodes, as one change. It also records the new bucket of each tenant that has
+// moved. It returns an outcome for each distinct name, and each name succeeds or fails on its own. An
+// outcome has no nodes if there is no such pause.
 //
 // In a fleet, Resume works even if the store is down. Every node already has the pause, and learns the
 // new bucket in the same step that ends the pause. If the RESUME is lost, the tenant merely stays
 // paused.
-func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, error) {
+func (p *Pauses) Resume(ctx context.Context, c ResumeCommand) []Outcome {
+	b := newBatch(c.Names)
+	b.fail(p.endPauses(ctx, c, b))
+	return b.outcomes(p.snapshot())
+}
+
+// endPauses fills in the outcomes. Its error applies to all that have not failed.
+func (p *Pauses) endPauses(ctx context.Context, c ResumeCommand, b batch) error {
 	storeErr := p.update(ctx, record{})
 	if storeErr != nil && p.o.Fleet.Alone() {
-		return nil, fmt.Errorf("the stored pauses could not be read: %w", storeErr)
+		return fmt.Errorf("the stored pauses could not be read: %w", storeErr)
 	}
-	a := p.exchange(ctx, storeTimeout, o.Pause)
+	a := p.exchange(ctx, storeTimeout, b.pauses())
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
 	if silent := fleet.Failures(a.results); silent != "" && !p.isCurrent() {
-		return nil, fmt.Errorf("nothing was changed, because this node may not know all pauses: %s. Use another node", silent)
+		return fmt.Errorf("nothing was changed, because this node may not know all pauses: %s. Use another node", silent)
 	}
 	r := p.snapshot()
-	last, known := r.pauses.find(o.Pause)
-	if !known || last.Resumed {
-		return handleRepeatedResume(o, r, a, known)
+	entries := r.pauses.byKey()
+	inForce := func(o *Outcome) bool { e, known := entries[o.Key()]; return known && !e.Resumed }
+	p.repeatResume(ctx, c, b.only(func(o *Outcome) bool { return !inForce(o) }), r, a)
+	if b = b.only(inForce); len(b) == 0 {
+		return nil
+	}
+
+	plan := resumePlan{ResumeCommand: c, record: r, before: p.o.Sessions.Routing.Load(), now: time.Now().UTC()}
+	if !c.Force || c.To == "" && isTenant(b[0].Pause) {
+		plan.survey = p.survey(ctx, b.pauses(), !c.Force)
+	}
+	if ctx.Err() != nil {
+		b.fail(errInterrupted)
+		return nil
+	}
+	plan.routing = p.o.Sessions.Routing.Load()
+	var ends state
+	var news []move
+	var homes []session.Home
+	for _, o := range b {
+		end, home, err := plan.end(o.Pause, entries[o.Key()])
+		if o.Err = err; err != nil {
+			continue
+		}
+		if ends, homes = append(ends, end), append(homes, home); isTenant(o.Pause) {
+			news = append(news, end.move())
+		}
+	}
+	if b = b.pending(); len(b) == 0 {
+		return nil
+	}
+
+	ctx = context.WithoutCancel(ctx) // from here on, an interruption would only delay some nodes
+	order := record{ends, moves{}.with(news...)}
+	if storeErr == nil {
+		if err := p.update(ctx, order); err != nil && p.o.Fleet.Alone() {
+			b.fail(fmt.Errorf("the end of the pause could not be stored: %w", err))
+			return nil
+		}
+	}
+	p.adopt(ctx, order)
+	a = p.exchange(ctx, replyTimeout, b.pauses(), news...)
+	for i, o := range b {
+		o.Nodes = a.nodes(homes[i].Bucket, ends[i].Bucket != "")
+	}
+	if c.Force { // otherwise all nodes have just agreed
+		p.findQuarantines(ctx, b, a)
+	}
+	return nil
+}
+
+// resumePlan has all that decides whether a pause may end.
+type resumePlan struct {
+	ResumeCommand
+	record          record
+	survey          survey
+	before, routing *session.Routing // this node's routing before and after the survey
+	now             time.Time
+}
+
+// end returns the entry that ends a pause, and the bucket on which its clients continue. name is
+// the pause as the command spells it.
+func (c *resumePlan) end(name session.Pause, pause entry) (end entry, home session.Home, err error) {
+	if home, err = c.destination(name, pause); err != nil {
+		return end, home, fmt.Errorf("nothing was changed, because writes could be split: %w", err)
 	}
 	// A tenant's RESUME gets its pause's serial number plus one. However late it arrives, it cannot
 	// end a newer pause.
@@ -46,37 +119,21 @@ func (p *Pauses) Resume(ctx context.Context, o ResumeCommand) ([]NodeResult, err
 	// Any other RESUME gets a new, highest number, so that it is kept longest: ended pauses are
 	// dropped lowest number first. Unlike a tenant's RESUME, it leaves no move that shows that the
 	// pause has ended.
-	end := entry{Pause: last.Pause, Serial: last.Serial + 1, By: o.By, At: time.Now().UTC(), Resumed: true}
-	if !isTenant(o.Pause) {
-		end.Serial = r.nextSerial(o.Pause, end.At.UnixMilli())
+	end = entry{Pause: pause.Pause, Serial: pause.Serial + 1, By: c.By, At: c.now, Resumed: true}
+	if !isTenant(pause.Pause) {
+		end.Serial = c.record.nextSerial(pause.Pause, c.now.UnixMilli())
+		return end, home, nil
 	}
-	home, err := p.destination(ctx, o, last)
-	if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because writes could be split: %w", err)
+	was, recorded := c.record.moves.home(pause.Pause)
+	if why := c.routing.Misroutes(name, was); recorded && why != "" && c.To == "" && !mappingChanged(home, pause) {
+		return end, home, fmt.Errorf("nothing was changed, because the mapping may be outdated: %s. Correct the mapping and reload, or add TO and the bucket that has the data now", why)
 	}
-	var news []move
-	if isTenant(o.Pause) {
-		was, recorded := r.moves.home(o.Pause)
-		if why := p.o.Sessions.Routing.Load().Misroutes(o.Pause, was); recorded && why != "" && o.To == "" && !mappingChanged(home, last) {
-			return nil, fmt.Errorf("nothing was changed, because the mapping may be outdated: %s. Correct the mapping and reload, or add TO and the bucket that has the data now", why)
-		}
-		if recorded || o.mayHaveMoved(last, home) {
-			end.Home = home
-			end.Left = formerLocations(p.o.Sessions.Routing.Load(), was, last.From, home)
-			if err := p.checkClients(ctx, o, end.Home); err != nil {
-				return nil, err
-			}
-		}
-		news = append(news, end.move())
+	if recorded || c.mayHaveMoved(pause, home) {
+		end.Home = home
+		end.Left = formerLocations(c.routing, was, pause.From, home)
+		err = c.checkClients(name, end.Home)
 	}
-	order := record{state{end}, moves{}.with(news...)}
-	if storeErr == nil {
-		if err := p.update(ctx, order); err != nil && p.o.Fleet.Alone() {
-			return nil, fmt.Errorf("the end of the pause could not be stored: %w", err)
-		}
-	}
-	p.adopt(ctx, order)
-	return p.exchange(ctx, replyTimeout, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
+	return end, home, err
 }
 
 // formerLocations returns the new value of Home.Left: the ids and addresses of all buckets that a
@@ -99,17 +156,11 @@ func formerLocations(routing *session.Routing, was session.Home, from string, ho
 
 // checkClients returns an error if a connected client on any node would not follow the tenant to its
 // new bucket, for example because of a route for its application. Recording the move would quarantine
-// that client. FORCE skips the check.
-func (p *Pauses) checkClients(ctx context.Context, o ResumeCommand, home session.Home) error {
-	if o.Force || home.Bucket == "" {
-		return nil
-	}
-	replies, _ := p.routes(ctx, o.Pause, nil) // ignore unresponsive nodes, which still quarantine their own clients
-	for _, r := range replies {
-		for _, who := range r.Logins {
-			if why := p.o.Sessions.Routing.Load().Strands(who, o.Pause, home); why != "" {
-				return fmt.Errorf("nothing was changed, because a client would stay behind: %s. Change or omit the bucket of its route and reload, with --confirm if asked, or add FORCE to hold only such clients", why)
-			}
+// that client. With FORCE, the survey has no clients.
+func (c *resumePlan) checkClients(tenant session.Pause, home session.Home) error {
+	for _, who := range c.survey.clients[tenant] {
+		if why := c.routing.Strands(who, tenant, home); why != "" {
+			return fmt.Errorf("nothing was changed, because a client would stay behind: %s. Change or omit the bucket of its route and reload, with --confirm if asked, or add FORCE to hold only such clients", why)
 		}
 	}
 	return nil
@@ -118,11 +169,11 @@ func (p *Pauses) checkClients(ctx context.Context, o ResumeCommand, home session
 // mayHaveMoved reports whether RESUME should record the tenant's bucket. For a database, it returns
 // true unless the database has certainly stayed where it was. For a user, it needs TO or a known
 // change of bucket. A tenant without a record can later be remapped without being quarantined.
-func (o ResumeCommand) mayHaveMoved(pause entry, home session.Home) bool {
-	if o.Kind == session.PauseUser { // most users are not routed by their name
-		return o.To != "" || pause.From != "" && pause.From != home.Bucket
+func (c ResumeCommand) mayHaveMoved(pause entry, home session.Home) bool {
+	if pause.Kind == session.PauseUser { // most users are not routed by their name
+		return c.To != "" || pause.From != "" && pause.From != home.Bucket
 	}
-	return o.To != "" || o.Force || pause.From != home.Bucket
+	return c.To != "" || c.Force || pause.From != home.Bucket
 }
 
 // mappingChanged reports whether the tenant is routed to a different bucket now (home) than when the
@@ -137,55 +188,74 @@ func mappingChanged(home session.Home, pause entry) bool {
 // in this node's mapping, and all nodes must respond and agree. With FORCE, other nodes may be
 // unresponsive. They may also disagree, if this node's mapping changed during the pause. With both
 // FORCE and TO, the operator's bucket is used without asking any node.
-func (p *Pauses) destination(ctx context.Context, o ResumeCommand, pause entry) (session.Home, error) {
-	routing := p.o.Sessions.Routing.Load()
-	home := routing.HomeOf(o.Pause)
-	if o.Force && o.To != "" {
-		for _, b := range routing.Buckets {
-			if strings.EqualFold(b.ID, o.To) {
+func (c *resumePlan) destination(name session.Pause, pause entry) (session.Home, error) {
+	home := c.before.HomeOf(name)
+	if c.Force && c.To != "" {
+		for _, b := range c.routing.Buckets {
+			if strings.EqualFold(b.ID, c.To) {
 				return session.Home{Bucket: b.ID, Server: b.Server}, nil
 			}
 		}
-		return home, fmt.Errorf("this node has no bucket %s", o.To)
+		return home, fmt.Errorf("this node has no bucket %s", c.To)
 	}
-	if o.Force && !isTenant(o.Pause) {
+	if c.Force && !isTenant(name) {
 		return home, nil
 	}
-	s := p.survey(ctx, o.Pause, !o.Force)
-	if s.unresponsive != "" && !o.Force {
-		return home, fmt.Errorf("the mapping of some nodes is unknown: %s. Wait for these nodes, or add FORCE", s.unresponsive)
+	if c.survey.unresponsive != "" && !c.Force {
+		return home, fmt.Errorf("the mapping of some nodes is unknown: %s. Wait for these nodes, or add FORCE", c.survey.unresponsive)
 	}
-	if p.o.Sessions.Routing.Load().HomeOf(o.Pause) != home {
+	if c.routing.HomeOf(name) != home {
 		return home, errors.New("the mapping of this node has just changed. Repeat the command")
 	}
-	switch err := s.disagreement(); {
-	case err != nil && !o.Force:
+	switch err := c.survey.disagreement(name); {
+	case err != nil && !c.Force:
 		return home, fmt.Errorf("%w. Reload these nodes, or add FORCE", err)
 	case err != nil && !mappingChanged(home, pause):
 		return home, fmt.Errorf("%w. Name the bucket that has the data now: add TO bucket before FORCE", err)
-	case o.To != "" && !strings.EqualFold(o.To, home.Bucket):
+	case c.To != "" && !strings.EqualFold(c.To, home.Bucket):
 		return home, fmt.Errorf("all nodes route it to %s. Change the mapping, and run FLEET RELOAD", describeBucket(home.Bucket))
 	}
 	return home, nil
 }
 
-// handleRepeatedResume handles a RESUME for which no pause is in force. It never changes a record: a
-// script that repeats the command must not approve an outdated mapping.
-func handleRepeatedResume(o ResumeCommand, r record, a exchangeResults, known bool) ([]NodeResult, error) {
-	home, recorded := r.moves.home(o.Pause)
-	if o.To != "" && !strings.EqualFold(o.To, home.Bucket) {
-		return nil, fmt.Errorf("it is not paused, and no move to bucket %s is recorded; run PAUSE first", o.To)
-	}
-	if !known && !recorded {
-		return nil, nil
-	}
-	nodes := a.nodes(home.Bucket, recorded)
-	for _, n := range nodes {
-		if n.Held != "" {
-			return nil, fmt.Errorf("it is not paused, but held on %s: %s. Correct the mapping and reload, or run FORGET MOVE if the record is wrong", n.Name, n.Held)
+// repeatResume handles the names of a RESUME for which no pause is in force. It never changes a record:
+// a script that repeats the command must not approve an outdated mapping.
+func (p *Pauses) repeatResume(ctx context.Context, c ResumeCommand, b batch, r record, a exchangeResults) {
+	for _, o := range b {
+		_, known := r.pauses.find(o.Pause)
+		switch home, recorded := r.moves.home(o.Pause); {
+		case c.To != "" && !strings.EqualFold(c.To, home.Bucket):
+			o.Err = fmt.Errorf("it is not paused, and no move to bucket %s is recorded; run PAUSE first", c.To)
+		case known || recorded:
+			o.Nodes = a.nodes(home.Bucket, recorded)
 		}
 	}
-	return nodes, nil
+	p.findQuarantines(ctx, b, a)
+	for _, o := range b {
+		if i := slices.IndexFunc(o.Nodes, func(n NodeResult) bool { return n.Held != "" }); i >= 0 {
+			o.Err = fmt.Errorf("it is not paused, but held on %s: %s. Correct the mapping and reload, or run FORGET MOVE if the record is wrong", o.Nodes[i].Name, o.Nodes[i].Held)
+		}
+	}
+}
+
+// findQuarantines sets the field Held of the outcomes' nodes. An exchange reports it only if it was
+// about one name. For a list, it follows from each node's routes, which all releases report.
+func (p *Pauses) findQuarantines(ctx context.Context, b batch, a exchangeResults) {
+	if len(a.about) == 1 {
+		return
+	}
+	b = b.only(func(o *Outcome) bool { return len(o.Nodes) > 0 && o.Nodes[0].Recorded })
+	s, r, routing := p.survey(ctx, b.pauses(), false), p.snapshot(), p.o.Sessions.Routing.Load()
+	for _, o := range b {
+		home, _ := r.moves.home(o.Pause)
+		for _, to := range s.routes[session.LoginOf(o.Pause)] {
+			for i := range o.Nodes {
+				if n := &o.Nodes[i]; n.Name == to.node && n.Held == "" {
+					n.Held = misroutesTo(routing, to.bucket, o.Pause, home)
+				}
+			}
+		}
+	}
 }
 
 func (a exchangeResults) nodes(bucket string, recorded bool) (nodes []NodeResult) {
@@ -212,7 +282,7 @@ func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (
 		return 0, fmt.Errorf("the change could not be stored: %w", err)
 	}
 	if len(cleared) <= MaxPauses { // a longer list might not fit into a call, so nodes read it from the store instead
-		p.exchange(ctx, storeTimeout, session.Pause{}, cleared...)
+		p.exchange(ctx, storeTimeout, nil, cleared...)
 	}
 	return len(cleared), nil
 }

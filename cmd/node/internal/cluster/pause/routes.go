@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,13 +12,19 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/tds"
 )
 
 // This file compares the mappings of the nodes.
 
-// maxLogins is how many different logins of paused clients each node contributes to the comparison.
-const maxLogins = 16
+const (
+	// maxLogins is how many different logins of a pause's clients each node contributes to the comparison.
+	maxLogins = 16
+	// maxRoutesRequest is the size of the logins in one call, in bytes. It is half the limit of a request.
+	maxRoutesRequest = 512 << 10
+)
 
+// routesRequest asks for the bucket of each login. Without logins, it asks for those of the pause's clients.
 type routesRequest struct {
 	Pause  session.Pause    `json:"pause"`
 	Logins []session.Client `json:"logins"`
@@ -26,8 +33,6 @@ type routesRequest struct {
 type routesReply struct {
 	Buckets []string         `json:"buckets"` // the bucket for each login in the request
 	Logins  []session.Client `json:"logins"`  // the logins of the node's own paused clients
-
-	node string
 }
 
 func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
@@ -45,54 +50,117 @@ func (p *Pauses) handleRoutes(_ context.Context, _ string, payload []byte) ([]by
 	return json.Marshal(reply)
 }
 
-// routes asks every node one of two questions. If logins is empty, each node lists the logins of its
-// clients that match the pause. Otherwise each node returns the bucket to which it would route each
-// login. silent describes the nodes that gave no valid reply.
-func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
-	request, _ := json.Marshal(routesRequest{pause, logins})
-	results := p.call(ctx, replyTimeout, topicRoutes, request)
-	for i, r := range results {
-		reply := routesReply{node: r.Node}
-		switch results[i].Err = decodeReply(r, &reply); {
-		case results[i].Err != nil:
-		case len(reply.Buckets) != len(logins):
-			results[i].Err = errors.New("incomplete reply")
-		default:
-			replies = append(replies, reply)
-		}
+func (p *Pauses) handleLogins(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var pauses []session.Pause
+	if err := json.Unmarshal(payload, &pauses); err != nil {
+		return nil, err
 	}
-	return replies, fleet.Failures(results)
+	return json.Marshal(p.o.Sessions.LoginsOfPauses(pauses, maxLogins))
 }
 
-// survey records where each node routes the clients of a pause.
+// clientLogins asks every node for the logins of each pause's clients. silent describes the nodes that
+// gave no valid reply, and the logins are then incomplete.
+func (p *Pauses) clientLogins(ctx context.Context, pauses []session.Pause) (logins map[session.Pause][]session.Client, silent string) {
+	logins = map[session.Pause][]session.Client{}
+	request, _ := json.Marshal(pauses)
+	if results := p.call(ctx, replyTimeout, topicLogins, request); !lacksTopic(results) {
+		for i, r := range results {
+			var lists [][]session.Client
+			lists, results[i].Err = decodeList[[]session.Client](r, len(pauses))
+			for j, pause := range pauses {
+				logins[pause] = append(logins[pause], lists[j]...)
+			}
+		}
+		return logins, fleet.Failures(results)
+	}
+	for _, pause := range pauses { // older nodes answer for one pause per call
+		request, _ := json.Marshal(routesRequest{Pause: pause})
+		results := p.call(ctx, replyTimeout, topicRoutes, request)
+		for i, r := range results {
+			var reply routesReply
+			results[i].Err = decodeReply(r, &reply)
+			logins[pause] = append(logins[pause], reply.Logins...)
+		}
+		if silent = fleet.Failures(results); silent != "" {
+			break
+		}
+	}
+	return logins, silent
+}
+
+// route is the bucket to which one node routes a login.
+type route struct{ node, bucket string }
+
+// routes asks every node where it would route each login. silent describes the nodes that gave no valid
+// reply.
+func (p *Pauses) routes(ctx context.Context, logins []session.Client) (routes map[session.Client][]route, silent string) {
+	routes = map[session.Client][]route{}
+	for len(logins) > 0 {
+		var part []session.Client
+		for size := 0; len(logins) > 0 && size < maxRoutesRequest; logins = logins[1:] {
+			if _, asked := routes[logins[0]]; !asked {
+				encoded, _ := json.Marshal(logins[0])
+				routes[logins[0]], part, size = nil, append(part, logins[0]), size+len(encoded)
+			}
+		}
+		if len(part) == 0 {
+			break
+		}
+		request, _ := json.Marshal(routesRequest{Logins: part})
+		results := p.call(ctx, replyTimeout, topicRoutes, request)
+		for i, r := range results {
+			var reply routesReply
+			switch results[i].Err = decodeReply(r, &reply); {
+			case results[i].Err != nil:
+			case len(reply.Buckets) != len(part):
+				results[i].Err = errIncompleteReply
+			default:
+				for j, who := range part {
+					routes[who] = append(routes[who], route{r.Node, reply.Buckets[j]})
+				}
+			}
+		}
+		silent = cmp.Or(silent, fleet.Failures(results))
+	}
+	return routes, silent
+}
+
+var errIncompleteReply = errors.New("incomplete reply")
+
+// survey records where each node routes the clients of some pauses.
 type survey struct {
-	// logins begins with a synthetic login in which only the paused name is set. The logins of
-	// connected clients follow, because routes may depend on other fields too.
-	logins       []session.Client
-	replies      []routesReply
+	// clients has the logins of each pause's connected clients. They count because routes may depend on
+	// more than the paused name.
+	clients      map[session.Pause][]session.Client
+	routes       map[session.Client][]route
 	unresponsive string
 }
 
-func (p *Pauses) survey(ctx context.Context, pause session.Pause, withClients bool) (s survey) {
-	s.logins = []session.Client{session.LoginOf(pause)}
+func (p *Pauses) survey(ctx context.Context, pauses []session.Pause, withClients bool) (s survey) {
 	if withClients {
-		if s.replies, s.unresponsive = p.routes(ctx, pause, nil); s.unresponsive != "" {
-			return survey{unresponsive: s.unresponsive}
-		}
-		for _, r := range s.replies {
-			s.logins = append(s.logins, r.Logins...)
+		if s.clients, s.unresponsive = p.clientLogins(ctx, pauses); s.unresponsive != "" {
+			return s
 		}
 	}
-	s.replies, s.unresponsive = p.routes(ctx, pause, s.logins)
+	var logins []session.Client
+	for _, pause := range pauses {
+		logins = append(logins, s.logins(pause)...)
+	}
+	s.routes, s.unresponsive = p.routes(ctx, logins)
 	return s
 }
 
-// disagreement describes the first login that the nodes route differently.
-func (s survey) disagreement() error {
-	for i, who := range s.logins {
+// logins returns a synthetic login in which only the paused name is set, and those of the pause's clients.
+func (s survey) logins(pause session.Pause) []session.Client {
+	return append([]session.Client{session.LoginOf(pause)}, s.clients[pause]...)
+}
+
+// disagreement describes the first login of a pause that the nodes route differently.
+func (s survey) disagreement(pause session.Pause) error {
+	for _, who := range s.logins(pause) {
 		nodes := map[string][]string{}
-		for _, r := range s.replies {
-			nodes[r.Buckets[i]] = append(nodes[r.Buckets[i]], r.node)
+		for _, r := range s.routes[who] {
+			nodes[r.bucket] = append(nodes[r.bucket], r.node)
 		}
 		if len(nodes) < 2 {
 			continue
@@ -108,6 +176,11 @@ func (s survey) disagreement() error {
 		return fmt.Errorf("nodes disagree on where %s is routed: %s", login, strings.Join(parts, "; "))
 	}
 	return nil
+}
+
+// misroutesTo is Routing.Misroutes for a mapping that leads the tenant to the given bucket.
+func misroutesTo(r *session.Routing, bucket string, tenant session.Pause, home session.Home) string {
+	return (&session.Routing{Buckets: r.Buckets, Route: func(*tds.Login7) string { return bucket }}).Misroutes(tenant, home)
 }
 
 func describeBucket(id string) string {

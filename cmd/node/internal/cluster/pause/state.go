@@ -62,6 +62,15 @@ func (s state) find(p session.Pause) (entry, bool) {
 	return entry{}, false
 }
 
+// byKey indexes the entries by Pause.Key.
+func (s state) byKey() map[session.Pause]entry {
+	all := make(map[session.Pause]entry, len(s))
+	for _, e := range s {
+		all[e.Key()] = e
+	}
+	return all
+}
+
 // inForce reports whether a pause is in force.
 func (s state) inForce(p session.Pause) bool {
 	e, ok := s.find(p)

@@ -21,6 +21,7 @@ type world struct {
 	nodes         []*testNode
 	pauses, moves []byte // the values stored in Redis
 	noRedis       bool
+	calls         int // calls to all nodes so far
 }
 
 // testNode is one process.
@@ -95,6 +96,7 @@ func (n *testNode) Lapsed() bool                         { return n.unlisted }
 func (n *testNode) Handle(topic string, h fleet.Handler) { n.handlers[topic] = h }
 
 func (n *testNode) CallAll(ctx context.Context, topic string, payload []byte) (all []fleet.Result) {
+	n.world.calls++
 	for _, to := range n.world.nodes {
 		r := fleet.Result{Node: to.name, Process: limits.Process(to.name), Self: to == n}
 		switch {
@@ -149,17 +151,26 @@ func database(name string) session.Pause {
 var app1 = database("app1")
 
 func (n *testNode) pause(p session.Pause) error {
-	_, err := n.Pause(n.world.t.Context(), Command{Pause: p, By: "ops"})
-	return err
+	return n.Pause(n.world.t.Context(), Command{Names: []session.Pause{p}, By: "ops"})[0].Err
 }
 
-func (n *testNode) resumeAs(o ResumeCommand) error {
-	_, err := n.Resume(n.world.t.Context(), o)
-	return err
+func (n *testNode) forcePause(p session.Pause) error {
+	return n.Pause(n.world.t.Context(), Command{Names: []session.Pause{p}, Force: true})[0].Err
+}
+
+// resumeOne is a RESUME of one name.
+type resumeOne struct {
+	session.Pause
+	By, To string
+	Force  bool
+}
+
+func (n *testNode) resumeAs(o resumeOne) error {
+	return n.Resume(n.world.t.Context(), ResumeCommand{Names: []session.Pause{o.Pause}, By: o.By, To: o.To, Force: o.Force})[0].Err
 }
 
 func (n *testNode) resume(force bool) error {
-	return n.resumeAs(ResumeCommand{Pause: database("APP1 "), By: "ops", Force: force})
+	return n.resumeAs(resumeOne{Pause: database("APP1 "), By: "ops", Force: force})
 }
 
 // move moves app1 to a bucket on the given nodes.

@@ -1,0 +1,147 @@
+package pause
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// This file makes every node confirm that the clients of new pauses have stopped.
+
+// pauseRequest is the request of topicPauseList, which sets Pauses, and of topicPause, which sets Pause.
+type pauseRequest struct {
+	State  state           `json:"state"`
+	Pause  session.Pause   `json:"pause,omitzero"`
+	Pauses []session.Pause `json:"pauses,omitempty"`
+	Wait   time.Duration   `json:"wait_ns"`
+}
+
+// pauseReply is a node's reply about one pause.
+type pauseReply struct {
+	session.PausedClients
+	Bucket string `json:"bucket"`
+	// Superseded means that the pause has changed during the wait. topicPause returns an error instead.
+	Superseded bool `json:"superseded,omitempty"`
+}
+
+var errSuperseded = errors.New("another operator resumed or repeated the pause in the meantime")
+
+// awaitNodes sends the pauses to all nodes, and waits for their clients. It fails each outcome that a
+// node has not confirmed.
+func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
+	deadline, problems := time.Now().Add(wait), make([][]string, len(b))
+	note := func(i int, node string, reply pauseReply, err error) {
+		if err == nil && reply.Superseded {
+			err = errSuperseded
+		}
+		switch {
+		case err != nil && ctx.Err() != nil:
+			problems[i] = []string{"the command was interrupted"}
+		case err != nil:
+			problems[i] = append(problems[i], node+": "+err.Error())
+		case reply.Active > 0:
+			problems[i] = append(problems[i], fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", node, reply.Active, reply.Example))
+		}
+		b[i].Nodes = append(b[i].Nodes, NodeResult{Name: node, PausedClients: reply.PausedClients, Bucket: reply.Bucket})
+	}
+	ask := func(topic string, r pauseRequest) []fleet.Result {
+		r.State, r.Wait = p.snapshot().pauses, max(time.Until(deadline), 0)
+		request, _ := json.Marshal(r)
+		return p.call(ctx, r.Wait+replyTimeout, topic, request)
+	}
+	if results := ask(topicPauseList, pauseRequest{Pauses: b.pauses()}); !lacksTopic(results) {
+		for _, r := range results {
+			replies, err := decodeList[pauseReply](r, len(b))
+			for i := range b {
+				note(i, r.Node, replies[i], err)
+			}
+		}
+	} else {
+		// Older nodes confirm one pause per call. The first call puts all pauses in force, so the
+		// calls share one deadline.
+		var silent []fleet.Result // an unresponsive node must not cost a timeout for each name
+		for i, o := range b {
+			if results = silent; silent == nil {
+				results = ask(topicPause, pauseRequest{Pause: o.Pause})
+			}
+			for _, r := range results {
+				var reply pauseReply
+				err := decodeReply(r, &reply)
+				note(i, r.Node, reply, err)
+			}
+			if j := slices.IndexFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrNoAnswer) }); j >= 0 {
+				silent = results[j : j+1]
+			}
+		}
+	}
+	for i, o := range b {
+		if len(problems[i]) > 0 {
+			o.Err = fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems[i], "; "))
+		}
+	}
+}
+
+func (p *Pauses) handlePauseList(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var r pauseRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, err
+	}
+	replies, err := p.quiesce(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(replies)
+}
+
+func (p *Pauses) handlePause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var r pauseRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, err
+	}
+	r.Pauses = []session.Pause{r.Pause}
+	replies, err := p.quiesce(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if replies[0].Superseded {
+		return nil, errSuperseded
+	}
+	return json.Marshal(replies[0])
+}
+
+// quiesce puts pauses in force on this node, waits for their clients, and closes the idle connections
+// of the databases that have become quiet.
+func (p *Pauses) quiesce(ctx context.Context, r pauseRequest) ([]pauseReply, error) {
+	before := p.adopt(ctx, record{pauses: r.State}).pauses.byKey()
+	waiting, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	clients := p.o.Sessions.AwaitQuiet(waiting, r.Pauses)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	replies := make([]pauseReply, len(r.Pauses))
+	var vacating sync.WaitGroup
+	for i, pause := range r.Pauses {
+		if replies[i].PausedClients = clients[i]; pause.Kind != session.PauseDatabase {
+			continue
+		}
+		if replies[i].Bucket = p.o.Sessions.BucketOf(session.LoginOf(pause)); clients[i].Active == 0 {
+			vacating.Go(func() { p.o.Vacate(pause.Name) })
+		}
+	}
+	vacating.Wait()
+	after := p.snapshot().pauses.byKey()
+	for i, pause := range r.Pauses {
+		last, known := after[pause.Key()]
+		replies[i].Superseded = !known || last.Resumed || last.Serial != before[pause.Key()].Serial
+	}
+	return replies, nil
+}
