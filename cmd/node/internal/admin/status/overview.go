@@ -102,7 +102,8 @@ func (t *Table) column(name string) int {
 }
 
 // keepHighest keeps the n rows with the highest values in the first of columns; later columns break
-// ties. A table of at most n rows keeps its order. It returns the number of dropped rows.
+// ties. It sorts the table, unless there are several columns and at most n rows. It returns the
+// number of dropped rows.
 func (t *Table) keepHighest(n int, columns ...string) (left int) {
 	if len(t.Rows) <= n && len(columns) > 1 {
 		return 0

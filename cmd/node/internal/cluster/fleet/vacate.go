@@ -44,8 +44,8 @@ type vacateRequest struct {
 	at time.Time
 }
 
-// A node gossips each of its vacate requests for vacateRequestTTL. Its gossip value holds at most
-// maxVacateRequests requests, and acknowledgements for at most maxVacateAcks nodes.
+// When a node adds a vacate request, it drops those older than vacateRequestTTL. Its gossip value
+// holds at most maxVacateRequests requests, and acknowledgements for at most maxVacateAcks nodes.
 const (
 	vacateRequestTTL  = 10 * time.Second
 	maxVacateRequests = 4
