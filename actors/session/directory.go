@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/tds"
 )
@@ -41,6 +43,9 @@ func (s *Session) noteAccepted() {
 	}
 }
 
+// maxPlacementWait is how long a warning about a misplaced database may delay CREATE DATABASE.
+const maxPlacementWait = 3 * time.Second
+
 // bucketIfMisplaced checks whether a client is creating a database on the wrong server. If so, it
 // returns the bucket where the database belongs, and otherwise "". It may wait for the tenant
 // directory to be read again.
@@ -52,7 +57,15 @@ func (s *Server) bucketIfMisplaced(c *client.Profile, database string) (bucket s
 	who.Database = database
 	if d := s.Routing.Load().Directory; d != nil {
 		if wait := d.Reread(&tds.Login7{Database: database}); wait != nil {
-			wait()
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				wait()
+			}()
+			select {
+			case <-done:
+			case <-time.After(maxPlacementWait):
+			}
 		}
 	}
 	r := s.Routing.Load()

@@ -34,7 +34,7 @@ type Routing struct {
 	ShortestTimeout time.Duration // the shortest timeout that Timeouts can return
 	// Terms returns a client's limits; nil: all clients are unlimited.
 	Terms        func(Client) Terms
-	Generation   uint64        // identifies this Routing, so that clients can detect a reload
+	Generation   uint64        // changes with each reload, but not with the directory; 0: not counted
 	Console      Console       // nil: the node has no console
 	ClientSample int           // one in N clients is logged when it ends; 0: none
 	ClientSlow   time.Duration // a client that waited this long for a backend is always logged; 0: off

@@ -70,8 +70,9 @@ func (s *Server) KeepTime() {
 		s.identified.drainExpired(now)
 		r := s.Routing.Load()
 		if r.Timeouts != nil || last != nil && last.Timeouts != nil {
+			reloaded := r != last && (last == nil || r.Generation == 0 || r.Generation != last.Generation)
 			enforce := func(m member) {
-				if r != last {
+				if reloaded {
 					s.setTimeouts(m.conn)
 				}
 				m.conn.EnforceTimeouts(time.Now())

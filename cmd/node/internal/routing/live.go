@@ -107,8 +107,16 @@ func (l *Live) Commit(t *Table) {
 	}
 }
 
-// Publish fills in r from the current table, and passes r to the sessions.
+// Publish fills in r from the current table, and passes r to the sessions as a new generation.
 func (l *Live) Publish(r session.Routing) {
+	r.Generation = 1
+	if before := l.o.Sessions.Routing.Load(); before != nil {
+		r.Generation = before.Generation + 1
+	}
+	l.publish(r)
+}
+
+func (l *Live) publish(r session.Routing) {
 	t := l.Table()
 	r.Route = func(login *tds.Login7) string { return t.Resolve(Login(login)).Bucket }
 	r.Placed = func(login *tds.Login7) bool {
@@ -122,10 +130,8 @@ func (l *Live) Publish(r session.Routing) {
 	if t.Directory != nil {
 		r.Directory = sessionDirectory{directory.Logins{Router: t.Router, Mapping: t.Directory.Mapping, Rereader: l.rereader, Unlisted: &l.unlisted}}
 	}
-	if before := l.o.Sessions.Routing.Load(); before != nil {
-		r.Generation = before.Generation + 1
-	}
 	l.o.Sessions.Routing.Store(&r)
+	l.rereader.Update(t.Mapping(), t.loginWait)
 }
 
 // Run rereads the directory, periodically and for logins with unknown names, until ctx ends.
@@ -153,7 +159,9 @@ func (l *Live) Run(ctx context.Context) {
 
 func (l *Live) rereadForLogins(ctx context.Context) {
 	outdated := func() bool {
+		l.updating.Lock() // during an update, the table is ahead of the sessions
 		t := l.Table()
+		l.updating.Unlock()
 		return t.Directory.Outdated(ctx, t.Router.Config().Directory)
 	}
 	l.rereader.Run(ctx, outdated, func() error {
@@ -161,10 +169,10 @@ func (l *Live) rereadForLogins(ctx context.Context) {
 		defer cancel()
 		l.cancelReread.Store(&cancel)
 		l.refresh(ctx)
-		if s := l.Table().Directory; s != nil {
+		if s := l.Table().Directory; s != nil && ctx.Err() == nil {
 			return s.Err
 		}
-		return nil
+		return ctx.Err()
 	})
 }
 
@@ -205,9 +213,9 @@ func (l *Live) readDirectory(ctx context.Context) {
 func (l *Live) setDirectory(state *directory.State) {
 	old := l.Table()
 	state.Commit(old.Directory, l.o.Log)
-	l.table.Store(&Table{old.Router, state, old.servers})
+	l.table.Store(&Table{old.Router, state, old.servers, old.loginWait})
 	if state.Mapping != old.Directory.Mapping {
-		l.Publish(*l.o.Sessions.Routing.Load())
+		l.publish(*l.o.Sessions.Routing.Load())
 	}
 }
 

@@ -87,8 +87,8 @@ func TestCompareChangedEntries(t *testing.T) {
 func TestNewNodeKeepsTheNamesThatItsSourceLacks(t *testing.T) {
 	store := &memoryStore{[]byte("damaged")}
 	table := start(t, tenants, store, nil)
-	for range 2 { // the second pod inherits from the first
-		if _, err := storeNames(t.Context(), store, table.Directory, true); err != nil {
+	for i := range 2 { // the second pod inherits from the first
+		if _, err := storeNames(t.Context(), store, table.Directory, true, time.Now().Add(time.Duration(i)*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		table = start(t, "y,sql1\n", store, nil)

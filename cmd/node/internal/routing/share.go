@@ -3,6 +3,7 @@ package routing
 import (
 	"context"
 	"time"
+	"weak"
 
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
@@ -14,16 +15,17 @@ type Store interface {
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
-const shareInterval, storeTimeout = 2 * time.Second, 2 * time.Second
+const storeTimeout = 2 * time.Second
 
 // shareNames keeps the fleet's copy of the directory current until ctx ends.
 func (l *Live) shareNames(ctx context.Context) {
-	var shared *directory.Mapping
+	var shared weak.Pointer[directory.Mapping]
 	for failing := false; ; {
-		if s := l.Table().Directory; s != nil && s.Err == nil {
-			stored, err := storeNames(ctx, l.o.Names, s, s.Mapping != shared)
+		s := l.Table().Directory
+		if s != nil && s.Err == nil {
+			stored, err := storeNames(ctx, l.o.Names, s, s.Mapping != shared.Value(), time.Now())
 			if stored {
-				shared = s.Mapping
+				shared = weak.Make(s.Mapping)
 			}
 			if err != nil && !failing && ctx.Err() == nil {
 				l.o.Log.Warn("failed to store the directory's names in Redis; new nodes may not detect removed names", "err", err)
@@ -33,20 +35,21 @@ func (l *Live) shareNames(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(shareInterval):
+		case <-time.After(s.ShareInterval()):
 		}
 	}
 }
 
-// storeNames writes the names if they have changed, or if the store has lost them.
-func storeNames(ctx context.Context, store Store, s *directory.State, changed bool) (bool, error) {
+// storeNames writes the names if they have changed, or if the store has lost them. It reports
+// whether the store now has the changed names.
+func storeNames(ctx context.Context, store Store, s *directory.State, changed bool, now time.Time) (bool, error) {
 	old, err := load(ctx, store)
 	if err != nil || len(old) > 0 && !changed {
 		return false, err
 	}
-	next, err := s.Export()
-	if err != nil {
-		return false, err
+	next, current, err := s.Replacement(old, now)
+	if err != nil || next == nil {
+		return current, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -11,7 +11,9 @@
 package routing
 
 import (
+	"cmp"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
@@ -23,7 +25,8 @@ type Table struct {
 	Router    *configs.Router
 	Directory *directory.State // nil if there is none
 
-	servers map[string]string // addresses in lower case, by bucket id
+	servers   map[string]string // addresses in lower case, by bucket id
+	loginWait time.Duration     // the shortest of all buckets
 }
 
 // NewTable indexes c, which must not change afterwards.
@@ -31,8 +34,17 @@ func NewTable(c *configs.Config, d *directory.State) *Table {
 	t := &Table{Router: configs.NewRouter(c), Directory: d, servers: map[string]string{}}
 	for _, b := range c.EffectiveBuckets() {
 		t.servers[b.ID] = strings.ToLower(b.Addr())
+		t.loginWait = min(cmp.Or(t.loginWait, b.LoginWait), b.LoginWait)
 	}
 	return t
+}
+
+// Mapping returns the directory's mapping, or nil if there is no directory.
+func (t *Table) Mapping() *directory.Mapping {
+	if t.Directory == nil {
+		return nil
+	}
+	return t.Directory.Mapping
 }
 
 // Destination is where a login goes, and why.

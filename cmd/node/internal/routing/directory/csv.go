@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"bufio"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -35,45 +34,30 @@ func IsToolMessage(line string) bool {
 	return trailer.MatchString(line) || contextChange.MatchString(line)
 }
 
-// parseCSV reads a directory as Excel, SSMS, sqlcmd or PowerShell saves it.
-func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mapping, error) {
+// parseCSV reads a directory as Excel, SSMS, sqlcmd or PowerShell saves it. It does not parse the
+// lines that it finds unchanged in earlier, which may be nil.
+func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
 	text, b := newTextReader(r), newBuilder(bucketIDs, "line")
-	rest := bufio.NewReader(text)
-	var head []string
-	for len(head) < maxHeaderSearchLines {
-		line, err := rest.ReadString('\n')
-		if errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return nil, err
-		}
-		head = append(head, strings.TrimSuffix(line, "\n"))
+	head, err := text.peek(maxHeaderSearchLines)
+	if err != nil {
+		return nil, err
 	}
 	l, err := detectLayout(head, key, b.isBucket)
 	if err != nil {
 		return nil, err
 	}
-	var data strings.Builder
-	for i, line := range head {
-		if i >= l.skip { // skipped lines become empty lines, to preserve line numbers
-			data.WriteString(line)
-		}
-		data.WriteByte('\n')
-	}
-	p := csvParser{layout: l, builder: b, altNameColumns: findAltNameColumns(l.header, l.columns, key)}
+	p := csvParser{layout: l, builder: b, text: text, records: newCSVReader(text, l.delimiter), altNameColumns: findAltNameColumns(l.header, l.columns, key)}
 	b.m.Columns = l.describe(l.header)
-	if rows := io.MultiReader(strings.NewReader(data.String()), rest); l.spaced != nil {
-		err = p.readSpaced(rows)
-	} else {
-		err = p.readRows(newCSVReader(rows, l.delimiter))
+	if len(p.altNameColumns) == 0 { // the check for ambiguous columns needs every row
+		b.reuse(earlier, fmt.Sprintf("%q %q %v %v", l.delimiter, l.header, l.spaced, l.columns))
 	}
-	if err != nil {
+	if err := p.readLines(); err != nil {
 		return nil, err
 	}
 	if err := p.altNameColumns.checkAmbiguity(b.m, key); err != nil {
 		return nil, err
 	}
-	if text.partial && p.lastLine == text.count-1 {
+	if text.partial && p.lastLine == text.count {
 		if err := p.checkLastLine(); err != nil {
 			return nil, err
 		}
@@ -87,32 +71,55 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 type csvParser struct {
 	layout
 	*builder
+	text           *textReader
+	records        *csv.Reader // reads from text, and never beyond the end of a record
 	altNameColumns altNameColumns
 	lastLine       int    // line number of the latest entry
 	lastBucket     string // bucket of that entry, as written
 	lastColumn     int    // index of the last column in that line
 }
 
-func (p *csvParser) readRows(r *csv.Reader) error {
+func (p *csvParser) readLines() error {
 	for {
-		cells, err := r.Read()
-		var syntax *csv.ParseError
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.As(err, &syntax):
-			return p.errorf(syntax.StartLine, "%v", syntax.Err)
-		case err != nil:
+		line, err := p.text.next()
+		if err != nil {
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
 			return err
 		}
-		line, _ := r.FieldPos(0)
-		if err := p.addRow(line, cells); err != nil {
+		switch at := (position{p.text.count, hashLine(line)}); {
+		case len(line) == 0, at.line <= p.skip:
+		case !p.text.partial && p.addUnchanged(at): // checkLastLine needs the cells of a partial line
+			p.lastLine = at.line
+		case p.spaced != nil:
+			err = p.readSpaced(at, string(line))
+		default:
+			err = p.readRecord(at, line)
+		}
+		if err != nil {
 			return err
 		}
 	}
 }
 
-func (p *csvParser) addRow(line int, cells []string) error {
+// readRecord parses the record that begins with line.
+func (p *csvParser) readRecord(at position, line []byte) error {
+	p.text.putBack(line)
+	cells, err := p.records.Read()
+	if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
+		return p.errorf(at.line, "%v", syntax.Err)
+	} else if err != nil {
+		return err
+	}
+	if p.text.count != at.line {
+		at.text = 0 // the first line does not identify a record that has several
+	}
+	return p.addRow(at, cells)
+}
+
+func (p *csvParser) addRow(at position, cells []string) error {
+	line := at.line
 	used := trimCells(cells)
 	var name, bucket string
 	if p.name < len(cells) {
@@ -144,7 +151,7 @@ func (p *csvParser) addRow(line int, cells []string) error {
 			r.recordValue(name, cells[r.column])
 		}
 	}
-	err := p.add(line, normalizeNFC(name), bucket)
+	err := p.add(at, normalizeNFC(name), bucket)
 	if err != nil && first {
 		return fmt.Errorf("%w; if this line is a header, name the second column bucket", err)
 	}

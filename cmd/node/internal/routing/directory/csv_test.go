@@ -14,12 +14,12 @@ import (
 var testBuckets = []string{"b1", "b2", "b12"}
 
 func parse(text string) (*Mapping, error) {
-	return parseCSV(iotest.OneByteReader(strings.NewReader(text)), configs.DirectoryByDatabase, testBuckets)
+	return parseCSV(iotest.OneByteReader(strings.NewReader(text)), configs.DirectoryByDatabase, testBuckets, nil)
 }
 
 func contents(m *Mapping) map[string]string {
 	all := map[string]string{}
-	for name := range m.entries {
+	for name := range m.keys {
 		all[name], _ = m.Lookup(name)
 	}
 	return all
@@ -160,7 +160,7 @@ func TestRejectedFiles(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	_, err := parseCSV(strings.NewReader("a,b1\n"+strings.Repeat("n", maxLineLength+1)), configs.DirectoryByDatabase, testBuckets)
+	_, err := parseCSV(strings.NewReader("a,b1\n"+strings.Repeat("n", maxLineLength+1)), configs.DirectoryByDatabase, testBuckets, nil)
 	if err == nil || !strings.Contains(err.Error(), "line 2: too long: the limit is 64 KiB") {
 		t.Error(err)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/configs"
@@ -22,7 +24,7 @@ var (
 	errNotRegular = errors.New("not a regular file")
 )
 
-func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucketIDs []string) (*Mapping, error) {
+func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, errNotRegular
 	}
@@ -41,7 +43,7 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	if err := waitUntilSettled(ctx, before); err != nil {
 		return nil, err
 	}
-	m, parseErr := parseCSV(io.LimitReader(f, before.Size()), key, bucketIDs)
+	m, parseErr := parseIfChanged(f, before.Size(), key, bucketIDs, earlier)
 	after, err := f.Stat()
 	switch {
 	case err != nil:
@@ -50,6 +52,34 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 		return nil, errChanging
 	}
 	return m, parseErr
+}
+
+// fileContent identifies the bytes of a file. Its modification time would not, because some
+// deployment tools preserve or fix that.
+type fileContent struct {
+	size int64
+	hash uint64
+}
+
+func parseIfChanged(f io.ReaderAt, size int64, key configs.DirectoryKey, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
+	var h maphash.Hash
+	h.SetSeed(seed)
+	if earlier != nil && earlier.file.size == size && slices.Equal(earlier.buckets[1:], bucketIDs) {
+		if _, err := io.Copy(&h, io.NewSectionReader(f, 0, size)); err != nil {
+			return nil, err
+		}
+		if h.Sum64() == earlier.file.hash {
+			same := *earlier
+			same.parsed = 0
+			return &same, nil
+		}
+		h.Reset()
+	}
+	m, err := parseCSV(io.TeeReader(io.NewSectionReader(f, 0, size), &h), key, bucketIDs, earlier)
+	if err == nil {
+		m.file = fileContent{size, h.Sum64()}
+	}
+	return m, err
 }
 
 // waitUntilSettled waits until the file's modification time is at least settleTime in the past.

@@ -38,7 +38,10 @@ func (d Logins) Reread(l configs.Login) (wait func()) {
 	if found && !refused {
 		return nil
 	}
-	return d.Rereader.Request(common && !refused)
+	return d.Rereader.Request(common && !refused, func(m *Mapping) bool {
+		now := d.Router.Route(l, m.Lookup)
+		return now.By == configs.ByDirectory && now.Bucket != ""
+	})
 }
 
 // Accepted is called after a successful login. If the directory does not list the login's name,

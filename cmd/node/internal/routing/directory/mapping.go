@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -31,10 +30,18 @@ const (
 var errEmpty = errors.New("no entries")
 
 // Mapping is the content of a directory. It is immutable once it has been read.
+//
+// Successive mappings of a source share most of their rows, so that a small change costs little
+// time and memory. The names in the source are the kept rows of base, and all rows of extra.
 type Mapping struct {
-	entries map[string]entry // keyed by case-folded name
-	buckets []string         // bucket ids; the first is "", for unassigned names
-	counts  []int            // names per bucket
+	base, extra *rows
+	kept        bitset
+	size        int      // names in the source
+	buckets     []string // bucket ids; the first is "", for unassigned names
+	counts      []int    // names per bucket
+	format      string   // how the rows were parsed; see builder.reuse
+	file        fileContent
+	parsed      int // rows that the read had to parse
 	// missing maps each case-folded name that has disappeared from the source to its last bucket;
 	// see KeepMissing.
 	missing map[string]string
@@ -45,16 +52,76 @@ type Mapping struct {
 	Warnings []string
 }
 
-type entry struct{ bucket, line int32 }
+// find returns the row of a case-folded name, or nil if the source lacks it.
+func (m *Mapping) find(key string) (in *rows, i int) {
+	if i = m.extra.find(key); i >= 0 {
+		return m.extra, i
+	}
+	if i = m.base.find(key); i >= 0 && m.kept.has(i) {
+		return m.base, i
+	}
+	return nil, 0
+}
+
+// listed returns the bucket that the source has for a case-folded name.
+func (m *Mapping) listed(key string) (bucket string, found bool) {
+	if in, i := m.find(key); in != nil {
+		return m.buckets[in.list[i].bucket], true
+	}
+	return "", false
+}
 
 // Lookup returns the bucket of a name. It is "" for a name that is listed without one.
 func (m *Mapping) Lookup(name string) (bucket string, found bool) {
 	key := keyOf(name)
-	if e, found := m.entries[key]; found {
-		return m.buckets[e.bucket], true
+	if bucket, found = m.listed(key); !found {
+		bucket, found = m.missing[key]
 	}
-	bucket, found = m.missing[key]
 	return bucket, found
+}
+
+// unsharedRows yields the names in the source with the indexes of their buckets. It skips the rows
+// that m shares with other, which may be nil.
+func (m *Mapping) unsharedRows(other *Mapping) iter.Seq2[string, int32] {
+	return func(yield func(string, int32) bool) {
+		var shared bitset
+		if other != nil && other.base == m.base {
+			shared = other.kept
+		}
+		if !m.kept.without(shared, func(i int) bool { return yield(m.base.name(i), m.base.list[i].bucket) }) {
+			return
+		}
+		for i, r := range m.extra.list {
+			if !yield(m.extra.name(i), r.bucket) {
+				return
+			}
+		}
+	}
+}
+
+// keys yields the case-folded names in the source.
+func (m *Mapping) keys(yield func(string) bool) {
+	for key := range m.unsharedRows(nil) {
+		if !yield(key) {
+			return
+		}
+	}
+}
+
+// All yields the case-folded names that are in effect, with their buckets.
+func (m *Mapping) All(yield func(name, bucket string) bool) { m.Unshared(nil)(yield) }
+
+// Unshared is like All, but skips entries that m shares with other, which may be nil.
+// other.Unshared(m) skips the same entries. Few remain if one mapping was read shortly after the other.
+func (m *Mapping) Unshared(other *Mapping) iter.Seq2[string, string] {
+	return func(yield func(name, bucket string) bool) {
+		for name, bucket := range m.unsharedRows(other) {
+			if !yield(name, m.buckets[bucket]) {
+				return
+			}
+		}
+		maps.All(m.missing)(yield)
+	}
 }
 
 func keyOf(name string) string { return configs.FoldName(normalizeNFC(name)) }
@@ -91,15 +158,16 @@ func quoteExamples(keys iter.Seq[string]) string {
 
 // Sample returns the first few names in alphabetical order, with their buckets.
 func (m *Mapping) Sample() string {
-	names := firstNames(maps.Keys(m.entries))
+	names := firstNames(m.keys)
 	for i, key := range names {
-		names[i] = fmt.Sprintf("%q in %s", displayName(key), cmp.Or(m.buckets[m.entries[key].bucket], "no bucket"))
+		bucket, _ := m.listed(key)
+		names[i] = fmt.Sprintf("%q in %s", displayName(key), cmp.Or(bucket, "no bucket"))
 	}
 	return strings.Join(names, ", ")
 }
 
 // Len returns the number of names in the source.
-func (m *Mapping) Len() int { return len(m.entries) }
+func (m *Mapping) Len() int { return m.size }
 
 // Count returns the number of names that are mapped to a bucket.
 func (m *Mapping) Count(bucket string) int {
@@ -111,12 +179,22 @@ func (m *Mapping) Count(bucket string) int {
 	return 0
 }
 
+// Buckets yields the buckets of the names that are in effect. A bucket may be repeated.
+func (m *Mapping) Buckets(yield func(string) bool) {
+	for i, id := range m.buckets {
+		if m.counts[i] > 0 && !yield(id) {
+			return
+		}
+	}
+	maps.Values(m.missing)(yield)
+}
+
 // ChangedIn is like All, but omits the names that have the same bucket in the next
 // mapping.
 func (m *Mapping) ChangedIn(next *Mapping) iter.Seq2[string, string] {
 	return func(yield func(name, bucket string) bool) {
-		for name, bucket := range m.All {
-			if e, found := next.entries[name]; (!found || next.buckets[e.bucket] != bucket) && !yield(name, bucket) {
+		for name, bucket := range m.Unshared(next) {
+			if now, found := next.listed(name); (!found || now != bucket) && !yield(name, bucket) {
 				return
 			}
 		}
@@ -127,16 +205,16 @@ func (m *Mapping) ChangedIn(next *Mapping) iter.Seq2[string, string] {
 type Changes struct{ Added, Moved, Removed int }
 
 func (m *Mapping) changesFrom(old *Mapping) (c Changes) {
-	kept := 0
-	for name, was := range old.entries {
-		now, found := m.entries[name]
-		if found {
-			kept++
+	kept := old.Len()
+	for name, was := range old.unsharedRows(m) {
+		now, found := m.listed(name)
+		if !found {
+			kept--
 		}
 		switch {
-		case !found, now.bucket == 0 && was.bucket != 0:
+		case !found, now == "" && was != 0:
 			c.Removed++
-		case !strings.EqualFold(m.buckets[now.bucket], old.buckets[was.bucket]):
+		case !strings.EqualFold(now, old.buckets[was]):
 			c.Moved++
 		}
 	}
@@ -162,69 +240,6 @@ func (m *Mapping) missingBucket(ids []string) string {
 		}
 	}
 	return ""
-}
-
-// builder validates rows and collects them in a Mapping.
-type builder struct {
-	m    *Mapping
-	ids  map[string]int32 // index into m.buckets, by folded id
-	unit string           // "line" or "row", for error messages
-}
-
-func newBuilder(bucketIDs []string, unit string) *builder {
-	b := &builder{unit: unit, ids: map[string]int32{}, m: &Mapping{
-		entries: map[string]entry{}, buckets: append([]string{""}, bucketIDs...), counts: make([]int, len(bucketIDs)+1),
-	}}
-	for i, id := range bucketIDs {
-		b.ids[configs.FoldName(id)] = int32(i + 1)
-	}
-	return b
-}
-
-func (b *builder) isBucket(id string) bool { return b.ids[configs.FoldName(id)] != 0 }
-
-// add adds a row. An empty bucket leaves the name unassigned.
-func (b *builder) add(line int, name, bucket string) error {
-	at, known := b.ids[configs.FoldName(bucket)]
-	key := configs.FoldName(name)
-	first, repeated := b.m.entries[key]
-	switch {
-	case !known && bucket != "":
-		return b.errorf(line, "unknown bucket %.70q for %.130q: it must be an id in buckets", bucket, name)
-	case key == "":
-		return b.errorf(line, "the name is empty")
-	case utf8.RuneCountInString(name) > maxNameLength:
-		return b.errorf(line, "the name %.30q... is longer than %d characters", name, maxNameLength)
-	case strings.ContainsFunc(name, isInvalidInName):
-		return b.errorf(line, "the name %+q contains a control character or a damaged character", name)
-	case repeated && first.bucket != at:
-		return b.errorf(line, "%q is mapped to bucket %q, but %s %d maps it to %q", name, bucket, b.unit, first.line, b.m.buckets[first.bucket])
-	case repeated:
-		return nil
-	case len(b.m.entries) == maxEntries:
-		return b.errorf(line, "too many names: the limit is %d", maxEntries)
-	}
-	b.m.entries[strings.Clone(key)] = entry{at, int32(line)} // cloned, so that key does not keep a long record in memory
-	b.m.counts[at]++
-	return nil
-}
-
-func isInvalidInName(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }
-
-func (b *builder) errorf(line int, format string, args ...any) error {
-	return fmt.Errorf("%s %d: %s", b.unit, line, fmt.Sprintf(format, args...))
-}
-
-func (b *builder) finish() (*Mapping, error) {
-	unassigned := b.m.counts[0]
-	if b.m.Len() == unassigned {
-		return nil, errEmpty
-	}
-	if unassigned > 0 {
-		b.m.Warnings = append(b.m.Warnings, fmt.Sprintf("names without a bucket, whose logins are refused: %d", unassigned))
-	}
-	b.m.Warnings = append(b.m.Warnings, b.m.suspectWarnings()...)
-	return b.m, nil
 }
 
 // normalizeNFC joins letters with their combining accents, which some programs store as separate

@@ -47,7 +47,7 @@ func (d closingDialer) DialContext(ctx context.Context, network, address string)
 	return conn, err
 }
 
-func readQuery(ctx context.Context, c *configs.Config) (*Mapping, error) {
+func readQuery(ctx context.Context, c *configs.Config, earlier *Mapping) (*Mapping, error) {
 	settings, err := parseConnectionString(c.Directory.ConnectionString)
 	if err != nil {
 		return nil, err
@@ -64,14 +64,14 @@ func readQuery(ctx context.Context, c *configs.Config) (*Mapping, error) {
 	connector.Dialer = dialer
 	db := sql.OpenDB(connector)
 	defer func() { _ = db.Close() }()
-	m, err := runQuery(ctx, db, c.Directory, bucketIDs(c))
+	m, err := runQuery(ctx, db, c.Directory, bucketIDs(c), earlier)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fmt.Errorf("the query did not complete within %s", queryTimeout)
 	}
 	return m, err
 }
 
-func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []string) (*Mapping, error) {
+func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []string, earlier *Mapping) (*Mapping, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -100,6 +100,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 	others := findAltNameColumns(titles, at, d.Key)
 	b := newBuilder(bucketIDs, "row")
 	b.m.Columns = at.describe(titles)
+	b.reuse(earlier, "query")
 	for row := 1; rows.Next(); row++ {
 		if err := rows.Scan(targets...); err != nil {
 			return nil, b.errorf(row, "%v", err)
@@ -107,8 +108,10 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		if !name.Valid {
 			continue
 		}
-		if err := b.add(row, normalizeNFC(trim(name.String)), trim(bucket.String)); err != nil {
-			return nil, err
+		if p := (position{row, hashCells(name.String, bucket.String)}); !b.addUnchanged(p) {
+			if err := b.add(p, normalizeNFC(trim(name.String)), trim(bucket.String)); err != nil {
+				return nil, err
+			}
 		}
 		for i := range others {
 			var value sql.NullString

@@ -26,7 +26,7 @@ func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bo
 	kept := map[string]string{}
 	for name, bucket := range previous {
 		if !listed(name) && reroutes(name, bucket) {
-			kept[name] = bucket
+			kept[strings.Clone(name)] = bucket // name may be part of all names of a mapping
 		}
 	}
 	return kept
@@ -49,20 +49,10 @@ func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	}
 }
 
-// All yields the case-folded names that are in effect, with their buckets.
-func (m *Mapping) All(yield func(name, bucket string) bool) {
-	for name, e := range m.entries {
-		if !yield(name, m.buckets[e.bucket]) {
-			return
-		}
-	}
-	maps.All(m.missing)(yield)
-}
-
 // keepFrom adds the names that m must keep from the previous mapping.
 func (m *Mapping) keepFrom(previous *Mapping, c *configs.Config) error {
-	listed := func(name string) bool { _, found := m.entries[name]; return found }
-	if m.missing = KeepMissing(previous.All, listed, Reroutes(c)); len(m.missing) > maxEntries {
+	listed := func(name string) bool { _, found := m.listed(name); return found }
+	if m.missing = KeepMissing(previous.Unshared(m), listed, Reroutes(c)); len(m.missing) > maxEntries {
 		return fmt.Errorf("more than %d removals are unconfirmed", maxEntries)
 	}
 	return nil
@@ -116,7 +106,7 @@ func (s *State) Confirm(c Confirmation) (*State, error) {
 		return nil, s.Err
 	}
 	next, m := *s, *s.Mapping
-	switch _, listed := m.entries[keyOf(c.Name)]; {
+	switch _, listed := m.listed(keyOf(c.Name)); {
 	case listed:
 		return nil, fmt.Errorf("%s still lists %q", s.Source, c.Name)
 	case c.Name != "":

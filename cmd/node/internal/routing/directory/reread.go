@@ -2,20 +2,20 @@ package directory
 
 import (
 	"context"
+	"errors"
+	"math"
 	"sync"
 	"time"
 )
 
 const (
-	// maxWait is how long a login waits for a directory read. maxWaiting is how many logins may wait
-	// at once. Waiting logins count as clients, so without this limit a flood of unknown names could
-	// crowd out real clients.
-	maxWait    = 3 * time.Second
+	// maxWaiting is how many logins may wait at once. Waiting logins count as clients, so without this
+	// limit a flood of unknown names could crowd out real clients.
 	maxWaiting = 256
-	// A read is followed by a pause of pauseFactor times its duration, within these limits.
+	// A read is followed by a pause; see pauseAfter.
 	pauseFactor          = 4
 	minPause             = time.Second
-	minPauseAfterFailure = 5 * time.Second // minimum pause after a failed read
+	minPauseAfterFailure = 5 * time.Second
 	maxPause             = 30 * time.Second
 )
 
@@ -25,59 +25,101 @@ type Rereader struct {
 	requested chan struct{} // signals Run that a read has been requested
 
 	mu           sync.Mutex
-	next         chan struct{} // closed after the next read; nil: none is requested
+	mapping      *Mapping      // the mapping by which logins are routed
+	maxWait      time.Duration // how long a login may wait
+	progress     chan struct{} // closed and replaced when mapping or ended changes
+	begun, ended int64         // numbers of the latest reads that have begun and ended
 	waiting      int
-	readStart    time.Time     // start of the read in progress; zero if there is none
-	lastDuration time.Duration // duration of the last read
-	notBefore    time.Time     // end of the pause after the last read
+	readStart    time.Time // start of the read in progress; zero if there is none
+	notBefore    time.Time // end of the pause after the last read
+	failed       bool      // the last read failed
 }
 
-// NewRereader returns a Rereader. The caller must call Run.
-func NewRereader() *Rereader { return &Rereader{requested: make(chan struct{}, 1)} }
-
-func pauseAfter(took time.Duration) time.Duration {
-	return min(max(pauseFactor*took, minPause), maxPause)
+// NewRereader returns a Rereader. The caller must call Update and Run.
+func NewRereader() *Rereader {
+	return &Rereader{requested: make(chan struct{}, 1), progress: make(chan struct{})}
 }
 
-// Request schedules a directory read, and returns a function that waits for the read. The caller
-// must call that function unless it is nil.
-//
-// The function is nil if the read is not expected to end within maxWait, or if maxWaiting logins
-// are already waiting. With hurry set, it is also nil if the read cannot begin now. The read stays
-// scheduled in all of these cases.
-func (r *Rereader) Request(hurry bool) (wait func()) {
+// Update reports that logins are now routed by m, and may wait for maxWait.
+func (r *Rereader) Update(m *Mapping, maxWait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.next == nil {
-		r.next = make(chan struct{})
-		r.requested <- struct{}{}
+	r.mapping, r.maxWait = m, maxWait
+	r.wakeLogins()
+}
+
+func (r *Rereader) wakeLogins() {
+	close(r.progress)
+	r.progress = make(chan struct{})
+}
+
+func (r *Rereader) schedule() {
+	select {
+	case r.requested <- struct{}{}:
+	default:
 	}
-	delay, took := max(time.Until(r.notBefore), 0), r.lastDuration
-	if !r.readStart.IsZero() {
-		running := time.Since(r.readStart)
-		took = max(took, running)
-		delay = took - running + pauseAfter(took)
+}
+
+// pauseAfter limits the share of time that reads take to a fifth. A login may have to wait for two
+// reads and the pause between them. If that would not fit well into maxWait, the share is up to a half.
+func pauseAfter(took, maxWait time.Duration) time.Duration {
+	pause := pauseFactor * took
+	if took < maxWait {
+		pause = max(min(pause, maxWait-3*took), took)
 	}
-	if delay+took > maxWait || hurry && delay > 0 || r.waiting == maxWaiting {
+	return min(max(pause, minPause), maxPause)
+}
+
+// Request schedules a directory read, and returns a function that waits for that read, or for any
+// mapping of which routes is true. The caller must call that function unless it is nil.
+//
+// The function is nil if maxWaiting logins are already waiting, or if the read in progress has already
+// lasted longer than a login may wait. It is also nil if the read cannot begin now, and either hurry
+// is set or the last read failed. The read stays scheduled in all of these cases.
+func (r *Rereader) Request(hurry bool, routes func(*Mapping) bool) (wait func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.schedule()
+	reading := !r.readStart.IsZero()
+	if r.waiting == maxWaiting || reading && time.Since(r.readStart) > r.maxWait || (hurry || r.failed) && (reading || time.Now().Before(r.notBefore)) {
 		return nil
 	}
 	r.waiting++
-	done := r.next
+	read, deadline := r.begun+1, time.Now().Add(r.maxWait)
 	return func() {
-		select {
-		case <-done:
-		case <-time.After(maxWait):
-		}
+		r.await(read, deadline, routes)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.waiting--
 	}
 }
 
+func (r *Rereader) await(read int64, deadline time.Time, routes func(*Mapping) bool) {
+	for {
+		r.mu.Lock()
+		ended, m, progress := r.ended, r.mapping, r.progress
+		r.mu.Unlock()
+		if ended >= read || m != nil && routes(m) {
+			return
+		}
+		select {
+		case <-progress:
+		case <-time.After(time.Until(deadline)):
+			return
+		}
+	}
+}
+
 // Run serves requests until ctx ends. The outdated function cheaply tests whether the source
 // may have changed, and is not rate-limited. The read function must return only once its
-// result is in effect.
+// result is in effect. If it returns context.Canceled, the logins wait for another read.
 func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() error) {
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.ended = math.MaxInt64
+		r.wakeLogins()
+	}()
 	for {
 		select {
 		case <-r.requested:
@@ -95,20 +137,29 @@ func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() er
 
 func (r *Rereader) serve(outdated func() bool, read func() error) {
 	r.mu.Lock()
-	done := r.next
-	r.next, r.readStart = nil, time.Now()
+	select {
+	case <-r.requested: // this read also serves the requests made during the pause
+	default:
+	}
+	r.begun, r.readStart = r.begun+1, time.Now()
+	maxWait := r.maxWait
 	r.mu.Unlock()
-	defer close(done)
-	var took, pause time.Duration
+	var pause time.Duration
+	var err error
 	if outdated() {
 		began := time.Now()
-		err := read()
-		took = time.Since(began)
-		if pause = pauseAfter(took); err != nil {
-			pause = max(pause, minPauseAfterFailure)
-		}
+		err = read()
+		pause = pauseAfter(time.Since(began), maxWait)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readStart, r.lastDuration, r.notBefore = time.Time{}, took, time.Now().Add(pause)
+	if errors.Is(err, context.Canceled) {
+		r.schedule()
+	} else {
+		if r.ended, r.failed = r.begun, err != nil; r.failed {
+			pause = max(pause, minPauseAfterFailure)
+		}
+		r.wakeLogins()
+	}
+	r.readStart, r.notBefore = time.Time{}, time.Now().Add(pause)
 }

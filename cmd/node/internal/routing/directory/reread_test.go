@@ -13,6 +13,16 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
+const maxWait = 12 * time.Second
+
+func newRereader() *Rereader {
+	r := NewRereader()
+	r.Update(nil, maxWait)
+	return r
+}
+
+func never(*Mapping) bool { return false }
+
 // slowSource simulates a slow directory query in virtual time.
 type slowSource struct {
 	*Rereader
@@ -20,7 +30,7 @@ type slowSource struct {
 }
 
 func startSource(t *testing.T, takes time.Duration, result error) *slowSource {
-	s := &slowSource{Rereader: NewRereader()}
+	s := &slowSource{Rereader: newRereader()}
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	go s.Run(ctx, func() bool { return true }, func() error {
@@ -50,21 +60,22 @@ func TestFloodOfUnknownNames(t *testing.T) {
 		maxReads int64
 		allFresh bool
 	}{
-		"fast":    {10 * time.Millisecond, nil, 61, true},
-		"slow":    {2 * time.Second, nil, 7, false},
-		"failing": {time.Millisecond, errors.New("login failed"), 13, false},
-		"hung":    {time.Hour, nil, 1, false},
+		"fast":      {10 * time.Millisecond, nil, 61, true},
+		"slow":      {2 * time.Second, nil, 9, true},
+		"very slow": {3500 * time.Millisecond, nil, 10, true},
+		"failing":   {time.Millisecond, errors.New("login failed"), 13, false},
+		"hung":      {time.Hour, nil, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := startSource(t, tt.takes, tt.result)
 				var logins sync.WaitGroup
-				tick := time.Tick(20 * time.Millisecond)
-				for i := range 3000 { // lasts one minute of virtual time
+				tick := time.Tick(60 * time.Millisecond)
+				for i := range 1000 { // lasts one minute of virtual time
 					logins.Go(func() {
 						before := s.begun.Load()
-						d := measureWait(s.Request(false))
-						if d > maxWait || name == "hung" && i > 150 && d > 0 {
+						d := measureWait(s.Request(false, never))
+						if d > maxWait || name == "hung" && i > 200 && d > 0 {
 							t.Errorf("login %d waited for %s", i, d)
 						}
 						if tt.allFresh && s.ended.Load() <= before {
@@ -82,18 +93,44 @@ func TestFloodOfUnknownNames(t *testing.T) {
 	}
 }
 
+func TestLoginStopsWaitingOnceItsNameIsKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := testLogins(t, startSource(t, time.Hour, nil).Rereader, func(*configs.Config) {})
+		for i, text := range []string{"other,b2\n", "new,b2\n"} { // as reloads would
+			m, _ := parse(text)
+			time.AfterFunc(time.Duration(i+1)*time.Second, func() { d.Rereader.Update(m, maxWait) })
+		}
+		if waited := measureWait(d.Reread(configs.Login{Database: "new"})); waited != 2*time.Second {
+			t.Errorf("the login waited for %s", waited)
+		}
+	})
+}
+
+func TestLoginOutlastsACanceledRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, results := newRereader(), []error{context.Canceled, nil}
+		go r.Run(t.Context(), func() bool { return true }, func() (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})
+		if waited := measureWait(r.Request(false, never)); len(results) > 0 || waited != minPause {
+			t.Errorf("the login waited for %s, and %d reads remain", waited, len(results))
+		}
+	})
+}
+
 func TestWaitingLoginsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := NewRereader()
-		first := r.Request(false)
+		r := newRereader()
+		first := r.Request(false, never)
 		for range maxWaiting - 1 {
-			r.Request(false)
+			r.Request(false, never)
 		}
-		if r.Request(false) != nil {
+		if r.Request(false, never) != nil {
 			t.Error("too many logins wait")
 		}
 		first()
-		if r.Request(false) == nil {
+		if r.Request(false, never) == nil {
 			t.Error("a login that has stopped waiting still counts")
 		}
 	})
@@ -121,7 +158,7 @@ func TestWhichLoginsReread(t *testing.T) {
 		"no refresh":     {func(c *configs.Config) { c.Directory.RefreshInterval = 0 }, ""},
 		"by user":        {func(c *configs.Config) { c.Directory.Key = configs.DirectoryByUser }, " unassigned new listed"},
 	} {
-		d, got := testLogins(t, NewRereader(), tt.change), ""
+		d, got := testLogins(t, newRereader(), tt.change), ""
 		d.Accepted(configs.Login{Database: "MASTER", User: "MASTER"})
 		for _, name := range []string{"known", "unassigned", "new", "listed", "routed", "master", ""} {
 			if d.Reread(configs.Login{Database: name, User: name}) != nil {

@@ -2,12 +2,14 @@ package directory
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -29,67 +31,159 @@ const (
 )
 
 type savedHeader struct {
+	savedSummary
+	Buckets []string `json:"buckets"`
+}
+
+// savedSummary is the start of the header. It is padded to summarySize, so that it can be rewritten
+// in place, within one disk sector.
+type savedSummary struct {
 	Version  int       `json:"version"`
 	Source   string    `json:"source"`
 	Read     time.Time `json:"read"`
-	Buckets  []string  `json:"buckets"`
 	Entries  int       `json:"entries"`
 	Missing  int       `json:"missing,omitempty"`
 	Checksum uint32    `json:"checksum"`
 }
 
-var errDamaged = errors.New("the file is damaged")
+const summarySize, maxHeaderSize = 256, 16 << 20
+
+func (s savedSummary) encode() ([]byte, error) {
+	b, err := json.Marshal(s)
+	return fmt.Appendf(nil, "%-*s", summarySize, bytes.TrimSuffix(b, []byte("}"))), err
+}
+
+var (
+	errDamaged  = errors.New("the file is damaged")
+	errReplaced = errors.New("another process has replaced the file") // as in an upgrade
+)
 
 func savedPath(c *configs.Config, source string) string {
 	return filepath.Join(cmp.Or(c.Limits.StateDir, os.TempDir()), "sluice-"+url.PathEscape(c.Proxy.InstanceID)+"-"+source[:16]+".directory")
 }
 
 // checksum does not depend on the order of the entries.
-func (m *Mapping) checksum() (sum uint32) {
+func checksum(entries iter.Seq2[string, string]) (sum uint32) {
 	var line []byte
-	for name, bucket := range m.All {
+	for name, bucket := range entries {
 		line = append(append(append(line[:0], bucket...), '\t'), name...)
 		sum += crc32.ChecksumIEEE(line)
 	}
 	return sum
 }
 
-func (m *Mapping) encode(to io.Writer, source string, read time.Time) error {
-	w := bufio.NewWriterSize(to, 64<<10)
-	h := savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.Missing(), m.checksum()}
-	if h.Missing > 0 {
-		h.Version = savedVersionMissing
+func (m *Mapping) summary(source string, read time.Time) savedSummary {
+	s := savedSummary{savedVersion, source, read, m.Len(), m.Missing(), checksum(m.All)}
+	if s.Missing > 0 {
+		s.Version = savedVersionMissing
 	}
-	err := json.NewEncoder(w).Encode(h)
-	for name, e := range m.entries {
-		line := append(strconv.AppendInt(w.AvailableBuffer(), int64(e.bucket), 10), '\t')
-		_, _ = w.Write(append(append(line, name...), '\n')) // Flush returns the error
+	return s
+}
+
+func appendRow(b []byte, name string, bucket int32) []byte {
+	return append(append(append(strconv.AppendInt(b, int64(bucket), 10), '\t'), name...), '\n')
+}
+
+func (m *Mapping) encode(to io.Writer, s savedSummary) error {
+	summary, summaryErr := s.encode()
+	buckets, bucketsErr := json.Marshal(m.buckets[1:])
+	w := bufio.NewWriterSize(to, 64<<10)
+	fmt.Fprintf(w, "%s,\"buckets\":%s}\n", summary, buckets)
+	for name, bucket := range m.unsharedRows(nil) {
+		_, _ = w.Write(appendRow(w.AvailableBuffer(), name, bucket)) // Flush returns the error
 	}
 	for name, bucket := range m.missing {
 		fmt.Fprintf(w, "%s\t%s\n", bucket, name)
 	}
-	return errors.Join(err, w.Flush())
+	return errors.Join(summaryErr, bucketsErr, w.Flush())
 }
 
-// save replaces the file at path atomically.
-func save(path, source string, m *Mapping, read time.Time) error {
+// savedCopy is what this process has last saved. The zero value means nothing.
+type savedCopy struct {
+	mapping *Mapping
+	summary savedSummary
+	file    os.FileInfo
+}
+
+// update saves m. If m only adds names to the previous copy, it appends them.
+func (c savedCopy) update(path, source string, m *Mapping, read time.Time) (savedCopy, error) {
+	if old := c.mapping; old != nil && old.base == m.base && old.Missing()+m.Missing() == 0 && m.changesFrom(old) == (Changes{Added: m.Len() - old.Len()}) {
+		if next, err := c.extend(path, m, read); err == nil {
+			return next, nil
+		}
+	}
+	summary := m.summary(source, read)
+	file, err := replaceFile(path, func(w io.Writer) error { return m.encode(w, summary) })
+	if err != nil {
+		return savedCopy{}, err
+	}
+	return savedCopy{m, summary, file}, nil
+}
+
+// extend appends the names that are new in m, and then counts them in the header. Readers ignore
+// lines that the header does not count, so the file is valid at every moment.
+func (c savedCopy) extend(path string, m *Mapping, read time.Time) (savedCopy, error) {
+	if now, err := os.Lstat(path); err != nil || !sameVersion(c.file, now) {
+		return c, errReplaced
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return c, err
+	}
+	defer f.Close()
+	if now, err := f.Stat(); err != nil || !sameVersion(c.file, now) {
+		return c, errReplaced
+	}
+	var lines []byte
+	for name, bucket := range m.unsharedRows(c.mapping) {
+		if in, _ := c.mapping.find(name); in == nil {
+			lines = appendRow(lines, name, bucket)
+		}
+	}
+	c.summary.Checksum += checksum(m.Unshared(c.mapping)) - checksum(c.mapping.Unshared(m))
+	c.mapping, c.summary.Entries, c.summary.Read = m, m.Len(), read
+	summary, err := c.summary.encode()
+	if err != nil {
+		return c, err
+	}
+	if err := writeDurably(f, lines, c.file.Size()); err != nil {
+		return c, err
+	}
+	if err := writeDurably(f, summary, 0); err != nil {
+		return c, err
+	}
+	c.file, err = f.Stat()
+	return c, err
+}
+
+func writeDurably(f *os.File, b []byte, offset int64) error {
+	if _, err := f.WriteAt(b, offset); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// replaceFile replaces the file at path atomically and durably, and describes the new file.
+func replaceFile(path string, write func(io.Writer) error) (os.FileInfo, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // has no effect after the rename
-	if err := errors.Join(m.encode(f, source, read), f.Sync(), f.Close()); err != nil {
-		return err
+	err = errors.Join(write(f), f.Sync())
+	info, statErr := f.Stat()
+	if err := errors.Join(err, statErr, f.Close()); err != nil {
+		return nil, err
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
-		return err
+		return nil, err
 	}
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	_ = dir.Sync() // not every file system supports it
-	return dir.Close()
+	return info, dir.Close()
 }
 
 // loadSaved returns the saved copy of a mapping, and the time when it was read from the source.
@@ -106,7 +200,7 @@ func loadSaved(path, source string, anyOwner bool) (*Mapping, time.Time, error) 
 
 func decodeMapping(r io.Reader, source string) (*Mapping, time.Time, error) {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 16<<20)
+	lines.Buffer(nil, maxHeaderSize)
 	var h savedHeader
 	switch {
 	case !lines.Scan() || json.Unmarshal(lines.Bytes(), &h) != nil:
@@ -120,16 +214,16 @@ func decodeMapping(r io.Reader, source string) (*Mapping, time.Time, error) {
 	for line := 2; b.m.Len() < h.Entries && lines.Scan(); line++ {
 		number, name, _ := strings.Cut(lines.Text(), "\t")
 		i, err := strconv.Atoi(number)
-		if err != nil || i < 0 || i > len(h.Buckets) || b.add(line, name, b.m.buckets[i]) != nil {
+		if err != nil || i < 0 || i > len(h.Buckets) || b.add(position{line: line}, name, b.m.buckets[i]) != nil {
 			return nil, time.Time{}, errDamaged
 		}
 	}
 	b.m.missing = map[string]string{}
-	for b.m.Missing() <= maxEntries && lines.Scan() {
+	for b.m.Missing() < min(h.Missing, maxEntries) && lines.Scan() {
 		bucket, name, _ := strings.Cut(lines.Text(), "\t")
 		b.m.missing[name] = bucket
 	}
-	if lines.Err() != nil || b.m.Len() != h.Entries || b.m.Missing() != h.Missing || b.m.checksum() != h.Checksum {
+	if lines.Err() != nil || b.m.Len() != h.Entries || b.m.Missing() != h.Missing || checksum(b.m.All) != h.Checksum {
 		return nil, time.Time{}, errDamaged
 	}
 	m, err := b.finish()

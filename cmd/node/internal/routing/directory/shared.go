@@ -3,6 +3,7 @@ package directory
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,22 +16,54 @@ import (
 // source. So a fleet shares a copy. The copy may be outdated, so it never overrides or replaces the
 // source.
 
-// Size limits of the shared copy, so that transferring it does not delay ledger
-// calls to the same Redis.
 const (
-	maxSharedNames = 250_000
-	maxSharedBytes = 256 << 20 // after decompression
+	// maxStoredBytes limits the compressed copy in Redis, so that transferring it does not delay
+	// ledger calls. A million names of ordinary length need less than half of it.
+	maxStoredBytes = 32 << 20
+	maxSharedBytes = 2 * maxFileSize // after decompression
 )
 
-// Export encodes the names that are in effect, for another node to load with Inherit.
-func (s *State) Export() ([]byte, error) {
-	if s.Mapping.Len()+s.Mapping.Missing() > maxSharedNames {
-		return nil, fmt.Errorf("the directory has more than %d names", maxSharedNames)
-	}
+// Export encodes the names that are in effect, for another node.
+func (s *State) Export() ([]byte, error) { return s.export(s.Mapping.summary(string(s.key), s.Read)) }
+
+func (s *State) export(summary savedSummary) ([]byte, error) {
 	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	err := errors.Join(s.Mapping.encode(w, string(s.key), time.Time{}), w.Close())
+	w, err := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(s.Mapping.encode(w, summary), w.Close())
 	return b.Bytes(), err
+}
+
+// ShareInterval is the time between updates of the fleet's copy. It grows with the directory, so
+// that the updates take a fixed share of CPU time.
+func (s *State) ShareInterval() time.Duration {
+	const least, perName = 2 * time.Second, 200 * time.Microsecond
+	if s == nil {
+		return least
+	}
+	return max(least, time.Duration(s.Mapping.Len()+s.Mapping.Missing())*perName)
+}
+
+// Replacement returns the export that should replace the fleet's stored one. It is nil if the stored
+// one has the same names, which sets current, or if another node has just written it.
+func (s *State) Replacement(stored []byte, now time.Time) (next []byte, current bool, err error) {
+	var theirs savedSummary
+	if r, err := gzip.NewReader(bytes.NewReader(stored)); err == nil {
+		_ = json.NewDecoder(io.LimitReader(r, maxHeaderSize)).Decode(&theirs) // a damaged copy is replaced
+	}
+	if now.Sub(theirs.Read).Abs() < s.ShareInterval() {
+		return nil, false, nil
+	}
+	ours := s.Mapping.summary(string(s.key), now)
+	if theirs.Read = now; theirs == ours {
+		return nil, true, nil
+	}
+	if next, err = s.export(ours); len(next) > maxStoredBytes {
+		return nil, false, fmt.Errorf("the compressed names exceed %d MiB", maxStoredBytes>>20)
+	}
+	return next, false, err
 }
 
 // Inherit lets a node without a saved copy find the names that have disappeared from the source. It

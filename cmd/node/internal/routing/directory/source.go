@@ -13,11 +13,14 @@ import (
 )
 
 // Read reads the source that c configures. It neither uses nor writes a saved copy.
-func Read(ctx context.Context, c *configs.Config) (m *Mapping, err error) {
+func Read(ctx context.Context, c *configs.Config) (*Mapping, error) { return read(ctx, c, nil) }
+
+// read is like Read, but does not parse what is unchanged since an earlier read of the same source.
+func read(ctx context.Context, c *configs.Config, earlier *Mapping) (m *Mapping, err error) {
 	if d := c.Directory; d.File != "" {
-		m, err = readFile(ctx, d.File, d.Key, bucketIDs(c))
+		m, err = readFile(ctx, d.File, d.Key, bucketIDs(c), earlier)
 	} else {
-		m, err = readQuery(ctx, c)
+		m, err = readQuery(ctx, c, earlier)
 	}
 	if err != nil {
 		return nil, sourceError(c.Directory, err)

@@ -1,9 +1,7 @@
 package directory
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -90,23 +88,15 @@ func (p *csvParser) splitSpaced(line string) []string {
 	return []string{line[:at], line[at+1:]}
 }
 
-func (p *csvParser) readSpaced(r io.Reader) error {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 4*maxLineLength) // a line grows when it is converted to UTF-8
-	for number := 1; lines.Scan(); number++ {
-		text := trim(lines.Text())
-		cells := p.splitSpaced(lines.Text())
-		if cells == nil || !p.isBucket(trim(cells[p.bucket])) {
-			if text == "" || ruler.MatchString(text) || p.isFiller([]string{text}) {
-				continue
-			}
-		}
-		if cells == nil {
-			return p.errorf(number, "cannot tell the columns apart in %.130q: export with commas, as sqlcmd -s, -W does", strings.Join(strings.Fields(text), " "))
-		}
-		if err := p.addRow(number, cells); err != nil {
-			return err
+func (p *csvParser) readSpaced(at position, line string) error {
+	text, cells := trim(line), p.splitSpaced(line)
+	if cells == nil || !p.isBucket(trim(cells[p.bucket])) {
+		if text == "" || ruler.MatchString(text) || p.isFiller([]string{text}) {
+			return nil
 		}
 	}
-	return lines.Err()
+	if cells == nil {
+		return p.errorf(at.line, "cannot tell the columns apart in %.130q: export with commas, as sqlcmd -s, -W does", strings.Join(strings.Fields(text), " "))
+	}
+	return p.addRow(at, cells)
 }

@@ -31,6 +31,8 @@ type State struct {
 	id, savedCopyPath string      // fingerprint of the source, and path of the copy
 	file              os.FileInfo // the source file's state before the latest read; nil without a file
 	savedCopyErr      error       // why the saved copy was unusable at startup; nil if it was usable or absent
+	latest            *Mapping    // what the source had when it was last valid, even if that was rejected
+	saved             savedCopy
 	unsaved           bool
 	noPreviousMapping bool // no earlier mapping was known at the latest read
 }
@@ -48,7 +50,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	next := State{Source: Describe(d), key: d.Key, id: fingerprint(d)}
 	if s != nil && s.id == next.id {
 		next = *s
-		next.changes, next.unsaved = Changes{}, s.SaveErr != nil
+		next.changes = Changes{}
 	} else if next.savedCopyPath = savedPath(c, next.id); s == nil {
 		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.savedCopyPath, next.id, false)
 		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
@@ -56,8 +58,9 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 		}
 	}
 	next.file, _ = os.Stat(d.File) // Read reports the error
-	m, err := Read(ctx, c)
+	m, err := read(ctx, c, next.latest)
 	if err == nil {
+		next.latest = new(*m) // accept adds the missing names to m
 		previous := next.Mapping
 		if previous == nil && s != nil && s.key == d.Key { // the source changed, but has the same kind of names
 			previous = s.Mapping
@@ -94,6 +97,8 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	}
 	if s.Read, s.changes = time.Now(), changes; changes != (Changes{}) || m.Missing() != s.Mapping.Missing() || !slices.Equal(m.Warnings, s.Mapping.Warnings) {
 		s.Mapping, s.unsaved = m, true
+	} else if s.Mapping.Columns == "" {
+		s.Mapping = m // unlike the saved copy, m shares its rows with later reads
 	}
 	return nil
 }
@@ -114,7 +119,8 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 		}
 	}
 	if s.unsaved {
-		if s.SaveErr = save(s.savedCopyPath, s.id, s.Mapping, s.Read); s.SaveErr != nil {
+		s.saved, s.SaveErr = s.saved.update(s.savedCopyPath, s.id, s.Mapping, s.Read)
+		if s.unsaved = s.SaveErr != nil; s.unsaved {
 			_ = os.Remove(s.savedCopyPath) // the saved copy is outdated
 			if previous.SaveErr == nil {
 				log.Error("failed to save directory in limits.state_dir; the next start requires the source", "err", s.SaveErr)

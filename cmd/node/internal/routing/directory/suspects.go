@@ -20,10 +20,19 @@ var suspectNameKinds = []struct {
 	problem string
 }{
 	{func(n string) bool { return strings.Contains(n, "?") }, "contain ?, which is not a wildcard here and may be a letter that the export lost; export as UTF-8"},
-	{func(n string) bool { return strings.ContainsAny(n, "*%") }, "contain * or %, which are not wildcards here; put patterns in routes"},
+	{func(n string) bool { return strings.Contains(n, "*") || strings.Contains(n, "%") }, "contain * or %, which are not wildcards here; put patterns in routes"},
 	{isQuoted, "are in brackets or quotes, which count as part of the name; remove them"},
 	{func(n string) bool { return strings.Contains(n, "+") && excelNumber.MatchString(n) }, "look like numbers that Excel has rounded; format the column as text"},
 	{func(n string) bool { return strings.Contains(n, "Ã") && misdecoded.MatchString(n) }, "look like UTF-8 that was read in another encoding; export again"},
+}
+
+func isSuspect(name string) bool {
+	for _, s := range suspectNameKinds {
+		if s.matches(name) {
+			return true
+		}
+	}
+	return false
 }
 
 func isQuoted(name string) bool {
@@ -33,10 +42,12 @@ func isQuoted(name string) bool {
 // suspectWarnings returns a warning for each kind of suspect name in m.
 func (m *Mapping) suspectWarnings() (warnings []string) {
 	found := make([][]string, len(suspectNameKinds))
-	for name := range m.entries {
-		for i, s := range suspectNameKinds {
-			if s.matches(name) {
-				found[i] = append(found[i], name)
+	for _, in := range []*rows{m.base, m.extra} {
+		for _, at := range in.suspects {
+			for i, s := range suspectNameKinds {
+				if name := in.name(at); (in == m.extra || m.kept.has(at)) && s.matches(name) {
+					found[i] = append(found[i], name)
+				}
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package directory
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -19,11 +20,16 @@ var errWorkbook = errors.New("this is an Excel workbook or an archive: save it a
 // textReader converts a text file to UTF-8 lines that end in "\n". It decodes line by line,
 // because PowerShell's Add-Content appends Windows-1252 to a file of any encoding.
 type textReader struct {
-	lines         *bufio.Scanner
+	blocks     *bufio.Scanner // yields whole lines, many at a time
+	block      []byte
+	at, cr, lf int  // offsets in block of the next line, CR and LF; len(block) if there is none
+	plain      bool // block is UTF-8 without zero bytes
+
+	head          [][]byte // the first lines, after peek
 	line          []byte
 	unread        []byte // the part of line that Read has not returned yet
 	err           error
-	count         int
+	count         int  // number of the latest line
 	firstANSILine int  // the first line that was read as Windows-1252
 	partial       bool // the last line has no line break
 }
@@ -44,66 +50,129 @@ func newTextReader(r io.Reader) *textReader {
 	case head[0] == 0xfe && head[1] == 0xff, head[0] == 0 && head[1] != 0:
 		r = unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewDecoder().Reader(in)
 	}
-	t.lines = bufio.NewScanner(r)
-	t.lines.Buffer(make([]byte, maxLineLength), maxLineLength)
-	t.lines.Split(t.split)
+	t.blocks = bufio.NewScanner(r)
+	t.blocks.Buffer(make([]byte, maxLineLength), maxLineLength)
+	t.blocks.Split(splitBlock)
 	return t
 }
 
-// split ends a line at LF, CR, CRLF, or the CRCRLF that results from converting CRLF twice.
-func (t *textReader) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	i := bytes.IndexAny(data, "\r\n")
-	switch {
-	case i < 0 && atEOF && len(data) > 0:
-		t.partial = true
-		return len(data), data, nil
-	case i < 0, !atEOF && data[i] == '\r' && len(data) < i+3:
-		return 0, nil, nil
-	case bytes.HasPrefix(data[i:], []byte("\r\n")):
-		return i + 2, data[:i], nil
-	case bytes.HasPrefix(data[i:], []byte("\r\r\n")):
-		return i + 3, data[:i], nil
+// splitBlock returns all lines of data that are known to be complete.
+func splitBlock(data []byte, atEOF bool) (advance int, block []byte, err error) {
+	if !atEOF {
+		data = bytes.TrimSuffix(bytes.TrimSuffix(data, []byte("\r")), []byte("\r")) // an LF may follow
+		data = data[:bytes.LastIndexAny(data, "\r\n")+1]
 	}
-	return i + 1, data[:i], nil
+	if len(data) == 0 {
+		return 0, nil, nil
+	}
+	return len(data), data, nil
 }
 
 func (t *textReader) Read(p []byte) (int, error) {
-	if len(t.unread) == 0 && t.err == nil {
-		t.err = t.nextLine()
-	}
-	if t.err != nil {
-		return 0, t.err
+	if len(t.unread) == 0 {
+		line, err := t.next()
+		if err != nil {
+			return 0, err
+		}
+		t.putBack(line)
 	}
 	n := copy(p, t.unread)
 	t.unread = t.unread[n:]
 	return n, nil
 }
 
-func (t *textReader) nextLine() (err error) {
-	t.count++
-	if !t.lines.Scan() {
-		switch err = t.lines.Err(); {
-		case errors.Is(err, bufio.ErrTooLong):
-			return fmt.Errorf("line %d: too long: the limit is %d KiB", t.count, maxLineLength>>10)
-		case err == nil:
-			return io.EOF
-		}
-		return err
-	}
-	line := bytes.TrimPrefix(t.lines.Bytes(), []byte("\ufeff"))
-	line = bytes.TrimSuffix(line, []byte{0x1a}) // the end-of-file mark of cmd.exe's copy
-	if bytes.IndexByte(line, 0) >= 0 {
-		return fmt.Errorf("line %d: contains zero bytes: the file is incomplete, or mixes UTF-16 with another encoding", t.count)
-	}
-	if !utf8.Valid(line) {
-		if t.firstANSILine == 0 {
-			t.firstANSILine = t.count
-		}
-		if line, err = charmap.Windows1252.NewDecoder().Bytes(line); err != nil {
-			return fmt.Errorf("line %d: %w", t.count, err)
-		}
-	}
+// putBack makes Read return a line that next has returned.
+func (t *textReader) putBack(line []byte) {
 	t.line = append(append(t.line[:0], line...), '\n')
 	t.unread = t.line
+}
+
+// peek returns up to n lines from the start of the text. They remain unread.
+func (t *textReader) peek(n int) (lines []string, _ error) {
+	for len(lines) < n {
+		line, err := t.next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		t.head, lines = append(t.head, bytes.Clone(line)), append(lines, string(line))
+	}
+	t.count = 0
+	return lines, nil
+}
+
+// next returns the next line without its line break. It is valid until the next call.
+func (t *textReader) next() (line []byte, _ error) {
+	if t.count < len(t.head) {
+		t.count++
+		return t.head[t.count-1], nil
+	}
+	if t.err == nil && t.at == len(t.block) {
+		t.err = t.nextBlock()
+	}
+	if t.err != nil {
+		return nil, t.err
+	}
+	t.count++
+	line = bytes.TrimPrefix(t.cutLine(), []byte("\ufeff"))
+	line = bytes.TrimSuffix(line, []byte{0x1a}) // the end-of-file mark of cmd.exe's copy
+	if !t.plain {
+		line, t.err = t.decode(line)
+	}
+	return line, t.err
+}
+
+func (t *textReader) nextBlock() error {
+	if !t.blocks.Scan() {
+		if errors.Is(t.blocks.Err(), bufio.ErrTooLong) {
+			return fmt.Errorf("line %d: too long: the limit is %d KiB", t.count+1, maxLineLength>>10)
+		}
+		return cmp.Or(t.blocks.Err(), io.EOF)
+	}
+	t.block, t.at, t.cr, t.lf = t.blocks.Bytes(), 0, -1, -1
+	t.plain = bytes.IndexByte(t.block, 0) < 0 && utf8.Valid(t.block)
 	return nil
+}
+
+// cutLine ends a line at LF, CR, CRLF, or the CRCRLF that results from converting CRLF twice.
+func (t *textReader) cutLine() []byte {
+	if t.cr < t.at {
+		t.cr = t.index('\r')
+	}
+	if t.lf < t.at {
+		t.lf = t.index('\n')
+	}
+	start, end := t.at, min(t.cr, t.lf)
+	switch {
+	case end == len(t.block):
+		t.at, t.partial = end, true
+	case t.lf < len(t.block) && (t.lf <= end+1 || t.lf == end+2 && t.block[end+1] == '\r'):
+		t.at = t.lf + 1
+	default:
+		t.at = end + 1
+	}
+	return t.block[start:end]
+}
+
+func (t *textReader) index(c byte) int {
+	if i := bytes.IndexByte(t.block[t.at:], c); i >= 0 {
+		return t.at + i
+	}
+	return len(t.block)
+}
+
+func (t *textReader) decode(line []byte) ([]byte, error) {
+	if bytes.IndexByte(line, 0) >= 0 {
+		return nil, fmt.Errorf("line %d: contains zero bytes: the file is incomplete, or mixes UTF-16 with another encoding", t.count)
+	}
+	if utf8.Valid(line) {
+		return line, nil
+	}
+	t.firstANSILine = cmp.Or(t.firstANSILine, t.count)
+	line, err := charmap.Windows1252.NewDecoder().Bytes(line)
+	if err != nil {
+		return nil, fmt.Errorf("line %d: %w", t.count, err)
+	}
+	return line, nil
 }

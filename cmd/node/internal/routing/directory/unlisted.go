@@ -15,8 +15,6 @@ const (
 	commonWindow    = time.Minute
 )
 
-var nameSeed = maphash.MakeSeed()
-
 // Unlisted remembers names that are not in the directory, but that clients have used in a
 // successful login. An example is the database master on default_bucket. Such a name is known not
 // to be a new tenant. The least recently used names are forgotten. The zero value is ready for
@@ -29,7 +27,7 @@ type Unlisted struct {
 
 // Add records a successful login.
 func (u *Unlisted) Add(name string) {
-	key := maphash.String(nameSeed, keyOf(name))
+	key := maphash.String(seed, keyOf(name))
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.has(key) {
@@ -44,7 +42,7 @@ func (u *Unlisted) Add(name string) {
 // Has reports whether the name was added. The second result does not depend on the name: it is true
 // if at least commonThreshold new names were added within the last commonWindow.
 func (u *Unlisted) Has(name string) (found, common bool) {
-	key := maphash.String(nameSeed, keyOf(name))
+	key := maphash.String(seed, keyOf(name))
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.has(key), time.Since(u.added[0]) < commonWindow

@@ -1,0 +1,111 @@
+package directory
+
+import (
+	"hash/maphash"
+	"math/bits"
+	"strings"
+)
+
+var seed = maphash.MakeSeed()
+
+// rows is a set of case-folded names with their buckets, in the order of the source. Its arrays
+// contain no pointers, so the garbage collector does not scan them.
+type rows struct {
+	names    strings.Builder // all names, concatenated
+	list     []row
+	index    []int32 // hash table with linear probing: a position in list plus 1, or 0
+	suspects []int   // positions of the names that cause a warning
+}
+
+type row struct {
+	text   textHash
+	end    uint32 // end of the name in rows.names
+	bucket int32  // index into Mapping.buckets
+}
+
+// textHash identifies the text from which a row was parsed. The seed is random, so two texts have the
+// same hash with a probability of 2^-63. The value 0 stands for an unknown text, and matches none.
+type textHash uint64
+
+func hashLine(line []byte) textHash { return textHash(maphash.Bytes(seed, line) | 1) }
+
+func hashCells(name, bucket string) textHash {
+	return textHash(maphash.Comparable(seed, [2]string{name, bucket}) | 1)
+}
+
+func (r *rows) name(i int) string {
+	var start uint32
+	if i > 0 {
+		start = r.list[i-1].end
+	}
+	return r.names.String()[start:r.list[i].end]
+}
+
+// slot returns the element of the index that has the name, or else the empty one where it belongs.
+func (r *rows) slot(name string) *int32 {
+	for at := maphash.String(seed, name); ; at++ {
+		if s := &r.index[at&uint64(len(r.index)-1)]; *s == 0 || r.name(int(*s-1)) == name {
+			return s
+		}
+	}
+}
+
+// find returns the position of a name, or -1.
+func (r *rows) find(name string) int {
+	if len(r.list) == 0 {
+		return -1
+	}
+	return int(*r.slot(name)) - 1
+}
+
+// reserve enlarges the index, so that it is at most two thirds full with count names.
+func (r *rows) reserve(count int) {
+	if need := count + count/2 + 1; need > len(r.index) {
+		r.index = make([]int32, 1<<bits.Len(uint(need)))
+		for i := range r.list {
+			*r.slot(r.name(i)) = int32(i + 1)
+		}
+	}
+}
+
+// add appends a name that r does not have.
+func (r *rows) add(name string, bucket int32, text textHash) {
+	r.reserve(len(r.list) + 1)
+	if isSuspect(name) {
+		r.suspects = append(r.suspects, len(r.list))
+	}
+	*r.slot(name) = int32(len(r.list) + 1)
+	r.names.WriteString(name)
+	r.list = append(r.list, row{text, uint32(r.names.Len()), bucket})
+}
+
+// bitset is a set of positions in rows.
+type bitset []uint64
+
+func newBitset(size int) bitset { return make(bitset, (size+63)/64) }
+
+func fullBitset(size int) bitset {
+	s := newBitset(size)
+	for i := range size {
+		s.add(i)
+	}
+	return s
+}
+
+func (s bitset) add(i int)      { s[uint(i)/64] |= 1 << (uint(i) % 64) }
+func (s bitset) has(i int) bool { return s[uint(i)/64]&(1<<(uint(i)%64)) != 0 }
+
+// without yields the positions that are in s but not in other, which is nil or has the same size.
+func (s bitset) without(other bitset, yield func(int) bool) bool {
+	for i, word := range s {
+		if other != nil {
+			word &^= other[i]
+		}
+		for ; word != 0; word &= word - 1 {
+			if !yield(i*64 + bits.TrailingZeros64(word)) {
+				return false
+			}
+		}
+	}
+	return true
+}
