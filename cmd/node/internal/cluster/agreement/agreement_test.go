@@ -29,6 +29,8 @@ func table(change func(*configs.Config)) *routing.Table {
 	return routing.NewTable(c, nil)
 }
 
+func digestOf(t *routing.Table) Digest { return newSnapshot(t, nil).Digest }
+
 func TestOnlyDestinationsMustBeEqual(t *testing.T) {
 	for name, tc := range map[string]struct {
 		want   string
@@ -47,7 +49,7 @@ func TestOnlyDestinationsMustBeEqual(t *testing.T) {
 		"extra bucket": {"buckets[].id", func(c *configs.Config) { c.Buckets = append(c.Buckets, configs.Bucket{ID: "z", Host: "z"}) }},
 	} {
 		own := digestOf(table(nil))
-		got := Describe(compare(own, []member{{"n1", own}, {"n2", digestOf(table(tc.change))}, {"n3", own}, {node: "older"}}))
+		got := Describe(compare(own, []member{{node: "n1", Digest: own}, {node: "n2", Digest: digestOf(table(tc.change))}, {node: "n3", Digest: own}, {node: "older"}}))
 		if tc.want != "" {
 			tc.want = "nodes differ in " + tc.want + ": n1, n3 vs. n2"
 		}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"sluice.internal/sluice.git/limits"
 )
 
 // Difference is a setting in which nodes differ.
@@ -38,7 +40,8 @@ func Describe(all []Difference) string {
 
 // member is one process with its digest.
 type member struct {
-	node string
+	node    string
+	process limits.Process
 	Digest
 }
 
@@ -76,38 +79,43 @@ func compare(own Digest, members []member) (all []Difference) {
 func compareSetting(setting string, shards int, members []member) Difference {
 	// Ignore members that lack the setting, because a later release may have dropped it.
 	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return len(m.Settings[setting]) != shards })
+	if !slices.ContainsFunc(members, func(m member) bool { return !slices.Equal(m.Settings[setting], members[0].Settings[setting]) }) {
+		return Difference{}
+	}
 	whole := groups{}
 	for _, m := range members {
 		whole.add(m.Settings[setting], m.node)
 	}
-	if len(whole) < 2 {
-		return Difference{}
-	}
 	d := Difference{Setting: setting, Nodes: whole.nodes()}
 	for i := range shards {
+		if !slices.ContainsFunc(members, func(m member) bool { return m.Settings[setting][i] != members[0].Settings[setting][i] }) {
+			continue
+		}
 		shard := groups{}
 		for _, m := range members {
 			shard.add(m.Settings[setting][i], m.node)
 		}
-		if len(shard) > 1 {
-			d.versions = append(d.versions, fmt.Sprintln(setting, i, shard.values()))
-		}
+		d.versions = append(d.versions, fmt.Sprintln(setting, i, shard.values()))
 	}
 	return d
 }
 
 func compareServers(name, id string, members []member) Difference {
-	var earlier []Server
-	hosts, differ := groups{}, false
+	earlier, differ := make([]Server, 0, 16), false
 	for _, m := range members {
 		if s, ok := m.Servers[name]; ok {
 			differ = differ || slices.ContainsFunc(earlier, s.differs)
 			earlier = append(earlier, s)
-			hosts.add(s.Host, m.node)
 		}
 	}
 	if !differ {
 		return Difference{}
+	}
+	hosts := groups{}
+	for _, m := range members {
+		if s, ok := m.Servers[name]; ok {
+			hosts.add(s.Host, m.node)
+		}
 	}
 	return Difference{Setting: "host or port of bucket " + id, Bucket: id, Nodes: hosts.nodes(), versions: []string{fmt.Sprintln(name, hosts.values())}}
 }

@@ -6,6 +6,8 @@ package agreement
 import (
 	"fmt"
 	"hash/fnv"
+	"iter"
+	"maps"
 	"strings"
 
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
@@ -18,6 +20,8 @@ type Digest struct {
 	Settings map[string][]uint64 `json:"settings"` // one hash for each shard of a setting
 	// Keyed by the bucket's name in the ledger, which does not change when the bucket is renamed.
 	Servers map[string]Server `json:"servers"`
+	// SameHosts means that Servers is omitted, because the caller has configured the same addresses.
+	SameHosts bool `json:"same_hosts,omitempty"`
 }
 
 const (
@@ -26,7 +30,17 @@ const (
 	// change with every new tenant, so a lasting difference between nodes would always look new. With
 	// shards, a new tenant changes only one hash.
 	directoryShards = 64
+	// Each shard is divided into cells, so that nodes can find the names in which they differ.
+	cells = 64 * directoryShards
 )
+
+// hosts hashes the configured addresses of all servers.
+func (d Digest) hosts() (sum uint64) {
+	for name, s := range d.Servers {
+		sum += mix(mix(mix(hashFolded(name))+s.Host) + s.AllHosts)
+	}
+	return sum
+}
 
 func hash(parts ...string) uint64 { return hashFolded(configs.FoldName(strings.Join(parts, "\x00"))) }
 
@@ -49,18 +63,62 @@ func mix(h uint64) uint64 {
 	return h ^ h>>29
 }
 
-// digestOf hashes the settings in t that decide which server receives a client's writes. It leaves out
+func cellOf(name string) int { return int(mix(hashFolded(name)) % cells) }
+
+// snapshot is a routing table with its hashes. It is immutable.
+type snapshot struct {
+	Digest
+	table       *routing.Table
+	ledgerNames map[string]string // the name of each bucket in the ledger, by id; both are case-folded
+	directory   [cells]uint64     // the sum of the hashes of each cell's entries
+}
+
+// newSnapshot hashes t. If it has the same configuration as earlier, which may be nil, only the
+// changes of the directory are hashed.
+func newSnapshot(t *routing.Table, earlier *snapshot) *snapshot {
+	s := &snapshot{table: t, ledgerNames: map[string]string{}}
+	buckets := t.Router.Config().EffectiveBuckets()
+	for _, b := range buckets {
+		s.ledgerNames[configs.FoldName(b.ID)] = configs.FoldName(b.SlotsID)
+	}
+	switch now := t.Mapping(); {
+	case now == nil:
+	case earlier != nil && earlier.table.Mapping() != nil && earlier.key() == s.key() && maps.Equal(earlier.ledgerNames, s.ledgerNames):
+		was := earlier.table.Mapping()
+		s.directory = earlier.directory
+		s.hashEntries(was.Unshared(now), func(cell int, h uint64) { s.directory[cell] -= h })
+		s.hashEntries(now.Unshared(was), func(cell int, h uint64) { s.directory[cell] += h })
+	default:
+		s.hashEntries(now.All, func(cell int, h uint64) { s.directory[cell] += h })
+	}
+	s.Digest = s.digest(buckets)
+	return s
+}
+
+func (s *snapshot) key() configs.DirectoryKey { return s.table.Router.Config().Directory.Key }
+
+func (s *snapshot) hashEntries(entries iter.Seq2[string, string], use func(cell int, h uint64)) {
+	key := configs.FoldName(string(s.key()))
+	for name, id := range entries {
+		use(cellOf(name), mix(hashFolded(key, name, s.ledgerName(id))))
+	}
+}
+
+func (s *snapshot) ledgerName(id string) string {
+	if name, ok := s.ledgerNames[id]; ok { // most ids need no folding
+		return name
+	}
+	return s.ledgerNames[configs.FoldName(id)]
+}
+
+// digest hashes the settings that decide which server receives a client's writes. It leaves out
 // route options, read-only routes, and buckets that only read-only routes use. Nodes may differ in
 // those, for example to read from a replica in their own zone.
-func digestOf(t *routing.Table) Digest {
-	c := t.Router.Config()
-	buckets, names := c.EffectiveBuckets(), map[string]string{}
-	for _, b := range buckets {
-		names[configs.FoldName(b.ID)] = configs.FoldName(b.SlotsID)
-	}
+func (s *snapshot) digest(buckets []configs.EffectiveBucket) Digest {
+	t, c := s.table, s.table.Router.Config()
 	written, replica := map[string]bool{}, map[string]bool{}
 	target := func(id string) string {
-		name := names[configs.FoldName(id)]
+		name := s.ledgerName(id)
 		written[name] = true
 		return name
 	}
@@ -69,7 +127,7 @@ func digestOf(t *routing.Table) Digest {
 		if routing.RoutesWriters(r) {
 			routes = hash(fmt.Sprint(routes), r.Database, r.User, r.ServerName, r.AppName, target(r.Bucket))
 		} else {
-			replica[names[configs.FoldName(r.Bucket)]] = true
+			replica[s.ledgerName(r.Bucket)] = true
 		}
 	}
 	for _, b := range buckets {
@@ -82,10 +140,12 @@ func digestOf(t *routing.Table) Digest {
 		}
 	}
 	shards := make([]uint64, directoryShards)
-	if t.Directory != nil {
-		key := configs.FoldName(string(c.Directory.Key))
-		for name, id := range t.Directory.Mapping.All {
-			shards[mix(hashFolded(name))%directoryShards] += mix(hashFolded(key, name, target(id)))
+	for cell, sum := range &s.directory {
+		shards[cell%directoryShards] += sum
+	}
+	if m := t.Mapping(); m != nil {
+		for id := range m.Buckets {
+			target(id)
 		}
 	}
 	defaultID := c.DefaultBucket

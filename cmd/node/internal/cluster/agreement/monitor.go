@@ -3,8 +3,10 @@ package agreement
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,8 +14,6 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
-	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -23,7 +23,7 @@ const Topic = "routing.digest.v1"
 
 const (
 	pollInterval = 2 * time.Second
-	replyTimeout = 5 * time.Second // shorter than the timeout of FLEET RESUME
+	replyTimeout = 5 * time.Second
 	// Grace is how long a difference between nodes must last before it is reported. For the tenant
 	// directory, two refresh intervals are added, because nodes read the directory at different times.
 	Grace = 10 * time.Second
@@ -36,10 +36,8 @@ type Monitor struct {
 	Log     *slog.Logger
 	Servers Servers
 
-	mu      sync.Mutex // guards the cached digest and its sources
-	digest  Digest
-	router  *configs.Router
-	mapping *directory.Mapping
+	mu     sync.Mutex
+	latest *snapshot
 
 	// The next two fields are used only by Poll.
 	known     map[limits.Process]Digest
@@ -48,23 +46,23 @@ type Monitor struct {
 	persistent atomic.Pointer[[]Difference]
 }
 
-func (m *Monitor) ownDigest() Digest {
+func (m *Monitor) current() *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.Table()
-	var mapping *directory.Mapping
-	if t.Directory != nil {
-		mapping = t.Directory.Mapping
+	if t, s := m.Table(), m.latest; s == nil || t.Router != s.table.Router || t.Mapping() != s.table.Mapping() {
+		m.latest = newSnapshot(t, s)
 	}
-	if t.Router != m.router || mapping != m.mapping {
-		m.digest, m.router, m.mapping = digestOf(t), t.Router, mapping
-	}
-	return Digest{m.digest.Settings, m.Servers.withLoginData(m.digest.Servers)}
+	return m.latest
 }
 
-// ServeDigest handles calls to Topic by returning this node's Digest.
-func (m *Monitor) ServeDigest(context.Context, string, []byte) ([]byte, error) {
-	return json.Marshal(m.ownDigest())
+// ServeDigest handles calls to Topic by returning this node's Digest. The request is empty, or the
+// hash of the caller's addresses. Releases before 0.9.0 send none, and ignore it.
+func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]byte, error) {
+	own := m.current()
+	if len(request) == 8 && binary.BigEndian.Uint64(request) == own.hosts() {
+		return json.Marshal(Digest{Settings: own.Settings, SameHosts: true})
+	}
+	return json.Marshal(Digest{Settings: own.Settings, Servers: m.Servers.withLoginData(own.Servers)})
 }
 
 // Differences queries all nodes now. It omits those that do not respond or run an older version.
@@ -76,18 +74,48 @@ func (m *Monitor) Differences(ctx context.Context) []Difference {
 // survey fetches every node's digest, and returns the differences and the digests. If a node does not
 // respond, its digest is taken from last, the result of the previous survey.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
+	own := m.current()
+	hosts := own.hosts()
+	// What logins have revealed about the servers matters only if the nodes' addresses differ.
+	otherHosts := func(d Digest) bool { return d.Servers != nil && d.hosts() != hosts }
+	var request []byte
+	if !slices.ContainsFunc(slices.Collect(maps.Values(last)), otherHosts) {
+		request = binary.BigEndian.AppendUint64(nil, hosts)
+	}
+	members := m.fetch(ctx, request, last)
+	differ := false
+	for i := range members {
+		if d := &members[i].Digest; d.SameHosts {
+			d.Servers, d.SameHosts = own.Servers, false
+		} else {
+			differ = differ || otherHosts(*d)
+		}
+	}
+	if differ && request != nil {
+		members = m.fetch(ctx, nil, digestsOf(members))
+	}
+	return compare(own.Digest, members), digestsOf(members)
+}
+
+func (m *Monitor) fetch(ctx context.Context, request []byte, last map[limits.Process]Digest) (members []member) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	var members []member
-	digests := map[limits.Process]Digest{}
-	for _, r := range m.CallAll(ctx, Topic, nil) {
+	for _, r := range m.CallAll(ctx, Topic, request) {
 		var d Digest
 		if r.Err != nil || json.Unmarshal(r.Reply, &d) != nil {
 			d = last[r.Process]
 		}
-		members, digests[r.Process] = append(members, member{r.Node, d}), d
+		members = append(members, member{r.Node, r.Process, d})
 	}
-	return compare(m.ownDigest(), members), digests
+	return members
+}
+
+func digestsOf(members []member) map[limits.Process]Digest {
+	digests := map[limits.Process]Digest{}
+	for _, m := range members {
+		digests[m.process] = m.Digest
+	}
+	return digests
 }
 
 // Run polls until ctx ends.
