@@ -20,6 +20,7 @@ import (
 type Cache struct {
 	maxAge    time.Duration
 	proofs    map[ID]proof
+	oldest    time.Time // no proof is older, so Expire need not look at any until this one is due
 	responses map[backend.Key]*backend.Answer
 	sealed    sealedLogins
 }
@@ -46,6 +47,9 @@ func (c *Cache) SetMaxAge(maxAge time.Duration) { c.maxAge = maxAge }
 
 // Accepted records that the server accepted a login.
 func (c *Cache) Accepted(id ID, now time.Time) {
+	if len(c.proofs) == 0 || now.Before(c.oldest) {
+		c.oldest = now
+	}
 	putBounded(c.proofs, maxProofs, id.proofKey(), proof{id.Digest, now})
 }
 
@@ -110,6 +114,16 @@ func (c *Cache) ForgetServer() {
 // Expire drops verified credentials that have reached the maximum age, and stored
 // logins that no session has used since the previous call. Call it periodically.
 func (c *Cache) Expire(now time.Time) {
-	maps.DeleteFunc(c.proofs, func(_ ID, p proof) bool { return now.Sub(p.acceptedAt) >= c.maxAge })
 	c.sealed.sweep()
+	if now.Sub(c.oldest) < c.maxAge {
+		return
+	}
+	c.oldest = now
+	for id, p := range c.proofs {
+		if now.Sub(p.acceptedAt) >= c.maxAge {
+			delete(c.proofs, id)
+		} else if p.acceptedAt.Before(c.oldest) {
+			c.oldest = p.acceptedAt
+		}
+	}
 }

@@ -16,11 +16,11 @@ import (
 // random key that is never exposed. A login stays while a session references it,
 // and for one or two sweeps after that.
 type sealedLogins struct {
-	aead       cipher.AEAD
-	byID       *simplelru.LRU[ID, *sealedLogin]
-	newest     map[backend.Key]Digest // for each pool key, the digest of its most recently accepted stored login
-	lastRef    uint64
-	needsSweep bool // some stored login may no longer be referenced by any session
+	aead    cipher.AEAD
+	byID    *simplelru.LRU[ID, *sealedLogin]
+	newest  map[backend.Key]Digest // for each pool key, the digest of its most recently accepted stored login
+	lastRef uint64
+	unused  map[*sealedLogin]struct{} // the stored logins that no session references
 }
 
 type sealedLogin struct {
@@ -40,13 +40,14 @@ func newSealedLogins() sealedLogins {
 	_, _ = rand.Read(key[:])
 	block, _ := aes.NewCipher(key[:])
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
-	newest := map[backend.Key]Digest{}
-	byID, _ := simplelru.NewLRU(maxStoredLogins, func(id ID, _ *sealedLogin) {
+	newest, unused := map[backend.Key]Digest{}, map[*sealedLogin]struct{}{}
+	byID, _ := simplelru.NewLRU(maxStoredLogins, func(id ID, s *sealedLogin) {
+		delete(unused, s)
 		if newest[id.Key] == id.Digest {
 			delete(newest, id.Key)
 		}
 	})
-	return sealedLogins{aead: aead, byID: byID, newest: newest}
+	return sealedLogins{aead: aead, byID: byID, newest: newest, unused: unused}
 }
 
 // Store saves a login that the server accepted, and reports whether it is now stored. If id is
@@ -62,6 +63,7 @@ func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 		return 0
 	}
 	s.sessions++
+	delete(c.sealed.unused, s)
 	return s.ref
 }
 
@@ -69,8 +71,9 @@ func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 // was dropped in the meantime, even if the same login has been stored again.
 func (c *Cache) Release(id ID, ref uint64) {
 	if s, ok := c.sealed.byID.Peek(id.storeKey()); ok && s.ref == ref && s.sessions > 0 {
-		s.sessions--
-		c.sealed.needsSweep = c.sealed.needsSweep || s.sessions == 0
+		if s.sessions--; s.sessions == 0 {
+			c.sealed.unused[s] = struct{}{}
+		}
 	}
 }
 
@@ -138,26 +141,19 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 	plain := login.Append(nil)
 	defer clear(plain)
 	l.lastRef++
-	l.needsSweep = true // the new login has no session yet
 	s := &sealedLogin{id: id, ciphertext: l.aead.Seal(nil, nil, plain, nil), ref: l.lastRef}
 	l.byID.Add(id, s)
+	l.unused[s] = struct{}{}
 	l.newest[id.Key] = id.Digest
 	return s
 }
 
 // sweep drops the logins that have had no session since the previous sweep.
 func (l *sealedLogins) sweep() {
-	if !l.needsSweep {
-		return
-	}
-	l.needsSweep = false
-	for _, s := range l.byID.Values() {
-		switch {
-		case s.sessions > 0:
-		case s.stale:
+	for s := range l.unused {
+		if s.stale {
 			l.byID.Remove(s.id)
-		default:
-			s.stale, l.needsSweep = true, true
 		}
+		s.stale = true
 	}
 }

@@ -54,7 +54,7 @@ func TestLoginsAreForgotten(t *testing.T) {
 	}
 	c.Release(a, third)
 	expire(c, 2)
-	if c.Load(a) != nil || c.sealed.byID.Len() != 0 || c.sealed.needsSweep {
+	if c.Load(a) != nil || c.sealed.byID.Len() != 0 || len(c.sealed.unused) != 0 {
 		t.Errorf("%d logins are stored without a session", c.sealed.byID.Len())
 	}
 }
