@@ -1,9 +1,10 @@
 package keeper
 
 import (
-	"encoding/json"
+	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"sluice.internal/sluice.git/limits"
 )
@@ -37,28 +38,37 @@ func StatusOf(b limits.BucketView) Status {
 
 // Encode returns s as a compact JSON array.
 func (s Status) Encode() []byte {
-	b, err := json.Marshal([...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys})
-	if err != nil {
-		panic(err) // unreachable: encoding integers cannot fail
+	b := append(make([]byte, 0, 32), '[')
+	for _, n := range [...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys} {
+		b = append(strconv.AppendInt(b, int64(n), 10), ',')
 	}
+	b[len(b)-1] = ']'
 	return b
 }
 
 // DecodeStatus parses the output of Encode, ignoring extra numbers from later versions.
 // The error wraps [ErrStatus].
 func DecodeStatus(b []byte) (Status, error) {
-	var n []int
-	if err := json.Unmarshal(b, &n); err != nil {
-		return Status{}, fmt.Errorf("%w: %w", ErrStatus, err)
+	// Every node decodes every peer's changes, so this avoids the cost of encoding/json.
+	list, opened := bytes.CutPrefix(b, []byte("["))
+	list, closed := bytes.CutSuffix(list, []byte("]"))
+	if !opened || !closed {
+		return Status{}, fmt.Errorf("%w: not an array", ErrStatus)
 	}
-	if len(n) < 8 {
-		return Status{}, fmt.Errorf("%w: %d numbers", ErrStatus, len(n))
-	}
-	for _, x := range n {
-		if x < 0 {
-			return Status{}, fmt.Errorf("%w: %d is negative", ErrStatus, x)
+	var n [10]int // Tenants and Keys stay 0 for older releases, which omit them
+	count := 0
+	for text := range bytes.SplitSeq(list, []byte(",")) {
+		x, err := strconv.Atoi(string(bytes.TrimSpace(text)))
+		if err != nil || x < 0 {
+			return Status{}, fmt.Errorf("%w: element %d is not a count", ErrStatus, count+1)
 		}
+		if count < len(n) {
+			n[count] = x
+		}
+		count++
 	}
-	n = append(n, 0, 0) // defaults for Tenants and Keys, which older releases omit
+	if count < 8 {
+		return Status{}, fmt.Errorf("%w: %d numbers", ErrStatus, count)
+	}
 	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9]}, nil
 }
