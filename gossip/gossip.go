@@ -208,12 +208,21 @@ func (g *Gossip) Publish(key string, value []byte) error {
 // transit. f must not modify value. Values remain for a minute after their member has
 // left or failed.
 func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age time.Duration)) {
+	g.each(g.store.appendEntries, f)
+}
+
+// EachNew is like Each, for the values that have arrived since the last call of EachNew.
+func (g *Gossip) EachNew(f func(from, key string, version uint64, value []byte, age time.Duration)) {
+	g.each(g.store.takeUnread, f)
+}
+
+func (g *Gossip) each(read func(*origin, []keyedEntry) []keyedEntry, f func(from, key string, version uint64, value []byte, age time.Duration)) {
 	var buf []keyedEntry
 	for _, o := range g.store.list() {
 		if o.id == g.cfg.ID || !g.members.known(o.id) {
 			continue
 		}
-		buf = g.store.appendEntries(o, buf[:0])
+		buf = read(o, buf[:0])
 		now := time.Now()
 		for _, e := range buf {
 			if e.key != departureKey {

@@ -17,6 +17,7 @@ type entry struct {
 type origin struct {
 	id      string
 	entries map[string]entry
+	unread  map[string]struct{} // keys that were merged since takeUnread
 	// since is when the first entry arrived. Values may arrive before their writer is
 	// known as a member, and are then kept for a limited time.
 	since time.Time
@@ -68,14 +69,14 @@ func (s *store) merge(id, key []byte, version uint64, age time.Duration, value [
 	}
 	e := entry{version: version, value: append([]byte(nil), value...), at: now.Add(-age)}
 	k := string(key)
-	o.entries[k] = e
+	o.entries[k], o.unread[k] = e, struct{}{}
 	return o, k, e, true
 }
 
 func (s *store) origin(id string, now time.Time) *origin {
 	o := s.origins[id]
 	if o == nil {
-		o = &origin{id: id, entries: map[string]entry{}, since: now}
+		o = &origin{id: id, entries: map[string]entry{}, unread: map[string]struct{}{}, since: now}
 		s.origins[id] = o
 	}
 	return o
@@ -122,6 +123,17 @@ func (s *store) appendEntries(o *origin, buf []keyedEntry) []keyedEntry {
 	for k, e := range o.entries {
 		buf = append(buf, keyedEntry{k, e})
 	}
+	return buf
+}
+
+// takeUnread is like appendEntries, for the values that have arrived since its last call.
+func (s *store) takeUnread(o *origin, buf []keyedEntry) []keyedEntry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range o.unread {
+		buf = append(buf, keyedEntry{k, o.entries[k]})
+	}
+	clear(o.unread)
 	return buf
 }
 

@@ -121,7 +121,7 @@ func (n *Node) adopt(e Epoch) {
 	l := &n.ledger
 	l.recover, l.recoveryNeededAt, l.eligible = nil, 0, false
 	n.epoch, n.members.version = e, 0
-	n.sync, n.reassert = nil, nil
+	n.sync, n.reassert, n.outdated.all = nil, nil, true
 	own := Counts{}
 	for name, b := range n.buckets {
 		b.owned += b.loans.handleLedgerLoss()
@@ -189,6 +189,7 @@ func (n *Node) handleReply(op Op, sent time.Duration, r Reply) {
 func (n *Node) handleReaped(s Session) {
 	n.note(NoteReaped, "session %s was declared dead", s)
 	n.watching.recordReaped(s)
+	n.outdated.all = true
 	for _, b := range n.buckets {
 		b.urgent = true
 	}
@@ -284,8 +285,8 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	for _, id := range r.Moved {
 		n.takeOwnershipOfLoan(id)
 	}
-	for _, name := range n.names {
-		n.buckets[name].loans.settleMoves(r.Buckets[name].Moved)
+	for _, b := range n.active.list {
+		b.loans.settleMoves(r.Buckets[b.name].Moved)
 	}
 	n.applyShares(r.Buckets, true)
 }
@@ -293,7 +294,7 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 // takeOwnershipOfLoan turns borrowed slots into owned ones, after the ledger has transferred the
 // loan to this session. The same reply counts its slots in Held.
 func (n *Node) takeOwnershipOfLoan(id string) {
-	for _, b := range n.buckets {
+	for _, b := range n.active.list {
 		if slots := b.loans.convertToOwned(id); slots > 0 {
 			b.owned += slots // provisional, until applyShares reads the bucket's Held
 			b.urgent = true
@@ -311,6 +312,7 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 		if b == nil {
 			continue
 		}
+		n.active.add(b)
 		if held {
 			if sh.Held > b.owned {
 				b.growth = min(b.growth+float64(sh.Held-b.owned), 64)

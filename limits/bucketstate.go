@@ -24,6 +24,8 @@ type bucketState struct {
 	recalled int // slots that the ledger has recalled
 	surplus  int // slots to give back to the ledger unasked; see updateSurplus
 
+	resting bool // the last update found the bucket at rest, and nothing has changed it since
+
 	urgent         bool // sync this bucket without waiting for the next heartbeat
 	reportedDemand int  // the demand in the last Sync that included this bucket
 	pollAfter      time.Duration

@@ -61,7 +61,7 @@ func (n *Node) Wake() time.Duration {
 			}
 		}
 	}
-	for _, b := range n.buckets {
+	for _, b := range n.active.list {
 		at = min(at, n.wakeFor(b))
 	}
 	return max(at, n.now+time.Millisecond)
@@ -83,7 +83,7 @@ func (n *Node) wakeFor(b *bucketState) time.Duration {
 }
 
 func (n *Node) needsUrgentSync() bool {
-	for _, b := range n.buckets {
+	for _, b := range n.active.list {
 		if b.urgent || n.lacksSlots(b) || n.returnable(b) > 0 {
 			return true
 		}
@@ -219,20 +219,25 @@ func (n *Node) newSync() *Sync {
 	for w, boot := range n.heartbeats.reportedBootIDs {
 		s.Pins[w] = boot
 	}
-	names := n.names
-	heartbeat := n.now >= l.nextSync
-	if heartbeat {
-		l.nextSync = n.now + n.p.Heartbeat
+	due := func(b *bucketState) bool { return b.urgent || n.lacksSlots(b) || n.returnable(b) > 0 }
+	if n.now < l.nextSync {
+		for _, b := range n.active.list {
+			if due(b) {
+				s.Items = append(s.Items, n.syncItem(b))
+			}
+		}
+		return s
 	}
-	for i, name := range names {
+	l.nextSync = n.now + n.p.Heartbeat
+	for i, name := range n.names {
 		b := n.buckets[name]
-		turn := heartbeat && (len(names) <= maxUnchangedPerSync || (i-n.rotationStart+len(names))%len(names) < maxUnchangedPerSync)
-		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.recalled > 0 && heartbeat {
+		turn := (i-n.rotationStart+len(n.names))%len(n.names) < maxUnchangedPerSync
+		if turn || due(b) || b.reportedDemand != n.claim(b) || b.recalled > 0 {
 			s.Items = append(s.Items, n.syncItem(b))
 		}
 	}
-	if heartbeat && len(names) > 0 {
-		n.rotationStart = (n.rotationStart + maxUnchangedPerSync) % len(names)
+	if len(n.names) > 0 {
+		n.rotationStart = (n.rotationStart + maxUnchangedPerSync) % len(n.names)
 	}
 	return s
 }

@@ -33,11 +33,14 @@ func (n *Node) keyClaim(b *bucketState) int {
 	if b.use.Keys <= 1 { // with one pool key, no connection is closed to make room for another
 		return 0
 	}
+	others := make([]Need, 0, 32)
+	for _, p := range n.peers {
+		others = append(others, n.needs[p][b.name])
+	}
 	return sort.Search(min(b.use.Keys, b.limit.Max), func(below int) bool {
 		level := below + 1
 		total := level
-		for _, p := range n.peers {
-			other := n.needs[p][b.name]
+		for _, other := range others {
 			need := min(other.Slots, maxNeed)
 			total += max(need, min(min(other.Keys, maxNeed)+2*need, level))
 		}

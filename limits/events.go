@@ -1,6 +1,9 @@
 package limits
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // Event is an input to [Node.Step].
 type Event interface{ event() }
@@ -40,12 +43,26 @@ type Usage struct {
 // on it.
 type Peers struct{ Processes []Process }
 
-// Hint carries another process's spare slots and needs, by bucket. The node keeps
-// Needs, so the sender must not modify it afterwards.
+// Hint carries another process's spare slots and needs, by bucket. The sender must not modify the
+// maps afterwards.
 type Hint struct {
 	From  Process
 	Spare Counts
 	Needs map[string]Need
+	// Partial means that the hint concerns only the buckets in Needs. The others are unchanged.
+	Partial bool
+}
+
+// after returns one hint that has the effect of an earlier hint followed by h.
+func (h Hint) after(earlier Hint) Hint {
+	if !h.Partial {
+		return h
+	}
+	spare := maps.Clone(earlier.Spare)
+	for bucket := range h.Needs {
+		delete(spare, bucket)
+	}
+	return Hint{h.From, merged(spare, h.Spare), merged(maps.Clone(earlier.Needs), h.Needs), earlier.Partial}
 }
 
 // Configure carries this node's configured max_connections, and the buckets for which

@@ -84,6 +84,9 @@ func (in *Inbox) Put(now time.Duration, e Event) {
 func (in *Inbox) add(now time.Duration, e Event) {
 	l, about := classify(e)
 	if q := in.latest[about]; q != nil {
+		if h, ok := e.(Hint); ok {
+			e = h.after(q.event.(Hint))
+		}
 		q.event = e // it keeps its position, so that frequent reports are not starved
 		return
 	}

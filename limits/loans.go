@@ -43,6 +43,11 @@ func (c *lending) newLoans(bucket string) *loans {
 	}
 }
 
+// none reports whether there is no loan, and no request for one.
+func (l *loans) none() bool {
+	return l.borrowing == nil && len(l.lent)+len(l.loanRequests)+len(l.borrowedLoans)+len(l.abandonedRequests)+len(l.ended) == 0
+}
+
 // lentSlots returns the number of owned slots that are lent.
 func (l *loans) lentSlots() int {
 	n := 0

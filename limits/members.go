@@ -22,3 +22,6 @@ func (m *members) updateFrom(r Reply) {
 	}
 	m.sessions = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(m.sessions), r.Members...))))
 }
+
+// equalShare divides a limit among the sessions, rounding up.
+func (m *members) equalShare(limit int) int { return ceil(limit, max(len(m.sessions), 1)) }

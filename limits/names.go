@@ -73,3 +73,12 @@ func sorted[K cmp.Ordered, V any](m map[K]V) []K {
 	slices.Sort(keys)
 	return keys
 }
+
+// merged copies the entries of from into to, which may be nil, and returns the result.
+func merged[M ~map[K]V, K comparable, V any](to, from M) M {
+	if to == nil {
+		return maps.Clone(from)
+	}
+	maps.Copy(to, from)
+	return to
+}

@@ -41,6 +41,7 @@ type Node struct {
 	rotationStart int      // index in names where the next periodic Sync resumes its round-robin of buckets
 	lending       *lending
 	outdated      outdatedBuckets
+	active        activeBuckets
 
 	peers    []Process
 	needs    map[Process]map[string]Need // each peer's last reported needs, by bucket
@@ -99,6 +100,7 @@ func (n *Node) newSession() {
 // effects in order before the next call.
 func (n *Node) Step(now time.Duration, e Event) []Effect {
 	n.now = max(now, n.now)
+	n.active.dropResting()
 	// Check expiry first: a process that was paused must not use slots that have
 	// expired meanwhile.
 	n.fenceIfDue()
@@ -120,10 +122,10 @@ func (n *Node) apply(e Event) {
 		}
 	case Tick:
 		n.tick()
-		n.outdated.all = true
+		n.outdated.active = true
 	case Answer:
 		n.handleAnswer(e)
-		n.outdated.all = true
+		n.outdated.active = true
 	case Received:
 		n.handleMessage(e)
 	case Usage:
@@ -131,12 +133,7 @@ func (n *Node) apply(e Event) {
 	case Peers:
 		n.setPeers(e.Processes)
 	case Hint:
-		n.needs[e.From] = e.Needs
-		for _, name := range n.names {
-			if b := n.buckets[name]; b.loans.lenders.report(e.From, e.Spare[name]) && b.use.Waiting > 0 {
-				n.outdated.add(b)
-			}
-		}
+		n.applyHint(e)
 	case Configure:
 		n.configure(e)
 		n.outdated.all = true
@@ -260,7 +257,7 @@ func (n *Node) tick() {
 	if n.phase == phaseJoined && !n.quit {
 		n.watching.askWitnesses(n.sendToWitnesses, n.sessionState())
 	}
-	for _, b := range n.buckets {
+	for _, b := range n.active.list {
 		b.loans.forgetAbandoned(n.now)
 	}
 	maps.DeleteFunc(n.conflicts, func(_ string, at time.Duration) bool { return n.now-at > conflictRetention*n.p.Heartbeat })
@@ -275,6 +272,22 @@ func (n *Node) configure(c Configure) {
 	}
 	n.names = sorted(n.buckets)
 	n.configured.set(c, n.names)
+}
+
+// applyHint records a peer's needs and spare slots.
+func (n *Node) applyHint(h Hint) {
+	names := n.names
+	if h.Partial {
+		names = sorted(h.Needs)
+	} else {
+		delete(n.needs, h.From)
+	}
+	n.needs[h.From] = merged(n.needs[h.From], h.Needs)
+	for _, name := range names {
+		if b := n.buckets[name]; b != nil && b.loans.lenders.report(h.From, h.Spare[name]) && b.use.Waiting > 0 {
+			n.outdated.add(b)
+		}
+	}
 }
 
 func (n *Node) setWitnessing(on bool) {
@@ -329,7 +342,7 @@ func (n *Node) LentUntil() time.Duration {
 
 func (n *Node) lentUntil() time.Duration {
 	var until time.Duration
-	for _, b := range n.buckets {
+	for _, b := range n.active.list {
 		until = max(until, b.loans.lentUntil())
 	}
 	return until

@@ -33,14 +33,14 @@ func (n *Node) handleMessage(r Received) {
 			n.emit(Send{r.From, Lend{Loan: m.Loan, Try: m.Try}})
 		}
 	case Lend:
-		for _, b := range n.buckets {
+		for _, b := range n.active.list {
 			if b.loans.expects(m.Loan) {
 				b.loans.handleLend(r.From, m, n.sessionState())
 				n.outdated.add(b)
 			}
 		}
 	case Return:
-		for _, b := range n.buckets {
+		for _, b := range n.active.list {
 			if b.loans.lent[m.Loan] != nil {
 				b.loans.handleReturn(m)
 				n.outdated.add(b)
@@ -49,6 +49,7 @@ func (n *Node) handleMessage(r Received) {
 	case Nudge:
 		for _, name := range m.Buckets {
 			if b := n.buckets[name]; b != nil {
+				n.active.add(b)
 				b.urgent = true
 				b.nextPoll, b.pollAfter = 0, 0
 			}

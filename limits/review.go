@@ -7,8 +7,9 @@ import (
 
 // outdatedBuckets is the set of buckets that the events of a step concern.
 type outdatedBuckets struct {
-	all  bool
-	some []*bucketState
+	all    bool
+	active bool // all of Node.active
+	some   []*bucketState
 }
 
 func (o *outdatedBuckets) add(b *bucketState) {
@@ -19,14 +20,19 @@ func (o *outdatedBuckets) add(b *bucketState) {
 
 // updateBuckets updates each outdated bucket once, and sends a probe if one is due.
 func (n *Node) updateBuckets() {
-	if n.outdated.all {
-		for _, name := range n.names {
-			n.updateBucket(n.buckets[name])
-		}
-	} else {
-		for _, b := range n.outdated.some {
-			n.updateBucket(b)
-		}
+	if sessions := len(n.members.sessions); n.outdated.all || sessions != n.active.sessions {
+		n.active.sessions = sessions
+		n.active.addAll(n.buckets)
+	}
+	for _, b := range n.outdated.some {
+		n.active.add(b)
+	}
+	buckets := n.outdated.some
+	if n.outdated.all || n.outdated.active {
+		buckets = n.active.list
+	}
+	for _, b := range buckets {
+		n.updateBucket(b)
 	}
 	n.outdated = outdatedBuckets{some: n.outdated.some[:0]}
 	if len(n.peers) == 0 || n.ledger.canGrant(n) {
@@ -63,6 +69,7 @@ func (n *Node) updateBucket(b *bucketState) {
 	if b.committed <= max(b.entitled(), 0) {
 		b.loans.returnEnded()
 	}
+	b.resting = b.atRest(n.members.equalShare(b.limit.Max))
 }
 
 // slotsToBorrow returns how many slots to ask a peer for. It is 0 unless requests are waiting, the
@@ -83,16 +90,19 @@ const surplusHeartbeats = 3
 // equal share of the limit, whichever is more. The rest becomes surplus after surplusHeartbeats
 // heartbeats.
 func (n *Node) updateSurplus(b *bucketState) {
-	need := max(b.need(), n.keyClaim(b))
+	keep := max(b.need(), n.members.equalShare(b.limit.Max))
+	if b.owned > keep {
+		keep = max(keep, n.keyClaim(b))
+	}
 	b.surplus = 0
 	if n.configured.limits[b.name] < 0 { // this node no longer serves the bucket
 		b.surplus = b.owned
-	} else if share := ceil(b.limit.Max, max(len(n.members.sessions), 1)); n.ledger.canGrant(n) && b.owned > max(need, share) {
+	} else if n.ledger.canGrant(n) && b.owned > keep {
 		if b.surplusSince == 0 {
 			b.surplusSince = n.now
 		}
 		if n.now-b.surplusSince > surplusHeartbeats*n.p.Heartbeat {
-			b.surplus = b.owned - max(need, share)
+			b.surplus = b.owned - keep
 		}
 	} else {
 		b.surplusSince = 0

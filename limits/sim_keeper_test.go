@@ -72,6 +72,7 @@ func (p *proc) setTimer() {
 
 // checkAfter checks the invariants that the events may have affected.
 func (p *proc) checkAfter(events batch) {
+	p.checkResting()
 	for _, e := range events {
 		switch e := e.(type) {
 		case Answer:

@@ -60,6 +60,7 @@ func (n *Node) View(now time.Duration) View {
 			v.Witnesses++
 		}
 	}
+	v.Buckets = slices.Grow(v.Buckets, len(n.names))
 	for _, name := range n.names {
 		b := n.buckets[name]
 		v.Buckets = append(v.Buckets, n.bucketView(b))

@@ -107,7 +107,7 @@ func (s *Registry) eventOf(m Msg) limits.Event {
 			}
 			needs[b] = limits.Need{Slots: st.InUse + st.Waiting, Tenants: st.Tenants, Keys: st.Keys}
 		}
-		return limits.Hint{From: m.From, Spare: spare, Needs: needs}
+		return limits.Hint{From: m.From, Spare: spare, Needs: needs, Partial: m.Partial}
 	case Received:
 		if len(m.Bytes) > 0 && m.Bytes[0] == tagMsg {
 			e, _ := s.decode(m.From, m.Bytes[1:]) // the keeper logs the error

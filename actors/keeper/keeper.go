@@ -94,6 +94,8 @@ type (
 	Hint struct {
 		From   limits.Process
 		Status map[string]Status
+		// Partial means that Status has only the buckets that have changed since the last Hint.
+		Partial bool
 	}
 	// Configure tells the keeper this node's configured limits. Declared has each bucket's
 	// max_connections. Changed lists the buckets whose limit an operator has just changed.
@@ -225,7 +227,7 @@ func (k *Keeper) step(c *actor.Context[Msg], events ...limits.Event) {
 		return
 	}
 	effects := k.node.Step(now, batch)
-	k.registry.publishSlotExpiry(k.node)
+	k.registry.publishSlotExpiry(k.node, k.cfg.Params.Guard())
 	k.persist()
 	noted := false
 	for _, x := range effects {
@@ -239,7 +241,7 @@ func (k *Keeper) step(c *actor.Context[Msg], events ...limits.Event) {
 func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	switch x := x.(type) {
 	case limits.Entitle:
-		k.registry.entitle(x, k.node.Until(x.Bucket))
+		k.registry.entitle(x)
 	case limits.Send:
 		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.persistFailed {
 			return false // drop the message: the loan is not persisted, so a restart would not wait for its end
@@ -317,16 +319,17 @@ const (
 // statuses. Both are rate limited; passing true refreshes the snapshot regardless.
 func (k *Keeper) publish(now bool) {
 	t := k.cfg.Clock()
-	if now || t-k.viewAt >= viewRefreshInterval {
+	due := k.cfg.Publish != nil && t-k.publishAt >= publishInterval
+	if now || due || t-k.viewAt >= viewRefreshInterval {
 		k.viewAt = t
 		v := k.node.View(t)
 		k.registry.view.Store(&v)
 	}
-	if k.cfg.Publish == nil || t-k.publishAt < publishInterval {
+	if !due {
 		return
 	}
 	k.publishAt = t
-	for _, b := range k.node.View(t).Buckets {
+	for _, b := range k.registry.View().Buckets {
 		if s := StatusOf(b); s != k.published[b.Bucket] {
 			k.published[b.Bucket] = s
 			k.cfg.Publish(b.Bucket, s)

@@ -61,7 +61,8 @@ func TestFirstSlotsCanBeUsedAtOnce(t *testing.T) {
 		n := r.spawn("a", testParams, nil)
 		synctest.Wait()
 		n.shared.intake.connect(func(Msg) error { return nil }) // suppresses notifications, so the keeper takes no further step
-		n.shared.entitle(limits.Entitle{Bucket: "new", Version: 1, Slots: 5}, time.Duration(math.MaxInt64))
+		n.shared.publishSlotExpiry(&fakeExpiry{active: map[string]time.Duration{"new": math.MaxInt64}}, 0)
+		n.shared.entitle(limits.Entitle{Bucket: "new", Version: 1, Slots: 5})
 		if !n.shared.Admit("new")() {
 			t.Error("a governor has slots and may not dial")
 		}

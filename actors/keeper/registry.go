@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -21,26 +22,30 @@ type Registry struct {
 	clock      func() time.Duration
 	intake     *intake
 	view       atomic.Pointer[limits.View]
+	fenceAt    atomic.Int64 // when the right to the slots that the session owns expires
 	validUntil atomic.Int64 // the latest expiry time that any slot, owned or borrowed, has had
 
 	ledgerError atomic.Pointer[string]
 
 	mu      sync.Mutex
 	buckets map[string]*entry
-	entries []*entry // the values of the buckets map; append-only
 	closed  bool
 }
 
 // entry is the state of one bucket.
 type entry struct {
 	name             string
-	slotsExpireAt    atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock
+	slotsExpireAt    atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock, or withSession
 	governor         bucket.Ref
 	registered       bool
 	waitingGovernors []bucket.Ref   // governors that wait to take over, in FIFO order
 	lastEntitle      bucket.Entitle // the latest Entitle message, whether or not it was delivered
 	unsent           bool           // the latest Entitle was not delivered, because the governor's mailbox was full
 }
+
+// withSession is the expiry time of slots that expire at Registry.fenceAt. A renewal thus takes one
+// store, however many buckets there are.
+const withSession = math.MinInt64
 
 // sendEntitlement sends the latest entitlement to the registered governor. If its mailbox is full,
 // the governor's next report triggers a retry. That report will come, because a
@@ -63,7 +68,6 @@ func newRegistry(clock func() time.Duration) *Registry {
 func (s *Registry) entry(name string) *entry {
 	if s.buckets[name] == nil {
 		s.buckets[name] = &entry{name: name}
-		s.entries = append(s.entries, s.buckets[name])
 	}
 	return s.buckets[name]
 }
@@ -74,7 +78,13 @@ func (s *Registry) Admit(name string) func() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(name)
-	return func() bool { return int64(s.clock()) < st.slotsExpireAt.Load() }
+	return func() bool {
+		at := st.slotsExpireAt.Load()
+		if at == withSession {
+			at = s.fenceAt.Load()
+		}
+		return int64(s.clock()) < at
+	}
 }
 
 // Report stores a governor's report. Only the latest one of each bucket is kept,
@@ -140,13 +150,12 @@ func (s *Registry) Unregister(name string, g bucket.Ref) {
 	}
 }
 
-// entitle records a bucket's entitlement and sends it to the governor.
-func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
+// entitle records a bucket's entitlement and sends it to the governor, which may dial at once. So
+// publishSlotExpiry must come first.
+func (s *Registry) entitle(e limits.Entitle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	// Store the expiry before sendEntitlement: the entry may be new, and the governor may dial at once.
-	st.slotsExpireAt.Store(int64(until))
 	st.lastEntitle = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
 	st.sendEntitlement()
 	if !st.registered { // without a governor, nothing is open
@@ -154,19 +163,28 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	}
 }
 
-// publishSlotExpiry stores when each bucket's slots expire, for Admit and Lapsed to read. It holds
-// mu only to get the list of buckets, so that governors can go on reporting. That is safe because
-// only the keeper writes these times.
-func (s *Registry) publishSlotExpiry(n *limits.Node) {
+// slotExpiry is the part of a limits.Node that tells when slots expire.
+type slotExpiry interface {
+	Active() iter.Seq[string]
+	Until(bucket string) time.Duration
+	ValidUntil() time.Duration
+}
+
+// publishSlotExpiry stores when each bucket's slots expire, for Admit and Lapsed to read. It must be
+// called after every step. guard is the time by which a fence precedes the end of the session's right.
+func (s *Registry) publishSlotExpiry(n slotExpiry, guard time.Duration) {
+	validUntil, fenceAt := max(time.Duration(s.validUntil.Load()), n.ValidUntil()), n.ValidUntil()-guard
 	s.mu.Lock()
-	entries := s.entries
-	s.mu.Unlock()
-	validUntil := max(time.Duration(s.validUntil.Load()), n.ValidUntil())
-	for _, st := range entries {
-		until := n.Until(st.name)
-		st.slotsExpireAt.Store(int64(until))
+	defer s.mu.Unlock()
+	for name := range n.Active() {
+		until := n.Until(name)
 		validUntil = max(validUntil, until)
+		if until == fenceAt && until != 0 {
+			until = withSession
+		}
+		s.entry(name).slotsExpireAt.Store(int64(until))
 	}
+	s.fenceAt.Store(int64(fenceAt)) // last, so that it extends no slots that a loan now limits
 	s.validUntil.Store(int64(validUntil))
 }
 

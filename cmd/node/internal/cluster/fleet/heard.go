@@ -13,10 +13,9 @@ import (
 
 // gossipedStatus is the gossiped status of a bucket on another node.
 type gossipedStatus struct {
-	version uint64
-	status  keeper.Status
-	age     time.Duration
-	at      time.Time
+	status keeper.Status
+	age    time.Duration
+	at     time.Time
 }
 
 // livePeers returns the other nodes that gossip considers alive.
@@ -41,13 +40,16 @@ const gossipReadInterval = 200 * time.Millisecond
 func (f *Fleet) listen(ctx context.Context) {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
+	var alive []limits.Process
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.changed:
 		}
-		f.readGossip(ctx)
+		before := alive
+		alive = f.livePeers()
+		f.readGossip(ctx, alive, !slices.Equal(alive, before))
 		pause.Reset(gossipReadInterval)
 		select {
 		case <-ctx.Done():
@@ -57,21 +59,27 @@ func (f *Fleet) listen(ctx context.Context) {
 	}
 }
 
-func (f *Fleet) readGossip(ctx context.Context) {
-	alive := f.livePeers()
+// readGossip handles the values that have arrived since its last call. If the live peers have
+// changed, it reads all values again, because those of other processes are not kept.
+func (f *Fleet) readGossip(ctx context.Context, alive []limits.Process, peersChanged bool) {
 	_ = f.slots.Deliver(keeper.Peers{Processes: alive})
 	f.vacating.forget(alive)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fresh := map[limits.Process]bool{}
-	now := time.Now()
-	f.gossip.Load().Each(func(from, key string, version uint64, value []byte, age time.Duration) {
+	g, now := f.gossip.Load(), time.Now()
+	each := g.EachNew
+	if peersChanged {
+		each = g.Each
+		clear(f.peerStatuses)
+	}
+	fresh := map[limits.Process]map[string]keeper.Status{}
+	each(func(from, key string, _ uint64, value []byte, age time.Duration) {
 		p := limits.Process(from)
-		if p == f.self || f.peerStatuses[p][key].version == version && version > 0 {
-			return
-		}
 		if key == vacateKey {
 			f.vacateFor(ctx, p, value)
+			return
+		}
+		if fresh[p] == nil && !slices.Contains(alive, p) {
 			return
 		}
 		s, err := keeper.DecodeStatus(value)
@@ -82,23 +90,13 @@ func (f *Fleet) readGossip(ctx context.Context) {
 		if f.peerStatuses[p] == nil {
 			f.peerStatuses[p] = map[string]gossipedStatus{}
 		}
-		f.peerStatuses[p][key] = gossipedStatus{version, s, age, now}
-		fresh[p] = true
+		if fresh[p] == nil {
+			fresh[p] = map[string]keeper.Status{}
+		}
+		f.peerStatuses[p][key], fresh[p][key] = gossipedStatus{s, age, now}, s
 	})
-	for p := range f.peerStatuses {
-		if !slices.Contains(alive, p) {
-			delete(f.peerStatuses, p)
-		}
-	}
-	for p := range fresh {
-		if f.peerStatuses[p] == nil {
-			continue
-		}
-		all := map[string]keeper.Status{}
-		for b, h := range f.peerStatuses[p] {
-			all[b] = h.status
-		}
-		_ = f.slots.Deliver(keeper.Hint{From: p, Status: all})
+	for p, statuses := range fresh {
+		_ = f.slots.Deliver(keeper.Hint{From: p, Status: statuses, Partial: !peersChanged})
 	}
 }
 
