@@ -111,6 +111,34 @@ func TestSaturatedNodeDelaysOnlyRequestsWithoutAConnection(t *testing.T) {
 	}
 }
 
+// A node that is short of CPU may find a repeated attention right behind the first.
+func TestRepeatedAttentionEndsAWaitForAdmissionOnce(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		s, cpu := &txServer{}, &scheduler{}
+		n, _ := startTransactionPooling(t, s, func(o *setup) {
+			transactionPooled(2)(o)
+			o.tls, o.admission.Pass = encrypted, cpu.pass
+		})
+		cfg := credentials()
+		if encrypted {
+			cfg.Encryption, cfg.TLS = tds.EncryptOn, n.clientTLS()
+		}
+		c := n.connect(cfg)
+		resume := cpu.saturate(n, admission.Request)
+		sendBatch(t, c, "SELECT 'canceled'")
+		n.awaitAdmissionWaiters(admission.Request, 1)
+		if _, err := c.Conn().Write(tds.AppendAttention(tds.AppendAttention(nil))); err != nil {
+			t.Fatal(err)
+		}
+		readDoneStatuses(t, c, 2)
+		resume()
+		sendBatch(t, c, "SELECT 'next'")
+		if got := readDoneStatuses(t, c, 1); got[0]&tds.DoneAttention != 0 {
+			t.Errorf("encrypted %v: the next request got a second acknowledgement", encrypted)
+		}
+	}
+}
+
 func TestWaitForAdmissionEndsOnEveryKindOfStream(t *testing.T) {
 	for name, connect := range map[string]func(*node) *tdstest.Client{
 		"TLS": func(n *node) *tdstest.Client {

@@ -50,6 +50,9 @@ func (h *Host) AdmitRequest(c *Conn, deadline time.Time) error {
 	admitted := h.Admission.WaitIn(admission.Request,
 		func() { next, _, err = c.Wire.stream.Next() },
 		func() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) })
+	if next.Type == tds.PacketAttention {
+		c.bufferRepeatedAttentions()
+	}
 	_ = c.socket.SetReadDeadline(time.Time{})
 	c.Lane().StayAwake()
 	switch {
@@ -63,6 +66,18 @@ func (h *Host) AdmitRequest(c *Conn, deadline time.Time) error {
 		return admission.ErrTimeout
 	}
 	return h.Admission.Wait(admission.Request, deadline, nil) // the client has sent its next request already
+}
+
+// bufferRepeatedAttentions buffers a few more packets if TLS has already received them, since it returns
+// one record at a time. It leaves the read deadline in the past.
+func (c *Conn) bufferRepeatedAttentions() {
+	const most = 8 * tds.HeaderSize
+	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
+	for len(c.Wire.stream.Buffered()) < most {
+		if c.Wire.stream.More() != nil { // the next read reports a lasting error again
+			return
+		}
+	}
 }
 
 // ShortOfCPU returns the error for a login or request whose wait for admission has timed out.

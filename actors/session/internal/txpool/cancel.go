@@ -26,12 +26,25 @@ func (c *Client) handleAttention(size int) {
 	}
 }
 
-// takeAttention counts an attention, and removes it from the client's input buffer.
+// takeAttention counts an attention, and removes it from the client's input buffer. It also removes
+// repetitions that have arrived with it. python-tds repeats an attention whose acknowledgement is late,
+// and would take a second acknowledgement for the response to its next request.
 func (c *Client) takeAttention(size int) {
 	c.conn.Wire.CountPacket(tds.PacketAttention)
 	client.Inc(c.conn.Bucket().Metrics.Cancels)
 	c.conn.Host().Admission.Canceled(admission.Request)
-	c.conn.Wire.Input().Take(size)
+	in := c.conn.Wire.Input()
+	for in.Take(size); startsWithAttention(in.Buffered()); in.Take(tds.HeaderSize) {
+		c.conn.Wire.CountPacket(tds.PacketAttention)
+	}
+}
+
+func startsWithAttention(buffered []byte) bool {
+	if len(buffered) < tds.HeaderSize {
+		return false
+	}
+	h, err := tds.ParseHeader(buffered)
+	return err == nil && h.Type == tds.PacketAttention && h.Length == tds.HeaderSize
 }
 
 // ClientLost implements client.Service.
