@@ -32,7 +32,7 @@ func (x *traffic) wantLeases(after time.Duration, want int) {
 func TestWhoGetsTheLastConnection(t *testing.T) {
 	for level, want := range map[coderisk.Level][2]int{
 		coderisk.None: {4, 4}, coderisk.Known: {4, 4}, coderisk.Partial: {3, 4},
-		coderisk.Unprepared: {3, 3}, coderisk.Unread: {3, 3},
+		coderisk.Unprepared: {3, 3}, coderisk.LockedOut: {3, 3}, coderisk.Unread: {3, 3},
 	} {
 		x := pinTraffic(t, 4)
 		for range 3 {

@@ -15,13 +15,14 @@ import (
 // Level is how likely a request is to leave its client with a hold.
 type Level uint8
 
-// The levels, in ascending order. Known, Partial and Unprepared are for requests whose own code is
-// known, but whose client keeps the connection, as in a transaction, and may call other code later.
+// The levels, in ascending order. Those between None and Unread are for requests that need no lookup
+// now, but whose client keeps the connection, as in a transaction, and may call other code later.
 const (
 	None       Level = iota
 	Known            // later calls will need no other connection, but other clients have holds
 	Partial          // only some of the database's code could be read in advance
 	Unprepared       // the database's code has not been read in advance
+	LockedOut        // the server rejects the bucket's login, which is needed to read the code
 	Unread           // the request calls code that has not been read
 )
 
@@ -136,9 +137,10 @@ const (
 // need connections and prolong each hold. A transaction waits if its database's holds already take
 // more than half of the pool.
 //
-// The last connection never goes to a hold, nor to a client that would keep it while a hold exists,
-// unless that client can lend it. It goes to a transaction once its database's code is read. If that
-// was possible only in part, it does so during a stall, since the others may be waiting for this one.
+// The last connection never goes to a hold, nor to a client that would keep it while a hold exists or
+// the bucket's login is locked out, unless that client can lend it. It goes to a transaction once its
+// database's code is read. If that was possible only in part, it does so during a stall, since the
+// others may be waiting for this one.
 func (l *Load) Blocks(u *Use) Reason {
 	if u.Level == None {
 		return ""
@@ -152,7 +154,7 @@ func (l *Load) Blocks(u *Use) Reason {
 		return OverShare
 	case u.Lends || !l.AtLast():
 		return ""
-	case u.Level == Unread || l.Holds > 0:
+	case u.Level >= LockedOut || l.Holds > 0:
 		return LastForHolds
 	case u.Level == Unprepared, u.Level == Partial && !l.Stalled:
 		return LastForCalls

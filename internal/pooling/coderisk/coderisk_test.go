@@ -46,6 +46,8 @@ func TestBlocks(t *testing.T) {
 		{[]Use{risky, risky, risky}, true, Use{Level: Partial}, ""},
 		{[]Use{risky, risky, risky}, false, Use{Level: Known}, ""},
 		{[]Use{risky, risky, risky}, true, unread, LastForHolds},
+		{[]Use{risky, risky, risky}, true, Use{Level: LockedOut}, LastForHolds},
+		{[]Use{risky, risky}, false, Use{Level: LockedOut, Backlog: &backlog}, ""},
 		{[]Use{risky, risky, risky}, false, Use{Level: Unread, Lends: true}, ""},
 		{[]Use{risky, risky, unread}, true, Use{Level: Known}, LastForHolds},
 		{[]Use{risky, risky, unread}, false, Use{Level: Known, Lends: true}, ""},

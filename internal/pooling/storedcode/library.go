@@ -43,6 +43,8 @@ type Library struct {
 	stateless atomic.Pointer[[]string]
 	holders   holders
 
+	loginWorked atomic.Bool // a bucket login has read code since the node started
+
 	// Guarded by the partition's mu.
 	part          partition
 	views         map[Place]*View

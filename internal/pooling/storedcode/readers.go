@@ -147,7 +147,9 @@ func isLoginRejected(err error) bool {
 func (c *catalog) recordReader(r reader, bucketWays int) {
 	defer c.lib.lock()()
 	choice, now := &c.readers, time.Now()
-	choice.byBucket = r.bucket != nil
+	if choice.byBucket = r.bucket != nil; choice.byBucket {
+		c.lib.loginWorked.Store(true)
+	}
 	switch {
 	case r.bucket == nil:
 		if choice.lastFullReader = r.view; bucketWays > 0 && !c.databases[""].gone() {

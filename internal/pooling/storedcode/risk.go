@@ -17,6 +17,8 @@ func (k *Client) Risk(unread []statement.Reference, transaction, queries bool) (
 	switch {
 	case len(unread) > 0:
 		u.Level, u.Asks = coderisk.Unread, true
+	case !u.Lends && k.view.lacksBucketLogin() && lib.loginWorked.Load(): // a reload is likely to follow
+		u.Level = coderisk.LockedOut
 	case u.Lends, k.view.lacksBucketLogin(): // no lookup on another connection could learn more
 		u.Level = coderisk.Known
 	case !c.validAt(k.event):

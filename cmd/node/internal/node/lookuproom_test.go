@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/trace"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -45,7 +46,7 @@ func TestKnownCodeNeedsNoSpareConnection(t *testing.T) {
 	})
 }
 
-// Callers of code that has never been read are pinned while the server rejects the bucket's login. They
+// Callers are pinned while the server rejects the bucket's login. If that login has never worked, they
 // may have every connection.
 func TestCallsRunWhileTheBucketsLoginIsRejected(t *testing.T) {
 	t.Parallel()
@@ -85,6 +86,40 @@ func TestKnownCodeStaysKnownWhileTheBucketsLoginIsRejected(t *testing.T) {
 	if got := pinsAfter(t, n, "EXEC usp_1"); got != "unseen_code" {
 		t.Errorf("after DDL, the call causes the pins %q", got)
 	}
+}
+
+// Callers that are pinned between a change of the bucket's password and the reload leave a connection
+// for the lookups that release them.
+func TestReloadReleasesCallersPinnedAfterAPasswordChange(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1", "user", "reader"))
+	executeAll(t, direct, "CREATE LOGIN sluice WITH PASSWORD = 'first-Pw1'")
+	withPassword := func(password string) *configs.Config {
+		c := withoutChecks(readerConfig(s, 3, password))
+		c.Buckets[0].Username = "sluice"
+		return c
+	}
+	n := nodetest.Start(t, withPassword("first-Pw1"))
+	nodetest.Eventually(t, "the code is read", func() bool { return pinsAfter(t, n, "EXEC usp_1") == "" })
+	executeAll(t, direct, "ALTER LOGIN sluice WITH PASSWORD = 'second-Pw2'")
+	if err := n.Vacate("bucket-001", ""); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Eventually(t, "new code cannot be read", func() bool { return pinsAfter(t, n, "EXEC usp_2") == "unseen_code" })
+	third, plain, console := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Console(t, "admin")
+	executeAll(t, n.Conn(t, "app1"), "EXEC usp_2")
+	executeAll(t, n.Conn(t, "app1"), "BEGIN TRAN", "SELECT 1", "EXEC usp_2", "COMMIT")
+	var call sync.WaitGroup
+	defer call.Wait()
+	call.Go(func() { executeAll(t, third, "EXEC usp_2") })
+	nodetest.Eventually(t, "the third caller waits", func() bool {
+		return strings.Contains(fmt.Sprint(nodetest.Rows(t, console, "SHOW QUEUE")), "the last connection is kept")
+	})
+	executeAll(t, plain, "SELECT 1")
+	n.ReloadWith(t, withPassword("second-Pw2"))
+	call.Wait()
+	nodetest.Eventually(t, "the pins end", func() bool { return pinsOf(t, n) == "" })
 }
 
 // A client with VIEW DEFINITION can run any lookup itself, so the last connection is not kept from it.
