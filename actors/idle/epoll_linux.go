@@ -1,25 +1,20 @@
 package idle
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"syscall"
+	"unsafe"
 )
 
 // epollSet is an epoll instance that the Go runtime's poller waits for. A goroutine blocked in
 // epoll_wait would instead hold a processor until the scheduler's monitor notices.
+//
+// None of its system calls blocks, so they are raw. An ordinary one would wake the monitor's thread.
 type epollSet struct {
 	file *os.File
 	raw  syscall.RawConn
 	fd   int // -1 once the set is closed
-
-	// These fields hold the arguments and results of the wait method. As local
-	// variables they would be allocated for each call.
-	events []syscall.EpollEvent
-	n      int
-	err    error
-	poll   func(fd uintptr) bool // tryWait as a method value, allocated once
 }
 
 func newEpollSet() (*epollSet, error) {
@@ -32,7 +27,6 @@ func newEpollSet() (*epollSet, error) {
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
 	s := &epollSet{file: os.NewFile(uintptr(fd), "epoll"), fd: fd}
-	s.poll = s.tryWait
 	if s.raw, err = s.file.SyscallConn(); err != nil {
 		_ = s.file.Close()
 		return nil, fmt.Errorf("epoll: %w", err)
@@ -40,31 +34,36 @@ func newEpollSet() (*epollSet, error) {
 	return s, nil
 }
 
-// control is epoll_ctl: it changes which events of a descriptor the set waits for. It
-// fails once the set is closed, and must not run concurrently with close.
+// control is epoll_ctl: it changes which events of a descriptor the set waits for. It fails once the
+// set is closed, and must not run concurrently with close.
 func (s *epollSet) control(op, fd int, event *syscall.EpollEvent) error {
 	return syscall.EpollCtl(s.fd, op, fd, event)
 }
 
-// wait waits for at least one event. It fails once the set is closed. Only one goroutine calls it.
-func (s *epollSet) wait(events []syscall.EpollEvent) (int, error) {
-	s.events = events
-	if closed := s.raw.Read(s.poll); closed != nil {
-		return 0, closed
-	}
-	return s.n, s.err
-}
-
-func (s *epollSet) tryWait(set uintptr) (done bool) {
-	for {
-		s.n, s.err = syscall.EpollWait(int(set), s.events, 0)
-		if !errors.Is(s.err, syscall.EINTR) {
-			return s.n > 0 || s.err != nil
+// serve passes each event to f, until the set is closed. It stays within one Read, because each new
+// Read would begin with a system call that finds nothing.
+func (s *epollSet) serve(events []syscall.EpollEvent, f func(syscall.EpollEvent)) {
+	_ = s.raw.Read(func(set uintptr) (done bool) {
+		for {
+			n, _, no := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, set, uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+			switch no {
+			case 0:
+			case syscall.EINTR:
+				continue
+			default:
+				return true
+			}
+			for _, e := range events[:n] {
+				f(e)
+			}
+			if int(n) < len(events) {
+				return false
+			}
 		}
-	}
+	})
 }
 
-// close closes the set, which ends a wait in progress.
+// close closes the set, and waits for serve to return.
 func (s *epollSet) close() error {
 	s.fd = -1
 	return s.file.Close()

@@ -17,15 +17,7 @@ func TestEpollSet(t *testing.T) {
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		for {
-			n, err := s.wait(events)
-			if err != nil {
-				return
-			}
-			for _, e := range events[:n] {
-				seen <- e.Pad
-			}
-		}
+		s.serve(events, func(e syscall.EpollEvent) { seen <- e.Pad })
 	}()
 	for round := range 3 {
 		got := map[int32]bool{}

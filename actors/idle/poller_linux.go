@@ -45,9 +45,12 @@ func (p *Poller) Close() {
 		return
 	}
 	p.mu.Lock()
-	p.closed = true
-	_ = p.sockets.close()
+	wasClosed := p.closed
+	p.closed = true // the set is no longer changed
 	p.mu.Unlock()
+	if !wasClosed {
+		_ = p.sockets.close() // waits for the loop, which takes mu
+	}
 	p.loop.Wait()
 }
 
@@ -59,18 +62,11 @@ func (p *Poller) Len() int {
 }
 
 func (p *Poller) wait() {
-	events := make([]syscall.EpollEvent, 256)
-	for {
-		n, err := p.sockets.wait(events)
-		if err != nil {
-			return
+	p.sockets.serve(make([]syscall.EpollEvent, 256), func(e syscall.EpollEvent) {
+		if owner := p.take(Ticket{e.Pad, e.Fd}); owner != nil {
+			owner.Happened()
 		}
-		for _, e := range events[:n] {
-			if owner := p.take(Ticket{e.Pad, e.Fd}); owner != nil {
-				owner.Happened()
-			}
-		}
-	}
+	})
 }
 
 // take stops watching a connection and returns its owner, or nil if it is no longer watched.
