@@ -46,9 +46,6 @@ type Governor struct {
 	counts          serverCounts
 }
 
-// tickInterval is the interval of expiry, health checks and MinIdle maintenance.
-const tickInterval = time.Second
-
 // Ref addresses a governor.
 type Ref = actor.Ref[Msg]
 
@@ -91,7 +88,7 @@ func (g *Governor) Started(c *actor.Context[Msg]) {
 	g.self = c.Self() // must be set before any worker starts
 	g.openQueue(c)
 	g.run(c, g.state.tick(time.Now(), g.minIdleKey()))
-	c.After(tickInterval, tick{})
+	c.After(untilTick(time.Now()), tick{})
 	g.publishSettings()
 	g.endTurn(false)
 }
@@ -261,7 +258,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.checkNames(now)
 		g.detectUnresponsiveServers(now)
 		g.run(c, g.state.tick(now, g.minIdleKey()))
-		c.After(tickInterval, tick{})
+		c.After(untilTick(now), tick{})
 		g.publishRefusal()
 		g.publishKeys()
 		g.events.expire(now)

@@ -8,6 +8,14 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
+// tickInterval is the interval of expiry, health checks and MinIdle maintenance.
+const tickInterval = time.Second
+
+// untilTick returns the delay of the next tick. All governors tick together, so that an idle node wakes once.
+func untilTick(now time.Time) time.Duration {
+	return now.Add(tickInterval).Round(tickInterval).Sub(now)
+}
+
 // tick does the bucket's periodic work. It closes idle connections that are too old, retired or
 // over the limit. It also closes those that were idle too long, but keeps MinIdle of them. It
 // starts health checks, expires cached state and checks for a stall. If warm is not nil, it opens
