@@ -124,7 +124,7 @@ func (l *Link) SendAhead(d Departure) error {
 	shared.Unread = true
 	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), trips: l.Meters.RoundTrips}
 	q := setupBatch(sql, s.spare, begins, l.version())
-	return l.send(&q, status)
+	return l.Wire.Send(l.packets(&q, status))
 }
 
 // WasResetAhead reports whether a connection has been reset for its next owner.

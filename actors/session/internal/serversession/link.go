@@ -24,6 +24,7 @@ var (
 // Wire is the connection to the server. packets.Conn implements it.
 type Wire interface {
 	Send(b []byte) error
+	Ask(b []byte, silent bool, by packets.Asker) error
 	Next() (tds.Header, []byte, error)
 	Take(n int)
 	Buffered() []byte
@@ -97,7 +98,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	s.Values.Queried(selects)
 	l.Meters.RoundTrips.Count(q.Kind.Purpose(), l.Awaited)
 	l.in = queryResponse{request: q, session: s}
-	err := l.send(&q, status)
+	err := l.Wire.Ask(l.packets(&q, status), false, &l.in)
 	if err == nil {
 		err = l.read(false)
 	}
@@ -113,8 +114,8 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	return l.in.Result, err
 }
 
-func (l *Link) send(q *query.Request, status tds.Status) error {
-	return l.Wire.Send(tds.AppendMessage(nil, q.Type, status, 0, l.PacketSize, q.Body))
+func (l *Link) packets(q *query.Request, status tds.Status) []byte {
+	return tds.AppendMessage(nil, q.Type, status, 0, l.PacketSize, q.Body)
 }
 
 // Cancel sends an attention although no query is running, and reads the acknowledgement.
@@ -232,3 +233,6 @@ func (in *queryResponse) Token(t tds.Token, body []byte, _ int) error {
 	}
 	return in.request.Token(t, body)
 }
+
+// Sent implements packets.Asker.
+func (*queryResponse) Sent() {}

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -64,7 +65,9 @@ func (s *server) Next() (tds.Header, []byte, error) {
 	return h, s.buffer[:h.Length], err
 }
 
-func (s *server) Take(n int)       { s.buffer = s.buffer[n:] }
+func (s *server) Take(n int)                                  { s.buffer = s.buffer[n:] }
+func (s *server) Ask(b []byte, _ bool, _ packets.Asker) error { return s.Send(b) }
+
 func (s *server) Buffered() []byte { return s.buffer }
 func (s *server) Begin(bool) error { return nil }
 
