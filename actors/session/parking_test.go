@@ -134,3 +134,29 @@ func TestWhoseRequestHasComeIsNotIdle(t *testing.T) {
 	}
 	expectClosed(t, c)
 }
+
+func TestMostlyIdleClientIsParkedAfterItsResponse(t *testing.T) {
+	t.Parallel()
+	for _, withTLS := range []bool{false, true} {
+		n := startNode(t, newServer(t, (&txServer{}).script()).Addr(), func(o *setup) {
+			transactionPooled(1)(o)
+			o.tls = withTLS
+		})
+		n.parkEarly()
+		cfg := credentials()
+		if withTLS {
+			cfg.Encryption, cfg.TLS = tds.EncryptOn, n.clientTLS()
+		}
+		c := n.connect(cfg)
+		for range 3 {
+			query(t, c, "SELECT 1")
+			eventually(t, "it is parked without a sweep", func() bool { return n.parkedSessions() == 1 })
+		}
+		eventually(t, "its lease rests", func() bool { return n.governor.Gauges.Resting.Load() == 1 })
+		later := time.Now().Add(time.Hour)
+		if first, second := n.srv.parker.Sweep(later), n.srv.parker.Sweep(later); first != 1 || second != 0 {
+			t.Errorf("two sweeps visited %d and %d clients, want 1 and 0", first, second)
+		}
+		eventually(t, "the sweep has returned its lease", func() bool { return n.governor.Gauges.Idle.Load() == 1 })
+	}
+}

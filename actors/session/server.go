@@ -86,6 +86,7 @@ type Server struct {
 	loggedUnpooled sync.Map // the buckets and reasons for which a dedicated connection was logged
 	conns          atomic.Int64
 
+	parker   client.Parker
 	hostOnce sync.Once
 	host     client.Host
 }
@@ -135,7 +136,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout, Releasing: s.Releasing,
-			Poller: s.Poller, Admission: s.Admission, Serving: &s.Serving, Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
+			Poller: s.Poller, Parker: &s.parker, Admission: s.Admission, Serving: &s.Serving, Vacate: vacateHook(s), Misplaced: s.bucketIfMisplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

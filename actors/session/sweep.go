@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 )
 
-// Timeouts, parking and drains visit all sessions periodically, so that an idle client costs
+// Timeouts, parking and drains visit sessions periodically, so that an idle client costs
 // neither a goroutine nor a timer.
 
 // sweeper is a goroutine that runs a function periodically.
@@ -52,16 +52,22 @@ func stopSweeper(slot *atomic.Pointer[sweeper]) {
 // client has no goroutine. The sweep runs until StopParking or Close. StartParking does nothing on
 // systems without a poller.
 func (s *Server) StartParking(after time.Duration) {
-	if idle.Supported {
-		startSweeper(&s.parkingSweeper, func(now time.Time) time.Duration {
-			s.sessions.each(func(m member) { m.conn.Park(now, after) })
-			return after / 2
-		})
+	if !idle.Supported || s.parkingSweeper.Load() != nil {
+		return
 	}
+	s.parker.SetDelay(max(after, 1))
+	s.sessions.each(func(m member) { s.parker.Add(m.conn) })
+	startSweeper(&s.parkingSweeper, func(now time.Time) time.Duration {
+		s.parker.Sweep(now)
+		return after / 2
+	})
 }
 
 // StopParking undoes StartParking. Parked sessions stay parked.
-func (s *Server) StopParking() { stopSweeper(&s.parkingSweeper) }
+func (s *Server) StopParking() {
+	stopSweeper(&s.parkingSweeper)
+	s.parker.SetDelay(0)
+}
 
 // KeepTime enforces the clients' Timeouts and the expiry of their credentials until Close.
 func (s *Server) KeepTime() {

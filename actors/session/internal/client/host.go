@@ -32,6 +32,7 @@ type Host struct {
 	// server to acknowledge a cancel.
 	Grace     time.Duration
 	Poller    *idle.Poller     // watches idle clients that have no goroutine; see Conn.Park
+	Parker    *Parker          // nil parks no client
 	Admission *admission.Queue // nil admits everything
 	Serving   *sync.WaitGroup  // counts the goroutines that serve clients
 	// Terms returns a function that looks up a client's limits, or nil if no limits

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"net"
 	"os"
 	"time"
 
@@ -13,10 +14,31 @@ import (
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
 // poller then waits for the client. It is guarded by the connection's mu.
 type parking struct {
-	requested bool        // Park has set a past read deadline to make the reading goroutine exit
+	requested bool        // a past read deadline makes the reading goroutine exit
+	listed    bool        // the Parker visits the connection
+	early     uint8       // number of further requests after which the client is parked at once
 	woken     bool        // unpark was called while the reading goroutine was still exiting
 	parked    bool        // no goroutine reads the client
 	ticket    idle.Ticket // the registration with the poller; valid while parked is set
+}
+
+// earlyParkings is the number of requests after a long pause that end with parking. It covers the
+// requests that drivers send for one call, and costs a client that has become busy little.
+const earlyParkings = 6
+
+// noteRequest records the idle time before a request. after is the Parker's delay.
+func (k *parking) noteRequest(pause, after time.Duration) {
+	if after > 0 && pause >= after {
+		k.early = earlyParkings
+	} else if k.early > 0 {
+		k.early--
+	}
+}
+
+// request makes the reading goroutine exit, unless a message arrives first.
+func (k *parking) request(socket net.Conn) {
+	k.requested = true
+	_ = socket.SetReadDeadline(time.Unix(1, 0))
 }
 
 // Park makes the connection give up its goroutine if the client has been idle for the given duration.
@@ -30,8 +52,7 @@ func (c *Conn) Park(now time.Time, after time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.parkDue(now, after) {
-		c.parking.requested = true
-		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
+		c.parking.request(c.socket)
 	}
 }
 
@@ -39,14 +60,27 @@ func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
 	return c.phase == phase.Idle && !c.parking.requested && !c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after
 }
 
-// cancelParking withdraws a pending request from Park, and reports whether there
-// was one. The caller must hold mu.
-func (c *Conn) cancelParking() bool {
-	if !c.parking.requested {
+// settle reports whether the Parker can stop visiting the connection: it is closed, or has been parked and
+// idle for the given time. Its service then frees what only an active client needs.
+func (c *Conn) settle(now time.Time, after time.Duration) bool {
+	c.mu.Lock()
+	rests, service := c.parking.parked && now.Sub(c.acceptedAt)-c.phaseStart >= after, c.service
+	settled := rests || c.closed.Load()
+	c.parking.listed = !settled
+	c.mu.Unlock()
+	if rests {
+		service.Park()
+	}
+	return settled
+}
+
+// cancel withdraws a pending request, and reports whether there was one.
+func (k *parking) cancel(socket net.Conn) bool {
+	if !k.requested {
 		return false
 	}
-	c.parking.requested = false
-	_ = c.socket.SetReadDeadline(time.Time{})
+	k.requested = false
+	_ = socket.SetReadDeadline(time.Time{})
 	return true
 }
 
@@ -57,19 +91,18 @@ func (c *Conn) interruptedByPark(err error) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cancelParking()
+	return c.parking.cancel(c.socket)
 }
 
 // park hands the client to the poller. It returns false if the caller must go on reading.
 func (c *Conn) park() bool {
 	c.mu.Lock()
-	isIdle, service := c.phase == phase.Idle, c.service
+	isIdle := c.phase == phase.Idle
 	c.parking.woken = false
 	c.mu.Unlock()
 	if !isIdle || len(c.Wire.stream.Buffered()) > 0 || !c.Lane().Rest() {
 		return false
 	}
-	service.Park()
 	c.Usage.Park()
 	ticket, ok := c.host.Poller.Add(c.socket, idle.Readable, (*parkedConn)(c))
 	if !ok {
@@ -102,6 +135,7 @@ func (c *Conn) unpark() {
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
+		c.host.Parker.Add(c)
 		go func() {
 			if deep { // before the first read, which would grow the stack too
 				stack.ForRequest()

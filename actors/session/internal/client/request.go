@@ -42,6 +42,7 @@ func (c *Conn) Run() {
 // StartReading calls Run on a new goroutine.
 func (c *Conn) StartReading() {
 	c.host.Serving.Add(1)
+	c.host.Parker.Add(c)
 	go c.runCounted()
 }
 
@@ -71,7 +72,7 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	m := Message{Header: h, Packet: packet}
 	c.mu.Lock()
 	c.Wire.endStall()
-	woken := c.cancelParking()
+	woken := c.parking.cancel(c.socket)
 	was, service := c.phase, c.service
 	v := c.admit(&m, validates)
 	if h.Type.IsRequest() {
@@ -137,6 +138,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 	now := c.Age()
 	m.Begins, m.At, m.Pause = true, c.acceptedAt.Add(now), now-c.phaseStart
 	c.messagesDelivered = 0
+	c.parking.noteRequest(m.Pause, c.host.Parker.delay())
 	c.drain.BeginExchange(c.Wire.bytesOut.Load())
 	c.setPhase(phase.Busy, now)
 	return deliver
@@ -222,7 +224,8 @@ const (
 // closes the connection if a timeout has cancelled the request, or if a drain cannot wait any
 // longer.
 func (c *Conn) EndRequest(r Result) Next {
-	now, otherStreams := r.At.Sub(c.acceptedAt), c.Lane().Busy()
+	lane := c.Lane()
+	now, otherStreams := r.At.Sub(c.acceptedAt), lane.Busy()
 	c.mu.Lock()
 	if c.traits.Pipelining && c.messagesDelivered != r.Seen && !r.Last {
 		c.mu.Unlock()
@@ -242,6 +245,10 @@ func (c *Conn) EndRequest(r Result) Next {
 		next = phase.Done
 	}
 	c.setPhase(next, now)
+	// A mostly idle client would only keep its stack until the Parker wakes it again.
+	if c.parking.early > 0 && next == phase.Idle && c.traits.LeasesPerRequest && lane == nil && !c.tran.open() && !r.AwaitsRows {
+		c.parking.request(c.socket)
+	}
 	c.mu.Unlock()
 	c.Usage.Publish(&update)
 	if r.Reason != "" && c.Tracing() {

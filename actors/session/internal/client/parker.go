@@ -1,0 +1,62 @@
+package client
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Parker parks idle clients. It visits only those that were active recently, so a parked client
+// costs no CPU time. The zero Parker and a nil one are stopped.
+type Parker struct {
+	after atomic.Int64 // the idle time after which a client is parked; 0 while stopped
+
+	mu       sync.Mutex
+	awake    []*Conn
+	visiting []*Conn // used only by Sweep
+}
+
+// SetDelay sets the idle time after which a client is parked. 0 stops the Parker.
+func (p *Parker) SetDelay(after time.Duration) { p.after.Store(int64(after)) }
+
+func (p *Parker) delay() time.Duration {
+	if p == nil {
+		return 0
+	}
+	return time.Duration(p.after.Load())
+}
+
+// Add makes Sweep visit a connection until it is parked or closed. A stopped Parker ignores it.
+func (p *Parker) Add(c *Conn) {
+	if p.delay() == 0 {
+		return
+	}
+	c.mu.Lock()
+	listed := c.parking.listed
+	c.parking.listed = true
+	c.mu.Unlock()
+	if !listed {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.awake = append(p.awake, c)
+	}
+}
+
+// Sweep parks the clients that are due, and returns how many it has visited. Only one goroutine calls it.
+func (p *Parker) Sweep(now time.Time) (visited int) {
+	p.mu.Lock()
+	p.awake, p.visiting = p.visiting[:0], p.awake
+	p.mu.Unlock()
+	again, after := p.visiting[:0], p.delay()
+	for _, c := range p.visiting {
+		if !c.settle(now, after) {
+			c.Park(now, after)
+			again = append(again, c)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.awake = append(p.awake, again...)
+	clear(p.visiting)
+	return len(p.visiting)
+}
