@@ -24,11 +24,12 @@ func (m measurement) messagesPerCall() float64 {
 	return m.perCall(float64(m.last.messages - m.first.messages))
 }
 
+const cpuMetric = "process_cpu_seconds_total"
+
 // cpuPerCall returns the milliseconds of CPU time that the nodes used per call in the measured
 // period.
 func (m measurement) cpuPerCall() float64 {
-	const cpu = "process_cpu_seconds_total"
-	return 1000 * m.perCall(m.last.nodes.Sum(cpu)-m.first.nodes.Sum(cpu))
+	return 1000 * m.perCall(m.last.nodes.Sum(cpuMetric)-m.first.nodes.Sum(cpuMetric))
 }
 
 // cpuComparison returns a line with the result of --compare, or nothing without that option.
@@ -64,12 +65,15 @@ func (m measurement) figures(direct measurement) []figure {
 		{"Extra round trips waited for per call", number(reported, 2, m.perCall(waited-waitedBefore))},
 		{"Catalog queries per 1,000 calls", number(pooled, 0, 1000*m.perCall(float64(m.last.catalogQueries-m.first.catalogQueries)))},
 		{"Server logins per 1,000 calls", number(pooled, 1, 1000*m.perCall(float64(m.last.logins-m.first.logins)))},
-		{"Node CPU per call (ms)", number(pooled, 2, m.cpuPerCall())},
+		{"Node CPU per call (ms)", number(pooled || m.haproxy, 2, m.cpuPerCall())},
 	}
 }
 
 // notes returns the results that only this variant has, as sentences.
 func (m measurement) notes() (all []string) {
+	if m.nodeCPU > 0 {
+		all = append(all, fmt.Sprintf("In `%s`, the node used %.1f times HAProxy's CPU time per call.", mainVariant, m.nodeCPU/m.cpuPerCall()))
+	}
 	if m.hangingCatalog {
 		all = append(all, fmt.Sprintf("Catalog queries that hung: %d. Calls of that database's tenant that were not served: %d of %d.",
 			m.hungQueries, m.out.hangingTenant.notServed(), len(m.out.hangingTenant.samples)))

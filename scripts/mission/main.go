@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 
 	"sluice.internal/sluice.git/scripts/internal/cli"
@@ -52,6 +53,10 @@ func measure(ctx context.Context, args []string) error {
 
 	var measurements []measurement
 	for _, v := range realistic {
+		if _, err := exec.LookPath("haproxy"); v.haproxy && err != nil {
+			fmt.Printf("%s: skipped: %v\n\n", v.name, err)
+			continue
+		}
 		if v.lockTimes && v.sluice == "" {
 			if v.sluice, err = buildWithLockTimes(ctx, dir); err != nil {
 				return err
@@ -61,6 +66,9 @@ func measure(ctx context.Context, args []string) error {
 		m, err := runVariant(ctx, v, dir)
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
+		}
+		if i := slices.IndexFunc(measurements, func(o measurement) bool { return o.name == mainVariant }); v.haproxy && i >= 0 {
+			m.nodeCPU = measurements[i].cpuPerCall()
 		}
 		measurements = append(measurements, m)
 		fmt.Println(m.text(measurements[0]))

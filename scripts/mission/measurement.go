@@ -6,9 +6,11 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/scripts/internal/cpuclock"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -49,6 +51,7 @@ type measurement struct {
 	first, last  counters  // readings at the start and end of the measured period
 	queueLengths []float64 // sampled during the measured period, with --queue
 	deployment   period
+	nodeCPU      float64 // for HAProxy: cpuPerCall of the main variant in the same run; 0 without one
 
 	peak, held, notReset int
 	hungQueries          int
@@ -115,6 +118,8 @@ type testbed struct {
 	server *sandbox.Server
 	engine *scriptedEngine
 	fleet  *fleet // has no nodes if tenants connect directly
+
+	haproxy *rig.Process // nil unless it takes the place of the nodes
 }
 
 // runVariant measures a variant on a new server and new nodes, whose files are below dir.
@@ -137,6 +142,12 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 		defer func() { err = errors.Join(err, b.fleet.stop()) }()
 		addresses = b.fleet.addresses()
 		rig.Sleep(ctx, time.Until(b.engine.catalog.settledAt))
+	}
+	if v.haproxy {
+		if b.haproxy, addresses[0], err = startHAProxy(ctx, dir, addresses[0], v.tenants+v.deployers+parallelLogins); err != nil {
+			return m, err
+		}
+		defer func() { err = errors.Join(err, b.haproxy.End(syscall.SIGTERM, nodeStopTimeout)) }()
 	}
 
 	m = measurement{variant: v, out: &outcomes{hang: b.engine.hang, hangingTenant: new(outcomes)}}
@@ -202,6 +213,10 @@ func (b testbed) countersAt(ctx context.Context, start time.Time, at time.Durati
 	}
 	s := b.server.Stats()
 	c = counters{at: time.Since(start), messages: s.Requests, catalogQueries: int(b.engine.catalogQueries.Load()), logins: s.TotalLogins}
+	if b.haproxy != nil {
+		c.nodes = rig.Metrics{cpuMetric: cpuclock.Of(b.haproxy.PID()).Seconds()}
+		return c, nil
+	}
 	c.nodes, err = b.fleet.metrics(ctx)
 	return c, err
 }

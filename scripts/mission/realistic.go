@@ -12,6 +12,7 @@ import (
 type variant struct {
 	name, flags, summary string
 	direct               bool // tenants bypass Sluice
+	haproxy              bool // they do so through HAProxy
 	repeatWithTrust      bool // the variant is repeated with --trust
 	options                   // parsed from flags, and then from the command line
 }
@@ -29,6 +30,7 @@ func variants() []variant {
 	const queue = "--queue 100 --work-time 100ms"
 	return []variant{
 		{name: mainVariant, flags: steady, summary: "One node; the tenants' login can read definitions"},
+		{name: "haproxy", flags: "--warm-up 1s --login-time 0s", summary: "As `direct`, through HAProxy in TCP mode", direct: true, haproxy: true},
 		{name: "bucket-login", flags: steady + " --bucket-login", summary: "Only the bucket's login can read definitions"},
 		{name: "slow-catalog", flags: "--catalog-time 20ms", summary: "Catalog queries are slow"},
 		{name: "failover", flags: "--failover-hosts", summary: "The bucket has a failover host, which is never needed"},

@@ -17,6 +17,7 @@ import (
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/scripts/internal/cpuclock"
 	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -129,7 +130,7 @@ func (f *fleet) addresses() (all []string) {
 
 func (f *fleet) cpuTime() (sum time.Duration) {
 	for _, p := range f.nodes {
-		sum += cpuTime(p)
+		sum += cpuclock.Of(p.PID())
 	}
 	return sum
 }

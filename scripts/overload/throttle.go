@@ -7,8 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"sluice.internal/sluice.git/scripts/internal/cpuclock"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -22,14 +21,6 @@ const (
 	// Without it, the rig's own delays would look like slow health checks.
 	longestStop = 200 * time.Millisecond
 )
-
-// cpuTime reads a process's CPU clock, which is more precise than /proc. It is 0 after the exit.
-func cpuTime(p *rig.Process) time.Duration {
-	const schedulerClock = 2 // see clock_getcpuclockid(3)
-	var t unix.Timespec
-	_ = unix.ClockGettime(int32(^p.PID()<<3|schedulerClock), &t)
-	return time.Duration(t.Nano())
-}
 
 // idleTime returns how long the machine's cores have been idle in total, or 0 if that is unknown.
 func idleTime() time.Duration {
@@ -49,7 +40,7 @@ func throttle(ctx context.Context, processes []*rig.Process, cores float64) {
 	}
 	accounts := make([]account, len(processes))
 	for i, p := range processes {
-		accounts[i].used = cpuTime(p)
+		accounts[i].used = cpuclock.Of(p.PID())
 		defer p.Signal(syscall.SIGCONT) //nolint:errcheck // an exit is reported elsewhere
 	}
 	ticker := time.NewTicker(throttleTick)
@@ -58,7 +49,7 @@ func throttle(ctx context.Context, processes []*rig.Process, cores float64) {
 		<-ticker.C
 		now := time.Now()
 		for i, p := range processes {
-			a, used := &accounts[i], cpuTime(p)
+			a, used := &accounts[i], cpuclock.Of(p.PID())
 			a.credit += now.Sub(then).Seconds()*cores - (used - a.used).Seconds()
 			a.credit, a.used = max(-longestStop.Seconds()*cores, min(a.credit, throttlePeriod.Seconds()*cores)), used
 			if stop := a.credit < 0 || a.stopped && a.credit < shortestStop.Seconds()*cores; stop != a.stopped {
