@@ -26,7 +26,7 @@ RUN go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/sluic
 RUN mkdir -p /out/state
 
 # Certificates of public authorities and the user nonroot (65532); no shell.
-FROM gcr.io/distroless/static-debian12:nonroot
+FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build /out/sluice /usr/bin/sluice
 # limits.state_dir. A volume that is mounted here takes over its owner.
 COPY --from=build --chown=65532:65532 /out/state /var/lib/sluice

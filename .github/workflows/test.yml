@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
-        with: { go-version-file: go.mod }
+        with: { go-version: "1.26", check-latest: true }
       - run: make test
 
   windows:
@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
-        with: { go-version-file: go.mod }
+        with: { go-version: "1.26", check-latest: true }
       - run: go build -o sluice.exe ./cmd/node
       - name: Pool 200 clients without an error
         run: |
@@ -48,11 +48,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
-        with: { go-version-file: go.mod }
+        with: { go-version: "1.26", check-latest: true }
       - run: sudo apt-get update && sudo apt-get install -y freetds-bin python3-pyodbc python3-tds tdsodbc
       - run: make sqlserver ACCEPT_EULA=Y
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with: { name: sqlserver-report, path: bin/sqlserver-*.md }
 
   stack:
