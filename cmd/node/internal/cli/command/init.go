@@ -32,7 +32,8 @@ func initCommand() *cobra.Command {
 exist. Existing files are never overwritten.
 
 Each argument is a connection string, a server name, or a file: web.config,
-appsettings.json, a Compose file, or a list with one connection string per line.
+appsettings.json, a Compose file, an .env, .properties or .ini file, a CSV
+export, or a list with one connection string per line.
 "-" is standard input. A file keeps passwords out of the process list.
 Without arguments, init prompts for a server.
 
@@ -143,7 +144,7 @@ func isFileName(arg string) bool {
 		return true
 	}
 	extension := strings.ToLower(filepath.Ext(arg))
-	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml"}, extension))
+	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml", ".tsv", ".properties", ".ini", ".conf", ".toml", ".udl"}, extension))
 }
 
 // promptInput returns a reader for the replies to prompts. It decodes the text encoding only for a

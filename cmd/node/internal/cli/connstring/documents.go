@@ -1,6 +1,7 @@
 package connstring
 
 import (
+	"cmp"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -57,8 +58,12 @@ func xmlValues(text string) (values []inputLine, _ error) {
 		case xml.StartElement:
 			depth++
 			foreign := slices.ContainsFunc(t.Attr, func(a xml.Attr) bool { return a.Name.Local == "providerName" && otherProvider.MatchString(a.Value) })
+			// ASP.NET's template has a sqlConnectionString that only the mode SQLServer uses.
+			if t.Name.Local == "sessionState" && slices.ContainsFunc(t.Attr, func(a xml.Attr) bool { return a.Name.Local == "mode" && !strings.EqualFold(a.Value, "SQLServer") }) {
+				continue
+			}
 			for _, a := range t.Attr {
-				values = append(values, inputLine{number: line, text: a.Value, hasOtherProvider: foreign, isCopiedElement: depth == 1 && a.Name.Local == "connectionString"})
+				values = append(values, inputLine{number: line, text: a.Value, hasOtherProvider: foreign, isConnection: depth == 1 && a.Name.Local == "connectionString"})
 			}
 		case xml.EndElement:
 			depth--
@@ -162,11 +167,11 @@ var (
 // database, user or password that is a placeholder, such as ${PASSWORD}, is dropped with a note.
 func documentEntries(values []inputLine) (entries []Entry) {
 	for _, v := range values {
-		if !v.isCopiedElement && !candidate.MatchString(v.text) {
+		if !v.isConnection && !candidate.MatchString(v.text) {
 			continue
 		}
 		c, err := Parse(v.text)
-		if v.hasOtherProvider || !v.isCopiedElement && otherDialect.MatchString(v.text) {
+		if v.hasOtherProvider || !v.isConnection && otherDialect.MatchString(v.text) {
 			err = errProduct
 		} else if err != nil && placeholder.MatchString(v.text) {
 			err = errors.New("it contains a variable; replace that with its value")
@@ -174,6 +179,9 @@ func documentEntries(values []inputLine) (entries []Entry) {
 		if err != nil {
 			entries = append(entries, Entry{Line: v.number, Skipped: fmt.Sprintf("Skipped: %v.", err)})
 			continue
+		}
+		if !c.settings.windowsLogin() && !c.settings.entraLogin() && !strings.Contains(v.user, `\`) && (c.User == "" || c.User == v.user) {
+			c.User, c.Password = v.user, cmp.Or(c.Password, v.password)
 		}
 		for keyword, value := range map[string]*string{"database": &c.Database, "user": &c.User, "password": &c.Password} {
 			if placeholder.MatchString(*value) || *value != "" && placeholder.MatchString(c.Literal(keyword)) {

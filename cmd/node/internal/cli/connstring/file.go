@@ -24,9 +24,11 @@ const maxFileSize = 32 << 20 // bytes
 type inputLine struct {
 	number           int
 	text             string
-	underlined       bool // a line of dashes follows, as under a column title in sqlcmd
-	hasOtherProvider bool // the value's XML element names another product's provider
-	isCopiedElement  bool // the value is the connectionString of a single XML element that the user copied from a document
+	underline        string // the dashes below a column title, as in sqlcmd's output
+	indent           string // the white space before text
+	hasOtherProvider bool   // the value's XML element names another product's provider
+	isConnection     bool   // the context shows that the value is meant as a connection string for SQL Server
+	user, password   string // from neighboring settings, for a connection string without a login
 }
 
 var (
@@ -36,9 +38,9 @@ var (
 	usualTitle = regexp.MustCompile(`(?i)^"?(.*conn(ection)?[_ ]?str(ings?)?|(sql[_ ]?)?(server|host|instance)([_ ]?name|s)?|data[_ ]?source|name|value|\(no column name\))"?$`)
 )
 
-// ReadFile returns the connection strings of an XML, JSON or YAML document, or of a text file that
-// has one per line, such as the saved result of a query.
-func ReadFile(file io.Reader) (entries []Entry, _ error) {
+// ReadFile returns the connection strings of an XML, JSON or YAML document, a settings file, a table,
+// or a text file that has one per line. The content decides the format.
+func ReadFile(file io.Reader) ([]Entry, error) {
 	data, err := io.ReadAll(io.LimitReader(directory.Text(file), maxFileSize+1))
 	if err != nil {
 		return nil, err
@@ -54,13 +56,36 @@ func ReadFile(file io.Reader) (entries []Entry, _ error) {
 	if values, err := documentValues(text, lines[0].text); !errors.Is(err, errNotDocument) {
 		return documentEntries(values), err
 	}
+	if t, ok := findTable(lines); ok {
+		return t.entries()
+	}
+	if hasSections(lines) {
+		return settingsEntries(text), nil
+	}
+	entries, err := listEntries(lines)
+	if err != nil && slices.ContainsFunc(lines, func(l inputLine) bool {
+		_, err := Parse(l.text)
+		return err != nil && isSetting(l.text)
+	}) {
+		return settingsEntries(text), nil
+	}
+	return entries, err
+}
+
+const (
+	skippedTitle = "Skipped as a column title. If it is a server, write it as Server=NAME."
+	skippedNull  = "Skipped, because the value is NULL."
+)
+
+// listEntries reads one connection string or server from each line.
+func listEntries(lines []inputLine) (entries []Entry, err error) {
 	for i, line := range lines {
 		e := Entry{Line: line.number}
 		switch {
 		case i == 0 && beginsWithTitle(lines):
-			e.Skipped = "Skipped as a column title. If it is a server, write it as Server=NAME."
+			e.Skipped = skippedTitle
 		case strings.EqualFold(strings.Trim(line.text, `"`), "NULL"):
-			e.Skipped = "Skipped, because the value is NULL."
+			e.Skipped = skippedNull
 		default:
 			if e.Connection, err = Parse(line.text); err != nil {
 				return nil, fmt.Errorf("line %d: %w", line.number, err)
@@ -74,17 +99,17 @@ func ReadFile(file io.Reader) (entries []Entry, _ error) {
 // readValues returns the lines that are not empty, comments, or messages of sqlcmd and SSMS.
 func readValues(file string) (lines []inputLine) {
 	number := 0
-	for text := range strings.Lines(file) {
+	for line := range strings.Lines(file) {
 		number++
-		switch text = strings.TrimSpace(text); {
+		switch text := strings.TrimSpace(line); {
 		case text == "", text == `""`, strings.HasPrefix(text, "#"), strings.HasPrefix(text, "//"):
 		case strings.HasPrefix(text, "--"):
-			if last := len(lines) - 1; last >= 0 && lines[last].number == number-1 {
-				lines[last].underlined = strings.Trim(text, "-") == ""
+			if last := len(lines) - 1; last >= 0 && lines[last].number == number-1 && strings.Trim(text, "- \t,;|") == "" {
+				lines[last].underline = strings.TrimRight(line, "\r\n")
 			}
 		case !strings.Contains(text, "=") && directory.IsToolMessage(text):
 		default:
-			lines = append(lines, inputLine{number: number, text: text})
+			lines = append(lines, inputLine{number: number, text: text, indent: line[:strings.Index(line, text)]})
 		}
 	}
 	return lines
@@ -102,6 +127,6 @@ func beginsWithTitle(lines []inputLine) bool {
 		return false
 	}
 	// Server names often have a number, and titles rarely do.
-	return first.underlined || usualTitle.MatchString(first.text) ||
+	return first.underline != "" || usualTitle.MatchString(first.text) ||
 		!strings.ContainsAny(first.text, "0123456789") && !strings.EqualFold(first.text, "localhost") && !slices.ContainsFunc(rest, isServer)
 }

@@ -57,6 +57,8 @@ func TestReadFile(t *testing.T) {
 		appSettings: `4 sql1\A|café|u|a//b,}, 5 skipped, 6 skipped, 7 sql2:1433`,
 		composeFile: `8 sql1:1433|café|u|a$b, 9 sql2:1433||u, 12 skipped, 13 sql3:1433|d`,
 
+		`<a><sessionState mode="InProc" sqlConnectionString="data source=127.0.0.1" />` + "\n" + `<sessionState mode="SQLServer" sqlConnectionString="data source=sql1" /></a>`: "2 sql1:1433",
+
 		`<add connectionString="sql1" />`:                           "1 sql1:1433",
 		`<add key="a" value="Server=sql1;Database=d" />` + "\nsql2": "1 sql1:1433|d, 2 sql2:1433",
 		"[::1]:1500\nODBC;DRIVER=SQL Server;SERVER=prod.db;UID=u":   "1 [::1]:1500, 2 prod.db:1433||u",
@@ -66,25 +68,31 @@ func TestReadFile(t *testing.T) {
 		"{\n\"a\": \"Server=sql1;Database=d\"":              "line 2: the file is not valid JSON",
 		"a: *hunter2":                                       "line 1: the file is not valid YAML",
 	} {
-		for _, text := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
-			entries, err := ReadFile(strings.NewReader(text))
-			var found []string
-			for _, e := range entries {
-				if e.Skipped != "" {
-					found = append(found, fmt.Sprint(e.Line, " skipped"))
-				} else {
-					found = append(found, fmt.Sprint(e.Line, " ", summary(e.Connection)))
-				}
+		expectEntries(t, text, want)
+	}
+}
+
+// expectEntries reads text as saved on Linux and on Windows.
+func expectEntries(t *testing.T, text, want string) {
+	t.Helper()
+	for _, text := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+		entries, err := ReadFile(strings.NewReader(text))
+		var found []string
+		for _, e := range entries {
+			if e.Skipped != "" {
+				found = append(found, fmt.Sprint(e.Line, " skipped"))
+			} else {
+				found = append(found, fmt.Sprint(e.Line, " ", summary(e.Connection)))
 			}
-			if got := cmp.Or(strings.Join(found, ", "), fmt.Sprint(err)); got != want {
-				t.Errorf("%s\n got %s\nwant %s", text, got, want)
-			}
+		}
+		if got := cmp.Or(strings.Join(found, ", "), fmt.Sprint(err)); got != want {
+			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}
 }
 
 func FuzzReadFile(f *testing.F) {
-	for _, s := range []string{webConfig, appSettings, composeFile, "/**/", "a: &a [*a]"} {
+	for _, s := range []string{webConfig, appSettings, composeFile, "/**/", "a: &a [*a]", properties, dotEnv, iniFile, "a,b\n-- --\nx,Server=s;Database=d", "Server,Database\ns,1,d"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(_ *testing.T, s string) { _, _ = ReadFile(strings.NewReader(s)) })

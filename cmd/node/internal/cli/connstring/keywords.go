@@ -15,6 +15,15 @@ import (
 // row of synonyms.
 type settings map[string]string
 
+// text returns the settings as a connection string.
+func (s settings) text() string {
+	var b strings.Builder
+	for keyword, value := range s {
+		fmt.Fprintf(&b, `%s="%s";`, keyword, strings.ReplaceAll(value, `"`, `""`))
+	}
+	return b.String()
+}
+
 // synonyms lists the keywords that Sluice recognizes, in normalized form.
 var synonyms = [][]string{
 	{"server", "datasource", "address", "addr", "networkaddress", "servername", "host"},

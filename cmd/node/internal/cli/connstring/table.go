@@ -1,0 +1,252 @@
+package connstring
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// table is an export with several columns: either a column of connection strings, or columns whose
+// titles are keywords, such as Server and Database. SSMS, sqlcmd and bcp do not quote a value that
+// contains the separator, as connection strings do, so encoding/csv cannot read their files.
+type table struct {
+	above, rows []inputLine // above ends with the header, if there is one
+	separator   string
+	titles      []cell // nil without a header
+	column      int    // index of the connection string or the server
+	byKeyword   bool   // column holds only the server
+}
+
+type cell struct {
+	text, raw string // raw is as written, with quotation marks and padding
+	quoted    bool
+}
+
+const (
+	maxTitleLines = 20  // lines that are searched for the beginning of a table
+	maxCellLines  = 100 // lines that are searched for the end of a quoted cell
+)
+
+var (
+	separators   = []string{"\t", ",", ";", "|"}
+	quotedCell   = regexp.MustCompile(`^ *"((?:[^"]|"")*)" *`)
+	firstKeyword = regexp.MustCompile(`^([A-Za-z]+:)?[A-Za-z][\w ]*=`)
+	serverPort   = regexp.MustCompile(`, *\d+ *;`)
+
+	errColumns   = errors.New("the row has a different number of columns than the header; enclose values that contain the separator in quotation marks")
+	errNoColumns = errors.New("the end of the connection string is ambiguous; add a header row, or enclose the connection string in quotation marks")
+)
+
+func splitRow(l inputLine, separator string) (cells []cell) {
+	for rest, more := strings.TrimLeft(l.indent, " ")+l.text, true; more; {
+		var c cell
+		if m := quotedCell.FindStringSubmatch(rest); m != nil && (m[0] == rest || strings.HasPrefix(rest[len(m[0]):], separator)) {
+			c = cell{text: trim(strings.ReplaceAll(m[1], `""`, `"`)), raw: m[0], quoted: true}
+			rest, more = strings.CutPrefix(rest[len(m[0]):], separator)
+		} else {
+			c.raw, rest, more = strings.Cut(rest, separator)
+			c.text = trim(c.raw)
+		}
+		cells = append(cells, c)
+	}
+	return cells
+}
+
+func (c cell) beginsString() bool {
+	return firstKeyword.MatchString(c.text) || scheme.MatchString(c.text) && !strings.HasPrefix(c.text, "http")
+}
+
+func (c cell) isNull() bool { return c.text == "" || strings.EqualFold(c.text, "NULL") }
+
+func (c cell) keyword() string {
+	if keyword := keywords[normalize(c.text)]; keyword != "" || !serverTitle.MatchString(c.text) {
+		return keyword
+	}
+	return "server"
+}
+
+var serverTitle = regexp.MustCompile(`(?i)^(sql|db|database)?[_ ]?(server|host)[_ ]?(name|instance)?$`)
+
+// findTable recognizes a table by its first connection string, or else by its header.
+func findTable(lines []inputLine) (table, bool) {
+	if strings.HasPrefix(strings.Trim(lines[0].text, `"`), "sep=") { // Excel's declaration of the separator
+		lines = lines[1:]
+	}
+	lines = separateAligned(lines)
+	head := lines[:min(len(lines), maxTitleLines)]
+	first := slices.IndexFunc(head, func(l inputLine) bool { return isConnectionString(l.text) })
+	for i, line := range head {
+		if first >= 0 && i != first || strings.HasPrefix(line.text, "!") {
+			continue
+		}
+		for _, separator := range separators {
+			t := table{above: lines[:i], rows: lines[i:], separator: separator}
+			if first >= 0 && t.findStrings() || first < 0 && t.findHeader() {
+				return t, true
+			}
+		}
+	}
+	return table{}, false
+}
+
+// findStrings looks for a connection string among the cells of the first row.
+func (t *table) findStrings() bool {
+	cells := splitRow(t.rows[0], t.separator)
+	t.column = slices.IndexFunc(cells, cell.beginsString)
+	if t.column < 0 || len(cells) < 2 || slices.ContainsFunc(t.above, func(l inputLine) bool { return strings.Contains(l.text, "=") || sectionLine.MatchString(l.text) }) {
+		return false
+	}
+	before := cells[:t.column]
+	if slices.ContainsFunc(before, func(c cell) bool {
+		return !c.quoted && strings.Contains(c.text, "=") || strings.EqualFold(c.text, "ODBC")
+	}) {
+		return false
+	}
+	for _, line := range t.above {
+		if titles := splitRow(line, t.separator); len(titles) > max(t.column, 1) && !titles[t.column].isNull() && (t.column > 0 || usualTitle.MatchString(titles[0].text) && !isNumber(titles[1].text)) {
+			t.titles = titles
+		}
+	}
+	return t.titles != nil || cells[t.column].quoted || slices.ContainsFunc(before, func(c cell) bool { return c.text != "" }) ||
+		t.separator == "\t" && t.column == 0 && !strings.ContainsAny(cells[1].text, "=#") && cells[1].text != "" && candidate.MatchString(cells[0].text)
+}
+
+// findHeader tests whether the first row is a header with a column of servers or connection strings.
+func (t *table) findHeader() bool {
+	titles := splitRow(t.rows[0], t.separator)
+	// A title such as Address is also a keyword, but a column named Server takes precedence.
+	if t.column = slices.IndexFunc(titles, func(c cell) bool { return serverTitle.MatchString(c.text) }); t.column < 0 {
+		t.column = slices.IndexFunc(titles, func(c cell) bool { return c.keyword() == "server" })
+	}
+	if t.byKeyword = t.column >= 0; !t.byKeyword {
+		t.column = slices.IndexFunc(titles, func(c cell) bool { return strings.HasSuffix(normalize(c.text), "connectionstring") })
+	}
+	if t.column < 0 || len(titles) < 2 || slices.ContainsFunc(titles, func(c cell) bool { return isNumber(c.text) || strings.Contains(c.text, "=") }) {
+		return false
+	}
+	t.titles, t.above, t.rows = titles, append(slices.Clip(t.above), t.rows[0]), t.rows[1:]
+	return true
+}
+
+// separateAligned puts tabs between columns that are aligned with the dashes below their titles.
+func separateAligned(lines []inputLine) []inputLine {
+	header := slices.IndexFunc(lines, func(l inputLine) bool { return strings.Contains(l.underline, "- ") })
+	if header < 0 {
+		return lines
+	}
+	dashes, separated := lines[header].underline, slices.Clone(lines)
+	for i := header; i < len(lines); i++ {
+		row := []rune(lines[i].indent + lines[i].text)
+		for at := 1; at < min(len(row), len(dashes)-1); at++ {
+			if dashes[at:at+2] != " -" {
+				continue
+			}
+			if row[at] != ' ' {
+				return lines
+			}
+			row[at] = '\t'
+		}
+		separated[i].indent, separated[i].text = "", string(row)
+	}
+	return separated
+}
+
+func (t table) entries() (entries []Entry, _ error) {
+	for _, line := range t.above {
+		entries = append(entries, Entry{Line: line.number, Skipped: skippedTitle})
+	}
+	read := t.stringOf
+	if t.byKeyword {
+		read = t.keywordsOf
+	}
+	for i := 0; i < len(t.rows); i++ {
+		var line inputLine
+		line, i = t.row(i)
+		if strings.Trim(line.text, t.separator+`" `) == "" {
+			continue
+		}
+		e := Entry{Line: line.number}
+		text, err := read(splitRow(line, t.separator))
+		if err == nil && text == "" {
+			e.Skipped = "Skipped, because the row has no connection string or server."
+		} else if err == nil {
+			e.Connection, err = Parse(text)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", line.number, err)
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// row returns the row that begins at line i, and the index of its last line. A quoted cell can contain
+// line breaks.
+func (t table) row(i int) (_ inputLine, last int) {
+	row := t.rows[i]
+	if strings.Count(row.text, `"`)%2 == 0 || !strings.Contains(t.separator+row.text, t.separator+`"`) {
+		return row, i
+	}
+	for last = i + 1; last < min(len(t.rows), i+maxCellLines); last++ {
+		if row.text += "\n" + t.rows[last].text; strings.Count(t.rows[last].text, `"`)%2 == 1 {
+			if slices.ContainsFunc(splitRow(row, t.separator), func(c cell) bool { return c.quoted && strings.Contains(c.raw, "\n") }) {
+				return row, last
+			}
+			break
+		}
+	}
+	return t.rows[i], i
+}
+
+// stringOf returns a row's connection string. Without quotation marks, the string extends over all
+// cells that the header does not account for.
+func (t table) stringOf(cells []cell) (string, error) {
+	from := slices.IndexFunc(cells, cell.beginsString)
+	switch {
+	case from < 0:
+		return "", nil
+	case cells[from].quoted, t.separator == "\t":
+		return cells[from].text, nil
+	case t.titles != nil:
+		to := len(cells) - (len(t.titles) - t.column - 1)
+		if to <= from || slices.ContainsFunc(cells[to:], func(c cell) bool { return !c.quoted && laterKeyword.MatchString("="+t.separator+c.text) }) {
+			return "", errColumns
+		}
+		return t.join(cells[from:to]), nil
+	}
+	text := t.join(cells[from:])
+	if t.separator != ";" && strings.Contains(serverPort.ReplaceAllString(text, ""), t.separator) {
+		return "", errNoColumns
+	}
+	return text, nil
+}
+
+// keywordsOf makes a connection string from the cells whose titles are keywords.
+func (t table) keywordsOf(cells []cell) (string, error) {
+	if t.separator == "," && len(cells) == len(t.titles)+1 && isNumber(cells[t.column+1].text) { // HOST,PORT
+		cells = slices.Replace(cells, t.column, t.column+2, cell{text: t.join(cells[t.column : t.column+2])})
+	}
+	switch {
+	case len(cells) > len(t.titles) && slices.ContainsFunc(cells[len(t.titles):], func(c cell) bool { return c.text != "" }):
+		return "", errColumns
+	case len(cells) <= t.column || cells[t.column].isNull() || cells[t.column].text == t.titles[t.column].text:
+		return "", nil
+	}
+	s := settings{}
+	for i, c := range cells[:min(len(cells), len(t.titles))] {
+		if keyword := t.titles[i].keyword(); keyword != "" && !c.isNull() && (keyword != "server" || i == t.column) {
+			s[keyword] = c.text
+		}
+	}
+	return s.text(), nil
+}
+
+func (t table) join(cells []cell) string {
+	raw := make([]string, len(cells))
+	for i, c := range cells {
+		raw[i] = c.raw
+	}
+	return trim(strings.Join(raw, t.separator))
+}
