@@ -10,7 +10,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit
 if [ -z "${SLUICE_TEST_SERVER:-}" ]; then
   cat >&2 <<'END'
 SLUICE_TEST_SERVER is not set. Set it to a disposable server and an existing database:
-  export SLUICE_TEST_SERVER='tds://USER:PASSWORD@HOST:1433/DATABASE'
+  export SLUICE_TEST_SERVER='tds://USER@HOST:1433/DATABASE'
+  read -rs SQLCMDPASSWORD && export SQLCMDPASSWORD
 CONTRIBUTING.md lists what the tests create on that server.
 END
   exit 2

@@ -14,15 +14,19 @@ from suite import Case, Skip
 TIMEOUT = 60  # seconds
 
 
-def tsql_command(endpoint, mode=None, user=None, password=None):
-    return ["tsql", "-S", mode or endpoint.main_mode, "-U", user or endpoint.user,
-            "-P", endpoint.password if password is None else password, "-D", endpoint.database, "-o", "q"]
+# With this option, FreeTDS's programs read the password from the terminal. In a new session they have
+# none, and read the first line of standard input.
+ASK_PASSWORD = ["-P", "-"]
 
 
-def tsql(endpoint, text, **change):
+def tsql_command(endpoint, mode=None):
+    return ["tsql", "-S", mode or endpoint.main_mode, "-U", endpoint.user, *ASK_PASSWORD, "-D", endpoint.database, "-o", "q"]
+
+
+def tsql(endpoint, text, mode=None, password=None):
     """Runs text, whose batches end in GO lines, and returns what tsql printed."""
-    done = subprocess.run(tsql_command(endpoint, **change), input=text, text=True, encoding="utf-8",
-                          capture_output=True, timeout=TIMEOUT, check=False)
+    done = subprocess.run(tsql_command(endpoint, mode), input=f"{password or endpoint.password}\n{text}", text=True, encoding="utf-8",
+                          capture_output=True, timeout=TIMEOUT, check=False, start_new_session=True)
     # The locale lines are about this machine, not about the server.
     said = "".join(line for line in done.stderr.splitlines(True) if not line.startswith(("locale ", "using default charset")))
     return f"{done.stdout.strip()} // {said.strip()}"
@@ -77,9 +81,9 @@ GO
 def interrupted(endpoint):
     """Interrupts tsql in a long query; it cancels and reads on."""
     process = subprocess.Popen(tsql_command(endpoint), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                               stderr=subprocess.DEVNULL, text=True, env=os.environ)
+                               stderr=subprocess.DEVNULL, text=True, env=os.environ, start_new_session=True)
     begun = time.monotonic()
-    process.stdin.write("WAITFOR DELAY '00:00:20'\nGO\n")
+    process.stdin.write(endpoint.password + "\nWAITFOR DELAY '00:00:20'\nGO\n")
     process.stdin.flush()
     time.sleep(1)
     process.send_signal(signal.SIGINT)
@@ -102,8 +106,8 @@ def freebcp(endpoint):
         batch(conn, "CREATE TABLE drv_ft_bulk (id int NOT NULL, s nvarchar(100) NULL, f float NULL)")
         done = subprocess.run(
             ["freebcp", f"{endpoint.database}.dbo.drv_ft_bulk", "in", str(file), "-c", "-t", "|", "-b", "1000",
-             "-S", endpoint.main_mode, "-U", endpoint.user, "-P", endpoint.password],
-            text=True, capture_output=True, timeout=TIMEOUT, check=False)
+             "-S", endpoint.main_mode, "-U", endpoint.user, *ASK_PASSWORD],
+            input=endpoint.password + "\n", start_new_session=True, text=True, capture_output=True, timeout=TIMEOUT, check=False)
         copied = [line for line in done.stdout.splitlines() if line.endswith("rows copied.")]
         if done.returncode or not copied:
             raise AssertionError(f"freebcp: {done.stdout} {done.stderr}")

@@ -95,6 +95,9 @@ func loginSecondUser(ctx context.Context, e endpoint) (string, error) {
 // need several packets.
 func loginPacketSize(size string) func(context.Context, endpoint) (string, error) {
 	return func(ctx context.Context, e endpoint) (string, error) {
+		if size == "512" && (e.modes[0] == "login" || e.modes[0] == "on") {
+			return "", skipError{"the driver cannot read a TLS handshake packet that is larger than its packet size"}
+		}
 		dsn := e.dsn(func(_ *url.URL, q url.Values) { q.Set("packet size", size) })
 		return withConn(ctx, dsn, func(c *sql.Conn) (string, error) {
 			text := letters(40_000)

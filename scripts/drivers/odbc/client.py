@@ -3,11 +3,13 @@
 import json
 import os
 import subprocess
+import tempfile
 from contextlib import contextmanager
 
 import pyodbc
 
 from endpoint import FREETDS_ENCRYPTION
+from suite import Skip
 from values import show
 
 # unixODBC's pool gives connections back without a reset; every case wants its own.
@@ -33,6 +35,11 @@ def microsoft(endpoint, mode):
     return {**parts, "TrustServerCertificate": "yes"}
 
 
+def freetds(endpoint, mode, version="7.4"):
+    return {"Server": endpoint.host, "Port": str(endpoint.port), "TDS_Version": version, "ClientCharset": "UTF-8",
+            "Encryption": ENCRYPTION[mode]}
+
+
 def connection_string(endpoint, mode=None, user=None, password=None, database=None, version="7.4"):
     parts = {
         "DRIVER": quote(DRIVER),
@@ -46,8 +53,7 @@ def connection_string(endpoint, mode=None, user=None, password=None, database=No
     if MICROSOFT:
         parts.update(microsoft(endpoint, mode))
     else:
-        parts.update({"Server": endpoint.host, "Port": str(endpoint.port), "TDS_Version": version, "ClientCharset": "UTF-8",
-                      "Encryption": ENCRYPTION[mode]})
+        parts.update(freetds(endpoint, mode, version))
     return ";".join(f"{k}={v}" for k, v in parts.items())
 
 
@@ -99,9 +105,17 @@ def run_batches(endpoint, batches):
         return " | ".join(batch(conn, sql) for sql in batches)
 
 
-def isql(endpoint, text, **change):
+def isql(endpoint, text, mode=None):
     """Runs lines of text, one statement each, through isql and returns what it printed."""
-    done = subprocess.run(
-        ["isql", "-k", connection_string(endpoint, **change), "-b", "-d|", "-v"],
-        input=text, text=True, encoding="utf-8", capture_output=True, timeout=60, check=False)
+    if set(endpoint.password) & set(";{}"):
+        raise Skip("a file data source cannot contain this password")
+    # A private file keeps the password off the command line.
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".dsn") as source:
+        keys = {"Driver": DRIVER, "UID": endpoint.user, "PWD": endpoint.password, "Database": endpoint.database,
+                "APP": "drivers", "WSID": "client", **freetds(endpoint, mode or endpoint.main_mode)}
+        source.write("[ODBC]\n" + "".join(f"{k}={v}\n" for k, v in keys.items()))
+        source.flush()
+        done = subprocess.run(
+            ["isql", "-k", "FILEDSN=" + source.name, "-b", "-d|", "-v"],
+            input=text, text=True, encoding="utf-8", capture_output=True, timeout=60, check=False)
     return f"{done.stdout.strip()} // {done.stderr.strip()}"

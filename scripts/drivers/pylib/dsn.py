@@ -2,8 +2,10 @@
 
 tds://USER:PASSWORD@HOST:PORT/DATABASE?encrypt=off,on&lacks=...&user2=...
 User and password may be percent-encoded. Every key is listed in ../README.md.
+The argument env:NAME takes the DSN from a variable, so that no command line has the password.
 """
 
+import os
 import shlex
 import sys
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -23,7 +25,7 @@ def variables(dsn):
     """Returns the variables of a DSN; raises ValueError for one that is malformed."""
     url = urlsplit(dsn)
     if url.scheme != "tds" or not url.hostname or not url.username:
-        raise ValueError(f"not of the form tds://user:password@host:port/database: {dsn}")
+        raise ValueError("not of the form tds://user:password@host:port/database")
     found = {
         "TDS_HOST": url.hostname,
         "TDS_PORT": str(url.port or 1433),
@@ -39,9 +41,18 @@ def variables(dsn):
     return found
 
 
+def resolve(argument):
+    """Returns the DSN that a command-line argument is or names."""
+    if not argument.startswith("env:"):
+        return argument
+    if not os.environ.get(argument[4:]):
+        raise ValueError(f"the variable {argument[4:]} is not set")
+    return os.environ[argument[4:]]
+
+
 if __name__ == "__main__":
     try:
-        for name, value in variables(sys.argv[1]).items():
+        for name, value in variables(resolve(sys.argv[1])).items():
             print(f"export {name}={shlex.quote(value)}")
     except ValueError as error:
         sys.exit(f"DSN: {error}")

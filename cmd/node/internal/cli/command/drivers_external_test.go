@@ -24,11 +24,7 @@ func TestDriversOnExternalServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Certificate validation is not supported, because one certificate cannot name both
-	// the server and the node.
-	if strings.Contains(direct.Query().Get("encrypt"), "strict") || direct.Query().Has("cert") {
-		t.Fatalf("%s: cert and encrypt=strict are not supported", nodetest.ExternalVariable)
-	}
+	certFile, keyFile := nodetest.CertificateFiles(t)
 	for _, suite := range driverSuites(driversPython(t)) {
 		t.Run(suite.name, func(t *testing.T) {
 			suite.require(t)
@@ -37,8 +33,14 @@ func TestDriversOnExternalServer(t *testing.T) {
 				t.Run(string(pooling), func(t *testing.T) {
 					c := nodetest.Config(configs.Bucket{ID: "bucket-001", Host: direct.Hostname(), Port: port, MaxConnections: 60})
 					c.DefaultBucket, c.Proxy.Pooling, c.Proxy.MARSMemory = "bucket-001", pooling, 256
-					c.BackendTLS.Mode, c.Log.Level = configs.BackendTLSOff, "warn"
-					pooled := *direct
+					c.BackendTLS, c.Log.Level = nodetest.ExternalTLS(direct), "warn"
+					c.TLS.CertFile, c.TLS.KeyFile = certFile, keyFile
+					pooled, query := *direct, direct.Query()
+					if query.Has("cert") { // the node has a certificate of its own
+						query.Set("cert", certFile)
+						query.Set("certname", "localhost")
+					}
+					pooled.RawQuery = query.Encode()
 					pooled.Host = nodetest.Start(t, c).TDS().String()
 					compareDrivers(t, results, direct.String(), pooled.String(), append([]string{suite.name, "--"}, strings.Fields(os.Getenv("CASES"))...)...)
 				})

@@ -163,8 +163,8 @@ func compareDrivers(t *testing.T, results, direct, node string, args ...string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "bash", append([]string{script, direct, node}, args...)...)
-	cmd.Env = append(cmd.Environ(), "DRIVERS_DIRECT="+results)
+	cmd := exec.CommandContext(t.Context(), "bash", append([]string{script, "env:DIRECT_DSN", "env:NODE_DSN"}, args...)...)
+	cmd.Env = append(cmd.Environ(), "DRIVERS_DIRECT="+results, "DIRECT_DSN="+direct, "NODE_DSN="+node)
 	out, err := cmd.CombinedOutput()
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	t.Log(lines[len(lines)-1])

@@ -56,6 +56,11 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 		x.users = append(x.users, account{q.Get("user2"), q.Get("password2")})
 	}
 	x.tag = "_leak00000000"
+	server := unencryptedAddr(t, x.server)
+	const azureSQLDatabase = "5"
+	if edition, _ := x.administer(server, "SELECT CAST(SERVERPROPERTY('EngineEdition') AS int)"); slices.Contains(edition, azureSQLDatabase) {
+		t.Skip("Azure SQL Database has no USE, and would charge for the oracle's databases")
+	}
 	var addrs [2]string
 	for side := range addrs {
 		id := strings.ToLower(rand.Text())
@@ -64,15 +69,15 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 		names := map[string]string{x.tag: tag, "app1": prefix + strconv.Itoa(2*side+1), "app2": prefix + strconv.Itoa(2*side+2)}
 		for _, db := range []string{names["app1"], names["app2"]} {
 			// An existing database of this name makes CREATE fail, so it is never used or dropped.
-			if _, err := x.administer(x.server.Host, "CREATE DATABASE "+db); err != nil {
+			if _, err := x.administer(server, "CREATE DATABASE "+db); err != nil {
 				t.Fatalf("cannot create the database %s: %v", db, err)
 			}
 			t.Log("created the database", db)
-			t.Cleanup(func() { x.dropDatabases(t, "name = '"+db+"'") })
-			x.admitRestricted(t, db)
+			t.Cleanup(func() { x.dropDatabases(t, server, "name = '"+db+"'") })
+			x.admitRestricted(t, server, db)
 		}
-		t.Cleanup(func() { x.dropDatabases(t, "name LIKE 'own%"+tag+"'") })
-		addrs[side] = renamingRelay(t, x.server.Host, names)
+		t.Cleanup(func() { x.dropDatabases(t, server, "name LIKE 'own%"+tag+"'") })
+		addrs[side] = renamingRelay(t, server, names)
 	}
 	x.directAddrs = []string{addrs[1]}
 	if x.oneWriter = x.sidesBlockEachOther(t, addrs); x.oneWriter {
@@ -83,12 +88,12 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 }
 
 // admitRestricted lets the second login, if there is one, create and use tables in a database.
-func (x *trial) admitRestricted(t *testing.T, database string) {
+func (x *trial) admitRestricted(t *testing.T, server, database string) {
 	t.Helper()
 	for _, u := range x.users[1:] {
 		const grants = "USE %s; CREATE USER %[2]s FOR LOGIN %[2]s; GRANT EXECUTE TO %[2]s; ALTER ROLE db_datareader ADD MEMBER %[2]s; " +
 			"ALTER ROLE db_datawriter ADD MEMBER %[2]s; ALTER ROLE db_ddladmin ADD MEMBER %[2]s"
-		if _, err := x.administer(x.server.Host, fmt.Sprintf(grants, database, "["+strings.ReplaceAll(u.name, "]", "]]")+"]")); err != nil {
+		if _, err := x.administer(server, fmt.Sprintf(grants, database, "["+strings.ReplaceAll(u.name, "]", "]]")+"]")); err != nil {
 			t.Fatalf("cannot give %s access to %s: %v", u.name, database, err)
 		}
 	}
@@ -130,14 +135,14 @@ func (x *trial) bucketAt(t *testing.T, addr string) configs.Bucket {
 }
 
 // dropDatabases drops the databases that match a condition on sys.databases.
-func (x *trial) dropDatabases(t *testing.T, where string) {
+func (x *trial) dropDatabases(t *testing.T, server, where string) {
 	t.Helper()
-	names, err := x.administer(x.server.Host, "SELECT CAST(name AS nvarchar(128)) FROM sys.databases WHERE "+where)
+	names, err := x.administer(server, "SELECT CAST(name AS nvarchar(128)) FROM sys.databases WHERE "+where)
 	if err != nil {
 		t.Errorf("cannot list the databases with %s: %v", where, err)
 	}
 	for _, name := range names {
-		if _, err := x.administer(x.server.Host, "DROP DATABASE "+name); err != nil {
+		if _, err := x.administer(server, "DROP DATABASE "+name); err != nil {
 			t.Errorf("cannot drop the database %s: %v", name, err)
 		}
 	}
@@ -157,15 +162,15 @@ func (x *trial) administer(addr, sql string) ([]string, error) {
 	return tds.Texts(r.Message.Payload, tds.V74, false)
 }
 
-// One server serves both sides, and has the same databases afterwards.
+// One server serves both sides, and has the same databases afterwards. The server requires encryption.
 func TestLeakOracleOnOneServer(t *testing.T) {
 	markAsVariant(t)
 	needsEmbedded(t, "it tests the oracle itself")
-	addr := nodetest.Server(t, sandbox.Options{}).Addr().String()
+	addr := nodetest.Server(t, sandbox.Options{Encryption: sandbox.EncryptionRequired}).Addr().String()
 	x := trial{clients: 3, backends: 2, steps: 40, seed: *flagSeed}
-	x.server = &url.URL{Host: addr, User: url.UserPassword(nodetest.User, nodetest.Password)}
+	x.server = &url.URL{Host: addr, User: url.UserPassword(nodetest.User, nodetest.Password), RawQuery: "encrypt=on"}
 	t.Run("oracle", x.run)
-	names, err := x.administer(addr, "SELECT name FROM sys.databases WHERE name LIKE 'z%' OR name LIKE 'own%'")
+	names, err := x.administer(unencryptedAddr(t, x.server), "SELECT name FROM sys.databases WHERE name LIKE 'z%' OR name LIKE 'own%'")
 	if err != nil || len(names) > 0 || x.responsesCompared.Load() == 0 {
 		t.Errorf("%d answers compared, databases left: %v, error %v", x.responsesCompared.Load(), names, err)
 	}

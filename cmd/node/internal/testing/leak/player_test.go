@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -99,6 +100,9 @@ func newPlayer(x *trial, who int) *player {
 	}
 	if x.legacy {
 		p.login.Version = tds.V71
+	}
+	if x.server != nil && nodetest.ExternalTLS(x.server).Mode == configs.BackendTLSStrict { // no driver combines it with an older version
+		p.login.Version = tds.V74
 	}
 	p.login.UserName, p.login.Password = u.name, u.password
 	if kind := who / 2 % 4; x.tenant != nil && kind > 0 && p.login.Version == tds.V74 {

@@ -23,37 +23,23 @@ func renamingRelay(t *testing.T, server string, names map[string]string) string 
 		there, back = append(there, wideFrom, wideTo), append(back, wideTo, wideFrom, to, from)
 	}
 	requests, responses := strings.NewReplacer(there...), strings.NewReplacer(back...)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var wg sync.WaitGroup
-	t.Cleanup(func() { l.Close(); wg.Wait() })
-	wg.Go(func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			wg.Go(func() {
-				defer client.Close()
-				backend, err := net.Dial("tcp", server)
-				if err != nil {
-					return
-				}
-				defer backend.Close()
-				// The relay ends only when the server has closed, so that its session is gone.
-				wg.Go(func() {
-					rename(backend, client, requests)
-					_ = backend.(*net.TCPConn).CloseWrite()
-					_ = backend.SetReadDeadline(time.Now().Add(responseTimeout))
-				})
-				rename(client, backend, responses)
-				_, _ = io.Copy(io.Discard, backend)
-			})
+	var halves sync.WaitGroup
+	t.Cleanup(halves.Wait)
+	return serveLoopback(t, func(client net.Conn) {
+		backend, err := net.Dial("tcp", server)
+		if err != nil {
+			return
 		}
+		defer backend.Close()
+		// The relay ends only when the server has closed, so that its session is gone.
+		halves.Go(func() {
+			rename(backend, client, requests)
+			_ = backend.(*net.TCPConn).CloseWrite()
+			_ = backend.SetReadDeadline(time.Now().Add(responseTimeout))
+		})
+		rename(client, backend, responses)
+		_, _ = io.Copy(io.Discard, backend)
 	})
-	return l.Addr().String()
 }
 
 // rename copies messages, replacing names in them, until either connection fails. It

@@ -1,26 +1,102 @@
 package nodetest
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
 )
 
-// ExternalVariable names the environment variable with the server of `make external`.
-const ExternalVariable = "SLUICE_TEST_SERVER"
+const (
+	// ExternalVariable names the environment variable with the server of `make external`.
+	ExternalVariable = "SLUICE_TEST_SERVER"
+	// passwordVariable has the password if the DSN has none. sqlcmd and sluice verify read it too.
+	passwordVariable = "SQLCMDPASSWORD"
 
-// External returns the DSN in ExternalVariable, with a port. scripts/drivers/README.md
-// describes its format.
+	externalTimeout = time.Minute // for a connection and its login
+)
+
+// External returns the DSN in ExternalVariable, completed with a port, a password and an encryption
+// mode. scripts/drivers/README.md describes its format.
 func External(t testing.TB) *url.URL {
 	t.Helper()
-	u, err := url.Parse(os.Getenv(ExternalVariable))
+	u, err := completeDSN(os.Getenv(ExternalVariable), os.Getenv(passwordVariable))
+	if err != nil {
+		t.Fatalf("%s: %v", ExternalVariable, err)
+	}
+	return u
+}
+
+func completeDSN(dsn, password string) (*url.URL, error) {
+	u, err := url.Parse(dsn)
 	if err != nil || u.Scheme != "tds" || u.Hostname() == "" || u.User.Username() == "" || strings.TrimPrefix(u.Path, "/") == "" {
-		t.Fatalf("%s must have the form tds://USER:PASSWORD@HOST:PORT/DATABASE", ExternalVariable) // err can contain the password
+		return nil, errors.New("it must have the form tds://USER@HOST:PORT/DATABASE") // err can contain the password
 	}
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), "1433")
 	}
-	return u
+	if _, ok := u.User.Password(); !ok {
+		u.User = url.UserPassword(u.User.Username(), password)
+	}
+	q := u.Query()
+	switch cert := q.Get("cert"); {
+	case cert == "" && strings.Contains(q.Get("encrypt"), "strict"):
+		return nil, errors.New("encrypt=strict requires cert, a PEM file with the server's certificate")
+	case cert != "" && !filepath.IsAbs(cert):
+		return nil, errors.New("cert must be an absolute path, because the tests run in several directories")
+	case cert != "":
+		q.Set("encrypt", cmp.Or(q.Get("encrypt"), "on"))
+		q.Set("certname", cmp.Or(q.Get("certname"), u.Hostname()))
+	case q.Get("encrypt") == "":
+		mode, err := weakestEncryption(u.Host)
+		if err != nil {
+			return nil, fmt.Errorf("%w; if the server accepts only TDS 8.0, add encrypt=strict and cert", err)
+		}
+		q.Set("encrypt", mode)
+	}
+	u.RawQuery = q.Encode()
+	if ExternalTLS(u).Mode == "" {
+		return nil, errors.New("encrypt must be off, login, on or strict")
+	}
+	return u, nil
+}
+
+// weakestEncryption returns "on" if a server requires encryption, and otherwise "off".
+func weakestEncryption(address string) (string, error) {
+	c, err := net.DialTimeout("tcp", address, externalTimeout)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(externalTimeout)) // a closed connection also fails below
+	h := tds.ClientHandshake{Encryption: tds.EncryptNotSupported, Product: tds.ProductVersion{Major: 16}}
+	if _, err = h.Greet(c); errors.Is(err, tds.ErrNoAgreement) {
+		return "on", nil
+	}
+	return "off", err
+}
+
+// ExternalTLS returns the settings for the first encryption mode of a DSN that External returned.
+func ExternalTLS(dsn *url.URL) configs.BackendTLS {
+	q, b := dsn.Query(), configs.Defaults().BackendTLS
+	first, _, _ := strings.Cut(strings.ReplaceAll(q.Get("encrypt"), " ", ","), ",")
+	b.Mode = map[string]configs.BackendTLSMode{
+		"off": configs.BackendTLSOff, "login": configs.BackendTLSLogin, "on": configs.BackendTLSRequired, "strict": configs.BackendTLSStrict,
+	}[first]
+	if first == "on" && q.Get("cert") != "" {
+		b.Mode = configs.BackendTLSVerifyFull
+	}
+	if b.Mode == configs.BackendTLSVerifyFull || b.Mode == configs.BackendTLSStrict {
+		b.CAFile, b.ServerName = q.Get("cert"), q.Get("certname")
+	}
+	return b
 }
