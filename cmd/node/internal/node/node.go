@@ -29,11 +29,13 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/availability"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/codeevents"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/directorycopy"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/vacate"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
@@ -203,6 +205,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	}
 	n.agreement.Table, n.agreement.CallAll, n.agreement.Log = n.routing.Table, n.fleet.CallAll, n.log.Logger
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.ServeDigest)
+	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.notReadyReason, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
@@ -249,6 +252,12 @@ func (n *Node) open() error {
 	}
 	n.port, n.addrs["tds"] = port, port.listener.Addr()
 	if err := n.fleet.Start(n.cfg); err != nil {
+		return err
+	}
+	err = n.routing.Join(n.consoleCtx, func(ctx context.Context, own directory.Offer) (*directory.Copy, error) {
+		return directorycopy.Fetch(ctx, n.fleet, own)
+	})
+	if err != nil {
 		return err
 	}
 	n.background.Go(func() { n.pauses.Run(n.consoleCtx) })

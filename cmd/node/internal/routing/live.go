@@ -31,6 +31,8 @@ type Live struct {
 	o             Options
 	table         atomic.Pointer[Table]
 	startupRouter *configs.Router // router for the configuration at startup
+	joining       atomic.Bool     // the directory awaits Join
+	startErr      error           // why Open found no mapping
 
 	// updating is locked from the start of a directory read until its result is in effect, so that
 	// a slow read never replaces the result of a later one.
@@ -41,19 +43,20 @@ type Live struct {
 	unlisted     directory.Unlisted
 }
 
-// Open reads the directory at startup.
+// Open reads the directory at startup. In a fleet, the caller must also call Join.
 func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	state, err := (*directory.State)(nil).Next(ctx, c)
-	if err != nil {
-		return nil, err
+	joining := o.Names != nil && (err != nil || state.IsNew())
+	if !joining {
+		if err != nil {
+			return nil, err
+		}
+		state.Commit(nil, o.Log)
 	}
-	if err := state.Inherit(c, func() ([]byte, error) { return load(ctx, o.Names) }); err != nil {
-		o.Log.Warn("failed to read the directory's names from Redis; removed names are not detected", "err", err)
-	}
-	state.Commit(nil, o.Log)
 	t := NewTable(c, state)
-	l := &Live{o: o, startupRouter: t.Router, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
+	l := &Live{o: o, startupRouter: t.Router, startErr: err, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
 	l.table.Store(t)
+	l.joining.Store(joining)
 	return l, nil
 }
 
@@ -79,6 +82,9 @@ func (l *Live) Unlock() { l.updating.Unlock() }
 // such as a failed server's new address still applies. Prepare fails instead if c may need a newer
 // mapping: c removes a bucket that the mapping uses, or changes a bucket's list of databases.
 func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
+	if l.joining.Load() {
+		return nil, errStarting
+	}
 	old := l.Table().Directory
 	state, err := old.Next(ctx, c)
 	switch {
@@ -188,6 +194,9 @@ func (l *Live) refresh(ctx context.Context) {
 func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (int, error) {
 	l.Lock()
 	defer l.Unlock()
+	if l.joining.Load() {
+		return 0, errStarting
+	}
 	l.readDirectory(ctx)
 	old := l.Table().Directory
 	state, err := old.Confirm(c)
@@ -213,7 +222,7 @@ func (l *Live) readDirectory(ctx context.Context) {
 func (l *Live) setDirectory(state *directory.State) {
 	old := l.Table()
 	state.Commit(old.Directory, l.o.Log)
-	l.table.Store(&Table{old.Router, state, old.servers, old.loginWait})
+	l.table.Store(old.withDirectory(state))
 	if state.Mapping != old.Directory.Mapping {
 		l.publish(*l.o.Sessions.Routing.Load())
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -36,8 +38,12 @@ func start(t *testing.T, tenants string, names Store, change func(*configs.Confi
 	if c.Directory.File = file; change != nil {
 		change(c)
 	}
-	l, err := Open(t.Context(), c, Options{Log: slog.New(slog.DiscardHandler), Names: names})
+	l, err := Open(t.Context(), c, Options{Sessions: new(session.Server), Log: slog.New(slog.DiscardHandler), Names: names})
 	if err != nil {
+		t.Fatal(err)
+	}
+	l.Publish(session.Routing{})
+	if err := l.Join(t.Context(), func(context.Context, directory.Offer) (*directory.Copy, error) { return nil, nil }); err != nil {
 		t.Fatal(err)
 	}
 	return l.Table()

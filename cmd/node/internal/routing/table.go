@@ -39,6 +39,12 @@ func NewTable(c *configs.Config, d *directory.State) *Table {
 	return t
 }
 
+func (t *Table) withDirectory(d *directory.State) *Table {
+	next := *t
+	next.Directory = d
+	return &next
+}
+
 // Mapping returns the directory's mapping, or nil if there is no directory.
 func (t *Table) Mapping() *directory.Mapping {
 	if t.Directory == nil {

@@ -105,6 +105,13 @@ func (c *Calls) CallEach(ctx context.Context, topic string, payload []byte) iter
 	}
 }
 
+// CallAgain calls the one node from which an earlier result has come.
+func (c *Calls) CallAgain(ctx context.Context, node Result, topic string, payload []byte) ([]byte, error) {
+	node.Reply, node.Err = nil, nil
+	c.callOne(ctx, &node, topic, payload)
+	return node.Reply, node.Err
+}
+
 // callEach yields each result with its index among the callees.
 func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
 	deadline, bounded := ctx.Deadline()

@@ -3,6 +3,7 @@ package directory
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,8 +14,9 @@ import (
 )
 
 // A node without a saved copy, such as a new pod, cannot tell which names have disappeared from its
-// source. So a fleet shares a copy. The copy may be outdated, so it never overrides or replaces the
-// source.
+// source. So it takes the mapping of another node. A fleet also keeps a copy in Redis, for releases
+// before 0.9.0 and for when no node is left to ask. That copy may be outdated, so it never overrides or
+// replaces the source.
 
 const (
 	// maxStoredBytes limits the compressed copy in Redis, so that transferring it does not delay
@@ -66,25 +68,79 @@ func (s *State) Replacement(stored []byte, now time.Time) (next []byte, current 
 	return next, false, err
 }
 
-// Inherit lets a node without a saved copy find the names that have disappeared from the source. It
-// calls load to get another node's Export, and treats that as the previous mapping (see
-// KeepMissing). Inherit does nothing if s already had a previous mapping. It modifies s, so call it
-// before Commit.
-func (s *State) Inherit(c *configs.Config, load func() ([]byte, error)) error {
-	if s == nil || !s.noPreviousMapping {
-		return nil
+// Offer describes a node's mapping to a new node.
+type Offer struct {
+	Key      configs.DirectoryKey `json:"key"`
+	Source   string               `json:"source"` // fingerprint
+	Read     time.Time            `json:"read"`
+	Entries  int                  `json:"entries"`
+	Missing  int                  `json:"missing"`
+	Checksum uint32               `json:"checksum"`
+}
+
+// Offer describes the mapping of s.
+func (s *State) Offer() Offer {
+	summary := s.saved.summary
+	if s.saved.mapping != s.Mapping {
+		summary = s.Mapping.summary(s.id, s.Read)
 	}
-	b, err := load()
-	if err != nil || len(b) == 0 {
-		return err
+	return Offer{s.key, s.id, s.Read, summary.Entries, summary.Missing, summary.Checksum}
+}
+
+// SameNames reports whether two mappings are equal, and have no missing names.
+func (o Offer) SameNames(other Offer) bool {
+	return o.Entries == other.Entries && o.Checksum == other.Checksum && o.Missing+other.Missing == 0
+}
+
+// Copy is another node's mapping.
+type Copy struct {
+	Offer
+	Data []byte // its Export; nil if this node has read the same names
+}
+
+// IsNew reports whether s was read without a saved copy or an earlier mapping to compare it with.
+func (s *State) IsNew() bool { return s != nil && s.noPreviousMapping }
+
+// Adopt returns the state that a start would have had with another node's mapping as its saved copy. s
+// is nil if the source has failed. If the nodes have different sources, Adopt is like Inherit. After an
+// error it returns s.
+func (s *State) Adopt(ctx context.Context, c *configs.Config, peer *Copy) (*State, error) {
+	saved := newState(c)
+	if peer.Data == nil || peer.Source != saved.id {
+		return s.Inherit(c, peer.Data)
 	}
-	r, err := gzip.NewReader(bytes.NewReader(b))
+	var err error
+	if saved.Mapping, saved.Read, err = decodeExport(peer.Data, saved.key); err != nil {
+		return s, err
+	}
+	if saved.unsaved = true; s != nil {
+		saved.latest = s.latest
+	}
+	return saved.Next(ctx, c) // read again, or names that the other node has just gained would be missing
+}
+
+// Inherit returns a state that keeps the names which an Export has and the source lacks; see
+// KeepMissing. It returns s if s is nil or export is empty, and after an error.
+func (s *State) Inherit(c *configs.Config, export []byte) (*State, error) {
+	if s == nil || len(export) == 0 {
+		return s, nil
+	}
+	previous, _, err := decodeExport(export, s.key)
 	if err != nil {
-		return err
+		return s, err
 	}
-	previous, _, err := decodeMapping(io.LimitReader(r, maxSharedBytes), string(s.key))
+	next := *s
+	next.Mapping, next.unsaved = new(*s.Mapping), true
+	if err := next.Mapping.keepFrom(previous, c); err != nil {
+		return s, err
+	}
+	return &next, nil
+}
+
+func decodeExport(export []byte, key configs.DirectoryKey) (*Mapping, time.Time, error) {
+	r, err := gzip.NewReader(bytes.NewReader(export))
 	if err != nil {
-		return err
+		return nil, time.Time{}, err
 	}
-	return s.Mapping.keepFrom(previous, c)
+	return decodeMapping(io.LimitReader(r, maxSharedBytes), string(key))
 }

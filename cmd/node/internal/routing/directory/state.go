@@ -37,6 +37,11 @@ type State struct {
 	noPreviousMapping bool // no earlier mapping was known at the latest read
 }
 
+func newState(c *configs.Config) State {
+	id := fingerprint(c.Directory)
+	return State{Source: Describe(c.Directory), key: c.Directory.Key, id: id, savedCopyPath: savedPath(c, id)}
+}
+
 // Next reads the source that c configures, and returns a new State to replace s.
 //
 // If the read fails, the new State has the error in Err, and keeps the last good mapping of the
@@ -47,11 +52,11 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	if !d.Enabled() {
 		return nil, nil
 	}
-	next := State{Source: Describe(d), key: d.Key, id: fingerprint(d)}
+	next := newState(c)
 	if s != nil && s.id == next.id {
 		next = *s
 		next.changes = Changes{}
-	} else if next.savedCopyPath = savedPath(c, next.id); s == nil {
+	} else if s == nil {
 		next.Mapping, next.Read, next.savedCopyErr = loadSaved(next.savedCopyPath, next.id, false)
 		if errors.Is(next.savedCopyErr, fs.ErrNotExist) {
 			next.savedCopyErr = nil
