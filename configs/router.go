@@ -13,6 +13,7 @@ type Router struct {
 	c                *Config
 	ids              map[string]string // configured bucket ids, keyed by their case-folded form
 	bucketByDatabase map[string]int32  // case-folded database name to its index in c.Buckets, or inSeveralBuckets
+	more             map[string]string // see WithDatabases
 	bucketsWithLists []string          // ids of the buckets whose database lists are used for routing
 	routes           *ruleIndex
 	users            *ruleIndex
@@ -53,6 +54,14 @@ func NewRouter(c *Config) *Router {
 	r.users = newRuleIndex(len(c.Users), 1, func(i, _ int) string { return c.Users[i].User })
 	r.tenants = newRuleIndex(len(c.Fairness.Tenants), 1, func(i, _ int) string { return c.Fairness.Tenants[i].Tenant })
 	return r
+}
+
+// WithDatabases returns a router that also routes the given databases as if a bucket listed them. more
+// maps names, folded by [FoldName], to bucket ids, and replaces the argument of an earlier call.
+func (r *Router) WithDatabases(more map[string]string) *Router {
+	next := *r
+	next.more = more
+	return &next
 }
 
 // Config returns the configuration that r indexes.
@@ -105,6 +114,11 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 // fallback routes a login that matches neither a route nor the directory.
 func (r *Router) fallback(l Login) Decision {
 	c := r.c
+	if len(r.more) > 0 {
+		if id, ok := r.more[FoldName(l.Database)]; ok {
+			return Decision{Bucket: r.ids[FoldName(id)], By: ByDatabaseList}
+		}
+	}
 	if r.usesLists {
 		if i, ok := r.bucketByDatabase[FoldName(l.Database)]; ok && i != inSeveralBuckets {
 			return Decision{Bucket: c.Buckets[i].ID, By: ByDatabaseList}

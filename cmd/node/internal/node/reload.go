@@ -97,8 +97,8 @@ func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 	if p.table, err = n.routing.Prepare(n.consoleCtx, p.cfg.Running(n.cfg)); err != nil {
 		return p, err
 	}
-	p.rerouted = routing.Compare(old, p.table)
-	return p, p.rerouted.Check(fallbacks)
+	p.table, p.rerouted, err = routing.Succeed(old, p.table, fallbacks)
+	return p, err
 }
 
 // tryReload returns why a reload would fail. It returns nil for a node without configuration files.

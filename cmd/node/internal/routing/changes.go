@@ -48,12 +48,10 @@ func Compare(old, next *Table) Changes {
 			c.count(l, from, to)
 		}
 	}
-	for _, b := range cfg.EffectiveBuckets() {
-		for _, name := range b.Databases {
-			known(configs.Login{Database: name}, configs.ByDatabaseList)
-			if old.Resolve(configs.Login{Database: name}).By != configs.ByDatabaseList { // several buckets may list it
-				known(configs.Login{Database: name, ServerName: b.ID}, configs.ByServerName)
-			}
+	for name, id := range old.Listed {
+		known(configs.Login{Database: name}, configs.ByDatabaseList)
+		if old.Resolve(configs.Login{Database: name}).By != configs.ByDatabaseList { // several buckets may list it
+			known(configs.Login{Database: name, ServerName: id}, configs.ByServerName)
 		}
 	}
 	if old.Directory != nil {

@@ -24,7 +24,7 @@ func (t *Table) FindDatabase(name string) (found bool, nearest string) {
 		}
 		names = append(names, route.Database)
 	}
-	if key := configs.FoldName(name); slices.ContainsFunc(names, func(s string) bool { return configs.FoldName(s) == key }) {
+	if key := configs.FoldName(name); t.Keeps(name) || slices.ContainsFunc(names, func(s string) bool { return configs.FoldName(s) == key }) {
 		return true, ""
 	}
 	if t.Directory != nil && c.Directory.Key == configs.DirectoryByDatabase {

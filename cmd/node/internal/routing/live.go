@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -53,10 +54,15 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 		}
 		state.Commit(nil, o.Log)
 	}
-	t := NewTable(c, state)
+	kept, keptErr := loadKept(c)
+	if keptErr != nil {
+		o.Log.Warn("saved removals cannot be used; databases that were removed from buckets[].databases may go to another server", "file", keptPath(c), "err", keptErr)
+	}
+	t := NewTable(c, state).keeping(maps.Clone(kept))
 	l := &Live{o: o, startupRouter: t.Router, startErr: err, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
 	l.table.Store(t)
 	l.joining.Store(joining)
+	l.commitKept(kept, t)
 	return l, nil
 }
 
@@ -105,11 +111,27 @@ func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 // Commit makes a prepared table the current one. The caller must Publish before it releases
 // the lock.
 func (l *Live) Commit(t *Table) {
-	t.Directory.Commit(l.Table().Directory, l.o.Log)
+	if old := l.Table().Directory; t.Directory != old {
+		t.Directory.Commit(old, l.o.Log)
+	}
+	l.commitKept(l.Table().kept, t)
 	l.table.Store(t)
 	select {
 	case l.reloaded <- struct{}{}:
 	default:
+	}
+}
+
+// commitKept saves and logs the databases that t keeps, if they are not the previous ones.
+func (l *Live) commitKept(previous map[string]string, t *Table) {
+	if maps.Equal(previous, t.kept) {
+		return
+	}
+	if err := saveKept(t); err != nil {
+		l.o.Log.Error("failed to save unconfirmed removals in limits.state_dir; a restart would lose the change", "err", err)
+	}
+	if len(t.kept) > 0 {
+		l.o.Log.Error("names are missing from buckets[].databases; keeping their last bucket until CONFIRM REMOVALS", "missing", len(t.kept), "examples", directory.QuoteExamples(maps.Keys(t.kept)))
 	}
 }
 
@@ -188,8 +210,8 @@ func (l *Live) refresh(ctx context.Context) {
 	l.readDirectory(ctx)
 }
 
-// ConfirmRemovals allows names that are missing from the directory to be routed to another
-// server, and returns their number. It reads the source first, because this node may not have
+// ConfirmRemovals allows names that are missing from the directory or a database list to be routed to
+// another server, and returns their number. It reads the source first, because this node may not have
 // seen the removal yet.
 func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (int, error) {
 	l.Lock()
@@ -198,13 +220,24 @@ func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (i
 		return 0, errStarting
 	}
 	l.readDirectory(ctx)
-	old := l.Table().Directory
-	state, err := old.Confirm(c)
-	if err != nil || state == old {
+	old := l.Table()
+	t, err := old.confirm(c)
+	if err != nil || t.Unconfirmed() == old.Unconfirmed() {
 		return 0, err
 	}
-	l.setDirectory(state)
-	return old.Mapping.Missing() - state.Mapping.Missing(), nil
+	l.Commit(t)
+	l.publish(*l.o.Sessions.Routing.Load())
+	return old.Unconfirmed() - t.Unconfirmed(), nil
+}
+
+// Reread waits for a new read of the directory, as a login with an unknown name does.
+func (l *Live) Reread() {
+	if d := l.Table().Router.Config().Directory; !d.Enabled() || d.RefreshInterval == 0 {
+		return
+	}
+	if wait := l.rereader.Request(false, func(*directory.Mapping) bool { return false }); wait != nil {
+		wait()
+	}
 }
 
 func (l *Live) readDirectory(ctx context.Context) {

@@ -3,6 +3,7 @@ package routing
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -101,6 +102,37 @@ func TestNewNodeKeepsTheNamesThatItsSourceLacks(t *testing.T) {
 		y, z := table.Resolve(configs.Login{Database: "y"}), table.Resolve(configs.Login{Database: "z"})
 		if y.Bucket != "sql1" || z.Bucket != "sql2" || table.Directory.Mapping.Missing() != 1 {
 			t.Fatal(y, z, table.Directory.Mapping.MissingNames())
+		}
+	}
+}
+
+func TestWhichRemovedDatabasesAreKept(t *testing.T) {
+	old := start(t, tenants, nil, nil)
+	remove := func(c *configs.Config) { c.Buckets[0].Databases, c.Buckets[1].Databases = nil, nil }
+	for name, tc := range map[string]struct {
+		rows      string
+		change    func(*configs.Config)
+		confirmed int
+		want      string // the bucket of database b, and the number of kept names
+	}{
+		"removed":            {tenants, remove, 0, "sql2 1"},
+		"confirmed":          {tenants, remove, 1, "sql1 0"},
+		"wrong number":       {tenants, remove, 2, "error"},
+		"into the directory": {tenants + "b,sql1\n", remove, 0, "sql1 0"},
+		"no fallback":        {tenants, func(c *configs.Config) { remove(c); c.DefaultBucket = "" }, 0, " 0"},
+		"with a route":       {tenants, func(c *configs.Config) { remove(c); c.Routes = c.Routes[1:] }, 0, "error"},
+		"route confirmed":    {tenants, func(c *configs.Config) { remove(c); c.Routes = c.Routes[1:] }, 1, "sql2 1"},
+		"lists off":          {tenants, func(c *configs.Config) { c.CombineRoutes = new(false) }, 0, "error"},
+		"with its bucket": {"x,sql1\ny,sql1\nz,sql1\n", func(c *configs.Config) {
+			c.Buckets, c.Routes[0].Bucket, c.Routes[2].Bucket = c.Buckets[:1], "sql1", "sql1"
+		}, 0, " 1"},
+	} {
+		got := "error"
+		if next, _, err := Succeed(old, start(t, tc.rows, nil, tc.change), tc.confirmed); err == nil {
+			got = fmt.Sprint(next.Resolve(configs.Login{Database: "b"}).Bucket, " ", next.Unconfirmed())
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
 }

@@ -26,6 +26,7 @@ type Table struct {
 	Directory *directory.State // nil if there is none
 
 	servers   map[string]string // addresses in lower case, by bucket id
+	kept      map[string]string // bucket ids of removed databases, by case-folded name; see kept.go
 	loginWait time.Duration     // the shortest of all buckets
 }
 

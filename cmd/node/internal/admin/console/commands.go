@@ -18,7 +18,7 @@ var commands = []struct {
 	{"SHOW", "SHOW BUCKETS", configs.RoleStats, "buckets: this node's slots, connections and limit, and the fleet's totals"},
 	{"SHOW", "SHOW DATABASES [bucket]", configs.RoleStats, "databases, with their bucket and number of connections"},
 	{"SHOW", "SHOW ROUTE name", configs.RoleStats, "the bucket that a database or directory name is routed to, and why"},
-	{"SHOW", "SHOW REMOVALS [bucket]", configs.RoleStats, "names that the directory no longer has, and that keep their last bucket until CONFIRM"},
+	{"SHOW", "SHOW REMOVALS [bucket]", configs.RoleStats, "names that the directory or a database list no longer has, and that keep their last bucket until CONFIRM"},
 	{"SHOW", "SHOW STATS [bucket]", configs.RoleStats, "request counts, durations and wait times since the node started"},
 	{"SHOW", "SHOW STATEMENTS [bucket]", configs.RoleStats, "normalized statements, ordered by total connection time"},
 	{"SHOW", "SHOW TENANTS [bucket]", configs.RoleStats, "tenants, ordered by total connection time"},

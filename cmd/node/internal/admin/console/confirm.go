@@ -29,10 +29,13 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 }
 
 // describePendingRemovals returns a phrase about the names that were removed from the tenant
-// directory and still need confirmation, or "".
-func (o *operator) describePendingRemovals() string {
-	if s := o.status.Routing.Table().Directory; s != nil && s.Mapping.Missing() > 0 {
-		return "; " + s.Mapping.MissingWarning()
+// directory or a database list and still need confirmation, or "".
+func (o *operator) describePendingRemovals() (text string) {
+	t := o.status.Routing.Table()
+	for _, w := range []string{t.MissingWarning(), t.KeptWarning()} {
+		if w != "" {
+			text += "; " + w
+		}
 	}
-	return ""
+	return text
 }

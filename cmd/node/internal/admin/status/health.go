@@ -32,6 +32,7 @@ type Health struct {
 
 	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
+	RemovedDatabases   string    `json:"removed_databases,omitempty"` // describes the databases that keep their last bucket
 }
 
 // BucketHealth is the health of one of the node's buckets.
@@ -68,7 +69,8 @@ func (n *Node) Health() Health {
 		}
 		h.Ledger = h.Fleet.Ledger
 	}
-	h.Directory, h.Kerberos, h.ReloadRefused = directoryHealth(n.Routing.Table().Directory), n.Kerberos(), n.ReloadRefused.Load()
+	h.Directory, h.Kerberos, h.ReloadRefused = directoryHealth(n.Routing.Table()), n.Kerberos(), n.ReloadRefused.Load()
+	h.RemovedDatabases = n.Routing.Table().KeptWarning()
 	if at := CertificateExpiry(n.Sessions.TLS()); at.Before(time.Now()) {
 		h.CertificateExpired = at
 	}

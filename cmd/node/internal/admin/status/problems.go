@@ -83,6 +83,7 @@ func (h Health) problems() (all []Problem) {
 	if h.ReloadRefused {
 		add("reload", "", "the last reload was refused, so a restart may fail; sluice check or the log shows why. Correct the files and reload")
 	}
+	add("directory", "", h.RemovedDatabases)
 	if d := h.Directory; d != nil {
 		add("directory", "the directory cannot be read: ", d.Error)
 		add("directory", "the directory cannot be saved: ", d.SaveError)

@@ -8,7 +8,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -24,11 +23,12 @@ type DirectoryHealth struct {
 	Warning string `json:"warning,omitempty"` // describes the missing names
 }
 
-func directoryHealth(s *directory.State) *DirectoryHealth {
+func directoryHealth(t *routing.Table) *DirectoryHealth {
+	s := t.Directory
 	if s == nil {
 		return nil
 	}
-	h := &DirectoryHealth{Source: s.Source, Entries: s.Mapping.Len(), Read: s.Read, Missing: s.Mapping.Missing(), Warning: s.Mapping.MissingWarning()}
+	h := &DirectoryHealth{Source: s.Source, Entries: s.Mapping.Len(), Read: s.Read, Missing: s.Mapping.Missing(), Warning: t.MissingWarning()}
 	if s.Err != nil {
 		h.Error = s.Err.Error()
 	}
@@ -74,16 +74,12 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// showRemovals lists the names that have disappeared from the directory's source, but keep their last bucket.
+// showRemovals lists the names that have disappeared from the directory or a database list, but keep their last bucket.
 func showRemovals(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("name", "bucket", "after_confirmation")
-	r := n.Routing.Table()
-	if r.Directory == nil {
-		return t
-	}
-	for _, name := range r.Directory.Mapping.MissingNames() {
-		if id, _ := r.Directory.Mapping.Lookup(name); q.Bucket == "" || strings.EqualFold(id, q.Bucket) {
-			t.Add(name, id, strings.Join(r.Router.Fallbacks(name), ", "))
+	for r := range n.Routing.Table().Removals {
+		if q.Bucket == "" || strings.EqualFold(r.Bucket, q.Bucket) {
+			t.Add(r.Name, r.Bucket, strings.Join(r.Fallbacks, ", "))
 		}
 	}
 	if len(q.Where) == 0 {
@@ -123,6 +119,9 @@ func explainRoute(r *routing.Table, d configs.Decision, name string) string {
 		}
 		return text
 	case configs.ByDatabaseList:
+		if r.Keeps(name) {
+			return "no bucket lists the database any longer, see SHOW REMOVALS"
+		}
 		return "the bucket lists the database"
 	case configs.ByServerName:
 		return "the server name is the bucket's id"

@@ -6,18 +6,21 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 )
 
 // writeDirectory writes the metrics of the tenant directory, if there is one.
-func writeDirectory(w io.Writer, s *directory.State) {
+func writeDirectory(w io.Writer, t *routing.Table) {
+	s := t.Directory
+	if s != nil || t.Unconfirmed() > 0 {
+		fmt.Fprintf(w, "proxy_directory_missing_names %d\n", t.Unconfirmed())
+	}
 	if s == nil {
 		return
 	}
 	fmt.Fprintf(w, "proxy_directory_entries %d\n", s.Mapping.Len())
 	fmt.Fprintf(w, "proxy_directory_last_read_successful %g\n", bit(s.Err == nil))
 	fmt.Fprintf(w, "proxy_directory_last_read_success_timestamp_seconds %d\n", s.Read.Unix())
-	fmt.Fprintf(w, "proxy_directory_missing_names %d\n", s.Mapping.Missing())
 	fmt.Fprintf(w, "proxy_directory_saved %g\n", bit(s.SaveErr == nil))
 }
 

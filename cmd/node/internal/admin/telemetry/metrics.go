@@ -104,7 +104,7 @@ func (m *Metrics) Watch(n *status.Node) {
 			fmt.Fprintf(w, "proxy_tls_client_crl_expiry_timestamp_seconds %d\n", r.Till().Unix())
 		}
 	})
-	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table()) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.PersistentDifferences()) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeProblems(w, n.Problems()) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)

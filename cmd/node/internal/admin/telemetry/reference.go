@@ -171,7 +171,7 @@ var reference = []section{
 		{"proxy_directory_entries", "gauge", "", "Names in the current tenant directory mapping.", "directory"},
 		{"proxy_directory_last_read_successful", "gauge", "", "1 if the last read of the tenant directory succeeded; 0 if the node uses its last good mapping.", "directory"},
 		{"proxy_directory_last_read_success_timestamp_seconds", "gauge", "", "When the current mapping was last read from its source, in Unix time.", "directory"},
-		{"proxy_directory_missing_names", "gauge", "", "Names whose removal from the tenant directory is not confirmed yet.", "directory"},
+		{"proxy_directory_missing_names", "gauge", "", "Names whose removal from the tenant directory is not confirmed yet. Unconfirmed removals from `databases` count too, and are reported even without a directory.", "directory"},
 		{"proxy_directory_saved", "gauge", "", "1 if the current mapping is saved in limits.state_dir for the next startup.", "directory"},
 		{"proxy_audit_findings_total", "counter", "kind", "Inconsistencies found by the node's self-check: slot_without_connection, connection_without_slot, connection_without_client, actor_without_socket. Any value above 0 indicates a bug.", ""},
 		{"proxy_actors", "gauge", "kind", "Running actors (internal components), by kind.", ""},

@@ -105,7 +105,7 @@ func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, conn
 	if err != nil {
 		return err
 	}
-	if w := m.MissingWarning(); w != "" {
+	if w := m.MissingWarning(m.Missing()); w != "" {
 		f.warnings = append(f.warnings, source+": "+w)
 	}
 	for _, w := range m.Warnings {

@@ -126,9 +126,9 @@ func (m *Mapping) Unshared(other *Mapping) iter.Seq2[string, string] {
 
 func keyOf(name string) string { return configs.FoldName(normalizeNFC(name)) }
 
-// displayName formats a case-folded name for messages. Case folding alone leaves some letters in
+// DisplayName formats a case-folded name for messages. Case folding alone leaves some letters in
 // upper case.
-func displayName(key string) string {
+func DisplayName(key string) string {
 	if lower := strings.ToLower(key); configs.FoldName(lower) == key {
 		return lower
 	}
@@ -147,11 +147,11 @@ func firstNames(keys iter.Seq[string]) (first []string) {
 	return first
 }
 
-// quoteExamples quotes the first few of the given case-folded names, for a message.
-func quoteExamples(keys iter.Seq[string]) string {
+// QuoteExamples quotes the first few of the given case-folded names, for a message.
+func QuoteExamples(keys iter.Seq[string]) string {
 	names := firstNames(keys)
 	for i, key := range names {
-		names[i] = strconv.Quote(displayName(key))
+		names[i] = strconv.Quote(DisplayName(key))
 	}
 	return strings.Join(names, ", ")
 }
@@ -161,7 +161,7 @@ func (m *Mapping) Sample() string {
 	names := firstNames(m.keys)
 	for i, key := range names {
 		bucket, _ := m.listed(key)
-		names[i] = fmt.Sprintf("%q in %s", displayName(key), cmp.Or(bucket, "no bucket"))
+		names[i] = fmt.Sprintf("%q in %s", DisplayName(key), cmp.Or(bucket, "no bucket"))
 	}
 	return strings.Join(names, ", ")
 }

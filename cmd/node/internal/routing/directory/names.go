@@ -6,7 +6,7 @@ import "iter"
 func (m *Mapping) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for key := range m.keys {
-			if !yield(displayName(key)) {
+			if !yield(DisplayName(key)) {
 				return
 			}
 		}

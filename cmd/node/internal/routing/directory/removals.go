@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -71,18 +70,19 @@ func (m *Mapping) IsMissing(name string) bool {
 func (m *Mapping) MissingNames() []string {
 	names := slices.Sorted(maps.Keys(m.missing))
 	for i, name := range names {
-		names[i] = displayName(name)
+		names[i] = DisplayName(name)
 	}
 	return names
 }
 
-// MissingWarning describes the missing names for an operator. It is "" if there are none.
-func (m *Mapping) MissingWarning() string {
+// MissingWarning describes the missing names for an operator. It is "" if there are none. total is
+// the number that confirms all removals.
+func (m *Mapping) MissingWarning(total int) string {
 	if len(m.missing) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("missing names keep their last bucket, because their removal would send them to another server: %d, such as %s; restore them, or see SHOW REMOVALS and run CONFIRM REMOVALS %[1]d",
-		len(m.missing), quoteExamples(maps.Keys(m.missing)))
+	return fmt.Sprintf("missing names keep their last bucket, because their removal would send them to another server: %d, such as %s; restore them, or see SHOW REMOVALS and run CONFIRM REMOVALS %d",
+		len(m.missing), QuoteExamples(maps.Keys(m.missing)), total)
 }
 
 // Confirmation is an operator's consent to remove missing names. If Name is set, only that name is
@@ -93,16 +93,10 @@ type Confirmation struct {
 	Count int
 }
 
-// ErrNone means that no directory is configured.
-var ErrNone = errors.New("no directory is configured")
-
 // Confirm returns a state without the missing names whose removal c confirms. A name that is
 // already removed is not an error, so that a fleet-wide command can be repeated.
 func (s *State) Confirm(c Confirmation) (*State, error) {
-	switch {
-	case s == nil:
-		return nil, ErrNone
-	case s.Err != nil:
+	if s.Err != nil {
 		return nil, s.Err
 	}
 	next, m := *s, *s.Mapping

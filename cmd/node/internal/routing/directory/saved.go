@@ -59,7 +59,12 @@ var (
 )
 
 func savedPath(c *configs.Config, source string) string {
-	return filepath.Join(cmp.Or(c.Limits.StateDir, os.TempDir()), "sluice-"+url.PathEscape(c.Proxy.InstanceID)+"-"+source[:16]+".directory")
+	return StatePath(c, "-"+source[:16]+".directory")
+}
+
+// StatePath returns the path of the node's file in limits.state_dir that has the given suffix.
+func StatePath(c *configs.Config, suffix string) string {
+	return filepath.Join(cmp.Or(c.Limits.StateDir, os.TempDir()), "sluice-"+url.PathEscape(c.Proxy.InstanceID)+suffix)
 }
 
 // checksum does not depend on the order of the entries.
@@ -113,7 +118,7 @@ func (c savedCopy) update(path, source string, m *Mapping, read time.Time) (save
 		}
 	}
 	summary := m.summary(source, read)
-	file, err := replaceFile(path, func(w io.Writer) error { return m.encode(w, summary) })
+	file, err := ReplaceFile(path, func(w io.Writer) error { return m.encode(w, summary) })
 	if err != nil {
 		return savedCopy{}, err
 	}
@@ -163,8 +168,8 @@ func writeDurably(f *os.File, b []byte, offset int64) error {
 	return f.Sync()
 }
 
-// replaceFile replaces the file at path atomically and durably, and describes the new file.
-func replaceFile(path string, write func(io.Writer) error) (os.FileInfo, error) {
+// ReplaceFile replaces the file at path atomically and durably, and describes the new file.
+func ReplaceFile(path string, write func(io.Writer) error) (os.FileInfo, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return nil, err

@@ -141,7 +141,7 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 			log.Warn(s.Source + ": " + w)
 		}
 		if n := s.Mapping.Missing(); n > 0 {
-			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", quoteExamples(maps.Keys(s.Mapping.missing)))
+			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", QuoteExamples(maps.Keys(s.Mapping.missing)))
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (m *Mapping) suspectWarnings() (warnings []string) {
 	}
 	for i, names := range found {
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf("names such as %s (%d in all) %s", quoteExamples(slices.Values(names)), len(names), suspectNameKinds[i].problem))
+			warnings = append(warnings, fmt.Sprintf("names such as %s (%d in all) %s", QuoteExamples(slices.Values(names)), len(names), suspectNameKinds[i].problem))
 		}
 	}
 	return warnings
