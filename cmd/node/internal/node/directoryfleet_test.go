@@ -56,3 +56,67 @@ func TestNewNodeCopiesTheDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestSignUpDoesNotPreventResume(t *testing.T) {
+	t.Parallel()
+	f, config := directoryFleet(t)
+	c, rows := config("node-1"), tenantRows(1)
+	replaceDirectory(t, c, rows)
+	a, b := f.Start(c), f.Start(config("node-2"))
+	f.AwaitGrants()
+	console := a.Console(t, configs.RoleAdmin)
+	for _, id := range []string{"b1", "b2", "b3"} {
+		retryCommand(t, console, "FLEET PAUSE "+id)
+		rows += "after_" + id + ",b2\n"
+		replaceDirectory(t, c, rows)
+		b.ReloadWith(t, config("node-2"))
+		nodetest.Rows(t, console, "FLEET RESUME "+id)
+	}
+}
+
+func TestRemovedDatabaseKeepsItsServerUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	first, second, state := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{}), t.TempDir()
+	config := func(databases ...string) *configs.Config {
+		c := nodetest.ConsoleConfig(nodetest.Bucket("b1", first, 2), nodetest.Bucket("b2", second, 2, databases...))
+		c.DefaultBucket, c.Limits.StateDir = "b1", state
+		return c
+	}
+	n := nodetest.Start(t, config("a", "b", "c", "d"))
+	expect := func(want string, missing float64) {
+		t.Helper()
+		_, health := n.Health(t)
+		got := routedTo(n, "A") + routedTo(n, "b") + routedTo(n, "c") + routedTo(n, "d") + routedTo(n, "new")
+		if count, _ := n.Metric(t, "proxy_directory_missing_names"); got != want || count != missing || (health.Status == "degraded") != (missing > 0) {
+			t.Fatalf("routes %s, want %s; %v missing; %s", got, want, count, health.Status)
+		}
+	}
+	n.Next = config("new")
+	if rows := nodetest.Rows(t, n.Console(t, configs.RoleAdmin), "RELOAD"); !strings.Contains(rows[0]["result"], "CONFIRM REMOVALS 4") {
+		t.Errorf("RELOAD: %v", rows)
+	}
+	expect("b2b2b2b2b2", 4)
+	n.End(n.Close)
+	n = nodetest.Start(t, config("new", "d"))
+	n.Next = config("new", "d")
+	console := n.Console(t, configs.RoleAdmin)
+	if rows := nodetest.Rows(t, console, "SHOW REMOVALS"); len(rows) != 3 || rows[0]["name"]+rows[0]["bucket"]+rows[0]["after_confirmation"] != "ab2b1" {
+		t.Errorf("SHOW REMOVALS: %v", rows)
+	}
+	for command, want := range map[string]string{"CONFIRM REMOVALS 1": "is 3, not 1", "CONFIRM REMOVAL d": "still lists", "RELOAD FALLBACKS 1": "--confirm 3"} {
+		if _, err := nodetest.QueryRows(t.Context(), console, command); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", command, err)
+		}
+	}
+	nodetest.Rows(t, console, "RELOAD")
+	expect("b2b2b2b2b2", 3)
+	nodetest.Rows(t, console, "CONFIRM REMOVAL a")
+	expect("b1b2b2b2b2", 2)
+	nodetest.Rows(t, console, "CONFIRM REMOVALS 2")
+	expect("b1b1b1b2b2", 0)
+	n.Next = config("new")
+	nodetest.Rows(t, console, "RELOAD FALLBACKS 1")
+	n.End(n.Close)
+	n = nodetest.Start(t, config("new"))
+	expect("b1b1b1b1b2", 0)
+}

@@ -204,7 +204,9 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.agreement.Table, n.agreement.CallAll, n.agreement.Log = n.routing.Table, n.fleet.CallAll, n.log.Logger
+	n.agreement.CallEach, n.agreement.Reread = n.fleet.CallEach, n.routing.Reread
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.ServeDigest)
+	n.fleet.HandlePublic(agreement.DetailTopic, n.agreement.ServeDetail)
 	n.fleet.Handle(directorycopy.Topic, directorycopy.Handler(n.routing.Offered))
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.statusBuckets, Config: n.config,

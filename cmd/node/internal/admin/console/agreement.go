@@ -1,8 +1,6 @@
 package console
 
 import (
-	"slices"
-
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
@@ -12,9 +10,16 @@ import (
 // compares the routing settings of all nodes. A difference counts only if it affects one of these
 // buckets, and that bucket is paused.
 func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
-	found := slices.DeleteFunc(o.status.Agreement.Differences(o.ctx), func(d agreement.Difference) bool {
-		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return b.Gauges.Paused.Load() == 1 && (d.Bucket == "" || d.Bucket == b.ID) })
-	})
+	var paused []string
+	for _, b := range about {
+		if b.Gauges.Paused.Load() == 1 {
+			paused = append(paused, b.ID)
+		}
+	}
+	if len(paused) == 0 {
+		return nil
+	}
+	found := o.status.Agreement.Differences(o.ctx, paused...)
 	if len(found) == 0 {
 		return nil
 	}

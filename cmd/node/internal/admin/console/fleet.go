@@ -91,7 +91,7 @@ func (o *operator) fleetTimeout(st parsedStatement) time.Duration {
 	case "RELOAD", "CONFIRM":
 		return reloadTimeout
 	case "RESUME": // each node first compares its routing with the others
-		return 2 * replyTimeout
+		return agreement.Timeout + replyTimeout
 	case "PAUSE", "WAIT_CLOSE":
 		wait, _ := parseTimeout(st.verb, st.args[max(len(st.args)-1, 0):])
 		return max(wait, pauseWait) + replyTimeout

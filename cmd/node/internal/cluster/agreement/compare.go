@@ -15,10 +15,22 @@ type Difference struct {
 	Bucket  string // set if the setting is that bucket's address
 	Nodes   string // node names grouped by value, as in "node-1, node-2 vs. node-3"
 
-	// versions lets Poll recognize the same difference in a later poll. A setting is hashed in one or
-	// more shards, and each shard that differs adds one key here. The key consists of the conflicting
-	// hashes, without node names.
-	versions []string
+	versions []version
+}
+
+// shard is a part of a setting that has its own hash.
+type shard struct {
+	setting string
+	index   int
+}
+
+// version lets Poll recognize the same difference in a later poll. It contains no node names.
+type version struct {
+	shard
+	values string // the conflicting hashes
+	// In the directory, offset replaces values. It is another node's hash minus this node's. The hashes
+	// are sums, so it stays the same when both nodes gain a tenant.
+	offset uint64
 }
 
 func (d Difference) String() string {
@@ -58,6 +70,7 @@ func (g groups) values() string { return strings.Join(slices.Sorted(maps.Keys(g)
 func (g groups) nodes() string {
 	var parts []string
 	for _, nodes := range g {
+		slices.Sort(nodes)
 		parts = append(parts, strings.Join(slices.Compact(nodes), ", "))
 	}
 	slices.Sort(parts)
@@ -68,7 +81,7 @@ func (g groups) nodes() string {
 // digest.
 func compare(own Digest, members []member) (all []Difference) {
 	for _, setting := range slices.Sorted(maps.Keys(own.Settings)) {
-		all = append(all, compareSetting(setting, len(own.Settings[setting]), members))
+		all = append(all, compareSetting(setting, own.Settings[setting], members))
 	}
 	for _, name := range slices.Sorted(maps.Keys(own.Servers)) {
 		all = append(all, compareServers(name, own.Servers[name].ID, members))
@@ -76,9 +89,9 @@ func compare(own Digest, members []member) (all []Difference) {
 	return slices.DeleteFunc(all, func(d Difference) bool { return len(d.versions) == 0 })
 }
 
-func compareSetting(setting string, shards int, members []member) Difference {
+func compareSetting(setting string, own []uint64, members []member) Difference {
 	// Ignore members that lack the setting, because a later release may have dropped it.
-	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return len(m.Settings[setting]) != shards })
+	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return len(m.Settings[setting]) != len(own) })
 	if !slices.ContainsFunc(members, func(m member) bool { return !slices.Equal(m.Settings[setting], members[0].Settings[setting]) }) {
 		return Difference{}
 	}
@@ -87,17 +100,27 @@ func compareSetting(setting string, shards int, members []member) Difference {
 		whole.add(m.Settings[setting], m.node)
 	}
 	d := Difference{Setting: setting, Nodes: whole.nodes()}
-	for i := range shards {
-		if !slices.ContainsFunc(members, func(m member) bool { return m.Settings[setting][i] != members[0].Settings[setting][i] }) {
+	for i := range own {
+		if allEqual(members, setting, i) {
 			continue
 		}
-		shard := groups{}
+		values := groups{}
 		for _, m := range members {
-			shard.add(m.Settings[setting][i], m.node)
+			if value := m.Settings[setting][i]; setting != directorySetting {
+				values.add(value, m.node)
+			} else if value != own[i] {
+				d.versions = append(d.versions, version{shard: shard{setting, i}, offset: value - own[i]})
+			}
 		}
-		d.versions = append(d.versions, fmt.Sprintln(setting, i, shard.values()))
+		if len(values) > 0 {
+			d.versions = append(d.versions, version{shard: shard{setting, i}, values: values.values()})
+		}
 	}
 	return d
+}
+
+func allEqual(members []member, setting string, shard int) bool {
+	return !slices.ContainsFunc(members, func(m member) bool { return m.Settings[setting][shard] != members[0].Settings[setting][shard] })
 }
 
 func compareServers(name, id string, members []member) Difference {
@@ -117,5 +140,5 @@ func compareServers(name, id string, members []member) Difference {
 			hosts.add(s.Host, m.node)
 		}
 	}
-	return Difference{Setting: "host or port of bucket " + id, Bucket: id, Nodes: hosts.nodes(), versions: []string{fmt.Sprintln(name, hosts.values())}}
+	return Difference{Setting: "host or port of bucket " + id, Bucket: id, Nodes: hosts.nodes(), versions: []version{{shard: shard{setting: name}, values: hosts.values()}}}
 }

@@ -25,6 +25,10 @@ type Digest struct {
 }
 
 const (
+	routesSetting    = "routes"
+	listsSetting     = "buckets[].databases"
+	idsSetting       = "buckets[].id"
+	defaultSetting   = "default_bucket"
 	directorySetting = "directory"
 	// directoryShards is the number of parts in which the directory is hashed. A single hash would
 	// change with every new tenant, so a lasting difference between nodes would always look new. With
@@ -130,13 +134,11 @@ func (s *snapshot) digest(buckets []configs.EffectiveBucket) Digest {
 			replica[s.ledgerName(r.Bucket)] = true
 		}
 	}
-	for _, b := range buckets {
-		for _, name := range b.Databases {
-			// Skip a listed database if another rule decides where it goes. Asking the router also
-			// captures the effect of combine_routes.
-			if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
-				lists += mix(hash(name, target(b.ID)))
-			}
+	for name, id := range t.Listed {
+		// Skip a listed database if another rule decides where it goes. Asking the router also
+		// captures the effect of combine_routes.
+		if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
+			lists += mix(hash(name, target(id)))
 		}
 	}
 	shards := make([]uint64, directoryShards)
@@ -160,6 +162,6 @@ func (s *snapshot) digest(buckets []configs.EffectiveBucket) Digest {
 		}
 	}
 	return Digest{Servers: servers, Settings: map[string][]uint64{
-		"routes": {routes}, "buckets[].databases": {lists}, "buckets[].id": {ids}, "default_bucket": {defaultBucket}, directorySetting: shards,
+		routesSetting: {routes}, listsSetting: {lists}, idsSetting: {ids}, defaultSetting: {defaultBucket}, directorySetting: shards,
 	}}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -31,20 +32,32 @@ const (
 
 // Monitor compares a node's routing with that of the others. Set its exported fields before use.
 type Monitor struct {
-	Table   func() *routing.Table
-	CallAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
-	Log     *slog.Logger
-	Servers Servers
+	Table    func() *routing.Table
+	CallAll  func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	CallEach func(ctx context.Context, topic string, payload []byte) iter.Seq[fleet.Result]
+	Reread   func() // returns once the directory has been read again
+	Log      *slog.Logger
+	Servers  Servers
 
 	mu     sync.Mutex
 	latest *snapshot
 
+	detail struct { // the latest reply of ServeDetail; in a FLEET command, all nodes ask for the same
+		sync.Mutex
+		of      *snapshot
+		buckets []string
+		digest  Digest
+	}
+
 	// The next two fields are used only by Poll.
-	known     map[limits.Process]Digest
-	firstSeen map[string]time.Time // when each key in Difference.versions was first seen
+	known map[limits.Process]Digest
+	seen  map[version]period
 
 	persistent atomic.Pointer[[]Difference]
 }
+
+// period is when a difference was first and last seen.
+type period struct{ first, last time.Time }
 
 func (m *Monitor) current() *snapshot {
 	m.mu.Lock()
@@ -63,12 +76,6 @@ func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]by
 		return json.Marshal(Digest{Settings: own.Settings, SameHosts: true})
 	}
 	return json.Marshal(Digest{Settings: own.Settings, Servers: m.Servers.withLoginData(own.Servers)})
-}
-
-// Differences queries all nodes now. It omits those that do not respond or run an older version.
-func (m *Monitor) Differences(ctx context.Context) []Difference {
-	all, _ := m.survey(ctx, nil)
-	return all
 }
 
 // survey fetches every node's digest, and returns the differences and the digests. If a node does not
@@ -133,15 +140,21 @@ func (m *Monitor) Run(ctx context.Context) {
 // Poll queries the nodes and updates the result of PersistentDifferences. Calls must not overlap.
 func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 	all, known := m.survey(ctx, m.known)
-	since := map[string]time.Time{}
+	seen := map[version]period{}
 	lasting := slices.DeleteFunc(all, func(d Difference) bool {
-		grace, age := Grace, time.Duration(0)
+		grace, age, differing := Grace, time.Duration(0), map[shard]bool{}
+		note := func(v version, p period) { seen[v], age = p, max(age, p.last.Sub(p.first)) }
+		for _, v := range d.versions {
+			differing[v.shard] = true
+			note(v, period{cmp.Or(m.seen[v].first, now), now})
+		}
 		if d.Setting == directorySetting {
 			grace += 2 * m.Table().Router.Config().Directory.RefreshInterval
-		}
-		for _, v := range d.versions {
-			since[v] = cmp.Or(m.firstSeen[v], now)
-			age = max(age, now.Sub(since[v]))
+			for v, p := range m.seen { // a tenant that only some nodes have read hides an offset for a while
+				if _, current := seen[v]; !current && differing[v.shard] && now.Sub(p.last) < grace {
+					note(v, p)
+				}
+			}
 		}
 		return age < grace
 	})
@@ -152,7 +165,7 @@ func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 	default:
 		m.Log.Warn("routing differs between nodes; writes may reach different servers", "differences", text)
 	}
-	m.known, m.firstSeen = known, since
+	m.known, m.seen = known, seen
 	m.persistent.Store(&lasting)
 }
 
