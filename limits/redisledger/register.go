@@ -21,6 +21,7 @@ type Register struct {
 
 	mu     sync.Mutex
 	cached []byte // the value that was last read
+	digest string // of cached
 }
 
 // The key is a hash with the value and its digest, so that an unchanged value is not read again.
@@ -47,8 +48,9 @@ func (r *Register) Load(ctx context.Context) ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	digest, err := r.client.HGet(ctx, r.key, "digest").Result()
-	if err == nil && digest != digestOf(r.cached) {
+	if err == nil && digest != r.digest {
 		r.cached, err = r.client.HGet(ctx, r.key, "value").Bytes()
+		r.digest = digestOf(r.cached)
 	}
 	if errors.Is(err, redis.Nil) {
 		return nil, nil

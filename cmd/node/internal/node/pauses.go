@@ -22,10 +22,10 @@ func (n *Node) attachPauses() error {
 	if n.fleet.Alone() {
 		o.Store = n.stateFile(name + ".pauses")
 	} else {
-		o.Store, o.MovesStore = n.fleet.Register("pauses"), n.fleet.Register("moves")
+		o.Store, o.MovesStore, o.MovesJournal = n.fleet.Register("pauses"), n.fleet.Register("moves"), n.fleet.Register("moves-journal")
 		name = url.PathEscape(n.cfg.Gossip.ClusterName) + "-" + name // one fleet's moves must not reach another
 	}
-	o.Copy = n.stateFile(name + ".moves")
+	o.Copy, o.CopyJournal = n.stateFile(name+".moves"), n.stateFile(name+".moves-journal")
 	return n.pauses.Attach(o)
 }
 

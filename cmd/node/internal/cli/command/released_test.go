@@ -1,6 +1,7 @@
 package command
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -41,6 +42,9 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 						pause += " FORCE"
 					}
 					pausesOutlastRestarts(t, p, pause, current, earlier)
+					if r.Version == "0.7.1" { // the format of moves is the same since 0.4.0
+						movesOutlastRollbacks(t, p, current, earlier)
+					}
 				}
 				p.stop()
 			})
@@ -107,6 +111,36 @@ func pausesOutlastRestarts(t *testing.T, p *program, pause string, binaries ...[
 		wantPause(t, p, "shop")
 		p.mustCommand("RESUME DATABASE shop FORCE")
 	}
+}
+
+// movesOutlastRollbacks records so many moves that some are only in the journal. The earlier release
+// must find them all, and the current one must find the move that the earlier release adds.
+func movesOutlastRollbacks(t *testing.T, p *program, current, earlier []byte) {
+	want := p.status().Moves.Recorded
+	restart := func(binary []byte) {
+		t.Helper()
+		p.stop()
+		p.installBinary(binary)
+		p.start()
+		if got := p.status().Moves.Recorded; got != want {
+			t.Errorf("%d moves are recorded, want %d", got, want)
+		}
+	}
+	move := func(count int) {
+		var names []string
+		for range count {
+			want++
+			names = append(names, fmt.Sprint("moved", want))
+		}
+		p.mustCommand(fmt.Sprintf("PAUSE DATABASE %[1]s FORCE; RESUME DATABASE %[1]s TO [bucket-001] FORCE", strings.Join(names, ", ")))
+	}
+	restart(current)
+	for range 6 {
+		move(256)
+	}
+	restart(earlier)
+	move(1)
+	restart(current)
 }
 
 func wantPause(t *testing.T, p *program, name string) {

@@ -94,7 +94,7 @@ func newModel(t *testing.T, seed uint64, coverage map[string]int) *model {
 		c.Buckets = append(c.Buckets, configs.Bucket{ID: id, Host: id})
 	}
 	m := &model{
-		world: &world{t: t}, rng: rand.New(rand.NewPCG(seed, 1)), router: configs.NewRouter(c), reroutes: directory.Reroutes(c),
+		world: &world{t: t, limit: int(seed % 2)}, rng: rand.New(rand.NewPCG(seed, 1)), router: configs.NewRouter(c), reroutes: directory.Reroutes(c),
 		home:    map[string]string{"app0": "third", "app1": "old", "app2": "old", "app3": "new"},
 		copying: map[string]bool{}, copied: map[string]bool{}, coverage: coverage, history: []string{fmt.Sprint("seed ", seed)},
 	}
@@ -163,7 +163,7 @@ func (m *model) dispensable(box *machine) bool {
 
 func (m *model) pollNode(n *testNode) {
 	m.damaged = m.damaged && (m.noRedis || !upToDate(n))
-	n.polled()
+	n.polled().checkpoint(m.t.Context(), false)
 }
 
 func (m *model) step() {
@@ -311,10 +311,10 @@ func (m *model) disturbRedis() {
 	case !slices.ContainsFunc(m.running(nil), upToDate):
 	case dice < 7:
 		m.note("Redis loss")
-		m.pauses, m.moves, m.damaged = nil, nil, true
+		m.pauses, m.moves, m.journal, m.damaged = nil, nil, nil, true
 	default:
 		m.note("blackout")
-		m.pauses, m.moves, m.damaged = nil, nil, true
+		m.pauses, m.moves, m.journal, m.damaged = nil, nil, nil, true
 		for _, box := range m.machines {
 			m.halt(box)
 			m.boot(box)
@@ -345,7 +345,7 @@ func (m *model) check() {
 		for _, tenant := range modelTenants {
 			billing := session.Client{Database: tenant, App: "billing"}
 			if m.exports[0][tenant] == "old" && m.home[tenant] != "old" && n.sessions.HoldOf(billing) == "" {
-				m.fail("%s lets a route write to %s on the server that it has left: %v", n.name, tenant, n.snapshot().moves.sorted())
+				m.fail("%s lets a route write to %s on the server that it has left: %v", n.name, tenant, n.Moves())
 			}
 			switch to := n.writesTo(tenant); {
 			case to != "" && m.copying[tenant]:

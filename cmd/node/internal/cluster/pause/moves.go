@@ -1,14 +1,10 @@
 package pause
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
-	"encoding/json"
+	"encoding/binary"
 	"fmt"
 	"hash/fnv"
-	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,14 +13,8 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-const (
-	// MaxMoves is the number of tenants whose moves can be recorded.
-	MaxMoves = 100_000
-
-	movesFormat = 1
-	// maxMovesSize bounds the encoded moves after decompression, in bytes.
-	maxMovesSize = 256 << 20
-)
+// MaxMoves is the number of tenants whose moves can be recorded.
+const MaxMoves = 1_000_000
 
 // move records where a tenant (a database or user) lives, as of its last RESUME. A node that routes
 // the tenant elsewhere quarantines it. The bucket is empty if the tenant has not moved, or an operator
@@ -71,133 +61,99 @@ func (m move) hash() uint64 {
 // moves holds the latest record of each tenant. It is never changed in place, and the zero value is
 // empty. Two values can be merged in any order and any number of times.
 type moves struct {
-	byTenant  map[session.Pause]move
-	recorded  int    // number of records with a bucket
-	inherited int    // number of records from release 0.3 that are neither confirmed nor cleared
-	digest    uint64 // a hash of all records
-	encoded   func() []byte
+	root *tree
+	totals
+	encoded func() []byte
+}
+
+func movesOf(root *tree) moves {
+	if root == nil {
+		return moves{}
+	}
+	s := moves{root: root, totals: root.totals}
+	s.encoded = sync.OnceValue(s.compress)
+	return s
+}
+
+// find returns a tenant's record, or the zero move.
+func (s moves) find(tenant session.Pause) (m move, found bool) {
+	if it := s.root.find(tenant.Key()); it != nil {
+		return it.move, true
+	}
+	return m, false
 }
 
 // home implements session.Homes.
 func (s moves) home(tenant session.Pause) (session.Home, bool) {
-	m := s.byTenant[tenant.Key()]
+	m, _ := s.find(tenant)
 	return m.Home, m.Bucket != ""
 }
 
+// merge returns the newer record of each tenant. If that is one of its operands, its encoding is reused.
 func (s moves) merge(other moves) moves {
-	switch {
-	case s.digest == other.digest:
+	switch root := s.root.merge(other.root); {
+	case root == nil, root.digest == s.digest:
 		return s
-	case len(s.byTenant) == 0:
+	case root.digest == other.digest:
 		return other
+	default:
+		return movesOf(root)
 	}
-	return s.with(slices.Collect(maps.Values(other.byTenant))...)
 }
 
-// with returns s merged with the given moves. For each tenant, the newer record wins.
+// with returns s merged with the given moves.
 func (s moves) with(news ...move) moves {
-	changed := false
+	var items []*item
 	for _, m := range news {
-		key := m.Key()
-		if old, ok := s.byTenant[key]; ok && compareMoves(old, m) >= 0 {
-			continue
-		}
-		if !changed {
-			all := make(map[session.Pause]move, len(s.byTenant)+len(news))
-			maps.Copy(all, s.byTenant)
-			s.byTenant, changed = all, true
-		}
-		s.remove(key)
-		s.byTenant[key], s.digest = m, s.digest+m.hash()
-		if m.Bucket != "" {
-			s.recorded++
-		}
-		if m.unsettled() {
-			s.inherited++
+		if old, found := s.find(m.Pause); !found || compareMoves(old, m) < 0 {
+			items = append(items, newItem(m))
 		}
 	}
-	if changed {
-		s.trim()
-		s.encoded = sync.OnceValue(s.compress)
-	}
-	return s
+	return s.merge(movesOf(newTree(items)))
 }
 
-func (s *moves) remove(key session.Pause) {
-	if old, ok := s.byTenant[key]; ok {
-		delete(s.byTenant, key)
-		if s.digest -= old.hash(); old.Bucket != "" {
-			s.recorded--
-		}
-		if old.unsettled() {
-			s.inherited--
-		}
-	}
-}
+// newerThan returns the records that a merge would add to other.
+func (s moves) newerThan(other moves) moves { return movesOf(s.root.newerThan(other.root)) }
 
-// trim drops the oldest records without a bucket while there are too many. It never drops a record
-// that has a bucket.
-func (s *moves) trim() {
-	if len(s.byTenant) <= MaxMoves {
-		return
-	}
-	for _, m := range s.sorted() {
-		if m.Bucket == "" && len(s.byTenant) > MaxMoves {
-			s.remove(m.Key())
-		}
-	}
-}
+// all returns the records in no particular order.
+func (s moves) all() []*item { return s.root.appendTo(make([]*item, 0, s.count)) }
 
 // sorted returns the records, oldest first.
-func (s moves) sorted() []move {
-	return slices.SortedFunc(maps.Values(s.byTenant), func(a, b move) int {
-		if a.Version != b.Version {
-			return cmp.Compare(a.Version, b.Version)
+func (s moves) sorted() []*item {
+	all := s.all()
+	slices.SortFunc(all, compareAges)
+	return all
+}
+
+// outlineEntry is the size of a leaf in an outline: its index and its digest, both big-endian.
+const outlineEntry = 2 + 8
+
+// outline describes the leaves that are not empty, so that another node can tell which ones differ.
+func (s moves) outline() (b []byte) {
+	for i := range leafCount {
+		if leaf := s.root.leaf(i); leaf != nil {
+			b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint16(b, uint16(i)), leaf.digest)
 		}
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(string(a.Kind), string(b.Kind)))
-	})
+	}
+	return b
 }
 
-// storedMoves is the encoding of moves: JSON, compressed with gzip.
-type storedMoves struct {
-	Format int    `json:"format"`
-	Moves  []move `json:"moves"`
-}
-
-func (s moves) encode() []byte {
-	if s.encoded == nil {
-		return nil
+// page returns about limit records of the leaves that differ from an outline, starting at the leaf from.
+// next is where to continue, or 0 if no such leaf is left.
+func (s moves) page(outline []byte, from, limit int) (page moves, next int) {
+	theirs := make(map[int]uint64, len(outline)/outlineEntry)
+	for ; len(outline) >= outlineEntry; outline = outline[outlineEntry:] {
+		theirs[int(binary.BigEndian.Uint16(outline))] = binary.BigEndian.Uint64(outline[2:])
 	}
-	return s.encoded()
-}
-
-func (s moves) compress() []byte {
-	var b bytes.Buffer
-	// None of these can fail: the compression level is valid, and the output goes to memory.
-	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
-	_ = json.NewEncoder(w).Encode(storedMoves{movesFormat, s.sorted()})
-	_ = w.Close()
-	return b.Bytes()
-}
-
-func decodeMoves(b []byte) (moves, error) {
-	if len(b) == 0 {
-		return moves{}, nil
+	var items []*item
+	for i := max(from, 0); i < leafCount && next == 0; i++ {
+		switch leaf := s.root.leaf(i); {
+		case leaf == nil, leaf.digest == theirs[i]:
+		case len(items) >= limit:
+			next = i
+		default:
+			items = append(items, leaf.items...)
+		}
 	}
-	var text []byte
-	var stored storedMoves
-	r, err := gzip.NewReader(bytes.NewReader(b))
-	if err == nil {
-		text, err = io.ReadAll(io.LimitReader(r, maxMovesSize)) // read to the end, so that the checksum is verified
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &stored)
-	}
-	if err != nil {
-		return moves{}, fmt.Errorf("the stored moves are damaged: %w", err)
-	}
-	if stored.Format != movesFormat {
-		return moves{}, fmt.Errorf("the stored moves have format %d, but this version reads only format %d", stored.Format, movesFormat)
-	}
-	return moves{}.with(stored.Moves...), nil
+	return movesOf(newSubtree(items, 0)), next
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -186,12 +187,17 @@ func TestRecordOfManyMoves(t *testing.T) {
 func TestOnlyClearedRecordsAreDropped(t *testing.T) {
 	t.Parallel()
 	all := []move{{Pause: app1, Home: session.Home{Bucket: "new"}}}
-	for i := range MaxMoves {
-		all = append(all, move{Pause: database(fmt.Sprint(i)), Version: int64(i + 1)})
+	for i := 0; len(all) <= maxLeaf; i++ {
+		if tenant := database(strconv.Itoa(i)); leafOf(tenant) == leafOf(app1) {
+			all = append(all, move{Pause: tenant, Version: int64(i + 1)})
+		}
 	}
 	got := moves{}.with(all...)
-	if _, kept := got.home(app1); !kept || len(got.byTenant) != MaxMoves {
-		t.Errorf("%d records; the move is kept: %v", len(got.byTenant), kept)
+	if _, kept := got.home(app1); !kept || got.count != maxLeaf {
+		t.Errorf("%d records; the move is kept: %v", got.count, kept)
+	}
+	if _, kept := got.find(all[1].Pause); kept {
+		t.Error("the oldest cleared record is kept")
 	}
 }
 
@@ -218,12 +224,12 @@ func (fullDisk) Swap(context.Context, []byte, []byte) (bool, error) {
 func TestFailedSaveIsReportedAndRepeated(t *testing.T) {
 	w := &world{t: t}
 	a := w.start("a").polled()
-	a.copy.store = fullDisk{}
+	a.copy.checkpoint = fullDisk{}
 	w.move("new", a)
 	if h := a.Health(); h.SaveError != "disk full" {
 		t.Errorf("%+v", h)
 	}
-	a.copy.store = memoryFile{a.disk}
+	a.copy.checkpoint = memoryFile{w, a.disk}
 	if saved, err := decodeRecord(*a.polled().disk); err != nil || saved.moves.recorded != 1 || a.Health().SaveError != "" {
 		t.Error(err, a.Health())
 	}
@@ -256,7 +262,7 @@ func TestRoutesAreHeldOnlyOnServersThatWereLeft(t *testing.T) {
 	w := &world{t: t}
 	n := w.start("a").polled()
 	w.move("new", n)
-	m := n.snapshot().moves.byTenant[app1]
+	m, _ := n.snapshot().moves.find(app1)
 	m.Left = "" // as an older node stores it
 	w.moves = moves{}.with(m).encode()
 	n.polled().setRoute(func(l *tds.Login7) string {
@@ -271,8 +277,9 @@ func TestRoutesAreHeldOnlyOnServersThatWereLeft(t *testing.T) {
 			t.Errorf("%+v: %q", who, why)
 		}
 	}
-	if stored, err := decodeMoves(w.moves); err != nil || stored.byTenant[app1].Left != "old sql1" {
-		t.Error(stored.sorted(), err)
+	stored, err := decodeMoves(w.moves)
+	if m, _ := stored.find(app1); err != nil || m.Left != "old sql1" {
+		t.Error(m, err)
 	}
 }
 

@@ -174,7 +174,7 @@ func (p *Pauses) findSources(ctx context.Context, c Command, b batch) {
 // that matches only a fallback route gets a warning instead.
 func (p *Pauses) checkName(o *Outcome, force bool, find func(string) (bool, string), mayHaveClients func() bool) {
 	r := p.snapshot()
-	if _, pausedBefore := r.moves.byTenant[o.Key()]; force || pausedBefore || r.pauses.inForce(o.Pause) {
+	if _, pausedBefore := r.moves.find(o.Pause); force || pausedBefore || r.pauses.inForce(o.Pause) {
 		return
 	}
 	found, nearest := find(o.Name)

@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +27,13 @@ type Fleet interface {
 type Options struct {
 	Sessions *session.Server
 	Fleet    Fleet
-	// Store holds the pauses, and MovesStore the fleet's moves. MovesStore is nil on a standalone node.
-	Store, MovesStore Store
-	// Copy is the node's own copy of the moves. Its Swap ignores the old value.
-	Copy Store
-	Log  *slog.Logger
+	// Store holds the pauses.
+	Store Store
+	// MovesStore and MovesJournal hold the fleet's moves; see checkpoint.go. They are nil on a standalone node.
+	MovesStore, MovesJournal Store
+	// Copy and CopyJournal are the node's own copy of the moves. Their Swap ignores the old value.
+	Copy, CopyJournal Store
+	Log               *slog.Logger
 	// Vacate closes the node's idle connections in a database, and returns when they are closed.
 	Vacate func(database string)
 	// KeepVacant keeps buckets from opening min_idle connections in a database for some seconds.
@@ -39,6 +42,8 @@ type Options struct {
 	FindDatabase func(name string) (found bool, nearest string)
 	// FindUser is like FindDatabase, for a user. Every user is found unless the directory is keyed by user.
 	FindUser func(name string) (found bool, nearest string)
+
+	journalLimit, pageLimit int // tests lower maxJournal and maxPage
 }
 
 // Pauses is a node's copy of the fleet's pauses and moves. It is safe for concurrent use.
@@ -74,7 +79,10 @@ func (p *Pauses) Attach(o Options) error {
 	p.mu.Lock()
 	p.o = o
 	p.mu.Unlock()
-	p.store.pauses, p.store.moves, p.copy.store = o.Store, o.MovesStore, o.Copy
+	p.store.pauses.store, p.store.checkpoint.store, p.store.journal.store = o.Store, o.MovesStore, o.MovesJournal
+	p.copy.checkpoint, p.copy.journal = o.Copy, o.CopyJournal
+	limit := cmp.Or(o.journalLimit, maxJournal)
+	p.store.backlog.limit, p.copy.backlog.limit = limit, limit
 	ctx := context.Background()
 	saved, err := p.copy.load(ctx)
 	if err != nil && o.Fleet.Alone() {
@@ -149,7 +157,7 @@ func (p *Pauses) NotReadyReason() string {
 
 // Run keeps the node's copy of the pauses and moves up to date until ctx ends.
 func (p *Pauses) Run(ctx context.Context) {
-	var due time.Time
+	var due, checkpointDue time.Time
 	for tried := uint64(0); ; {
 		if doubts, member := p.membership(); member && doubts != tried || !time.Now().Before(due) {
 			if member {
@@ -159,6 +167,9 @@ func (p *Pauses) Run(ctx context.Context) {
 			if err := p.poll(ctx); errors.Is(err, errUnresponsivePeers) {
 				due = time.Now().Add(retryAfter)
 			}
+		}
+		if p.current.Load() && !time.Now().Before(checkpointDue) && !p.checkpoint(ctx, false) {
+			checkpointDue = time.Now().Add(checkpointRetry)
 		}
 		wait := time.Until(due)
 		if !p.current.Load() {

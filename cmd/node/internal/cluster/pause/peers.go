@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -59,7 +60,18 @@ type exchangeRequest struct {
 	Record encodedRecord `json:"record"`
 	Digest uint64        `json:"digest"` // hash of all the caller's moves
 	About  session.Pause `json:"about,omitzero"`
+	// Page limits the moves in the reply. Releases before 0.9 omit and ignore it.
+	Page *pageRequest `json:"page,omitempty"`
 }
+
+// pageRequest has the arguments of moves.page.
+type pageRequest struct {
+	Outline []byte `json:"outline"`
+	From    int    `json:"from"`
+}
+
+// maxPage is about how many moves a reply to a pageRequest has.
+const maxPage = 20_000
 
 // exchangeReply is a node's answer to an exchangeRequest. Record has the node's pauses. It has the
 // node's moves too, but only if they differ from the sender's. Current is true if the node knows that
@@ -67,6 +79,8 @@ type exchangeRequest struct {
 type exchangeReply struct {
 	Record  encodedRecord `json:"record"`
 	Current bool          `json:"current"`
+	// Next is the pageRequest.From with which to get more moves, or 0 if there are none.
+	Next int `json:"next,omitempty"`
 	// Why the node quarantines the tenant in exchangeRequest.About, if that tenant is not paused.
 	Held string `json:"held,omitempty"`
 }
@@ -93,6 +107,8 @@ func (p *Pauses) handleExchange(ctx context.Context, _ string, payload []byte) (
 	}
 	if r.moves.digest == request.Digest {
 		r.moves = moves{}
+	} else if page := request.Page; page != nil {
+		r.moves, reply.Next = r.moves.page(page.Outline, page.From, cmp.Or(p.o.pageLimit, maxPage))
 	}
 	reply.Record = r.encoded()
 	return json.Marshal(reply)
@@ -117,11 +133,39 @@ type exchangeResults struct {
 // exchange sends this node's pauses and the given moves to all nodes, and merges their replies. about
 // has the names of the command, if any.
 func (p *Pauses) exchange(ctx context.Context, within time.Duration, about []session.Pause, news ...move) exchangeResults {
+	a := p.exchangePage(ctx, within, about, 0, news)
+	for from := a.nextPage(0); from > 0; from = a.nextPage(from) {
+		more := p.exchangePage(ctx, within, nil, from, nil)
+		for i, r := range a.results {
+			if r.Err != nil || a.replies[i].Next < from {
+				continue
+			}
+			if j := slices.IndexFunc(more.results, func(o fleet.Result) bool { return o.Process == r.Process }); j >= 0 {
+				a.results[i].Err, a.replies[i].Next = more.results[j].Err, more.replies[j].Next
+			} else {
+				a.results[i].Err = errIncompleteReply
+			}
+		}
+	}
+	return a
+}
+
+// nextPage returns the first page after the given one that some node has yet to send, or 0.
+func (a exchangeResults) nextPage(after int) (next int) {
+	for i, r := range a.replies {
+		if a.results[i].Err == nil && r.Next > after && r.Next < leafCount && (next == 0 || r.Next < next) {
+			next = r.Next
+		}
+	}
+	return next
+}
+
+func (p *Pauses) exchangePage(ctx context.Context, within time.Duration, about []session.Pause, from int, news []move) exchangeResults {
 	own, only := p.snapshot(), session.Pause{}
 	if len(about) == 1 {
 		only = about[0]
 	}
-	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, only})
+	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, only, &pageRequest{own.moves.outline(), from}})
 	results := p.call(ctx, within, topicExchange, request)
 	a := exchangeResults{about, results, make([]exchangeReply, len(results))}
 	var older []fleet.Result

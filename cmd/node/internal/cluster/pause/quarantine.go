@@ -25,7 +25,7 @@ type quarantinedTenant struct {
 type quarantineCache struct {
 	mu      sync.Mutex
 	routing *session.Routing
-	digest  uint64
+	checked moves               // the moves that have been compared with routing
 	tenants []quarantinedTenant // oldest move first
 	logged  map[session.Pause]bool
 }
@@ -33,18 +33,26 @@ type quarantineCache struct {
 func (c *quarantineCache) find(routing *session.Routing, all moves) []quarantinedTenant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.routing != routing || c.digest != all.digest {
-		c.routing, c.digest, c.tenants = routing, all.digest, nil
-		for _, m := range all.byTenant {
-			if m.Bucket == "" {
-				continue
-			}
-			if why := routing.Misroutes(m.Pause, m.Home); why != "" {
-				c.tenants = append(c.tenants, quarantinedTenant{m, routing.HomeOf(m.Pause).Bucket, why})
-			}
-		}
-		slices.SortFunc(c.tenants, func(a, b quarantinedTenant) int { return compareMoves(a.move, b.move) })
+	if c.routing != routing {
+		c.routing, c.checked, c.tenants = routing, moves{}, nil
 	}
+	news := all.newerThan(c.checked)
+	if c.checked = all.merge(c.checked); news.count == 0 {
+		return c.tenants
+	}
+	c.tenants = slices.DeleteFunc(slices.Clone(c.tenants), func(t quarantinedTenant) bool {
+		_, replaced := news.find(t.Pause)
+		return replaced
+	})
+	for _, m := range news.all() {
+		if m.Bucket == "" {
+			continue
+		}
+		if why := routing.Misroutes(m.Pause, m.Home); why != "" {
+			c.tenants = append(c.tenants, quarantinedTenant{m.move, routing.HomeOf(m.Pause).Bucket, why})
+		}
+	}
+	slices.SortFunc(c.tenants, func(a, b quarantinedTenant) int { return compareMoves(a.move, b.move) })
 	return c.tenants
 }
 
@@ -78,7 +86,7 @@ func (p *Pauses) quarantinedTenants() []quarantinedTenant {
 	routing := p.o.Sessions.Routing.Load()
 	all := slices.Clone(p.quarantines.find(routing, r.moves))
 	for tenant, who := range p.o.Sessions.Stranded() {
-		m := r.moves.byTenant[tenant]
+		m, _ := r.moves.find(tenant)
 		if why := routing.Strands(who, m.Pause, m.Home); m.Bucket != "" && why != "" && routing.Misroutes(m.Pause, m.Home) == "" {
 			all = append(all, quarantinedTenant{m, p.o.Sessions.BucketOf(who), why})
 		}
@@ -169,9 +177,9 @@ func (p *Pauses) settleInherited(ctx context.Context) {
 	}
 	var open []move
 	var logins []session.Client
-	for _, m := range r.moves.byTenant {
+	for _, m := range r.moves.all() {
 		if m.unsettled() && len(open) < MaxPauses && !r.pauses.inForce(m.Pause) {
-			open, logins = append(open, m), append(logins, session.LoginOf(m.Pause))
+			open, logins = append(open, m.move), append(logins, session.LoginOf(m.Pause))
 		}
 	}
 	if len(open) == 0 {

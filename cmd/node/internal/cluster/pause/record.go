@@ -33,7 +33,7 @@ func (r record) merge(other record) record {
 	r.pauses, r.moves = r.pauses.merge(other.pauses), r.moves.with(implied...)
 	var ended state
 	for _, e := range r.pauses {
-		if m := r.moves.byTenant[e.Key()]; !e.Resumed && m.Version > e.Serial {
+		if m, _ := r.moves.find(e.Pause); !e.Resumed && m.Version > e.Serial {
 			ended = append(ended, entry{Pause: m.Pause, Serial: m.Version, By: m.By, At: m.At, Resumed: true, Home: m.Home})
 		}
 	}
@@ -47,7 +47,8 @@ func (r record) merge(other record) record {
 // at least 2 above the highest known number. The gap is for a RESUME that this node may have missed:
 // pause n is ended by RESUME n+1, and the new command must sort after both.
 func (r record) nextSerial(p session.Pause, nowMilli int64) int64 {
-	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
+	last, _ := r.moves.find(p)
+	serial := max(nowMilli, last.Version+2)
 	if n := len(r.pauses); n > 0 {
 		serial = max(serial, r.pauses[n-1].Serial+2)
 	}

@@ -273,16 +273,23 @@ func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (
 	}
 	var cleared []move
 	now := time.Now().UTC()
-	for key, m := range p.snapshot().moves.byTenant {
-		if m.Bucket != "" && (tenant == nil || key == tenant.Key()) {
+	records := p.snapshot().moves
+	if tenant != nil {
+		m, _ := records.find(*tenant)
+		records = moves{}.with(m)
+	}
+	for _, m := range records.all() {
+		if m.Bucket != "" {
 			cleared = append(cleared, move{Pause: m.Pause, Version: m.Version, By: by, At: now})
 		}
 	}
 	if err := p.update(ctx, record{moves: moves{}.with(cleared...)}); err != nil {
 		return 0, fmt.Errorf("the change could not be stored: %w", err)
 	}
-	if len(cleared) <= MaxPauses { // a longer list might not fit into a call, so nodes read it from the store instead
+	if len(cleared) <= MaxPauses {
 		p.exchange(ctx, storeTimeout, nil, cleared...)
+	} else { // the list might not fit into a call, so nodes read the store; older ones read only its checkpoint
+		p.checkpoint(ctx, true)
 	}
 	return len(cleared), nil
 }

@@ -17,11 +17,15 @@ import (
 
 // world is a fleet whose calls, Redis and disks are in memory. Nothing in it runs in the background.
 type world struct {
-	t             *testing.T
+	t             testing.TB
 	nodes         []*testNode
 	pauses, moves []byte // the values stored in Redis
+	journal       []byte
 	noRedis       bool
-	calls         int // calls to all nodes so far
+	journalFiles  map[*[]byte]*[]byte // by testNode.disk
+	limit         int                 // if not 0, the limit of journals and pages
+	written       int                 // bytes written to Redis and disks, or sent in replies
+	calls         int                 // calls to all nodes so far
 }
 
 // testNode is one process.
@@ -52,8 +56,15 @@ func (w *world) startOn(name string, disk *[]byte, route func(*tds.Login7) strin
 	n := &testNode{world: w, name: name, sessions: &session.Server{}, disk: disk, handlers: map[string]fleet.Handler{}}
 	n.setRoute(route)
 	w.nodes = append(w.nodes, n)
+	if w.journalFiles == nil {
+		w.journalFiles = map[*[]byte]*[]byte{}
+	}
+	if w.journalFiles[disk] == nil {
+		w.journalFiles[disk] = new([]byte)
+	}
 	if err := n.Attach(Options{
-		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{disk},
+		MovesJournal: register{n, &w.journal}, CopyJournal: memoryFile{w, w.journalFiles[disk]}, journalLimit: w.limit, pageLimit: w.limit,
+		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{w, disk},
 		Log: slog.New(slog.DiscardHandler), Vacate: func(string) {}, KeepVacant: func(string) {},
 		FindDatabase: func(name string) (bool, string) { return strings.HasPrefix(name, "app"), "app1" },
 		FindUser:     func(name string) (bool, string) { return name != "reprots", "reports" },
@@ -109,6 +120,7 @@ func (n *testNode) CallAll(ctx context.Context, topic string, payload []byte) (a
 		default:
 			r.Reply, r.Err = to.handlers[topic](ctx, n.name, payload)
 		}
+		n.world.written += len(r.Reply)
 		all = append(all, r)
 	}
 	return all
@@ -131,16 +143,21 @@ func (r register) Swap(_ context.Context, old, next []byte) (bool, error) {
 	same := bytes.Equal(old, *r.value)
 	if same {
 		*r.value = next
+		r.from.world.written += len(next)
 	}
 	return same, nil
 }
 
-type memoryFile struct{ value *[]byte }
+type memoryFile struct {
+	world *world
+	value *[]byte
+}
 
 func (f memoryFile) Load(context.Context) ([]byte, error) { return *f.value, nil }
 
 func (f memoryFile) Swap(_ context.Context, _, next []byte) (bool, error) {
 	*f.value = next
+	f.world.written += len(next)
 	return true, nil
 }
 
@@ -183,7 +200,7 @@ func (w *world) move(bucket string, nodes ...*testNode) {
 	wantError(w.t, nodes[0].resume(false), "")
 }
 
-func wantError(t *testing.T, err error, words string) {
+func wantError(t testing.TB, err error, words string) {
 	t.Helper()
 	if (err == nil) != (words == "") || err != nil && !strings.Contains(err.Error(), words) {
 		t.Fatalf("got %v, want %q", err, words)

@@ -1,0 +1,62 @@
+package pause
+
+import (
+	"context"
+	"time"
+)
+
+// Redis and the node's disk each keep the moves in two parts. The checkpoint has all moves up to some
+// time, and is all that releases before 0.9 read. The journal has the moves since then. A command
+// rewrites only the journal, so its cost does not depend on the number of earlier moves.
+
+const (
+	// maxJournal is the number of records above which a checkpoint is due.
+	maxJournal = 1024
+	// checkpointAfter is the longest time for which a move is only in the journal.
+	checkpointAfter = 10 * time.Minute
+	// checkpointRetry is how long to wait after a checkpoint has failed.
+	checkpointRetry = time.Minute
+)
+
+// backlog counts the records that a checkpoint lacks, and decides when to write the next one.
+type backlog struct {
+	limit int // maxJournal, except in tests
+	count int
+	since time.Time // when the oldest of the records was noticed
+}
+
+func (b *backlog) set(count int) {
+	if b.count == 0 || count < b.count {
+		b.since = time.Now()
+	}
+	b.count = count
+}
+
+// skipsJournal reports whether a change goes straight to the checkpoint, because that is small, or
+// the journal would be large.
+func (b *backlog) skipsJournal(all, journal moves) bool {
+	return all.count <= b.limit || journal.count > 2*b.limit
+}
+
+func (b *backlog) due(final bool) bool {
+	return b.count > b.limit || b.count > 0 && (final || time.Since(b.since) >= checkpointAfter)
+}
+
+// checkpoint writes the checkpoints that are due. With final, all that lack a record are due.
+func (p *Pauses) checkpoint(ctx context.Context, final bool) (ok bool) {
+	ok = true
+	for _, to := range []struct {
+		name  string
+		write func(context.Context, moves, bool) error
+	}{{"limits.state_dir", p.copy.writeCheckpoint}, {"Redis", p.store.writeCheckpoint}} {
+		if err := to.write(ctx, p.snapshot().moves, final); err != nil {
+			ok = false
+			p.o.Log.Warn("failed to write a checkpoint of the record of moves", "to", to.name, "err", err)
+		}
+	}
+	return ok
+}
+
+// Close brings the checkpoints up to date, so that an earlier release finds every move after a rollback.
+// It may be called before Attach.
+func (p *Pauses) Close() { p.checkpoint(context.Background(), true) }
