@@ -3,6 +3,9 @@
 package console
 
 import (
+	"context"
+	"sync/atomic"
+
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -23,7 +26,8 @@ type Console interface {
 
 // Operator is a client that has logged in to the console. Its method is called by one
 // goroutine at a time and may take a while. If it has a method Reset(), that is called when
-// the client resets its connection.
+// the client resets its connection. If it has a method RunContext(context.Context, string) Answer,
+// that replaces Run. Its context ends when the client cancels the request or disconnects.
 type Operator interface {
 	// Run carries out the commands of a batch.
 	Run(batch string) Answer
@@ -58,7 +62,15 @@ type service struct {
 	requestBuf     []byte // payload of the request that is being read
 	statements     map[int32]string
 	lastHandle     int32
-	lastDescriptor uint64 // descriptor of the last transaction; transactions have no effect
+	lastDescriptor uint64                  // descriptor of the last transaction; transactions have no effect
+	request        atomic.Pointer[request] // the latest request
+}
+
+// request is a message that the console is answering, or has answered.
+type request struct {
+	ctx       context.Context
+	interrupt context.CancelFunc
+	ended     chan struct{} // closed once the response has been sent
 }
 
 // Serve answers a login that Console.Open has accepted. product is the SQL Server version that
@@ -77,6 +89,13 @@ func (*service) Traits() client.Traits { return client.Traits{AnyMessage: true, 
 
 // ClientLost implements client.Service.
 func (p *service) ClientLost(err error, _ bool) { p.conn.Close(bucket.Unused, client.ClientLost(err)) }
+
+// Interrupt implements client.Service.
+func (p *service) Interrupt(bool) {
+	if r := p.request.Load(); r != nil {
+		r.interrupt()
+	}
+}
 
 // loginResponse returns the login response. It imitates SQL Server's, because drivers check the product
 // and its version.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -22,6 +23,9 @@ var errTooLong = errors.New("session: console request too long")
 
 // Receive implements client.Service.
 func (p *service) Receive(m client.Message) bool {
+	if !m.Begins {
+		return p.receiveAttention()
+	}
 	typ, status, in := m.Header.Type, m.Header.Status, p.conn.Wire.Input()
 	p.requestBuf = p.requestBuf[:0]
 	for {
@@ -46,6 +50,14 @@ func (p *service) Receive(m client.Message) bool {
 			break
 		}
 	}
+	r := &request{ended: make(chan struct{})}
+	r.ctx, r.interrupt = context.WithCancel(context.Background())
+	defer close(r.ended)
+	defer r.interrupt()
+	p.request.Store(r)
+	if typ.IsRequest() {
+		p.conn.Watch(m.At)
+	}
 	body, after := p.buildResponse(typ, status)
 	if cap(p.requestBuf) > packets.BufferSize {
 		p.requestBuf = nil
@@ -59,6 +71,31 @@ func (p *service) Receive(m client.Message) bool {
 		return false
 	}
 	return p.conn.EndRequest(client.Result{At: p.conn.Now()}) == client.NextRead
+}
+
+// receiveAttention interrupts the running request, on the goroutine that watches the client. It
+// acknowledges the attention after that request's response.
+func (p *service) receiveAttention() bool {
+	p.conn.Wire.SkipMessage()
+	r := p.request.Load()
+	r.interrupt()
+	<-r.ended
+	body, _ := p.buildResponse(tds.PacketAttention, 0)
+	err := p.conn.Wire.Reply(body)
+	if err != nil {
+		p.conn.Close(bucket.Unused, client.ClientLost(err))
+	}
+	return err == nil
+}
+
+// run passes a batch to the operator.
+func (p *service) run(text string) Answer {
+	if op, ok := p.operator.(interface {
+		RunContext(context.Context, string) Answer
+	}); ok {
+		return op.RunContext(p.request.Load().ctx, text)
+	}
+	return p.operator.Run(text)
 }
 
 // buildResponse returns the response tokens for the request in p.requestBuf.
@@ -107,7 +144,7 @@ func (p *service) badRequest(detail string) *refusal.Error {
 // result also ends the response.
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
-	a := p.operator.Run(text)
+	a := p.run(text)
 	end := func(d tds.Done, more bool) {
 		if d.Kind = done; more || done != tds.TokenDone {
 			d.Status |= tds.DoneMore

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"strconv"
@@ -17,8 +18,8 @@ func (n *Node) openHTTP() error {
 		Node: n.status, Metrics: n.metrics, Log: n.log.Audit(), Admin: func() configs.Admin { return n.config().Admin },
 		Reload: n.Reload, Upgrade: n.Upgrade, Users: n.operatorLogins, Report: n.report, AskNodes: n.askNodes,
 		TryReload: func() error { return tryReload(n) },
-		Command: func(who, role, from, text string) session.ConsoleAnswer {
-			return console.Run(n.consoleCtx, n, n.status, n.log.Audit(), who, role, from, text)
+		Command: func(request context.Context, who, role, from, text string) session.ConsoleAnswer {
+			return console.Run(n.consoleCtx, request, n, n.status, n.log.Audit(), who, role, from, text)
 		},
 	}
 	n.background.Go(func() { pages.RecordWaits(n.consoleCtx) })

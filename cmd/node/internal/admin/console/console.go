@@ -116,10 +116,11 @@ func (c *Console) Open(l *tds.Login7, id actor.ID, from string) session.Operator
 	return &operator{Console: c, id: id, user: u.name, rank: u.rank, from: from}
 }
 
-// Run executes commands for a user who was authenticated over HTTP, without a console login.
-func Run(ctx context.Context, n Node, s *status.Node, log *slog.Logger, who, role, from, text string) session.ConsoleAnswer {
+// Run executes commands for a user who was authenticated over HTTP, without a console login. ctx ends
+// when the console closes, and request when the client interrupts the commands.
+func Run(ctx, request context.Context, n Node, s *status.Node, log *slog.Logger, who, role, from, text string) session.ConsoleAnswer {
 	o := operator{Console: &Console{ctx: ctx, node: n, status: s, log: log}, user: who, rank: ranks[role], from: from}
-	return o.run(text)
+	return o.run(request, text)
 }
 
 // operator is one console session. It implements session.Operator.
@@ -132,13 +133,21 @@ type operator struct {
 
 	outcomes func() status.Table // the rows of the last PAUSE or RESUME of clients; nil unless it had a list
 
+	waiting context.Context // for waits of the running batch; see interrupt.go
+
 	dryRun dryRun
 	remote bool // true when running this node's part of a FLEET command
 }
 
-// Run implements session.Operator. It escapes text values, because tools print them to terminals as is.
+// Run implements session.Operator.
 func (o *operator) Run(batch string) session.ConsoleAnswer {
-	a := o.run(batch)
+	return o.RunContext(context.Background(), batch)
+}
+
+// RunContext is Run for a batch that the end of request interrupts. It escapes text values, because
+// tools print them to terminals as is.
+func (o *operator) RunContext(request context.Context, batch string) session.ConsoleAnswer {
+	a := o.run(request, batch)
 	results := a.Results
 	if a.Outcomes != nil {
 		results = append(slices.Clip(results), *a.Outcomes)
@@ -158,14 +167,17 @@ func (o *operator) Run(batch string) session.ConsoleAnswer {
 // Reset restores the SET options of a new connection.
 func (o *operator) Reset() { o.dryRun = nil }
 
-func (o *operator) run(text string) (a session.ConsoleAnswer) {
+func (o *operator) run(request context.Context, text string) (a session.ConsoleAnswer) {
+	waiting, cancel := o.waitContext(request)
+	defer cancel()
+	o.waiting = waiting
 	if o.dryRun == nil {
 		o.dryRun = dryRun{}
 	}
 	batch := parseBatch(text)
 	a.Err = checkIntent(batch)
 	parseOnly, conditional := setsParseOnly(batch), false
-	for _, st := range batch {
+	for i, st := range batch {
 		conditional = conditional || st.conditional()
 		// After an error, dry-run options can still be turned on, but not off.
 		o.dryRun.apply(st, conditional || a.Err != nil)
@@ -175,6 +187,9 @@ func (o *operator) run(text string) (a session.ConsoleAnswer) {
 		var r session.ConsoleResult
 		if r, a.Err = o.runStatement(st, parseOnly, &a); a.Err == nil {
 			a.Results = append(a.Results, r)
+		}
+		if request.Err() != nil {
+			a.Err = o.interruption(st, a.Err, batch[i+1:])
 		}
 	}
 	return a

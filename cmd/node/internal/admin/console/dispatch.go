@@ -152,8 +152,8 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	if err := sendToGovernors(about, bucket.Pause{}); err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
-	o.wait(wait, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
+	waitUntil(o.ctx, inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
+	waitUntil(o.waiting, wait, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
 	return bucketStateTable(about, func(b status.Bucket) string {
 		n := b.Gauges.Open.Load()
 		switch {
@@ -168,9 +168,9 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	}), nil
 }
 
-// wait polls until f returns true, the timeout expires or the node shuts down.
-func (o *operator) wait(most time.Duration, f func() bool) {
-	ctx, cancel := context.WithTimeout(o.ctx, most)
+// waitUntil polls until f returns true, the timeout expires or ctx ends.
+func waitUntil(ctx context.Context, most time.Duration, f func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	tick := time.NewTicker(pausePoll)
 	defer tick.Stop()
@@ -208,7 +208,7 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	if err != nil {
 		return status.Table{}, err
 	}
-	o.wait(inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
+	waitUntil(o.ctx, inspectTimeout, allBucketsMatch(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
 	return bucketStateTable(about, func(status.Bucket) string { return "resumed" }), nil
 }
 
@@ -271,7 +271,7 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 		return status.Table{}, err
 	}
 	left := func(b status.Bucket) int { return o.status.CountRetiringBackends(o.ctx, b) }
-	o.wait(wait, func() bool {
+	waitUntil(o.waiting, wait, func() bool {
 		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return left(b) > 0 })
 	})
 	return bucketStateTable(about, func(b status.Bucket) string {

@@ -49,7 +49,11 @@ func (o *operator) runOnAllNodes(st parsedStatement, a *session.ConsoleAnswer) (
 	if err != nil {
 		return status.Table{}, badCommand("%v", err)
 	}
-	ctx, cancel := context.WithTimeout(o.ctx, o.fleetTimeout(st))
+	ctx := o.ctx
+	if st.waitsForClients() {
+		ctx = o.waiting
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.fleetTimeout(st))
 	defer cancel()
 	results := o.status.Fleet.CallAll(ctx, fleetTopic, payload)
 	if name, ok := st.where.Value("node"); ok {

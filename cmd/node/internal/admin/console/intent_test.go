@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 
@@ -15,7 +16,7 @@ func (idleNode) Stop() {}
 
 // drains reports whether the last of the batches runs DRAIN.
 func drains(batches ...string) (ran bool) {
-	c := &Console{node: idleNode{}, status: &status.Node{Sessions: &session.Server{}}, log: slog.New(slog.DiscardHandler)}
+	c := &Console{ctx: context.Background(), node: idleNode{}, status: &status.Node{Sessions: &session.Server{}}, log: slog.New(slog.DiscardHandler)}
 	o := &operator{Console: c, rank: ranks[configs.RoleAdmin]}
 	for _, text := range batches {
 		if text == "(reset)" {

@@ -126,7 +126,7 @@ func (o *operator) runPause(c pauseCommand) ([]pause.Outcome, *refusal.Error) {
 	if bad != nil {
 		return nil, bad
 	}
-	return o.status.Pauses.Pause(o.ctx, pause.Command{Names: c.names, By: o.authorName(), Wait: wait, Force: c.force}), nil
+	return o.status.Pauses.Pause(o.waiting, pause.Command{Names: c.names, By: o.authorName(), Wait: wait, Force: c.force}), nil
 }
 
 func (o *operator) runResume(c pauseCommand) ([]pause.Outcome, *refusal.Error) {

@@ -65,6 +65,7 @@ func ServeFleet(n Node, s *status.Node, log *slog.Logger) {
 			return nil, fmt.Errorf("cannot parse the command: %w", err)
 		}
 		o := operator{
+			waiting: ctx,
 			Console: &Console{ctx: ctx, node: n, status: s, log: log.With("via", from)},
 			user:    r.User, rank: r.rankIn(s.Config().Admin), from: r.From, remote: true,
 		}

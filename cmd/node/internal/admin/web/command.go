@@ -23,7 +23,7 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := callerOf(r)
-	a := p.Command(c.name, c.role, r.RemoteAddr, string(text))
+	a := p.Command(r.Context(), c.name, c.role, r.RemoteAddr, string(text))
 	if a.After != nil {
 		defer a.After()
 	}

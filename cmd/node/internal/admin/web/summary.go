@@ -63,7 +63,7 @@ func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 	show := func(list, node string) status.Table {
 		t, known := tables[list]
 		if !known {
-			if a := p.Command(c.name, c.role, r.RemoteAddr, "FLEET SHOW "+list); a.Err == nil {
+			if a := p.Command(r.Context(), c.name, c.role, r.RemoteAddr, "FLEET SHOW "+list); a.Err == nil {
 				t = status.Table(a.Results[0])
 			}
 			tables[list] = t

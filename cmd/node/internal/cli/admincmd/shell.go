@@ -33,7 +33,7 @@ var (
 
 // Run runs the commands in text until one fails.
 func (s *Shell) Run(ctx context.Context, text string) error {
-	tables, err := s.ask(ctx, text)
+	tables, err := s.Client.Script(ctx, s.Timeout, text)
 	if len(tables) == 0 && err == nil {
 		return errNoCommand
 	}

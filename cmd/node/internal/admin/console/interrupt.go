@@ -1,0 +1,55 @@
+package console
+
+import (
+	"context"
+	"strconv"
+
+	"sluice.internal/sluice.git/actors/refusal"
+)
+
+// A client interrupts a batch by canceling it or disconnecting. A command that waits for clients then
+// stops waiting. Any other command finishes, because half of it could leave the nodes different. No
+// further command changes anything.
+
+// waitsForClients reports whether an interruption ends the command early.
+func (st parsedStatement) waitsForClients() bool {
+	return st.verb == "PAUSE" || st.verb == "WAIT_CLOSE"
+}
+
+func (st parsedStatement) changesState() bool { return st.isCommand() && !st.isReadOnly() }
+
+// waitContext returns a context that ends with the console or with the client's request.
+func (c *Console) waitContext(request context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(request)
+	stop := context.AfterFunc(c.ctx, cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
+// interruption returns the error of a batch that was interrupted during the statement st, and logs it
+// for a client that has left. It returns err if the interruption has made no difference.
+func (o *operator) interruption(st parsedStatement, err *refusal.Error, rest []parsedStatement) *refusal.Error {
+	skipped := 0
+	for _, next := range rest {
+		if next.changesState() {
+			skipped++
+		}
+	}
+	if command, _ := parseClauses(st); !command.waitsForClients() && (skipped == 0 || err != nil) {
+		return err
+	}
+	var paused []string
+	for _, b := range o.status.Buckets() {
+		if b.Gauges.Paused.Load() == 1 {
+			paused = append(paused, "bucket "+strconv.Quote(b.ID))
+		}
+	}
+	for _, p := range o.status.Pauses.List() {
+		paused = append(paused, string(p.Kind)+" "+strconv.Quote(p.Name))
+	}
+	remains := "Nothing is paused on this node"
+	if len(paused) > 0 {
+		remains = "Still paused on this node: " + joinNames(paused) + ". To undo that, use RESUME; SHOW PAUSES and FLEET SHOW BUCKETS list what is paused"
+	}
+	o.log.Warn("console command interrupted", "command", st.String(), "not_run", skipped, "paused", joinNames(paused), "user", o.user, "from", o.from, "client", o.id)
+	return badCommand("interrupted at %.100s; later commands that were not run: %d. %s", st.String(), skipped, remains)
+}
