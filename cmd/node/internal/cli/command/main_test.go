@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
@@ -17,7 +18,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	if len(os.Args) == 2 && os.Args[1] == "init" || len(os.Args) > 2 && os.Args[1] == "__complete" {
+	if filepath.Base(os.Args[0]) == "sluice" || len(os.Args) == 2 && os.Args[1] == "init" || len(os.Args) > 2 && os.Args[1] == "__complete" {
 		Main("")
 		return
 	}
