@@ -30,6 +30,8 @@ type Key struct {
 	// session-pooling connections, because their idle state is known but need
 	// not be the login state.
 	Transaction bool
+	// Catalog marks connections that only the node's catalog queries use. No client has such a key.
+	Catalog bool
 	// Server is the server address of a connection to NeutralDatabase in a bucket
 	// with failover hosts, whose databases can have different primaries. Other
 	// connections go to the primary of their own database.

@@ -19,8 +19,8 @@ type Session struct {
 	// AnyDatabase if it is unknown. It is atomic because the bucket reads it
 	// while the connection is leased.
 	database atomic.Pointer[string]
-	// Owner is the client session that used the connection last, 0 if none did
-	// since it was cleaned.
+	// Owner is the client session that used the connection last, or CatalogOwner. It is 0 if
+	// the connection is unused since it was cleaned.
 	Owner uint64
 	// Unread means that the response to a short batch is outstanding. The next user of the
 	// connection must read it first.
@@ -30,6 +30,13 @@ type Session struct {
 	// RoundTrip is the shortest time that a request has taken; 0 if none was measured.
 	RoundTrip time.Duration
 }
+
+// CatalogOwner is the Session.Owner after catalog queries. The next client resets the session, as it
+// would after another client.
+const CatalogOwner = ^uint64(0)
+
+// HasClientState reports whether a client has used the session since its last reset.
+func (s *Session) HasClientState() bool { return s.Owner != 0 && s.Owner != CatalogOwner }
 
 // Measured records how long a request has taken.
 func (s *Session) Measured(d time.Duration) {

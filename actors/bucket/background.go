@@ -38,7 +38,7 @@ func (s *state) idleForBackground(r *Request) (best *idleStack) {
 		if len(stack.conns) == 0 || stack.conns[0].Key.Login() != login {
 			continue
 		}
-		if stack.conns[stack.forBackground()].Session.Owner == 0 {
+		if !stack.conns[stack.forBackground()].Session.HasClientState() {
 			return stack
 		}
 		if idle += len(stack.conns); best == nil || len(stack.conns) > len(best.conns) {
@@ -60,7 +60,7 @@ func (s *state) hasFreeSlotFor(r *Request) bool {
 // second newest, so that older ones can still expire.
 func (s *idleStack) forBackground() int {
 	for at, c := range slices.Backward(s.conns) {
-		if c.Session.Owner == 0 {
+		if !c.Session.HasClientState() {
 			return at
 		}
 	}

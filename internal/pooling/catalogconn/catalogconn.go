@@ -1,6 +1,6 @@
 // Package catalogconn runs catalog queries on connections that it leases from a bucket's governor
-// (its pool manager). A connection is reset before the first query if a client has used it, and
-// again after the last.
+// (its pool manager). The queries count as one more client: a connection is reset whenever it passes
+// between them and a client, by the reset bit of the next message (handover.go).
 package catalogconn
 
 import (
@@ -46,7 +46,7 @@ func (b *BucketLogin) request(database string) (tds.Login7, backend.Key) {
 	l := b.Login
 	l.Database, l.AppName = database, AppName
 	send, key := backend.Request(&l, backend.Match{AppName: true, NodeName: b.Node})
-	key.Holder = b.Holder
+	key.Holder, key.Catalog = b.Holder, true
 	return send, key
 }
 
@@ -62,15 +62,16 @@ func (b *BucketLogin) Connect(ctx context.Context, database string) (storedcode.
 	return Lease(ctx, b.Governor, &bucket.Request{Key: key, Digest: b.Digest, Login: &login})
 }
 
-// Lease gets a connection from the governor, ahead of waiting clients. It resets a connection that
-// a client has used. If the reset fails, Lease discards the connection and asks for another.
+// Lease gets a connection from the governor, ahead of waiting clients. If a client has used the
+// connection and the first query cannot carry the reset, Lease cleans it. If that fails, Lease discards
+// the connection and asks for another.
 func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedcode.Conn, error) {
 	for {
 		c, err := acquire(ctx, governor, r)
 		if err != nil {
 			return nil, err
 		}
-		if c.backend.Session.Owner == 0 {
+		if !c.backend.Session.HasClientState() || queryCanReset(c.backend) {
 			return c, nil
 		}
 		if err := c.backend.Clean(ctx); err == nil {

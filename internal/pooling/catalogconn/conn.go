@@ -34,15 +34,21 @@ func (c *conn) Serves(l storedcode.Login, database string) bool {
 
 // Query implements storedcode.Conn.
 func (c *conn) Query(ctx context.Context, query string) (rows []string, err error) {
-	b := c.backend
+	return c.query(ctx, takeOver(c.backend), query)
+}
+
+func (c *conn) query(ctx context.Context, status tds.Status, query string) (rows []string, err error) {
+	b, resets := c.backend, status == tds.StatusReset
 	c.broken = true
-	payload, err := c.exchange(ctx, storedcode.Batch(query))
+	payload, err := c.exchange(ctx, status, storedcode.Batch(query))
 	switch {
 	case err != nil:
 		return nil, err
 	case payload == nil:
-		c.broken = false
+		c.broken = resets // the acknowledgement was discarded with the response
 		return nil, storedcode.ErrTooLong
+	case resets && !acknowledgesReset(payload, b.Version):
+		return nil, storedcode.ErrNotReset
 	}
 	encryption := slices.ContainsFunc(b.Answer.Features, func(f tds.Feature) bool {
 		return f.ID == tds.FeatureColumnEncryption && len(f.Data) > 0 && f.Data[0] > 0
@@ -63,14 +69,14 @@ func (c *conn) Query(ctx context.Context, query string) (rows []string, err erro
 
 // Query runs a catalog query on a connection that no bucket owns, as storedcode.Conn does.
 func Query(ctx context.Context, b *backend.Conn, query string) (rows []string, err error) {
-	return (&conn{backend: b}).Query(ctx, query)
+	return (&conn{backend: b}).query(ctx, 0, query)
 }
 
 // exchange runs a batch and returns its response, nil if that is too long to keep.
-func (c *conn) exchange(ctx context.Context, batch string) (payload []byte, err error) {
+func (c *conn) exchange(ctx context.Context, status tds.Status, batch string) (payload []byte, err error) {
 	socket := c.backend.Net
 	stop := context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
-	if err = c.send(batch); err == nil {
+	if err = c.send(status, batch); err == nil {
 		payload, err = readResponse(socket, storedcode.MaxResponse)
 	}
 	if !stop() {
@@ -86,11 +92,11 @@ type sendBuffers struct{ payload, packets []byte }
 
 var sendBufferPool = sync.Pool{New: func() any { return new(sendBuffers) }}
 
-func (c *conn) send(batch string) error {
+func (c *conn) send(status tds.Status, batch string) error {
 	b := sendBufferPool.Get().(*sendBuffers)
 	defer sendBufferPool.Put(b)
 	b.payload = tds.SQLBatch{Text: batch}.Append(b.payload[:0], c.backend.Version)
-	b.packets = tds.AppendMessage(b.packets[:0], tds.PacketSQLBatch, 0, 0, c.backend.Answer.PacketSize, b.payload)
+	b.packets = tds.AppendMessage(b.packets[:0], tds.PacketSQLBatch, status, 0, c.backend.Answer.PacketSize, b.payload)
 	_, err := c.backend.Net.Write(b.packets)
 	return err
 }
@@ -103,8 +109,8 @@ func cancel(socket net.Conn) {
 	}
 }
 
-// Release implements storedcode.Conn. It resets the connection first, so that the next request finds
-// it idle instead of opening another.
+// Release implements storedcode.Conn. If the next client's reset would not suffice, it cleans the
+// connection first, so that the next request finds it idle instead of opening another.
 func (c *conn) Release() {
 	how := bucket.Unused
 	switch {
@@ -112,6 +118,7 @@ func (c *conn) Release() {
 		how = bucket.Broken
 	case c.backend.SingleClient():
 		how = bucket.Used // makes the governor close the connection
+	case c.backend.Key.Catalog, resetSuffices(c.backend):
 	case c.backend.Clean(context.Background()) != nil:
 		how = bucket.Broken
 	}

@@ -16,6 +16,10 @@ var (
 	ErrTooLong     = errors.New("the response is too long")
 )
 
+// ErrNotReset means that the server refused to reset a connection that a client had used. The query is
+// repeated on another connection.
+var ErrNotReset = errors.New("the server did not reset the connection")
+
 // ErrLoginGone means that a client's login can no longer connect, usually because its clients have
 // disconnected. That is not a problem to report: the next client supplies its own login.
 var ErrLoginGone = errors.New("the client's login is no longer stored")

@@ -243,8 +243,8 @@ func (s source) refresh(needed bool) error {
 		c.used.Store(false)
 	}
 	c.turn.recordCheck(begun, s.worker.queryTime-spent)
-	if before[""] == nil {
-		c.discountFirstUse()
+	if before[""] == nil || c.overdue.Load() {
+		c.discountUse()
 	}
 	c.lib.scheduleChecks(c)
 	c.overdue.Store(false)

@@ -14,9 +14,8 @@ const (
 	DefaultBudget = 10
 	minInterval   = time.Second // minimum time between two checks of one database
 	targetDelay   = 30 * time.Second
-	// firstUseGrace is the time allowed for the request that triggered a catalog's first
-	// check to finish; see discountFirstUse.
-	firstUseGrace = 500 * time.Millisecond
+	// useGrace is the time allowed for the request that caused a check to finish; see discountUse.
+	useGrace = 500 * time.Millisecond
 	// checkPauseFactor spaces out slow checks. After a check that took d, the next routine check
 	// starts at least checkPauseFactor*d after that one started. This pause is capped at
 	// targetDelay.
@@ -121,12 +120,12 @@ func (l *Library) scheduleChecks(c *catalog) {
 	l.startRotation()
 }
 
-// discountFirstUse avoids a second check of a database that is used only once. The requests that
-// caused the first check mark the catalog as used. So discountFirstUse clears that mark after
-// firstUseGrace, and postpones the next check by the same time.
-func (c *catalog) discountFirstUse() {
-	c.turn.notBefore = c.turn.notBefore.Add(firstUseGrace)
-	time.AfterFunc(firstUseGrace, func() { c.used.Store(false) })
+// discountUse avoids two checks for one use of a database. The requests that cause the first check of a
+// catalog, or that of an overdue one, also mark it as used. So discountUse clears that mark after
+// useGrace, and postpones the next check by the same time.
+func (c *catalog) discountUse() {
+	c.turn.notBefore = c.turn.notBefore.Add(useGrace)
+	time.AfterFunc(useGrace, func() { c.used.Store(false) })
 }
 
 // scheduleSchemaChecks schedules routine checks of a view's default schema. The caller holds

@@ -7,7 +7,7 @@ import (
 )
 
 // Login opens connections for catalog queries. Each connection counts towards the bucket's
-// limit, and is in the state of a new session.
+// limit, and has no client's state when its first query runs.
 type Login interface {
 	// User returns the login's name.
 	User() string
@@ -99,6 +99,9 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
 	return f(func(query request) ([]string, error) {
 		rows, err := w.runQuery(ctx, r, database, query)
+		for errors.Is(err, ErrNotReset) { // this ends, because each attempt discards a connection that a client has used
+			rows, err = w.runQuery(ctx, r, database, query)
+		}
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) && !errors.Is(err, errStarved) {
 			w.fail(r, database, err)
 		}
