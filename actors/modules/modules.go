@@ -20,7 +20,7 @@ type Ask func(sql string) (rows []string, told bool, err error)
 const MaxResponse = storedcode.MaxResponse
 
 // Batch wraps the query of an Ask in a scope with its own SET options.
-func Batch(query string) string { return storedcode.Batch(query) }
+func Batch(query string) string { return storedcode.Batch(storedcode.Query{Text: query}) }
 
 // Place identifies a database and the login that accesses it.
 type Place struct {

@@ -100,8 +100,8 @@ type askConn struct {
 	broken   bool
 }
 
-func (c *askConn) Query(_ context.Context, query string) ([]string, error) {
-	rows, told, err := c.ask(query)
+func (c *askConn) Query(_ context.Context, query storedcode.Query) ([]string, error) {
+	rows, told, err := c.ask(query.SQL())
 	if c.broken = err != nil; err == nil && !told {
 		return nil, storedcode.ErrNoResult
 	}

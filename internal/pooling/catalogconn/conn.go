@@ -33,11 +33,11 @@ func (c *conn) Serves(l storedcode.Login, database string) bool {
 }
 
 // Query implements storedcode.Conn.
-func (c *conn) Query(ctx context.Context, query string) (rows []string, err error) {
+func (c *conn) Query(ctx context.Context, query storedcode.Query) (rows []string, err error) {
 	return c.query(ctx, takeOver(c.backend), query)
 }
 
-func (c *conn) query(ctx context.Context, status tds.Status, query string) (rows []string, err error) {
+func (c *conn) query(ctx context.Context, status tds.Status, query storedcode.Query) (rows []string, err error) {
 	b, resets := c.backend, status == tds.StatusReset
 	c.broken = true
 	payload, err := c.exchange(ctx, status, storedcode.Batch(query))
@@ -68,7 +68,7 @@ func (c *conn) query(ctx context.Context, status tds.Status, query string) (rows
 }
 
 // Query runs a catalog query on a connection that no bucket owns, as storedcode.Conn does.
-func Query(ctx context.Context, b *backend.Conn, query string) (rows []string, err error) {
+func Query(ctx context.Context, b *backend.Conn, query storedcode.Query) (rows []string, err error) {
 	return (&conn{backend: b}).query(ctx, 0, query)
 }
 

@@ -44,6 +44,7 @@ const (
 	CatalogDefinitions
 	CatalogSystem
 	CatalogMaster
+	CatalogDigest
 	CatalogSearch
 	CatalogUsers
 	CatalogVisibility
@@ -104,6 +105,7 @@ var kindTable = [kindLimit]struct {
 	CatalogDefinitions: {"catalog-definitions", "The lookup of procedures and triggers", ByCatalog, Catalog},
 	CatalogSystem:      {"catalog-system", "The lookup of system procedures", ByCatalog, Catalog},
 	CatalogMaster:      {"catalog-master", "The lookup of procedures in master", ByCatalog, Catalog},
+	CatalogDigest:      {"catalog-digest", "The digest of all definitions", ByCatalog, Catalog},
 	CatalogSearch:      {"catalog-search", "The search of all definitions", ByCatalog, Catalog},
 	CatalogUsers:       {"catalog-dependents", "The search for dependent functions and views", ByCatalog, Catalog},
 	CatalogVisibility:  {"catalog-visibility", "The query whether the login sees all objects", ByCatalog, Catalog},

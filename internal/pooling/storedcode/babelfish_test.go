@@ -13,8 +13,8 @@ var viewDefinition = regexp.MustCompile(`HAS_PERMS_BY_NAME\([^()]*'VIEW DEFINITI
 // no login has VIEW DEFINITION on a database.
 func asBabelfish(ask queryFunc) queryFunc {
 	r := strings.NewReplacer("SERVERPROPERTY(N'Babelfish')", "1", "o.modify_date", "CAST('2000-01-01' AS datetime)")
-	return func(q request) ([]string, error) {
-		q.text = r.Replace(viewDefinition.ReplaceAllString(q.text, "0"))
+	return func(q Query) ([]string, error) {
+		q.Text = r.Replace(viewDefinition.ReplaceAllString(q.Text, "0"))
 		return ask(q)
 	}
 }
@@ -47,8 +47,9 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t)
 	owner := e.newQueryFunc(false)
-	denied := func(q request) ([]string, error) {
-		return owner(request{q.kind, viewDefinition.ReplaceAllString(q.text, "0")})
+	denied := func(q Query) ([]string, error) {
+		q.Text = viewDefinition.ReplaceAllString(q.Text, "0")
+		return owner(q)
 	}
 	for name, c := range map[string]struct {
 		ask  queryFunc
@@ -70,7 +71,7 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 func TestDefaultSchemaOfTheCurrentDatabaseNeedsNoThreePartName(t *testing.T) {
 	t.Parallel()
 	query := schemaQuery("db")
-	query.text = strings.ReplaceAll(query.text, ".sys.sp_executesql", ".dbo.absent")
+	query.Text = strings.ReplaceAll(query.Text, ".sys.sp_executesql", ".dbo.absent")
 	if rows, err := newEmulator(t).newQueryFunc(false)(query); err != nil || fmt.Sprint(rows) != "[hdbo]" {
 		t.Errorf("%q, %v", rows, err)
 	}

@@ -23,7 +23,9 @@ type Cache struct {
 	mu         sync.Mutex   // may be taken under a library's lock; it also guards the code sets
 	partitions []*partition // the non-empty partitions
 	sets       map[codeKey]*codeSet
-	setBytes   int // memory used by the code sets; included in the bytes field
+	searched   map[string]*codeSet // by digest: a set with the findings that the digest implies
+	claims     map[string]progress // by digest: the latest search in progress
+	setBytes   int                 // memory used by the code sets; included in the bytes field
 	saltText   string
 
 	bytes     atomic.Int64

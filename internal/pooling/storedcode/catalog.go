@@ -35,7 +35,9 @@ type catalog struct {
 	searchDue       atomic.Bool // the code changed after the last successful search (search.go) began
 	expectsDatabase atomic.Bool // a database that the code uses is unavailable, but may return soon
 	searching       atomic.Bool // a search is pending, and requests wait for it
-	used            atomic.Bool // used since the last routine check; never set on an evicted catalog
+	// othersUnsearched means that the search of another database, whose code the entries include, is due.
+	othersUnsearched atomic.Bool
+	used             atomic.Bool // used since the last routine check; never set on an evicted catalog
 
 	// The rest is guarded by the library's lock.
 	slot           lruSlot
@@ -47,6 +49,7 @@ type catalog struct {
 	subscribed     []string             // keys under which Library.affected lists this catalog
 	recheckAt      time.Time            // when provisional entries expire; zero: there are none
 	searchFindings findings             // result of the last successful search
+	otherSearches  []*otherSearch       // the searches of other databases that the catalog uses or has used
 	prefetch       prefetchState        // when to prefetch names used in other databases; reset by a code change
 	slowSearch     bool                 // the last search was slow, so requests do not wait for the next one
 
@@ -123,6 +126,11 @@ func (c *catalog) retryNow() {
 	if !c.slowSearch {
 		c.search.retryNow()
 	}
+	for _, s := range c.otherSearches {
+		if !s.slow {
+			s.task.retryNow()
+		}
+	}
 }
 
 // forget is like recordChange, but also discards everything that the catalog has
@@ -136,6 +144,9 @@ func (c *catalog) forget(event uint64) {
 	if own := c.databases[""]; own != nil {
 		c.databases = map[string]*database{"": own.outdatedCopy()}
 	}
+	for _, s := range c.otherSearches {
+		s.forget()
+	}
 	if c.turn.inRotation() {
 		c.lib.submit(&c.read, routine)
 	}
@@ -146,6 +157,7 @@ func (c *catalog) evict() {
 	l := c.lib
 	c.clear(everything)
 	c.shared.leave(l.cache())
+	c.leaveOtherSearches()
 	c.databases, c.wanted, c.searchFindings, c.evicted = nil, nil, findings{}, true
 	c.names.Store(nil)
 	c.used.Store(false)
@@ -186,8 +198,9 @@ func (c *catalog) clear(outdated func(*entry) bool) {
 func (c *catalog) updateSize() {
 	const mapsBytes = 600 // overhead of two small Go maps, with one slot group each
 	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.searchFindings.size()
+	size += len(c.otherSearches) * (mapsBytes/2 + int(unsafe.Sizeof(otherSearch{})))
 	for name, d := range c.databases {
-		size += slotBytes + len(name) + len(d.stamp)
+		size += slotBytes + len(name) + len(d.stamp) + 16*len(d.uses)
 		if c.shared.set == nil || d.names != c.shared.set.tables {
 			size += d.names.Size()
 		}
@@ -301,10 +314,10 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	c.updateSize()
 }
 
-// searchedAt reports whether the last search of the definitions is up to date as of the given
-// change event. The search finds out which login values, such as the host name, the code reads.
+// searchedAt reports whether the searches of the definitions are up to date as of the given
+// change event. A search finds out which login values, such as the host name, the code reads.
 // Without that knowledge, a request needs a connection that was opened with its own client's
 // values.
 func (c *catalog) searchedAt(event uint64) bool {
-	return c.usableAt(event) && !c.searchDue.Load()
+	return c.usableAt(event) && !c.searchDue.Load() && !c.othersUnsearched.Load()
 }

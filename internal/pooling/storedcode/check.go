@@ -33,6 +33,10 @@ type database struct {
 	staleDates         bool // ALTER does not update an object's date; see rowStaleDates
 	names              *statement.Names
 	namesHash          uint64 // hash of the object names
+
+	// These fields are set only for a database other than the catalog's own (othersearch.go).
+	uses            map[string]statement.BackendUse
+	unsearchedSince uint64 // a number from Cache.versions, taken after the check; 0 if uses is up to date
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
@@ -66,6 +70,16 @@ func (d *database) outdatedCopy() *database {
 	o := *d
 	o.stamp += recentMark
 	return &o
+}
+
+// withUses returns d with names that include d.uses, for the analyzer.
+func (d *database) withUses() *database {
+	if len(d.uses) == 0 {
+		return d
+	}
+	with := *d
+	with.names = d.names.WithBackendUses(d.uses)
+	return &with
 }
 
 // errUnavailable means that a database cannot be opened. That may be temporary.

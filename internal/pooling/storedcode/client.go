@@ -18,6 +18,8 @@ type Client struct {
 	event   uint64 // the last change event before the current request
 	version uint64 // the catalog's version when the current request was analyzed
 	counted bool   // the client is included in view.clients
+	// callsUnsearched means that the current request names code in another database, whose searches are due.
+	callsUnsearched bool
 	ddl
 	holder *holder // nil unless the client keeps its connection until code is read
 	hidden *[]Call // the current request's calls to unreadable code; usually nil
@@ -44,7 +46,7 @@ func (k *Client) Begin(l *Library, at Place, login Login) {
 		k.counted = true
 		k.view.clients.Add(1)
 	}
-	k.hidden = nil
+	k.hidden, k.callsUnsearched = nil, false
 	k.event, k.version = l.events.Load(), k.view.current.Load().version.Load()
 }
 
@@ -79,7 +81,10 @@ func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	if len(n.Database) == 0 && k.view.gone() {
 		return nil // unread: the last check found the database unavailable, which is outdated if this request runs
 	}
+	// Load this first: a search drops the outdated summaries before it counts as done.
+	unsearched := len(n.Database) > 0 && !k.view.forDatabase(tds.DecodeUTF16(n.Database)).current.Load().searchedAt(k.event)
 	m, hidden := k.view.summary(triggers, n, k.event)
+	k.callsUnsearched = k.callsUnsearched || unsearched && m != nil
 	if k.uncommittedCode() && (!triggers || m != noEffectSummary) {
 		return nil
 	}
@@ -134,7 +139,7 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	if !k.dependsOnCode(v, transacts) {
 		return nil
 	}
-	if c := k.view.current.Load(); len(refs) == 0 && c.validAt(k.event) && !c.searching.Load() {
+	if c := k.view.current.Load(); len(refs) == 0 && c.validAt(k.event) && !c.mayAwaitSearch() {
 		return nil
 	}
 	l := &Lookup{view: k.view, refs: refs, event: k.event}
@@ -169,7 +174,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	}
 	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's own DDL
 		n := c.names.Load()
-		d.Unsearched = !c.searchedAt(k.event)
+		d.Unsearched = !c.searchedAt(k.event) || k.callsUnsearched
 		d.Hidden = n != nil && n.hiddenTriggers && (transacts || v.Effects&statement.Unseen != 0)
 	}
 	for _, ref := range v.Unread() {
@@ -198,6 +203,11 @@ type Lookup struct {
 // advance starts the lookup's next stage. It returns false if no work remains.
 func (l *Lookup) advance() bool {
 	l.pending = l.view.request(l.refs, l.event, requested).or(l.view.searchProgress())
+	for _, ref := range l.refs {
+		if l.pending.done == nil && ref.Database != "" {
+			l.pending = l.view.forDatabase(ref.Database).searchProgress()
+		}
+	}
 	return l.pending.done != nil
 }
 

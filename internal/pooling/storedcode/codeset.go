@@ -3,6 +3,7 @@ package storedcode
 import (
 	"maps"
 	"slices"
+	"time"
 	"unsafe"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -32,6 +33,7 @@ type codeSet struct {
 	key      codeKey
 	manifest *manifest
 	tables   *statement.Names     // objects for which a write may run code; equal in all of the set's databases
+	findings findings             // the result of searching the code; set only if Cache.searched lists the set
 	analyses map[string]*analysis // by lookup.key
 	users    int                  // number of catalogs that use the set
 	bytes    int
@@ -118,7 +120,7 @@ func (c *Cache) growSet(s *codeSet, bytes int) {
 func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, similar ...*codeSet) *codeSet {
 	s := &codeSet{key: key, manifest: m, tables: tables, analyses: map[string]*analysis{}}
 	if c.sets == nil {
-		c.sets = map[codeKey]*codeSet{}
+		c.sets, c.searched = map[codeKey]*codeSet{}, map[string]*codeSet{}
 	}
 	c.sets[key] = s
 	c.growSet(s, 4*slotBytes+tables.Size()+len(m.objects)*int(unsafe.Sizeof(manifestEntry{})))
@@ -130,21 +132,50 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 	return s
 }
 
-// manifestFor returns the manifest of a database. It queries the server only if no cached code set
-// has the same key. It returns nil if the database's code will not be shared: there is no room for
-// another set, the database has no code or too much, or the query failed.
+// manifestFor returns the manifest of a database. It queries the server unless a cached code set has the
+// same key and can never share its findings: those need a manifest that was read after the search. It
+// returns nil if the database's code will not be shared: there is no room for another set, the database
+// has no code or too much, or the query failed.
 func (c *Cache) manifestFor(key codeKey, ask queryFunc, database string) *manifest {
 	c.mu.Lock()
 	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsDivisor
 	c.mu.Unlock()
-	if known != nil {
+	if known != nil && known.manifest.unhashed {
 		return known.manifest
 	}
-	if full || !worthListing(key.digest) {
+	if known == nil && full || !worthListing(key.digest) {
 		return nil
 	}
 	m, _ := readManifest(ask, database, c.salt()) // the worker reports any error; the code is then not shared
 	return m
+}
+
+// maxClaimTime is how long others wait for a search of equal code, whose server may hang.
+const maxClaimTime = time.Second
+
+// claim returns one of three results for a digest: the set that has its findings, a search for them that
+// began less than maxClaimTime ago, or the function to call at the end of the caller's own search.
+func (c *Cache) claim(digest string) (s *codeSet, other progress, end func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s = c.searched[digest]; s != nil {
+		return s, other, nil
+	}
+	if other = c.claims[digest]; other.done != nil && time.Since(other.since) < maxClaimTime {
+		return nil, other, nil
+	}
+	if c.claims == nil {
+		c.claims = map[string]progress{}
+	}
+	done := make(chan struct{})
+	c.claims[digest] = progress{done, time.Now()}
+	return nil, progress{}, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if close(done); c.claims[digest].done == done {
+			delete(c.claims, digest)
+		}
+	}
 }
 
 // codeSetRef is a catalog's reference to a codeSet. The library's lock guards it.
@@ -190,6 +221,9 @@ func (m *codeSetRef) move(c *Cache, to *codeSet) {
 		if from.users == 0 {
 			c.growSet(from, -from.bytes)
 			delete(c.sets, from.key)
+			if c.searched[from.key.digest] == from {
+				delete(c.searched, from.key.digest)
+			}
 		}
 	}
 	*m = codeSetRef{to, to != nil}
@@ -197,9 +231,9 @@ func (m *codeSetRef) move(c *Cache, to *codeSet) {
 
 // share is called after a search of the catalog's definitions. It attaches the catalog to the code
 // set for manifest m, and creates that set if necessary. Entries that the catalog has already read
-// move into the set. If m is nil, the catalog leaves its set instead. The caller holds the
-// library's lock.
-func (c *catalog) share(m *manifest) {
+// move into the set. If m is nil, the catalog leaves its set instead. The proven flag means that the search
+// has read exactly the definitions in m. The caller holds the library's lock.
+func (c *catalog) share(m *manifest, proven bool) {
 	cache, own := c.lib.cache(), *c.databases[""]
 	if m == nil {
 		c.shared.leave(cache)
@@ -215,6 +249,10 @@ func (c *catalog) share(m *manifest) {
 	s := cache.sets[key]
 	if s == nil {
 		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.commonCodeKey])
+	}
+	if proven && cache.searched[m.digest] == nil {
+		s.findings, cache.searched[m.digest] = c.searchFindings, s
+		cache.growSet(s, s.findings.size())
 	}
 	c.shared.move(cache, s)
 	if s.users > 1 {

@@ -79,7 +79,7 @@ func TestCodeThatNamesADatabaseIsNotShared(t *testing.T) {
 
 func TestSearchWithoutDigestOrManifest(t *testing.T) {
 	for _, refuses := range []func(query) bool{
-		func(q query) bool { return saltOf.MatchString(q.sql) },
+		func(q query) bool { return q.kind == "digest" },
 		func(q query) bool { return q.kind == "manifest" },
 	} {
 		simulate(t, func(r *rig) {
@@ -155,11 +155,12 @@ func TestManifestOnTheEmulator(t *testing.T) {
 	e := newEmulator(t, slices.Concat(objects, []string{"USE other"}, objects)...)
 	ask := e.newQueryFunc(false)
 	digest := func(database string) string {
-		f, err := searchWithDigest(ask, database, searchQuery(database, true), "salt")
-		if err != nil {
-			t.Fatal(err)
+		rows, err := ask(digestQuery(database, "salt", true))
+		found, ok := findTaggedRow(rows, rowDigest)
+		if !ok {
+			t.Fatal(rows, err)
 		}
-		return f.digest
+		return found
 	}
 	m, err := readManifest(ask, "db", "salt")
 	if err != nil || m.digest != digest("other") {
@@ -186,9 +187,21 @@ func TestManifestOnTheEmulator(t *testing.T) {
 			t.Errorf("%+v finds %v, which is not what the manifest lists", l, found[i])
 		}
 	}
-	e.exec("ALTER PROC s.p AS return")
-	if digest("other") == m.digest {
-		t.Error("the digest ignores a definition")
+	for _, change := range []string{ // everything that a lookup or a search reads
+		"ALTER PROC s.p AS return",
+		"CREATE FUNCTION f() RETURNS TABLE AS RETURN SELECT 1 a",
+		"ALTER FUNCTION f() RETURNS TABLE AS RETURN SELECT HOST_NAME() a",
+		"EXEC sp_rename 'f', 'f2'",
+		"CREATE FUNCTION m() RETURNS @t TABLE (a int) AS BEGIN RETURN END",
+		"CREATE FUNCTION scalar() RETURNS int AS BEGIN RETURN @@SPID END",
+		"ALTER VIEW v AS SELECT @@SPID a",
+		"DROP SYNONYM y CREATE SYNONYM y FOR dbo.v",
+		"ALTER TABLE t ADD c sysname DEFAULT APP_NAME()",
+	} {
+		before := digest("other")
+		if e.exec(change); digest("other") == before {
+			t.Errorf("the digest ignores %s", change)
+		}
 	}
 }
 

@@ -50,6 +50,7 @@ type Library struct {
 	views         map[Place]*View
 	catalogs      map[catalogKey]*catalog
 	affected      map[string][]*catalog // catalogs to invalidate when a database changes, by its lower-case name
+	otherSearches map[searchKey]*otherSearch
 	popular       popularNames
 	commonCodeKey codeKey // key of the code set most recently found in several databases
 	scheduler     scheduler

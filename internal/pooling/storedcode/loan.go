@@ -29,8 +29,7 @@ var errStarved = errors.New("all connections are in use")
 // Loan is a catalog query for which a worker has no connection. A client with an unread-code pin
 // (a holder) can run the query in its own session, if it has the same login.
 type Loan struct {
-	Kind    roundtrip.Kind
-	Query   string // the query text, to be passed to Batch
+	Query   Query
 	Timeout time.Duration
 
 	view       *View // the view whose login must run the query; nil: the bucket's login
@@ -50,9 +49,9 @@ func (l *Loan) Return(rows []string, err error) {
 }
 
 // awaitedBy reports whether the pinned client h is waiting for the query. Pinned
-// clients never wait for a search of all definitions, which may take minutes.
+// clients never wait for a search or a digest of all definitions, which may take minutes.
 func (l *Loan) awaitedBy(h *holder) bool {
-	return l.Kind != roundtrip.CatalogSearch && slices.Contains(h.databases, l.database)
+	return l.Query.Kind != roundtrip.CatalogSearch && l.Query.Kind != roundtrip.CatalogDigest && slices.Contains(h.databases, l.database)
 }
 
 func (l *Loan) runnableBy(h *holder) bool {

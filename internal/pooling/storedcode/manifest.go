@@ -15,14 +15,18 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// A manifest lists every definition that a lookup can find in a database, with a hash of its text. It
-// has no IDs, dates or constraint names, so it is equal for databases with equal code. It is immutable.
+// A manifest lists every definition that a lookup or a search can find in a database, with a hash of its
+// text. It has no IDs, dates or constraint names, so it is equal for databases with equal code. It is
+// immutable.
 type manifest struct {
-	digest  string          // hash of the manifest, equal to the one that digestSelect computes
+	digest  string          // hash of the manifest, equal to the one that digestQuery computes
 	objects []manifestEntry // ordered by name
 	// nameMatchingHash is a hash of the inputs to name matching other than ASCII case: the collation, and
 	// the other names that it may treat as equal.
 	nameMatchingHash uint64
+	// unhashed means that some definition was too long for the server to hash, so that an equal digest
+	// does not imply equal findings.
+	unhashed bool
 }
 
 // manifestEntry is one definition in a manifest. name and schema are the nameHash values by
@@ -84,51 +88,65 @@ func (m *manifest) content(l lookup) (sum uint64) {
 // beyond 8,000 bytes. Azure's editions report version 12.
 const hashesLongText = "CAST(SERVERPROPERTY(N'ProductMajorVersion') AS int) >= 13 OR CAST(SERVERPROPERTY(N'EngineEdition') AS int) >= 5"
 
-// manifestQuery returns a query that yields one rowCollation row, and one rowListed row for each
-// definition that a definitionsQuery can find. The fields of a rowListed row are separated by
+// tooLongToHash replaces the hash of a text that HASHBYTES refuses.
+const tooLongToHash = "?"
+
+// manifestSelects returns SELECTs for one rowCollation row, and one rowListed row for each definition
+// that a definitionsQuery or a search can read. The fields of a rowListed row are separated by
 // NCHAR(1): the type, the schema and name by which a lookup finds it, the definition's schema, and the
-// SHA-256 hash of the text, if that is available.
-func manifestQuery(database string) request {
+// SHA-256 hash of the text, if the login sees that.
+func manifestSelects(database string) string {
 	sys := bracket(database) + ".sys."
-	row := func(kind, schema, name, text string) string {
+	row := func(kind, schema, name, ownSchema, text string) string {
 		hash := "CONVERT(nvarchar(64), HASHBYTES('SHA2_256', CASE WHEN DATALENGTH(" + text + ") <= 8000 OR " + hashesLongText + " THEN " + text + " END), 2)"
-		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, "c.name", hash}, collateBinary+", NCHAR(1), ") + ") FROM " + sys
+		hash = "ISNULL(" + hash + ", CASE WHEN " + text + " IS NOT NULL THEN " + literal(tooLongToHash) + " END)"
+		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, ownSchema, hash}, collateBinary+", NCHAR(1), ") + ") FROM " + sys
 	}
 	inSchema := " JOIN " + sys + "schemas c ON c.schema_id = o.schema_id"
 	// A catalog need not have its database's collation, so the first row also tests whether case matters.
-	text := "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + collateBinary + ", COUNT(1)) AS line" +
+	return "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + collateBinary + ", COUNT(1)) AS line" +
 		" FROM " + sys + "schemas WHERE name = N'DBO'" +
-		row("o.type", "c.name", "ISNULL(p.name, o.name)", "m.definition") + "objects o" + inSchema +
+		row("o.type", "c.name", "ISNULL(p.name, o.name)", "c.name", "m.definition") + "objects o" + inSchema +
 		" LEFT JOIN " + sys + "objects p ON p.object_id = o.parent_object_id LEFT JOIN " + sys + "sql_modules m ON m.object_id = o.object_id" +
-		" WHERE o.type IN ('P', 'PC', 'X', 'RF', 'FN', 'FS', 'TR', 'TA', 'V')" +
-		row("N'SN'", "c.name", "o.name", "o.base_object_name") + "synonyms o" + inSchema +
-		row("N'D'", "c.name", "o.name", "k.definition") + "default_constraints k JOIN " + sys + "objects o ON o.object_id = k.parent_object_id" + inSchema +
-		" WHERE o.type <> 'TT'" + // the name of a table type's object contains its ID
-		row("N'FK'", "d.name", "p.name", "o.name") + "foreign_keys f JOIN " + sys + "objects o ON o.object_id = f.parent_object_id" + inSchema +
+		" WHERE m.object_id IS NOT NULL OR o.type IN ('P', 'PC', 'X', 'RF', 'FN', 'FS', 'TR', 'TA', 'V')" +
+		row("N''", "N''", "N''", "N''", "m.definition") + "sql_modules m" + // DDL triggers belong to no schema
+		" WHERE NOT EXISTS (SELECT 1 FROM " + sys + "objects o WHERE o.object_id = m.object_id)" +
+		row("N'SN'", "c.name", "o.name", "c.name", "o.base_object_name") + "synonyms o" + inSchema +
+		row("N'D'", "c.name", "(CASE WHEN "+notTableType+" THEN o.name END)", "c.name", "k.definition") + "default_constraints k" +
+		" LEFT JOIN " + sys + "objects o ON o.object_id = k.parent_object_id LEFT" + inSchema +
+		row("N'FK'", "d.name", "p.name", "c.name", "o.name") + "foreign_keys f JOIN " + sys + "objects o ON o.object_id = f.parent_object_id" + inSchema +
 		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id WHERE " + cascading
-	return request{roundtrip.CatalogSearch, text}
 }
 
-// digestSelect returns a SELECT that yields a rowDigest row: the number of a manifest's rows, and the sum
-// of their hashes. Without a random salt, a tenant could write code with the same digest as another
-// tenant's code.
-func digestSelect(database, salt string) string {
-	hash := "CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + literal(salt) + ", line)), 1, 8) AS bigint)"
-	return "SELECT CONCAT(N'z', COUNT(1), N' ', SUM(CAST(" + hash + " AS decimal(38, 0)))) FROM (" + manifestQuery(database).text + ") manifest"
+// digestQuery asks for a rowDigest row: the number of a manifest's rows, and the sum of their hashes. Without
+// a random salt, a tenant could write code with the same digest as another tenant's code. The query also
+// asks what the login sees; see visibilitySelects.
+func digestQuery(database, salt string, denials bool) Query {
+	q := Query{Kind: roundtrip.CatalogDigest}
+	hash := "CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + q.param(salt) + ", line)), 1, 8) AS bigint)"
+	q.Text = "SELECT CONCAT(N'z', COUNT(1), N' ', SUM(CAST(" + hash + " AS decimal(38, 0))))" + collateBinary +
+		" FROM (" + manifestSelects(database) + ") manifest" + visibilitySelects(database, denials)
+	return q
+}
+
+// definitionCount returns how many definitions a digest covers, or -1 if it is not a digest.
+func definitionCount(digest string) int {
+	count, _, _ := strings.Cut(digest, " ")
+	n, _ := strconv.Atoi(count)
+	return n - 1 // one row has the collation
 }
 
 // worthListing reports whether a digest shows that its database has code, but not too
 // much for a manifest.
 func worthListing(digest string) bool {
-	count, _, _ := strings.Cut(digest, " ")
-	n, err := strconv.Atoi(count)
-	return err == nil && n > 1 && n <= maxManifestEntries
+	n := definitionCount(digest)
+	return n > 0 && n < maxManifestEntries
 }
 
 // readManifest fetches a manifest. It recomputes the digest from the rows, because the
 // code may have changed since the server computed it.
 func readManifest(ask queryFunc, database, salt string) (*manifest, error) {
-	rows, err := ask(manifestQuery(database))
+	rows, err := ask(Query{Kind: roundtrip.CatalogDigest, Text: manifestSelects(database)})
 	if err != nil {
 		return nil, err
 	}
@@ -151,8 +169,10 @@ func readManifest(ask queryFunc, database, salt string) (*manifest, error) {
 }
 
 func (m *manifest) add(kind, schema, name, ownSchema, textHash string) {
+	called := slices.Contains([]string{"P", "PC", "X", "RF", "SN", "FN", "FS"}, kind)
 	written := slices.Contains([]string{"TR", "TA", "V", "SN", "FK", "D"}, kind)
-	m.objects = append(m.objects, manifestEntry{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), !written || kind == "SN", written})
+	m.unhashed = m.unhashed || textHash == tooLongToHash
+	m.objects = append(m.objects, manifestEntry{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), called, written})
 	if !printableASCII(schema + name) {
 		m.nameMatchingHash += hashOf([3]string{kind, schema, name})
 	}

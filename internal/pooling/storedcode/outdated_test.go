@@ -29,7 +29,7 @@ func TestOutdatedReadIsNotStored(t *testing.T) {
 // A GRANT or REVOKE changes what a login can read, but not the stamp.
 func TestCheckNoticesAChangedPermission(t *testing.T) {
 	rows := []string{"s1 1 2026-01-01", "a"}
-	ask := func(request) ([]string, error) { return rows, nil }
+	ask := func(Query) ([]string, error) { return rows, nil }
 	before, err := check(ask, "db", nil, false)
 	if err != nil || before.canViewDefinitions {
 		t.Fatalf("before the GRANT: %+v, %v", before, err)

@@ -11,31 +11,6 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// MaxResponse is the longest response that a Conn has to keep, in bytes.
-const MaxResponse = 8 << 20
-
-// Batch wraps a query in a scope with its own SET options, because a login's defaults may
-// truncate the result, add key columns to it or begin a transaction. The query does not
-// wait for the locks of a session that changes the code.
-func Batch(query string) string {
-	return scoped(batchOptions + "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED " + query)
-}
-
-// BatchInTransaction is like Batch, for a session that may have a transaction. It keeps the isolation
-// level, because a snapshot transaction fails if its first read uses another. The query has an inner
-// scope, so that XACT_ABORT is already off when it is compiled.
-func BatchInTransaction(query string) string { return scoped(batchOptions + scoped(query)) }
-
-const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 SET NO_BROWSETABLE OFF "
-
-func scoped(sql string) string { return "EXEC sp_executesql " + literal(sql) }
-
-// request is the text and the kind of a catalog query.
-type request struct {
-	kind roundtrip.Kind
-	text string
-}
-
 // Every query returns at least one row, so that an empty result is never mistaken for a
 // valid one. The first character of a row gives its type.
 const (
@@ -56,6 +31,7 @@ const (
 	rowLogin        = 'l' // followed by 1 if the login sees every object and definition
 	rowSchema       = 'h' // the login's default schema
 	rowAccess       = 'd' // the result of HAS_DBACCESS
+	rowContained    = 'u' // followed by 1 if the database is contained
 	rowListed       = 'o' // a definition in a manifest
 	rowCollation    = 'k' // the collation in a manifest
 	rowDigest       = 'z' // the digest of a manifest
@@ -131,8 +107,8 @@ func findTaggedRow(rows []string, tag byte) (rest string, ok bool) {
 
 // fullVisibilityQuery asks whether the login sees every object of a database. A DENY hides single objects
 // in spite of the permission on the database.
-func fullVisibilityQuery(database string) request {
-	return request{roundtrip.CatalogVisibility, fullVisibilitySelect(database)}
+func fullVisibilityQuery(database string) Query {
+	return Query{Kind: roundtrip.CatalogVisibility, Text: fullVisibilitySelect(database)}
 }
 
 func fullVisibilitySelect(database string) string {
@@ -142,10 +118,10 @@ func fullVisibilitySelect(database string) string {
 
 // schemaQuery asks for the login's default schema in a database, which need not be the current one.
 // Babelfish cannot call sp_executesql by a three-part name.
-func schemaQuery(database string) request {
+func schemaQuery(database string) Query {
 	const query = "SELECT CONCAT(N'h', SCHEMA_NAME())"
 	text := "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
-	return request{roundtrip.CatalogSchema, text}
+	return Query{Kind: roundtrip.CatalogSchema, Text: text}
 }
 
 // sumOfHashes returns a SQL aggregate that changes with any of the given values in any row.
@@ -194,72 +170,30 @@ func stampSelects(database, sys, filter string, tables listing) string {
 		" WHERE " + relevant + filter
 }
 
-func stampQuery(database string, tables listing) request {
-	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", tables)}
+func stampQuery(database string, tables listing) Query {
+	return Query{Kind: roundtrip.CatalogStamp, Text: stampSelects(database, bracket(database)+".sys", "", tables)}
 }
 
 // textStampQuery fingerprints the text of all definitions. It supplements the stamp on
 // servers where ALTER does not update an object's date (rowStaleDates).
-func textStampQuery(database string) request {
+func textStampQuery(database string) Query {
 	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+collateBinary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
-	return request{roundtrip.CatalogTextStamp, text}
+	return Query{Kind: roundtrip.CatalogTextStamp, Text: text}
 }
 
 // diagnosisQuery finds out why a stamp query failed. It compiles wherever the stamp query
 // does, but reads no catalog rows and so waits for no lock, and it does not open the database.
-func diagnosisQuery(database string) request {
+func diagnosisQuery(database string) Query {
 	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
-	return request{roundtrip.CatalogDiagnosis, text}
+	return Query{Kind: roundtrip.CatalogDiagnosis, Text: text}
 }
 
-// containsAny returns a SQL condition that is true if a column contains any of the words, ignoring case.
-func containsAny(column string, words ...string) string {
-	conditions := make([]string, len(words))
-	for i, w := range words {
-		conditions[i] = "CHARINDEX(LOWER(" + literal(w) + collateBinary + "), LOWER(" + column + collateBinary + ")) > 0"
-	}
-	return "(" + strings.Join(conditions, " OR ") + ")"
+// containmentQuery asks whether a database may have users with passwords of their own.
+func containmentQuery(database string) Query {
+	q := Query{Kind: roundtrip.CatalogDiagnosis}
+	q.Text = "SELECT CONCAT(N'u', COUNT(1)) FROM sys.databases WHERE containment <> 0 AND name = " + q.param(database)
+	return q
 }
-
-// backendUseQuery asks for the functions, views, synonyms and column defaults that contain any of the
-// words. A row is rowBackendUse, the name (of its table, for a default), NCHAR(1), and the text.
-func backendUseQuery(database string, words []string) request {
-	sys := bracket(database) + ".sys"
-	row := func(text string) string {
-		return "SELECT CONCAT(N'b', o.name" + collateBinary + ", NCHAR(1), " + text + collateBinary + ") FROM "
-	}
-	text := row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
-		" WHERE o.type IN ('V', 'FN', 'IF', 'TF') AND " + containsAny("m.definition", words...) + unionAll +
-		row("o.base_object_name") + sys + ".synonyms o WHERE " + containsAny("o.base_object_name", words...) + unionAll +
-		row("k.definition") + sys + ".default_constraints k JOIN " + sys + ".objects o ON o.object_id = k.parent_object_id" +
-		" WHERE " + containsAny("k.definition", words...) + " AND NOT " + sessionDefault() + unionAll + "SELECT N'.'"
-	return request{roundtrip.CatalogUsers, text}
-}
-
-// searchQuery returns the first query of a search of a database's definitions. It extends
-// backendUseQuery with two questions: which login values (such as the host name) the definitions
-// mention, and whether the login has VIEW DEFINITION. If the "complete" flag is set, the second
-// question is the stricter one of fullVisibilityQuery.
-func searchQuery(database string, complete bool) request {
-	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
-	if complete {
-		last = unionAll + fullVisibilitySelect(database)
-	}
-	sys := bracket(database) + ".sys."
-	from, where := loginValuesSelect()
-	text := backendUseQuery(database, backendWords()).text + from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + last
-	return request{roundtrip.CatalogSearch, text}
-}
-
-// loginValuesSelect returns the two halves of a SELECT that yields rowLoginValues rows. The caller
-// puts the name of a catalog view between them.
-var loginValuesSelect = sync.OnceValues(func() (from, where string) {
-	var calls []string
-	for _, call := range statement.LoginValueCalls {
-		calls = append(calls, "CASE WHEN "+containsAny("m.definition", call)+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
-	}
-	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM ", " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
-})
 
 // definition is the text of one object.
 type definition struct {
@@ -273,14 +207,17 @@ type definition struct {
 // two-character object type, a flag for whether the text is visible, the schema, NCHAR(1), and the
 // text. With several lookups, the schema is followed by NCHAR(2) and the index of each matching
 // lookup, because only the server can compare names in its collation.
-func definitionsQuery(database string, batch []*node) request {
+func definitionsQuery(database string, batch []*node) Query {
+	query := Query{Kind: roundtrip.CatalogDefinitions}
 	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch}
-	kind := roundtrip.CatalogDefinitions
+	for _, n := range batch {
+		q.params = append(q.params, n.params(&query))
+	}
 	switch batch[0].scope {
 	case inSystemCode:
-		kind, q.all = roundtrip.CatalogSystem, "all_"
+		query.Kind, q.all = roundtrip.CatalogSystem, "all_"
 	case inMaster:
-		kind = roundtrip.CatalogMaster
+		query.Kind = roundtrip.CatalogMaster
 	}
 	var selects []string
 	if slices.ContainsFunc(batch, func(n *node) bool { return !n.triggers }) {
@@ -289,14 +226,29 @@ func definitionsQuery(database string, batch []*node) request {
 	if q.triggers = true; slices.ContainsFunc(batch, func(n *node) bool { return n.triggers }) {
 		selects = append(selects, q.writes()...)
 	}
-	return request{kind, strings.Join(append(selects, "SELECT CONCAT(N'.', "+seesDefinitions(database)+")"), unionAll)}
+	query.Text = strings.Join(append(selects, "SELECT CONCAT(N'.', "+seesDefinitions(database)+")"), unionAll)
+	return query
 }
 
 // definitionSelects builds the parts of a definitionsQuery for one kind of lookup.
 type definitionSelects struct {
 	sys, all string // prefixes of the catalog views' names
 	batch    []*node
+	params   []lookupParams // for each node of the batch
 	triggers bool
+}
+
+// lookupParams has the names of the parameters for a lookup's name and schema, where it needs them.
+type lookupParams struct{ name, schema string }
+
+func (l *lookup) params(q *Query) (p lookupParams) {
+	if !l.anyTable() {
+		p.name = q.param(l.name)
+	}
+	if l.scope == inSchema || l.scope == inDefault {
+		p.schema = q.param(l.schema)
+	}
+	return p
 }
 
 // match returns two SQL fragments. The first appends to each row the positions in q.batch of the
@@ -310,8 +262,8 @@ func (q definitionSelects) match(object, schema string) (indexes, where string) 
 		if n.triggers != q.triggers {
 			continue
 		}
-		condition := n.condition(object, schema)
-		conditions, names, seeks = append(conditions, condition), append(names, literal(n.name)), seeks && !n.anyTable()
+		condition := n.condition(object, schema, q.params[i])
+		conditions, names, seeks = append(conditions, condition), append(names, q.params[i].name), seeks && !n.anyTable()
 		if len(q.batch) > 1 {
 			indexes += fmt.Sprintf(", CASE WHEN %s THEN CONCAT(NCHAR(2), %d) END", condition, i)
 		}
@@ -352,16 +304,16 @@ func (q definitionSelects) writes() []string {
 func (l *lookup) anyTable() bool { return l.triggers && l.name == statement.AnyName }
 
 // condition returns the SQL condition for the rows of a catalog view that match the lookup.
-func (l *lookup) condition(object, schema string) string {
-	c := object + ".name = " + literal(l.name)
+func (l *lookup) condition(object, schema string, p lookupParams) string {
+	c := object + ".name = " + p.name
 	if l.anyTable() {
 		c = "1 = 1"
 	}
 	switch l.scope {
 	case inSchema:
-		c += " AND " + schema + ".name = " + literal(l.schema)
+		c += " AND " + schema + ".name = " + p.schema
 	case inDefault:
-		c += " AND " + schema + ".name IN (N'dbo', " + literal(l.schema) + ")"
+		c += " AND " + schema + ".name IN (N'dbo', " + p.schema + ")"
 	case inSystemCode:
 		c += " AND " + schema + ".name = N'sys'"
 	case inMaster:
@@ -404,13 +356,13 @@ func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 
 // inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
 // schema, NCHAR(1), and the name.
-func inventoryQuery(database string, limit int) request {
+func inventoryQuery(database string, limit int) Query {
 	sys := bracket(database) + ".sys"
 	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + collateBinary + ", NCHAR(1), o.name" + collateBinary + ")" +
 		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
 		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
 		unionAll + "SELECT N'.'"
-	return request{roundtrip.CatalogInventory, text}
+	return Query{Kind: roundtrip.CatalogInventory, Text: text}
 }
 
 func parseInventory(rows []string) (refs []statement.Reference) {

@@ -12,7 +12,7 @@ import (
 
 func (e *emulator) newQueryFunc(executeOnly bool) queryFunc {
 	run := e.login(executeOnly)
-	return func(q request) ([]string, error) { return run(Batch(q.text)) }
+	return func(q Query) ([]string, error) { return run(Batch(q)) }
 }
 
 // The objects get their dates from virtual time, except for the procedure "future", whose real date is
@@ -75,8 +75,9 @@ func TestQueriesOnTheEmulator(t *testing.T) {
 	if !ok || fmt.Sprint(found) != fmt.Sprint(want) {
 		t.Errorf("definitions: %.100v, %v", found, err)
 	}
-	f, err := search(ask, "db", searchQuery("db", true))
-	if err != nil || len(f.uses) != 2 || f.uses["outside"] == 0 || f.login != statement.LoginValueOf("app_name(") || f.denied {
+	var f searchResult
+	err = f.searchText(ask, "db", searchQuery("db", true))
+	if err != nil || len(f.uses) != 2 || f.uses["outside"] == 0 || f.login != statement.LoginValueOf("app_name(") || f.hiding != hidesNothing {
 		t.Errorf("search: %+v, %v", f, err)
 	}
 	if rows, err := ask(schemaQuery("other")); fmt.Sprint(rows) != "[hdbo]" {

@@ -71,7 +71,7 @@ func (s source) read(needed, optional []lookup) (hidden string, err error) {
 		}
 		roots := needed[:min(size, len(needed))]
 		g := &graphRead{source: s, nodes: map[lookup]*node{}, databases: map[string]*database{}, fullyVisible: map[string]bool{}}
-		g.source.ask = func(query request) ([]string, error) {
+		g.source.ask = func(query Query) ([]string, error) {
 			g.queries++
 			return s.ask(query)
 		}

@@ -87,8 +87,14 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 	var limited []reader // clients' logins that got a response, but lack the permission
 	err := errNoLogin
 	try := func(readers []reader) (concluded bool) {
+		var noUser error // set if a login to the database would fail
 		for _, r := range readers {
-			err = w.withConnection(ctx, r, c.key.Database, func(ask queryFunc) error { return f(r, ask) })
+			if r.database != "" && noUser != nil {
+				err = connectError{fmt.Errorf("%w: %w", ErrDatabase, noUser)}
+				w.fail(r, c.key.Database, err)
+				continue
+			}
+			noUser, err = c.attempt(ctx, w, r, f)
 			switch {
 			case err == nil:
 				c.recordReader(r, len(bucket))
@@ -135,6 +141,29 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, quer
 	limited[0].partial = true
 	try(limited[:1])
 	return err
+}
+
+// attempt calls f with one reader. If that fails because the bucket's login has no user in the database, the
+// first result is the server's error. A login to that database would only add a failure to the server's log.
+// The exception is a contained database, which may have a user with the login's name and password.
+func (c *catalog) attempt(ctx context.Context, w *worker, r reader, f func(reader, queryFunc) error) (noUser, err error) {
+	err = w.withConnection(ctx, r, c.key.Database, func(ask queryFunc) error {
+		err := f(r, func(q Query) ([]string, error) {
+			rows, err := ask(q)
+			if r.bucket != nil && r.database == "" && isQueryRefused(err) && hasNumber(err, errorNoUser) {
+				noUser = err
+			}
+			return rows, err
+		})
+		if noUser != nil && err != nil && !transient(err) {
+			rows, _ := ask(containmentQuery(c.key.Database)) // the worker reports any error
+			if contained, _ := findTaggedRow(rows, rowContained); contained == "1" {
+				noUser = nil
+			}
+		}
+		return err
+	})
+	return noUser, err
 }
 
 func isLoginRejected(err error) bool {

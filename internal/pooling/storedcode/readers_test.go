@@ -115,7 +115,11 @@ func TestBucketLoginWithoutPermission(t *testing.T) {
 				r.client(r.executeOnly("limited"), "other").expect("EXEC p", "")
 				r.app("db").expect("EXEC p", "")
 				advanceTime(10 * time.Minute)
-				r.between("logins to the database", strings.Count(r.attempts(), "sluice/db"), 1, 12)
+				if logins := strings.Count(r.attempts(), "sluice/db"); login.noAccess != nil {
+					r.equal("logins that the server refuses", logins, 0)
+				} else {
+					r.between("logins to the database", logins, 1, 12)
+				}
 				r.locked(func() { login.noViewDefinition, login.noAccess = nil, nil })
 				advanceTime(10 * time.Minute)
 				k.expect("EXEC p", "")

@@ -115,10 +115,16 @@ func (c *catalog) recordOutcome(problem *Problem, err error, partial bool) (sear
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
 	case partial && own != nil && own.status == readable && !own.canViewDefinitions:
 		c.problem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
-	case !c.searchDue.Load() || c.search.failures == 0:
+	case !c.searchFails():
 		c.problem = nil
 	}
-	return !c.evicted && c.searchDue.Load() && (err == nil || c.searching.Load())
+	return !c.evicted && (c.searchDue.Load() && (err == nil || c.searching.Load()) || c.othersUnsearched.Load() && err == nil)
+}
+
+// searchFails reports whether the last attempt of a search that is due has failed.
+func (c *catalog) searchFails() bool {
+	return c.searchDue.Load() && c.search.failures > 0 ||
+		slices.ContainsFunc(c.otherSearches, func(s *otherSearch) bool { return s.task.failures > 0 && s.awaitedBy(c) != nil })
 }
 
 // source pairs a catalog with the login (reader) that reads its code during one
@@ -234,6 +240,7 @@ func (s source) refresh(needed bool) error {
 			d := after[databaseOfKey(e.key)]
 			return !d.gone() || d == own && d.status == nonexistent
 		})
+		c.countUnsearched()
 	case announced, !c.recheckAt.IsZero() && begun.After(c.recheckAt):
 		c.clear(provisionalOnly)
 	}
@@ -274,7 +281,7 @@ func (s source) database(name string) (*database, error) {
 	unlock()
 	switch {
 	case d != nil:
-		return d, nil
+		return d.withUses(), nil
 	case name == "":
 		return nil, errUnavailable // the catalog was evicted
 	case full:
@@ -284,22 +291,15 @@ func (s source) database(name string) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.status == readable {
-		found, err := search(s.ask, name, backendUseQuery(name, backendWords()))
-		if hasNumber(err, errorLockTimeout) { // the search is repeated after the next check
-			d = d.outdatedCopy()
-		} else if err != nil && transient(err) {
-			return nil, err
-		}
-		d.names = found.addTo(d.names)
-	}
 	defer c.lib.lock()()
-	if !c.evicted {
-		c.databases[name] = d
-		c.expectsDatabase.Store(c.expectsDatabase.Load() || d.mayReturn())
-		c.updateSize()
+	if c.evicted {
+		return d, nil
 	}
-	return d, nil
+	c.addOther(name, *d)
+	d = c.databases[name]
+	c.expectsDatabase.Store(c.expectsDatabase.Load() || d.mayReturn())
+	c.updateSize()
+	return d.withUses(), nil
 }
 
 // popularNames lists the names that have most recently been read in any database of the bucket. Tenants

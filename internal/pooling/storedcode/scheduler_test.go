@@ -44,15 +44,17 @@ func TestDatabasesAreReadInParallel(t *testing.T) {
 	for size, workers := range map[int]int{2: 1, 3: 2, 8: 2, 40: 10} {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return size, 0 }
+			r.digests = true
 			r.set(faults{queryDuration: always(10 * ms)})
-			searched := time.Now().Add(950 * ms) // after 90 queries, and before the first routine check
+			searched := time.Now().Add(950 * ms) // after 93 queries, and before the first routine check
 			var clients sync.WaitGroup
 			for _, name := range r.tenants("t", 30, proc("p", opensKey)) {
 				clients.Go(func() { r.app(name).expect("EXEC p", "open_key") })
 			}
 			clients.Wait()
 			advanceTime(time.Until(searched))
-			r.equal("queries", r.count(""), 90)
+			r.equal("checks, digests and searches", []int{r.count("stamp"), r.count("digest"), r.count("search")}, "[31 30 1]")
+			r.between("queries", r.count(""), 64, 93)
 			r.equal("connections at most and now", []int{r.peak, r.open}, []int{workers, 0})
 		})
 	}

@@ -12,7 +12,7 @@ import (
 
 // Functions and views change no session state, so they are not read by name. But a few depend on
 // the backend, through @@SPID or a value that is fixed at login. Only a search of all definitions
-// finds those. It runs once after each change, concurrently with the lookups.
+// finds those. It runs after each change, concurrently with the lookups, and once for equal code.
 
 const (
 	// maxUseQueries limits the queries of one search. The first query finds the objects that depend
@@ -32,13 +32,10 @@ const (
 func backendWords() []string { return append([]string{"@@spid"}, statement.LoginValueCalls...) }
 
 // findings are the result of searching a database's definitions for
-// dependencies on the backend.
+// dependencies on the backend. They are immutable once the search has ended.
 type findings struct {
 	uses  map[string]statement.BackendUse // backend dependencies, by name of function, view, synonym or table
 	login statement.LoginValues           // the login values that any definition mentions
-	// denied means that definitions may be hidden from the login.
-	denied bool
-	digest string // digest of the database's manifest, if it was requested
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {
@@ -50,40 +47,46 @@ func (f findings) addTo(names *statement.Names) *statement.Names {
 
 func (f findings) size() int { return 80 * len(f.uses) }
 
-// search finds the objects whose results depend on the backend. It runs the given query, then looks
-// for objects that use the ones found, and repeats. After an error it returns the findings so far.
-func search(ask queryFunc, database string, first request) (f findings, err error) {
+// hiding says how much of a database's code may be hidden from a login.
+type hiding uint8
+
+const (
+	hidesNothing hiding = iota
+	hidesSome           // a DENY applies to single objects
+	hidesAny            // the login lacks VIEW DEFINITION
+)
+
+// searchResult is what a searcher has learned of a database.
+type searchResult struct {
+	findings
+	hiding   hiding
+	digest   string    // digest of the database's manifest; "" if there is none
+	manifest *manifest // set if the findings are those of a code set
+}
+
+// searchText runs the first query of a search, then looks for objects that use the ones found, and repeats.
+func (r *searchResult) searchText(ask queryFunc, database string, first Query) error {
 	var pending []string
 	names := statement.NewNames(nil, nil)
 	for n, query := 0, first; n < maxUseQueries; n++ {
 		rows, err := ask(query)
 		if err != nil {
-			return f, err
+			return err
 		}
-		found := f.recordRows(rows, names)
+		found := r.recordRows(rows, names)
 		names = names.WithBackendUses(found)
 		if pending = append(pending, slices.Sorted(maps.Keys(found))...); len(pending) == 0 {
 			break
 		}
 		words := pending[:min(len(pending), maxBatch)]
-		query, pending = backendUseQuery(database, words), pending[len(words):]
+		query, pending = dependentsQuery(database, words), pending[len(words):]
 	}
-	return f, nil
+	return nil
 }
 
-// searchWithDigest is like search, but its first query also asks for the digest of the database's
-// manifest. If the server refuses that query, it searches again without the digest.
-func searchWithDigest(ask queryFunc, database string, first request, salt string) (findings, error) {
-	f, err := search(ask, database, request{first.kind, first.text + unionAll + digestSelect(database, salt)})
-	if err != nil && !transient(err) && !isDatabaseUnavailable(err) {
-		return search(ask, database, first)
-	}
-	return f, err
-}
-
-// recordRows records the rows of a search query, and returns the newly found
+// recordRows records the rows of a search or digest query, and returns the newly found
 // dependencies on the backend.
-func (f *findings) recordRows(rows []string, names *statement.Names) map[string]statement.BackendUse {
+func (r *searchResult) recordRows(rows []string, names *statement.Names) map[string]statement.BackendUse {
 	found := map[string]statement.BackendUse{}
 	for _, row := range rows {
 		if row == "" {
@@ -91,33 +94,141 @@ func (f *findings) recordRows(rows []string, names *statement.Names) map[string]
 		}
 		switch row[0] {
 		case rowLogin:
-			f.denied = row[1:] != "1"
+			if row[1:] != "1" {
+				r.hiding = max(r.hiding, hidesSome)
+			}
 		case rowDigest:
-			f.digest = strings.Clone(row[1:])
+			r.digest = strings.Clone(row[1:])
 		case rowNoPermission:
-			f.denied = true
+			r.hiding = hidesAny
 		case rowLoginValues:
 			for _, call := range strings.Fields(row[1:]) {
-				f.login |= statement.LoginValueOf(call)
+				r.login |= statement.LoginValueOf(call)
 			}
 		case rowBackendUse:
 			name, text, _ := strings.Cut(row[1:], "\x01")
-			if use := names.BackendUseOf(text); use&^f.uses[name] != 0 {
-				if name = strings.Clone(name); f.uses == nil {
-					f.uses = map[string]statement.BackendUse{}
+			if use := names.BackendUseOf(text); use&^r.uses[name] != 0 {
+				if name = strings.Clone(name); r.uses == nil {
+					r.uses = map[string]statement.BackendUse{}
 				}
-				f.uses[name] |= use
-				found[name] = f.uses[name]
+				r.uses[name] |= use
+				found[name] = r.uses[name]
 			}
 		}
 	}
 	return found
 }
 
-// startSearch submits the search if it is due. The caller holds the library's lock.
+// A searcher gets the findings for one state of a database, with as few queries as it can. The caller
+// must call close once it has published them.
+type searcher struct {
+	worker   *worker
+	database string
+	state    *database
+	// tolerates is how much may be hidden from a reader that is not partial. Beyond that, search
+	// returns ErrPermission.
+	tolerates hiding
+	known     *findings // the findings, if another search of this state has them already
+
+	searchResult
+	took     time.Duration // the query time of the last search
+	endClaim func()        // see Cache.claim; may be nil
+}
+
+// search asks for the digest, and reads all text only if no code set has the findings for that digest.
+func (s *searcher) search(ctx context.Context, r reader, ask queryFunc) error {
+	before, tolerates := s.worker.queryTime, s.tolerates
+	defer func() { s.took = s.worker.queryTime - before }()
+	if r.partial {
+		tolerates = hidesAny
+	}
+	s.close()
+	s.searchResult = searchResult{}
+	denials := r.bucket == nil && !r.partial
+	if tolerates != hidesAny && !s.state.staleDates {
+		rows, err := ask(digestQuery(s.database, s.worker.lib.cache().salt(), denials))
+		if err != nil && (transient(err) || isDatabaseUnavailable(err)) { // after another refusal, the code is only not shared
+			return err
+		}
+		if s.recordRows(rows, statement.NewNames(nil, nil)); s.hiding > tolerates {
+			return ErrPermission
+		}
+	}
+	if s.reuse(ctx) {
+		return nil
+	}
+	if err := s.searchText(ask, s.database, searchQuery(s.database, denials)); err != nil {
+		return err
+	}
+	if s.hiding > tolerates {
+		return ErrPermission
+	}
+	return nil
+}
+
+// reuse takes the findings from an earlier search of the same code, and reports whether there is no need to
+// search. It waits for a search that has just begun, but only once: that search may share nothing.
+func (s *searcher) reuse(ctx context.Context) bool {
+	switch {
+	case s.digest == "":
+		return false
+	case definitionCount(s.digest) == 0:
+		return true
+	}
+	cache := s.worker.lib.cache()
+	set, other, end := cache.claim(s.digest)
+	if other.done != nil && s.known == nil {
+		s.worker.release()
+		select {
+		case <-other.done:
+		case <-time.After(time.Until(other.since.Add(maxClaimTime))):
+		case <-ctx.Done():
+		}
+		set, _, end = cache.claim(s.digest)
+	}
+	switch s.endClaim = end; {
+	case set != nil:
+		s.findings, s.manifest = set.findings, set.manifest
+	case s.known != nil:
+		s.findings = *s.known
+	}
+	return set != nil || s.known != nil
+}
+
+// unchanged reports whether the stamp proves that the code has stayed the same since s.state was read, and
+// so during the search. Unlike a digest, the stamp also shows a change that was undone.
+func (s *searcher) unchanged(ask queryFunc) bool {
+	if !s.state.hasReliableStamp() {
+		return false
+	}
+	now, err := readStamp(ask, s.database, false)
+	return err == nil && now.same(s.state)
+}
+
+func (s *searcher) close() {
+	if s.endClaim != nil {
+		s.endClaim()
+		s.endClaim = nil
+	}
+}
+
+// pace schedules later attempts of a search task, and reports whether this one was slow. The caller holds
+// the library's lock.
+func (s *searcher) pace(t *task, succeeded bool) (slow bool) {
+	if slow = s.took > maxQuickSearchTime; slow {
+		t.retryAt = time.Now().Add(searchPauseFactor * s.took)
+	}
+	t.slow = slow || t.slow && !succeeded // searches count as slow until one has finished quickly
+	return slow
+}
+
+// startSearch submits the searches that are due. The caller holds the library's lock.
 func (c *catalog) startSearch() {
 	if !c.searchDue.Load() || c.lib.submit(&c.search, routine).done == nil {
 		c.searching.Store(false)
+	}
+	for _, s := range c.otherSearches {
+		s.serve(c)
 	}
 }
 
@@ -125,9 +236,13 @@ func (c *catalog) startSearch() {
 type searchJob catalog
 
 func (j *searchJob) run(ctx context.Context, w *worker) error {
-	c := (*catalog)(j)
+	c, cache := (*catalog)(j), j.lib.cache()
 	unlock := c.lib.lock()
 	own, due := c.databases[""], c.searchDue.Load()
+	s := searcher{worker: w, database: c.key.Database, state: own}
+	if other := c.lib.otherSearches[c.searchKey(c.key.Database)]; other != nil && own != nil && other.covers(own) {
+		s.known = new(other.findings)
+	}
 	if c.search.slow {
 		w.timeout = searchTimeout
 	}
@@ -135,34 +250,21 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if own == nil || !due {
 		return nil
 	}
-	var found findings
-	var listing *manifest
-	var took time.Duration
-	read := false
-	err := c.withReader(ctx, w, func(r reader, ask queryFunc) (err error) {
-		shared := r.bucket == nil && !r.partial
-		before := w.queryTime
-		query, cache := searchQuery(c.key.Database, shared), c.lib.cache()
-		if r.partial || own.staleDates {
-			found, err = search(ask, c.key.Database, query)
-		} else {
-			found, err = searchWithDigest(ask, c.key.Database, query, cache.salt())
+	defer s.close()
+	read, proven := false, false
+	err := c.withReader(ctx, w, func(r reader, ask queryFunc) error {
+		if err := s.search(ctx, r, ask); err != nil {
+			return err
 		}
-		if took = w.queryTime - before; err == nil && !r.partial && found.denied {
-			return ErrPermission
+		if read = true; s.manifest == nil {
+			s.manifest = cache.manifestFor(newCodeKey(s.digest, own, s.findings), ask, c.key.Database)
+			proven = s.manifest != nil && s.manifest.digest == s.digest && !s.manifest.unhashed && s.unchanged(ask)
 		}
-		read = err == nil
-		if read {
-			listing = cache.manifestFor(newCodeKey(found.digest, own, found), ask, c.key.Database)
-		}
-		return err
+		return nil
 	})
 
 	defer c.lib.lock()()
-	if c.slowSearch = took > maxQuickSearchTime; c.slowSearch {
-		c.search.retryAt = time.Now().Add(searchPauseFactor * took)
-	}
-	c.search.slow = c.slowSearch || c.search.slow && !read // searches count as slow until one has finished quickly
+	c.slowSearch = s.pace(&c.search, read)
 	current := c.databases[""] == own
 	if current || err != nil || c.slowSearch {
 		defer c.searching.Store(false)
@@ -176,18 +278,18 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if current {
 		defer c.searchDue.Store(false) // deferred, so that the findings are published first
 	}
-	if differs := !maps.Equal(found.uses, c.searchFindings.uses); differs || found.login != c.searchFindings.login {
-		c.searchFindings = found
+	if differs := !maps.Equal(s.uses, c.searchFindings.uses); differs || s.login != c.searchFindings.login {
+		c.searchFindings = s.findings
 		c.publish()
 		if differs { // summaries depend on the findings
 			c.clear(everything)
 			c.preload.reset()
 		} else {
-			c.version.Store(c.lib.cache().versions.Add(1))
+			c.version.Store(cache.versions.Add(1))
 		}
 	}
 	if current {
-		c.share(listing)
+		c.share(s.manifest, proven)
 	}
 	c.updateSize()
 	return nil

@@ -45,9 +45,11 @@ type server struct {
 	databases   map[string]map[string][]object // by database, then by lower-case lookup name
 	stamps      map[string]int
 	faults      faults
-	digests     bool           // the server computes digests, so equal code is shared
-	queryCounts map[string]int // query counts, keyed by kind and also by kind and database
-	logins      []string       // login attempts, as user/database
+	digests     bool            // the server computes digests, so equal code is shared
+	queryCounts map[string]int  // query counts, keyed by kind and also by kind and database
+	texts       map[string]bool // the texts that the server has compiled
+	contained   []string        // databases with users of their own
+	logins      []string        // login attempts, as user/database
 	open        int
 	peak        int // peak number of open connections
 }
@@ -65,7 +67,7 @@ type faults struct {
 type query struct{ kind, database, sql string }
 
 func newServer(objects ...object) *server {
-	s := &server{databases: map[string]map[string][]object{"master": {}}, stamps: map[string]int{}, queryCounts: map[string]int{}}
+	s := &server{databases: map[string]map[string][]object{"master": {}}, stamps: map[string]int{}, queryCounts: map[string]int{}, texts: map[string]bool{}}
 	s.create("db", objects...)
 	return s
 }
@@ -150,7 +152,7 @@ func (a *account) Connect(ctx context.Context, database string) (Conn, error) {
 			return nil, err
 		}
 	}
-	if in := cmp.Or(database, a.home); in != "" && a.cannotOpen(in) != nil {
+	if in := cmp.Or(database, a.home); in != "" && a.cannotOpen(in) != nil && !slices.Contains(s.contained, in) {
 		return nil, ErrDatabase
 	}
 	s.open++
@@ -188,10 +190,26 @@ var (
 	condition  = regexp.MustCompile(`^(?:1 = 1|\w\.name = N'((?:[^']|'')*)')(?: AND \w\.name (?:= N'([^']*)'|IN \(N'(dbo)', N'([^']*)'\)))?`)
 )
 
-func parseQuery(sql string) query {
-	q := query{"definitions", databaseOf.FindStringSubmatch(sql)[1], sql}
-	for _, k := range [][2]string{{"HAS_DBACCESS", "diagnosis"}, {"COUNT(*)", "stamp"}, {"SCHEMA_NAME()", "schema"}, {"CHARINDEX", "search"}, {"AS line", "manifest"}, {"database_permissions", "complete"}} {
-		if strings.Contains(sql, k[0]) {
+// parseQuery returns a query with its parameters replaced by their values.
+func parseQuery(from Query) query {
+	q := query{kind: "definitions", sql: from.Text}
+	for i, value := range slices.Backward(from.Params) {
+		q.sql = strings.ReplaceAll(q.sql, "@p"+strconv.Itoa(i), literal(value))
+	}
+	if strings.Contains(q.sql, "containment") {
+		return query{"containment", from.Params[0], q.sql}
+	}
+	q.database = databaseOf.FindStringSubmatch(q.sql)[1]
+	for _, k := range [][2]string{
+		{"HAS_DBACCESS", "diagnosis"},
+		{"COUNT(*)", "stamp"},
+		{"SCHEMA_NAME()", "schema"},
+		{"CHARINDEX", "search"},
+		{") manifest", "digest"},
+		{"AS line", "manifest"},
+		{"database_permissions", "complete"},
+	} {
+		if strings.Contains(q.sql, k[0]) {
 			q.kind = k[1]
 			break
 		}
@@ -201,10 +219,11 @@ func parseQuery(sql string) query {
 
 // Query responds with the server's state at the start of the query, so a slow
 // response may be out of date.
-func (c *connection) Query(ctx context.Context, sql string) (rows []string, err error) {
-	s, q := c.server, parseQuery(sql)
+func (c *connection) Query(ctx context.Context, sent Query) (rows []string, err error) {
+	s, q := c.server, parseQuery(sent)
 	var takes time.Duration
 	s.locked(func() {
+		s.texts[sent.Text] = true
 		for _, key := range []string{"", q.kind, q.kind + " " + q.database} {
 			s.queryCounts[key]++
 		}
@@ -236,10 +255,19 @@ func (c *connection) answer(q query) ([]string, error) {
 		}
 	}
 	objects, shut := maps.Clone(s.databases[q.database]), c.cannotOpen(q.database)
+	if q.database == c.database && slices.Contains(s.contained, q.database) {
+		shut = nil
+	}
 	sees := !slices.Contains(c.noViewDefinition, q.database)
 	delete(objects, c.denied)
 	complete := map[bool]string{true: "l1", false: "l0"}[sees && c.denied == ""]
+	visibility := []string{map[bool]string{false: "n"}[sees]}
+	if strings.Contains(q.sql, "database_permissions") {
+		visibility = append(visibility, complete)
+	}
 	switch {
+	case q.kind == "containment":
+		return []string{map[bool]string{true: "u1", false: "u0"}[slices.Contains(s.contained, q.database)]}, nil
 	case q.kind == "diagnosis" && objects == nil:
 		return []string{"s0  ", "d"}, nil
 	case q.kind == "diagnosis":
@@ -254,13 +282,13 @@ func (c *connection) answer(q query) ([]string, error) {
 		return []string{complete}, nil
 	case q.kind == "manifest":
 		return manifestRows(objects, sees), nil
-	case q.kind == "search" && s.digests && saltOf.MatchString(q.sql):
-		m, err := readManifest(func(request) ([]string, error) { return manifestRows(objects, sees), nil }, "", saltOf.FindStringSubmatch(q.sql)[1])
-		return []string{".", complete, "z" + m.digest}, err
-	case q.kind == "search" && strings.Contains(q.sql, "database_permissions"):
-		return []string{".", complete}, nil
+	case q.kind == "digest" && s.digests:
+		m, err := readManifest(func(Query) ([]string, error) { return manifestRows(objects, sees), nil }, "", saltOf.FindStringSubmatch(q.sql)[1])
+		return append(visibility, "z"+m.digest), err
+	case q.kind == "digest":
+		return visibility, nil
 	case q.kind == "search":
-		return []string{"."}, nil
+		return append(visibility, searchRows(objects, q.sql, sees)...), nil
 	case q.kind == "stamp":
 		return stampRows(objects, s.stamps[q.database], sees, strings.Contains(q.sql, "DISTINCT")), nil
 	case strings.Contains(q.sql, "all_objects"):
@@ -273,6 +301,19 @@ func (c *connection) answer(q query) ([]string, error) {
 		}
 	}
 	return append(rows, map[bool]string{true: ".v", false: "."}[!slices.Contains(c.noViewDefinition, q.database)]), nil
+}
+
+// searchRows returns the views that read the application name, if the query asks for those.
+func searchRows(objects map[string][]object, sql string, sees bool) []string {
+	rows := []string{"."}
+	for name, list := range objects {
+		for _, o := range list {
+			if sees && o.kind == "V" && strings.Contains(o.text, "APP_NAME(") && strings.Contains(sql, "app_name(") {
+				rows = append(rows, "b"+name+"\x01"+o.text, "w app_name(")
+			}
+		}
+	}
+	return rows
 }
 
 func stampRows(objects map[string][]object, stamp int, sees, names bool) []string {

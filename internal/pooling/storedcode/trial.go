@@ -21,10 +21,10 @@ const (
 // Try runs the catalog queries of one kind for a database, and parses their results as a worker
 // does. query works like Conn.Query. The error is ErrPermission if the queries work, but the login
 // cannot read all definitions.
-func Try(kind roundtrip.Kind, database string, query func(string) ([]string, error), timings *roundtrip.Timings) error {
-	t := trial{database: database, ask: func(q request) ([]string, error) {
-		defer timings.Add(q.kind, time.Now())
-		return query(q.text)
+func Try(kind roundtrip.Kind, database string, query func(Query) ([]string, error), timings *roundtrip.Timings) error {
+	t := trial{database: database, ask: func(q Query) ([]string, error) {
+		defer timings.Add(q.Kind, time.Now())
+		return query(q)
 	}}
 	switch kind {
 	case roundtrip.CatalogStamp:
@@ -32,7 +32,7 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 	case roundtrip.CatalogTextStamp:
 		return t.textStamp()
 	case roundtrip.CatalogDiagnosis:
-		return t.expect(diagnosisQuery(database), rowAccess, "1")
+		return t.diagnosis()
 	case roundtrip.CatalogInventory:
 		return t.expect(inventoryQuery(database, maxSamples), rowEnd)
 	case roundtrip.CatalogDefinitions:
@@ -42,10 +42,12 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 		return err
 	case roundtrip.CatalogMaster:
 		return t.master()
+	case roundtrip.CatalogDigest:
+		return t.digest()
 	case roundtrip.CatalogSearch:
-		return t.search()
+		return t.expect(searchQuery(database, true), rowLogin, "0", "1")
 	case roundtrip.CatalogUsers:
-		return t.expect(backendUseQuery(database, []string{absentName}), rowEnd)
+		return t.expect(dependentsQuery(database, []string{absentName}), rowEnd)
 	case roundtrip.CatalogVisibility:
 		return t.expect(fullVisibilityQuery(database), rowLogin, "0", "1")
 	case roundtrip.CatalogSchema:
@@ -60,7 +62,7 @@ type trial struct {
 }
 
 // expect runs q and requires a row with the tag. If values are given, the row must have one of them.
-func (t trial) expect(q request, tag byte, values ...string) error {
+func (t trial) expect(q Query, tag byte, values ...string) error {
 	rows, err := t.ask(q)
 	switch value, found := findTaggedRow(rows, tag); {
 	case err != nil:
@@ -99,17 +101,35 @@ func (t trial) textStamp() error {
 	return err
 }
 
-func (t trial) search() error {
-	q := searchQuery(t.database, true)
-	rows, err := t.ask(stampQuery(t.database, noTables))
-	if err != nil && transient(err) {
+func (t trial) diagnosis() error {
+	if err := t.expect(diagnosisQuery(t.database), rowAccess, "1"); err != nil {
 		return err
 	}
-	if _, stale := findTaggedRow(rows, rowStaleDates); stale || err != nil { // the stamp query's own trial reports err
-		return t.expect(q, rowLogin, "0", "1")
+	return t.expect(containmentQuery(t.database), rowContained, "0", "1")
+}
+
+// digest tests the digest, and the manifest if a worker would read it. The two need not match, because
+// the code may change between them.
+func (t trial) digest() error {
+	rows, err := t.ask(stampQuery(t.database, noTables))
+	if err != nil && transient(err) { // the stamp query's own trial reports permanent errors
+		return err
 	}
-	q.text += unionAll + digestSelect(t.database, absentName) // digestSelect includes the manifestQuery
-	return t.expect(q, rowLogin, "0", "1")
+	if _, stale := findTaggedRow(rows, rowStaleDates); stale {
+		return roundtrip.NotSent("Babelfish's databases do not share code")
+	}
+	rows, err = t.ask(digestQuery(t.database, absentName, true))
+	switch digest, ran := findTaggedRow(rows, rowDigest); {
+	case err != nil:
+		return err
+	case !ran:
+		return errIncomplete
+	case worthListing(digest):
+		if _, err := readManifest(t.ask, t.database, absentName); !errors.Is(err, ErrTooLong) {
+			return err
+		}
+	}
+	return nil
 }
 
 // definitions tests the queries that read definitions. It looks up absentName as a procedure and as

@@ -285,14 +285,26 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 }
 
 // searchProgress returns the search that a request should wait for, if there is one.
-func (v *View) searchProgress() progress {
+func (v *View) searchProgress() (p progress) {
 	c := v.current.Load()
-	if !c.searching.Load() {
-		return progress{}
+	if !c.mayAwaitSearch() {
+		return p
 	}
 	defer v.lib.lock()()
-	p := c.search.progress()
-	if !c.search.running { // shorten the wait, or a backlog of searches would delay every first use by MaxWait
+	if c.searching.Load() {
+		p = c.search.searchProgress()
+	}
+	for _, s := range c.otherSearches {
+		p = p.or(s.progress(c))
+	}
+	return p
+}
+
+func (c *catalog) mayAwaitSearch() bool { return c.searching.Load() || c.othersUnsearched.Load() }
+
+func (t *task) searchProgress() progress {
+	p := t.progress()
+	if !t.running { // shorten the wait, or a backlog of searches would delay every first use by MaxWait
 		p.since = p.since.Add(maxQuickSearchTime - MaxWait)
 	}
 	return p

@@ -22,7 +22,7 @@ type Login interface {
 type Conn interface {
 	// Query wraps a query with Batch and runs it. The query must select one text column. If the
 	// server refuses it, the error wraps a *tds.ServerError, ErrNoResult or ErrTooLong.
-	Query(ctx context.Context, query string) (rows []string, err error)
+	Query(ctx context.Context, query Query) (rows []string, err error)
 	// Serves reports whether this connection is still usable, and can take the place of a new one
 	// from l.Connect for the database.
 	Serves(l Login, database string) bool
@@ -44,7 +44,7 @@ const (
 )
 
 // queryFunc runs a query of this package.
-type queryFunc func(request) (rows []string, err error)
+type queryFunc func(Query) (rows []string, err error)
 
 // worker runs tasks until none is left. It keeps its connection between tasks where it can.
 type worker struct {
@@ -97,7 +97,7 @@ func (w *worker) run(ctx context.Context) {
 // withConnection calls f with a function that runs queries under r's login. That function gets a
 // connection when it needs one, and reports failed queries as problems of the given database.
 func (w *worker) withConnection(ctx context.Context, r reader, database string, f func(queryFunc) error) error {
-	return f(func(query request) ([]string, error) {
+	return f(func(query Query) ([]string, error) {
 		rows, err := w.runQuery(ctx, r, database, query)
 		for errors.Is(err, ErrNotReset) { // this ends, because each attempt discards a connection that a client has used
 			rows, err = w.runQuery(ctx, r, database, query)
@@ -109,12 +109,12 @@ func (w *worker) withConnection(ctx context.Context, r reader, database string, 
 	})
 }
 
-func (w *worker) runQuery(ctx context.Context, r reader, database string, query request) ([]string, error) {
+func (w *worker) runQuery(ctx context.Context, r reader, database string, query Query) ([]string, error) {
 	if w.conn != nil && (!w.conn.Serves(r.login, r.database) || time.Since(w.leasedAt) > maxLease) {
 		w.release()
 	}
 	if w.conn == nil {
-		loan := &Loan{Kind: query.kind, Query: query.text, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
+		loan := &Loan{Query: query, Timeout: w.timeout, view: r.view, database: database, noFallback: w.borrowed}
 		switch taken, err := w.connectOrBorrow(ctx, r, loan); {
 		case taken:
 			w.queryCount++
@@ -132,7 +132,7 @@ func (w *worker) runQuery(ctx context.Context, r reader, database string, query 
 	defer cancel()
 	begun := time.Now()
 	defer func() { w.queryTime += time.Since(begun) }()
-	return w.conn.Query(ctx, query.text)
+	return w.conn.Query(ctx, query)
 }
 
 // connectOrBorrow waits for a connection, and stores it in w.conn. If the pool has none, it offers the

@@ -177,8 +177,8 @@ func (l *idleLink) runCatalogQuery(loan *storedcode.Loan) error {
 
 // runLoan runs the loan's catalog query on a client's backend, and hands the rows or the error to
 // the waiting lookup. The batch function wraps the query in the SQL to send.
-func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, batch func(string) string) error {
-	rows, whole, err := server.Texts(loan.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
+func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, batch func(storedcode.Query) string) error {
+	rows, whole, err := server.Texts(loan.Query.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
 	switch {
 	case errors.Is(err, query.ErrCancelled):
 		loan.Return(nil, context.DeadlineExceeded)

@@ -103,7 +103,7 @@ func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding s
 }
 
 // catalogQuery runs a query and cancels it at the timeout, so that it does not go on using the server.
-func (c *client) catalogQuery(query string) ([]string, error) {
+func (c *client) catalogQuery(query storedcode.Query) ([]string, error) {
 	ctx, cancel := timeoutContext(c.ctx, c.timeout)
 	defer cancel()
 	rows, err := catalogconn.Query(ctx, c.conn, query)

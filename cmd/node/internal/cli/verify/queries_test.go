@@ -92,9 +92,10 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.CatalogTextStamp:   both("CONCAT(N''y''"),
 		roundtrip.CatalogDiagnosis:   both("HAS_DBACCESS"),
 		roundtrip.CatalogInventory:   both("SELECT TOP"),
-		roundtrip.CatalogDefinitions: append(both("foreign_keys"), rewrite("N''listed''", "N''other''")),
+		roundtrip.CatalogDefinitions: append(both("foreign_keys"), rewrite("N'listed'", "N'other'")),
 		roundtrip.CatalogSystem:      both("all_objects"),
 		roundtrip.CatalogMaster:      both("[master]"),
+		roundtrip.CatalogDigest:      both("AS line"),
 		roundtrip.CatalogSearch:      both("CHARINDEX"),
 		roundtrip.CatalogUsers:       both("CHARINDEX"),
 		roundtrip.CatalogVisibility:  both("database_permissions"),
@@ -113,7 +114,10 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 				t.Fatalf("kind %d is not described", kind)
 			}
 			run := func(c change) Result {
-				r, err := find(t, "query-"+kind.String()).execute(t.Context(), relay(t, s, violation{request: chain(onBabelfish, c)}), options())
+				if kind != roundtrip.CatalogDigest { // the only query that Babelfish does not get
+					c = chain(onBabelfish, c)
+				}
+				r, err := find(t, "query-"+kind.String()).execute(t.Context(), relay(t, s, violation{request: c}), options())
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,0 +1,194 @@
+package storedcode
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// An otherSearch searches a database for the catalogs whose code calls into it. It lasts as long as any of
+// them. The library's lock guards it.
+type otherSearch struct {
+	key   searchKey
+	task  task
+	users map[*catalog]struct{}
+	next  *catalog // the user with whose logins the next attempt reads
+	slow  bool     // the last attempt was slow, so requests do not wait for the next one
+
+	findings findings  // the last findings that any user may have
+	state    *database // the state for which they were requested; nil if they apply to no other
+	proven   bool      // the state's stamp did not change during the search
+	begun    uint64    // a number from Cache.versions, taken before the search
+}
+
+// searchKey identifies an otherSearch. A private catalog's login may see less than any other, so it
+// shares no search.
+type searchKey struct {
+	database string
+	private  catalogKey
+}
+
+func (c *catalog) searchKey(database string) searchKey {
+	if c.key.private() {
+		return searchKey{database, c.key}
+	}
+	return searchKey{database: database}
+}
+
+// addOther adds the state of another database to the catalog, and starts its search unless the findings are
+// known. Until the search ends, the previous findings apply. The caller holds the library's lock.
+func (c *catalog) addOther(name string, d database) {
+	c.databases[name] = &d
+	if d.status != readable {
+		return
+	}
+	l, key := c.lib, c.searchKey(name)
+	s := l.otherSearches[key]
+	if s == nil {
+		if l.otherSearches == nil {
+			l.otherSearches = map[searchKey]*otherSearch{}
+		}
+		s = &otherSearch{key: key, users: map[*catalog]struct{}{}}
+		s.task.job, s.task.slow, l.otherSearches[key] = s, true, s
+	}
+	if !slices.Contains(c.otherSearches, s) {
+		s.users[c], c.otherSearches = struct{}{}, append(c.otherSearches, s)
+	}
+	d.uses, d.unsearchedSince = s.findings.uses, l.cache().versions.Add(1)
+	c.othersUnsearched.Store(true)
+	s.serve(c)
+}
+
+// countUnsearched updates c.othersUnsearched. The caller holds the library's lock.
+func (c *catalog) countUnsearched() {
+	c.othersUnsearched.Store(slices.ContainsFunc(c.otherSearches, func(s *otherSearch) bool { return s.awaitedBy(c) != nil }))
+}
+
+// leaveOtherSearches is called when a catalog is evicted.
+func (c *catalog) leaveOtherSearches() {
+	for _, s := range c.otherSearches {
+		if delete(s.users, c); len(s.users) == 0 {
+			delete(c.lib.otherSearches, s.key)
+		}
+		if s.next == c {
+			s.next = nil
+		}
+	}
+	c.otherSearches = nil
+}
+
+// awaitedBy returns the state of the database for which c lacks the findings, or nil.
+func (s *otherSearch) awaitedBy(c *catalog) *database {
+	if d := c.databases[s.key.database]; d != nil && d.unsearchedSince != 0 {
+		return d
+	}
+	return nil
+}
+
+// covers reports whether the findings apply to a state of the database. It must have the same stamp, or
+// have been read before the search. If the code has changed since, the user's next check notices that.
+func (s *otherSearch) covers(d *database) bool {
+	if s.state == nil || d.canViewDefinitions != s.state.canViewDefinitions {
+		return false
+	}
+	return s.proven && d.same(s.state) || d.unsearchedSince != 0 && d.unsearchedSince < s.begun
+}
+
+// serve gives c the findings if it lacks them, or else submits the search.
+func (s *otherSearch) serve(c *catalog) {
+	switch d := s.awaitedBy(c); {
+	case d == nil:
+	case s.covers(d):
+		s.deliver(c, s.findings)
+	default:
+		s.next = c
+		c.lib.submit(&s.task, routine)
+	}
+}
+
+func (s *otherSearch) deliver(c *catalog, found findings) {
+	d := *s.awaitedBy(c)
+	if !maps.Equal(d.uses, found.uses) { // summaries depend on the findings
+		c.clear(everything)
+		c.preload.reset()
+	}
+	d.uses, d.unsearchedSince = found.uses, 0
+	c.databases[s.key.database] = &d
+	c.countUnsearched()
+}
+
+// forget makes the next user search again.
+func (s *otherSearch) forget() {
+	s.state, s.slow = nil, false
+	s.task.retryNow()
+}
+
+// progress returns the attempt that a request in c should wait for, if there is one.
+func (s *otherSearch) progress(c *catalog) progress {
+	if s.slow || s.task.failures > 0 || s.awaitedBy(c) == nil {
+		return progress{}
+	}
+	return s.task.searchProgress()
+}
+
+// waitingUser returns a catalog that lacks the findings, preferably s.next. It returns nil if there is none.
+func (s *otherSearch) waitingUser() *catalog {
+	if s.next != nil && s.awaitedBy(s.next) != nil {
+		return s.next
+	}
+	for c := range s.users {
+		if s.awaitedBy(c) != nil && c.used.Load() {
+			return c
+		}
+	}
+	return nil
+}
+
+func (s *otherSearch) run(ctx context.Context, w *worker) error {
+	unlock := w.lib.lock()
+	c, begun := s.waitingUser(), w.lib.cache().versions.Add(1)
+	search := searcher{worker: w, database: s.key.database, tolerates: hidesAny}
+	if c != nil {
+		search.state = s.awaitedBy(c)
+	}
+	if s.task.slow {
+		w.timeout = searchTimeout
+	}
+	unlock()
+	if search.state == nil {
+		return nil
+	}
+	if search.state.canViewDefinitions {
+		search.tolerates = hidesSome
+	}
+	defer search.close()
+	read, proven := false, false
+	err := c.withReader(ctx, w, func(r reader, ask queryFunc) error {
+		if err := search.search(ctx, r, ask); err != nil {
+			return err
+		}
+		read, proven = true, search.unchanged(ask)
+		return nil
+	})
+
+	defer w.lib.lock()()
+	s.slow = search.pace(&s.task, read)
+	if err != nil && w.problem != nil {
+		c.problem = w.problem
+	}
+	if !read {
+		return err
+	}
+	if s.awaitedBy(c) == search.state {
+		s.deliver(c, search.findings)
+	}
+	if search.hiding != hidesSome || c.key.private() { // a DENY may apply to this login alone
+		s.findings, s.state, s.proven, s.begun = search.findings, search.state, proven, begun
+	}
+	for user := range s.users {
+		if d := s.awaitedBy(user); d != nil && (s.covers(d) || user.used.Load()) {
+			s.serve(user)
+		}
+	}
+	return nil
+}

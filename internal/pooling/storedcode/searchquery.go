@@ -1,0 +1,88 @@
+package storedcode
+
+import (
+	"strings"
+	"sync"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+)
+
+// Databases with equal digests share the findings of these queries. So manifestSelects must list every
+// name and text that they read.
+
+// containsAny returns a SQL condition that is true if a column contains any of the words, ignoring case.
+// The words are SQL expressions.
+func containsAny(column string, words ...string) string {
+	conditions := make([]string, len(words))
+	for i, w := range words {
+		conditions[i] = "CHARINDEX(LOWER(" + w + collateBinary + "), LOWER(" + column + collateBinary + ")) > 0"
+	}
+	return "(" + strings.Join(conditions, " OR ") + ")"
+}
+
+// expressions converts each value to a SQL expression.
+func expressions(values []string, convert func(string) string) []string {
+	all := make([]string, len(values))
+	for i, v := range values {
+		all[i] = convert(v)
+	}
+	return all
+}
+
+// backendUseSelects returns SELECTs for the functions, views, synonyms and column defaults that contain any
+// of the words. A row is rowBackendUse, the name (of its table, for a default), NCHAR(1), and the text.
+func backendUseSelects(database string, words []string) string {
+	sys := bracket(database) + ".sys"
+	row := func(text string) string {
+		return "SELECT CONCAT(N'b', o.name" + collateBinary + ", NCHAR(1), " + text + collateBinary + ") FROM "
+	}
+	return row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
+		" WHERE o.type IN ('V', 'FN', 'IF', 'TF') AND " + containsAny("m.definition", words...) + unionAll +
+		row("o.base_object_name") + sys + ".synonyms o WHERE " + containsAny("o.base_object_name", words...) + unionAll +
+		row("k.definition") + sys + ".default_constraints k JOIN " + sys + ".objects o ON o.object_id = k.parent_object_id" +
+		" WHERE " + notTableType + " AND " + containsAny("k.definition", words...) + " AND NOT " + sessionDefault() + unionAll + "SELECT N'.'"
+}
+
+// notTableType is a SQL condition on an object o. The name of a table type's object contains its ID, and
+// no statement uses that name.
+const notTableType = "o.type <> 'TT'"
+
+// dependentsQuery asks for the objects that mention any of the names; see backendUseSelects.
+func dependentsQuery(database string, names []string) Query {
+	q := Query{Kind: roundtrip.CatalogUsers}
+	q.Text = backendUseSelects(database, expressions(names, q.param))
+	return q
+}
+
+// searchQuery returns the first query of a search of a database's definitions. It asks for the objects
+// that depend on the backend directly, the login values (such as the host name) that any definition
+// mentions, and what the login sees.
+func searchQuery(database string, denials bool) Query {
+	sys := bracket(database) + ".sys."
+	from, where := loginValuesSelect()
+	text := backendUseSelects(database, expressions(backendWords(), literal)) +
+		from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + visibilitySelects(database, denials)
+	return Query{Kind: roundtrip.CatalogSearch, Text: text}
+}
+
+// visibilitySelects extends a query to ask whether the login has VIEW DEFINITION. With the denials flag,
+// it also asks whether a DENY hides single objects.
+func visibilitySelects(database string, denials bool) string {
+	text := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
+	if denials {
+		text += unionAll + fullVisibilitySelect(database)
+	}
+	return text
+}
+
+// loginValuesSelect returns the two halves of a SELECT that yields rowLoginValues rows. The caller
+// puts the name of a catalog view between them.
+var loginValuesSelect = sync.OnceValues(func() (from, where string) {
+	var calls []string
+	for _, call := range statement.LoginValueCalls {
+		calls = append(calls, "CASE WHEN "+containsAny("m.definition", literal(call))+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
+	}
+	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM ",
+		" m WHERE " + containsAny("m.definition", expressions(statement.LoginValueCalls, literal)...)
+})
