@@ -94,6 +94,9 @@ func (m measurement) notes() (all []string) {
 		all = append(all, fmt.Sprintf("Median latency in successive periods of %v: %.1f ms, %.1f ms and %.1f ms.",
 			m.third(0).length().Round(time.Millisecond), m.median(m.third(0)), m.median(m.third(1)), m.median(m.third(2))))
 	}
+	if m.compileTime > 0 && m.catalogTexts > 0 {
+		all = append(all, fmt.Sprintf("The server compiled %d catalog texts, or %.2f per database.", m.catalogTexts, float64(m.catalogTexts)/float64(m.tenants)))
+	}
 	if m.deployers > 0 {
 		before, during := m.median(m.third(0)), m.median(m.deployment)
 		all = append(all, fmt.Sprintf("The deployment took %.1f s. Meanwhile, median latency was %.2f times its earlier value (%.1f ms against %.1f ms).",

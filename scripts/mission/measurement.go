@@ -54,6 +54,7 @@ type measurement struct {
 	nodeCPU      float64 // for HAProxy: cpuPerCall of the main variant in the same run; 0 without one
 
 	peak, held, notReset int
+	catalogTexts         int
 	hungQueries          int
 	writes               writeCheck
 }
@@ -186,6 +187,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 	m.hungQueries = b.engine.hang.release()
 	m.held, err = b.fleet.heldConnections(ctx)
 	m.peak, m.notReset, m.writes = b.server.Stats().PeakConnections, int(b.engine.notReset.Load()), b.engine.journal.verify(tenants)
+	m.catalogTexts = b.engine.plans.len()
 	return m, err
 }
 

@@ -30,6 +30,7 @@ type options struct {
 	hangingCatalog             bool
 	warmUp                     time.Duration
 	catalogTime, workTime      time.Duration
+	compileTime                time.Duration
 	stall, recovery            time.Duration
 	migrations                 float64
 	nodes, queue               int
@@ -64,6 +65,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic and fleet-half-load: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
 	f.DurationVar(&o.catalogTime, "catalog-time", 0, "realistic: additional time of a catalog query")
+	f.DurationVar(&o.compileTime, "compile-time", 0, "realistic: additional time of a catalog query whose text the server has not seen")
 	f.BoolVar(&o.hangingCatalog, "hanging-catalog", false, "realistic: catalog queries about one database never end; only its tenant may get errors")
 	f.StringVar(&o.compare, "compare", "", "realistic: second binary with which to repeat that variant, to compare node CPU per call")
 	f.DurationVar(&o.workTime, "work-time", 0, "realistic: additional time of each call's statement")
@@ -92,7 +94,7 @@ func (o options) validate() error {
 	switch {
 	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.duration <= 0 || o.calls() < 1:
 		return errors.New("--tenants, --connections, --nodes, --buckets, --rate and --duration must be positive")
-	case min(o.warmUp, o.catalogTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
+	case min(o.warmUp, o.catalogTime, o.compileTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
 		return errors.New("times, --migrations, --deployers and --queue must not be negative")
 	case o.queue > 0 && o.connections+o.queue > o.tenants:
 		return errors.New("--tenants must be at least --connections plus --queue")

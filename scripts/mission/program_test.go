@@ -34,7 +34,7 @@ func TestProgramServesRealisticWorkload(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, flags := range map[string]string{
-		"stall": "--stall 200ms --recovery 200ms --catalog-time 1ms --reconnect --deployers 2 --buckets 2 --connected 30",
+		"stall": "--stall 200ms --recovery 200ms --catalog-time 1ms --compile-time 1ms --reconnect --deployers 2 --buckets 2 --connected 30",
 		"fleet": "--nodes 3 --bucket-login --failover-hosts",
 		"hang":  "--hanging-catalog",
 		"queue": "--queue 20 --work-time 20ms",

@@ -44,7 +44,7 @@ func variants() []variant {
 		{name: "queue", flags: queue, summary: "More calls are in progress than there are connections"},
 		{name: "queue-failover", flags: queue + " --failover-hosts", summary: "As `queue`, with a failover host"},
 		{
-			name: "reconnect", flags: "--reconnect --warm-up 0s --duration 30s --grace 60s --catalog-time 20ms", repeatWithTrust: true,
+			name: "reconnect", flags: "--reconnect --warm-up 0s --duration 30s --grace 60s --compile-time 100ms", repeatWithTrust: true,
 			summary: "All tenants reconnect to a new node under load",
 		},
 		{

@@ -22,12 +22,13 @@ const (
 // settings, transactions and the current database; tenants' statements are scripted.
 type scriptedEngine struct {
 	*tsql.Engine
-	workTime, catalogTime time.Duration
+	workTime, catalogTime, compileTime time.Duration
 	// loadEnded is set after the load, and turns off the delay of catalog queries. With the delay, the
 	// node's routine catalog checks would always occupy a server connection. The final check would
 	// mistake that connection for one that a client still holds.
 	loadEnded atomic.Bool
 	catalog   tenantCatalog
+	plans     planCache
 	journal   journal
 	hang      *hang
 
@@ -45,7 +46,7 @@ func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Ser
 	if err != nil {
 		return nil, nil, err
 	}
-	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime, hang: newHang(o)}
+	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime, compileTime: o.compileTime, hang: newHang(o)}
 	e.catalog.engine, e.catalog.settledAt = inner, time.Now().Add(settleTime)
 	config.Engine = e
 	s, err := sandbox.Start(config)

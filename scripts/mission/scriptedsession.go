@@ -111,10 +111,14 @@ func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) e
 		if err := s.engine.hang.wait(ctx, s.database, sql); err != nil {
 			return err
 		}
-		if !s.engine.loadEnded.Load() {
-			rig.Sleep(ctx, s.engine.catalogTime)
+		q, takes := parseCatalogQuery(sql), s.engine.catalogTime
+		if s.engine.plans.add(s.database, q.text) {
+			takes += s.engine.compileTime
 		}
-		return s.engine.catalog.run(ctx, s.login, s.database, sql, sink)
+		if !s.engine.loadEnded.Load() {
+			rig.Sleep(ctx, takes)
+		}
+		return s.engine.catalog.run(ctx, s.login, s.database, q.withValues(), sink)
 	}
 	return s.Session.Run(ctx, ownSessionRow.Replace(s.substituteIdentities(sql)), sink)
 }

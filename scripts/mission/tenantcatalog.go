@@ -58,11 +58,8 @@ func (c *tenantCatalog) revision(database string) int {
 	return c.migrations[database] % len(templates())
 }
 
-// run answers a login's catalog query. database is the session's current database.
+// run answers a login's catalog query, which has no parameters. database is the session's current database.
 func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, database, sql string, sink tsql.Sink) error {
-	if i := strings.LastIndex(sql, "EXEC sp_executesql N''"); i > 0 { // in a client's transaction, the query is nested twice
-		sql = strings.ReplaceAll(strings.TrimSuffix(sql[i:], "'"), "''", "'")
-	}
 	about := cmp.Or(tenantSchema.FindString(sql), database)
 	revision := c.revision(about)
 	switch {
@@ -134,10 +131,11 @@ func manifestRows(revision int) []string {
 var digestSalt = regexp.MustCompile(`N''(\w+)'', line`)
 
 // substituteDigest precomputes the node's digest query, which counts the definitions and sums their
-// hashes. If the batch ends with that query, the query is replaced by a SELECT of a constant. The
+// hashes. If the batch contains that query, the query is replaced by a SELECT of a constant. The
 // constant covers all procedures of the revision, including those that are only scripted.
 func substituteDigest(sql string, revision int) string {
-	search, digest, _ := strings.Cut(sql, digestSelect)
+	before, rest, _ := strings.Cut(sql, digestSelect)
+	digest, after, _ := strings.Cut(rest, ") manifest")
 	salt := digestSalt.FindStringSubmatch(digest)
 	if salt == nil {
 		return sql
@@ -147,5 +145,5 @@ func substituteDigest(sql string, revision int) string {
 		hash := hashBytes(salt[1] + row)
 		sum.Add(sum, big.NewInt(int64(binary.BigEndian.Uint64(hash[:]))))
 	}
-	return fmt.Sprintf("%sSELECT N''z%d %d'''", search, len(rows), sum)
+	return fmt.Sprintf("%sSELECT N''z%d %d''%s", before, len(rows), sum, after)
 }
