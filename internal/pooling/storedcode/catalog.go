@@ -157,10 +157,12 @@ func (c *catalog) evict() {
 	l := c.lib
 	c.clear(everything)
 	c.shared.leave(l.cache())
+	l.scheduler.cancel(&c.search)
 	c.leaveOtherSearches()
 	c.databases, c.wanted, c.searchFindings, c.evicted = nil, nil, findings{}, true
 	c.names.Store(nil)
 	c.used.Store(false)
+	c.searching.Store(false)
 	l.rotation.remove(&c.turn)
 	l.part.remove(&c.slot)
 	delete(l.catalogs, c.key)

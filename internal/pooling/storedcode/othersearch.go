@@ -69,6 +69,7 @@ func (c *catalog) leaveOtherSearches() {
 	for _, s := range c.otherSearches {
 		if delete(s.users, c); len(s.users) == 0 {
 			delete(c.lib.otherSearches, s.key)
+			c.lib.scheduler.cancel(&s.task)
 		}
 		if s.next == c {
 			s.next = nil

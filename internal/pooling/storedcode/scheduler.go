@@ -137,6 +137,14 @@ func (s *scheduler) dequeue(t *task) {
 	}
 }
 
+// cancel ends a task without running it, if it is queued.
+func (s *scheduler) cancel(t *task) {
+	if t.lane != nil {
+		s.dequeue(t)
+		t.end()
+	}
+}
+
 // allowedWorkers returns how many workers may run, given the results of workerLimit. If slow tasks
 // occupy all workers, it allows one more, so that lookups need not wait for them. That extra worker
 // must fit in the pool.
@@ -211,9 +219,7 @@ func (l *Library) finish(t *task, slow bool, err error) {
 func (s *scheduler) abandon() {
 	for _, lane := range s.lanes() {
 		for lane.Len() > 0 {
-			t := lane.Front().Value.(*task)
-			s.dequeue(t)
-			t.end()
+			s.cancel(lane.Front().Value.(*task))
 		}
 	}
 }
