@@ -36,7 +36,7 @@ func (c *localCopy) load(ctx context.Context) (record, error) {
 	newer, journalErr := read(c.journal)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := older.merge(newer)
+	all := record{}.merge(older).merge(newer)
 	c.saved, c.checkpointed = all.savedPart(), older.moves
 	c.backlog.set(all.moves.newerThan(older.moves).count)
 	return c.saved, errors.Join(checkpointErr, journalErr)

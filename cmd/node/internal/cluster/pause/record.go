@@ -3,7 +3,6 @@ package pause
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"sluice.internal/sluice.git/actors/session"
 )
@@ -21,11 +20,14 @@ func isTenant(p session.Pause) bool {
 
 // merge combines two records. A tenant's RESUME has two effects: it ends the pause, and records the
 // move. If the records contain only one of these, merge reconstructs the other. So a node never
-// resumes a tenant without knowing the tenant's bucket.
+// resumes a tenant without knowing the tenant's bucket. r must be empty, or the result of a merge.
 func (r record) merge(other record) record {
+	if (other.moves.count == 0 || other.moves.digest == r.moves.digest) && (len(other.pauses) == 0 || other.pauses.equal(r.pauses)) {
+		return r // the usual case in a poll
+	}
 	r.moves = r.moves.merge(other.moves)
 	var implied []move
-	for _, e := range slices.Concat(r.pauses, other.pauses) {
+	for _, e := range other.pauses {
 		if e.Resumed && e.Bucket != "" {
 			implied = append(implied, e.move())
 		}
@@ -33,7 +35,10 @@ func (r record) merge(other record) record {
 	r.pauses, r.moves = r.pauses.merge(other.pauses), r.moves.with(implied...)
 	var ended state
 	for _, e := range r.pauses {
-		if m, _ := r.moves.find(e.Pause); !e.Resumed && m.Version > e.Serial {
+		if e.Resumed {
+			continue
+		}
+		if m, _ := r.moves.find(e.Pause); m.Version > e.Serial {
 			ended = append(ended, entry{Pause: m.Pause, Serial: m.Version, By: m.By, At: m.At, Resumed: true, Home: m.Home})
 		}
 	}

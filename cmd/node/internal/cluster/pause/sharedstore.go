@@ -76,6 +76,7 @@ func (v *sharedMoves) replace(ctx context.Context, m moves) (swapped bool, err e
 type sharedStore struct {
 	mu                  sync.Mutex
 	pauses              sharedValue
+	state               state       // pauses.last, decoded
 	checkpoint, journal sharedMoves // without stores if only the node's files have the moves
 	moves               moves       // the checkpoint merged with the journal
 	backlog             backlog
@@ -105,7 +106,9 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 			}
 		}
 		if swapped && !r.pauses.equal(stored.pauses) {
-			swapped, err = s.pauses.swap(ctx, r.pauses.encode())
+			if swapped, err = s.pauses.swap(ctx, r.pauses.encode()); swapped {
+				s.state = r.pauses
+			}
 		}
 		if swapped || err != nil {
 			return r, err
@@ -117,12 +120,13 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 // load returns the stored record. A record passes from the pauses to the journal, and from there to the
 // checkpoint. Reading in that order cannot miss one. mu must be held.
 func (s *sharedStore) load(ctx context.Context, own moves) (r record, err error) {
-	b, _, err := s.pauses.load(ctx)
-	if err != nil {
-		return r, err
+	b, changed, err := s.pauses.load(ctx)
+	if changed {
+		if r.pauses, err = decode(b); err == nil {
+			s.pauses.last, s.state = b, r.pauses
+		}
 	}
-	s.pauses.last = b
-	if r.pauses, err = decode(b); err != nil || s.checkpoint.store == nil {
+	if r.pauses = s.state; err != nil || s.checkpoint.store == nil {
 		return r, err
 	}
 	for _, part := range []*sharedMoves{&s.journal, &s.checkpoint} {

@@ -45,7 +45,10 @@ func (e entry) move() move {
 // compareEntries is a total order in which the later command comes last. Of two concurrent
 // commands, the pause wins.
 func compareEntries(a, b entry) int {
-	return cmp.Or(cmp.Compare(a.Serial, b.Serial), compareBools(!a.Resumed, !b.Resumed), strings.Compare(string(a.Kind), string(b.Kind)),
+	if a.Serial != b.Serial {
+		return cmp.Compare(a.Serial, b.Serial)
+	}
+	return cmp.Or(compareBools(!a.Resumed, !b.Resumed), strings.Compare(string(a.Kind), string(b.Kind)),
 		strings.Compare(a.Name, b.Name), strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.By, b.By), a.At.Compare(b.At),
 		strings.Compare(a.From, b.From), strings.Compare(a.Server, b.Server), strings.Compare(a.Left, b.Left))
 }
@@ -88,7 +91,7 @@ func (s state) activeCount() (n int) {
 }
 
 func (s state) merge(other state) state {
-	last := map[session.Pause]entry{}
+	last := make(map[session.Pause]entry, max(len(s), len(other)))
 	for _, e := range slices.Concat(s, other) {
 		if old, ok := last[e.Key()]; !ok || compareEntries(old, e) < 0 {
 			last[e.Key()] = e
