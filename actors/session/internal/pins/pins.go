@@ -104,7 +104,17 @@ func (l *List) Set(pins []statement.Pin, metrics Metrics) {
 }
 
 func infoOf(p statement.Pin) Info {
-	return Info{Reason: p.Reason.String(), Name: p.Name, Statement: p.Digest, since: p.Since}
+	return Info{Reason: p.Reason.String(), Name: publicName(p), Statement: p.Digest, since: p.Since}
+}
+
+// publicName returns a pin's name as operators may see it. The name of an application lock or of a
+// context key is a literal or a parameter value, so it is replaced as in a statement.
+func publicName(p statement.Pin) string {
+	isValue := p.Reason == statement.AppLock || p.Reason == statement.SessionContext || p.Reason == statement.SessionContextReadOnly
+	if isValue && p.Name != "" {
+		return "?"
+	}
+	return p.Name
 }
 
 // Close ends all pins, and makes later calls of Set do nothing.

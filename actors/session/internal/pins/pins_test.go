@@ -56,3 +56,15 @@ func TestUnchangedPinsAllocateNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesThatAreValuesAreMasked(t *testing.T) {
+	for reason, want := range map[statement.Reason]string{
+		statement.AppLock: "?", statement.SessionContext: "?", statement.SessionContextReadOnly: "?", statement.TempTable: "name",
+	} {
+		var l List
+		l.Set([]statement.Pin{{Reason: reason, Name: "name"}}, nil)
+		if got := l.Snapshot().Pins()[0].Name; got != want {
+			t.Errorf("%v has the name %q, want %q", reason, got, want)
+		}
+	}
+}
