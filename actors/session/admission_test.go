@@ -303,6 +303,9 @@ func TestLoginWaitsForAdmission(t *testing.T) {
 				go func() { results <- stays.Connect(cfg) }()
 				go func() { results <- leaves.Connect(cfg) }()
 				n.awaitAdmissionWaiters(kind, 2)
+				if _, explained := n.srv.Find("", ByWait, 1, func(i Info) bool { return strings.Contains(i.Wait.Why, "short of CPU") }); explained != 2 {
+					t.Errorf("%d of the 2 waiting logins show why they wait", explained)
+				}
 				_ = left.Close()
 				if err := <-results; err == nil {
 					t.Fatal("a login has bypassed the queue")

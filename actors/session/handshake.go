@@ -25,7 +25,7 @@ func (s *Session) runHandshake(socket net.Conn) {
 	srv, conn := s.srv, s.conn
 	offer := login.Offer{
 		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.MARS.Limit > 0,
-		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake, LoopMark: srv.LoopMark, Gate: conn.Host(),
+		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake, LoopMark: srv.LoopMark, Gate: client.LoginGate{Conn: conn},
 	}
 	if r := srv.Routing.Load(); r != nil {
 		offer.FedAuth, offer.PreferTLS12 = r.FedAuth, r.PreferTLS12
@@ -81,7 +81,7 @@ func admitUnencrypted(conn *client.Conn, hello *login.Hello, socket net.Conn, ti
 	if hello.Admitted {
 		return nil, nil
 	}
-	err = conn.Host().Admit(admission.Login, socket, conn.Born().Add(timeout*4/5))
+	err = client.LoginGate{Conn: conn}.Admit(admission.Login, socket, conn.Born().Add(timeout*4/5))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return client.ShortOfCPU(conn.Age()), nil
 	}

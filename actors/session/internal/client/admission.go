@@ -10,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/internal/admission"
 	"sluice.internal/sluice.git/tds"
 )
@@ -17,12 +18,18 @@ import (
 // ErrLeftQueue means that a client has disconnected while its login waited for admission. It wraps io.EOF.
 var ErrLeftQueue = fmt.Errorf("%w while the login waited for CPU time", io.EOF)
 
-// Admit implements login.Gate. It returns ErrLeftQueue if the client disconnects while it waits, and
+// LoginGate implements login.Gate for one client.
+type LoginGate struct{ Conn *Conn }
+
+// Admit waits for the client's turn. It returns ErrLeftQueue if the client disconnects while it waits, and
 // os.ErrDeadlineExceeded at the deadline.
-func (h *Host) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
+func (g LoginGate) Admit(k admission.Kind, socket net.Conn, deadline time.Time) error {
+	h := g.Conn.Host()
 	if h.Admission.Enter(k) {
 		return nil
 	}
+	g.Conn.Usage.BeginWaitFor(usage.ForCPU)
+	defer g.Conn.Usage.DiscardWait()
 	left := make(chan struct{})
 	ticket, _ := h.Poller.Add(socket, idle.HungUp, idle.Func(func() { close(left) }))
 	defer h.Poller.Remove(ticket)
@@ -85,5 +92,5 @@ func ShortOfCPU(waited time.Duration) *refusal.Error {
 	return &refusal.Error{Cause: refusal.QueueTimeout, Detail: "this node is short of CPU", Remedy: "Retry later, or add nodes or cores.", Waited: waited}
 }
 
-// HungUp implements login.Gate.
-func (*Host) HungUp(socket net.Conn) bool { return hungUp(socket) }
+// HungUp reports, without reading, whether the client has closed its connection.
+func (LoginGate) HungUp(socket net.Conn) bool { return hungUp(socket) }

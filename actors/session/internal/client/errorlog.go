@@ -34,18 +34,30 @@ func (a account) addRefusal(e *refusal.Error) {
 	a.addError(e.Cause.String(), int32(e.Cause), e.Error())
 }
 
+// changePassword is the remedy for a password that SQL Server no longer accepts.
+const changePassword = " Change it on the server with ALTER LOGIN, and then in the application, or in Sluice's configuration if that supplies it."
+
+// loginAdvice explains SQL Server's login errors, by number.
+var loginAdvice = map[int32]string{
+	refusal.CannotOpenDatabase: " It cannot open the database; check the bucket with SHOW ROUTE.",
+	refusal.LoginFailed:        " Check the credentials.",
+
+	17892: " A logon trigger failed or rejected it; see the server's error log.",
+	18470: " The login is disabled. Enable it with ALTER LOGIN.",
+	18486: " The login is locked out. Correct the client that sends a wrong password, and unlock the login with ALTER LOGIN.",
+	18487: " The password has expired." + changePassword,
+	18488: " The password must be changed." + changePassword,
+}
+
 // CountRefusedLogin counts a login that the server has refused. It omits the server's text, which
 // may quote data.
 func (w *Wire) CountRefusedLogin(e *backend.LoginError) {
 	number := e.Errors[0].Number
-	message := fmt.Sprintf("The server refused the login with error %d.", number)
-	switch number {
-	case refusal.CannotOpenDatabase:
-		message += " It cannot open the database; check the bucket with SHOW ROUTE."
-	case refusal.LoginFailed:
-		message += " Check the credentials."
-	}
-	account{w.profile}.addError("login_refused", number, message)
+	account{w.profile}.addError("login_refused", number, explainRefusedLogin(number))
+}
+
+func explainRefusedLogin(number int32) string {
+	return fmt.Sprintf("The server refused the login with error %d.%s", number, loginAdvice[number])
 }
 
 // CountFailedHandshake counts a connection that ended before its login could be routed.

@@ -59,6 +59,13 @@ func (m *Meter) BeginWaitFor(why Delay) {
 	m.waits.since, m.waits.why = now, why
 }
 
+// DiscardWait ends the current wait without counting it, for a client that has no bucket yet.
+func (m *Meter) DiscardWait() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waits.since, m.waits.why = 0, 0
+}
+
 // EndWait ends the current wait with the bucket's reply.
 func (m *Meter) EndWait(g bucket.Grant, at time.Time) {
 	now := m.age(at)
