@@ -129,9 +129,6 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	}
 	n.consoleCtx, n.cancelConsole = context.WithCancel(context.Background())
 	n.upgrade.ctx, n.upgrade.cancel = context.WithCancel(n.consoleCtx)
-	if o.predecessor != nil {
-		n.upgrade.predecessor = o.predecessor.Link
-	}
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
 	n.code.MaxBytes, n.sessions.MARS.Limit = cfg.MemoryBudgets(debug.SetMemoryLimit(-1))
 	n.metrics.RegisterCodeCache(&n.code)

@@ -78,6 +78,7 @@ func newSuccessor(old *handover.Predecessor, o upgradeOffer, configure func() (*
 		n.Close()
 		return nil, err
 	}
+	n.upgrade.predecessor = old.Link // only now, because Close ends the link, which must carry the errors above
 	return n, nil
 }
 

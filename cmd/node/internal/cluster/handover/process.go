@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
@@ -103,10 +104,15 @@ func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *
 	return errors.Join(closed, err)
 }
 
+// exitGrace is how long a new process that has closed its link may take to log the reason and exit.
+const exitGrace = 5 * time.Second
+
 // Abort kills the new process, waits for it to exit, and closes the link. It returns the error to show
 // to the operator, which is normally cause. ErrClosed explains nothing, so it is replaced by an error
-// with the process's exit status.
+// with the process's own exit status.
 func (s *Successor) Abort(cause error) error {
+	closed := errors.Is(cause, ErrClosed)
+	exitedItself := closed && s.awaitExit(exitGrace)
 	s.kill.Do(func() {
 		if s.Process != nil {
 			_ = s.Process.Kill() // the process may have exited already
@@ -117,10 +123,22 @@ func (s *Successor) Abort(cause error) error {
 			s.Close()
 		}
 	})
-	if errors.Is(cause, ErrClosed) {
+	switch {
+	case exitedItself:
 		return fmt.Errorf("it ended before it was ready (%v); see the node's log", s.cmd.ProcessState)
+	case closed:
+		return errors.New("it stopped responding before it was ready, and was terminated; see the node's log")
 	}
 	return cause
+}
+
+func (s *Successor) awaitExit(timeout time.Duration) bool {
+	select {
+	case <-s.exited:
+		return true
+	case <-time.After(timeout):
+		return false
+	}
 }
 
 // Predecessor is the old process of an upgrade, as the new process sees it.

@@ -1,0 +1,33 @@
+package node_test
+
+import (
+	"io"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+)
+
+func TestSuccessorThatCannotStartReportsWhy(t *testing.T) {
+	t.Parallel()
+	c, missing := nodetest.Config(), filepath.Join(t.TempDir(), "missing.pem")
+	c.TLS.Mode, c.TLS.CertFile, c.TLS.KeyFile = configs.TLSOn, missing, missing
+	near, far := net.Pipe()
+	old, next := handover.NewLink(near), handover.NewLink(far)
+	defer old.Close()
+	defer next.Close()
+	reported := make(chan error, 1)
+	go func() { reported <- old.Step(t.Context(), "prepare", map[string]any{"layout": node.LayoutOf(c)}) }()
+	_, failure := node.TakeOver(t.Context(), &handover.Predecessor{Link: next}, func() (*configs.Config, node.Options, error) {
+		return c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log)}, nil
+	})
+	if err := <-reported; failure == nil || err == nil || !strings.Contains(err.Error(), "missing.pem") {
+		t.Errorf("the new process failed with %v, and the old one learned: %v", failure, err)
+	}
+}
