@@ -2,9 +2,16 @@ package docker_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
+
+// defaultVariables replaces the dashboard's variables, as Grafana would with all buckets selected.
+var defaultVariables = strings.NewReplacer("$__rate_interval", "5m", "$__range", "5m", "$__interval", "1m", "$bucket", ".*", "$instance", ".*", "$top", "5")
 
 type dashboard struct {
 	UID         string  `json:"uid"`
@@ -73,7 +80,7 @@ func TestDashboardIsWellFormed(t *testing.T) {
 	for _, v := range d.Templating.List {
 		variables = append(variables, v.Name+" "+v.Type)
 	}
-	if want := []string{"datasource datasource", "bucket query", "instance query"}; !slices.Equal(variables, want) {
+	if want := []string{"datasource datasource", "bucket query", "instance query", "top custom"}; !slices.Equal(variables, want) {
 		t.Errorf("variables %v, want %v", variables, want)
 	}
 	titles, ids := map[string]bool{}, map[int]bool{}
@@ -113,4 +120,62 @@ func TestDashboardIsWellFormed(t *testing.T) {
 			t.Errorf("there is no panel %q", title)
 		}
 	}
+}
+
+type object = map[string]any
+
+// seriesOfBuckets returns promtool's input series for a metric, with a different slope in each bucket.
+func seriesOfBuckets(name string, m metric, buckets int) (all []object) {
+	var labels string
+	for _, l := range m.labels {
+		if l != "bucket_id" && l != "le" {
+			labels += fmt.Sprintf(",%s=%q", l, "timeout")
+		}
+	}
+	bounds := []string{""}
+	if slices.Contains(m.labels, "le") {
+		bounds = []string{`,le="1"`, `,le="+Inf"`}
+	}
+	for b := range buckets {
+		for _, le := range bounds {
+			all = append(all, object{"series": fmt.Sprintf(`%s{instance="n1",bucket_id="b%d"%s%s}`, name, b, labels, le), "values": fmt.Sprintf("1+%dx5", b+1)})
+		}
+	}
+	return all
+}
+
+func TestDashboardIsReadableWith120Buckets(t *testing.T) {
+	const maxSeries = 10 // in a panel
+	var series, checks []object
+	known, added := reference(t), map[string]bool{}
+	for _, p := range loadDashboard(t).Panels {
+		var counts []string
+		for _, target := range p.Targets {
+			if !strings.Contains(target.Expr, "$bucket") {
+				continue
+			}
+			// Without @, a graph would have every series that was among the highest at any moment.
+			if p.Type == "timeseries" && strings.Contains(target.Expr, "k($top") && !strings.Contains(target.Expr, "@ end()") {
+				t.Errorf("%s ranks its series anew at each step", p.Title)
+			}
+			counts = append(counts, "count("+defaultVariables.Replace(target.Expr)+")")
+			for _, name := range selector.FindAllStringSubmatch(quoted.ReplaceAllString(target.Expr, `""`), -1) {
+				if m, _ := lookupMetric(known, name[1]); !added[name[1]] {
+					added[name[1]], series = true, append(series, seriesOfBuckets(name[1], m, 120)...)
+				}
+			}
+		}
+		if len(counts) > 0 {
+			checks = append(checks, object{"expr": fmt.Sprintf("%s <= bool %d", strings.Join(counts, " + "), maxSeries), "eval_time": "5m", "exp_samples": []object{{"value": 1}}})
+		}
+	}
+	file := filepath.Join(t.TempDir(), "test.yml")
+	text, err := json.Marshal(object{"tests": []object{{"interval": "1m", "input_series": series, "promql_expr_test": checks}}})
+	if err == nil {
+		err = os.WriteFile(file, text, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	promtool(t, "test", "rules", file)
 }

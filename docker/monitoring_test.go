@@ -280,10 +280,9 @@ func TestAlertsFire(t *testing.T) {
 
 // Prometheus understands every expression of the dashboard.
 func TestPrometheusUnderstandsTheDashboard(t *testing.T) {
-	variable := strings.NewReplacer("$__rate_interval", "5m", "$bucket", ".*", "$instance", ".*")
 	var all []map[string]string
 	for i, e := range expressions(loadDashboard(t)) {
-		all = append(all, map[string]string{"record": fmt.Sprintf("panel:%d", i), "expr": variable.Replace(e)})
+		all = append(all, map[string]string{"record": fmt.Sprintf("panel:%d", i), "expr": defaultVariables.Replace(e)})
 	}
 	text, err := json.Marshal(map[string]any{"groups": []any{map[string]any{"name": "dashboard", "rules": all}}}) // JSON is YAML
 	if err != nil {
