@@ -821,6 +821,46 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceProblemPersists
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="server"}'
+        values: '1x70'
+    alert_rule_test:
+      - alertname: SluiceProblemPersists
+        eval_time: 14m
+        exp_alerts: []
+      - alertname: SluiceProblemPersists
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', kind: server, severity: warning}
+            exp_annotations:
+              summary: 'n1:9090 has had a problem for 15 minutes: server'
+              description: 'Run sluice status to see the problem and its cause.'
+              runbook_url: docs/runbook.md#sluiceproblempersists
+
+  - name: SluiceTooManyPoolKeys
+    interval: 1m
+    input_series:
+      - series: 'proxy_pool_keys_active{instance="n1:9090",bucket_id="b"}'
+        values: '5x30'
+      - series: 'proxy_pool_keys_active{instance="n2:9090",bucket_id="b"}'
+        values: '5x15 6x15'
+      - series: 'proxy_fleet_limit{instance="n1:9090",bucket_id="b"}'
+        values: '10x30'
+    alert_rule_test:
+      - alertname: SluiceTooManyPoolKeys
+        eval_time: 15m
+        exp_alerts: []
+      - alertname: SluiceTooManyPoolKeys
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {bucket_id: b, severity: warning}
+            exp_annotations:
+              summary: 'Bucket b has more pool keys than connections'
+              description: 'The nodes need at least 11 connections to b, more than max_connections, so they keep closing and reopening them.'
+              runbook_url: docs/runbook.md#sluicetoomanypoolkeys
+
   - name: SluiceRoutingDiffers fires
     interval: 15s
     input_series:

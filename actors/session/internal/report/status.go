@@ -130,7 +130,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 		return d, false
 	}
 	d = Doing{
-		Live: u.Statement, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
+		Live: u.Statement, Database: s.Tenant.Database, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
 		Has: u.Attached, Held: u.Backend.Held, Pool: s.LeasesPerRequest,
 	}
 	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}

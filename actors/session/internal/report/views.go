@@ -90,6 +90,7 @@ type Standing struct {
 // Doing describes why a client holds or waits for a backend.
 type Doing struct {
 	workload.Live
+	Database  string // the database of the client's login
 	Pins      []pins.Info
 	NotPooled string // why the connection is dedicated, "" if it is pooled
 	InTx      bool

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
@@ -87,11 +88,13 @@ func (n *Node) Upgrade(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
+		n.status.FailedUpgrade.Store(nil)
 		n.leaving.Store(true)
 		close(u.done)
 	case ctx.Err() != nil:
 		n.log.Info("upgrade cancelled before the new binary responded")
 	default:
+		n.status.FailedUpgrade.Store(&status.FailedUpgrade{At: time.Now(), Reason: err.Error()})
 		n.log.Error("upgrade aborted: the new binary cannot take over; the current version keeps running", "err", err)
 	}
 	return err

@@ -53,6 +53,16 @@ groups:
           description: 'The share of max_connections in use for {{ $labels.bucket_id }} is {{ printf "%.2f" $value }} across all nodes.'
           runbook_url: docs/runbook.md#sluicelimitnearlyused
 
+      # Only the sum over all nodes shows this problem of sluice status.
+      - alert: SluiceTooManyPoolKeys
+        expr: sum by (bucket_id) (proxy_pool_keys_active) > max by (bucket_id) (proxy_fleet_limit > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Bucket {{ $labels.bucket_id }} has more pool keys than connections'
+          description: 'The nodes need at least {{ printf "%.0f" $value }} connections to {{ $labels.bucket_id }}, more than max_connections, so they keep closing and reopening them.'
+          runbook_url: docs/runbook.md#sluicetoomanypoolkeys
+
       # The limit applies to each server. Nodes before 0.6.0 report only their total.
       - alert: SluiceLimitExceeded
         expr: sum by (bucket_id) (proxy_connections_counted or proxy_connections_open) > max by (bucket_id) (proxy_fleet_limit > 0)
@@ -260,15 +270,24 @@ groups:
           description: 'The node delays or rejects new work, whatever the speed of the servers. Add nodes, or give the node more {{ $labels.kind }}.'
           runbook_url: docs/runbook.md#sluicenodeoverloaded
 
-      # The excluded kinds have their own alerts.
+      # The excluded kinds have more specific alerts, and SluiceProblemPersists as a fallback.
       - alert: SluiceProblem
-        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server|cpu|memory"} > 0
+        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server|queue|pool_keys|cpu|memory"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} reports a problem: {{ $labels.kind }}'
           description: 'Run sluice status to see the problem and its cause.'
           runbook_url: docs/runbook.md#sluiceproblem
+
+      - alert: SluiceProblemPersists
+        expr: proxy_problems{kind=~"node|ledger|fleet|certificate|reload|directory|server|queue|pool_keys"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has had a problem for 15 minutes: {{ $labels.kind }}'
+          description: 'Run sluice status to see the problem and its cause.'
+          runbook_url: docs/runbook.md#sluiceproblempersists
 
       - alert: SluiceReloadRefused
         expr: proxy_config_last_reload_successful == 0

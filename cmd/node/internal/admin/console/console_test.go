@@ -212,7 +212,7 @@ func TestConsolePause(t *testing.T) {
 			if q := nodetest.Rows(t, op, "SHOW QUEUE"); len(q) != 1 || q[0]["why"] != "the bucket is paused" {
 				t.Errorf("queue: %v", q)
 			}
-			if p := nodetest.Rows(t, op, "SHOW POOLING"); len(p) != 1 || !strings.HasSuffix(p[0]["why"], "the bucket is paused") || p[0]["what_helps"] != "RESUME bucket-001" {
+			if p := nodetest.Rows(t, op, "SHOW POOLING"); len(p) != 1 || !strings.HasSuffix(p[0]["why"], "the bucket is paused") || p[0]["what_helps"] != "RESUME 'bucket-001'" {
 				t.Errorf("SHOW POOLING: %v", p)
 			}
 			if got := nodetest.Rows(t, op, "RESUME bucket-001")[0]; got["paused"] != "false" {

@@ -1,11 +1,16 @@
 // Package fleetsummary combines the console tables of all nodes into the totals and problems that
 // sluice status and the status page show. The nodes may run different versions.
+//
+// Summarize is the only place that lists problems. The metric proxy_problems applies it to one node, so
+// a problem that an operator can see can also raise an alert.
 package fleetsummary
 
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strconv"
+	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
@@ -17,6 +22,20 @@ type Responses struct {
 
 	Asked       string         // the node that ran the commands
 	AskedHealth *status.Health // that node's /health; used if the node is too old for SHOW HEALTH
+
+	askedProblems []status.Problem // if not nil, these replace the problems in that node's row of Health
+}
+
+// ProblemsOf returns the problems that sluice status would list if the node were alone.
+func ProblemsOf(s status.Symptoms) []Problem {
+	a := Responses{
+		Versions: []status.Row{{}}, Health: []status.Row{{"status": s.Status, "failed_nodes": status.JoinList(s.FailedNodes)}},
+		Buckets: s.Buckets, Pauses: s.Pauses, Asked: s.Node, askedProblems: append([]status.Problem{}, s.Problems...),
+	}
+	for _, r := range slices.Concat(a.Versions, a.Health, a.Buckets, a.Pauses) {
+		r["node"] = s.Node
+	}
+	return Summarize(a, time.Now()).Problems
 }
 
 // Add appends the tables of one node's status.Summary.
@@ -29,6 +48,7 @@ func (a *Responses) Add(from status.NodeAnswer) {
 	version := status.Row{"node": from.Node}
 	for name, list := range map[string]*[]status.Row{
 		"buckets": &a.Buckets, "waiters": &a.Queue, "pauses": &a.Pauses, "health": &a.Health, "errors": &a.Errors, "held_for": &a.Pooling, "backends": &a.Backends,
+		"holders": &a.Backends,
 	} {
 		t, _ := status.Result{Rows: fields[name]}.Table() // older versions lack some tables
 		for _, r := range status.Rows(t) {

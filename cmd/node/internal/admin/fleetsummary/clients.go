@@ -7,33 +7,6 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// BlockedBuckets returns up to three buckets that have both waiting clients and connections in use.
-func (s Snapshot) BlockedBuckets() (ids []string) {
-	const most = 3
-	for _, b := range s.Buckets {
-		if b.Waiting > 0 && b.InUse > 0 && len(ids) < most {
-			ids = append(ids, b.ID)
-		}
-	}
-	return ids
-}
-
-// addHolders adds one Holder for each of BlockedBuckets: the client that has held a connection
-// longest. Its argument is the rows of SHOW BACKENDS.
-func (s *summary) addHolders(all []status.Row) {
-	for _, id := range s.BlockedBuckets() {
-		rows := slices.DeleteFunc(slices.Clone(all), func(r status.Row) bool { return r["state"] != "in use" || r["bucket"] != id })
-		if len(rows) == 0 {
-			continue
-		}
-		r := slices.MaxFunc(rows, func(x, y status.Row) int { return cmp.Compare(x.Int("held_ms"), y.Int("held_ms")) })
-		s.Holders = append(s.Holders, Holder{
-			Bucket: id, Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"], Address: r["address"],
-			Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"), UnreadMS: r.Int("unread_ms"),
-		})
-	}
-}
-
 // addUnshared fills s.Unshared from the rows of SHOW POOLING that explain a shortage of connections.
 // Stalled buckets come first. The other reasons follow by their number of connections, highest first.
 func (s *summary) addUnshared(rows []status.Row) {

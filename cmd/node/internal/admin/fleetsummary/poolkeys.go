@@ -26,8 +26,12 @@ func (s *summary) addKeyShortages(rows []status.Row) {
 			needed += n
 		}
 		if needed > b.Limit {
-			s.addProblem("", b.ID, fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
-				b.Limit, Count(int64(len(keys[b.ID])), "node"), needed))
+			text := fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
+				b.Limit, Count(int64(len(keys[b.ID])), "node"), needed)
+			s.addProblem("", Problem{Kind: status.KindPoolKeys, Bucket: b.ID, Text: text})
+			for node := range keys[b.ID] {
+				s.troubled[node] = true
+			}
 		}
 	}
 }

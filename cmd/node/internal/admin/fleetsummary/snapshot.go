@@ -10,6 +10,7 @@ type Snapshot struct {
 	Clients  int64      `json:"clients"`
 	Waiting  int64      `json:"waiting"`
 	Problems []Problem  `json:"problems"`
+	Advice   []Advice   `json:"advice"`
 	Nodes    []Node     `json:"nodes"`
 	Buckets  []Bucket   `json:"buckets"`
 	Waiters  []Waiters  `json:"waiters"`
@@ -21,15 +22,26 @@ type Snapshot struct {
 
 // Problem is something that needs an operator's attention.
 type Problem struct {
+	Kind   string   `json:"kind,omitempty"`  // one of status.ProblemKinds; a node before 0.9.0 may report none
 	Nodes  []string `json:"nodes,omitempty"` // the affected nodes
 	Bucket string   `json:"bucket,omitempty"`
 	Text   string   `json:"text"`
+	Remedy string   `json:"remedy,omitempty"` // empty if Text includes it, or if it depends on the cause
+}
+
+// Advice is a finding that does not make the fleet degraded.
+type Advice struct {
+	Node   string `json:"node"`
+	Bucket string `json:"bucket,omitempty"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
 }
 
 // Node is one node. During an upgrade, it is the sum of two processes.
 type Node struct {
 	Name string `json:"name"`
-	// As in /health; "up" if the node is too old to report one, "unknown" if it did not respond.
+	// As in /health, but "degraded" if the node has any problem; "up" if the node is too old to report
+	// one, "unknown" if it did not respond.
 	Status  string `json:"status"`
 	Version string `json:"version"`
 	UptimeS int64  `json:"uptime_s"`
@@ -65,7 +77,8 @@ type Waiters struct {
 	OldestWaitMS int64  `json:"oldest_wait_ms"`
 }
 
-// Holder is the client that has held a connection longest, in a bucket with a queue.
+// Holder is the likely blocker of a bucket that is slow or has a queue. If a bucket with a queue has no
+// likely blocker, it is the client that has held a connection longest.
 type Holder struct {
 	Bucket        string `json:"bucket"`
 	Node          string `json:"node"`
@@ -80,6 +93,8 @@ type Holder struct {
 	HeldMS        int64  `json:"held_ms"`
 	UnreadMS      int64  `json:"unread_ms"` // how long the client has not read its result
 	Address       string `json:"address"`
+	LikelyBlocker bool   `json:"likely_blocker"`
+	InactiveMS    int64  `json:"inactive_ms"` // how long a likely blocker has been idle, or has not read its result
 }
 
 // Pause is a paused database, user, application or address, with its clients on all nodes.
@@ -117,8 +132,9 @@ type Errors struct {
 }
 
 const (
-	ok = "ok"
-	up = "up"
+	ok       = "ok"
+	up       = "up"
+	degraded = "degraded"
 	// Unknown is the status of a node that did not respond.
 	Unknown = "unknown"
 	// longWait is how long a client may wait before that is a problem. Short queues are normal.

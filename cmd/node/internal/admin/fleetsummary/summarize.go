@@ -16,7 +16,8 @@ type summary struct {
 	Snapshot
 	nodes      map[string]*Node
 	problems   map[[2]string]int // index in Problems, by bucket and text
-	deferred   [][2]string       // {node, text} of each problem after a node's first two; these are listed last
+	deferred   []Problem         // each problem after a node's first two; these are listed last
+	troubled   map[string]bool   // the nodes that have a problem
 	incomplete bool              // a node's rows are missing
 }
 
@@ -24,31 +25,35 @@ type summary struct {
 func Summarize(a Responses, now time.Time) Snapshot {
 	s := summary{
 		Snapshot: Snapshot{
-			Status: ok, Time: now, Problems: []Problem{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{},
+			Status: ok, Time: now, Problems: []Problem{}, Advice: []Advice{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{},
 			Pauses: []Pause{}, Unshared: []Unshared{}, Errors: []Errors{},
 		},
-		nodes: map[string]*Node{}, problems: map[[2]string]int{},
+		nodes: map[string]*Node{}, problems: map[[2]string]int{}, troubled: map[string]bool{},
 	}
 	s.addNodes(a)
 	s.addFailedNodes(a.Health)
 	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked)
 	s.addPauses(s.extractNodeErrors(a.Pauses))
 	s.addWaiters(s.extractNodeErrors(a.Queue))
+	s.addAdvice(a.Pooling)
 	s.addHolders(a.Backends)
 	s.addUnshared(a.Pooling)
 	s.addErrors(a.Errors)
 	s.addKeyShortages(a.Buckets)
 	for _, p := range s.deferred {
-		s.addProblem(p[0], "", p[1])
+		s.addProblem(p.Nodes[0], p)
 	}
 	for _, n := range s.nodes {
+		if IsFine(n.Status) && s.troubled[n.Name] {
+			n.Status = degraded
+		}
 		s.Nodes, s.Clients = append(s.Nodes, *n), s.Clients+n.Clients
 	}
 	slices.SortFunc(s.Nodes, func(x, y Node) int {
 		return cmp.Or(trueFirst(!IsFine(x.Status), !IsFine(y.Status)), cmp.Compare(x.Name, y.Name))
 	})
 	if !s.OK() {
-		s.Status = "degraded"
+		s.Status = degraded
 	}
 	return s.Snapshot
 }
@@ -64,15 +69,17 @@ func trueFirst(x, y bool) int {
 	return 1
 }
 
-// addProblem records a problem once, with all nodes that have it. node may be "".
-func (s *summary) addProblem(node, bucket, text string) {
-	at, known := s.problems[[2]string{bucket, text}]
+// addProblem records a problem once, with all nodes that have it. node may be "". It ignores p.Nodes.
+func (s *summary) addProblem(node string, p Problem) {
+	key := [2]string{p.Bucket, p.Text}
+	at, known := s.problems[key]
 	if !known {
-		at, s.Problems = len(s.Problems), append(s.Problems, Problem{Bucket: bucket, Text: text})
-		s.problems[[2]string{bucket, text}] = at
+		p.Nodes = nil
+		at, s.problems[key], s.Problems = len(s.Problems), len(s.Problems), append(s.Problems, p)
 	}
-	if p := &s.Problems[at]; node != "" && !slices.Contains(p.Nodes, node) {
-		p.Nodes = append(p.Nodes, node)
+	listed := &s.Problems[at]
+	if listed.Kind = cmp.Or(listed.Kind, p.Kind); node != "" && !slices.Contains(listed.Nodes, node) {
+		listed.Nodes, s.troubled[node] = append(listed.Nodes, node), true
 	}
 }
 
@@ -95,9 +102,9 @@ func (s *summary) extractNodeErrors(rows []status.Row) (kept []status.Row) {
 		case why == "":
 			kept = append(kept, r)
 		case name == fleet.UnknownNodes:
-			s.addProblem("", "", why)
+			s.addProblem("", Problem{Kind: status.KindFleet, Text: why})
 		case !slices.ContainsFunc(s.Problems, func(p Problem) bool { return strings.HasPrefix(p.Text, noResponse) && slices.Contains(p.Nodes, name) }):
-			s.addProblem(s.node(name).Name, "", noResponse+why)
+			s.addProblem(s.node(name).Name, Problem{Kind: status.KindFailedNode, Text: noResponse + why})
 		}
 	}
 	return kept
@@ -126,12 +133,15 @@ func (s *summary) addNodes(a Responses) {
 	for _, r := range a.Versions {
 		switch name := r["node"]; {
 		case r[status.NodeError] != "":
+		case a.askedProblems != nil && name == a.Asked:
+			s.setHealth(name, newest[name]["status"], a.askedProblems)
 		case draining[name]:
-			s.setHealth(name, string(status.Draining), []string{"the node is draining"})
+			s.setHealth(name, string(status.Draining), []status.Problem{{Kind: status.KindNode, Text: "the node is draining"}})
 		case newest[name] != nil && newest[name]["status"] != string(status.Draining):
-			s.setHealth(name, newest[name]["status"], status.SplitList(newest[name]["problems"]))
+			s.setHealth(name, newest[name]["status"], status.ProblemsOf(newest[name]))
+			s.addFailedUpgrade(newest[name])
 		case a.AskedHealth != nil && name == a.Asked:
-			s.setHealth(name, a.AskedHealth.Status, a.AskedHealth.Problems())
+			s.setHealth(name, a.AskedHealth.Status, a.AskedHealth.ProblemList())
 		}
 	}
 }
@@ -143,21 +153,21 @@ func (s *summary) addFailedNodes(health []status.Row) {
 	for _, r := range health {
 		for _, name := range status.SplitList(r["failed_nodes"]) {
 			if s.nodes[name] == nil {
-				s.addProblem(s.node(name).Name, "", "the node has failed or cannot be reached, and did not shut down gracefully")
+				s.addProblem(s.node(name).Name, Problem{Kind: status.KindFailedNode, Text: "the node has failed or cannot be reached, and did not shut down gracefully"})
 			}
 		}
 	}
 }
 
-func (s *summary) setHealth(node, state string, problems []string) {
+func (s *summary) setHealth(node, state string, problems []status.Problem) {
 	s.node(node).Status = state
-	for i, text := range problems {
+	for i, p := range problems {
 		switch {
-		case strings.HasPrefix(text, status.FailingBuckets): // skipped, because addBuckets reports these errors in detail
+		case strings.HasPrefix(p.Text, status.FailingBuckets): // skipped, because addBuckets reports these errors in detail
 		case i < 2:
-			s.addProblem(node, "", text)
+			s.addProblem(node, Problem{Kind: p.Kind, Text: p.Text})
 		default: // list further problems last, so that 120 bucket conflicts cannot hide a server that is down
-			s.deferred = append(s.deferred, [2]string{node, text})
+			s.deferred = append(s.deferred, Problem{Kind: p.Kind, Nodes: []string{node}, Text: p.Text})
 		}
 	}
 }
@@ -176,7 +186,10 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))
 		if r["status"] != ok {
 			b.addStatus(n.Name, r["status"])
-			s.addProblem(n.Name, id, strings.TrimSuffix(r["status"]+": "+r["error"], ": "))
+			s.addBucketProblem(r)
+		}
+		if r.Int("oldest_wait_ms") >= longWait.Milliseconds() {
+			s.troubled[n.Name] = true
 		}
 	}
 	for _, r := range rows {
@@ -194,8 +207,23 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
 		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
-			s.addProblem("", b.ID, fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS)))
+			s.addProblem("", Problem{Kind: status.KindQueue, Bucket: b.ID, Text: fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS))})
 		}
+	}
+}
+
+// undoVerbs has the command that ends each status of a bucket that an operator has chosen.
+var undoVerbs = map[string]string{"paused": "RESUME", "disabled": "ENABLE"}
+
+// addBucketProblem adds the problems in a row of SHOW BUCKETS whose status is not ok.
+func (s *summary) addBucketProblem(r status.Row) {
+	id, verb := r["bucket"], undoVerbs[r["status"]]
+	if verb != "" {
+		remedy := "To undo this, run " + status.ResumeCommand(verb, id, len(s.nodes) > 1)
+		s.addProblem(r["node"], Problem{Kind: status.KindPause, Bucket: id, Text: r["status"], Remedy: remedy})
+	}
+	if verb == "" || r["error"] != "" {
+		s.addProblem(r["node"], Problem{Kind: status.KindServer, Bucket: id, Text: strings.TrimSuffix(r["status"]+": "+r["error"], ": ")})
 	}
 }
 
@@ -203,7 +231,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 // status, normally the first reported. But a failure replaces "paused" or "disabled", which an
 // operator has chosen.
 func (b *Bucket) addStatus(node, state string) {
-	ordered := func(state string) bool { return state == "paused" || state == "disabled" }
+	ordered := func(state string) bool { return undoVerbs[state] != "" }
 	if b.Status == ok || ordered(b.Status) && !ordered(state) {
 		b.Status, b.Nodes = state, nil
 	}
@@ -231,9 +259,11 @@ func (s *summary) addPauses(rows []status.Row) {
 		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, Count(p.Waiting, "client"))
 		if r["problem"] != "" {
 			p.Problem = cmp.Or(p.Problem, r["node"]+": "+r["problem"])
-			s.addProblem(r["node"], "", text+": "+r["problem"])
+			s.addProblem(r["node"], Problem{Kind: status.KindMoves, Text: text + ": " + r["problem"]})
 		} else {
-			s.addProblem("", "", text)
+			remedy := fmt.Sprintf("Unless a move or other maintenance is in progress, run RESUME %s %s", strings.ToUpper(p.Kind), status.Quote(p.Name))
+			s.addProblem("", Problem{Kind: status.KindPause, Text: text, Remedy: remedy})
+			s.troubled[r["node"]] = true
 		}
 	}
 }

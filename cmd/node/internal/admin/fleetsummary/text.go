@@ -22,9 +22,30 @@ func (s Snapshot) ProblemTexts() []string {
 		if p.Bucket != "" {
 			where = strings.TrimSuffix(p.Bucket+" on "+where, " on ")
 		}
-		texts = append(texts, strings.TrimPrefix(where+": "+p.Text, ": "))
+		texts = append(texts, strings.TrimPrefix(where+": "+withRemedy(p.Text, p.Remedy), ": "))
 	}
 	return texts
+}
+
+// Finding returns the text of the advice with its bucket and node.
+func (a Advice) Finding() string {
+	return strings.TrimPrefix(a.Bucket+" on "+a.Node, " on ") + ": " + a.Text
+}
+
+// AdviceTexts returns each finding with its remedy.
+func (s Snapshot) AdviceTexts() []string {
+	texts := []string{}
+	for _, a := range s.Advice {
+		texts = append(texts, withRemedy(a.Finding(), a.Remedy))
+	}
+	return texts
+}
+
+func withRemedy(text, remedy string) string {
+	if remedy == "" {
+		return text
+	}
+	return strings.TrimSuffix(text, ".") + ". " + remedy
 }
 
 // Count formats a number with its noun.

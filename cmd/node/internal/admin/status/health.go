@@ -88,7 +88,7 @@ func (n *Node) Health() Health {
 		h.Buckets = append(h.Buckets, one)
 	}
 	h.Pauses, h.Moves = n.Pauses.List(), n.Pauses.Health()
-	if len(h.problems()) > 0 {
+	if len(h.ProblemList()) > 0 {
 		h.Status = "degraded"
 	}
 	if c := n.Condition(); c != OK {

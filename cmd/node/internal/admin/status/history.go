@@ -33,7 +33,15 @@ type record struct {
 	inUse, open, waiting, clients int64
 	requests, errors              uint64
 	served, waited                time.Duration
-	byBucket                      map[string]uint64 // request count of each bucket
+	byBucket                      map[string]requestCounts
+}
+
+// requestCounts counts a bucket's requests, and the slow ones among them.
+type requestCounts struct{ all, slow uint64 }
+
+func countsOf(t *workload.Traffic) requestCounts {
+	slow := t.Slow.Load() // first, so that it cannot exceed the total
+	return requestCounts{t.Requests.Load(), slow}
 }
 
 // history keeps the last records.
@@ -63,32 +71,37 @@ func (n *Node) Record(ctx context.Context) {
 }
 
 func (n *Node) takeSample() record {
-	r := record{at: time.Now(), clients: int64(n.Sessions.Connections()), byBucket: map[string]uint64{}}
+	r := record{at: time.Now(), clients: int64(n.Sessions.Connections()), byBucket: map[string]requestCounts{}}
 	for _, b := range n.Buckets() {
 		g, t := b.Gauges, b.Traffic
 		r.inUse, r.open, r.waiting = r.inUse+g.InUse(), r.open+g.Open.Load(), r.waiting+b.Health().Waiting
-		requests := t.Requests.Load()
-		r.byBucket[b.ID] = requests
-		r.requests, r.errors = r.requests+requests, r.errors+t.Errors.Load()
+		r.byBucket[b.ID] = countsOf(t)
+		r.requests, r.errors = r.requests+r.byBucket[b.ID].all, r.errors+t.Errors.Load()
 		r.served, r.waited = r.served+time.Duration(t.Served.Load()), r.waited+time.Duration(t.Waited.Load())
 	}
 	return r
 }
 
-// rate returns a bucket's requests per second over the last minute. The second argument is its
-// current request count.
-func (h *history) rate(bucket string, now uint64) float64 {
+// since returns a bucket's requests since the given number of records ago, and the length of that
+// period. now holds the bucket's current counts.
+func (h *history) since(bucket string, now requestCounts, records int) (requestCounts, time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.records) == 0 {
-		return 0
+		return requestCounts{}, 0
 	}
-	then := h.records[max(len(h.records)-int(rateWindowRecords), 0)]
+	then := h.records[max(len(h.records)-records, 0)]
 	before := then.byBucket[bucket]
-	if now < before { // the bucket was recreated with the same id
-		return 0
+	if now.all < before.all || now.slow < before.slow { // the bucket was recreated with the same id
+		return requestCounts{}, 0
 	}
-	return perSecond(now-before, time.Since(then.at))
+	return requestCounts{now.all - before.all, now.slow - before.slow}, time.Since(then.at)
+}
+
+// rate returns a bucket's requests per second over the last minute. now holds its current counts.
+func (h *history) rate(bucket string, now requestCounts) float64 {
+	counts, took := h.since(bucket, now, int(rateWindowRecords))
+	return perSecond(counts.all, took)
 }
 
 func perSecond(n uint64, took time.Duration) float64 {

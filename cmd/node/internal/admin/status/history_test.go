@@ -22,17 +22,17 @@ func TestHistoryOf(t *testing.T) {
 
 func TestHistoryRate(t *testing.T) {
 	var h history
-	if got := h.rate("b", 10); got != 0 {
+	if got := h.rate("b", requestCounts{all: 10}); got != 0 {
 		t.Errorf("without a record: %v", got)
 	}
 	for i := range 20 { // the first records are older than a minute
 		at := time.Now().Add(time.Duration(i-20) * sampleInterval)
-		h.records = append(h.records, record{at: at, byBucket: map[string]uint64{"b": uint64(1000 + 50*i)}})
+		h.records = append(h.records, record{at: at, byBucket: map[string]requestCounts{"b": {all: uint64(1000 + 50*i)}}})
 	}
-	if got := h.rate("b", 2000); got != 10 {
+	if got := h.rate("b", requestCounts{all: 2000}); got != 10 {
 		t.Errorf("10 a second are %v", got)
 	}
-	if got := h.rate("b", 7); got != 0 {
+	if got := h.rate("b", requestCounts{all: 7}); got != 0 {
 		t.Errorf("of another bucket with the same id: %v", got)
 	}
 }

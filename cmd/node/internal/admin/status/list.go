@@ -9,14 +9,16 @@ import (
 // messages contain them.
 const listSeparator = " | "
 
+// maxListEntries is the number of entries that JoinList keeps.
+const maxListEntries = 30
+
 // JoinList joins the first entries of a list into one cell, followed by a count of the rest.
 func JoinList(entries []string) string {
-	const most = 30
 	var kept []string
-	for _, e := range entries[:min(len(entries), most)] {
+	for _, e := range entries[:min(len(entries), maxListEntries)] {
 		kept = append(kept, strings.ReplaceAll(e, listSeparator, " / "))
 	}
-	if more := len(entries) - most; more > 0 {
+	if more := len(entries) - maxListEntries; more > 0 {
 		kept = append(kept, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(kept, listSeparator)

@@ -50,6 +50,8 @@ type Node struct {
 	Replaced atomic.Bool
 	// ReloadRefused is set from a refused reload until the next successful one.
 	ReloadRefused atomic.Bool
+	// FailedUpgrade is nil unless the last upgrade has failed.
+	FailedUpgrade atomic.Pointer[FailedUpgrade]
 
 	scanMu   sync.Mutex // held during a scan of all sessions
 	overview cachedOverview

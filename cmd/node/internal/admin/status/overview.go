@@ -34,6 +34,7 @@ type Overview struct {
 	History  History        `json:"history"`
 	pauses   Table
 	errors   Table
+	holders  Table // see blockingCandidates
 	builtAt  time.Time
 }
 
@@ -74,22 +75,40 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	for _, b := range n.Buckets() {
 		o.Buckets = append(o.Buckets, b.Health())
 	}
-	o.LeftOut = o.List.keepHighest(overviewBuckets, "waiting", "in_use")
 	o.Waiters = showQueue(ctx, n, Query{})
 	o.Waiters.keepHighest(overviewRows, "waited_ms")
 	o.Backends = showBackends(ctx, n, Query{})
 	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })
+	o.holders = blockingCandidates(o.Backends, o.List)
 	o.Backends.keepHighest(overviewRows, "held_ms")
+	o.LeftOut = o.List.keepHighest(overviewBuckets, "waiting", "in_use")
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
 	o.Held, o.Work, o.History = showPooling(ctx, n, Query{}), showStatements(ctx, n, Query{Rows: overviewRows}), n.History()
 	o.pauses, o.errors = showPauses(ctx, n, Query{}), showErrors(ctx, n, Query{Rows: 2 * overviewRows})
-	o.Held.keepHighest(2*overviewRows, "backends")
+	o.Held = shortenPooling(o.Held)
 	if !n.Fleet.Alone() {
 		o.Fleet = n.Fleet.Report(ctx)
 		o.Nodes = nodesTable(o.Fleet, Query{})
 		o.Nodes.Rows = o.Nodes.Rows[:min(len(o.Nodes.Rows), 2*overviewBuckets)]
 	}
 	return o
+}
+
+// shortenPooling keeps the rows of SHOW POOLING with the most connections, and the first diagnoses,
+// which have none.
+func shortenPooling(t Table) Table {
+	var others, diagnoses [][]any
+	for _, r := range t.Rows {
+		if isDiagnosis(Text(r[t.column("why")])) {
+			diagnoses = append(diagnoses, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+	t.Rows = others
+	t.keepHighest(2*overviewRows, "backends")
+	t.Rows = append(t.Rows, diagnoses[:min(len(diagnoses), overviewRows)]...)
+	return t
 }
 
 func (t *Table) column(name string) int {

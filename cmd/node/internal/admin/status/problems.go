@@ -20,14 +20,46 @@ type Problem struct {
 	Text string
 }
 
+// The kinds that package fleetsummary also finds in a node's other tables.
+const (
+	KindNode       = "node"
+	KindFleet      = "fleet"
+	KindMoves      = "moves"
+	KindServer     = "server"
+	KindFailedNode = "failed_node"
+	KindPause      = "pause"
+	KindQueue      = "queue"
+	KindPoolKeys   = "pool_keys"
+)
+
 // ProblemKinds are the labels of the metric proxy_problems.
-var ProblemKinds = []string{"node", "ledger", "fleet", "certificate", "reload", "directory", "kerberos", "moves", "min_idle", "stored_code", "server", "client_errors", "cpu", "memory"}
+var ProblemKinds = []string{
+	KindNode, "ledger", KindFleet, "certificate", "reload", "directory", "kerberos", KindMoves, "min_idle", "stored_code", KindServer, "client_errors", "cpu", "memory",
+	KindFailedNode, KindPause, KindQueue, KindPoolKeys,
+}
 
 // FailingBuckets is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
 const FailingBuckets = "buckets with an error: "
 
-// Problems returns the problems shown by SHOW HEALTH, sluice status, the status page and proxy_problems.
-func (n *Node) Problems() []Problem { return n.problems(n.Health()) }
+// Symptoms holds everything from which package fleetsummary derives one node's problems.
+type Symptoms struct {
+	Node, Status    string
+	Problems        []Problem // those of SHOW HEALTH, without its limit on their number
+	FailedNodes     []string
+	Buckets, Pauses []Row // as in SHOW BUCKETS and SHOW PAUSES, but a pause's clients are not counted
+}
+
+// Symptoms returns the node's symptoms. Its cost does not depend on the number of clients.
+func (n *Node) Symptoms() Symptoms {
+	h := n.Health()
+	s := Symptoms{
+		Node: h.Node, Status: h.Status, Problems: n.problems(h), FailedNodes: n.Fleet.FailedNodes(), Buckets: Rows(showBuckets(context.Background(), n, Query{})),
+	}
+	for _, p := range n.Pauses.List() {
+		s.Pauses = append(s.Pauses, Row{"kind": string(p.Kind), "name": p.Name, "problem": p.Problem})
+	}
+	return s
+}
 
 // shortages has the problem text for each resource that a node can be short of.
 var shortages = map[admission.Resource]string{
@@ -39,7 +71,7 @@ var shortages = map[admission.Resource]string{
 // often received in the last minute. /health has only the first group. Anyone who can reach the client
 // port can cause the others, and could thereby change the status that a load balancer reads.
 func (n *Node) problems(h Health) []Problem {
-	all, short := h.problems(), n.Sessions.Admission.Status().Short
+	all, short := h.ProblemList(), n.Sessions.Admission.Status().Short
 	for _, r := range admission.Resources {
 		if short[r] {
 			all = append(all, Problem{r.String(), shortages[r]})
@@ -53,7 +85,7 @@ func (n *Node) problems(h Health) []Problem {
 }
 
 // Problems lists why the node's status is not ok.
-func (h Health) Problems() []string { return texts(h.problems()) }
+func (h Health) Problems() []string { return texts(h.ProblemList()) }
 
 func texts(problems []Problem) (all []string) {
 	for _, p := range problems {
@@ -62,7 +94,8 @@ func texts(problems []Problem) (all []string) {
 	return slices.Compact(all)
 }
 
-func (h Health) problems() (all []Problem) {
+// ProblemList is Problems with the kinds.
+func (h Health) ProblemList() (all []Problem) {
 	add := func(kind, prefix string, details ...string) {
 		for _, text := range details {
 			if text != "" {
@@ -70,12 +103,12 @@ func (h Health) problems() (all []Problem) {
 			}
 		}
 	}
-	add("node", "", h.Why)
+	add(KindNode, "", h.Why)
 	if h.Fleet != nil {
 		if h.Ledger != "open" && h.Why == "" {
 			add("ledger", "the ledger is ", h.Ledger)
 		}
-		add("fleet", "", h.Fleet.Problems...)
+		add(KindFleet, "", h.Fleet.Problems...)
 	}
 	if !h.CertificateExpired.IsZero() {
 		add("certificate", "the TLS certificate expired at ", h.CertificateExpired.UTC().Format(time.RFC3339)+"; replace tls.cert_file and reload")
@@ -91,9 +124,9 @@ func (h Health) problems() (all []Problem) {
 	}
 	add("kerberos", "Kerberos: ", h.Kerberos...)
 	if h.Moves.Held > 0 {
-		add("moves", "", fmt.Sprintf("moved tenants that are held because the mapping differs: %d; see SHOW MOVES", h.Moves.Held))
+		add(KindMoves, "", fmt.Sprintf("moved tenants that are held because the mapping differs: %d; see SHOW MOVES", h.Moves.Held))
 	}
-	add("moves", "the record of moves cannot be saved: ", h.Moves.SaveError)
+	add(KindMoves, "the record of moves cannot be saved: ", h.Moves.SaveError)
 	failing := 0
 	for _, b := range h.Buckets {
 		add("min_idle", "bucket "+b.ID+" cannot keep min_idle: ", b.MinIdle)
@@ -103,7 +136,7 @@ func (h Health) problems() (all []Problem) {
 		}
 	}
 	if failing > 0 {
-		add("server", FailingBuckets, strconv.Itoa(failing))
+		add(KindServer, FailingBuckets, strconv.Itoa(failing))
 	}
 	return all
 }
@@ -123,7 +156,24 @@ func CertificateExpiry(c *tls.Config) time.Time {
 func showHealth(_ context.Context, n *Node, _ Query) Table { return n.healthTable(n.Health()) }
 
 func (n *Node) healthTable(h Health) Table {
-	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes")
-	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(n.problems(h))), JoinList(n.Fleet.FailedNodes()))
+	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes", "problem_kinds", "failed_upgrade")
+	problems := slices.CompactFunc(n.problems(h), func(x, y Problem) bool { return x.Text == y.Text })
+	var kinds []string
+	for _, p := range problems[:min(len(problems), maxListEntries)] {
+		kinds = append(kinds, p.Kind)
+	}
+	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(problems)), JoinList(n.Fleet.FailedNodes()),
+		JoinList(kinds), n.FailedUpgrade.Load().describe(time.Now()))
 	return t
+}
+
+// ProblemsOf returns the problems in a row of SHOW HEALTH. A node before 0.9.0 reports no kinds.
+func ProblemsOf(health Row) (all []Problem) {
+	kinds := SplitList(health["problem_kinds"])
+	for i, text := range SplitList(health["problems"]) {
+		if all = append(all, Problem{Text: text}); i < len(kinds) {
+			all[i].Kind = kinds[i]
+		}
+	}
+	return all
 }

@@ -123,7 +123,7 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 }
 
 func showBackends(ctx context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i")
+	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i")
 	type lease struct {
 		client actor.ID
 		spid   uint16
@@ -133,11 +133,14 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 	longer, listed := map[string]bool{}, map[lease]bool{}
 	add := func(c session.Info, held any) {
 		listed[lease{c.ID, c.BackendPID}] = true
-		var unread any
-		if c.Wait.For == session.WaitReader {
+		var unread, idle any
+		switch c.Wait.For {
+		case session.WaitReader:
 			unread = ms(c.Wait.Time)
+		case session.WaitClient:
+			idle = ms(c.Wait.Time)
 		}
-		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread)
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle)
 	}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Open.Load() == 0 {
@@ -155,7 +158,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		}
 		for _, p := range idlePools(i) {
 			for range p.Idle {
-				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil)
+				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil)
 			}
 		}
 	}

@@ -3,9 +3,11 @@ package status
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/actors/workload"
 )
 
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
@@ -21,6 +23,8 @@ type stall struct {
 	blocked   int // clients with a long-running request
 	listeners int // clients in WAITFOR (RECEIVE)
 	working   int
+
+	holderLogins map[workload.Who]bool
 }
 
 // add counts a client that has a connection.
@@ -28,6 +32,10 @@ func (s *stall) add(d *session.Doing) {
 	switch {
 	case d.Idle && (d.InTx || len(d.Pins) > 0):
 		s.holders++
+		if s.holderLogins == nil {
+			s.holderLogins = map[workload.Who]bool{}
+		}
+		s.holderLogins[d.Who] = true
 		if d.ClientWait >= stallThreshold {
 			s.dormant++
 		}
@@ -44,16 +52,20 @@ func (s *stall) add(d *session.Doing) {
 
 // explain returns why a bucket's queue is not moving, and what an operator can do. Call it only if
 // requests are queued. Both results are "" if some client is making progress, or if no known cause
-// fits.
-func (s *stall) explain() (why, help string) {
+// fits. queued lists the clients in the queue.
+func (s *stall) explain(queued []workload.Who) (why, help string) {
+	holderWaits := slices.ContainsFunc(queued, func(w workload.Who) bool { return s.holderLogins[w] })
 	switch {
 	case s.working > 0:
 	case s.readers > 0:
 		return fmt.Sprintf(whyStalled+"%d clients have stopped reading their results while requests are queued", s.readers),
 			"KILL them (SHOW CLIENTS); set idle_transaction_timeout"
+	case s.holders > 0 && s.blocked > 0 && !holderWaits:
+		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or lock, and %d requests are blocked", s.holders, s.blocked),
+			"KILL the blocker, which sluice status names; set idle_transaction_timeout"
 	case s.holders > 0 && s.blocked > 0:
 		return fmt.Sprintf(whyDeadlock+"%d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
-			"KILL the blocker (SHOW CLIENTS); set pool.reserve_connections"
+			"KILL the blocker, which sluice status names; if its application needs a second connection, set pool.reserve_connections"
 	case s.listeners > 0:
 		return fmt.Sprintf(whyStalled+"%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or set pool.reserve_connections"

@@ -35,7 +35,7 @@ func TestStallIsNamed(t *testing.T) {
 		for _, d := range tc.clients {
 			s.add(&d)
 		}
-		why, _ := s.explain()
+		why, _ := s.explain([]workload.Who{holder.Who})
 		if got, _, _ := strings.Cut(why, ":"); got != tc.want {
 			t.Errorf("case %d: %q, want %q", i, why, tc.want)
 		}

@@ -1,10 +1,8 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -14,8 +12,6 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
-	"sluice.internal/sluice.git/configs"
 )
 
 // The tables of this file show what connections are used for.
@@ -25,7 +21,7 @@ func showStats(_ context.Context, n *Node, q Query) Table {
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		r := b.Traffic
 		all, served, waited := r.Requests.Load(), time.Duration(r.Served.Load()), time.Duration(r.Waited.Load())
-		t.Add(b.ID, all, n.history.rate(b.ID, all), r.Rows.Load(), r.Errors.Load(), ms(served), ms(waited),
+		t.Add(b.ID, all, n.history.rate(b.ID, countsOf(r)), r.Rows.Load(), r.Errors.Load(), ms(served), ms(waited),
 			millis(workload.Mean(served, all)), millis(workload.Mean(waited, all)))
 	}
 	return t
@@ -128,146 +124,6 @@ func (n *Node) SessionClients() map[string]int {
 		}
 	})
 	return count
-}
-
-// sessionReasons explains why a client is in session pooling, given its bucket's pooling mode. For
-// example, if the bucket uses transaction pooling, the client is taken to have logged in before the
-// mode changed.
-var sessionReasons = map[configs.PoolingMode]string{
-	configs.PoolingSession: remedy.SessionPooling, configs.PoolingObserve: remedy.Observed, configs.PoolingTransaction: remedy.EarlierLogin,
-}
-
-// poolingModes returns each bucket's mode. A bucket with an observed route counts as observed.
-func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
-	modes := map[string]configs.PoolingMode{}
-	for _, b := range c.EffectiveBuckets() {
-		modes[b.ID] = b.Pooling
-	}
-	for _, r := range c.Routes {
-		if r.Pooling != configs.PoolingObserve {
-			continue
-		}
-		for id := range modes {
-			if r.AppliesTo(id) {
-				modes[id] = r.Pooling
-			}
-		}
-	}
-	return modes
-}
-
-// Prefixes of the "why" column of SHOW POOLING. PreventsSharing also matches them against the rows of
-// older nodes, so the wording must not change.
-const (
-	whyUnread   = "waiting for the client to read its result"
-	whyPinned   = "pinned: "
-	whyIdleInTx = "idle in a transaction"
-	whyStalled  = "stalled: "
-	whyDeadlock = "possible pool deadlock: "
-)
-
-// PreventsSharing reports whether a row of SHOW POOLING explains a shortage of connections. A stall or
-// a pool deadlock always does. A pin, an idle transaction or an unread result does once it has lasted
-// a second.
-func PreventsSharing(r Row) bool {
-	is := func(why string) bool { return strings.HasPrefix(r["why"], why) }
-	return is(whyStalled) || is(whyDeadlock) || r.Int("longest_ms") >= ms(time.Second) && (is(whyUnread) || is(whyPinned) || is(whyIdleInTx))
-}
-
-// reason returns why a client has a connection, and the remedy.
-func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
-	switch {
-	case !d.Idle && d.ClientWait > 0:
-		return whyUnread, "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
-	case d.NotPooled != "":
-		return "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " "), remedy.For(d.NotPooled)
-	case !d.Pool:
-		return "session pooling: a client holds its connection until it disconnects", remedy.For(sessionReasons[mode])
-	case len(d.Pins) > 0:
-		return whyPinned + d.Pins[0].Reason, remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
-	case d.InTx && d.Idle:
-		return whyIdleInTx, remedy.For(remedy.IdleInTransaction)
-	case d.InTx:
-		return "running a request in a transaction", "SHOW STATEMENTS"
-	case d.Idle:
-		return "held in case the next request reads an identity value or row count", remedy.For(remedy.IdentityHold)
-	}
-	return "running a request", "SHOW STATEMENTS"
-}
-
-// evictionAdvicePeriod is how long SHOW POOLING recommends pool.share_databases after an avoidable
-// eviction. An eviction was avoidable if the old and the new connection have the same login but
-// different databases.
-const evictionAdvicePeriod = time.Minute
-
-// showPooling lists why connections are in use.
-func showPooling(_ context.Context, n *Node, q Query) Table {
-	type key struct{ bucket, why string }
-	type group struct {
-		backends int
-		longest  time.Duration
-		apps     []string
-		help     string
-	}
-	const apps = 4 // maximum number of application names
-	all, stalls := map[key]*group{}, map[string]*stall{}
-	modes := poolingModes(n.Config())
-	n.eachActiveClient(func(d session.Doing) {
-		if !d.Has || q.Bucket != "" && q.Bucket != d.Bucket {
-			return
-		}
-		if stalls[d.Bucket] == nil {
-			stalls[d.Bucket] = &stall{}
-		}
-		stalls[d.Bucket].add(&d)
-		why, help := reason(d, modes[d.Bucket])
-		g := all[key{d.Bucket, why}]
-		if g == nil {
-			g = &group{help: help}
-			all[key{d.Bucket, why}] = g
-		}
-		g.backends++
-		g.longest = max(g.longest, d.Held)
-		if len(g.apps) < apps {
-			g.apps = appendUnique(g.apps, d.App)
-		}
-	})
-	t := NewTable("bucket", "backends:i", "why", "longest_ms:i", "apps", "what_helps")
-	for _, b := range n.bucketsNamed(q.Bucket) {
-		if idle := b.Gauges.Unused(); idle > 0 {
-			all[key{b.ID, "idle in the pool, for clients with the same login"}] = &group{backends: int(idle), help: "SHOW POOLS lists the logins"}
-		}
-		if time.Since(time.Unix(0, b.Gauges.DatabaseEvictedAt.Load())) < evictionAdvicePeriod {
-			why := fmt.Sprintf("closed and reopened for the same login in another database: %d times", b.Gauges.DatabaseEvictions.Load())
-			all[key{b.ID, why}] = &group{help: "pool.share_databases: true"}
-		}
-		if text := b.Gauges.Reset().Text; text != "" {
-			all[key{b.ID, "reset check: " + text}] = &group{help: "run sluice verify; see pooling.md"}
-		}
-		for _, r := range n.codeRows(b) {
-			all[key{b.ID, r.why}] = &group{longest: r.delay, help: r.help}
-		}
-		if s := stalls[b.ID]; s != nil && b.Health().Waiting > 0 {
-			if why, help := s.explain(); why != "" {
-				all[key{b.ID, why}] = &group{help: help}
-			}
-		}
-		if h := b.Health(); h.Status != "ok" && h.Waiting > 0 {
-			help := "SHOW BUCKETS shows the server's last error"
-			if h.Paused {
-				help = "RESUME " + b.ID
-			}
-			all[key{b.ID, "none: requests are waiting because the bucket is " + h.Status}] = &group{help: help}
-		}
-	}
-	order := func(a, b key) int {
-		return cmp.Or(cmp.Compare(a.bucket, b.bucket), cmp.Compare(all[b].backends, all[a].backends), cmp.Compare(a.why, b.why))
-	}
-	for _, k := range slices.SortedFunc(maps.Keys(all), order) {
-		g := all[k]
-		t.Add(k.bucket, g.backends, k.why, ms(g.longest), strings.Join(g.apps, ", "), g.help)
-	}
-	return t
 }
 
 // showClient shows all details of one client.

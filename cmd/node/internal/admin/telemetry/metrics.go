@@ -15,6 +15,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
@@ -106,7 +107,7 @@ func (m *Metrics) Watch(n *status.Node) {
 	})
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table()) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.PersistentDifferences()) })
-	m.set.RegisterMetricsWriter(func(w io.Writer) { writeProblems(w, n.Problems()) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeProblems(w, fleetsummary.ProblemsOf(n.Symptoms())) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })
@@ -134,7 +135,7 @@ func (m *Metrics) watchTLS(c *tls.Config) {
 	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(status.CertificateExpiry(c).Unix()) })
 }
 
-func writeProblems(w io.Writer, problems []status.Problem) {
+func writeProblems(w io.Writer, problems []fleetsummary.Problem) {
 	count := map[string]int{}
 	for _, p := range problems {
 		count[p.Kind]++

@@ -139,6 +139,7 @@ var unchangedMetrics = map[string]string{
 	"proxy_backends_failing_total": "tests of actors/session do: five clients in a row must get the same error",
 	"proxy_connections_closing":    "TestGaugesOfABucketAreWired does",
 	"proxy_connections_unanswered": "TestGaugesOfABucketAreWired does",
+	"proxy_pool_keys_active":       "TestGaugesOfABucketAreWired does",
 	"proxy_peer_dropped_total":     "TestPeerTotals does",
 
 	"proxy_tls_client_crl_expiry_timestamp_seconds": "TestRevokedCertificatesAreRefused does",
@@ -203,10 +204,13 @@ func TestGaugesOfABucketAreWired(t *testing.T) {
 	g.Closing.Store(7)
 	g.Cleaning.Store(8)
 	g.Dialing.Store(9)
+	g.ActiveKeys.Store(10)
 	var out strings.Builder
 	m.Write(&out)
 	shown := parseSamples(t, out.String())
-	for name, want := range map[string]float64{"proxy_connections_unanswered": 6, "proxy_connections_closing": 7, "proxy_connections_cleaning": 8, "proxy_connections_opening": 9} {
+	for name, want := range map[string]float64{
+		"proxy_pool_keys_active": 10, "proxy_connections_unanswered": 6, "proxy_connections_closing": 7, "proxy_connections_cleaning": 8, "proxy_connections_opening": 9,
+	} {
 		if got := shown[name+`{bucket_id="b"}`].value; got != want {
 			t.Errorf("%s is %v, not %v", name, got, want)
 		}

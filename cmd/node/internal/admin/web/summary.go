@@ -23,6 +23,7 @@ const (
 type fleetState struct {
 	fleetsummary.Snapshot
 	ProblemTexts []string            `json:"problem_texts"`
+	AdviceTexts  []string            `json:"advice_texts"`
 	Answers      []status.NodeAnswer `json:"answers"`
 	Complete     bool                `json:"complete"` // false in the interim line that is sent while a node is slow
 }
@@ -147,5 +148,5 @@ func (l *responseCache) state(self string, complete bool) fleetState {
 		rows.Add(a.NodeAnswer)
 	}
 	s := fleetsummary.Summarize(rows, time.Now())
-	return fleetState{s, s.ProblemTexts(), answers, complete}
+	return fleetState{s, s.ProblemTexts(), s.AdviceTexts(), answers, complete}
 }

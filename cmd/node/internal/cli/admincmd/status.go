@@ -45,7 +45,7 @@ func CollectStatus(ctx context.Context, c *adminclient.Client) (Snapshot, error)
 	}
 	commands := map[string]*[]adminclient.Row{}
 	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
-		commands["FLEET SHOW BACKENDS '"+strings.ReplaceAll(id, "'", "''")+"' LIMIT 1"] = &a.Backends
+		commands["FLEET SHOW BACKENDS "+status.Quote(id)+" LIMIT 2000"] = &a.Backends
 	}
 	query(ctx, c, commands) // ignore errors: the summary is still correct without the clients that hold connections
 	return summarize(a, time.Now()), nil

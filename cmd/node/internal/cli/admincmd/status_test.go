@@ -76,7 +76,7 @@ func TestOneScreenWithProblemsFirst(t *testing.T) {
 			}
 		}
 	}
-	if all := s.Text(terminal.Screen{}, 0); strings.Count(all, " ok ") != 3+119 {
+	if all := s.Text(terminal.Screen{}, 0); strings.Count(all, " ok ") != 1+119 || strings.Count(all, " degraded ") != 2 {
 		t.Errorf("without a limit:\n%s", all)
 	}
 }
@@ -110,7 +110,7 @@ func TestWhatIsAProblem(t *testing.T) {
 		"node-1: the directory cannot be read: gone": func(a *answers) {
 			a.Health, a.AskedHealth = nil, &status.Health{Status: "degraded", Directory: &status.DirectoryHealth{Error: "gone"}}
 		},
-		"database acme is paused, with 5 clients waiting NODE": func(a *answers) {
+		"database acme is paused, with 5 clients waiting. Unless a move or other maintenance is in progress, run RESUME DATABASE 'acme' NODE": func(a *answers) {
 			a.Pauses = []row{{"node": "node-1", "kind": "database", "name": "acme", "waiting": "2"}, {"node": "node-2", "kind": "database", "name": "acme", "waiting": "3"}}
 		},
 	} {
@@ -174,4 +174,24 @@ func TestFailureOutranksAPause(t *testing.T) {
 	if b := summarize(a, time.Time{}).Buckets[0]; b.Status != "unreachable" || fmt.Sprint(b.Nodes) != "[node-2]" {
 		t.Errorf("%+v", b)
 	}
+}
+
+func TestBlockerAndAdviceFollowTheProblems(t *testing.T) {
+	t.Parallel()
+	a := healthy()
+	a.Health[1]["failed_upgrade"] = "2026-01-02T03:04:05Z: " + strings.Repeat("a long reason ", 50)
+	a.Pooling = []row{{"node": "node-3", "bucket": "bucket-007", "why": "slow responses: 9 of 9", "what_helps": "See SHOW STATEMENTS."}}
+	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23),
+		"OK at", "ADVICE node-2: the upgrade failed at 2026", "run sluice upgrade", "bucket-007 on node-3: slow responses: 9 of 9 See FLEET SHOW STATEMENTS.")
+
+	a.Buckets[0]["waiting"], a.Buckets[0]["oldest_wait_ms"] = "3", "6000"
+	a.Backends = []row{
+		{"state": "in use", "bucket": "bucket-000", "node": "node-1", "spid": "51", "database": "shop", "phase": "busy", "held_ms": "90000"},
+		{
+			"state": "in use", "bucket": "bucket-000", "node": "node-2", "spid": "60", "database": "shop", "phase": "idle", "held_ms": "9000", "idle_ms": "8000",
+			"in_transaction": "true", "client": "7", "address": "10.0.0.1:5000",
+		},
+	}
+	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23), "PROBLEMS", "LIKELY BLOCKER bucket-000: spid 60 on node-2", "8s, idle in a transaction",
+		"FLEET KILL WHERE node = 'node-2' AND client = 7 AND address = '10.0.0.1:5000'", "ADVICE")
 }

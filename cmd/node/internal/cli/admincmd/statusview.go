@@ -29,7 +29,10 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	v := view{screen}
 	title := v.title(s)
 	problems, errors, unshared := v.sentences("PROBLEMS", terminal.Red, s.ProblemTexts()), v.errors(s), v.unshared(s)
-	sections := slices.DeleteFunc([]*section{problems, errors, v.waiters(s), v.holders(s), unshared, v.nodes(s), v.buckets(s)}, func(c *section) bool { return len(c.entries) == 0 })
+	blockers, advice := v.blockers(s), v.advice(s)
+	sections := slices.DeleteFunc([]*section{
+		problems, blockers, advice, errors, v.waiters(s), v.holders(s), unshared, v.nodes(s), v.buckets(s),
+	}, func(c *section) bool { return len(c.entries) == 0 })
 	used := len(title)
 	for _, c := range sections {
 		if c.shown = 1; lines == 0 {
@@ -39,7 +42,7 @@ func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	}
 	// On a small screen, drop up to two tables at the end, to leave room for the explanations.
 	for range 2 {
-		if last := len(sections) - 1; lines > 0 && used > lines && len(errors.entries)+len(unshared.entries) > 0 && last > 0 {
+		if last := len(sections) - 1; lines > 0 && used > lines && len(blockers.entries)+len(advice.entries)+len(errors.entries)+len(unshared.entries) > 0 && last > 0 {
 			used, sections = used-sections[last].height(), sections[:last]
 		}
 	}
@@ -79,6 +82,9 @@ func (c *section) height() int {
 	return lines
 }
 
+// indent precedes all lines of an entry but the first.
+const indent = "  "
+
 type view struct{ terminal.Screen }
 
 func (v view) title(s Snapshot) []string {
@@ -97,7 +103,7 @@ func (v view) title(s Snapshot) []string {
 
 // sentences makes a section of texts. Each is wrapped, and cut after three lines.
 func (v view) sentences(heading string, color terminal.Color, texts []string) *section {
-	const indent, most = "  ", 3
+	const most = 3
 	c := &section{heading: heading, rest: func(shown int) string { return fmt.Sprintf("and %d more (--all)", len(texts)-shown) }}
 	width := max(v.Width-len(indent), 0)
 	for _, text := range texts {
@@ -147,22 +153,57 @@ func (v view) waiters(s Snapshot) *section {
 	return v.sentences("WAITING", terminal.Yellow, texts)
 }
 
+// advice shows each remedy as an entry's last lines, so that a long reason cannot displace it.
+func (v view) advice(s Snapshot) *section {
+	var texts, remedies []string
+	for _, a := range s.Advice {
+		texts, remedies = append(texts, a.Finding()), append(remedies, a.Remedy)
+	}
+	return v.withRemedies(v.sentences("ADVICE", terminal.Yellow, texts), remedies)
+}
+
+func (v view) blockers(s Snapshot) *section {
+	var texts, commands []string
+	for _, h := range s.Holders {
+		if h.LikelyBlocker {
+			texts, commands = append(texts, describeHolder(h, h.InactiveMS)), append(commands, "To disconnect it: "+h.KillCommand())
+		}
+	}
+	return v.withRemedies(v.sentences("LIKELY BLOCKER", terminal.Red, texts), commands)
+}
+
+// withRemedies appends one remedy to each entry of c.
+func (v view) withRemedies(c *section, remedies []string) *section {
+	for i, remedy := range remedies {
+		for _, line := range tableview.Wrap(status.Printable(remedy), max(v.Width-len(indent), 0)) {
+			c.entries[i] = append(c.entries[i], indent+line)
+		}
+	}
+	return c
+}
+
 func (v view) holders(s Snapshot) *section {
 	var texts []string
 	for _, h := range s.Holders {
-		if h.UnreadMS > 0 {
-			h.Phase = "not reading its result"
+		if !h.LikelyBlocker {
+			texts = append(texts, describeHolder(h, h.HeldMS))
 		}
-		text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), fleetsummary.Age(h.HeldMS), h.Phase)
-		if h.InTransaction {
-			text += " in a transaction"
-		}
-		if h.Pins != "" {
-			text += ", pinned by " + h.Pins
-		}
-		texts = append(texts, text)
 	}
 	return v.sentences("HELD LONGEST", terminal.Plain, texts)
+}
+
+func describeHolder(h fleetsummary.Holder, ms int64) string {
+	if h.UnreadMS > 0 {
+		h.Phase = "not reading its result"
+	}
+	text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), fleetsummary.Age(ms), h.Phase)
+	if h.InTransaction {
+		text += " in a transaction"
+	}
+	if h.Pins != "" {
+		text += ", pinned by " + h.Pins
+	}
+	return text
 }
 
 // identity returns a short label for clients, so that the reason after it stays visible.

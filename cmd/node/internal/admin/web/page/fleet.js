@@ -39,9 +39,9 @@ const readLines = async (address, receive) => {
 
 /**
  * The latest line of /debug/status.
- * @type {{complete: boolean, clients: number, waiting: number, problem_texts: string[], answers: Answer<Summary>[]} & Record<"nodes" | "buckets" | "pauses" | "holders" | "errors", Row[]>}
+ * @type {{complete: boolean, clients: number, waiting: number, problem_texts: string[], advice_texts: string[], answers: Answer<Summary>[]} & Record<"nodes" | "buckets" | "pauses" | "holders" | "errors", Row[]>}
  */
-let fleetState = { complete: false, clients: 0, waiting: 0, problem_texts: [], answers: [], nodes: [], buckets: [], pauses: [], holders: [], errors: [] };
+let fleetState = { complete: false, clients: 0, waiting: 0, problem_texts: [], advice_texts: [], answers: [], nodes: [], buckets: [], pauses: [], holders: [], errors: [] };
 const rounds = { running: 0, complete: false, failure: "" };
 const maxRunningRounds = 3; // a browser opens only six connections to a host
 

@@ -54,6 +54,7 @@ const drawFleet = (r) => {
     rounds.failure && "The nodes could not be asked (" + rounds.failure + "); the lists may be out of date.",
     unanswered.length > 0 && noAnswer(unanswered) + " Connection counts there come from gossip; clients and bucket status are missing.",
   ].map((p) => p && el("p", "bad", p)));
+  fill("advice", ...fleetState.advice_texts.slice(0, shownProblems).map((text) => el("p", "advice", text)));
   Object.assign(bucketView, { all: buckets, fleet: !!r.fleet });
   drawBuckets();
   $("fleet-part").hidden = !r.fleet;
@@ -77,9 +78,11 @@ const drawLists = (r) => {
     ["held for", (x) => time(x.held_ms), "n"], node, bucket, ["SPID", (x) => x.spid > 0 && String(x.spid), "n"], client, ["who", who, "w"], ["state", activity, "w"],
   ];
   fill("holding", table(topRows("backends", "held_ms"), [...holder, ["statement", (x) => code(x.statement), "w"], killColumn], "No connection is in use.", byClient));
-  const blockers = fleetState.holders.filter((x) => x.held_ms >= 1000); // brief queues must not make the page jump
+  const blockers = fleetState.holders.filter((x) => x.likely_blocker || x.held_ms >= 1000); // brief queues must not make the page jump
   $("blockers-part").hidden = blockers.length === 0;
-  fill("blockers", table(blockers, [...holder, killColumn], "", byClient));
+  fill("blockers-title", blockers.some((x) => x.likely_blocker) ? "Likely blockers" : "Held longest");
+  const finding = ["finding", (x) => (x.likely_blocker ? el("span", "hot", "likely blocker, inactive for " + time(x.inactive_ms)) : "held longest"), "w"];
+  fill("blockers", table(blockers, [...holder, finding, killColumn], "", byClient));
   $("errors-part").hidden = fleetState.errors.length === 0;
   fill("errors", table(fleetState.errors.slice(0, listRows), [
     ["errors", (x) => hot(x.count), "n"], ["cause", (x) => x.cause, "one"], bucket, ["example", who, "w"], ["message", (x) => el("span", "name", x.message), "w"],

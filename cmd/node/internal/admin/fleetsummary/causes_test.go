@@ -1,0 +1,56 @@
+package fleetsummary
+
+import (
+	"maps"
+	"testing"
+	"time"
+)
+
+func TestLikelyBlocker(t *testing.T) {
+	var (
+		report    = row{"spid": "1", "database": "other", "phase": "busy", "held_ms": "90000"}
+		victim    = row{"spid": "2", "database": "Shop", "phase": "busy", "held_ms": "5000", "in_transaction": "true"}
+		forgotten = row{"spid": "3", "database": "shop", "phase": "idle", "held_ms": "6000", "idle_ms": "6000", "in_transaction": "true"}
+		elsewhere = row{"spid": "4", "database": "third", "phase": "idle", "held_ms": "80000", "idle_ms": "80000", "in_transaction": "true"}
+		working   = row{"spid": "5", "database": "shop", "phase": "idle", "held_ms": "70000", "idle_ms": "3", "in_transaction": "true"}
+		job       = row{"spid": "6", "database": "shop", "phase": "idle", "held_ms": "70000", "idle_ms": "70000", "pins": "app_lock ?"}
+		nextJob   = row{"spid": "7", "database": "shop", "phase": "busy", "held_ms": "5000", "statement": "EXEC sp_getapplock ?"}
+		unread    = row{"spid": "8", "database": "shop", "phase": "busy", "held_ms": "6000", "unread_ms": "6000"}
+		ofOldNode = row{"spid": "9", "database": "shop", "phase": "idle", "held_ms": "6000", "in_transaction": "true"}
+	)
+	for name, tc := range map[string]struct {
+		rows   []row
+		spid   int64
+		blocks bool
+	}{
+		"a forgotten transaction":   {[]row{report, elsewhere, working, job, victim, forgotten}, 3, true},
+		"on an older node":          {[]row{report, victim, ofOldNode}, 9, true},
+		"an unread result":          {[]row{report, victim, unread}, 8, true},
+		"an application lock":       {[]row{report, nextJob, job}, 6, true},
+		"a lock that no one wants":  {[]row{report, job}, 1, false},
+		"no victim in its database": {[]row{report, victim, elsewhere}, 4, false},
+		"between two statements":    {[]row{report, victim, working}, 1, false},
+	} {
+		for _, waiting := range []string{"0", "4"} {
+			a := Responses{
+				Buckets: []row{{"node": "n", "bucket": "b", "status": "ok", "in_use": "5", "waiting": waiting}},
+				Pooling: []row{{"node": "n", "bucket": "b", "why": "slow responses: 3 of 3"}},
+			}
+			for _, r := range tc.rows {
+				r = maps.Clone(r)
+				r["bucket"], r["state"], a.Backends = "b", "in use", append(a.Backends, r)
+			}
+			s := Summarize(a, time.Time{})
+			if !s.OK() || (len(s.Advice) == 0) != tc.blocks {
+				t.Errorf("%s: %s, with the advice %+v", name, s.Status, s.Advice)
+			}
+			if waiting == "0" && !tc.blocks {
+				if len(s.Holders) > 0 {
+					t.Errorf("%s: a harmless client is named without a queue: %+v", name, s.Holders)
+				}
+			} else if len(s.Holders) != 1 || s.Holders[0].SPID != tc.spid || s.Holders[0].LikelyBlocker != tc.blocks {
+				t.Errorf("%s, %s waiting: %+v", name, waiting, s.Holders)
+			}
+		}
+	}
+}

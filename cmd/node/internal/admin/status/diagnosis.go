@@ -1,0 +1,198 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/configs"
+)
+
+const (
+	// noisyWait is the wait in the queue from which a dominant tenant is reported.
+	noisyWait = 500 * time.Millisecond
+	// minSlowRequests is the number of slow requests from which a server can be reported as slow.
+	minSlowRequests = 3
+	// suddenWindowRecords is the short period, in records of the history, that reveals a sudden slowdown.
+	suddenWindowRecords = 3
+)
+
+// load describes the clients that hold or await a bucket's connections.
+type load struct {
+	stall    stall
+	byTenant map[tenantstats.Tenant]demand
+}
+
+// demand counts requests in progress.
+type demand struct {
+	running, queued int
+	slow            int // running requests that have been at the server for workload.SlowRequest
+}
+
+func (d demand) plus(o demand) demand {
+	return demand{d.running + o.running, d.queued + o.queued, d.slow + o.slow}
+}
+
+func (l *load) add(d *session.Doing) {
+	if d.Has {
+		l.stall.add(d)
+	}
+	var one demand
+	switch {
+	case d.Idle || d.ClientWait > 0:
+		return
+	case !d.Has:
+		one.queued = 1
+	case d.Shape != nil && waitsToReceive.MatchString(d.Text):
+		return
+	case d.Served >= workload.SlowRequest:
+		one.running, one.slow = 1, 1
+	default:
+		one.running = 1
+	}
+	if l.byTenant == nil {
+		l.byTenant = map[tenantstats.Tenant]demand{}
+	}
+	who := tenantstats.Tenant{Login: d.User, Database: d.Database, App: d.App}
+	l.byTenant[who] = l.byTenant[who].plus(one)
+}
+
+// circumstances holds what a diagnosis needs to know about a bucket, besides its load.
+type circumstances struct {
+	hasQueue   bool                 // requests are queued, although the bucket is neither paused nor failing
+	oldestWait time.Duration        // the longest wait that is due to all connections being in use
+	queued     []workload.Who       // the first clients in the queue
+	tenants    []tenantstats.Tenant // tenants that have used the bucket
+	fairness   configs.TenantBy
+	completed  []requestCounts // the requests of some recent periods
+}
+
+// circumstancesOf collects a bucket's circumstances. It calls tenants only after a long wait.
+func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map[string][]tenantstats.Tenant) circumstances {
+	c := circumstances{fairness: n.Config().Fairness.Tenant}
+	for _, records := range []int{suddenWindowRecords, int(rateWindowRecords)} {
+		counts, _ := n.history.since(b.ID, countsOf(b.Traffic), records)
+		c.completed = append(c.completed, counts)
+	}
+	if b.Health().Waiting == 0 {
+		return c
+	}
+	i := n.inspect(ctx, b)
+	if c.hasQueue = !i.Paused && b.Health().Error == ""; !c.hasQueue {
+		return c
+	}
+	for _, w := range i.Waiters {
+		client, _ := n.Sessions.Look(w.Session)
+		c.queued = append(c.queued, workload.Who{User: client.User, App: client.App})
+		if w.Why == "" && strings.HasPrefix(i.Why, "all ") { // the request waits for a connection, not for its tenant's limit
+			c.oldestWait = max(c.oldestWait, w.Waited)
+		}
+	}
+	if c.oldestWait >= noisyWait {
+		c.tenants = tenants()[b.ID]
+	}
+	return c
+}
+
+func (n *Node) tenantsByBucket() map[string][]tenantstats.Tenant {
+	all := map[string][]tenantstats.Tenant{}
+	for _, r := range n.Tenants(tenantstats.Use, math.MaxInt).Tenants {
+		all[r.Bucket] = append(all[r.Bucket], tenantstats.Tenant{Login: r.Login, Database: r.Database, App: r.App})
+	}
+	return all
+}
+
+// diagnose returns the most likely cause of a bucket's delays, and its remedy, or two empty strings.
+// It gives one cause only, because a blocker also makes its victims look noisy and the server slow.
+func (l *load) diagnose(c circumstances) (why, help string) {
+	if c.hasQueue {
+		why, help = l.stall.explain(c.queued)
+	}
+	if why != "" || l.stall.readers > 0 { // a client that does not read also prolongs its request
+		return why, help
+	}
+	slow, slowHelp := l.slowResponses(c.completed)
+	if c.oldestWait >= noisyWait {
+		why, help = l.noisyTenant(c)
+	}
+	switch {
+	case why == "":
+		return slow, slowHelp
+	case slow != "": // with one active tenant, a slow server looks the same
+		help += " Its requests are slow; if that is unusual, check SQL Server for load and blocking first."
+	}
+	return why, help
+}
+
+// tenantAttribute is a value of fairness.tenant that can tell clients apart here.
+type tenantAttribute struct {
+	name configs.TenantBy
+	of   func(tenantstats.Tenant) string
+}
+
+var tenantAttributes = []tenantAttribute{
+	{configs.TenantDatabase, func(t tenantstats.Tenant) string { return t.Database }},
+	{configs.TenantUser, func(t tenantstats.Tenant) string { return t.Login }},
+	{configs.TenantApplication, func(t tenantstats.Tenant) string { return t.App }},
+}
+
+func (l *load) total() (all demand) {
+	for _, d := range l.byTenant {
+		all = all.plus(d)
+	}
+	return all
+}
+
+// dominant returns the value of an attribute that has two thirds of the requests and half of the
+// connections, if the bucket also serves other tenants, and the server answers those quickly.
+func (l *load) dominant(a tenantAttribute, known []tenantstats.Tenant) (name string, its demand, found bool) {
+	all, by := l.total(), map[string]demand{}
+	for t, d := range l.byTenant {
+		key := configs.FoldName(a.of(t))
+		if by[key] = by[key].plus(d); 3*(by[key].running+by[key].queued) >= 2*(all.running+all.queued) {
+			name, its = a.of(t), by[key]
+		}
+	}
+	isOther := func(t tenantstats.Tenant) bool { return configs.FoldName(a.of(t)) != configs.FoldName(name) }
+	shared := len(by) > 1 || slices.ContainsFunc(known, isOther)
+	return name, its, shared && its.running+its.queued > 2 && 2*its.running >= max(all.running+l.stall.holders, 1) && its.slow == all.slow
+}
+
+func (l *load) noisyTenant(c circumstances) (why, help string) {
+	attributes := tenantAttributes
+	if c.fairness != configs.TenantOff { // the operator has already defined what a tenant is
+		attributes = slices.DeleteFunc(slices.Clone(attributes), func(a tenantAttribute) bool { return a.name != c.fairness })
+	}
+	for _, a := range attributes {
+		name, its, found := l.dominant(a, c.tenants)
+		if !found {
+			continue
+		}
+		all := l.total()
+		why = fmt.Sprintf(whyNoisy+"%s %q has %d of the %d running and queued requests", a.name, name, its.running+its.queued, all.running+all.queued)
+		if c.fairness == configs.TenantOff {
+			return why, fmt.Sprintf("Enable fair queuing with fairness.tenant: %s. To keep connections free for others, also set fairness.max_connections.", a.name)
+		}
+		return why, "Fair queuing does not interrupt requests. Set or lower fairness.max_connections to keep connections free for other tenants."
+	}
+	return "", ""
+}
+
+// slowResponses reports a bucket in which most requests of a recent period were slow. It counts
+// requests instead of averaging their times, so that a few long reports do not qualify.
+func (l *load) slowResponses(completed []requestCounts) (why, help string) {
+	running := uint64(l.total().slow)
+	for _, c := range completed {
+		if slow, all := c.slow+running, c.all+running; slow >= minSlowRequests && 2*slow > all {
+			return fmt.Sprintf(whySlow+"%d of %d recent requests took %v or more on the server", slow, all, workload.SlowRequest),
+				"Check SQL Server for load and blocking before you raise max_connections. SHOW STATEMENTS lists the slow statements."
+		}
+	}
+	return "", ""
+}

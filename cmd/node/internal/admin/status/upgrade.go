@@ -1,0 +1,20 @@
+package status
+
+import "time"
+
+// FailedUpgrade is an upgrade after which the previous version kept running.
+type FailedUpgrade struct {
+	At     time.Time
+	Reason string
+}
+
+// failedUpgradePeriod is how long SHOW HEALTH reports a failed upgrade.
+const failedUpgradePeriod = 24 * time.Hour
+
+// describe returns the time and reason of a recent failure, or "". u may be nil.
+func (u *FailedUpgrade) describe(now time.Time) string {
+	if u == nil || now.Sub(u.At) > failedUpgradePeriod {
+		return ""
+	}
+	return u.At.UTC().Format(time.RFC3339) + ": " + u.Reason
+}

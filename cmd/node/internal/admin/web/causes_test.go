@@ -1,0 +1,96 @@
+package web_test
+
+import (
+	"context"
+	"database/sql"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/sandbox"
+)
+
+func startPooledNode(t *testing.T, limit int) *nodetest.Node {
+	t.Helper()
+	c := nodetest.ConsoleConfig(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}}), limit, "app1", "app2"))
+	c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
+	return nodetest.Start(t, c)
+}
+
+// runUntilTheEnd starts a batch on each connection, and cancels it when the test ends.
+func runUntilTheEnd(t *testing.T, batch string, conns ...*sql.Conn) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	t.Cleanup(func() { cancel(); running.Wait() })
+	for _, c := range conns {
+		running.Go(func() { _, _ = c.ExecContext(ctx, batch) }) // ends with the cancellation
+	}
+}
+
+func TestForgottenPauseReachesTheMetricButNotReadiness(t *testing.T) {
+	t.Parallel()
+	n := startPooledNode(t, 2)
+	console := n.Console(t, configs.RoleAdmin)
+	for _, pause := range []string{"PAUSE DATABASE app1", "PAUSE b1", "DISABLE b1"} {
+		nodetest.Rows(t, console, pause)
+		var s fleetsummary.Snapshot
+		nodetest.Eventually(t, pause+" is a problem", func() bool {
+			_, s = summaries(t, n)
+			metric, _ := n.Metric(t, `proxy_problems{kind="pause"}`)
+			return metric == 1 && len(s.Problems) == 1 && s.Nodes[0].Status == "degraded"
+		})
+		if code, body := n.Get(t, "health", "/health/ready"); code != http.StatusOK {
+			t.Errorf("/health/ready after %s: %d %s", pause, code, body)
+		}
+		_, command, _ := strings.Cut(s.Problems[0].Remedy, "run ")
+		nodetest.Rows(t, console, command)
+		nodetest.Eventually(t, command+" ends the problem", func() bool {
+			_, s = summaries(t, n)
+			metric, _ := n.Metric(t, `proxy_problems{kind="pause"}`)
+			return metric == 0 && s.OK()
+		})
+	}
+}
+
+func TestBlockerComesBeforeAnOlderReport(t *testing.T) {
+	t.Parallel()
+	n := startPooledNode(t, 3)
+	report, blocker, first, second := n.Conn(t, "app2"), n.Conn(t, "app1", "app name", "SSMS"), n.Conn(t, "app1"), n.Conn(t, "app1")
+	nodetest.One[int](t, blocker, "CREATE TABLE t (v int) INSERT t VALUES (1) SELECT 1")
+	runUntilTheEnd(t, "WAITFOR DELAY '01:00:00'", report)
+	nodetest.Eventually(t, "the report runs", func() bool { return n.InUse() > 0 })
+	spid := nodetest.One[int64](t, blocker, "BEGIN TRAN UPDATE t SET v = 2 SELECT @@SPID")
+	runUntilTheEnd(t, "UPDATE t SET v = v + 1", first, second)
+	var s fleetsummary.Snapshot
+	nodetest.Eventually(t, "the blocker is named", func() bool {
+		_, s = summaries(t, n)
+		return len(s.Holders) == 1 && s.Holders[0].LikelyBlocker && s.Holders[0].SPID == spid && len(s.Advice) == 0
+	})
+	t.Run("the page's first Kill button", func(t *testing.T) {
+		b := startChromium(t)
+		b.open("http://" + configs.RoleAdmin + ":" + url.QueryEscape(nodetest.Password) + "@" + n.Addr("health").String() + "/")
+		b.awaitValue(`[...document.querySelectorAll("button")].find((e) => e.textContent === "Kill")?.closest("tr").innerText.includes("SSMS")`, "true")
+		b.awaitText("blockers", "likely blocker")
+	})
+	if rows := nodetest.Rows(t, n.Console(t, configs.RoleAdmin), s.Holders[0].KillCommand()); len(rows) != 1 || rows[0]["clients"] != "1" {
+		t.Errorf("%s: %v", s.Holders[0].KillCommand(), rows)
+	}
+}
+
+func TestNoisyTenantGetsAdvice(t *testing.T) {
+	t.Parallel()
+	n := startPooledNode(t, 2)
+	nodetest.One[int](t, n.Conn(t, "app2"), "SELECT 1")
+	runUntilTheEnd(t, "WAITFOR DELAY '01:00:00'", n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1"))
+	nodetest.Eventually(t, "fair queuing is recommended", func() bool {
+		_, s := summaries(t, n)
+		return strings.Contains(strings.Join(s.AdviceTexts(), ""), `database "app1" has 4 of the 4 running and queued requests. Enable fair queuing`)
+	})
+}
