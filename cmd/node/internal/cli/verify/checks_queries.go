@@ -14,12 +14,14 @@ import (
 
 const resetCheckID = "query-reset-check"
 
+func queryCheckID(kind roundtrip.Kind) string { return "query-" + kind.String() }
+
 // queryChecks returns a check for each kind of query that a node can send. The package that sends a
 // query also provides a trial function that tests it, so that no query is defined twice.
 func queryChecks() (checks []check) {
 	for kind := range roundtrip.Kinds() {
 		c := check{
-			id: "query-" + kind.String(), title: kind.Title(), asNode: true,
+			id: queryCheckID(kind), title: kind.Title(), asNode: true,
 			tds71: kind == roundtrip.BeginBatch || kind == roundtrip.TranCountKept,
 			run:   func(p *probe) { p.tryQuery(kind) },
 		}

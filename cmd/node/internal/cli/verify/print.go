@@ -75,6 +75,7 @@ func (p Printer) Summary(report Report) {
 		}
 		p.printAbridged(report)
 	}
+	p.printCost(report)
 	v := report.Verdict
 	if v == nil {
 		return
@@ -105,7 +106,7 @@ func (p Printer) Summary(report Report) {
 
 func (p Printer) printAbridged(report Report) {
 	if report.Passed > 0 {
-		p.line(label(Passed), terminal.Green, plural(report.Passed)+"; --verbose lists them")
+		p.line(label(Passed), terminal.Green, count(report.Passed, "check")+"; --verbose lists them")
 	}
 	p.printDurations(report.Results)
 	for _, group := range groups(report.Results, func(r Result) bool { return r.Status == Skipped }) {
@@ -210,11 +211,11 @@ func (p Printer) line(label string, color terminal.Color, text string) {
 
 func label(s Status) string { return fmt.Sprintf("%-7s ", strings.ToUpper(string(s))) }
 
-func plural(checks int) string {
-	if checks == 1 {
-		return "1 check"
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d checks", checks)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 func ids(results []Result) (all []string) {

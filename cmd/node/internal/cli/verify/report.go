@@ -67,6 +67,8 @@ type Report struct {
 	Inconclusive int      `json:"inconclusive"`
 	Error        string   `json:"error,omitempty"`   // why the run stopped early
 	Verdict      *Verdict `json:"verdict,omitempty"` // nil if the run stopped early
+	Cost         *Cost    `json:"cost,omitempty"`
+	CostError    string   `json:"cost_error,omitempty"` // why there is no Cost
 	Results      []Result `json:"checks"`
 }
 

@@ -2,6 +2,7 @@
 // single assumptions, and each kind of query that a node sends, on direct connections.
 // Scenarios run several clients directly and through a temporary node, and compare the
 // responses. Both create permanent objects only in a scratch database, if one is named.
+// Finally, a run measures what resets and catalog queries cost on the server.
 package verify
 
 import (
@@ -117,6 +118,12 @@ func run(ctx context.Context, s Server, o Options, report *Report) error {
 		if err := record(func() (Result, error) { return compareWithoutResetCheck(ctx, s, o, scenarios, direct) }); err != nil {
 			return err
 		}
+	}
+	// The cost is only information, so a failure to measure it does not change the verdict.
+	if report.Cost, err = measureCost(ctx, s, o); ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		report.CostError = s.redact(err.Error())
 	}
 	report.Verdict = verdictOn(report.Results)
 	return nil

@@ -54,6 +54,9 @@ func TestEmbeddedServerPasses(t *testing.T) {
 	if v := report.Verdict; v.Session.Safety != Safe || v.Transaction.Safety != Safe || len(v.Settings) > 0 {
 		t.Errorf("verdict %+v", v)
 	}
+	if report.Cost == nil {
+		t.Errorf("the cost was not measured: %s", report.CostError)
+	}
 	if names := leftovers(t, s); names != "" {
 		t.Errorf("left in the scratch database: %s", names)
 	}

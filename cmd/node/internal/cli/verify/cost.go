@@ -1,0 +1,122 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+)
+
+// Cost is what transaction pooling adds on a server. Durations are in milliseconds.
+type Cost struct {
+	Select1  Timing        `json:"select_1"`
+	Reset    Timing        `json:"reset"`              // SELECT 1 with a reset
+	ResetUse Timing        `json:"reset_use,omitzero"` // zero if the server rejects USE
+	Login    Timing        `json:"login"`
+	Added    AddedLatency  `json:"added_latency"`
+	Catalog  []CatalogCost `json:"catalog_queries"`
+	// ColdStart is nil if one of its queries could not be measured.
+	ColdStart *ColdStart `json:"cold_start,omitempty"`
+	Notes     []string   `json:"notes,omitempty"` // what is missing or understated, and why
+}
+
+// Timing is the duration of a round trip.
+type Timing struct {
+	Millis float64 `json:"ms"`
+	Ratio  float64 `json:"ratio"` // to SELECT 1
+}
+
+// AddedLatency is how much longer a request takes on a connection that another client used last.
+type AddedLatency struct {
+	SameDatabase  float64 `json:"same_database_ms"`
+	OtherDatabase float64 `json:"other_database_ms,omitempty"`
+}
+
+// CatalogCost is the slowest query of a kind. Only its first execution includes the compilation.
+type CatalogCost struct {
+	ID     string `json:"id"` // of the kind's check
+	First  Timing `json:"first"`
+	Second Timing `json:"second"`
+}
+
+// ColdStart estimates the server's work when a new node uses every database once.
+type ColdStart struct {
+	Databases     int     `json:"databases"`
+	Logins        float64 `json:"logins_ms"`
+	EqualCode     float64 `json:"equal_code_ms"`     // the catalog queries, if all databases have the same code
+	DifferentCode float64 `json:"different_code_ms"` // the same, if no two have
+}
+
+// samples are the measurements from which a Cost is computed.
+type samples struct {
+	login                    time.Duration
+	select1, reset, resetUse []time.Duration
+	catalog                  map[roundtrip.Kind][]repeated // in the order in which the kind's trial sent them
+	databases                int                           // 0 if unknown
+	notes                    []string
+}
+
+// repeated is the duration of a new query, and of the same query again.
+type repeated struct{ first, second time.Duration }
+
+// coldStartKinds returns the kinds of catalog queries that a database's first use causes.
+func coldStartKinds() []roundtrip.Kind {
+	return []roundtrip.Kind{roundtrip.CatalogStamp, roundtrip.CatalogDefinitions, roundtrip.CatalogDigest, roundtrip.CatalogSearch}
+}
+
+func (s samples) cost() *Cost {
+	base := max(median(s.select1), time.Microsecond) // a coarse clock can measure 0
+	timing := func(d time.Duration) Timing { return Timing{millis(d), float64(d*100/base) / 100} }
+	c := &Cost{
+		Select1: timing(base), Reset: timing(median(s.reset)), ResetUse: timing(median(s.resetUse)), Login: timing(s.login),
+		// The reset is a bit in the client's own request, whereas USE needs a round trip before it.
+		Added:   AddedLatency{millis(max(median(s.reset)-base, 0)), millis(median(s.resetUse))},
+		Catalog: []CatalogCost{}, ColdStart: s.coldStart(base), Notes: s.notes,
+	}
+	for kind := range roundtrip.Kinds() {
+		if len(s.catalog[kind]) > 0 {
+			q := s.slowest(kind)
+			c.Catalog = append(c.Catalog, CatalogCost{queryCheckID(kind), timing(q.first), timing(q.second)})
+		}
+	}
+	return c
+}
+
+func (s samples) slowest(kind roundtrip.Kind) (slowest repeated) {
+	for _, q := range s.catalog[kind] {
+		if q.first >= slowest.first {
+			slowest = q
+		}
+	}
+	return slowest
+}
+
+// coldStart uses first executions, because each database compiles its own plans. It leaves out the
+// network's share of each query, which is about the duration of SELECT 1.
+func (s samples) coldStart(network time.Duration) *ColdStart {
+	if s.databases == 0 || slices.ContainsFunc(coldStartKinds(), func(k roundtrip.Kind) bool { return k != roundtrip.CatalogDigest && len(s.catalog[k]) == 0 }) {
+		return nil
+	}
+	work := func(q repeated) time.Duration { return max(q.first-network, 0) }
+	perDatabase := work(s.slowest(roundtrip.CatalogStamp)) + work(s.slowest(roundtrip.CatalogDefinitions)) + work(s.slowest(roundtrip.CatalogTextStamp))
+	perCode := work(s.slowest(roundtrip.CatalogSearch))
+	if digest := s.catalog[roundtrip.CatalogDigest]; len(digest) == 0 { // without a digest, no code is shared
+		perDatabase, perCode = perDatabase+perCode, 0
+	} else {
+		perDatabase += work(digest[0])
+		for _, manifest := range digest[1:] {
+			perCode += work(manifest)
+		}
+	}
+	n := time.Duration(s.databases)
+	return &ColdStart{s.databases, millis(n * s.login), millis(n*perDatabase + perCode), millis(n * (perDatabase + perCode))}
+}
+
+func median(all []time.Duration) time.Duration {
+	if len(all) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(all))[len(all)/2]
+}
+
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

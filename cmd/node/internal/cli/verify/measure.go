@@ -1,0 +1,144 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+const (
+	// maxRounds is kept small, because each reset fires the logon triggers and can be audited.
+	maxRounds = 31
+	minRounds = 3
+	// roundsTime ends the rounds early on a distant server.
+	roundsTime = 3 * time.Second
+)
+
+// measureCost times resets and catalog queries on one connection. It only reads. It starts no further
+// kind of catalog query after one timeout's worth of time.
+func measureCost(ctx context.Context, s Server, o Options) (*Cost, error) {
+	began := time.Now()
+	c, err := dial(ctx, s, tds.V74, o.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	m := samples{login: time.Since(began), catalog: map[roundtrip.Kind][]repeated{}}
+	if err := m.timeResets(c); err != nil {
+		return nil, err
+	}
+	m.countDatabases(c)
+	if c.err != nil {
+		return nil, c.err
+	}
+	m.timeCatalog(c)
+	for i, note := range m.notes {
+		m.notes[i] = s.redact(note)
+	}
+	return m.cost(), nil
+}
+
+func (m *samples) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(m.notes, text) {
+		m.notes = append(m.notes, text)
+	}
+}
+
+// timeResets alternates the requests, so that a change in the server's load affects all alike.
+func (m *samples) timeResets(c *client) error {
+	use := "USE master"
+	if strings.EqualFold(c.conn.Answer.Database, "master") {
+		use = "USE tempdb"
+	}
+	timed := func(all *[]time.Duration, send func(string) response, sql string) error {
+		began := time.Now()
+		r := send(sql)
+		if *all = append(*all, time.Since(began)); len(r.errors) > 0 {
+			return r.errors[0]
+		}
+		return c.err
+	}
+	for round, began := 0, time.Now(); round < minRounds || round < maxRounds && time.Since(began) < roundsTime; round++ {
+		if err := cmp.Or(timed(&m.reset, c.reset, "SELECT 1"), timed(&m.select1, c.batch, "SELECT 1")); err != nil {
+			return err
+		}
+		if use == "" {
+			continue
+		}
+		if err := timed(&m.resetUse, c.reset, use); err != nil && c.err == nil {
+			m.note("A change of database was not measured: %v", err)
+			m.resetUse, use = nil, ""
+		}
+		// Return to the login's database, so that the next timed reset does not have to.
+		if use != "" {
+			c.batch("USE [" + strings.ReplaceAll(c.conn.Answer.Database, "]", "]]") + "]")
+		}
+	}
+	return c.err
+}
+
+func (m *samples) countDatabases(c *client) {
+	r := c.batch("SELECT COUNT(*) FROM sys.databases WHERE name NOT IN (N'master', N'tempdb', N'model', N'msdb')")
+	n, err := strconv.Atoi(r.String())
+	if err != nil || n <= 1 {
+		m.note("The login sees no other user database. If the server has more, multiply the cold start by their number.")
+	}
+	m.databases = max(n, 1)
+}
+
+func (m *samples) timeCatalog(c *client) {
+	kinds := coldStartKinds()
+	for kind := range roundtrip.Kinds() {
+		if kind.Sender() == roundtrip.ByCatalog && !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	began := time.Now()
+	for _, kind := range kinds {
+		if time.Since(began) > c.timeout {
+			m.note("The catalog queries from %s on were not measured within %v (--timeout).", queryCheckID(kind), c.timeout)
+			return
+		}
+		err := storedcode.Try(kind, c.conn.Answer.Database, func(q storedcode.Query) ([]string, error) {
+			if q.Kind != kind { // it only prepares the trial
+				return c.catalogQuery(q)
+			}
+			return m.timeTwice(c, q)
+		}, new(roundtrip.Timings))
+		switch {
+		case errors.Is(err, storedcode.ErrPermission):
+			m.note("The login lacks VIEW DEFINITION, so the catalog queries read less than a node's would.")
+		case err != nil && !errors.As(err, new(roundtrip.NotSent)):
+			delete(m.catalog, kind)
+			m.note("%s was not measured: %v", queryCheckID(kind), err)
+			if transient(err) {
+				return
+			}
+		}
+	}
+}
+
+func (m *samples) timeTwice(c *client, q storedcode.Query) (rows []string, err error) {
+	// The checks or a node may have sent this text. A unique comment makes the server compile it.
+	q.Text += " /* " + rand.Text() + " */"
+	var took [2]time.Duration
+	for i := range took {
+		began := time.Now()
+		if rows, err = c.catalogQuery(q); err != nil {
+			return nil, err
+		}
+		took[i] = time.Since(began)
+	}
+	m.catalog[q.Kind] = append(m.catalog[q.Kind], repeated{took[0], took[1]})
+	return rows, nil
+}
