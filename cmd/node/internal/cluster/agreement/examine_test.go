@@ -161,7 +161,8 @@ func TestDigestFollowsChanges(t *testing.T) {
 	for _, edit := range [][2]string{{"t1,sql1\n", ""}, {"t2,sql1", "t2,sql2"}, {"t3,", "new,sql2\nt3,"}, {"t4,", "t1,sql2\nt4,"}, {"sql1", "sql2"}} {
 		n.current()
 		rows = strings.ReplaceAll(rows, edit[0], edit[1])
-		if n.Reread(); n.current().directory != newSnapshot(n.table, nil).directory {
+		n.Reread()
+		if n.current().directory != newSnapshot(n.table, nil).directory {
 			t.Errorf("the digest differs from a new one after %q", edit)
 		}
 	}

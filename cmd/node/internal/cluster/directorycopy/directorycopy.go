@@ -51,7 +51,8 @@ func Handler(state func() *directory.State) fleet.Handler {
 			rest, _ = unsent.Get(from)
 		}
 		page := rest[:min(len(rest), pageSize)]
-		if unsent.Remove(from); len(page) < len(rest) {
+		unsent.Remove(from)
+		if len(page) < len(rest) {
 			unsent.Add(from, rest[len(page):])
 		}
 		return page, err
