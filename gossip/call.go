@@ -17,11 +17,13 @@ const (
 	MaxCallTime = 15 * time.Minute
 
 	maxIncomingCalls = 32
+	maxIdleCallers   = 256              // inbound connections that wait for another call
+	reuseTimeout     = time.Second      // timeout of the ping on an idle connection
 	replyTimeout     = 30 * time.Second // timeout for writing a reply
 )
 
 // Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
-// uses a dedicated connection, so it never delays a message. After an error, the peer
+// has a connection to itself, so it never delays a message. After an error, the peer
 // may still have executed the request. The peer's version must support calls: an older
 // one would treat the connection as a persistent message link.
 func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, error) {
@@ -42,52 +44,109 @@ func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, er
 }
 
 func (l *Links) exchange(ctx context.Context, to string, request []byte) ([]byte, error) {
-	ours := l.hello
-	ours.call = true
-	conn, err := l.connect(ctx, to, ours)
+	conn, err := l.callConn(ctx, to)
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := conn.SetDeadline(time.Time{}); err != nil {
-		return nil, err
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	reply, err := roundTrip(conn, request)
+	if stop() && err == nil {
+		l.idleCalls.put(to, conn)
+	} else {
+		conn.Close()
 	}
-	if err := writeBody(conn, request); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoReply, err)
-	}
-	reply, err := readBody(conn, MaxReply)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoReply, err)
 	}
 	return reply, nil
 }
 
-// serveCall serves a call after the hello exchange.
-func (l *Links) serveCall(from string, conn net.Conn) {
-	if l.cfg.Answer == nil {
-		return
+// callConn returns a connection on which the peer has just responded: that of an earlier call, or
+// else a new one. A request is thus never lost because a connection broke while it was idle.
+func (l *Links) callConn(ctx context.Context, to string) (net.Conn, error) {
+	if conn := l.idleCalls.take(to); conn != nil {
+		if _, known := l.cfg.Resolve(to); known && answersPing(ctx, conn) {
+			return conn, nil
+		}
+		conn.Close()
 	}
+	ours := l.hello
+	ours.call = true
+	return l.connect(ctx, to, ours)
+}
+
+// answersPing asks the peer to accept another call. Releases before 0.9.0 close the connection instead.
+func answersPing(ctx context.Context, conn net.Conn) bool {
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if conn.SetDeadline(time.Now().Add(reuseTimeout)) != nil {
+		return false
+	}
+	if _, err := conn.Write(appendFrameHeader(nil, framePing, 0)); err != nil {
+		return false
+	}
+	kind, _, err := readFrame(conn, 0)
+	return err == nil && kind == framePong
+}
+
+func roundTrip(conn net.Conn, request []byte) ([]byte, error) {
+	if err := conn.SetDeadline(time.Time{}); err != nil {
+		return nil, err
+	}
+	if err := writeBody(conn, request); err != nil {
+		return nil, err
+	}
+	return readBody(conn, MaxReply)
+}
+
+// serveCalls serves a connection's calls, one at a time, after the hello exchange. The caller
+// announces each further call with a ping.
+func (l *Links) serveCalls(from string, conn net.Conn) {
+	for l.cfg.Answer != nil {
+		pinged := l.serveCall(from, conn)
+		if pinged == nil || conn.SetDeadline(time.Now().Add(idleTimeout)) != nil || !l.awaitPing(pinged) {
+			return
+		}
+		if conn.SetDeadline(time.Now().Add(helloTimeout)) != nil {
+			return
+		}
+		if _, err := conn.Write(appendFrameHeader(nil, framePong, 0)); err != nil {
+			return
+		}
+	}
+}
+
+// awaitPing waits for the result of serveCall, unless too many connections are waiting already.
+func (l *Links) awaitPing(pinged <-chan bool) bool {
+	defer l.idleCallers.Add(-1)
+	return l.idleCallers.Add(1) <= maxIdleCallers && <-pinged
+}
+
+// serveCall serves one call. If it sent the reply, it returns a channel that reports whether the
+// caller's next frame is a ping. Otherwise it returns nil.
+func (l *Links) serveCall(from string, conn net.Conn) <-chan bool {
 	select {
 	case l.callSlots <- struct{}{}:
 		defer func() { <-l.callSlots }()
 	default:
-		return
+		return nil
 	}
-	request, err := readBody(conn, MaxRequest) // still under the deadline of the hello exchange
+	request, err := readBody(conn, MaxRequest) // still under the deadline of the hello or the ping
 	if err != nil || conn.SetDeadline(time.Time{}) != nil {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, MaxCallTime)
 	defer cancel()
+	pinged := make(chan bool, 1)
 	l.wg.Go(func() {
-		_, _ = conn.Read(make([]byte, 1)) // the caller sends nothing more, so this returns on close
+		kind, _, err := readFrame(conn, 0) // before the reply, this returns only if the caller gives up
 		cancel()
+		pinged <- err == nil && kind == framePing
 	})
 	reply := l.cfg.Answer(ctx, from, request)
-	if len(reply) <= MaxReply && conn.SetWriteDeadline(time.Now().Add(replyTimeout)) == nil {
-		_ = writeBody(conn, reply) // if this fails, the calling peer reports the missing reply
+	if len(reply) > MaxReply || conn.SetWriteDeadline(time.Now().Add(replyTimeout)) != nil || writeBody(conn, reply) != nil {
+		return nil // the calling peer reports the missing reply
 	}
+	return pinged
 }
 
 // writeBody writes b as message frames, terminated by an empty frame.

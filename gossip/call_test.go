@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,5 +96,48 @@ func TestPendingCallsAreBoundedAndDelayNoMessage(t *testing.T) {
 				t.Errorf("at the deadline: %v", err)
 			}
 		}
+	})
+}
+
+// Polls share a connection. One that cannot be used again costs a new connection, and never a call.
+func TestCallsReuseTheConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLinkRig(t)
+		var conns []net.Conn
+		var answered atomic.Int32
+		key := func(c *LinkConfig) { c.SecretKey = bytes.Repeat([]byte{1}, 16) }
+		a := r.listen("a", "10.0.0.1", key, func(c *LinkConfig) {
+			dial := c.Dial
+			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := dial(ctx, addr)
+				conns = append(conns, conn)
+				return conn, err
+			}
+		})
+		b := r.listen("b", "10.0.0.2", key, withCallHandler(func(_ context.Context, _ string, request []byte) []byte {
+			answered.Add(1)
+			return request
+		}))
+		calls := int32(0)
+		poll := func(when string, wantConns int) {
+			t.Helper()
+			calls++
+			if got, err := a.Call(t.Context(), "b", []byte(when)); string(got) != when || len(conns) != wantConns || answered.Load() != calls {
+				t.Fatalf("%s: reply %q, %v; %d connections, %d of %d calls answered", when, got, err, len(conns), answered.Load(), calls)
+			}
+			<-time.After(2 * time.Second)
+		}
+		for range 10 {
+			poll("polling", 1)
+		}
+		conns[0].Close()
+		poll("after a broken connection", 2)
+		<-time.After(idleTimeout)
+		if n := b.idleCallers.Load(); n != 0 || a.idleCalls.take("b") != nil {
+			t.Errorf("an unused connection was kept; the peer has %d", n)
+		}
+		b.idleCallers.Store(maxIdleCallers) // the peer now closes after each reply, as older releases do
+		poll("after a pause", 3)
+		poll("after a close by the peer", 4)
 	})
 }

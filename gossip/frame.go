@@ -76,7 +76,7 @@ const maxHello = 512
 type hello struct {
 	protocol    int
 	cluster, id string
-	call        bool // the connection carries one call instead of messages
+	call        bool // the connection carries calls instead of messages
 }
 
 // helloCall follows the ID in the hello of a call. It is the version of the call format.

@@ -62,7 +62,7 @@ func (l *Links) receive(raw net.Conn) {
 		return
 	}
 	if theirs.call {
-		l.serveCall(theirs.id, conn)
+		l.serveCalls(theirs.id, conn)
 		return
 	}
 	p, in, err := l.attach(theirs.id, conn)

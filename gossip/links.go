@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -82,6 +83,9 @@ type Links struct {
 	helloSlots chan struct{} // semaphore for hello exchanges in progress
 	callSlots  chan struct{} // semaphore for calls being answered
 
+	idleCalls   idleCalls    // outbound connections between calls
+	idleCallers atomic.Int32 // the number of inbound ones
+
 	mu     sync.Mutex
 	peers  map[string]*peer
 	closed bool
@@ -95,6 +99,7 @@ func Listen(cfg LinkConfig) (*Links, error) {
 	l := &Links{
 		cfg: cfg, log: cfg.Log, hello: hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
 		problems: newProblemSet(), helloSlots: make(chan struct{}, maxPendingHellos), callSlots: make(chan struct{}, maxIncomingCalls), peers: map[string]*peer{},
+		idleCalls: idleCalls{byPeer: map[string]idleCall{}},
 	}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -260,7 +265,7 @@ func (l *Links) noteMismatch(subject string, err error) {
 }
 
 // maintain periodically forgets idle peers that no longer resolve, expires old problems and
-// reports unreachable peers.
+// idle connections, and reports unreachable peers.
 func (l *Links) maintain() {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
@@ -272,6 +277,7 @@ func (l *Links) maintain() {
 		}
 		now := time.Now()
 		l.problems.sweep(now)
+		l.idleCalls.expire(now)
 		l.mu.Lock()
 		ids := make([]string, 0, len(l.peers))
 		for id := range l.peers {
@@ -313,6 +319,7 @@ func (l *Links) Close() error {
 	l.closed = true
 	l.mu.Unlock()
 	l.cancel()
+	l.idleCalls.close()
 	err := l.listener.Close()
 	l.wg.Wait()
 	return err
