@@ -70,7 +70,7 @@ API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030
 	09fb40caed05aa489c5072f9a794eab44a442d19 9ac0cd30db020cf381aef873f062fda5dfe78dd1 395422e6fcefced226353923c7ba898a036c0526
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full program race lint lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day bench pooling mission tenants overload failover drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help build generate demo test test-full program race lint lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day bench pooling mission tenants tenants-full overload failover drivers external sqlserver pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -212,8 +212,12 @@ bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant
 pooling: ## measure transaction pooling and write docs/results/pooling.md
 	scripts/bench/pooling.sh
 
-tenants: ## move 20 of 300,000 tenants while 30,000 clients write, and write docs/results/tenants.md
+tenants: ## move 300 of 300,000 tenants while 30,000 clients write, and write docs/results/tenants.md
 	$(GO) run ./scripts/tenants --document docs/results/tenants.md
+
+tenants-full: ## the same with 300,000 connected clients on 16 nodes, and write docs/results/tenants-full.md
+	$(GO) run ./scripts/tenants --nodes 16 --clients 300000 --writers 4000 --interval 20s --moves 250 --move-clients 16 \
+		--time-limit 20m --document docs/results/tenants-full.md $(TENANTSFLAGS)
 
 overload: ## offer a fleet up to five times its capacity and write docs/results/overload.md
 	$(GO) run ./scripts/overload --document docs/results/overload.md

@@ -18,6 +18,7 @@ const (
 	// transactionTime is how long a busy client leaves each transaction open.
 	transactionTime = 100 * time.Millisecond
 	retryAfter      = time.Second
+	closedKind      = "connection closed or refused"
 )
 
 // clientReport is a client's result, for judge.
@@ -26,30 +27,37 @@ type clientReport struct {
 	Logins       int
 	Acknowledged []int // sequence numbers of the acknowledged writes
 	FirstError   string
+	Disconnected bool // the client is quiet, and had no connection at the end
 }
 
 // A client is one connection of an application. Except for the fields that say otherwise, it
 // belongs to one goroutine.
 type client struct {
 	clientSpec
-	worker *worker
-	conn   *tdstest.Client // nil while disconnected
-	detach func() bool     // keeps the end of the context from closing conn
-	seq    int
-	report clientReport
+	address string // the node's
+	worker  *worker
+	conn    *tdstest.Client // nil while disconnected
+	detach  func() bool     // keeps the end of the context from closing conn
+	seq     int
+	refused bool // the last failure was an error message in response to a login
+	report  clientReport
 
 	// Shared with the worker:
-	busy  atomic.Bool   // the client runs write transactions back to back
+	busy  atomic.Bool   // the client's writes are transactions, and are frequent
 	wake  chan struct{} // signaled when the client becomes busy
 	round atomic.Int64  // value of worker.round when the last acknowledged write began
 }
 
+func newClient(spec clientSpec, address string, w *worker) *client {
+	return &client{clientSpec: spec, address: address, worker: w, wake: make(chan struct{}, 1), report: clientReport{ID: spec.ID}}
+}
+
+// connect logs in. The end of ctx closes the connection, until c.detach is called.
 func (c *client) connect(ctx context.Context) bool {
-	conn, err := tdstest.Dial(c.worker.Address)
+	socket, err := dial(ctx, c.address, c.ID)
 	if err == nil {
-		socket := conn.Conn()
-		c.conn, c.detach = conn, context.AfterFunc(ctx, func() { _ = socket.Close() })
-		err = conn.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: tds.Login7{
+		c.conn, c.detach = tdstest.NewClient(socket), context.AfterFunc(ctx, func() { _ = socket.Close() })
+		err = c.conn.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: tds.Login7{
 			PacketSize: tds.DefaultPacketSize, OptionFlags1: tds.LoginUseDB | tds.LoginInitDBFatal | tds.LoginSetLang, OptionFlags2: tds.LoginODBC,
 			HostName: "tenants", AppName: "tenants", UserName: rig.User, Password: rig.Password, Database: tenantName(c.Tenant),
 		}})
@@ -62,6 +70,16 @@ func (c *client) connect(ctx context.Context) bool {
 	return true
 }
 
+// checkQuiet reports whether a client that awaits no response is still connected.
+func (c *client) checkQuiet(ctx context.Context) bool {
+	if c.conn != nil && !isQuiet(c.conn.Conn()) {
+		c.fail(ctx, "idle", errDisconnected)
+	}
+	return c.conn != nil
+}
+
+var errDisconnected = errors.New("the node closed the connection, or sent a message")
+
 // fail counts an error and disconnects, which also ends an open transaction.
 func (c *client) fail(ctx context.Context, stage string, err error) {
 	if c.conn != nil {
@@ -72,31 +90,40 @@ func (c *client) fail(ctx context.Context, stage string, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	kind := "connection closed or refused"
+	kind := closedKind
 	if e, ok := errors.AsType[*tds.ServerError](err); ok {
 		kind = fmt.Sprint("error ", e.Number)
 	}
+	c.refused = stage == "login" && kind != closedKind
 	c.worker.countError(stage + ": " + kind)
 	if c.report.FirstError == "" {
 		c.report.FirstError = stage + ": " + err.Error()
 	}
 }
 
-// awaitTurn reconnects the client if necessary, and waits until its next write is due. A busy
-// client does not wait. Any other client writes once per interval, on a fixed schedule that start
-// and c.Offset determine. awaitTurn returns false if ctx ends.
+// awaitTurn reconnects the client if necessary, and waits until its next write is due. A client
+// writes on a fixed schedule that start and c.Offset determine: once per interval or, while it is
+// busy, once per c.BusyInterval. awaitTurn returns false if ctx ends.
 func (c *client) awaitTurn(ctx context.Context, start time.Time) bool {
 	for c.conn == nil && loop.Sleep(ctx, retryAfter) {
 		c.connect(ctx)
 	}
-	if interval := c.worker.Interval; !c.busy.Load() {
+	for ctx.Err() == nil {
+		interval := c.worker.Interval
+		if c.busy.Load() {
+			interval = c.BusyInterval
+		}
+		if interval == 0 {
+			return true
+		}
 		select {
 		case <-time.After(interval - (time.Since(start)+c.Offset)%interval):
+			return true
 		case <-c.wake:
 		case <-ctx.Done():
 		}
 	}
-	return ctx.Err() == nil
+	return false
 }
 
 // writeNext sends the next write. A failure is recorded, not returned.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/limits"
+	"sluice.internal/sluice.git/scripts/internal/loop"
 	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -23,21 +26,20 @@ directory: {file: %q}
 admin: {users: [{user: %s, password: %s, roles: [admin]}]}
 `
 
-const (
-	operator      = "operator"
-	restartedNode = nodes - 1 // node index, from 0; the console is on node 0
-)
+const operator = "operator"
 
 // fleet is the nodes, their Redis and their directory file.
 type fleet struct {
 	*rig.Cluster
 	waitTimeout        time.Duration
 	overlay, directory string // paths of the additional configuration and of the tenant directory
+	dir                string
+	endedCPU           time.Duration // CPU time of the process that the restart ended
 }
 
 // newFleet starts Redis and writes the configuration. The caller closes the fleet.
 func newFleet(ctx context.Context, o options, dir string, servers []rig.Address) (*fleet, error) {
-	f := &fleet{waitTimeout: o.waitTimeout, overlay: filepath.Join(dir, "overlay.yaml"), directory: filepath.Join(dir, "tenants.csv")}
+	f := &fleet{dir: dir, waitTimeout: o.waitTimeout, overlay: filepath.Join(dir, "overlay.yaml"), directory: filepath.Join(dir, "tenants.csv")}
 	if err := os.WriteFile(f.overlay, fmt.Appendf(nil, overlayConfig, f.directory, operator, rig.Password), 0o600); err != nil {
 		return nil, err
 	}
@@ -45,9 +47,13 @@ func newFleet(ctx context.Context, o options, dir string, servers []rig.Address)
 	if err != nil {
 		return nil, err
 	}
+	witnesses := 3
+	if o.nodes < witnesses {
+		witnesses = 1
+	}
 	f.Cluster, err = rig.NewCluster(ctx, rig.Options{
 		Dir: dir, Sluice: o.sluice, Knows: knows, Network: rig.NewLoopback(), Name: "tenants", LogLevel: "info",
-		Nodes: nodes, Witnesses: nodes, External: servers, Limit: o.connections, Persistence: rig.PersistNone,
+		Nodes: o.nodes, Witnesses: witnesses, External: servers, Limit: o.connections, Persistence: rig.PersistNone,
 		Hold: 45 * time.Second, Loan: 10 * time.Second, Heartbeat: 3 * time.Second, QueueTimeout: 30 * time.Second,
 	})
 	return f, err
@@ -56,53 +62,68 @@ func newFleet(ctx context.Context, o options, dir string, servers []rig.Address)
 // start starts the nodes. It does not use Cluster.Start, whose frequent health checks would
 // count toward the nodes' CPU time.
 func (f *fleet) start(ctx context.Context) error {
-	for i, n := range f.Nodes {
-		if err := n.Start("--config", f.overlay, fmt.Sprint("--limits.bootstrap=", i == 0)); err != nil {
-			return err
-		}
-		if err := n.Ready(ctx); err != nil {
-			return err
-		}
+	if err := f.startNode(ctx, f.Nodes[0], "--limits.bootstrap"); err != nil {
+		return err
 	}
-	return nil
+	return loop.All(f.Nodes[1:], func(_ int, n *rig.Node) error { return f.startNode(ctx, n) })
 }
 
+// restart restarts the last node. The console is on the first.
 func (f *fleet) restart(ctx context.Context, kill bool) error {
-	n, signal := f.Nodes[restartedNode], syscall.SIGTERM
+	n, signal := f.Nodes[len(f.Nodes)-1], syscall.SIGTERM
 	if kill {
 		signal = syscall.SIGKILL
 	}
 	if err := n.End(signal, false); err != nil {
 		return err
 	}
-	if err := n.Start("--config", f.overlay); err != nil {
-		return err
-	}
-	return n.Ready(ctx)
+	f.endedCPU = n.Current().Usage().CPU
+	return f.startNode(ctx, n)
 }
 
-// writeDirectory replaces the tenant directory file. buckets has each tenant's bucket.
-func (f *fleet) writeDirectory(buckets []int) error {
-	text := []byte("database,bucket\n")
-	for tenant, bucket := range buckets {
-		text = fmt.Appendf(text, "%s,%s\n", tenantName(tenant), rig.BucketName(bucket))
-	}
-	if err := os.WriteFile(f.directory+".new", text, 0o600); err != nil {
+// niceness lowers the priority of nodes and clients. One process has all the servers, which would
+// otherwise get the CPU time of a single node, and seem to hang when the machine is saturated.
+const niceness = 10
+
+// startNode starts a node, and waits until it is ready.
+func (f *fleet) startNode(ctx context.Context, n *rig.Node, flags ...string) error {
+	if err := n.Start(append(flags, "--config", f.overlay)...); err != nil {
 		return err
 	}
-	return os.Rename(f.directory+".new", f.directory)
+	if err := n.Current().LowerPriority(niceness); err != nil {
+		return err
+	}
+	return n.Current().AwaitReady(ctx, f.waitTimeout, func() bool { return f.Probe.Ready(ctx, n) })
 }
+
+// profileURL returns the address of a node's CPU profile.
+func (f *fleet) profileURL(node int) string {
+	return "http://" + f.Nodes[node].Addr(f.Nodes[node].Ports.Health) + "/debug/pprof/profile"
+}
+
+// close kills the nodes one at a time. Draining all of them at once could take minutes on a small
+// machine, and is not what the scenario measures.
+func (f *fleet) close() (err error) {
+	for _, n := range f.Nodes {
+		if n.Running() {
+			err = errors.Join(err, n.End(syscall.SIGKILL, true))
+		}
+	}
+	return errors.Join(err, f.Close())
+}
+
+// address returns a node's address for clients.
+func (f *fleet) address(node int) string { return f.Nodes[node].Addr(f.Nodes[node].Ports.TDS) }
 
 // console runs a command on a node's console, and returns its rows.
 func (f *fleet) console(ctx context.Context, node int, command string) (all []map[string]any, err error) {
-	n := f.Nodes[node]
-	db, err := load.Open(load.Target{Addr: n.Addr(n.Ports.TDS), User: operator, Password: rig.Password, DialTimeout: f.waitTimeout}, "sluice")
+	db, err := load.Open(load.Target{Addr: f.address(node), User: operator, Password: rig.Password, DialTimeout: f.waitTimeout}, "sluice")
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err = errors.Join(err, db.Close()); err != nil {
-			err = fmt.Errorf("%s: %w", command, err)
+			err = fmt.Errorf("%.60s: %w", command, err)
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, f.waitTimeout)
@@ -126,24 +147,19 @@ func (f *fleet) console(ctx context.Context, node int, command string) (all []ma
 	return all, errors.Join(err, rows.Err(), rows.Close())
 }
 
-// usage is the resource use that a node's process reports.
-type usage struct {
-	clients        int
-	resident, peak float64 // resident memory in bytes: current and highest
-	cpu            float64 // CPU seconds since the process started
-	pid            int
-}
+// logCounts are the numbers of the nodes' log messages about lost slots.
+type logCounts struct{ expiredLoans, fences int }
 
-func (f *fleet) usage(ctx context.Context) (all [nodes]usage, err error) {
-	for i, n := range f.Nodes {
-		var m rig.Metrics
-		if !rig.Eventually(ctx, f.waitTimeout, func() bool { m, err = f.Probe.Metrics(ctx, n); return err == nil || !n.Running() }) || err != nil {
-			return all, fmt.Errorf("metrics of %s: %w", n.Name, err)
+func (f *fleet) countLogs() (c logCounts, err error) {
+	for _, n := range f.Nodes {
+		text, err := os.ReadFile(filepath.Join(f.dir, n.Name+".log"))
+		if err != nil {
+			return c, err
 		}
-		all[i] = usage{
-			int(m["proxy_clients_connected"]), m["process_resident_memory_bytes"], m["process_resident_memory_peak_bytes"],
-			m["process_cpu_seconds_total"], n.Current().PID(),
+		count := func(kind limits.NoteKind) int {
+			return bytes.Count(text, fmt.Appendf(nil, "msg=%q ", kind)) + bytes.Count(text, fmt.Appendf(nil, "msg=%s ", kind))
 		}
+		c.expiredLoans, c.fences = c.expiredLoans+count(limits.NoteLoanLost), c.fences+count(limits.NoteFence)
 	}
-	return all, nil
+	return c, nil
 }

@@ -46,6 +46,9 @@ type evidence struct {
 	limit     int            // max_connections
 	reports   []clientReport // indexed by client ID
 	restarted int            // index of the restarted node, from 0
+	admitted  []int          // removed tenants whose login was not refused
+
+	failedReloads []error
 }
 
 // A rule is one pass condition.
@@ -59,12 +62,19 @@ const (
 	ruleDuplicate   rule = "Writes committed twice"
 	ruleLimit       rule = "Servers that saw more than `max_connections`"
 	ruleNotFollowed rule = "Clients of moved tenants that did not commit at both locations"
-	ruleReconnected rule = "Clients of the other two nodes that had to reconnect"
-	ruleErrors      rule = "Clients of the other two nodes that got an error"
+	ruleReconnected rule = "Clients of running nodes that had to reconnect"
+	ruleErrors      rule = "Clients of running nodes that got an error"
+	ruleGone        rule = "Clients that were not connected at the end"
+	ruleRefused     rule = "New tenants whose first login or write failed"
+	ruleRemoved     rule = "Removed tenants that could still log in"
+	ruleReload      rule = "`FLEET RELOAD` commands that failed"
 )
 
 func rules() []rule {
-	return []rule{ruleOldLocation, ruleEarly, ruleMisrouted, ruleLost, ruleDuplicate, ruleLimit, ruleNotFollowed, ruleReconnected, ruleErrors}
+	return []rule{
+		ruleOldLocation, ruleEarly, ruleMisrouted, ruleLost, ruleDuplicate, ruleLimit, ruleNotFollowed, ruleReconnected, ruleErrors,
+		ruleGone, ruleRefused, ruleRemoved, ruleReload,
+	}
 }
 
 type violation struct {
@@ -109,7 +119,9 @@ func (ev evidence) brokenRule(at int, m *move) rule {
 func judge(ev evidence) violations {
 	v, moves := violations{}, map[int]*move{}
 	for i, m := range ev.moves {
-		moves[m.tenant] = &ev.moves[i]
+		for _, tenant := range m.tenants {
+			moves[tenant] = &ev.moves[i]
+		}
 	}
 	type location struct{ client, bucket int }
 	data, wroteAt := map[writeID]bool{}, map[location]bool{}
@@ -133,12 +145,13 @@ func judge(ev evidence) violations {
 		if m := moves[c.Tenant]; m != nil && (!wroteAt[location{id, m.from}] || !wroteAt[location{id, m.to}]) {
 			v.add(ruleNotFollowed, "client %d of %s", id, tenantName(c.Tenant))
 		}
-		if c.Node != ev.restarted && report.Logins != 1 {
-			v.add(ruleReconnected, "client %d logged in %d times", id, report.Logins)
-		}
-		if c.Node != ev.restarted && report.FirstError != "" {
-			v.add(ruleErrors, "client %d: %s", id, report.FirstError)
-		}
+		ev.judgeConnection(v, id)
+	}
+	for _, tenant := range ev.admitted {
+		v.add(ruleRemoved, "%s", tenantName(tenant))
+	}
+	for _, err := range ev.failedReloads {
+		v.add(ruleReload, "%v", err)
 	}
 	for bucket, peak := range ev.peaks {
 		if peak > ev.limit {
@@ -146,4 +159,26 @@ func judge(ev evidence) violations {
 		}
 	}
 	return v
+}
+
+// judgeConnection checks that a client connected once, and stayed connected. New tenants use the
+// restarted node only after its restart, so that excuses none of them.
+func (ev evidence) judgeConnection(v violations, id int) {
+	c, report := ev.clients[id], ev.reports[id]
+	if c.SignsUp && len(report.Acknowledged) == 0 {
+		v.add(ruleRefused, "%s: %s", tenantName(c.Tenant), report.FirstError)
+		return
+	}
+	if report.Disconnected {
+		v.add(ruleGone, "client %d of %s", id, rig.NodeName(c.Node+1))
+	}
+	if c.Node == ev.restarted && !c.SignsUp {
+		return
+	}
+	if report.Logins != 1 {
+		v.add(ruleReconnected, "client %d logged in %d times", id, report.Logins)
+	}
+	if report.FirstError != "" {
+		v.add(ruleErrors, "client %d: %s", id, report.FirstError)
+	}
 }

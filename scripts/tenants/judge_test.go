@@ -2,6 +2,7 @@ package main
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"testing"
 )
@@ -14,7 +15,7 @@ func correctRun() evidence {
 		plan: plan{
 			home:    []int{0, 1},
 			clients: []clientSpec{{ID: 0}, {ID: 1, Node: 2}, {ID: 2, Tenant: 1}},
-			moves:   []move{{tenant: 0, from: 0, to: 2, pausedAt: 3, resumedAt: 4}},
+			moves:   []move{{tenants: []int{0}, from: 0, to: 2, pausedAt: 3, resumedAt: 4}},
 		},
 		events: []event{
 			{writeID{1, 1}, 0, moving, true},
@@ -40,20 +41,28 @@ func TestJudge(t *testing.T) {
 		change func(*evidence)
 		want   []rule
 	}{
-		"correct":                      {func(*evidence) {}, nil},
-		"commit just after the pause":  {func(ev *evidence) { ev.moves[0].pausedAt-- }, []rule{ruleOldLocation, ruleLost, ruleNotFollowed}},
-		"old location after resume":    {add(event{writeID{1, 4}, 0, tenantName(0), true}), []rule{ruleOldLocation}},
-		"uncommitted at old location":  {add(event{writeID{1, 4}, 0, tenantName(0), false}), []rule{ruleOldLocation}},
-		"new location before resume":   {func(ev *evidence) { ev.moves[0].resumedAt++ }, []rule{ruleEarly, ruleLost, ruleNotFollowed}},
-		"moved tenant in third bucket": {add(event{writeID{0, 3}, 1, tenantName(0), true}), []rule{ruleMisrouted}},
-		"other tenant in wrong bucket": {func(ev *evidence) { ev.events[3].bucket = 2 }, []rule{ruleMisrouted, ruleLost}},
-		"wrong database":               {func(ev *evidence) { ev.events[6].database = "master" }, []rule{ruleMisrouted}},
-		"acknowledged, rolled back":    {func(ev *evidence) { ev.events[3].committed = false }, []rule{ruleLost}},
-		"acknowledged, never seen":     {func(ev *evidence) { ev.reports[1].Acknowledged = []int{1, 2, 3} }, []rule{ruleLost}},
-		"committed at both locations":  {add(event{writeID{0, 1}, 2, tenantName(0), true}), []rule{ruleDuplicate}},
-		"limit exceeded":               {func(ev *evidence) { ev.peaks[2]++ }, []rule{ruleLimit}},
-		"reconnected":                  {func(ev *evidence) { ev.reports[0].Logins++ }, []rule{ruleReconnected}},
-		"error on a running node":      {func(ev *evidence) { ev.reports[2].FirstError = "write: error 50004" }, []rule{ruleErrors}},
+		"correct":                         {func(*evidence) {}, nil},
+		"commit just after the pause":     {func(ev *evidence) { ev.moves[0].pausedAt-- }, []rule{ruleOldLocation, ruleLost, ruleNotFollowed}},
+		"old location after resume":       {add(event{writeID{1, 4}, 0, tenantName(0), true}), []rule{ruleOldLocation}},
+		"uncommitted at old location":     {add(event{writeID{1, 4}, 0, tenantName(0), false}), []rule{ruleOldLocation}},
+		"new location before resume":      {func(ev *evidence) { ev.moves[0].resumedAt++ }, []rule{ruleEarly, ruleLost, ruleNotFollowed}},
+		"moved tenant in third bucket":    {add(event{writeID{0, 3}, 1, tenantName(0), true}), []rule{ruleMisrouted}},
+		"other tenant in wrong bucket":    {func(ev *evidence) { ev.events[3].bucket = 2 }, []rule{ruleMisrouted, ruleLost}},
+		"wrong database":                  {func(ev *evidence) { ev.events[6].database = "master" }, []rule{ruleMisrouted}},
+		"acknowledged, rolled back":       {func(ev *evidence) { ev.events[3].committed = false }, []rule{ruleLost}},
+		"acknowledged, never seen":        {func(ev *evidence) { ev.reports[1].Acknowledged = []int{1, 2, 3} }, []rule{ruleLost}},
+		"committed at both locations":     {add(event{writeID{0, 1}, 2, tenantName(0), true}), []rule{ruleDuplicate}},
+		"limit exceeded":                  {func(ev *evidence) { ev.peaks[2]++ }, []rule{ruleLimit}},
+		"reconnected":                     {func(ev *evidence) { ev.reports[0].Logins++ }, []rule{ruleReconnected}},
+		"error on a running node":         {func(ev *evidence) { ev.reports[2].FirstError = "write: error 50004" }, []rule{ruleErrors}},
+		"not reconnected after a restart": {func(ev *evidence) { ev.reports[1].Disconnected = true }, []rule{ruleGone}},
+		"removed tenant logs in":          {func(ev *evidence) { ev.admitted = []int{7} }, []rule{ruleRemoved}},
+		"failed reload":                   {func(ev *evidence) { ev.failedReloads = []error{os.ErrDeadlineExceeded} }, []rule{ruleReload}},
+		"new tenant served":               {func(ev *evidence) { ev.clients[2].SignsUp = true }, nil},
+		"new tenant refused": {func(ev *evidence) {
+			ev.clients[2].SignsUp, ev.reports[2] = true, clientReport{FirstError: "login: error 50002", Disconnected: true}
+		}, []rule{ruleRefused}},
+		"new tenant disconnected by the restarted node": {func(ev *evidence) { ev.clients[1].SignsUp = true }, []rule{ruleReconnected, ruleErrors}},
 		"never at the new location": {func(ev *evidence) {
 			ev.events, ev.reports[1].Acknowledged = ev.events[:5], []int{1}
 		}, []rule{ruleNotFollowed}},

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
@@ -19,22 +18,30 @@ func writeDocument(w io.Writer, o options, stamp publish.Stamp, r result) {
 	if o.kill {
 		signal = "SIGKILL"
 	}
-	fmt.Fprintf(w, `# Moving tenants in a large fleet
+	fmt.Fprintf(w, `# %d clients on %d nodes, while tenants sign up, move and leave
 
-Three nodes with Redis serve %d buckets of %d connections, a directory of %d tenants, and %d transaction-pooled clients that each write every %v. %d tenants with %d clients each move to another bucket, and one node is restarted with %s during a move. The servers are emulated, not Microsoft SQL Server, and there is no TLS. [scripts/tenants](../../scripts/tenants/README.md) explains the method.
+%d nodes with Redis serve %d buckets of %d connections, a directory of %d tenants, and %d transaction-pooled clients. %d of the clients write every %v. %d tenants move to another bucket in batches of up to %d, and one node is restarted with %s during a move. The servers are emulated, not Microsoft SQL Server, and there is no TLS. [scripts/tenants](../../scripts/tenants/README.md) explains the method.
 
 %s Clients, nodes, Redis and servers share the machine, so times include waiting for a CPU.
-`, o.buckets, o.connections, o.entries, o.clients, o.interval, o.moves, o.moveClients, signal,
+`, o.clients, o.nodes, o.nodes, o.buckets, o.connections, o.entries, o.clients, o.writers, o.interval, o.moves, o.batch, signal,
 		stamp.Sentence())
+	if !r.complete {
+		fmt.Fprintf(w, "\n## Result: FAILED\n\nThe run ended early, after %d of %d clients had connected: %v\n", r.connected, o.clients, r.failure)
+		r.writeCosts(w, o)
+		r.writePhases(w)
+		return
+	}
 	r.writeVerdict(w)
+	r.writeCosts(w, o)
 	r.writePhases(w)
-	r.writeNodes(w)
+	r.writeNodes(w, o)
 	r.writeMoves(w)
+	r.writeSignUps(w)
 }
 
 func (r result) writeVerdict(w io.Writer) {
 	verdict, acknowledged, atLimit := "passed", 0, 0
-	if len(r.violations) > 0 {
+	if len(r.violations) > 0 || r.failure != nil {
 		verdict = "FAILED"
 	}
 	for _, report := range r.reports {
@@ -54,28 +61,42 @@ func (r result) writeVerdict(w io.Writer) {
 			fmt.Fprintf(w, "| %s | 0 |\n", rule)
 		}
 	}
+	if r.failure != nil {
+		fmt.Fprintf(w, "\n%v\n", r.failure)
+	}
 }
 
-// cpu returns the CPU seconds of all nodes. ok is false if a node was restarted.
-func (p phase) cpu() (seconds float64, ok bool) {
-	for i, after := range p.after {
-		if after.pid != p.before[i].pid {
-			return 0, false
+const kb, mb = 1e3, 1e6
+
+// writeCosts writes the main figures, as far as the run got.
+func (r result) writeCosts(w io.Writer, o options) {
+	fmt.Fprint(w, "\n## Costs\n\nCPU times include all background work. Idle figures are the mean of the nodes.\n\n| Figure | Measured |\n|---|--:|\n")
+	if p, ok := r.phase(phaseConnect); ok && r.connected > 0 {
+		resident := 0
+		for _, u := range p.after.nodes {
+			resident += u.Resident
 		}
-		seconds += after.cpu - p.before[i].cpu
+		fmt.Fprintf(w, "| Node CPU per login (ms) | %.2f |\n| Logins per second | %.0f |\n| Memory of all nodes after the logins (MB) | %.0f |\n",
+			p.nodeCPU()*1000/float64(r.connected), float64(r.connected)/p.duration.Seconds(), float64(resident)/mb)
 	}
-	return seconds, true
+	for _, idle := range [][2]string{{phaseEmpty, "without clients"}, {phaseQuiet, "with its clients connected"}} {
+		if p, ok := r.phase(idle[0]); ok {
+			fmt.Fprintf(w, "| CPU of an idle node %s (ms per second) | %.1f |\n", idle[1], p.nodeCPU()*1000/p.duration.Seconds()/float64(o.nodes))
+		}
+	}
+	if p, ok := r.phase(phaseSteady); ok && p.Writes > 0 {
+		fmt.Fprintf(w, "| Node CPU per write in steady load, with sign-ups (µs) | %.0f |\n", p.nodeCPU()*1e6/float64(p.Writes))
+	}
+	fmt.Fprintf(w, "| Loans that expired while in use | %d |\n| Fences | %d |\n", r.expiredLoans, r.fences)
 }
 
 func (r result) writePhases(w io.Writer) {
-	fmt.Fprint(w, "\n## Phases\n\n| Phase | Seconds | Writes per second | p50 (ms) | p99 (ms) | Server logins | CPU of all nodes (s) | Load average | Client errors |\n|---|--:|--:|--:|--:|--:|--:|--:|---|\n")
+	fmt.Fprint(w, "\n## Phases\n\n| Phase | Seconds | Writes per second | p50 (ms) | p99 (ms) | Server logins | CPU of all nodes (s) | Of Redis | Of clients and servers | Load average | Client errors |\n"+
+		"|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|\n")
 	for _, p := range r.phases {
-		latency, cpu, errs := " | ", "", []string{}
+		latency, errs := " | ", []string{}
 		if len(p.Latencies) > 0 {
 			latency = fmt.Sprintf("%.1f | %.1f", stats.Quantile(p.Latencies, 0.5).Seconds()*1000, stats.Quantile(p.Latencies, 0.99).Seconds()*1000)
-		}
-		if seconds, ok := p.cpu(); ok {
-			cpu = fmt.Sprintf("%.1f", seconds)
 		}
 		for _, kind := range slices.Sorted(maps.Keys(p.Errors)) {
 			errs = append(errs, fmt.Sprintf("%d × %s", p.Errors[kind], kind))
@@ -83,55 +104,58 @@ func (r result) writePhases(w io.Writer) {
 		if len(errs) == 0 {
 			errs = append(errs, "none")
 		}
-		fmt.Fprintf(w, "| %s | %.1f | %.0f | %s | %d | %s | %s | %s |\n",
-			p.name, p.duration.Seconds(), float64(p.Writes)/p.duration.Seconds(), latency, p.logins, cpu, p.load, strings.Join(errs, "; "))
+		fmt.Fprintf(w, "| %s | %.1f | %.0f | %s | %d | %.1f | %.1f | %.1f | %s | %s |\n",
+			p.name, p.duration.Seconds(), float64(p.Writes)/p.duration.Seconds(), latency, p.logins,
+			p.nodeCPU(), (p.after.redis - p.before.redis).Seconds(), (p.after.ownCPU - p.before.ownCPU).Seconds(), p.load, strings.Join(errs, "; "))
 	}
 }
 
-func (r result) phase(name string) phase {
-	return r.phases[slices.IndexFunc(r.phases, func(p phase) bool { return p.name == name })]
+func (r result) phase(name string) (phase, bool) {
+	i := slices.IndexFunc(r.phases, func(p phase) bool { return p.name == name })
+	if i < 0 {
+		return phase{}, false
+	}
+	return r.phases[i], true
 }
 
-func (r result) writeNodes(w io.Writer) {
-	const kb, mb = 1e3, 1e6
-	connect, steady, last := r.phase(phaseConnect), r.phase(phaseSteady), r.phases[len(r.phases)-1]
+func (r result) writeNodes(w io.Writer, o options) {
+	connect, _ := r.phase(phaseConnect)
+	quiet, _ := r.phase(phaseQuiet)
+	steady, _ := r.phase(phaseSteady)
+	last := r.phases[len(r.phases)-1]
 	fmt.Fprint(w, "\n## Nodes\n\nMemory is the resident set size. The figures per client are the growth over the node without clients.\n\n"+
-		"| Node | Clients | No clients (MB) | Connected (MB) | Per client (KB) | Steady load (MB) | Per client (KB) | Peak (MB) | CPU in steady load (cores) |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|\n")
-	for i := range nodes {
-		empty, idle, loaded := connect.before[i], connect.after[i], steady.after[i]
-		perClient := func(u usage) float64 { return (u.resident - empty.resident) / float64(u.clients) / kb }
-		fmt.Fprintf(w, "| %s | %d | %.0f | %.0f | %.1f | %.0f | %.1f | %.0f | %.2f |\n", rig.NodeName(i+1), loaded.clients, empty.resident/mb,
-			idle.resident/mb, perClient(idle), loaded.resident/mb, perClient(loaded), max(loaded.peak, last.after[i].peak)/mb,
-			(loaded.cpu-steady.before[i].cpu)/steady.duration.Seconds())
+		"| Node | Clients | Descriptors | No clients (MB) | Connected (MB) | Per client (KB) | Steady load (MB) | Per client (KB) | Peak (MB) | CPU in steady load (cores) |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	for i := range o.nodes {
+		clients := (o.clients + o.nodes - 1 - i) / o.nodes
+		empty, idle, loaded, end := connect.before.nodes[i], quiet.after.nodes[i], steady.after.nodes[i], last.after.nodes[i]
+		perClient := func(u rig.Usage) float64 { return float64(u.Resident-empty.Resident) / float64(clients) / kb }
+		fmt.Fprintf(w, "| %s | %d | %d | %.0f | %.0f | %.1f | %.0f | %.1f | %.0f | %.2f |\n", rig.NodeName(i+1), clients,
+			max(connect.after.nodes[i].Descriptors, loaded.Descriptors, end.Descriptors), float64(empty.Resident)/mb,
+			float64(idle.Resident)/mb, perClient(idle), float64(loaded.Resident)/mb, perClient(loaded), float64(max(loaded.Peak, end.Peak))/mb,
+			(loaded.CPU-steady.before.nodes[i].CPU).Seconds()/steady.duration.Seconds())
 	}
-	cpu, _ := steady.cpu()
-	fmt.Fprintf(w, "\nIn steady load, the nodes used %.0f µs of CPU time per write, including all background work. Loading the changed directory took at most %.2f s (`RELOAD` on a node without clients).\n",
-		cpu/float64(steady.Writes)*1e6, r.directoryLoad.Seconds())
+	fmt.Fprintf(w, "\nLoading the changed directory took at most %.2f s (`RELOAD` on a node without clients).\n", r.directoryLoad.Seconds())
 }
 
 func (r result) writeMoves(w io.Writer) {
-	fmt.Fprint(w, "\n## Moves\n\nNo data is copied, so these times are Sluice's share of a move. `FLEET RELOAD` includes half a second in which the nodes wait for the new file to settle.\n\n"+
-		"| Step | Median (s) | Maximum (s) | With the restart (s) |\n|---|--:|--:|--:|\n")
-	for _, step := range []struct {
-		name string
-		of   func(move) time.Duration
-	}{
-		{"`PAUSE DATABASE`", func(m move) time.Duration { return m.pause }},
-		{"`FLEET RELOAD`", func(m move) time.Duration { return m.reload }},
-		{"`RESUME DATABASE`", func(m move) time.Duration { return m.resume }},
-		{"From `PAUSE` until `RESUME` returned", func(m move) time.Duration { return m.total }},
-	} {
-		var plain []time.Duration
-		var restart time.Duration
-		for _, m := range r.moves {
-			if m.restart {
-				restart = step.of(m)
-			} else {
-				plain = append(plain, step.of(m))
-			}
+	fmt.Fprint(w, "\n## Moves\n\nNo data is copied, so the pause is Sluice's own share of a move. It lasts from sending `PAUSE` until `RESUME` returns. Times are in seconds.\n\n"+
+		"| Tenants | Restart | `PAUSE DATABASE` | `FLEET RELOAD` | `RESUME DATABASE` | Pause | Then, until all clients had committed |\n|--:|---|--:|--:|--:|--:|--:|\n")
+	for _, m := range r.moves {
+		restart := "no"
+		if m.restart {
+			restart = "yes"
 		}
-		slices.Sort(plain)
-		fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f |\n", step.name, stats.Quantile(plain, 0.5).Seconds(), stats.Quantile(plain, 1).Seconds(), restart.Seconds())
+		fmt.Fprintf(w, "| %d | %s | %.2f | %.2f | %.2f | %.2f | %.2f |\n", len(m.tenants), restart,
+			m.pause.Seconds(), m.reload.Seconds(), m.resume.Seconds(), m.total.Seconds(), m.follow.Seconds())
 	}
 	fmt.Fprintf(w, "\nThe restarted node was ready %.1f s after the signal.\n", r.restart.Seconds())
+}
+
+func (r result) writeSignUps(w io.Writer) {
+	fmt.Fprintf(w, "\n## Sign-ups and removals\n\n%d tenants signed up, and %d were removed.", len(r.signUps), r.removals)
+	if delays := slices.Sorted(slices.Values(r.signUps)); len(delays) > 0 {
+		fmt.Fprintf(w, " From the change of the directory file until a new tenant's first write was acknowledged, the median was %.2f s and the maximum %.2f s.",
+			stats.Quantile(delays, 0.5).Seconds(), stats.Quantile(delays, 1).Seconds())
+	}
+	fmt.Fprintln(w)
 }

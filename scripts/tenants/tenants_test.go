@@ -2,10 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
+	"net"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -32,29 +37,92 @@ func testOptions(t *testing.T, args string) options {
 }
 
 func TestImpossibleSizesAreRefused(t *testing.T) {
-	for _, args := range []string{"--buckets 1", "--moves 0", "--clients 100", "--entries 100", "--interval 0", "extra"} {
+	for _, args := range []string{"--buckets 1", "--moves 0", "--clients 100", "--entries 100", "--interval 0", "--nodes 1", "--nodes 61", "--batch 0", "--writers 10", "--writers 30001", "--batch 3000 --moves 3000", "extra"} {
 		if _, err := parseOptions(strings.Fields(args)); err == nil {
 			t.Errorf("%s was accepted", args)
 		}
 	}
 }
 
-func TestDefaultPlanUsesEveryBucketFromEveryNode(t *testing.T) {
-	p := newPlan(testOptions(t, ""))
-	used, restarts := map[[2]int]bool{}, 0
-	for _, c := range p.clients {
-		used[[2]int{c.Node, p.home[c.Tenant]}] = true
-	}
-	for _, m := range p.moves {
-		if m.from != p.home[m.tenant] || m.to == m.from {
-			t.Errorf("move %+v", m)
+func TestPlanUsesEveryBucketFromEveryNode(t *testing.T) {
+	for args, want := range map[string]struct{ nodes, clients, writers, moved int }{
+		"": {3, 30000, 30000, 300},
+		"--nodes 16 --clients 300000 --writers 4000 --moves 250 --move-clients 16": {16, 300000, 4000, 250},
+	} {
+		p := newPlan(testOptions(t, args))
+		used, hasClient, moved, writers, restarts := map[[2]int]bool{}, map[int]bool{}, map[int]bool{}, 0, 0
+		for _, c := range p.clients {
+			used[[2]int{c.Node, p.home[c.Tenant]}], hasClient[c.Tenant] = true, true
+			if c.Writes {
+				writers++
+			} else if c.Moves {
+				t.Errorf("client %d moves and does not write", c.ID)
+			}
 		}
-		if m.restart {
-			restarts++
+		for _, m := range p.moves {
+			for _, tenant := range m.tenants {
+				if moved[tenant] = true; m.from != p.home[tenant] || m.to == m.from {
+					t.Errorf("tenant %d moves from %d to %d", tenant, m.from, m.to)
+				}
+			}
+			if m.restart {
+				restarts++
+			}
+		}
+		if len(p.clients) != want.clients || writers != want.writers || len(used) != want.nodes*120 || len(moved) != want.moved || restarts != 1 {
+			t.Errorf("%q: %d clients, %d writers, %d pairs of node and bucket, %d moves, %d restarts", args, len(p.clients), writers, len(used), len(moved), restarts)
+		}
+		if len(p.unused) < 200 || slices.ContainsFunc(p.unused, func(tenant int) bool { return hasClient[tenant] }) {
+			t.Errorf("%q: %d tenants to remove; there are too few, or one has a client", args, len(p.unused))
 		}
 	}
-	if len(p.clients) != 30000 || len(used) != nodes*120 || len(p.moves) != 20 || restarts != 1 {
-		t.Errorf("%d clients, %d pairs of node and bucket, %d moves, %d restarts", len(p.clients), len(used), len(p.moves), restarts)
+}
+
+func TestDirectoryFile(t *testing.T) {
+	d := newDirectory(filepath.Join(t.TempDir(), "tenants.csv"), 2, []int{0, 1, 0})
+	if err := errors.Join(d.assign(1, 0, 10), d.assign(removed, 1), d.assign(0, 1234567)); err != nil {
+		t.Fatal(err)
+	}
+	const want = "database,bucket\ntenant_000000,bucket-2\ntenant_000002,bucket-1\ntenant_000010,bucket-2\ntenant_1234567,bucket-1\n"
+	if got, err := os.ReadFile(d.path); string(got) != want {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// Only this check shows that a quiet client has stayed connected.
+func TestQuietClientNoticesADisconnect(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := dial(t.Context(), l.Addr().String(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !isQuiet(client) {
+		t.Error("an open connection counts as closed")
+	}
+	_ = server.Close()
+	if _, err := client.Read(make([]byte, 1)); err == nil || isQuiet(client) {
+		t.Errorf("a closed connection counts as open: %v", err)
+	}
+}
+
+func TestIncompleteRunReportsHowFarItGot(t *testing.T) {
+	r := result{failure: errors.New("the time limit has passed"), connected: 1000}
+	r.phases = []phase{{name: phaseConnect, duration: time.Second, after: usage{nodeCPU: 1500 * time.Millisecond}}}
+	var page strings.Builder
+	writeDocument(&page, testOptions(t, ""), publish.Stamp{}, r)
+	for _, want := range []string{"Result: FAILED", "1000 of 30000 clients had connected: the time limit", "per login (ms) | 1.50 |"} {
+		if !strings.Contains(page.String(), want) {
+			t.Errorf("%q is missing from:\n%s", want, page.String())
+		}
 	}
 }
 
@@ -103,7 +171,8 @@ func TestProgramMovesTenantsUnderLoad(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")
 	}
-	o := testOptions(t, "--buckets 6 --entries 3000 --clients 150 --connections 9 --moves 3 --move-clients 12 --interval 1s --steady 1s")
+	o := testOptions(t, "--buckets 6 --entries 3000 --clients 150 --writers 100 --connections 9 --moves 9 --batch 4 --move-clients 12 "+
+		"--interval 1s --steady 1s --idle 100ms")
 	var err error
 	if o.sluice, err = rig.Build(t.Context(), t.TempDir(), false); err != nil {
 		t.Fatal(err)
@@ -117,8 +186,11 @@ func TestProgramMovesTenantsUnderLoad(t *testing.T) {
 	if len(r.violations) > 0 || !strings.Contains(page.String(), "Result: passed") {
 		t.Error(page.String())
 	}
+	if len(r.signUps) == 0 || r.removals == 0 {
+		t.Errorf("%d sign-ups and %d removals", len(r.signUps), r.removals)
+	}
 	for id, c := range r.clients {
-		if report := r.reports[id]; len(report.Acknowledged) < 2 || c.Node == restartedNode && report.Logins < 2 {
+		if report := r.reports[id]; c.Writes && len(report.Acknowledged) < 2 || !c.SignsUp && c.Node == r.restarted && report.Logins < 2 {
 			t.Errorf("client %d of node %d: %+v", id, c.Node+1, report)
 		}
 	}

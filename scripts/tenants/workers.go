@@ -26,7 +26,7 @@ type workerProcess struct {
 // workers has one worker per node.
 type workers []workerProcess
 
-func startWorkers(dir string) (all workers, err error) {
+func startWorkers(dir string, nodes int) (all workers, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -38,6 +38,9 @@ func startWorkers(dir string) (all workers, err error) {
 			return nil, errors.Join(err, all.close())
 		}
 		all = append(all, workerProcess{p, in, out, json.NewDecoder(out)})
+		if err := p.LowerPriority(niceness); err != nil {
+			return nil, errors.Join(err, all.close())
+		}
 	}
 	return all, nil
 }
@@ -46,6 +49,9 @@ func (w workerProcess) call(ctx context.Context, c command) (r reply, err error)
 	defer context.AfterFunc(ctx, func() { _ = w.out.Close() })()
 	if err = json.NewEncoder(w.in).Encode(c); err == nil {
 		err = w.replies.Decode(&r)
+	}
+	if ctx.Err() != nil {
+		return r, context.Cause(ctx)
 	}
 	if err != nil {
 		return r, fmt.Errorf("%s: %w\n%s", c.Op, err, w.Tail())
@@ -59,12 +65,16 @@ func (w workerProcess) call(ctx context.Context, c command) (r reply, err error)
 // each sends every worker its command, concurrently.
 func (all workers) each(ctx context.Context, commandFor func(node int) command) ([]reply, error) {
 	replies := make([]reply, len(all))
-	return replies, loop.All(all, func(i int, w workerProcess) (err error) {
+	err := loop.All(all, func(i int, w workerProcess) (err error) {
 		if replies[i], err = w.call(ctx, commandFor(i)); err != nil {
 			return fmt.Errorf("clients of %s: %w", rig.NodeName(i+1), err)
 		}
 		return nil
 	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return replies, err
 }
 
 func (all workers) broadcast(ctx context.Context, c command) ([]reply, error) {
