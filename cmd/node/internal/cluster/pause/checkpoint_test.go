@@ -10,10 +10,12 @@ import (
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/tds"
 )
 
 func earlierMoves(count int) moves {
@@ -146,6 +148,32 @@ func TestNewNodeGetsAllPagesOrDoesNotServe(t *testing.T) {
 	if b.polled().NotReadyReason() != "" || b.Health().Recorded != 100 {
 		t.Errorf("%d moves; %s", b.Health().Recorded, b.NotReadyReason())
 	}
+}
+
+func TestChangingMappingDoesNotRescanALargeRecordEachTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, moves: earlierMoves(2 * scanRate).encode()}
+		a, lookups := w.start("a").routeTo("new").polled(), 0
+		misroute := func(name string) {
+			a.setRoute(func(l *tds.Login7) string {
+				if lookups++; l.Database == name {
+					return "old"
+				}
+				return "new"
+			})
+		}
+		misroute("earlier1")
+		if a.polled(); lookups > 0 || a.writesTo("earlier1") != "" {
+			t.Fatalf("%d lookups; writes go to %q", lookups, a.writesTo("earlier1"))
+		}
+		testwait.Pause(t.Context(), 2*time.Second)
+		wantPaused(t, 1, a)
+		misroute("earlier2")
+		wantPaused(t, 0, a)
+		if first := a.Moves()[0]; first.Name != "earlier2" || first.Problem == "" {
+			t.Errorf("%+v", first)
+		}
+	})
 }
 
 func TestLeavesAreStable(t *testing.T) {

@@ -21,39 +21,61 @@ type quarantinedTenant struct {
 	why    string
 }
 
+// scanRate limits how many moves per second are compared with changed mappings, on average. A directory
+// can change every second, and a scan of a large record is slow. A record up to this size is never delayed.
+const scanRate = 10_000
+
 // quarantineCache caches the comparison of all moves with the mapping.
 type quarantineCache struct {
 	mu      sync.Mutex
 	routing *session.Routing
-	checked moves               // the moves that have been compared with routing
+	checked moves               // the moves that have been compared with some routing
+	stale   bool                // some of them only with an earlier one
+	scanned time.Time           // when all moves were last compared
 	tenants []quarantinedTenant // oldest move first
 	logged  map[session.Pause]bool
 }
 
+// find returns the tenants that routing misroutes. New moves, and the end of a quarantine, show at once. A
+// quarantine that a changed mapping causes may show late; see scanRate.
 func (c *quarantineCache) find(routing *session.Routing, all moves) []quarantinedTenant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.routing != routing {
-		c.routing, c.checked, c.tenants = routing, moves{}, nil
+	rerouted := c.routing != routing
+	c.routing, c.stale = routing, c.stale || rerouted
+	if c.stale && (all.count <= scanRate || time.Since(c.scanned) >= time.Duration(all.count)*time.Second/scanRate) {
+		c.checked, c.tenants, c.stale, c.scanned = moves{}, nil, false, time.Now()
 	}
 	news := all.newerThan(c.checked)
-	if c.checked = all.merge(c.checked); news.count == 0 {
+	if c.checked = all.merge(c.checked); news.count == 0 && !rerouted {
 		return c.tenants
 	}
-	c.tenants = slices.DeleteFunc(slices.Clone(c.tenants), func(t quarantinedTenant) bool {
-		_, replaced := news.find(t.Pause)
-		return replaced
-	})
-	for _, m := range news.all() {
-		if m.Bucket == "" {
-			continue
-		}
+	var held []quarantinedTenant
+	check := func(m *move) {
 		if why := routing.Misroutes(m.Pause, m.Home); why != "" {
-			c.tenants = append(c.tenants, quarantinedTenant{m.move, routing.HomeOf(m.Pause).Bucket, why})
+			held = append(held, quarantinedTenant{*m, routing.HomeOf(m.Pause).Bucket, why})
 		}
 	}
-	slices.SortFunc(c.tenants, func(a, b quarantinedTenant) int { return compareMoves(a.move, b.move) })
-	return c.tenants
+	for _, t := range c.tenants {
+		if _, replaced := news.find(t.Pause); !replaced {
+			check(&t.move)
+		}
+	}
+	for _, it := range news.all() {
+		if it.Bucket != "" {
+			check(&it.move)
+		}
+	}
+	slices.SortFunc(held, func(a, b quarantinedTenant) int { return compareMoves(a.move, b.move) })
+	c.tenants = held
+	return held
+}
+
+// scanSoon lets the next find compare all moves, if the mapping has changed.
+func (c *quarantineCache) scanSoon() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.scanned = time.Time{}
 }
 
 // maxLogged bounds the log lines about tenants that are quarantined at the same time.
@@ -147,6 +169,7 @@ type Move struct {
 
 // Moves returns the recorded moves: first those of quarantined tenants, and then the latest.
 func (p *Pauses) Moves() []Move {
+	p.quarantines.scanSoon()
 	routing, problems := p.o.Sessions.Routing.Load(), map[session.Pause]string{}
 	for _, t := range p.quarantinedTenants() {
 		problems[t.Pause] = t.why
