@@ -84,7 +84,7 @@ func (l *Ledger) Do(op Op, replid string) Reply {
 	case Hello:
 		return l.reply(OK, replid)
 	case List:
-		return l.list(replid)
+		return l.list(op, replid)
 	case Leave:
 		return l.leave(op, replid)
 	case Join:
@@ -278,13 +278,13 @@ func (l *Ledger) leave(op Leave, replid string) Reply {
 	return l.reply(OK, replid)
 }
 
-func (l *Ledger) list(replid string) Reply {
+func (l *Ledger) list(op List, replid string) Reply {
 	r := l.reply(OK, replid)
 	r.Sessions = map[Session]State{}
 	for s, a := range l.sessions {
 		st := State{Renewals: a.renewals, Booked: a.booked, Pins: maps.Clone(a.pins), Held: Counts{}, Clear: a.eligible}
 		for b, p := range l.buckets {
-			if sh := p.shares[s]; sh != nil && sh.held > 0 {
+			if sh := p.shares[s]; !op.Brief && sh != nil && sh.held > 0 {
 				st.Held[b] = sh.held
 			}
 		}

@@ -118,7 +118,11 @@ type Declare struct {
 }
 
 // List returns the state of every session.
-type List struct{}
+type List struct {
+	// Brief omits State.Held, whose size grows with sessions times buckets. Releases before 0.9.0
+	// ignore it when they relay the call.
+	Brief bool `json:"brief,omitempty"`
+}
 
 func (Hello) op()    {}
 func (Join) op()     {}

@@ -172,7 +172,7 @@ func (w *world) unsettled() string {
 	var bad []string
 	add := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }
 	if !l.open {
-		add("the ledger is not open, missing %v", l.list("").Missing)
+		add("the ledger is not open, missing %v", l.list(List{}, "").Missing)
 	}
 	if len(l.sessions) != len(w.hosts) {
 		add("sessions %v", l.members())

@@ -95,7 +95,7 @@ func (w *failureDetector) op(at sessionState) Op {
 		return nil
 	}
 	w.next = at.now + w.listInterval
-	return List{}
+	return List{Brief: true}
 }
 
 func (w *failureDetector) recordList(r Reply, now time.Duration) {
@@ -196,11 +196,11 @@ func (w *failureDetector) nextClose(at sessionState) Op {
 	c := w.closing
 	if c == nil || c.epoch != at.epoch {
 		w.closing = &closeAttempt{epoch: at.epoch, reports: map[string]Report{}}
-		return List{}
+		return List{Brief: true}
 	}
 	switch {
 	case !c.listed:
-		return List{}
+		return List{Brief: true}
 	case !w.mayClose(c.missing, at):
 		return nil
 	}

@@ -81,6 +81,21 @@ var syncScenarios = []scenario{
 			s.Errorf("%d renewals", n)
 		}
 	}},
+	{"a brief list omits only the slots", func(s *scene) {
+		s.beginWith(10, a, b)
+		s.sync(a, wants(4))
+		want := s.do(limits.List{}, limits.OK)
+		if want.Sessions[a].Held[db] == 0 {
+			s.Errorf("the full list has no slots: %s", text(s, want))
+		}
+		for session, state := range want.Sessions {
+			state.Held = nil
+			want.Sessions[session] = state
+		}
+		if got := s.do(limits.List{Brief: true}, limits.OK); text(s, got) != text(s, want) {
+			s.Errorf("\n%s, want\n%s", text(s, got), text(s, want))
+		}
+	}},
 	{"an overtaken sync is stale", func(s *scene) {
 		s.beginWith(10, a)
 		op := s.newSync(a, limits.Item{Bucket: db, Return: 5})

@@ -193,7 +193,7 @@ func (w *walk) next(s *walker) limits.Op {
 	case k < 76:
 		return w.declare(s)
 	case k < 82:
-		return limits.List{}
+		return limits.List{Brief: k >= 80}
 	case k < 88:
 		return w.reap()
 	case k < 92:

@@ -1,7 +1,7 @@
-return main(function()
+return main(function(op)
   fetchAccounts()
   local held = {}
-  for _, b in ipairs(allPools()) do
+  for _, b in ipairs(op.brief and {} or allPools()) do
     local t = pool(b).t
     for o = FIRST, #t, WIDTH do
       if t[o + HELD] > 0 then

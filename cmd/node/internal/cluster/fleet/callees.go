@@ -40,7 +40,7 @@ func (f *Fleet) callees(ctx context.Context) []Result {
 	r := roster{self: f.self, sibling: f.siblingProcess(), sessions: v.Sessions, joined: v.Phase == "inside" && len(v.Sessions) > 0}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	if reply, err := f.ledger.Do(ctx, limits.List{}); err == nil && reply.Status == limits.OK && v.Ledger == "open" {
+	if reply, err := f.ledger.Do(ctx, limits.List{Brief: true}); err == nil && reply.Status == limits.OK && v.Ledger == "open" {
 		r.sessions, r.current = append(slices.Collect(maps.Keys(reply.Sessions)), reply.Missing...), true
 	}
 	if g := f.gossip.Load(); g != nil {
