@@ -69,7 +69,8 @@ func (c *catalogFailures) warn(p storedcode.Problem) bool {
 		}
 		c.unreadable[p.Database] = true
 		c.log.Warn("the bucket's login cannot read definitions; clients without VIEW DEFINITION stay pinned after procedure calls",
-			"user", p.User, "database", p.Database, "err", p.Err, "remedy", "create a user for the login in this database and GRANT VIEW DEFINITION to it")
+			"user", p.User, "database", p.Database, "err", p.Err,
+			"remedy", "GRANT CONNECT ANY DATABASE, VIEW ANY DEFINITION to the login, or create a user for it in this database and GRANT VIEW DEFINITION")
 	}
 	return true
 }

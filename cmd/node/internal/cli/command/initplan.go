@@ -115,7 +115,7 @@ func (p *plan) finish(limit int) {
 		}
 		if !b.chooseLogin() {
 			p.note(b.id, "No login is given for all of its databases, so the bucket has no username. Clients use their own logins. "+
-				"For transaction pooling with procedures, add a login that has VIEW DEFINITION on each database.")
+				"For transaction pooling with procedures, add a login that has CONNECT ANY DATABASE and VIEW ANY DEFINITION; see docs/pooling.md.")
 		}
 	}
 }
