@@ -27,7 +27,7 @@ func TestMessagesPerCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	t.Cleanup(func() { _ = server.Close() })
 	target := &backend.Target{Address: server.Addr().String(), ConnectTimeout: testwait.Timeout, CleanTimeout: testwait.Timeout, Learnt: &backend.Learnt{}}
 	for _, c := range []struct {
 		name              string

@@ -172,7 +172,8 @@ func (c *Cache) claim(digest string) (s *codeSet, other progress, end func()) {
 	return nil, progress{}, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if close(done); c.claims[digest].done == done {
+		close(done)
+		if c.claims[digest].done == done {
 			delete(c.claims, digest)
 		}
 	}

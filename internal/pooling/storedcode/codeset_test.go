@@ -199,7 +199,8 @@ func TestManifestOnTheEmulator(t *testing.T) {
 		"ALTER TABLE t ADD c sysname DEFAULT APP_NAME()",
 	} {
 		before := digest("other")
-		if e.exec(change); digest("other") == before {
+		e.exec(change)
+		if digest("other") == before {
 			t.Errorf("the digest ignores %s", change)
 		}
 	}

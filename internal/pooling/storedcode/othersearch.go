@@ -67,7 +67,8 @@ func (c *catalog) countUnsearched() {
 // leaveOtherSearches is called when a catalog is evicted.
 func (c *catalog) leaveOtherSearches() {
 	for _, s := range c.otherSearches {
-		if delete(s.users, c); len(s.users) == 0 {
+		delete(s.users, c)
+		if len(s.users) == 0 {
 			delete(c.lib.otherSearches, s.key)
 			c.lib.scheduler.cancel(&s.task)
 		}

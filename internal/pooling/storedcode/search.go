@@ -150,7 +150,8 @@ func (s *searcher) search(ctx context.Context, r reader, ask queryFunc) error {
 		if err != nil && (transient(err) || isDatabaseUnavailable(err)) { // after another refusal, the code is only not shared
 			return err
 		}
-		if s.recordRows(rows, statement.NewNames(nil, nil)); s.hiding > tolerates {
+		s.recordRows(rows, statement.NewNames(nil, nil))
+		if s.hiding > tolerates {
 			return ErrPermission
 		}
 	}
