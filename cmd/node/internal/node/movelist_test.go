@@ -52,7 +52,8 @@ func TestSlowTenantDoesNotKeepTheOthersPaused(t *testing.T) {
 		t.Fatal(err)
 	}
 	tables, err := web.Console(t.Context(), pause)
-	if wantOutcomes(t, adminclient.Rows(tables...), outcomes); err == nil {
+	wantOutcomes(t, adminclient.Rows(tables...), outcomes)
+	if err == nil {
 		t.Error("success over HTTP")
 	}
 
@@ -60,7 +61,8 @@ func TestSlowTenantDoesNotKeepTheOthersPaused(t *testing.T) {
 	w.await(pauseApp1, 0, 1)
 	w.move()
 	tables, err = web.Console(t.Context(), "RESUME DATABASE app1, app2 TO new")
-	if wantOutcomes(t, adminclient.Rows(tables...), "app1 true false, app2 false true"); err == nil {
+	wantOutcomes(t, adminclient.Rows(tables...), "app1 true false, app2 false true")
+	if err == nil {
 		t.Error("success over HTTP")
 	}
 	wantResponseFrom(t, moving, "NEW")

@@ -105,7 +105,8 @@ func (m serverMove) wantPaused(want ...string) {
 	for _, p := range m.node.Status().Pauses.List() {
 		got = append(got, p.Name)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		m.t.Fatalf("paused: %q, want %q", got, want)
 	}
 }

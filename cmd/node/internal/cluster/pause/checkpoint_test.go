@@ -163,7 +163,8 @@ func TestChangingMappingDoesNotRescanALargeRecordEachTime(t *testing.T) {
 			})
 		}
 		misroute("earlier1")
-		if a.polled(); lookups > 0 || a.writesTo("earlier1") != "" {
+		a.polled()
+		if lookups > 0 || a.writesTo("earlier1") != "" {
 			t.Fatalf("%d lookups; writes go to %q", lookups, a.writesTo("earlier1"))
 		}
 		testwait.Pause(t.Context(), 2*time.Second)

@@ -145,7 +145,8 @@ func TestListFailsIfANodeDoesNotConfirm(t *testing.T) {
 		calls := 0
 		b.handlers[topic] = func(context.Context, string, []byte) ([]byte, error) { calls++; return nil, fleet.ErrNoAnswer }
 		got := a.Pause(t.Context(), Command{Names: numbered(0, 2)})
-		if wantOutcomes(t, got, "b: timed out", "b: timed out"); calls != 1 || !got[1].Paused {
+		wantOutcomes(t, got, "b: timed out", "b: timed out")
+		if calls != 1 || !got[1].Paused {
 			t.Errorf("%d calls, %+v", calls, got)
 		}
 	}
