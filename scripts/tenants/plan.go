@@ -71,7 +71,7 @@ func newPlan(o options) plan {
 	tenants, sources := r.Perm(o.entries), r.Perm(o.buckets)
 	for i := range o.batches() {
 		from, size := sources[i%o.buckets], min(o.batch, o.moves-i*o.batch)
-		m := move{from: from, to: (from + 1 + r.IntN(o.buckets-1)) % o.buckets, restart: i == o.batches()/2}
+		m := move{from: from, to: (from + 1 + r.IntN(o.buckets-1)) % o.buckets, restart: i == o.batches()-1}
 		tenants = slices.DeleteFunc(tenants, func(tenant int) bool {
 			take := p.home[tenant] == from && len(m.tenants) < size
 			if take {
