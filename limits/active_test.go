@@ -73,7 +73,8 @@ func TestPartialHints(t *testing.T) {
 		r.step(Configure{Declared: Counts{bucketB: 4, other: 4}})
 		var in Inbox
 		for i, h := range hints {
-			if in.Put(r.now, h); i < queuedFrom || i == len(hints)-1 {
+			in.Put(r.now, h)
+			if i < queuedFrom || i == len(hints)-1 {
 				r.step(in.Take(r.now))
 			}
 		}
@@ -81,7 +82,8 @@ func TestPartialHints(t *testing.T) {
 		if want := (map[string]Need{bucketB: {Slots: 4}, other: {Slots: 2}, "unknown": {}}); !maps.Equal(r.n.needs[peer], want) || offered(bucketB) != 0 || offered(other) != 3 {
 			t.Errorf("queued from hint %d: needs %v, offers %d and %d", queuedFrom, r.n.needs[peer], offered(bucketB), offered(other))
 		}
-		if r.step(Hint{From: peer}); len(r.n.needs[peer]) != 0 || offered(other) != 0 {
+		r.step(Hint{From: peer})
+		if len(r.n.needs[peer]) != 0 || offered(other) != 0 {
 			t.Errorf("a complete hint left needs %v and an offer of %d", r.n.needs[peer], offered(other))
 		}
 	}
