@@ -35,8 +35,7 @@ func verifyCommand() *cobra.Command {
 		Short: "Test whether a SQL Server behaves as pooling requires",
 		Long: `Test the server behavior that pooling relies on, and every kind of query that
 Sluice sends. Compare multi-client scenarios run directly and through a
-temporary node. Measure the latency that transaction pooling adds, and estimate
-a cold start. Then print which pooling modes are safe, and settings to use.
+temporary node. Then print the safe pooling modes, their cost, and settings.
 
 The command needs an ordinary SQL login, or Integrated Security=true and
 --keytab. It opens at most three connections at a time. If a SQL login has no
