@@ -82,7 +82,7 @@ func (fs *Failures) Report(f Failure) {
 	}
 	level, text := slog.LevelWarn, "internal query failed"
 	if f.Expected {
-		level, text = slog.LevelInfo, "internal query was refused; no action is needed"
+		level, text = slog.LevelInfo, "internal query was refused; no action is needed unless a warning follows"
 	}
 	fields := []any{"purpose", f.Purpose.String(), "database", f.Database, "user", f.User}
 	if f.Cause != "" {
