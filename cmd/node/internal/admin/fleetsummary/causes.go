@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addAdvice adds the noisy tenants and slow servers in the rows of SHOW POOLING. Several nodes usually
+// addAdvice adds the noisy tenants, slow servers and overloads in SHOW POOLING. Several nodes usually
 // see the same one, so it keeps one row for each bucket and remedy.
 func (s *summary) addAdvice(rows []status.Row) {
 	seen := map[[2]string]bool{}

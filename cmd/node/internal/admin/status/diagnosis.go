@@ -66,6 +66,7 @@ func (l *load) add(d *session.Doing) {
 // circumstances holds what a diagnosis needs to know about a bucket, besides its load.
 type circumstances struct {
 	hasQueue   bool                 // requests are queued, although the bucket is neither paused nor failing
+	overloaded bool                 // some queued requests are served newest first
 	oldestWait time.Duration        // the longest wait that is due to all connections being in use
 	queued     []workload.Who       // the first clients in the queue
 	tenants    []tenantstats.Tenant // tenants that have used the bucket
@@ -87,6 +88,7 @@ func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map
 	if c.hasQueue = !i.Paused && b.Health().Error == ""; !c.hasQueue {
 		return c
 	}
+	c.overloaded = i.NewestFirst > 0
 	for _, w := range i.Waiters {
 		client, _ := n.Sessions.Look(w.Session)
 		c.queued = append(c.queued, workload.Who{User: client.User, App: client.App})
@@ -123,11 +125,23 @@ func (l *load) diagnose(c circumstances) (why, help string) {
 	}
 	switch {
 	case why == "":
-		return slow, slowHelp
+		why, help = slow, slowHelp
 	case slow != "": // with one active tenant, a slow server looks the same
 		help += " Its requests are slow; if that is unusual, check SQL Server for load and blocking first."
 	}
+	if c.overloaded {
+		return withOverload(why, help)
+	}
 	return why, help
+}
+
+// withOverload adds an overload to a diagnosis. It is the finding itself only if no cause is known.
+func withOverload(why, help string) (string, string) {
+	const symptom = "queued requests are timing out, so the newest are served first"
+	if why != "" {
+		return why + "; " + symptom, help
+	}
+	return whyOverload + symptom, "SHOW STATEMENTS lists what uses the connections. Reduce that load, or raise max_connections if SQL Server has spare capacity."
 }
 
 // tenantAttribute is a value of fairness.tenant that can tell clients apart here.

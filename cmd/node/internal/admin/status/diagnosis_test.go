@@ -43,6 +43,8 @@ func TestDiagnosis(t *testing.T) {
 		"a noisy application":     {slices.Concat(flood, queued(1, "a", "web")), queue, `noisy tenant: application "shop"`, "fairness.tenant: application"},
 		"an idle neighbor":        {flood, with(func(c *circumstances) { c.tenants = []tenantstats.Tenant{{Database: "b"}} }), "noisy tenant", "fair queuing"},
 		"a single tenant":         {flood, queue, "", ""},
+		"an overload":             {flood, with(func(c *circumstances) { c.overloaded = true }), "overloaded: queued requests are timing out", "max_connections"},
+		"a slow overload":         {flood, with(func(c *circumstances) { c.overloaded, c.completed = true, quiet.completed }), "slow responses: 5 of 5 recent requests took 1s or more on the server; queued requests are timing out", "blocking"},
 		"a short queue":           {slices.Concat(flood, queued(1, "b", "shop")), with(func(c *circumstances) { c.oldestWait = 0 }), "", ""},
 		"two equal tenants":       {slices.Concat(flood, queued(25, "b", "web")), queue, "", ""},
 		"fair queuing is on":      {slices.Concat(flood, queued(1, "b", "shop")), with(func(c *circumstances) { c.fairness = configs.TenantDatabase }), "noisy", "lower fairness.max_connections"},

@@ -51,11 +51,13 @@ const (
 	whyDeadlock = "possible pool deadlock: "
 	whyNoisy    = "noisy tenant: "
 	whySlow     = "slow responses: "
+	whyOverload = "overloaded: "
 )
 
-// IsAdvice reports whether the why column of SHOW POOLING names a noisy tenant or a slow server.
+// IsAdvice reports whether the why column of SHOW POOLING names a noisy tenant, a slow server or
+// an overload.
 func IsAdvice(why string) bool {
-	return strings.HasPrefix(why, whyNoisy) || strings.HasPrefix(why, whySlow)
+	return strings.HasPrefix(why, whyNoisy) || strings.HasPrefix(why, whySlow) || strings.HasPrefix(why, whyOverload)
 }
 
 // isDiagnosis reports whether the why column of SHOW POOLING explains a delay of the whole bucket.
