@@ -103,3 +103,39 @@ func TestMalformedListChangesNothing(t *testing.T) {
 	w.command("SHOW OUTCOMES", "must follow")
 	w.command("SHOW PAUSES", `^\[\] <nil>$`)
 }
+
+func TestResumeNoticesATransactionOnTheOldServer(t *testing.T) {
+	t.Parallel()
+	const resume = "RESUME DATABASE app1, app1 TO new"
+	for name, tt := range map[string]struct {
+		moves, commits bool
+		command, want  string
+		paused         int
+	}{
+		"list":     {true, false, resume, "may still write to its old server.*add FORCE", 2},
+		"others":   {true, false, "RESUME DATABASE app1, app2", `failed for 1 of 2 names, and 1 are paused now. Failed: "app1"`, 1},
+		"forced":   {true, false, resume + " FORCE", "<nil>$", 1},
+		"one name": {true, false, "RESUME DATABASE app1 TO new", "resumed; warning: the tenant has moved.*<nil>$", 1},
+		"no move":  {false, false, "RESUME DATABASE app1, app2 TO old", "<nil>$", 0},
+		"pinned":   {true, true, resume, "<nil>$", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := startWithConsole(t, configs.PoolingTransaction, nil)
+			c := w.client("app1")
+			run(t, c, "CREATE TABLE #t (n int)")
+			run(t, c, "BEGIN TRAN INSERT #t VALUES (1)")
+			w.command("PAUSE DATABASE app1, app2 0", `Failed: "app1"`)
+			if tt.commits {
+				run(t, c, "COMMIT")
+			}
+			if tt.moves {
+				w.move()
+			}
+			w.command(tt.command, tt.want)
+			if got := w.Status().Pauses.List(); len(got) != tt.paused {
+				t.Errorf("paused: %v", got)
+			}
+		})
+	}
+}

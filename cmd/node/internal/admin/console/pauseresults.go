@@ -34,7 +34,11 @@ func pausedNames(all []pause.Outcome) status.Table {
 		if !o.Since.IsZero() {
 			source, since = o.Source, o.Since.Format(time.RFC3339Nano)
 		}
-		t.Add(o.Name, o.Err == nil, o.Paused, source, since, active, waiting, holding, result)
+		if len(o.Nodes) == 0 || slices.ContainsFunc(o.Nodes, func(n pause.NodeResult) bool { return n.Err != nil }) {
+			t.Add(o.Name, o.Err == nil, o.Paused, source, since, nil, nil, nil, result)
+		} else {
+			t.Add(o.Name, o.Err == nil, o.Paused, source, since, active, waiting, holding, result)
+		}
 	}
 	return t
 }
@@ -44,6 +48,10 @@ func describePaused(holding int, warning string) string {
 	if holding > 0 {
 		result += "; " + strconv.Itoa(holding) + " idle clients still hold a server connection"
 	}
+	return withWarning(result, warning)
+}
+
+func withWarning(result, warning string) string {
 	if warning != "" {
 		result += "; warning: " + warning
 	}
@@ -56,7 +64,7 @@ func (o *operator) resumedNodes(out pause.Outcome) status.Table {
 		t.Add(o.status.Name(), "", out.String()+" is not paused", false)
 	}
 	for _, n := range out.Nodes {
-		t.Add(n.Name, n.Bucket, describeResumed(n), n.Recorded)
+		t.Add(n.Name, n.Bucket, withWarning(describeResumed(n), out.Warning), n.Recorded)
 	}
 	return t
 }

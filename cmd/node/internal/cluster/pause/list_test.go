@@ -163,3 +163,20 @@ func TestInterruptedCommandChangesNothing(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestResumeAsksAnOlderNodeForActiveClients(t *testing.T) {
+	w := &world{t: t}
+	a, b := w.start("a").polled(), w.start("b").polled().downgrade()
+	names := numbered(0, 3)
+	wantOutcomes(t, a.Pause(t.Context(), Command{Names: names}), "", "", "")
+	b.handlers[topicPause] = func(_ context.Context, _ string, request []byte) ([]byte, error) {
+		if strings.Contains(string(request), `"pause":{"kind":"database","name":"app0"}`) {
+			return []byte(`{"active":0}`), nil
+		}
+		return []byte(`{"active":1,"example":7}`), nil
+	}
+	a.setRoute(onNew("app0", "app1"))
+	b.setRoute(onNew("app0", "app1"))
+	wantOutcomes(t, a.Resume(t.Context(), ResumeCommand{Names: names}), "", "such as client 7", "")
+	wantPaused(t, 1, a, b)
+}

@@ -18,15 +18,15 @@ const maxName = 128
 // Outcome is a command's result for one of its names.
 type Outcome struct {
 	session.Pause
-	Err    error        // why the command failed for this name
-	Nodes  []NodeResult // empty if no node was asked to carry it out
-	Paused bool         // a pause is in force after the command
+	Err     error        // why the command failed for this name
+	Nodes   []NodeResult // empty if no node was asked to carry it out
+	Paused  bool         // a pause is in force after the command
+	Warning string
 
 	// The remaining fields are set only by Pause.
 	Since time.Time // when the pause began; repeating PAUSE does not change it
 	// Source is the bucket that last served the tenant, and so has its latest writes; "" if unknown.
-	Source  string
-	Warning string
+	Source string
 }
 
 // NodeResult is one node's result of a command.
@@ -34,11 +34,11 @@ type NodeResult struct {
 	Name string
 	session.PausedClients
 	Bucket string // where the node routes the database; "" if nowhere, or if the pause is not of a database
+	Err    error  // why the node has not confirmed the command; its counts are then unknown
 
 	// The remaining fields are set only by Resume.
 	Recorded bool   // Bucket is in the record of moves
 	Held     string // why the node still quarantines the tenant
-	Err      error  // why the node has not confirmed the command; it will still read the change from the store
 }
 
 // batch has the outcomes of a command in progress. Each step works on those that have not failed.
@@ -227,11 +227,16 @@ func (p *Pauses) begin(ctx context.Context, by string, b batch) error {
 	}
 	routing := p.o.Sessions.Routing.Load()
 	for i, o := range b {
-		o.Since, o.Source = order[i].At, order[i].From
-		// A mapping that contradicts the record has served nothing: the tenant was quarantined.
-		if home, moved := r.moves.home(o.Pause); moved && misroutesTo(routing, o.Source, o.Pause, home) != "" {
-			o.Source = home.Bucket
-		}
+		o.Since, o.Source = order[i].At, r.source(routing, order[i])
 	}
 	return nil
+}
+
+// source returns the bucket that last served a paused tenant, or "" if it is unknown.
+func (r record) source(routing *session.Routing, pause entry) string {
+	// A mapping that contradicts the record has served nothing: the tenant was quarantined.
+	if home, moved := r.moves.home(pause.Pause); moved && misroutesTo(routing, pause.From, pause.Pause, home) != "" {
+		return home.Bucket
+	}
+	return pause.From
 }

@@ -22,6 +22,8 @@ type pauseRequest struct {
 	Pause  session.Pause   `json:"pause,omitzero"`
 	Pauses []session.Pause `json:"pauses,omitempty"`
 	Wait   time.Duration   `json:"wait_ns"`
+	// KeepIdle leaves the idle connections open. Releases before 0.9 ignore it.
+	KeepIdle bool `json:"keep_idle,omitempty"`
 }
 
 // pauseReply is a node's reply about one pause.
@@ -37,8 +39,19 @@ var errSuperseded = errors.New("another operator resumed or repeated the pause i
 // awaitNodes sends the pauses to all nodes, and waits for their clients. It fails each outcome that a
 // node has not confirmed.
 func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
+	for i, problems := range p.confirmQuiet(ctx, b, wait, false) {
+		if len(problems) > 0 {
+			b[i].Err = fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
+		}
+	}
+}
+
+// confirmQuiet sets the Nodes of each outcome. For each, it returns why nodes have not confirmed that its
+// clients have stopped.
+func (p *Pauses) confirmQuiet(ctx context.Context, b batch, wait time.Duration, keepIdle bool) [][]string {
 	deadline, problems := time.Now().Add(wait), make([][]string, len(b))
 	note := func(i int, node string, reply pauseReply, err error) {
+		b[i].Nodes = append(b[i].Nodes, NodeResult{Name: node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Err: err})
 		if err == nil && reply.Superseded {
 			err = errSuperseded
 		}
@@ -50,10 +63,9 @@ func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
 		case reply.Active > 0:
 			problems[i] = append(problems[i], fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", node, reply.Active, reply.Example))
 		}
-		b[i].Nodes = append(b[i].Nodes, NodeResult{Name: node, PausedClients: reply.PausedClients, Bucket: reply.Bucket})
 	}
 	ask := func(topic string, r pauseRequest) []fleet.Result {
-		r.State, r.Wait = p.snapshot().pauses, max(time.Until(deadline), 0)
+		r.State, r.Wait, r.KeepIdle = p.snapshot().pauses, max(time.Until(deadline), 0), keepIdle
 		request, _ := json.Marshal(r)
 		return p.call(ctx, r.Wait+replyTimeout, topic, request)
 	}
@@ -82,11 +94,7 @@ func (p *Pauses) awaitNodes(ctx context.Context, b batch, wait time.Duration) {
 			}
 		}
 	}
-	for i, o := range b {
-		if len(problems[i]) > 0 {
-			o.Err = fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems[i], "; "))
-		}
-	}
+	return problems
 }
 
 func (p *Pauses) handlePauseList(ctx context.Context, _ string, payload []byte) ([]byte, error) {
@@ -133,7 +141,7 @@ func (p *Pauses) quiesce(ctx context.Context, r pauseRequest) ([]pauseReply, err
 		if replies[i].PausedClients = clients[i]; pause.Kind != session.PauseDatabase {
 			continue
 		}
-		if replies[i].Bucket = p.o.Sessions.BucketOf(session.LoginOf(pause)); clients[i].Active == 0 {
+		if replies[i].Bucket = p.o.Sessions.BucketOf(session.LoginOf(pause)); clients[i].Active == 0 && !r.KeepIdle {
 			vacating.Go(func() { p.o.Vacate(pause.Name) })
 		}
 	}

@@ -58,6 +58,10 @@ func (p *Pauses) endPauses(ctx context.Context, c ResumeCommand, b batch) error 
 	if !c.Force || c.To == "" && isTenant(b[0].Pause) {
 		plan.survey = p.survey(ctx, b.pauses(), !c.Force)
 	}
+	var unfinished map[session.Pause]string
+	if !c.Force && plan.survey.unresponsive == "" {
+		unfinished = p.findUnfinished(ctx, b.only(func(o *Outcome) bool { return plan.changesServer(entries[o.Key()]) }).pauses())
+	}
 	if ctx.Err() != nil {
 		b.fail(errInterrupted)
 		return nil
@@ -68,6 +72,9 @@ func (p *Pauses) endPauses(ctx context.Context, c ResumeCommand, b batch) error 
 	var homes []session.Home
 	for _, o := range b {
 		end, home, err := plan.end(o.Pause, entries[o.Key()])
+		if why := unfinished[o.Pause]; why != "" && err == nil {
+			o.Warning, err = c.judgeUnfinished(why)
+		}
 		if o.Err = err; err != nil {
 			continue
 		}
