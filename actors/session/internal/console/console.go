@@ -27,7 +27,7 @@ type Console interface {
 // Operator is a client that has logged in to the console. Its method is called by one
 // goroutine at a time and may take a while. If it has a method Reset(), that is called when
 // the client resets its connection. If it has a method RunContext(context.Context, string) Answer,
-// that replaces Run. Its context ends when the client cancels the request or disconnects.
+// that replaces Run. Its context ends when the client cancels the request, or the node ends the session.
 type Operator interface {
 	// Run carries out the commands of a batch.
 	Run(batch string) Answer
@@ -87,8 +87,14 @@ func Serve(conn *client.Conn, op Operator, login *tds.Login7, product tds.Produc
 // Traits implements client.Service.
 func (*service) Traits() client.Traits { return client.Traits{AnyMessage: true, Console: true} }
 
-// ClientLost implements client.Service.
-func (p *service) ClientLost(err error, _ bool) { p.conn.Close(bucket.Unused, client.ClientLost(err)) }
+// ClientLost implements client.Service. A running batch finishes first: its client may have closed only
+// the sending half of the connection, or may not want to wait for the response.
+func (p *service) ClientLost(err error, _ bool) {
+	if r := p.request.Load(); r != nil {
+		<-r.ended
+	}
+	p.conn.Close(bucket.Unused, client.ClientLost(err))
+}
 
 // Interrupt implements client.Service.
 func (p *service) Interrupt(bool) {

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A client interrupts a batch by canceling it or disconnecting. A command that waits for clients then
+// A client interrupts a batch only by asking for it, not by leaving. A command that waits for clients then
 // stops waiting. Any other command finishes, because half of it could leave the nodes different. No
 // further command changes anything.
 

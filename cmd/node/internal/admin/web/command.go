@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"io"
 	"net/http"
 
@@ -22,8 +23,14 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "request body too large", http.StatusRequestEntityTooLarge)
 		return
 	}
+	// A client that stops sending may still want its commands run: some tools half-close after the
+	// request, and some scripts do not wait for the response.
+	ctx := r.Context()
+	if r.URL.Query().Get("interruptible") != "1" {
+		ctx = context.WithoutCancel(ctx)
+	}
 	c := callerOf(r)
-	a := p.Command(r.Context(), c.name, c.role, r.RemoteAddr, string(text))
+	a := p.Command(ctx, c.name, c.role, r.RemoteAddr, string(text))
 	if a.After != nil {
 		defer a.After()
 	}

@@ -27,10 +27,17 @@ func (e *CommandError) Error() string { return e.Text }
 
 // Console runs console commands. After an error, it still returns the results of earlier commands.
 func (c *Client) Console(ctx context.Context, text string) ([]status.Table, error) {
+	return c.console(ctx, url.Values{}, text)
+}
+
+// console is Console with further query parameters.
+func (c *Client) console(ctx context.Context, query url.Values, text string) ([]status.Table, error) {
 	if len(text) > MaxStatement {
 		return nil, fmt.Errorf("the commands are longer than %d KiB", MaxStatement>>10)
 	}
-	r, err := c.Debug(ctx, http.MethodPost, "/debug/console", url.Values{"format": {"json"}, "envelope": {"1"}}, text)
+	query.Set("format", "json")
+	query.Set("envelope", "1")
+	r, err := c.Debug(ctx, http.MethodPost, "/debug/console", query, text)
 	if err != nil && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
 		if text, ok := HasStatus(err, http.StatusUnprocessableEntity); ok {
 			return nil, &CommandError{Text: text}

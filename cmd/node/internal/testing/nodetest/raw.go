@@ -43,6 +43,14 @@ func (c progressConn) Read(p []byte) (int, error) {
 	}
 }
 
+// CloseWrite closes the sending half of the connection.
+func (c progressConn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
 func (c progressConn) Write(p []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(testwait.Timeout))
 	return c.Conn.Write(p)
