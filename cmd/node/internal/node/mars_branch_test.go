@@ -25,6 +25,7 @@ func startMARSNode(t *testing.T, connections, memory int, changes ...func(*confi
 	c.Proxy.Pooling, c.Proxy.MARSMemory, c.Pool.MaxParallelLogins = configs.PoolingTransaction, memory, 8
 	c.Pool.CodeChecksPerSecond = 0   // code checks would add to the server's session count
 	c.Proxy.QueueTimeout = time.Hour // a client may queue behind many large results
+	c.Pool.MaxIdleTime = time.Hour   // a backend may idle during one, and tests count the sessions afterwards
 	for _, change := range changes {
 		change(c)
 	}
