@@ -63,6 +63,9 @@ func ReadFile(file io.Reader) ([]Entry, error) {
 		return settingsEntries(text), nil
 	}
 	entries, err := listEntries(lines)
+	if err != nil && lacksHeader(lines) {
+		return nil, fmt.Errorf("line %d: %w", lines[0].number, errNoHeader)
+	}
 	if err != nil && slices.ContainsFunc(lines, func(l inputLine) bool {
 		_, err := Parse(l.text)
 		return err != nil && isSetting(l.text)

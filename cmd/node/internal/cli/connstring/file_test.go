@@ -97,3 +97,20 @@ func FuzzReadFile(f *testing.F) {
 	}
 	f.Fuzz(func(_ *testing.T, s string) { _, _ = ReadFile(strings.NewReader(s)) })
 }
+
+func TestIgnoredColumnsAreNoted(t *testing.T) {
+	for text, want := range map[string]string{
+		"tenant,server\nt1,sql1":               `The column "tenant" is ignored. If it holds database names, change its title to Database`,
+		"id,tenant,server\n1,t1,sql1":          `The columns "id", "tenant" are ignored.`,
+		"tenant,server,database\nt1,sql1,d":    "",
+		"tenant,connectionstring\nt1,Server=s": "",
+	} {
+		entries, err := ReadFile(strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(entries[1].Notes, " "); !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: %q", text, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -36,6 +37,7 @@ var (
 	serverPort   = regexp.MustCompile(`, *\d+ *;`)
 
 	errColumns   = errors.New("the row has a different number of columns than the header; enclose values that contain the separator in quotation marks")
+	errNoHeader  = errors.New("the rows have several columns but no header; add a first row with the titles Server and Database, in the order of the columns")
 	errNoColumns = errors.New("the end of the connection string is ambiguous; add a header row, or enclose the connection string in quotation marks")
 )
 
@@ -161,6 +163,7 @@ func (t table) entries() (entries []Entry, _ error) {
 	if t.byKeyword {
 		read = t.keywordsOf
 	}
+	notes := t.notes()
 	for i := 0; i < len(t.rows); i++ {
 		var line inputLine
 		line, i = t.row(i)
@@ -173,6 +176,7 @@ func (t table) entries() (entries []Entry, _ error) {
 			e.Skipped = "Skipped, because the row has no connection string or server."
 		} else if err == nil {
 			e.Connection, err = Parse(text)
+			e.Notes = append(e.Notes, notes...)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", line.number, err)
@@ -180,6 +184,39 @@ func (t table) entries() (entries []Entry, _ error) {
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+// notes names the ignored columns of a table that has servers but no databases.
+func (t table) notes() []string {
+	var ignored []string
+	for _, title := range t.titles {
+		switch keyword := title.keyword(); {
+		case !t.byKeyword || keyword == "database":
+			return nil
+		case keyword == "" && title.text != "":
+			ignored = append(ignored, strconv.Quote(title.text))
+		}
+	}
+	switch len(ignored) {
+	case 0:
+		return nil
+	case 1:
+		return []string{"The column " + ignored[0] + " is ignored. If it holds database names, change its title to Database and run init again."}
+	}
+	return []string{"The columns " + strings.Join(ignored, ", ") + " are ignored. If one holds database names, change its title to Database and run init again."}
+}
+
+var (
+	columnBreak = regexp.MustCompile(`[\t|;]|  `)
+	commaBreak  = regexp.MustCompile(`, *"?(\pL|\d+\.)`) // unlike the comma in HOST,PORT
+)
+
+// lacksHeader reports whether lines that are not a valid list look like a table of plain values.
+func lacksHeader(lines []inputLine) bool {
+	return !slices.ContainsFunc(lines, func(l inputLine) bool {
+		hasColumns := columnBreak.MatchString(l.text) || len(lines) > 1 && commaBreak.MatchString(l.text)
+		return !hasColumns || strings.Contains(l.text, "=") || strings.Contains(l.text, "://")
+	})
 }
 
 // row returns the row that begins at line i, and the index of its last line. A quoted cell can contain
