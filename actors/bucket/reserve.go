@@ -68,7 +68,9 @@ func (s *state) oldestLeases() map[uint32]uint64 {
 
 // nextForReserve dequeues the request that gets a reserved connection, or returns nil. It prefers
 // the client process with the oldest lease. That process is the likely head blocker, because a
-// blocker gets its connection before the clients that it blocks.
+// blocker gets its connection before the clients that it blocks. Within a process, requests that
+// begin a transaction come last: they are probably other threads, which would keep the reserve and then
+// need a second connection themselves.
 func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	if !s.stall.active || s.headroom() <= 0 {
 		return nil
@@ -76,7 +78,8 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	var first *Request
 	oldest := s.oldestLeases()
 	for _, r := range s.queuedRequests() {
-		if id := oldest[r.Process]; id != 0 && (first == nil || id < oldest[first.Process]) && servable(r) {
+		id := oldest[r.Process]
+		if id != 0 && (first == nil || id < oldest[first.Process] || r.Process == first.Process && first.Begins && !r.Begins) && servable(r) {
 			first = r
 		}
 	}

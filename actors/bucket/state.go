@@ -63,6 +63,8 @@ type Request struct {
 	AtOnce bool
 	// Pins means that the session is expected to keep the connection after its request. See pins.go.
 	Pins bool
+	// Begins means that the request may begin a transaction. See nextForReserve.
+	Begins bool
 	// Code is the risk that the session keeps the connection until stored code is read. See lookups.go.
 	Code coderisk.Use
 	// Replaces is an answered request of the same session to the same bucket, whose place in the

@@ -85,7 +85,7 @@ func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 	}
 	return &bucket.Request{
 		Session: req.Session, Key: req.Key.Neutral(), Digest: req.Digest, Trusted: true, DefaultDatabase: true,
-		HostName: req.HostName, OwnAppName: req.OwnAppName, Pins: req.Pins, Code: req.Code,
+		HostName: req.HostName, OwnAppName: req.OwnAppName, Pins: req.Pins, Begins: req.Begins, Code: req.Code,
 	}
 }
 

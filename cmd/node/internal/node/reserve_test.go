@@ -45,6 +45,32 @@ func TestReserveResolvesAPoolDeadlock(t *testing.T) {
 	}
 }
 
+// The reserve must not go to another thread's transaction, although that was queued first.
+func TestReserveServesTheSecondConnectionOfOneProcess(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
+	c.Proxy.Pooling, c.Pool.ReserveConnections = configs.PoolingTransaction, 1
+	n := nodetest.Start(t, c)
+	holder, reserved, second, thread := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
+	nodetest.One[int](t, holder, "BEGIN TRAN SELECT 1")
+	nodetest.One[int](t, reserved, "BEGIN TRAN SELECT 1")
+	var queued sync.WaitGroup
+	defer queued.Wait()
+	enqueue := func(c *sql.Conn, text string) {
+		before := n.Gauges().Waiting.Load()
+		queued.Go(func() {
+			if _, err := c.ExecContext(t.Context(), text); err != nil {
+				t.Error(err)
+			}
+		})
+		nodetest.Eventually(t, "the request is queued", func() bool { return n.Gauges().Waiting.Load() > before })
+	}
+	nodetest.Eventually(t, "the queue is empty", func() bool { return n.Gauges().Waiting.Load() == 0 })
+	enqueue(thread, "BEGIN TRAN SELECT 1")
+	enqueue(second, "SELECT 1")
+	nodetest.One[int](t, reserved, "COMMIT SELECT 1")
+}
+
 // A request that would pin its client must wait rather than take the pool's last connection. That
 // holds even if the client still has that connection, because its previous request has only just ended
 // or has started an identity hold.
