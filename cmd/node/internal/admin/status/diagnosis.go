@@ -71,6 +71,7 @@ type circumstances struct {
 	queued     []workload.Who       // the first clients in the queue
 	tenants    []tenantstats.Tenant // tenants that have used the bucket
 	fairness   configs.TenantBy
+	reserve    int             // the bucket's reserve_connections
 	completed  []requestCounts // the requests of some recent periods
 }
 
@@ -89,6 +90,8 @@ func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map
 		return c
 	}
 	c.overloaded = i.NewestFirst > 0
+	settings, _ := n.Config().Bucket(b.ID)
+	c.reserve = settings.ReserveConnections
 	for _, w := range i.Waiters {
 		client, _ := n.Sessions.Look(w.Session)
 		c.queued = append(c.queued, workload.Who{User: client.User, App: client.App})
@@ -114,7 +117,7 @@ func (n *Node) tenantsByBucket() map[string][]tenantstats.Tenant {
 // It gives one cause only, because a blocker also makes its victims look noisy and the server slow.
 func (l *load) diagnose(c circumstances) (why, help string) {
 	if c.hasQueue {
-		why, help = l.stall.explain(c.queued)
+		why, help = l.stall.explain(c.queued, c.reserve)
 	}
 	if why != "" || l.stall.readers > 0 { // a client that does not read also prolongs its request
 		return why, help

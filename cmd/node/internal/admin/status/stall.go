@@ -2,12 +2,14 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
 )
 
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
@@ -25,6 +27,9 @@ type stall struct {
 	working   int
 
 	holderLogins map[workload.Who]bool
+	// leaks counts the dormant holders that only have a pin such as a temporary table, by its reason.
+	// Application locks do not count, because their holders often need a second connection.
+	leaks map[string]int
 }
 
 // add counts a client that has a connection.
@@ -38,6 +43,7 @@ func (s *stall) add(d *session.Doing) {
 		s.holderLogins[d.Who] = true
 		if d.ClientWait >= stallThreshold {
 			s.dormant++
+			s.addLeak(d)
 		}
 	case !d.Idle && d.ClientWait >= stallThreshold:
 		s.readers++
@@ -50,10 +56,40 @@ func (s *stall) add(d *session.Doing) {
 	}
 }
 
+func (s *stall) addLeak(d *session.Doing) {
+	if d.InTx {
+		return
+	}
+	for _, p := range d.Pins {
+		if p.Reason == "app_lock" {
+			return
+		}
+	}
+	if s.leaks == nil {
+		s.leaks = map[string]int{}
+	}
+	s.leaks[d.Pins[0].Reason]++
+}
+
+// commonestLeak returns the most frequent reason in s.leaks, and the total over all reasons.
+func (s *stall) commonestLeak() (reason string, total int) {
+	for _, r := range slices.Sorted(maps.Keys(s.leaks)) {
+		if total += s.leaks[r]; s.leaks[r] > s.leaks[reason] {
+			reason = r
+		}
+	}
+	return reason, total
+}
+
 // explain returns why a bucket's queue is not moving, and what an operator can do. Call it only if
 // requests are queued. Both results are "" if some client is making progress, or if no known cause
-// fits. queued lists the clients in the queue.
-func (s *stall) explain(queued []workload.Who) (why, help string) {
+// fits. queued lists the clients in the queue, and reserve is the bucket's reserve_connections.
+func (s *stall) explain(queued []workload.Who, reserve int) (why, help string) {
+	moreRoom := "set pool.reserve_connections"
+	if reserve > 0 {
+		moreRoom = fmt.Sprintf("raise both max_connections and reserve_connections (now %d)", reserve)
+	}
+	leak, leaked := s.commonestLeak()
 	holderWaits := slices.ContainsFunc(queued, func(w workload.Who) bool { return s.holderLogins[w] })
 	switch {
 	case s.working > 0:
@@ -65,13 +101,15 @@ func (s *stall) explain(queued []workload.Who) (why, help string) {
 			"KILL the blocker, which sluice status names; set idle_transaction_timeout"
 	case s.holders > 0 && s.blocked > 0:
 		return fmt.Sprintf(whyDeadlock+"%d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
-			"KILL the blocker, which sluice status names; if its application needs a second connection, set pool.reserve_connections"
+			"KILL the blocker, which sluice status names; if its application needs a second connection, " + moreRoom
 	case s.listeners > 0:
 		return fmt.Sprintf(whyStalled+"%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
-			"limit the listeners with users[].max_connections, or set pool.reserve_connections"
+			"limit the listeners with users[].max_connections, or " + moreRoom
+	case s.dormant == s.holders && 2*leaked >= max(s.holders, 1):
+		return fmt.Sprintf(whyStalled+"%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), remedy.For(leak) + " SHOW PINS shows the statement."
 	case s.dormant > 0 && s.dormant == s.holders:
 		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
-			"set pool.reserve_connections, or raise max_connections; SHOW CLIENTS lists the holders"
+			"SHOW CLIENTS lists the holders. If they need a second connection, run fewer of them at once, or " + moreRoom + "; otherwise KILL them"
 	}
 	return "", ""
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,9 +36,40 @@ func TestStallIsNamed(t *testing.T) {
 		for _, d := range tc.clients {
 			s.add(&d)
 		}
-		why, _ := s.explain([]workload.Who{holder.Who})
+		why, _ := s.explain([]workload.Who{holder.Who}, 0)
 		if got, _, _ := strings.Cut(why, ":"); got != tc.want {
 			t.Errorf("case %d: %q, want %q", i, why, tc.want)
+		}
+	}
+}
+
+func TestStallAdviceApplies(t *testing.T) {
+	inTransaction := session.Doing{Pool: true, Idle: true, InTx: true, ClientWait: time.Minute}
+	blocked := session.Doing{Pool: true, Held: time.Minute}
+	pinned := func(reason string) session.Doing {
+		d := session.Doing{Pool: true, Idle: true, ClientWait: time.Minute}
+		d.Pins = slices.Grow(d.Pins, 1)[:1]
+		d.Pins[0].Reason = reason
+		return d
+	}
+	const set, raise = "set pool.reserve_connections", "reserve_connections (now 2)"
+	for name, tc := range map[string]struct {
+		clients       []session.Doing
+		reserve       int
+		want, without string
+	}{
+		"no reserve":          {[]session.Doing{inTransaction}, 0, set, raise},
+		"a reserve":           {[]session.Doing{inTransaction}, 2, raise, set},
+		"a reserve and locks": {[]session.Doing{inTransaction, blocked}, 2, raise, set},
+		"application locks":   {[]session.Doing{pinned("app_lock")}, 0, set, "SHOW PINS"},
+		"temporary tables":    {[]session.Doing{pinned("temp_table"), inTransaction}, 0, "SHOW PINS", "reserve"},
+	} {
+		var s stall
+		for _, d := range tc.clients {
+			s.add(&d)
+		}
+		if _, help := s.explain([]workload.Who{{}}, tc.reserve); !strings.Contains(help, tc.want) || strings.Contains(help, tc.without) {
+			t.Errorf("%s: %s", name, help)
 		}
 	}
 }
