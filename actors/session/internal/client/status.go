@@ -17,6 +17,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	c.mu.Lock()
 	s.Phase, s.PhaseFor, s.Times = c.phase, age-c.phaseStart, c.times
 	s.Transaction, s.EmptyTransaction = c.tran.duration(age), c.tran.state() == EmptyTransaction
+	s.TransactionWrote = c.tran.wrote()
 	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
 	s.Console, s.LeasesPerRequest = c.traits.Console, c.traits.LeasesPerRequest
 	s.Closed, s.Parked, s.Draining = c.closed.Load(), c.parking.parked, c.drain.Active()

@@ -30,10 +30,25 @@ func (c *Conn) SetTransaction(t Transaction) {
 // Transaction returns the state that was last recorded.
 func (c *Conn) Transaction() Transaction { return c.tran.state() }
 
+// NoteRequest records whether the open transaction, if there is one, may have written. ended means that
+// the request ended a transaction, so earlier writes do not count.
+func (c *Conn) NoteRequest(wrote, ended bool) {
+	switch now := c.tran.began.Load(); {
+	case now <= 0:
+	case wrote && now&wroteBit == 0:
+		c.tran.began.CompareAndSwap(now, now|wroteBit)
+	case !wrote && ended:
+		c.tran.began.CompareAndSwap(now, now&^wroteBit)
+	}
+}
+
+// wroteBit marks an open transaction that may have written. A separate field would enlarge every Conn.
+const wroteBit = 1 << 62
+
 // transactionClock holds the state and the start of a transaction.
 type transactionClock struct {
 	// began is the connection's age at the BEGIN, plus 1. It is 0 without a transaction, and -1 for an
-	// empty transaction.
+	// empty transaction. A positive value may include wroteBit.
 	began atomic.Int64
 }
 
@@ -60,11 +75,13 @@ func (t *transactionClock) state() Transaction {
 
 func (t *transactionClock) open() bool { return t.began.Load() > 0 }
 
+func (t *transactionClock) wrote() bool { return t.began.Load() >= wroteBit }
+
 // duration returns how long the transaction has been open: at least 1 ns, or 0 if none is open.
 func (t *transactionClock) duration(now time.Duration) time.Duration {
 	began := time.Duration(t.began.Load())
 	if began <= 0 {
 		return 0
 	}
-	return max(now+1-began, 1)
+	return max(now+1-began&^wroteBit, 1)
 }

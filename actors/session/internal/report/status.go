@@ -32,6 +32,7 @@ type Status struct {
 
 	Transaction      time.Duration // age of the open transaction; 0 if there is none, or nothing has run in it
 	EmptyTransaction bool
+	TransactionWrote bool // the open transaction may have written; known only in transaction pooling
 
 	Usage usage.Reading
 	Pins  *pins.Snapshot // never nil
@@ -57,7 +58,7 @@ func (s Status) Info(id actor.ID, address, request string) Info {
 		ID: id, Client: address, Phase: s.Phase.String(), For: s.PhaseFor, Age: s.Age, Wait: s.Wait(),
 		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, UserAlias: s.UserAlias, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
 		BackendPID: b.SPID, Warm: b.Warm, Waited: b.Waited, Requests: s.Requests, InTx: s.Transaction > 0, EmptyTx: s.EmptyTransaction,
-		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches,
+		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches, TxWrote: s.TransactionWrote,
 	}
 	if s.LeasesPerRequest {
 		i.Pooling = "transaction"

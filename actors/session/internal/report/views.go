@@ -28,6 +28,7 @@ type Info struct {
 	Requests   uint64        `json:"requests"`
 	InTx       bool          `json:"in_transaction"` // a transaction is open, and a statement has run in it
 	EmptyTx    bool          `json:"empty_transaction,omitempty"`
+	TxWrote    bool          `json:"-"` // see Status.TransactionWrote
 	Age        time.Duration `json:"age_ns"`
 	// Wait is what the session waits for now, and for how long.
 	Wait Wait `json:"wait"`

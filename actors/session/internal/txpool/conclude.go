@@ -121,6 +121,7 @@ func (w *conclusion) record() {
 	case t.Changed:
 		c.stepKind(txstate.EvEnded)
 	}
+	c.conn.NoteRequest(wrote, w.Response.Transaction.Ended)
 }
 
 // runProbes asks the server about state that the response left uncertain, such as @@TRANCOUNT or

@@ -56,62 +56,108 @@ func (s Snapshot) BlockedBuckets() (ids []string) {
 // argument is the rows of SHOW BACKENDS.
 func (s *summary) addHolders(all []status.Row) {
 	for _, id := range s.BlockedBuckets() {
-		rows := slices.DeleteFunc(slices.Clone(all), func(r status.Row) bool { return r["state"] != "in use" || r["bucket"] != id })
+		var rows []status.Row
+		seen := map[[3]string]bool{} // the page's lists overlap
+		for _, r := range all {
+			if key := [3]string{r["node"], r["client"], r["spid"]}; r["state"] == "in use" && r["bucket"] == id && !seen[key] {
+				seen[key], rows = true, append(rows, r)
+			}
+		}
 		if len(rows) == 0 {
 			continue
 		}
-		r, blocks := likelyBlocker(rows)
-		if blocks { // its victims make the server look slow, and their tenant noisy
+		h := chooseHolder(rows)
+		if h.LikelyBlocker { // its victims make the server look slow, and their tenant noisy
 			s.Advice = slices.DeleteFunc(s.Advice, func(a Advice) bool { return a.Bucket == id })
 		} else if !slices.ContainsFunc(s.Buckets, func(b Bucket) bool { return b.ID == id && b.Waiting > 0 }) {
 			continue
 		}
-		s.Holders = append(s.Holders, Holder{
-			Bucket: id, Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"], Address: r["address"],
-			Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"), UnreadMS: r.Int("unread_ms"),
-			LikelyBlocker: blocks, InactiveMS: status.InactiveMS(r),
-		})
+		s.Holders = append(s.Holders, h)
 	}
 	slices.SortStableFunc(s.Holders, func(x, y Holder) int { return trueFirst(x.LikelyBlocker, y.LikelyBlocker) })
 }
 
-// likelyBlocker picks one of a bucket's connections in use. blocks is true if its client is inactive,
-// may hold locks, and shares its database with a long-running request. Otherwise it is an inactive
-// client in a transaction, which may lock another database, or else the client that has held its
-// connection longest.
+// maxOtherCandidates limits Holder.OtherCandidates.
+const maxOtherCandidates = 3
+
+func holderOf(r status.Row) Holder {
+	return Holder{
+		Bucket: r["bucket"], Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"], Address: r["address"],
+		Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"), UnreadMS: r.Int("unread_ms"),
+		InactiveMS: status.InactiveMS(r), MayHaveWritten: status.WriteEvidence(r) > 0,
+	}
+}
+
+// suspect is a connection in use, with the evidence that it blocks others.
+type suspect struct {
+	Holder
+	mayLockData bool // the client is inactive in a transaction, or with an unread result
+	hasVictims  bool // the client is inactive, and its database has a long-running request
+	mayBlock    bool // the client has victims, and may hold the kind of lock that they wait for
+	writes      int  // see status.WriteEvidence
+	// leadMS is how long before the oldest long-running request the client became inactive. It is
+	// unrelatedMS if that was much earlier, or later.
+	leadMS int64
+}
+
+const unrelatedMS = 10_000
+
+// rankSuspects sorts a bucket's connections in use, with the likeliest blocker first. Without one, the
+// first is an inactive client in a transaction, which may lock another database, or else the client
+// that has held its connection longest.
 //
 // Transactions rank above application locks, which jobs routinely hold while they are idle.
-func likelyBlocker(rows []status.Row) (r status.Row, blocks bool) {
-	delayed := map[string]bool{} // databases with a long-running request
+func rankSuspects(rows []status.Row) (all []suspect) {
+	delayMS, wantsAppLock := map[string]int64{}, map[string]bool{} // by database, for long-running requests
 	for _, r := range rows {
-		if status.MayBeBlocked(r) {
-			delayed[strings.ToLower(r["database"])] = true
+		if database := strings.ToLower(r["database"]); status.MayBeBlocked(r) {
+			delayMS[database] = max(delayMS[database], cmp.Or(r.Int("running_ms"), r.Int("held_ms")))
+			wantsAppLock[database] = wantsAppLock[database] || strings.Contains(strings.ToLower(r["statement"]), "sp_getapplock")
 		}
 	}
-	isInactive := func(r status.Row) bool { return status.InactiveMS(r) > 0 }
-	mayLockData := func(r status.Row) bool {
-		return isInactive(r) && (r["in_transaction"] == "true" || r.Int("unread_ms") > 0)
+	for _, r := range rows {
+		s, database := suspect{Holder: holderOf(r), leadMS: unrelatedMS}, strings.ToLower(r["database"])
+		delay, delayed := delayMS[database]
+		s.mayLockData, s.hasVictims = s.InactiveMS > 0 && (s.InTransaction || s.UnreadMS > 0), s.InactiveMS > 0 && delayed
+		if s.mayBlock = s.hasVictims && (s.mayLockData || wantsAppLock[database]); s.mayBlock {
+			const skewMS = 100 // the rows are read at slightly different times
+			if s.writes = status.WriteEvidence(r); s.InactiveMS+skewMS >= delay {
+				s.leadMS = min(s.InactiveMS-delay, unrelatedMS)
+			}
+		}
+		all = append(all, s)
 	}
-	hasVictims := func(r status.Row) bool { return isInactive(r) && delayed[strings.ToLower(r["database"])] }
-	suspicion := func(r status.Row) int64 {
-		if mayLockData(r) || hasVictims(r) {
-			return status.InactiveMS(r)
+	suspiciousMS := func(s suspect) int64 {
+		if s.mayLockData || s.hasVictims {
+			return s.InactiveMS
 		}
 		return 0
 	}
-	r = slices.MinFunc(rows, func(x, y status.Row) int {
-		return cmp.Or(trueFirst(hasVictims(x), hasVictims(y)), trueFirst(mayLockData(x), mayLockData(y)),
-			cmp.Compare(suspicion(y), suspicion(x)), cmp.Compare(y.Int("held_ms"), x.Int("held_ms")))
+	slices.SortStableFunc(all, func(x, y suspect) int {
+		return cmp.Or(trueFirst(x.mayBlock, y.mayBlock), trueFirst(x.hasVictims, y.hasVictims), trueFirst(x.mayLockData, y.mayLockData),
+			cmp.Compare(y.writes, x.writes), cmp.Compare(x.leadMS, y.leadMS), cmp.Compare(suspiciousMS(y), suspiciousMS(x)), cmp.Compare(y.HeldMS, x.HeldMS))
 	})
-	return r, hasVictims(r) && (mayLockData(r) || waitsForAppLock(rows, r["database"]))
+	return all
 }
 
-// waitsForAppLock reports whether a long-running request in a database is asking for an application
-// lock.
-func waitsForAppLock(rows []status.Row, database string) bool {
-	return slices.ContainsFunc(rows, func(r status.Row) bool {
-		return status.MayBeBlocked(r) && strings.EqualFold(r["database"], database) && strings.Contains(strings.ToLower(r["statement"]), "sp_getapplock")
-	})
+// chooseHolder returns the first of rankSuspects, with the other clients that may be the blocker.
+func chooseHolder(rows []status.Row) Holder {
+	all := rankSuspects(rows)
+	h := all[0].Holder
+	h.LikelyBlocker = all[0].mayBlock
+	for i, s := range all {
+		if !s.mayBlock {
+			break
+		}
+		if h.Candidates++; i > 0 && i <= maxOtherCandidates {
+			h.OtherCandidates = append(h.OtherCandidates, s.Holder)
+		}
+	}
+	if h.Candidates > 1 {
+		h.Warning = fmt.Sprintf("%d clients may be the blocker. Before you kill one, run this directly on the server: "+
+			"SELECT DISTINCT blocking_session_id FROM sys.dm_exec_requests WHERE blocking_session_id > 0", h.Candidates)
+	}
+	return h
 }
 
 // KillCommand returns the console command that disconnects the holder. It includes the address,

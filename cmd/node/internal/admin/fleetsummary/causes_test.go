@@ -2,6 +2,7 @@ package fleetsummary
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 )
@@ -51,6 +52,32 @@ func TestLikelyBlocker(t *testing.T) {
 			} else if len(s.Holders) != 1 || s.Holders[0].SPID != tc.spid || s.Holders[0].LikelyBlocker != tc.blocks {
 				t.Errorf("%s, %s waiting: %+v", name, waiting, s.Holders)
 			}
+		}
+	}
+}
+
+func TestSeveralCandidates(t *testing.T) {
+	victim := row{"database": "shop", "phase": "busy", "held_ms": "500000", "running_ms": "20000"}
+	idle := func(spid, ms, wrote string) row {
+		return row{"spid": spid, "database": "shop", "phase": "idle", "held_ms": ms, "idle_ms": ms, "in_transaction": "true", "may_have_written": wrote}
+	}
+	for name, tc := range map[string]struct {
+		rows []row
+		want []int64
+	}{
+		"one":                {[]row{idle("1", "21000", "false")}, []int64{1}},
+		"a writer":           {[]row{idle("1", "21000", "false"), idle("2", "22000", ""), idle("3", "2000", "true")}, []int64{3, 2, 1}},
+		"idle just before":   {[]row{idle("1", "23000", ""), idle("2", "21000", ""), idle("3", "5000", "")}, []int64{2, 1, 3}},
+		"all idle for long":  {[]row{idle("1", "60000", "true"), idle("2", "90000", "true")}, []int64{2, 1}},
+		"more than are kept": {slices.Repeat([]row{idle("1", "60000", "")}, 9), []int64{1, 1, 1, 1}},
+	} {
+		h := chooseHolder(append(tc.rows, victim))
+		got := []int64{h.SPID}
+		for _, other := range h.OtherCandidates {
+			got = append(got, other.SPID)
+		}
+		if !h.LikelyBlocker || !slices.Equal(got, tc.want) || h.Candidates != len(tc.rows) || (h.Warning != "") != (len(tc.rows) > 1) {
+			t.Errorf("%s: %v, %+v", name, got, h)
 		}
 	}
 }

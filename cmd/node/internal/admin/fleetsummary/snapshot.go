@@ -95,6 +95,11 @@ type Holder struct {
 	Address       string `json:"address"`
 	LikelyBlocker bool   `json:"likely_blocker"`
 	InactiveMS    int64  `json:"inactive_ms"` // how long a likely blocker has been idle, or has not read its result
+
+	MayHaveWritten  bool     `json:"may_have_written,omitempty"` // in its open transaction
+	Candidates      int      `json:"candidates,omitempty"`       // the number of possible blockers, including this one
+	OtherCandidates []Holder `json:"other_candidates,omitempty"` // the next likeliest
+	Warning         string   `json:"warning,omitempty"`          // how to confirm the blocker, if there are several candidates
 }
 
 // Pause is a paused database, user, application or address, with its clients on all nodes.

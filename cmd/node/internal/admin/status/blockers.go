@@ -27,6 +27,18 @@ func InactiveMS(r Row) int64 {
 	return inactive
 }
 
+// WriteEvidence ranks a row of SHOW BACKENDS by whether its transaction has written: 1 if it may have,
+// -1 if it has not, and 0 if that is unknown.
+func WriteEvidence(r Row) int {
+	switch r["may_have_written"] {
+	case "true":
+		return 1
+	case "false":
+		return -1
+	}
+	return 0
+}
+
 // MayBeBlocked reports whether a row of SHOW BACKENDS has a request that may be waiting for a lock.
 func MayBeBlocked(r Row) bool {
 	return r["phase"] == "busy" && r.Int("unread_ms") == 0 && (r["held_ms"] == "" || r.Int("held_ms") >= ms(blockingTime))
@@ -59,7 +71,9 @@ func blockingCandidates(backends, buckets Table) Table {
 	})
 	t := Table{Columns: backends.Columns}
 	for _, id := range relevant[:min(len(relevant), maxBuckets)] {
-		slices.SortStableFunc(inactive[id], func(x, y int) int { return cmp.Compare(InactiveMS(rows[y]), InactiveMS(rows[x])) })
+		slices.SortStableFunc(inactive[id], func(x, y int) int {
+			return cmp.Or(cmp.Compare(WriteEvidence(rows[y]), WriteEvidence(rows[x])), cmp.Compare(InactiveMS(rows[y]), InactiveMS(rows[x])))
+		})
 		for _, list := range [][]int{inactive[id], others[id]} {
 			for _, i := range list[:min(len(list), maxRows)] {
 				t.Rows = append(t.Rows, backends.Rows[i])

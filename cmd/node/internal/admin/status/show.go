@@ -123,7 +123,8 @@ func showQueue(ctx context.Context, n *Node, q Query) Table {
 }
 
 func showBackends(ctx context.Context, n *Node, q Query) Table {
-	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i")
+	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement", "unread_ms:i", "idle_ms:i",
+		"running_ms:i", "may_have_written:b")
 	type lease struct {
 		client actor.ID
 		spid   uint16
@@ -133,14 +134,20 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 	longer, listed := map[string]bool{}, map[lease]bool{}
 	add := func(c session.Info, held any) {
 		listed[lease{c.ID, c.BackendPID}] = true
-		var unread, idle any
+		var unread, idle, running, wrote any
+		if c.Phase == "busy" {
+			running = ms(c.For)
+		}
+		if c.InTx && c.Pooling != "" { // session pooling does not analyze requests
+			wrote = c.TxWrote
+		}
 		switch c.Wait.For {
 		case session.WaitReader:
 			unread = ms(c.Wait.Time)
 		case session.WaitClient:
 			idle = ms(c.Wait.Time)
 		}
-		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle)
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, describePins(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement, unread, idle, running, wrote)
 	}
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Open.Load() == 0 {
@@ -158,7 +165,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		}
 		for _, p := range idlePools(i) {
 			for range p.Idle {
-				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil)
+				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil, nil, nil, nil, nil)
 			}
 		}
 	}

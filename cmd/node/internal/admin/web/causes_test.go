@@ -71,7 +71,7 @@ func TestBlockerComesBeforeAnOlderReport(t *testing.T) {
 	var s fleetsummary.Snapshot
 	nodetest.Eventually(t, "the blocker is named", func() bool {
 		_, s = summaries(t, n)
-		return len(s.Holders) == 1 && s.Holders[0].LikelyBlocker && s.Holders[0].SPID == spid && len(s.Advice) == 0
+		return len(s.Holders) == 1 && s.Holders[0].LikelyBlocker && s.Holders[0].Candidates == 1 && s.Holders[0].SPID == spid && len(s.Advice) == 0
 	})
 	t.Run("the page's first Kill button", func(t *testing.T) {
 		b := startChromium(t)
@@ -82,6 +82,34 @@ func TestBlockerComesBeforeAnOlderReport(t *testing.T) {
 	if rows := nodetest.Rows(t, n.Console(t, configs.RoleAdmin), s.Holders[0].KillCommand()); len(rows) != 1 || rows[0]["clients"] != "1" {
 		t.Errorf("%s: %v", s.Holders[0].KillCommand(), rows)
 	}
+}
+
+func TestWriterComesBeforeAnIdleReader(t *testing.T) {
+	t.Parallel()
+	n := startPooledNode(t, 4)
+	early, late, writer := n.Conn(t, "app1", "app name", "payroll"), n.Conn(t, "app1"), n.Conn(t, "app1", "app name", "billing")
+	first, second := n.Conn(t, "app1"), n.Conn(t, "app1")
+	nodetest.One[int](t, early, "CREATE TABLE t (v int) BEGIN TRAN INSERT t VALUES (1) SELECT 1")
+	nodetest.One[int](t, early, "COMMIT BEGIN TRAN SELECT 1")
+	nodetest.One[int](t, writer, "BEGIN TRAN UPDATE t SET v = 2 SELECT 1")
+	nodetest.One[int](t, writer, "SELECT 1")
+	nodetest.One[int](t, late, "BEGIN TRAN SELECT 1")
+	runUntilTheEnd(t, "UPDATE t SET v = v + 1", first, second)
+	var s fleetsummary.Snapshot
+	nodetest.Eventually(t, "there are three candidates", func() bool {
+		_, s = summaries(t, n)
+		return len(s.Holders) == 1 && s.Holders[0].Candidates == 3
+	})
+	if h := s.Holders[0]; h.App != "billing" || !h.MayHaveWritten || h.OtherCandidates[0].MayHaveWritten || h.OtherCandidates[1].MayHaveWritten {
+		t.Errorf("%+v", h)
+	}
+	t.Run("the page", func(t *testing.T) {
+		b := startChromium(t)
+		b.open("http://" + configs.RoleAdmin + ":" + url.QueryEscape(nodetest.Password) + "@" + n.Addr("health").String() + "/")
+		b.awaitValue(`[...document.querySelectorAll("button")].find((e) => e.textContent === "Kill")?.closest("tr").innerText.includes("billing")`, "true")
+		b.awaitText("blockers", "other candidate")
+		b.awaitText("blockers-note", "blocking_session_id")
+	})
 }
 
 func TestNoisyTenantGetsAdvice(t *testing.T) {

@@ -101,8 +101,14 @@ func TestWhatIsAProblem(t *testing.T) {
 		"bucket-000: max_connections is 10, but the pool keys on 2 nodes need at least 11": func(a *answers) {
 			a.Buckets[0]["active_keys"], a.Buckets[120]["active_keys"] = "5", "6"
 		},
+		"node-2: not part of the fleet: the ledger is unreachable. Restore Redis": func(a *answers) {
+			a.Health[1]["status"], a.Health[1]["problems"] = "outside", "not part of the fleet: the ledger is unreachable"
+		},
+		"node-2: the ledger is recovering. Redis is new or has lost data.": func(a *answers) {
+			a.Health[1]["status"], a.Health[1]["problems"] = "degraded", "the ledger is recovering"
+		},
 		"node-2: the node is draining": func(a *answers) { a.Versions[1]["draining"] = "true" },
-		"all nodes: the ledger is unreachable all nodes: no route": func(a *answers) {
+		"all nodes: the ledger is unreachable. Restore Redis, and do not restart nodes until then. Unless a majority of limits.witnesses is up, nodes disconnect their clients after limits.hold_time. all nodes: no route": func(a *answers) {
 			for _, r := range a.Health {
 				r["status"], r["problems"] = "degraded", status.JoinList([]string{"the ledger is unreachable", "no route"})
 			}
@@ -194,4 +200,11 @@ func TestBlockerAndAdviceFollowTheProblems(t *testing.T) {
 	}
 	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23), "PROBLEMS", "LIKELY BLOCKER bucket-000: spid 60 on node-2", "8s, idle in a transaction",
 		"FLEET KILL WHERE node = 'node-2' AND client = 7 AND address = '10.0.0.1:5000'", "ADVICE")
+
+	a.Backends = append(a.Backends, row{
+		"state": "in use", "bucket": "bucket-000", "node": "node-1", "spid": "61", "database": "shop", "phase": "idle", "idle_ms": "7000",
+		"in_transaction": "true", "may_have_written": "true", "client": "8",
+	})
+	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23), "LIKELY BLOCKER bucket-000: spid 61 on node-1", "that may have written Or spid 60 on node-2",
+		"2 clients may be the blocker", "sys.dm_exec_requests", "To disconnect spid 61: FLEET KILL WHERE node = 'node-1' AND client = 8")
 }

@@ -163,23 +163,46 @@ func (v view) advice(s Snapshot) *section {
 }
 
 func (v view) blockers(s Snapshot) *section {
-	var texts, commands []string
+	var texts []string
+	var details [][]string
 	for _, h := range s.Holders {
-		if h.LikelyBlocker {
-			texts, commands = append(texts, describeHolder(h, h.InactiveMS)), append(commands, "To disconnect it: "+h.KillCommand())
+		if !h.LikelyBlocker {
+			continue
+		}
+		var lines []string
+		for _, other := range h.OtherCandidates {
+			lines = append(lines, "Or "+strings.TrimPrefix(describeHolder(other, other.InactiveMS), other.Bucket+": "))
+		}
+		if h.Warning == "" {
+			lines = append(lines, "To disconnect it: "+h.KillCommand())
+		} else {
+			lines = append(lines, h.Warning, fmt.Sprintf("To disconnect spid %d: %s", h.SPID, h.KillCommand()))
+		}
+		texts, details = append(texts, describeHolder(h, h.InactiveMS)), append(details, lines)
+	}
+	c := v.sentences("LIKELY BLOCKER", terminal.Red, texts)
+	for i, lines := range details {
+		for _, text := range lines {
+			c.entries[i] = append(c.entries[i], v.indented(text)...)
 		}
 	}
-	return v.withRemedies(v.sentences("LIKELY BLOCKER", terminal.Red, texts), commands)
+	return c
 }
 
 // withRemedies appends one remedy to each entry of c.
 func (v view) withRemedies(c *section, remedies []string) *section {
 	for i, remedy := range remedies {
-		for _, line := range tableview.Wrap(status.Printable(remedy), max(v.Width-len(indent), 0)) {
-			c.entries[i] = append(c.entries[i], indent+line)
-		}
+		c.entries[i] = append(c.entries[i], v.indented(remedy)...)
 	}
 	return c
+}
+
+func (v view) indented(text string) []string {
+	lines := tableview.Wrap(status.Printable(text), max(v.Width-len(indent), 0))
+	for i := range lines {
+		lines[i] = indent + lines[i]
+	}
+	return lines
 }
 
 func (v view) holders(s Snapshot) *section {
@@ -199,6 +222,9 @@ func describeHolder(h fleetsummary.Holder, ms int64) string {
 	text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), fleetsummary.Age(ms), h.Phase)
 	if h.InTransaction {
 		text += " in a transaction"
+	}
+	if h.MayHaveWritten {
+		text += " that may have written"
 	}
 	if h.Pins != "" {
 		text += ", pinned by " + h.Pins

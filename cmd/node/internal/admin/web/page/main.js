@@ -81,8 +81,10 @@ const drawLists = (r) => {
   const blockers = fleetState.holders.filter((x) => x.likely_blocker || x.held_ms >= 1000); // brief queues must not make the page jump
   $("blockers-part").hidden = blockers.length === 0;
   fill("blockers-title", blockers.some((x) => x.likely_blocker) ? "Likely blockers" : "Held longest");
-  const finding = ["finding", (x) => (x.likely_blocker ? el("span", "hot", "likely blocker, inactive for " + time(x.inactive_ms)) : "held longest"), "w"];
-  fill("blockers", table(blockers, [...holder, finding, killColumn], "", byClient));
+  const finding = ["finding", (x) => (x.likely_blocker ? el("span", "hot", "likely blocker, inactive for " + time(x.inactive_ms)) : x.isCandidate ? "other candidate, inactive for " + time(x.inactive_ms) : "held longest"), "w"];
+  fill("blockers-note", ...blockers.filter((x) => x.warning).map((x) => el("p", "advice", x.bucket + ": " + x.warning)));
+  const candidates = blockers.flatMap((x) => [x, ...(x.other_candidates || []).map((other) => ({ ...other, isCandidate: true }))]);
+  fill("blockers", table(candidates, [...holder, finding, killColumn], "", byClient));
   $("errors-part").hidden = fleetState.errors.length === 0;
   fill("errors", table(fleetState.errors.slice(0, listRows), [
     ["errors", (x) => hot(x.count), "n"], ["cause", (x) => x.cause, "one"], bucket, ["example", who, "w"], ["message", (x) => el("span", "name", x.message), "w"],
