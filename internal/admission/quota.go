@@ -7,11 +7,6 @@ import "time"
 // busyPass of CPU time, the process was only suspended, and admitting less would not help.
 const longPass, busyPass = 50 * time.Millisecond, 2 * time.Millisecond
 
-// After a long pass, the rate of waiters starts again at one per core, and grows by one after each
-// rampPasses. Otherwise the short passes between two suspensions would start more transactions than the
-// node can finish in time, and they would fill the pools.
-const rampPasses = 128
-
 // rate is how much work of one kind a pass admits.
 type rate struct {
 	waiters  int // from the line, per core
@@ -35,8 +30,8 @@ type quota struct {
 	// wasLong describes the previous pass. A busy runtime also polls sockets on a timer, which can end
 	// one pass early and leave its work to the next.
 	wasLong bool
-	ramp    int                  // passes until the rate of waiters is back at its maximum
 	unused  [kinds]time.Duration // CPU time that has not yet added up to a share
+	pace    pace                 // of requests
 }
 
 // pass is what a pass has cost.
@@ -50,16 +45,21 @@ type allowance struct{ waiters, arrivals int }
 func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 	long := p.took > longPass && p.cpu >= busyPass
 	behind := long || q.wasLong
-	q.wasLong, q.ramp = long, max(q.ramp-1, 0)
-	if long {
-		q.ramp = rates[Request].waiters * rampPasses
+	q.wasLong = long
+	q.pace.observe(p.took, p.cpu >= busyPass)
+	if waiting[Request] == 0 {
+		q.pace = pace{}
 	}
 	for k, r := range rates {
 		q.unused[k] += p.cpu
 		n := min(int(q.unused[k]/r.share), r.arrivals*q.cores)
 		q.unused[k] %= r.share
-		if !behind {
-			n += max(r.waiters-q.ramp/rampPasses, 1) * q.cores
+		switch {
+		case behind:
+		case Kind(k) == Request:
+			n += q.pace.take(r.waiters * q.cores)
+		default:
+			n += r.waiters * q.cores
 		}
 		a[k].waiters = min(n, waiting[k])
 		if behind = behind || n < waiting[k]; !behind {
@@ -67,4 +67,12 @@ func (q *quota) next(p pass, waiting [kinds]int) (a [kinds]allowance) {
 		}
 	}
 	return a
+}
+
+// rested records a rest between two passes. The CPU time used meanwhile counts for the shares.
+func (q *quota) rested(p pass) {
+	q.pace.observe(p.took, false)
+	for k := range q.unused {
+		q.unused[k] += p.cpu
+	}
 }

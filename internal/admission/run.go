@@ -54,15 +54,17 @@ func (q *Queue) run(o *Options) {
 			quota.cores = runtime.GOMAXPROCS(0) // follows a container's CPU limit
 		case <-q.wake:
 		}
-		began, cpuBefore := time.Now(), cpuTime()
-		o.Pass()
+		if quota.pace.spent() { // continuous passes would use up the CPU quota
+			quota.rested(measure(func() { time.Sleep(paceRest) }))
+		}
+		p := measure(o.Pass)
 		now := time.Now()
-		oldest, waiting := q.admit(&quota, pass{took: now.Sub(began), cpu: cpuTime() - cpuBefore}, now)
+		oldest, waiting := q.admit(&quota, p, now)
 		if waiting {
 			q.requestPass()
 		}
 
-		if slow := max(now.Sub(began), oldest) > slowPass || late.mean > lateTimers; q.observeCPU(slow, now) {
+		if slow := max(p.took, oldest) > slowPass || late.mean > lateTimers; q.observeCPU(slow, now) {
 			o.Changed(CPU, slow)
 		}
 		if q.memory.limited() && now.Sub(memoryRead) >= memoryInterval {
@@ -73,6 +75,13 @@ func (q *Queue) run(o *Options) {
 			}
 		}
 	}
+}
+
+// measure returns the time that f takes, and the CPU time that the process uses meanwhile.
+func measure(f func()) pass {
+	began, cpuBefore := time.Now(), cpuTime()
+	f()
+	return pass{took: time.Since(began), cpu: cpuTime() - cpuBefore}
 }
 
 func (q *Queue) observeCPU(slow bool, now time.Time) (changed bool) {
