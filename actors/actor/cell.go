@@ -45,6 +45,7 @@ func (c *cell[M]) post(m M, here bool) error {
 		c.dropped++
 		c.mu.Unlock()
 		c.kind.dropped.Add(1)
+		c.kind.rejected.Add(1)
 		return ErrFull
 	}
 	c.mail.push(m)

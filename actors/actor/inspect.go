@@ -27,6 +27,7 @@ type KindTotals struct {
 	Count    int    // actors that have not stopped
 	Handled  uint64 // sum of Info.Handled; may omit each actor's current burst of messages
 	Dropped  uint64 // sum of Info.Dropped
+	Rejected uint64 // the part of Dropped that a full mailbox has caused
 	Restarts uint64
 }
 
@@ -81,6 +82,7 @@ func (s *System) Totals() []KindTotals {
 			Count:    int(k.live.Load()),
 			Handled:  k.handled.Load(),
 			Dropped:  k.dropped.Load(),
+			Rejected: k.rejected.Load(),
 			Restarts: k.restarts.Load(),
 		})
 	}

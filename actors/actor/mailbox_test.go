@@ -307,8 +307,8 @@ func TestUnreadMessagesAreDiscarded(t *testing.T) {
 		if err := ref.Tell(discardableMsg{&discarded}); err == nil || discarded.Load() != 4 {
 			t.Errorf("a refused message is the sender's: %v, %d discarded", err, discarded.Load())
 		}
-		if got := s.Totals()[0].Dropped; got != 4 {
-			t.Errorf("%d counted as dropped, want 4", got)
+		if got := s.Totals()[0]; got.Dropped != 4 || got.Rejected != 0 {
+			t.Errorf("totals %+v, want 4 dropped and none rejected", got)
 		}
 	})
 }

@@ -59,7 +59,7 @@ func TestEachAndTotals(t *testing.T) {
 		close(g.open)
 		synctest.Wait()
 		totals := []KindTotals{
-			{Kind: "gate", Count: 1, Handled: 3, Dropped: 1},
+			{Kind: "gate", Count: 1, Handled: 3, Dropped: 1, Rejected: 1},
 			{Kind: "teller", Count: 1, Handled: 5},
 			{Kind: "test", Count: 1, Handled: 1, Restarts: 1},
 		}

@@ -150,7 +150,7 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 func (n *Node) Kinds() []Kind {
 	var kinds []Kind
 	for _, k := range n.Sessions.System.Totals() {
-		kinds = append(kinds, Kind(k))
+		kinds = append(kinds, Kind{Kind: k.Kind, Count: k.Count, Handled: k.Handled, Dropped: k.Dropped, Restarts: k.Restarts})
 	}
 	slices.SortFunc(kinds, func(a, b Kind) int { return strings.Compare(a.Kind, b.Kind) })
 	return kinds

@@ -150,7 +150,7 @@ func writeActors(w io.Writer, n *status.Node) {
 	for _, k := range n.Sessions.System.Totals() {
 		fmt.Fprintf(w, "proxy_actors{kind=%q} %d\n", k.Kind, k.Count)
 		fmt.Fprintf(w, "proxy_actor_messages_total{kind=%q} %d\n", k.Kind, k.Handled)
-		fmt.Fprintf(w, "proxy_actor_mailbox_dropped_total{kind=%q} %d\n", k.Kind, k.Dropped)
+		fmt.Fprintf(w, "proxy_actor_mailbox_dropped_total{kind=%q} %d\n", k.Kind, k.Rejected)
 		fmt.Fprintf(w, "proxy_actor_restarts_total{kind=%q} %d\n", k.Kind, k.Restarts)
 	}
 	governors := 0
