@@ -156,7 +156,7 @@ func TestDashboardIsReadableWith120Buckets(t *testing.T) {
 			}
 			// Without @, a graph would have every series that was among the highest at any moment.
 			if p.Type == "timeseries" && strings.Contains(target.Expr, "k($top") && !strings.Contains(target.Expr, "@ end()") {
-				t.Errorf("%s ranks its series anew at each step", p.Title)
+				t.Errorf("%s ranks its series again at each step", p.Title)
 			}
 			counts = append(counts, "count("+defaultVariables.Replace(target.Expr)+")")
 			for _, name := range selector.FindAllStringSubmatch(quoted.ReplaceAllString(target.Expr, `""`), -1) {
