@@ -17,6 +17,7 @@ const (
 	measurePeer = "relative to HAProxy"
 
 	poolerSluice    = "Sluice"
+	poolerBaseline  = "Baseline"
 	poolerPgBouncer = "PgBouncer"
 
 	rowPeerCPU = "CPU time per request, 32 clients"
@@ -79,6 +80,7 @@ func runPeer(ctx context.Context, args []string) error {
 	o := options{}
 	fs := flag.NewFlagSet("bench peer", flag.ContinueOnError)
 	o.flags(fs, "peer")
+	o.baselineFlag(fs)
 	count := fs.Int("rounds", 9, "measured rounds of one second for each proxy and workload, after one of warm-up")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {
 		switch {
@@ -105,9 +107,16 @@ func comparePeers(ctx context.Context, o options, count int) (*report, error) {
 	r, start := newReport(l), time.Now()
 	var conns []*conn
 	defer func() { closeAll(conns) }()
-	pairings, err := l.sluicePairings(ctx, &conns)
+	pairings, err := l.sluicePairings(ctx, poolerSluice, o.sluice, &conns)
 	if err != nil {
 		return nil, err
+	}
+	if o.baseline != "" {
+		baseline, err := l.sluicePairings(ctx, poolerBaseline, o.baseline, &conns)
+		if err != nil {
+			return nil, err
+		}
+		pairings = append(pairings, baseline...)
 	}
 	theirs, err := l.pgbouncerPairings(ctx, r)
 	if err != nil {
@@ -132,9 +141,9 @@ func comparePeers(ctx context.Context, o options, count int) (*report, error) {
 // sluicePairings starts a node for each pool size, and returns one pairing of Sluice and HAProxy
 // per workload. It also connects the clients, and appends their connections to conns for the caller
 // to close.
-func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing, err error) {
+func (l *lab) sluicePairings(ctx context.Context, pooler, binary string, conns *[]*conn) (all []pairing, err error) {
 	for _, pool := range []int{amplePool, scarcePool} {
-		if err := l.addSluice(ctx, poolName(pool), l.opts.sluice, nodeSettings{limit: pool, pooling: poolingTransaction}, l.targets[0]); err != nil {
+		if err := l.addSluice(ctx, pooler+"-"+poolName(pool), binary, nodeSettings{limit: pool, pooling: poolingTransaction}, l.targets[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -145,8 +154,8 @@ func (l *lab) sluicePairings(ctx context.Context, conns *[]*conn) (all []pairing
 		return &series{pid: t.pid, run: tdsLoop(ctx, opened, w.methods)}, err
 	}
 	for _, w := range peerLoads() {
-		p := pairing{pooler: poolerSluice, load: w}
-		if p.pooled, err = connect(poolName(w.pool), w, w.clients); err != nil {
+		p := pairing{pooler: pooler, load: w}
+		if p.pooled, err = connect(pooler+"-"+poolName(w.pool), w, w.clients); err != nil {
 			return nil, err
 		}
 		if p.haproxy, err = connect(targetHAProxy, w, w.haproxyClients()); err != nil {
