@@ -16,6 +16,7 @@ import (
 type passes struct {
 	r, w *os.File
 	raw  syscall.RawConn // of r
+	wfd  uintptr         // of w, which is closed only after the last pass
 	sent bool
 	b    [1]byte
 	step func(fd uintptr) bool
@@ -28,11 +29,22 @@ func newPasses() (*passes, error) {
 	}
 	p := &passes{r: r, w: w}
 	p.step = p.sendOrReceive
-	if p.raw, err = r.SyscallConn(); err != nil {
+	if err := p.connect(); err != nil {
 		p.close()
 		return nil, err
 	}
 	return p, nil
+}
+
+func (p *passes) connect() (err error) {
+	if p.raw, err = p.r.SyscallConn(); err != nil {
+		return err
+	}
+	w, err := p.w.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return w.Control(func(fd uintptr) { p.wfd = fd }) // File.Fd would make writes block
 }
 
 // await returns after one pass.
@@ -46,11 +58,9 @@ func (p *passes) await() {
 func (p *passes) sendOrReceive(fd uintptr) (done bool) {
 	if !p.sent {
 		p.sent = true
-		_, err := p.w.Write(p.b[:])
-		return err != nil
+		return writeByte(p.wfd, &p.b) != nil
 	}
-	_, err := syscall.Read(int(fd), p.b[:])
-	return !errors.Is(err, syscall.EAGAIN)
+	return !errors.Is(readByte(fd, &p.b), syscall.EAGAIN)
 }
 
 func (p *passes) close() {
