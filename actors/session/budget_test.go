@@ -21,7 +21,7 @@ func TestAllocationsPerRequest(t *testing.T) {
 	}{
 		{"own connection", 1, false, 0},
 		{"after another client", 2, false, 11},
-		{"parked, after another client", 2, true, 14},
+		{"parked, after another client", 2, true, 13},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := startNode(t, newServer(t, echoServer(request, response)).Addr(), transactionPooled(1))
@@ -54,4 +54,5 @@ func (n *node) parkEarly() {
 		n.t.Skip("sessions are parked on Linux only")
 	}
 	n.srv.parker.SetDelay(time.Nanosecond)
+	n.t.Cleanup(n.srv.StopParking)
 }

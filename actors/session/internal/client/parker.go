@@ -4,12 +4,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/stack"
 )
 
 // Parker parks idle clients. It visits only those that were active recently, so a parked client
 // costs no CPU time. The zero Parker and a nil one are stopped.
 type Parker struct {
-	after atomic.Int64 // the idle time after which a client is parked; 0 while stopped
+	after   atomic.Int64 // the idle time after which a client is parked; 0 while stopped
+	readers stack.Pool   // the goroutines of parked clients serve the next clients that wake
 
 	mu       sync.Mutex
 	awake    []*Conn
@@ -17,7 +20,20 @@ type Parker struct {
 }
 
 // SetDelay sets the idle time after which a client is parked. 0 stops the Parker.
-func (p *Parker) SetDelay(after time.Duration) { p.after.Store(int64(after)) }
+func (p *Parker) SetDelay(after time.Duration) {
+	p.after.Store(int64(after))
+	p.readers.Reset(after > 0)
+}
+
+// wake starts a task that reads a connection, and has Sweep visit that connection.
+func (p *Parker) wake(c *Conn, read stack.Task) {
+	if p == nil {
+		go read.Run()
+		return
+	}
+	p.Add(c)
+	p.readers.Go(read)
+}
 
 func (p *Parker) delay() time.Duration {
 	if p == nil {
@@ -48,6 +64,7 @@ func (p *Parker) Sweep(now time.Time) (visited int) {
 	p.awake, p.visiting = p.visiting[:0], p.awake
 	p.mu.Unlock()
 	again, after := p.visiting[:0], p.delay()
+	p.readers.Reset(after > 0) // an idle node keeps no stacks
 	for _, c := range p.visiting {
 		if !c.settle(now, after) {
 			c.Park(now, after)

@@ -131,18 +131,30 @@ func (c *Conn) unpark() {
 	if parked {
 		c.host.Serving.Add(1)
 	}
-	deep := c.traits.LeasesPerRequest
+	var read stack.Task = (*reader)(c)
+	if c.traits.LeasesPerRequest {
+		read = (*deepReader)(c)
+	}
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
-		c.host.Parker.Add(c)
-		go func() {
-			if deep { // before the first read, which would grow the stack too
-				stack.ForRequest()
-			}
-			c.runCounted()
-		}()
+		c.host.Parker.wake(c, read)
 	}
+}
+
+// reader and deepReader adapt a Conn to stack.Task.
+type (
+	reader     Conn
+	deepReader Conn
+)
+
+// Run implements stack.Task.
+func (r *reader) Run() { (*Conn)(r).runCounted() }
+
+// Run implements stack.Task. It grows the stack before the first read, which would grow it too.
+func (r *deepReader) Run() {
+	stack.ForRequest()
+	(*Conn)(r).runCounted()
 }
 
 // parkedConn adapts a Conn to idle.Owner.

@@ -39,11 +39,10 @@ func (c *Conn) Run() {
 	}
 }
 
-// StartReading calls Run on a new goroutine.
+// StartReading calls Run on another goroutine.
 func (c *Conn) StartReading() {
 	c.host.Serving.Add(1)
-	c.host.Parker.Add(c)
-	go c.runCounted()
+	c.host.Parker.wake(c, (*reader)(c))
 }
 
 func (c *Conn) runCounted() {

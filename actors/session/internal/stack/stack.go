@@ -1,5 +1,5 @@
 // Package stack grows a new goroutine's stack before it does work that needs more than a goroutine
-// starts with. Copying the stack is cheap then, and costly deep inside the work.
+// starts with. Copying the stack is cheap then, and costly deep inside the work. A Pool reuses the goroutines.
 package stack
 
 // ForRequest makes room for serving a request. New goroutines are started after a slow response, after
