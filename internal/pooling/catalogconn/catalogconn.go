@@ -97,7 +97,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	self := actor.Spawn(governor.System(), "catalog reader", func() actor.Actor[struct{}] { return holder{} }, actor.With())
 	r.Session, r.Background, r.Tenant = self.ID(), true, bucket.Tenant{Name: AppName}
 	key, stored, granted := r.Key, r.Login == nil, make(chan bucket.Grant, 1)
-	err := governor.Tell(bucket.Acquire{
+	err := governor.TellHere(bucket.Acquire{
 		Request: r,
 		Watch: func(g *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func() {
 			return actor.Watch(g, self, wrap)

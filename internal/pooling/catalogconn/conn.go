@@ -122,6 +122,6 @@ func (c *conn) Release() {
 	case c.backend.Clean(context.Background()) != nil:
 		how = bucket.Broken
 	}
-	_ = c.governor.Tell(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // on failure, the governor's death watch frees the lease
+	_ = c.governor.TellHere(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // on failure, the governor's death watch frees the lease
 	c.self.Stop(nil)
 }

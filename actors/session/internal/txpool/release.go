@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"runtime"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -23,12 +24,19 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	}
 }
 
-// releaseIdle releases the backend from a timer or from another client's goroutine. It differs from
-// release in two ways. It only queues a message for the bucket's governor, so the caller never does
-// the governor's work. And the client cannot resume the lease.
+// yieldAfterHandoff lets other goroutines run first if the request's backend has gone to a waiter. Go
+// queues that waiter behind this goroutine, so a scarce backend would be idle during the write to this
+// client. Reading the client can wait too, because its next request would only join the queue.
+func (r *request) yieldAfterHandoff() {
+	if r.run.handedOver {
+		runtime.Gosched()
+	}
+}
+
+// releaseIdle releases the backend between requests. The client cannot resume the lease.
 func (c *Client) releaseIdle(how bucket.GiveBack) {
 	if l, how := c.detach(how, c.conn.Now()); l != nil {
-		c.checkReleaseError(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
+		c.checkReleaseError(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
 	}
 }
 

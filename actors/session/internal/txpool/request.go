@@ -52,6 +52,7 @@ type analysis struct {
 // backendRun is the state of a request's execution on a backend.
 type backendRun struct {
 	fresh              bool         // the backend was acquired for this request
+	handedOver         bool         // the backend was released while other requests waited
 	lookedUp           bool         // the request has waited for stored code to be read
 	queuedForCPU       bool         // the request has waited in the admission queue
 	needsLivenessCheck bool         // the backend's liveness check is still due

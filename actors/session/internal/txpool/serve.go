@@ -137,7 +137,9 @@ func (c *Client) finish(r *request) txstate.Decision {
 	step := r.newConclusion()
 	d := step.conclude()
 	if d.Release && d.Act == txstate.ActNone {
+		r.run.handedOver = c.lease != nil && c.lease.InDemand()
 		c.release(d.How, step.Now)
+		r.yieldAfterHandoff()
 	}
 	c.code.AwaitAnnounced()
 	r.response.sendLast()
@@ -170,7 +172,11 @@ func (c *Client) endRequest(r *request) bool {
 	if c.conn.Tracing() {
 		r.addTraceDetails(&result)
 	}
-	return c.conn.EndRequest(result) == client.NextRead
+	if c.conn.EndRequest(result) != client.NextRead {
+		return false
+	}
+	r.yieldAfterHandoff()
+	return true
 }
 
 // readRequest reads a request from the client, up to maxBuffered bytes. It also records the request's
