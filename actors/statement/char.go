@@ -3,6 +3,7 @@ package statement
 import (
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"sluice.internal/sluice.git/tds"
 )
@@ -75,14 +76,12 @@ func equalFold(a, b string) bool {
 			return true
 		}
 	}
-	ra, rb := []rune(a), []rune(b)
-	if len(ra) != len(rb) {
-		return false
-	}
-	for i := range ra {
-		if unicode.ToUpper(ra[i]) != unicode.ToUpper(rb[i]) {
+	for _, x := range a {
+		y, size := utf8.DecodeRuneInString(b)
+		if size == 0 || unicode.ToUpper(x) != unicode.ToUpper(y) {
 			return false
 		}
+		b = b[size:]
 	}
-	return true
+	return b == ""
 }

@@ -67,19 +67,14 @@ func Replay(from, to, base Settings) (sql string, ok bool) {
 	if to.unknown != 0 {
 		return "", false
 	}
-	return replayChanges(from, to, base)
-}
-
-// replayChanges is separate from Replay because its arguments escape to the heap. Most backends
-// need no change, and so avoid that allocation.
-func replayChanges(from, to, base Settings) (sql string, ok bool) {
-	r := replay{from: &from, to: &to, base: &base, ok: true}
+	r := replay{from: from, to: to, base: base, ok: true}
 	r.addLanguage()
 	r.addDatabase()
-	r.addFlags(false)
+	off, on := r.changedFlags()
+	r.addFlags(off, " OFF")
 	r.addValues()
 	r.addContext()
-	r.addFlags(true) // last, so that IMPLICIT_TRANSACTIONS follows all statements that could begin a transaction
+	r.addFlags(on, " ON") // last, so that IMPLICIT_TRANSACTIONS follows all statements that could begin a transaction
 	if !r.ok {
 		return "", false
 	}
@@ -89,14 +84,13 @@ func replayChanges(from, to, base Settings) (sql string, ok bool) {
 // UseDatabase returns the USE statement for the database of s. base holds the settings of a new
 // login. ok is false if that database cannot be named.
 func UseDatabase(s, base Settings) (sql string, ok bool) {
-	from := s.Forget(1 << Database)
-	r := replay{from: &from, to: &s, base: &base, ok: true}
+	r := replay{from: s.Forget(1 << Database), to: s, base: base, ok: true}
 	r.addDatabase()
 	return strings.Join(r.out, ""), r.ok
 }
 
 type replay struct {
-	from, to, base *Settings
+	from, to, base Settings
 	out            []string
 	ok             bool
 }
@@ -105,7 +99,7 @@ func (r *replay) add(parts ...string) { r.out = append(r.out, strings.Join(parts
 
 // addLanguage replays LANGUAGE and the date settings that depend on it.
 func (r *replay) addLanguage() {
-	f, t, b := r.from, r.to, r.base
+	f, t, b := &r.from, &r.to, &r.base
 	want := t.language
 	if want == "" {
 		want = b.language
@@ -183,19 +177,25 @@ func (r *replay) addDatabase() {
 	r.add("USE ", bracket(name))
 }
 
-// addFlags replays the options that change to ON, or those that change to OFF.
-func (r *replay) addFlags(on bool) {
-	var set Options
+// changedFlags returns the options that change to OFF, and those that change to ON.
+func (r *replay) changedFlags() (off, on Options) {
 	for o := Option(0); o < firstValued; o++ {
-		have, want := r.flag(r.from, o), r.flag(r.to, o)
+		have, want := r.flag(&r.from, o), r.flag(&r.to, o)
 		switch {
 		case have == want && !r.from.unknown.Has(o) && (want != loginDefault || r.from.known.Has(o) == r.to.known.Has(o)):
 		case want == loginDefault:
 			r.ok = false
-		case (want == isOn) == on:
-			set |= 1 << o
+		case want == isOn:
+			on |= 1 << o
+		default:
+			off |= 1 << o
 		}
 	}
+	return off, on
+}
+
+// addFlags sets options to ON or OFF.
+func (r *replay) addFlags(set Options, word string) {
 	if set == 0 {
 		return
 	}
@@ -203,11 +203,7 @@ func (r *replay) addFlags(on bool) {
 		r.ok = false // these options pin the client, so they are never replayed
 		return
 	}
-	word := " OFF"
-	if on {
-		word = " ON"
-	}
-	var names []string
+	names := make([]string, 0, firstValued)
 	(set & trackedFlags).Each(func(o Option) { names = append(names, o.String()) })
 	if len(names) > 0 {
 		r.add("SET ", strings.Join(names, ", "), word)
@@ -226,7 +222,7 @@ const (
 )
 
 func (r *replay) flag(s *Settings, o Option) flagValue {
-	for _, s := range [...]*Settings{s, r.base} {
+	for _, s := range [...]*Settings{s, &r.base} {
 		if on, stated := s.Flag(o); stated {
 			if on {
 				return isOn
@@ -244,7 +240,7 @@ func (r *replay) flag(s *Settings, o Option) flagValue {
 }
 
 func (r *replay) addValues() {
-	f, t, b := r.from, r.to, r.base
+	f, t, b := &r.from, &r.to, &r.base
 	if n, have := t.textSize, f.textSize; n != have || f.unknown.Has(TextSize) {
 		if n == 0 {
 			n = b.textSize

@@ -114,8 +114,9 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	return l.in.Result, err
 }
 
+// packets returns the packets of q. They are valid until the session's next query.
 func (l *Link) packets(q *query.Request, status tds.Status) []byte {
-	return tds.AppendMessage(nil, q.Type, status, 0, l.PacketSize, q.Body)
+	return tds.AppendMessage(l.Session.sendBuffer[:0], q.Type, status, 0, l.PacketSize, q.Body)
 }
 
 // Cancel sends an attention although no query is running, and reads the acknowledgement.

@@ -62,6 +62,7 @@ type Session struct {
 	spare             deferred.Spare     // a transaction begun in advance; see spare.go
 	ahead             setupAhead         // the setup sent in advance; valid while conn.Session.Unread is set
 	checkouts         ownerHistory
+	sendBuffer        [1024]byte // holds the packets of the node's queries, unless they are longer
 }
 
 // Of returns the session of a connection, and creates it on first use.
