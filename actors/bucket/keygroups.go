@@ -32,24 +32,30 @@ func (g *keyGroups) leave(r *Request) {
 }
 
 // match marks the groups that have an idle connection, and reports whether there are any.
-func (g *keyGroups) match(idle *idleSet) (found bool) {
+func (g *keyGroups) match(idle *idleSet) bool {
 	g.round++
 	if idle.len() == 0 {
 		return false
+	}
+	marked := 0
+	// Keys are costly to look up, so the search ends once every group is marked.
+	mark := func(k backend.Key) (all bool) {
+		if group := g.byKey[k]; group != nil && group.waiting > 0 && !g.matched(group) {
+			group.round = g.round
+			marked++
+		}
+		return marked == len(g.byKey)
 	}
 	for _, stack := range idle.byKey {
 		if len(stack.conns) == 0 {
 			continue
 		}
-		c := stack.conns[0]
-		// The first key is for clients that are logging in, which have not negotiated any features yet.
-		for _, k := range [...]backend.Key{groupKey(c.Key, ""), groupKey(c.Key, negotiatedBy(c)), familyOf(c)} {
-			if group := g.byKey[k]; group != nil && group.waiting > 0 {
-				group.round, found = g.round, true
-			}
+		// The last key is for clients that are logging in, which have not negotiated any features yet.
+		if c := stack.conns[0]; mark(groupKey(c.Key, negotiatedBy(c))) || mark(familyOf(c)) || mark(groupKey(c.Key, "")) {
+			break
 		}
 	}
-	return found
+	return marked > 0
 }
 
 // matched reports whether the latest call of match found an idle connection for the group.

@@ -131,29 +131,23 @@ func (g *Governor) countDatabaseEviction(e doClose) {
 
 func (g *Governor) publish() {
 	s, m := g.state, &g.cfg.Metrics.Gauges
-	m.Limit.Store(int64(s.settings.Limit))
-	m.Slots.Store(int64(s.slots()))
-	m.Open.Store(int64(s.conns.open))
-	m.Counted.Store(int64(s.slotsInUse()))
-	m.Idle.Store(int64(s.conns.idle.len()))
-	m.Leased.Store(int64(len(s.conns.leases)))
-	m.Dialing.Store(int64(len(s.conns.dials)))
-	m.Cleaning.Store(int64(len(s.conns.cleanings)))
-	m.Closing.Store(int64(s.conns.closing + len(s.conns.slotRecipients)))
-	if n := int64(s.conns.unacknowledgedCloses); m.Unanswered.Load() != n {
-		m.Unanswered.Store(n)
-	}
-	m.Waiting.Store(int64(s.queue.waiting - len(s.queue.background)))
+	setGauge(&m.Limit, s.settings.Limit)
+	setGauge(&m.Slots, s.slots())
+	setGauge(&m.Open, s.conns.open)
+	setGauge(&m.Counted, s.slotsInUse())
+	setGauge(&m.Idle, s.conns.idle.len())
+	setGauge(&m.Leased, len(s.conns.leases))
+	setGauge(&m.Dialing, len(s.conns.dials))
+	setGauge(&m.Cleaning, len(s.conns.cleanings))
+	setGauge(&m.Closing, s.conns.closing+len(s.conns.slotRecipients))
+	setGauge(&m.Unanswered, s.conns.unacknowledgedCloses)
+	setGauge(&m.Waiting, s.queue.waiting-len(s.queue.background))
 	oldest := int64(0)
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()
 	}
-	if m.Oldest.Load() != oldest {
-		m.Oldest.Store(oldest)
-	}
-	if newest := int64(min(s.queue.yielding, 1)); m.NewestFirst.Load() != newest {
-		m.NewestFirst.Store(newest)
-	}
+	setGauge(&m.Oldest, oldest)
+	setGauge(&m.NewestFirst, min(s.queue.yielding, 1))
 	if paused := m.Paused.Load() != 0; paused != s.paused {
 		m.Paused.Store(1 - m.Paused.Load())
 	}
@@ -197,4 +191,11 @@ func (g *Governor) publishSettings() {
 	m := &g.cfg.Metrics.Gauges
 	m.MinIdle.Store(int64(g.cfg.Settings.MinIdle))
 	m.QueueMax.Store(int64(g.cfg.Queue.MaxSize))
+}
+
+// setGauge writes only a changed value, because an atomic write is costly and most turns change few gauges.
+func setGauge[N int | int64](g *atomic.Int64, n N) {
+	if g.Load() != int64(n) {
+		g.Store(int64(n))
+	}
 }

@@ -214,7 +214,7 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 	}
 	var longest *Lease
 	for _, l := range s.conns.leases {
-		if !r.Dedicated && l.phase.Load() == resting && l.Conn.Key == r.Key && (longest == nil || l.restsSince.Load() < longest.restsSince.Load()) {
+		if !r.Dedicated && l.phase.Load() == resting && (longest == nil || l.restsSince.Load() < longest.restsSince.Load()) && l.Conn.Key == r.Key {
 			longest = l
 		}
 	}

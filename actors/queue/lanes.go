@@ -40,7 +40,13 @@ func (l lane[R]) search(p *entry[R]) int {
 	return at
 }
 
-func (l *lane[R]) insert(p *entry[R]) { *l = slices.Insert(*l, l.search(p), p) }
+func (l *lane[R]) insert(p *entry[R]) {
+	at := len(*l)
+	if at > 0 && (*l)[at-1].Order >= p.Order { // nearly every waiter is the newest
+		at = l.search(p)
+	}
+	*l = slices.Insert(*l, at, p)
+}
 
 func (l *lane[R]) remove(p *entry[R]) {
 	if (*l)[0] == p && len(*l) > 1 { // the last waiter leaves the backing array to the next one
