@@ -25,8 +25,12 @@ const (
 	// default GC percentage. On a mostly idle node the collector scans about 400 MB per second, so
 	// this rate costs 2% of a core. Lower rates get a lower percentage, and cost about the same.
 	defaultGCAllocRate = 8 << 20
-	// minHeapGrowth is the minimum heap growth between collections, in bytes.
+	// minHeapGrowth is the minimum heap growth between collections, in bytes. Go also treats a smaller
+	// heap as having this size.
 	minHeapGrowth = 4 << 20
+	// A small heap is not worth frequent collections. So it may also grow by what the node allocates in
+	// gcIntervalSeconds, up to busyHeapGrowth bytes.
+	gcIntervalSeconds, busyHeapGrowth = 10, 16 << 20
 	// minGCPercent limits the cost of collection when an idle node suddenly gets busy.
 	minGCPercent = 10
 	// defaultGCPercent is Go's default.
@@ -39,10 +43,9 @@ const (
 
 // gcPercent returns by how much the heap may grow, in percent of the live heap.
 func gcPercent(live, perSecond uint64) int {
-	if live <= minHeapGrowth || perSecond >= defaultGCAllocRate {
-		return defaultGCPercent
-	}
-	return int(max(perSecond*defaultGCPercent/defaultGCAllocRate, minHeapGrowth*100/live, minGCPercent))
+	byRate := min(perSecond*defaultGCPercent/defaultGCAllocRate, defaultGCPercent)
+	growth := max(min(perSecond*gcIntervalSeconds, busyHeapGrowth), minHeapGrowth)
+	return int(max(byRate, growth*100/max(live, minHeapGrowth), minGCPercent))
 }
 
 // paceCollector adjusts the GC percentage to the load until stop is called. GOGC overrides it.
@@ -75,9 +78,9 @@ func runGCPacer(ctx context.Context, load *admission.Queue) {
 		}
 		metrics.Read(heap)
 		all := heap[1].Value.Uint64()
-		want := defaultGCPercent
-		if !load.Status().Short[admission.CPU] {
-			want = gcPercent(heap[0].Value.Uint64(), (all-allocated)/uint64(every/time.Second))
+		want := gcPercent(heap[0].Value.Uint64(), (all-allocated)/uint64(every/time.Second))
+		if load.Status().Short[admission.CPU] {
+			want = max(want, defaultGCPercent)
 		}
 		changed, calm := pace.step(want)
 		allocated = all

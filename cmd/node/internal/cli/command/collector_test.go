@@ -14,6 +14,9 @@ func TestHeapGrowsWithTheRateOfAllocation(t *testing.T) {
 	}{
 		{"a small heap", 4 * mi, 0, 100},
 		{"many idle clients", 20 * mi, 0, 20},
+		{"some of them call", 20 * mi, mi, 50},
+		{"few busy clients", 2 * mi, 20 * mi, 400},
+		{"before the first collection", 0, 0, 100},
 		{"very many", 1000 * mi, 0, 10},
 		{"a few of them busy", 1000 * mi, 2 * mi, 25},
 		{"a storm of logins", 1000 * mi, 300 * mi, 100},
