@@ -72,14 +72,18 @@ func familyKey(k backend.Key, negotiated string) backend.Key {
 
 func familyOf(c *backend.Conn) backend.Key { return familyKey(c.Key, negotiatedBy(c)) }
 
-// hasFamily returns a lookup function for the open connections. The function reports whether any of
-// them has the same familyKey as k. It is valid until the connections change.
-func (cs *connections) hasFamily() func(k backend.Key, negotiated string) bool {
-	open := map[backend.Key]bool{}
+// families is a set of results of familyKey.
+type families map[backend.Key]bool
+
+func (f families) has(k backend.Key, negotiated string) bool { return f[familyKey(k, negotiated)] }
+
+// families returns those of the open connections.
+func (cs *connections) families() families {
+	open := families{}
 	for _, c := range slices.AppendSeq(cs.idle.oldestFirst(), cs.inUse()) {
 		open[familyOf(c)] = true
 	}
-	return func(k backend.Key, negotiated string) bool { return open[familyKey(k, negotiated)] }
+	return open
 }
 
 // idleEquivalent returns idle connections that are equivalent to those of r's key, or nil.

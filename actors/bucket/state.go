@@ -150,6 +150,7 @@ type state struct {
 	accounts  *accounts
 	entitled  entitlement
 	logins    *logins.Cache
+	prunedFor families // those that were open when the login responses were last pruned
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
 	stall     stall

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -53,8 +54,10 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	}
 	out = append(out, s.fillMinIdle(now)...)
 	s.vacancies.expire(&s.conns, now)
-	if !s.paused {
-		s.logins.PruneAnswers(s.conns.hasFamily())
+	// Pruning visits every tenant's response, so it is repeated only if its result can differ.
+	if open := s.conns.families(); !s.paused && (s.logins.HasNewAnswers() || s.prunedFor == nil || !maps.Equal(open, s.prunedFor)) {
+		s.logins.PruneAnswers(open.has)
+		s.prunedFor = open
 	}
 	s.accounts.dropInactive()
 	s.throttle.Expire(now)

@@ -14,7 +14,11 @@ const maxResponses = maxProofs
 // StoreAnswer caches the server's response to a login with the given pool key.
 func (c *Cache) StoreAnswer(key backend.Key, a *backend.Answer) {
 	putBounded(c.responses, maxResponses, key, a)
+	c.unpruned = true
 }
+
+// HasNewAnswers reports whether a response has been stored since the last call of PruneAnswers.
+func (c *Cache) HasNewAnswers() bool { return c.unpruned }
 
 // Answer returns the cached response for a pool key, or nil. It does not check
 // credentials: send it only to a client for which Proven is true.
@@ -45,6 +49,7 @@ func (c *Cache) ForgetLogin(user string) {
 // A Shareable response is also kept while a connection to the neutral database can serve it. The
 // server checks the database at each USE on that connection.
 func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
+	c.unpruned = false
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))
 	})

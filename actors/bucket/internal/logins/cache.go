@@ -22,6 +22,7 @@ type Cache struct {
 	proofs    map[ID]proof
 	oldest    time.Time // no proof is older, so Expire need not look at any until this one is due
 	responses map[backend.Key]*backend.Answer
+	unpruned  bool // see HasNewAnswers
 	sealed    sealedLogins
 }
 
