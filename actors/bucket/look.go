@@ -197,7 +197,7 @@ func (s *state) tenantLimitReason(r *Request) string {
 	if who.Most == 0 || who.busy < s.share(who) {
 		what, who = "user ", r.user
 	}
-	return fmt.Sprintf("%s%q has reached its limit of %d connections on this node", what, who.Name, who.busy)
+	return fmt.Sprintf("%s%q has reached its limit of %d connections on this node", what, who.Name, s.share(who))
 }
 
 // outages describes the unreachable server and the unavailable databases.

@@ -79,6 +79,9 @@ type Request struct {
 	// Tenant is the request's group for fair queuing. User is a second group, which
 	// only has a connection limit.
 	Tenant, User Tenant
+	// Limits, if set, returns the current values of Tenant and User, so that a request in the queue
+	// follows a change of its limits within a second. It must not block.
+	Limits interface{ Limits() (tenant, user Tenant) }
 
 	arrived           time.Time
 	deadline          time.Time     // end of the queue timeout

@@ -71,6 +71,20 @@ func (a *accounts) lookUp(r *Request) {
 	}
 }
 
+// refreshLimits applies changed weights and limits to a request that has no connection yet. The request
+// stays with its tenant.
+func (r *Request) refreshLimits() {
+	if r.Limits == nil {
+		return
+	}
+	tenant, user := r.Limits.Limits()
+	r.Tenant.Weight, r.Tenant.Most, r.User = tenant.Weight, tenant.Most, user
+	r.tenant.Tenant = r.Tenant
+	if r.user != nil {
+		r.user.Most = user.Most
+	}
+}
+
 func findOrAddTenant(in map[string]*tenant, as Tenant) *tenant {
 	n := in[as.Name]
 	if n == nil {
@@ -200,7 +214,7 @@ func (a *accounts) dropInactive() {
 // atTenantLimit reports whether r's tenant or user has reached its connection
 // limit.
 func (s *state) atTenantLimit(r *Request) bool {
-	return r.tenant != nil && (r.tenant.Most > 0 && r.tenant.busy >= s.share(r.tenant) || r.user != nil && r.user.busy >= s.share(r.user))
+	return r.tenant != nil && (r.tenant.Most > 0 && r.tenant.busy >= s.share(r.tenant) || r.user != nil && r.user.Most > 0 && r.user.busy >= s.share(r.user))
 }
 
 // share returns how many connections a tenant or user may use on this node.

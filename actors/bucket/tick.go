@@ -59,6 +59,9 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 		s.logins.PruneAnswers(open.has)
 		s.prunedFor = open
 	}
+	for _, r := range s.pending {
+		r.refreshLimits()
+	}
 	s.accounts.dropInactive()
 	s.throttle.Expire(now)
 	s.lockout.Expire(now)

@@ -202,7 +202,7 @@ func (p *Profile) Terms() *Terms {
 func (p *Profile) Charge(r *bucket.Request) {
 	r.Process = p.hello.process
 	if t := p.Terms(); t != nil {
-		r.Tenant, r.User = t.Tenant, t.User
+		r.Tenant, r.User, r.Limits = t.Tenant, t.User, account{p}
 	}
 }
 

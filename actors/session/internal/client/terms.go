@@ -30,3 +30,11 @@ type cachedTerms struct {
 	Terms
 	generation uint64
 }
+
+// Limits implements bucket.Request.Limits.
+func (a account) Limits() (tenant, user bucket.Tenant) {
+	if t := a.p.Terms(); t != nil {
+		return t.Tenant, t.User
+	}
+	return tenant, user
+}

@@ -64,6 +64,51 @@ func TestUsersHaveTheirBounds(t *testing.T) {
 	nodetest.Eventually(t, "there is room for another", func() bool { return ping("app1", "app") == nil })
 }
 
+func TestQueuedRequestsFollowAChangedLimit(t *testing.T) {
+	t.Parallel()
+	const clients = 5
+	ofUser := func(c *configs.Config, limit int) {
+		c.Users = []configs.UserRule{{User: nodetest.User, MaxConnections: limit}}
+	}
+	ofTenant := func(c *configs.Config, limit int) {
+		c.Fairness.Tenant, c.Fairness.MaxConnections = configs.TenantDatabase, limit
+	}
+	for name, tc := range map[string]struct {
+		set         func(*configs.Config, int)
+		limit, want int
+	}{
+		"user, raised": {ofUser, 4, 4}, "user, removed": {ofUser, 0, clients},
+		"tenant, raised": {ofTenant, 4, 4}, "tenant, removed": {ofTenant, 0, clients},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 20, "app1"))
+			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
+			tc.set(c, 1)
+			n := nodetest.Start(t, c)
+			var conns []*sql.Conn
+			for range clients {
+				conns = append(conns, n.Conn(t, "app1"))
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			var requests sync.WaitGroup
+			defer requests.Wait()
+			defer cancel()
+			for _, conn := range conns {
+				requests.Go(func() { _, _ = conn.ExecContext(ctx, "WAITFOR DELAY '01:00:00'") })
+			}
+			running := func(want int) func() bool {
+				return func() bool { return n.InUse() == want && n.Gauges().Waiting.Load() == int64(clients-want) }
+			}
+			nodetest.Eventually(t, "one request runs", running(1))
+			changed := *c
+			tc.set(&changed, tc.limit)
+			n.ReloadWith(t, &changed)
+			nodetest.Eventually(t, "the new limit applies", running(tc.want))
+		})
+	}
+}
+
 // Clients per address, and logins per address or user, are limited. The test does not run in
 // parallel, because other tests would slow its logins.
 func TestStormsHaveTheirBounds(t *testing.T) {
