@@ -9,7 +9,7 @@ func (c Cause) remedy() string {
 	case PoolExhausted:
 		return "Retry later, raise max_connections, or set queue_timeout above 0."
 	case NoRoute:
-		return "Correct the connection string, or add a route or a default_bucket."
+		return "Correct the connection string, or the routing: databases, the directory, routes or default_bucket."
 	case BackendUnavailable:
 		return "Retry later. The node's log has the reason."
 	case QueueTimeout:

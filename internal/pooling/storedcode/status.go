@@ -41,15 +41,21 @@ type Status struct {
 	Delay   time.Duration // how long a change that bypasses Sluice may currently go unnoticed
 	Queued  int           // tasks that wait for a worker
 	Holds   int           // connections with an unread-code pin
+
+	RejectedUser string // the bucket's own login, if the server has rejected its credentials
 }
 
 // Status returns the library's state.
 func (l *Library) Status() Status {
+	rejected := ""
+	if b := l.login.Load(); b != nil && b.rejected() {
+		rejected = b.User()
+	}
 	defer l.lock()()
 	s := &l.scheduler
 	return Status{
 		Cached: len(l.catalogs), Checked: l.rotation.catalogs.Len(), Delay: l.checkDelay(),
-		Queued: s.queued(), Holds: int(l.holders.unread.Load()),
+		Queued: s.queued(), Holds: int(l.holders.unread.Load()), RejectedUser: rejected,
 	}
 }
 

@@ -39,7 +39,7 @@ const changePassword = " Change it on the server with ALTER LOGIN, and then in t
 
 // loginAdvice explains SQL Server's login errors, by number.
 var loginAdvice = map[int32]string{
-	refusal.CannotOpenDatabase: " It cannot open the database; check the bucket with SHOW ROUTE.",
+	refusal.CannotOpenDatabase: " It cannot open the database. Check that the database is online and that the login has a user in it, and check the bucket with SHOW ROUTE.",
 	refusal.LoginFailed:        " Check the credentials.",
 
 	17892: " A logon trigger failed or rejected it; see the server's error log.",

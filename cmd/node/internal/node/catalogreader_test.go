@@ -132,6 +132,30 @@ func TestRejectedBucketLogin(t *testing.T) {
 	}
 }
 
+func TestRejectedBucketLoginIsExplained(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	config := func(password string) *configs.Config {
+		c := readerConfig(s, 4, password)
+		c.Admin.Users = nodetest.ConsoleConfig().Admin.Users
+		return c
+	}
+	n := nodetest.Start(t, config("wrong"))
+	executeAll(t, n.Conn(t, "app1"), "EXEC usp_1")
+	console := n.Console(t, configs.RoleAdmin)
+	shown := func() string { return fmt.Sprint(nodetest.Rows(t, console, "SHOW POOLING")) }
+	nodetest.Eventually(t, "the rejection is shown", func() bool {
+		return strings.Contains(shown(), `bucket login rejected: the server does not accept "reader"`)
+	})
+	if got := shown(); strings.Contains(got, "GRANT") || strings.Contains(got, "stateless_procedures") {
+		t.Errorf("misleading advice: %s", got)
+	}
+	n.ReloadWith(t, config(nodetest.Password))
+	if got := shown(); strings.Contains(got, "bucket login rejected") {
+		t.Errorf("with the right password: %s", got)
+	}
+}
+
 func TestStatelessProceduresAreReloaded(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)

@@ -9,12 +9,12 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addAdvice adds the noisy tenants, slow servers and overloads in SHOW POOLING. Several nodes usually
-// see the same one, so it keeps one row for each bucket and remedy.
-func (s *summary) addAdvice(rows []status.Row) {
+// addAdvice adds the rows of SHOW POOLING whose why column matches. Several nodes usually
+// report the same finding, so it keeps one row for each bucket and remedy.
+func (s *summary) addAdvice(rows []status.Row, matches func(why string) bool) {
 	seen := map[[2]string]bool{}
 	for _, r := range rows {
-		if key := [2]string{r["bucket"], r["what_helps"]}; status.IsAdvice(r["why"]) && !seen[key] {
+		if key := [2]string{r["bucket"], r["what_helps"]}; matches(r["why"]) && !seen[key] {
 			a := Advice{Node: r["node"], Bucket: r["bucket"], Text: r["why"], Remedy: r["what_helps"]}
 			if len(s.nodes) > 1 { // the operator's console may be on another node
 				a.Remedy = strings.ReplaceAll(a.Remedy, "SHOW ", "FLEET SHOW ")
@@ -94,6 +94,7 @@ type suspect struct {
 	mayLockData bool // the client is inactive in a transaction, or with an unread result
 	hasVictims  bool // the client is inactive, and its database has a long-running request
 	mayBlock    bool // the client has victims, and may hold the kind of lock that they wait for
+	busyWriter  bool // the client is active in a transaction that may have written, and its database has another long-running request
 	writes      int  // see status.WriteEvidence
 	// leadMS is how long before the oldest long-running request the client became inactive. It is
 	// unrelatedMS if that was much earlier, or later.
@@ -103,15 +104,16 @@ type suspect struct {
 const unrelatedMS = 10_000
 
 // rankSuspects sorts a bucket's connections in use, with the likeliest blocker first. Without one, the
-// first is an inactive client in a transaction, which may lock another database, or else the client
-// that has held its connection longest.
+// first is a busy writer, then an inactive client in a transaction, which may lock another database, or
+// else the client that has held its connection longest.
 //
 // Transactions rank above application locks, which jobs routinely hold while they are idle.
 func rankSuspects(rows []status.Row) (all []suspect) {
-	delayMS, wantsAppLock := map[string]int64{}, map[string]bool{} // by database, for long-running requests
+	delayMS, requests, wantsAppLock := map[string]int64{}, map[string]int{}, map[string]bool{} // by database, for long-running requests
 	for _, r := range rows {
 		if database := strings.ToLower(r["database"]); status.MayBeBlocked(r) {
 			delayMS[database] = max(delayMS[database], cmp.Or(r.Int("running_ms"), r.Int("held_ms")))
+			requests[database]++
 			wantsAppLock[database] = wantsAppLock[database] || strings.Contains(strings.ToLower(r["statement"]), "sp_getapplock")
 		}
 	}
@@ -125,6 +127,7 @@ func rankSuspects(rows []status.Row) (all []suspect) {
 				s.leadMS = min(s.InactiveMS-delay, unrelatedMS)
 			}
 		}
+		s.busyWriter = s.MayHaveWritten && status.MayBeBlocked(r) && requests[database] > 1
 		all = append(all, s)
 	}
 	suspiciousMS := func(s suspect) int64 {
@@ -134,7 +137,8 @@ func rankSuspects(rows []status.Row) (all []suspect) {
 		return 0
 	}
 	slices.SortStableFunc(all, func(x, y suspect) int {
-		return cmp.Or(trueFirst(x.mayBlock, y.mayBlock), trueFirst(x.hasVictims, y.hasVictims), trueFirst(x.mayLockData, y.mayLockData),
+		return cmp.Or(trueFirst(x.mayBlock, y.mayBlock), trueFirst(x.busyWriter, y.busyWriter),
+			trueFirst(x.hasVictims, y.hasVictims), trueFirst(x.mayLockData, y.mayLockData),
 			cmp.Compare(y.writes, x.writes), cmp.Compare(x.leadMS, y.leadMS), cmp.Compare(suspiciousMS(y), suspiciousMS(x)), cmp.Compare(y.HeldMS, x.HeldMS))
 	})
 	return all
@@ -154,8 +158,7 @@ func chooseHolder(rows []status.Row) Holder {
 		}
 	}
 	if h.Candidates > 1 {
-		h.Warning = fmt.Sprintf("%d clients may be the blocker. Before you kill one, run this directly on the server: "+
-			"SELECT DISTINCT blocking_session_id FROM sys.dm_exec_requests WHERE blocking_session_id > 0", h.Candidates)
+		h.Warning = fmt.Sprintf("%d clients may be the blocker. Before you kill one, %s", h.Candidates, status.FindBlocker)
 	}
 	return h
 }

@@ -3,6 +3,7 @@ package fleetsummary
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -17,6 +18,7 @@ func TestLikelyBlocker(t *testing.T) {
 		job       = row{"spid": "6", "database": "shop", "phase": "idle", "held_ms": "70000", "idle_ms": "70000", "pins": "app_lock ?"}
 		nextJob   = row{"spid": "7", "database": "shop", "phase": "busy", "held_ms": "5000", "statement": "EXEC sp_getapplock ?"}
 		unread    = row{"spid": "8", "database": "shop", "phase": "busy", "held_ms": "6000", "unread_ms": "6000"}
+		writer    = row{"spid": "10", "database": "shop", "phase": "busy", "held_ms": "6000", "in_transaction": "true", "may_have_written": "true"}
 		ofOldNode = row{"spid": "9", "database": "shop", "phase": "idle", "held_ms": "6000", "in_transaction": "true"}
 	)
 	for name, tc := range map[string]struct {
@@ -30,6 +32,8 @@ func TestLikelyBlocker(t *testing.T) {
 		"an application lock":       {[]row{report, nextJob, job}, 6, true},
 		"a lock that no one wants":  {[]row{report, job}, 1, false},
 		"no victim in its database": {[]row{report, victim, elsewhere}, 4, false},
+		"a running writer":          {[]row{report, victim, elsewhere, writer}, 10, false},
+		"a writer that is a victim": {[]row{victim, writer, forgotten}, 3, true},
 		"between two statements":    {[]row{report, victim, working}, 1, false},
 	} {
 		for _, waiting := range []string{"0", "4"} {
@@ -79,5 +83,22 @@ func TestSeveralCandidates(t *testing.T) {
 		if !h.LikelyBlocker || !slices.Equal(got, tc.want) || h.Candidates != len(tc.rows) || (h.Warning != "") != (len(tc.rows) > 1) {
 			t.Errorf("%s: %v, %+v", name, got, h)
 		}
+	}
+}
+
+func TestRejectedBucketLoginIsAdvice(t *testing.T) {
+	s := Summarize(Responses{Pooling: []row{{"node": "n", "bucket": "b", "why": "bucket login rejected: x", "what_helps": "y"}}}, time.Time{})
+	if want := []Advice{{Node: "n", Bucket: "b", Text: "bucket login rejected: x", Remedy: "y"}}; !s.OK() || !slices.Equal(s.Advice, want) {
+		t.Errorf("%s, with the advice %+v", s.Status, s.Advice)
+	}
+}
+
+func TestRemedyNamesTheSetting(t *testing.T) {
+	if got := ledgerRemedy("ledger calls are failing: ledger: sync: WRONGPASS invalid username-password pair"); !strings.Contains(got, "redis.password") {
+		t.Errorf("a wrong Redis password: %q", got)
+	}
+	s := Summarize(Responses{Buckets: []row{{"node": "n", "bucket": "b", "status": "full", "error": "17809"}}}, time.Time{})
+	if len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Remedy, "Lower max_connections") {
+		t.Errorf("a full server: %+v", s.Problems)
 	}
 }

@@ -8,6 +8,8 @@ func ledgerRemedy(problem string) string {
 	text, outside := strings.CutPrefix(problem, "not part of the fleet: ")
 	state, found := strings.CutPrefix(text, "the ledger is ")
 	switch {
+	case strings.HasPrefix(text, "ledger calls are failing") && (strings.Contains(text, "WRONGPASS") || strings.Contains(text, "NOAUTH")):
+		return "Redis is running, but rejects the login. Correct redis.username and redis.password, and reload."
 	case !found:
 		return ""
 	case strings.HasPrefix(state, "recovering"):

@@ -35,8 +35,9 @@ func Summarize(a Responses, now time.Time) Snapshot {
 	s.addBuckets(s.extractNodeErrors(a.Buckets), a.Asked)
 	s.addPauses(s.extractNodeErrors(a.Pauses))
 	s.addWaiters(s.extractNodeErrors(a.Queue))
-	s.addAdvice(a.Pooling)
+	s.addAdvice(a.Pooling, status.IsAdvice)
 	s.addHolders(a.Backends)
+	s.addAdvice(a.Pooling, status.IsRejectedLogin) // after the holders, because a blocker does not explain it
 	s.addUnshared(a.Pooling)
 	s.addErrors(a.Errors)
 	s.addKeyShortages(a.Buckets)
@@ -215,6 +216,9 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 // undoVerbs has the command that ends each status of a bucket that an operator has chosen.
 var undoVerbs = map[string]string{"paused": "RESUME", "disabled": "ENABLE"}
 
+// serverRemedies has the remedy for each status of a bucket whose error suggests none in Sluice.
+var serverRemedies = map[string]string{"full": "Lower max_connections to what the server allows, or raise the server's limit."}
+
 // addBucketProblem adds the problems in a row of SHOW BUCKETS whose status is not ok.
 func (s *summary) addBucketProblem(r status.Row) {
 	id, verb := r["bucket"], undoVerbs[r["status"]]
@@ -223,7 +227,7 @@ func (s *summary) addBucketProblem(r status.Row) {
 		s.addProblem(r["node"], Problem{Kind: status.KindPause, Bucket: id, Text: r["status"], Remedy: remedy})
 	}
 	if verb == "" || r["error"] != "" {
-		s.addProblem(r["node"], Problem{Kind: status.KindServer, Bucket: id, Text: strings.TrimSuffix(r["status"]+": "+r["error"], ": ")})
+		s.addProblem(r["node"], Problem{Kind: status.KindServer, Bucket: id, Text: strings.TrimSuffix(r["status"]+": "+r["error"], ": "), Remedy: serverRemedies[r["status"]]})
 	}
 }
 

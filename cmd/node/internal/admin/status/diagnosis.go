@@ -72,6 +72,7 @@ type circumstances struct {
 	tenants    []tenantstats.Tenant // tenants that have used the bucket
 	fairness   configs.TenantBy
 	reserve    int             // the bucket's reserve_connections
+	unreadCode string          // see unreadCodeRemedy
 	completed  []requestCounts // the requests of some recent periods
 }
 
@@ -92,13 +93,16 @@ func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map
 	c.overloaded = i.NewestFirst > 0
 	settings, _ := n.Config().Bucket(b.ID)
 	c.reserve = settings.ReserveConnections
+	lookupQueued := false
 	for _, w := range i.Waiters {
-		client, _ := n.Sessions.Look(w.Session)
+		client, isClient := n.Sessions.Look(w.Session)
+		lookupQueued = lookupQueued || !isClient
 		c.queued = append(c.queued, workload.Who{User: client.User, App: client.App})
 		if w.Why == "" && strings.HasPrefix(i.Why, "all ") { // the request waits for a connection, not for its tenant's limit
 			c.oldestWait = max(c.oldestWait, w.Waited)
 		}
 	}
+	c.unreadCode = unreadCodeRemedy(b, lookupQueued)
 	if c.oldestWait >= noisyWait {
 		c.tenants = tenants()[b.ID]
 	}
@@ -117,7 +121,7 @@ func (n *Node) tenantsByBucket() map[string][]tenantstats.Tenant {
 // It gives one cause only, because a blocker also makes its victims look noisy and the server slow.
 func (l *load) diagnose(c circumstances) (why, help string) {
 	if c.hasQueue {
-		why, help = l.stall.explain(c.queued, c.reserve)
+		why, help = l.stall.explain(c)
 	}
 	if why != "" || l.stall.readers > 0 { // a client that does not read also prolongs its request
 		return why, help
@@ -130,7 +134,7 @@ func (l *load) diagnose(c circumstances) (why, help string) {
 	case why == "":
 		why, help = slow, slowHelp
 	case slow != "": // with one active tenant, a slow server looks the same
-		help += " Its requests are slow; if that is unusual, check SQL Server for load and blocking first."
+		help = "Its requests are slow; if that is unusual, check SQL Server for load and blocking first. " + help
 	}
 	if c.overloaded {
 		return withOverload(why, help)

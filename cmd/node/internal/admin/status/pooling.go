@@ -52,7 +52,12 @@ const (
 	whyNoisy    = "noisy tenant: "
 	whySlow     = "slow responses: "
 	whyOverload = "overloaded: "
+	whyRejected = "bucket login rejected: "
 )
+
+// IsRejectedLogin reports whether the why column of SHOW POOLING says that the server rejects the
+// bucket's own login.
+func IsRejectedLogin(why string) bool { return strings.HasPrefix(why, whyRejected) }
 
 // IsAdvice reports whether the why column of SHOW POOLING names a noisy tenant, a slow server or
 // an overload.
@@ -62,7 +67,7 @@ func IsAdvice(why string) bool {
 
 // isDiagnosis reports whether the why column of SHOW POOLING explains a delay of the whole bucket.
 func isDiagnosis(why string) bool {
-	return IsAdvice(why) || strings.HasPrefix(why, whyStalled) || strings.HasPrefix(why, whyDeadlock)
+	return IsAdvice(why) || IsRejectedLogin(why) || strings.HasPrefix(why, whyStalled) || strings.HasPrefix(why, whyDeadlock)
 }
 
 // PreventsSharing reports whether a row of SHOW POOLING explains a shortage of connections. A stall or
@@ -149,6 +154,9 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		}
 		for _, r := range n.codeRows(b) {
 			all[key{b.ID, r.why}] = &group{longest: r.delay, help: r.help}
+		}
+		if g := all[key{b.ID, whyPinned + unseenCode}]; g != nil && b.lacksLogin() {
+			g.help = correctBucketLogin
 		}
 		if why, help := cmp.Or(loads[b.ID], &load{}).diagnose(n.circumstancesOf(ctx, b, tenants)); why != "" {
 			all[key{b.ID, why}] = &group{help: help}

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
+	"sluice.internal/sluice.git/configs"
 )
 
 // stallThreshold is how long a request or a client must make no progress to count as stalled.
@@ -26,6 +27,8 @@ type stall struct {
 	listeners int // clients in WAITFOR (RECEIVE)
 	working   int
 
+	holdersIn, blockedIn []string // the databases of those clients, with folded names
+
 	holderLogins map[workload.Who]bool
 	// leaks counts the dormant holders that only have a pin such as a temporary table, by its reason.
 	// Application locks do not count, because their holders often need a second connection.
@@ -37,6 +40,7 @@ func (s *stall) add(d *session.Doing) {
 	switch {
 	case d.Idle && (d.InTx || len(d.Pins) > 0):
 		s.holders++
+		s.holdersIn = append(s.holdersIn, configs.FoldName(d.Database))
 		if s.holderLogins == nil {
 			s.holderLogins = map[workload.Who]bool{}
 		}
@@ -51,6 +55,7 @@ func (s *stall) add(d *session.Doing) {
 		s.listeners++
 	case d.Running && d.Served >= stallThreshold, d.Shape == nil && !d.Idle && d.Held >= stallThreshold:
 		s.blocked++
+		s.blockedIn = append(s.blockedIn, configs.FoldName(d.Database))
 	case d.Pool || !d.Idle:
 		s.working++
 	}
@@ -81,32 +86,44 @@ func (s *stall) commonestLeak() (reason string, total int) {
 	return reason, total
 }
 
+// sharesDatabase reports whether a holder is in the database of a long-running request.
+func (s *stall) sharesDatabase() bool {
+	return slices.ContainsFunc(s.blockedIn, func(database string) bool { return slices.Contains(s.holdersIn, database) })
+}
+
 // explain returns why a bucket's queue is not moving, and what an operator can do. Call it only if
 // requests are queued. Both results are "" if some client is making progress, or if no known cause
-// fits. queued lists the clients in the queue, and reserve is the bucket's reserve_connections.
-func (s *stall) explain(queued []workload.Who, reserve int) (why, help string) {
+// fits.
+func (s *stall) explain(c circumstances) (why, help string) {
 	moreRoom := "set pool.reserve_connections"
-	if reserve > 0 {
-		moreRoom = fmt.Sprintf("raise both max_connections and reserve_connections (now %d)", reserve)
+	if c.reserve > 0 {
+		moreRoom = fmt.Sprintf("raise both max_connections and reserve_connections (now %d)", c.reserve)
 	}
 	leak, leaked := s.commonestLeak()
-	holderWaits := slices.ContainsFunc(queued, func(w workload.Who) bool { return s.holderLogins[w] })
+	holderWaits := slices.ContainsFunc(c.queued, func(w workload.Who) bool { return s.holderLogins[w] })
+	killBlocker, prevent := "KILL the blocker, which sluice status names", "; set idle_transaction_timeout"
+	if !s.sharesDatabase() {
+		killBlocker, prevent = "The idle clients are in other databases, and may be harmless. Before you KILL a client, "+FindBlocker, ""
+	}
 	switch {
 	case s.working > 0:
 	case s.readers > 0:
 		return fmt.Sprintf(whyStalled+"%d clients have stopped reading their results while requests are queued", s.readers),
 			"KILL them (SHOW CLIENTS); set idle_transaction_timeout"
 	case s.holders > 0 && s.blocked > 0 && !holderWaits:
-		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or lock, and %d requests are blocked", s.holders, s.blocked),
-			"KILL the blocker, which sluice status names; set idle_transaction_timeout"
+		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or lock, and %d requests are blocked or slow", s.holders, s.blocked),
+			killBlocker + prevent
 	case s.holders > 0 && s.blocked > 0:
-		return fmt.Sprintf(whyDeadlock+"%d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
-			"KILL the blocker, which sluice status names; if its application needs a second connection, " + moreRoom
+		return fmt.Sprintf(whyDeadlock+"%d idle clients hold a transaction or lock, %d requests are blocked or slow, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
+			killBlocker + "; if its application needs a second connection, " + moreRoom
 	case s.listeners > 0:
 		return fmt.Sprintf(whyStalled+"%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or " + moreRoom
 	case s.dormant == s.holders && 2*leaked >= max(s.holders, 1):
-		return fmt.Sprintf(whyStalled+"%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), remedy.For(leak) + " SHOW PINS shows the statement."
+		if help = remedy.For(leak); leak == unseenCode && c.unreadCode != "" {
+			help = c.unreadCode
+		}
+		return fmt.Sprintf(whyStalled+"%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."
 	case s.dormant > 0 && s.dormant == s.holders:
 		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
 			"SHOW CLIENTS lists the holders. If they need a second connection, run fewer of them at once, or " + moreRoom + "; otherwise KILL them"

@@ -36,7 +36,7 @@ func TestStallIsNamed(t *testing.T) {
 		for _, d := range tc.clients {
 			s.add(&d)
 		}
-		why, _ := s.explain([]workload.Who{holder.Who}, 0)
+		why, _ := s.explain(circumstances{queued: []workload.Who{holder.Who}})
 		if got, _, _ := strings.Cut(why, ":"); got != tc.want {
 			t.Errorf("case %d: %q, want %q", i, why, tc.want)
 		}
@@ -52,6 +52,8 @@ func TestStallAdviceApplies(t *testing.T) {
 		d.Pins[0].Reason = reason
 		return d
 	}
+	elsewhere := inTransaction
+	elsewhere.Database = "other"
 	const set, raise = "set pool.reserve_connections", "reserve_connections (now 2)"
 	for name, tc := range map[string]struct {
 		clients       []session.Doing
@@ -61,6 +63,8 @@ func TestStallAdviceApplies(t *testing.T) {
 		"no reserve":          {[]session.Doing{inTransaction}, 0, set, raise},
 		"a reserve":           {[]session.Doing{inTransaction}, 2, raise, set},
 		"a reserve and locks": {[]session.Doing{inTransaction, blocked}, 2, raise, set},
+		"a holder elsewhere":  {[]session.Doing{elsewhere, blocked}, 0, "blocking_session_id", "KILL the blocker"},
+		"unread code":         {[]session.Doing{pinned(unseenCode)}, 0, "KILL one", "username"},
 		"application locks":   {[]session.Doing{pinned("app_lock")}, 0, set, "SHOW PINS"},
 		"temporary tables":    {[]session.Doing{pinned("temp_table"), inTransaction}, 0, "SHOW PINS", "reserve"},
 	} {
@@ -68,7 +72,7 @@ func TestStallAdviceApplies(t *testing.T) {
 		for _, d := range tc.clients {
 			s.add(&d)
 		}
-		if _, help := s.explain([]workload.Who{{}}, tc.reserve); !strings.Contains(help, tc.want) || strings.Contains(help, tc.without) {
+		if _, help := s.explain(circumstances{queued: []workload.Who{{}}, reserve: tc.reserve, unreadCode: freeOneConnection}); !strings.Contains(help, tc.want) || strings.Contains(help, tc.without) {
 			t.Errorf("%s: %s", name, help)
 		}
 	}

@@ -27,6 +27,31 @@ var codeRemedies = map[string]string{
 	"error":      "see troubleshooting.md",
 }
 
+const (
+	unseenCode = "unseen_code"
+
+	correctBucketLogin = "Correct the bucket's username and password, and reload. sluice check --connect shows the server's error."
+	freeOneConnection  = "KILL one of these clients, because Sluice needs a connection to read their code."
+)
+
+func awaitsConnection(p storedcode.Problem) bool { return errors.As(p.Err, new(storedcode.WaitError)) }
+
+// lacksLogin reports whether the server rejects the bucket's own login.
+func (b Bucket) lacksLogin() bool { return b.Code != nil && b.Code.Status().RejectedUser != "" }
+
+// unreadCodeRemedy returns the remedy for clients that are pinned by unseen_code because the node is kept
+// from reading code, or "" if it is not. lookupQueued means that a lookup is in the bucket's queue.
+func unreadCodeRemedy(b Bucket, lookupQueued bool) string {
+	switch {
+	case b.Code == nil:
+	case b.lacksLogin():
+		return correctBucketLogin + " If the stall lasts, " + freeOneConnection
+	case lookupQueued || slices.ContainsFunc(b.Code.Problems(), awaitsConnection):
+		return freeOneConnection
+	}
+	return ""
+}
+
 // codeRows builds a bucket's SHOW POOLING rows about stored code. One row tells how soon Sluice
 // notices a change that is made directly on the server. The other rows tell why code cannot be read.
 // checksOff is true if the configuration disables the routine checks for such changes.
@@ -40,9 +65,15 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 		why := fmt.Sprintf("stored code: changes that bypass Sluice are noticed within %s (catalogs checked: %d)", s.Delay.Round(100*time.Millisecond), s.Checked)
 		rows = append(rows, codeRow{why, help, s.Delay})
 	}
+	if s.RejectedUser != "" {
+		why := fmt.Sprintf(whyRejected+"the server does not accept %q, so clients without VIEW DEFINITION stay pinned after procedure calls", s.RejectedUser)
+		rows = append(rows, codeRow{why: why, help: correctBucketLogin})
+		// The clients' permissions matter only because their logins stand in for the bucket's.
+		problems = slices.DeleteFunc(slices.Clone(problems), func(p storedcode.Problem) bool { return p.Cause() == "permission" })
+	}
 	count, waiting := map[string]int{}, 0
 	for _, p := range problems {
-		if errors.As(p.Err, new(storedcode.WaitError)) {
+		if awaitsConnection(p) {
 			waiting++
 			continue
 		}

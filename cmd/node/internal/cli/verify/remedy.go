@@ -64,7 +64,8 @@ func (r remedy) advice() advice {
 			Safe, Limited, "", "",
 		},
 		grantDefinitions: {
-			"GRANT VIEW DEFINITION to the login, or give the bucket a username that has it.",
+			"Give the bucket a username, and GRANT CONNECT ANY DATABASE, VIEW ANY DEFINITION to that login. " +
+				"On Azure SQL Database and before SQL Server 2014, GRANT VIEW DEFINITION in each database.",
 			Safe, Safe, "buckets[].username", "a login with VIEW DEFINITION",
 		},
 	}[r]
