@@ -36,6 +36,7 @@ func All() []Release {
 		{Version: "0.6.0", Commit: "d8220c5b", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 		{Version: "0.7.1", Commit: "9ac0cd30", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 		{Version: "0.8.0", Commit: "395422e6", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
+		{Version: "0.9.0", Commit: "9843c004", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 	}
 }
 
