@@ -34,6 +34,6 @@ func (g *Governor) attributeToPause(e *refusal.Error) {
 	case refusal.QueueTimeout, refusal.PoolExhausted:
 		e.Cause, e.Detail = refusal.Paused, ""
 	case refusal.QueueFull:
-		e.Detail = "the bucket is paused"
+		e.Detail, e.Remedy = "the bucket is paused", "Retry after the operator has run RESUME or ENABLE."
 	}
 }

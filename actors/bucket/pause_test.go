@@ -34,7 +34,7 @@ func TestPauseAndResume(t *testing.T) {
 		waits.ask("ann", "p")
 		synctest.Wait()
 		full.ask("ann", "p")
-		if e := full.wait().Err; causeOf(e) != refusal.QueueFull || e.Error() != "Sluice: the queue is full: the bucket is paused (bucket bucket-001, node n1). Retry later, or raise max_connections or max_queue_size." {
+		if e := full.wait().Err; causeOf(e) != refusal.QueueFull || e.Error() != "Sluice: the queue is full: the bucket is paused (bucket bucket-001, node n1). Retry after the operator has run RESUME or ENABLE." {
 			t.Errorf("with a full queue: %v", e)
 		}
 		if e := waits.wait().Err; causeOf(e) != refusal.Paused || e.Error() != "Sluice: the bucket is paused (bucket bucket-001, node n1, waited 1.002s). Retry after the operator has run RESUME or ENABLE." {

@@ -61,7 +61,7 @@ func TestText(t *testing.T) {
 		{Error{Cause: Draining, Node: "n1"}, "Sluice: this node is shutting down (node n1). Open a new connection."},
 		{
 			Error{Cause: QueueTimeout, Bucket: "b1", Node: "n1", Waited: 30*time.Second + 1234*time.Microsecond},
-			"Sluice: no connection became free in time (bucket b1, node n1, waited 30.001s). Retry later, or raise max_connections or queue_timeout (login_wait for a login).",
+			"Sluice: no connection became free in time (bucket b1, node n1, waited 30.001s). Retry later, or raise max_connections or queue_timeout (login_wait for a login). More connections do not help if the server is blocked or slow.",
 		},
 		{
 			Error{Cause: BackendUnavailable, Bucket: "b1", Detail: "failed at tls", Err: errors.New("secret host name")},

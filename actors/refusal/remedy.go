@@ -3,19 +3,20 @@ package refusal
 // remedy returns the sentence that ends an error's text: what the user or the operator can do. It
 // is empty where the remedy depends on the circumstances, and so is part of Error.Detail.
 func (c Cause) remedy() string {
+	const checkServer = " More connections do not help if the server is blocked or slow."
 	switch c {
 	case Internal:
 		return "Please report this as a bug, with the node's log."
 	case PoolExhausted:
-		return "Retry later, raise max_connections, or set queue_timeout above 0."
+		return "Retry later, raise max_connections, or set queue_timeout above 0." + checkServer
 	case NoRoute:
 		return "Correct the connection string, or the routing: databases, the directory, routes or default_bucket."
 	case BackendUnavailable:
 		return "Retry later. The node's log has the reason."
 	case QueueTimeout:
-		return "Retry later, or raise max_connections or queue_timeout (login_wait for a login)."
+		return "Retry later, or raise max_connections or queue_timeout (login_wait for a login)." + checkServer
 	case QueueFull:
-		return "Retry later, or raise max_connections or max_queue_size."
+		return "Retry later, or raise max_connections or max_queue_size." + checkServer
 	case Draining, SessionExpired, BucketRemoved, SlotLost, ClientIdleTimeout, NotRecovered, Moved, CredentialExpired:
 		return "Open a new connection."
 	case BackendLost:

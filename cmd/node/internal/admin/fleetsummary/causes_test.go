@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
 func TestLikelyBlocker(t *testing.T) {
@@ -94,7 +96,8 @@ func TestRejectedBucketLoginIsAdvice(t *testing.T) {
 }
 
 func TestRemedyNamesTheSetting(t *testing.T) {
-	if got := ledgerRemedy("ledger calls are failing: ledger: sync: WRONGPASS invalid username-password pair"); !strings.Contains(got, "redis.password") {
+	rejected := []status.Problem{{Text: "ledger calls are failing: ledger: sync: WRONGPASS invalid username-password pair"}}
+	if got := ledgerRemedy("the ledger is unreachable", rejected); !strings.Contains(got, "redis.password") {
 		t.Errorf("a wrong Redis password: %q", got)
 	}
 	s := Summarize(Responses{Buckets: []row{{"node": "n", "bucket": "b", "status": "full", "error": "17809"}}}, time.Time{})

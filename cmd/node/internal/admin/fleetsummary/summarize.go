@@ -166,9 +166,9 @@ func (s *summary) setHealth(node, state string, problems []status.Problem) {
 		switch {
 		case strings.HasPrefix(p.Text, status.FailingBuckets): // skipped, because addBuckets reports these errors in detail
 		case i < 2:
-			s.addProblem(node, Problem{Kind: p.Kind, Text: p.Text, Remedy: ledgerRemedy(p.Text)})
+			s.addProblem(node, Problem{Kind: p.Kind, Text: p.Text, Remedy: ledgerRemedy(p.Text, problems)})
 		default: // list further problems last, so that 120 bucket conflicts cannot hide a server that is down
-			s.deferred = append(s.deferred, Problem{Kind: p.Kind, Nodes: []string{node}, Text: p.Text, Remedy: ledgerRemedy(p.Text)})
+			s.deferred = append(s.deferred, Problem{Kind: p.Kind, Nodes: []string{node}, Text: p.Text, Remedy: ledgerRemedy(p.Text, problems)})
 		}
 	}
 }

@@ -71,9 +71,9 @@ type circumstances struct {
 	queued     []workload.Who       // the first clients in the queue
 	tenants    []tenantstats.Tenant // tenants that have used the bucket
 	fairness   configs.TenantBy
-	reserve    int             // the bucket's reserve_connections
-	unreadCode string          // see unreadCodeRemedy
-	completed  []requestCounts // the requests of some recent periods
+	reserve    int // the bucket's reserve_connections
+	unreadCode codeObstacles
+	completed  []requestCounts // the requests of some recent periods, the shortest first
 }
 
 // circumstancesOf collects a bucket's circumstances. It calls tenants only after a long wait.
@@ -83,6 +83,7 @@ func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map
 		counts, _ := n.history.since(b.ID, countsOf(b.Traffic), records)
 		c.completed = append(c.completed, counts)
 	}
+	c.unreadCode.loginRejected = b.Code != nil && b.Code.Status().RejectedUser != ""
 	if b.Health().Waiting == 0 {
 		return c
 	}
@@ -102,7 +103,7 @@ func (n *Node) circumstancesOf(ctx context.Context, b Bucket, tenants func() map
 			c.oldestWait = max(c.oldestWait, w.Waited)
 		}
 	}
-	c.unreadCode = unreadCodeRemedy(b, lookupQueued)
+	c.unreadCode.noConnection = b.Code != nil && (lookupQueued || slices.ContainsFunc(b.Code.Problems(), awaitsConnection))
 	if c.oldestWait >= noisyWait {
 		c.tenants = tenants()[b.ID]
 	}
@@ -127,6 +128,9 @@ func (l *load) diagnose(c circumstances) (why, help string) {
 		return why, help
 	}
 	slow, slowHelp := l.slowResponses(c.completed)
+	if slow != "" && c.completed[0].all == 0 { // nothing completes, so only another tenant's requests are evidence of noise
+		c.tenants = nil
+	}
 	if c.oldestWait >= noisyWait {
 		why, help = l.noisyTenant(c)
 	}

@@ -39,9 +39,12 @@ func TestDiagnosis(t *testing.T) {
 		in        circumstances
 		why, help string
 	}{
-		"a noisy database":        {slices.Concat(flood, queued(1, "b", "shop")), queue, `noisy tenant: database "a" has 25 of the 26`, "fairness.tenant: database"},
-		"a noisy application":     {slices.Concat(flood, queued(1, "a", "web")), queue, `noisy tenant: application "shop"`, "fairness.tenant: application"},
-		"an idle neighbor":        {flood, with(func(c *circumstances) { c.tenants = []tenantstats.Tenant{{Database: "b"}} }), "noisy tenant", "fair queuing"},
+		"a noisy database":    {slices.Concat(flood, queued(1, "b", "shop")), queue, `noisy tenant: database "a" has 25 of the 26`, "fairness.tenant: database"},
+		"a noisy application": {slices.Concat(flood, queued(1, "a", "web")), queue, `noisy tenant: application "shop"`, "fairness.tenant: application"},
+		"an idle neighbor":    {flood, with(func(c *circumstances) { c.tenants = []tenantstats.Tenant{{Database: "b"}} }), "noisy tenant", "fair queuing"},
+		"nothing completes": {flood, with(func(c *circumstances) {
+			c.tenants, c.completed = []tenantstats.Tenant{{Database: "b"}}, quiet.completed
+		}), "slow responses", "blocking"},
 		"a single tenant":         {flood, queue, "", ""},
 		"an overload":             {flood, with(func(c *circumstances) { c.overloaded = true }), "overloaded: queued requests are timing out", "max_connections"},
 		"a slow overload":         {flood, with(func(c *circumstances) { c.overloaded, c.completed = true, quiet.completed }), "slow responses: 5 of 5 recent requests took 1s or more on the server; queued requests are timing out", "blocking"},

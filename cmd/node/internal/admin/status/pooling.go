@@ -155,10 +155,11 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		for _, r := range n.codeRows(b) {
 			all[key{b.ID, r.why}] = &group{longest: r.delay, help: r.help}
 		}
-		if g := all[key{b.ID, whyPinned + unseenCode}]; g != nil && b.lacksLogin() {
-			g.help = correctBucketLogin
+		c := n.circumstancesOf(ctx, b, tenants)
+		if g := all[key{b.ID, whyPinned + unseenCode}]; g != nil {
+			g.help = c.unreadCode.pinRemedy(g.help)
 		}
-		if why, help := cmp.Or(loads[b.ID], &load{}).diagnose(n.circumstancesOf(ctx, b, tenants)); why != "" {
+		if why, help := cmp.Or(loads[b.ID], &load{}).diagnose(c); why != "" {
 			all[key{b.ID, why}] = &group{help: help}
 		}
 		if h := b.Health(); h.Status != "ok" && h.Waiting > 0 {

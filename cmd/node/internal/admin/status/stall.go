@@ -120,8 +120,8 @@ func (s *stall) explain(c circumstances) (why, help string) {
 		return fmt.Sprintf(whyStalled+"%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or " + moreRoom
 	case s.dormant == s.holders && 2*leaked >= max(s.holders, 1):
-		if help = remedy.For(leak); leak == unseenCode && c.unreadCode != "" {
-			help = c.unreadCode
+		if help = remedy.For(leak); leak == unseenCode {
+			help = c.unreadCode.stallRemedy(help)
 		}
 		return fmt.Sprintf(whyStalled+"%d idle clients are pinned, mostly by %s, while requests are queued", leaked, leak), help + " SHOW PINS shows the statement."
 	case s.dormant > 0 && s.dormant == s.holders:

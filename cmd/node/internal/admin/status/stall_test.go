@@ -72,7 +72,7 @@ func TestStallAdviceApplies(t *testing.T) {
 		for _, d := range tc.clients {
 			s.add(&d)
 		}
-		if _, help := s.explain(circumstances{queued: []workload.Who{{}}, reserve: tc.reserve, unreadCode: freeOneConnection}); !strings.Contains(help, tc.want) || strings.Contains(help, tc.without) {
+		if _, help := s.explain(circumstances{queued: []workload.Who{{}}, reserve: tc.reserve, unreadCode: codeObstacles{noConnection: true}}); !strings.Contains(help, tc.want) || strings.Contains(help, tc.without) {
 			t.Errorf("%s: %s", name, help)
 		}
 	}

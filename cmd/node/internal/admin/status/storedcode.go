@@ -36,20 +36,33 @@ const (
 
 func awaitsConnection(p storedcode.Problem) bool { return errors.As(p.Err, new(storedcode.WaitError)) }
 
-// lacksLogin reports whether the server rejects the bucket's own login.
-func (b Bucket) lacksLogin() bool { return b.Code != nil && b.Code.Status().RejectedUser != "" }
+// codeObstacles are what keeps a node from reading a bucket's code. While there is one, the usual
+// remedies for the pin unseen_code do not apply.
+type codeObstacles struct {
+	loginRejected bool // the server rejects the bucket's own login
+	noConnection  bool // a lookup waits for a connection
+}
 
-// unreadCodeRemedy returns the remedy for clients that are pinned by unseen_code because the node is kept
-// from reading code, or "" if it is not. lookupQueued means that a lookup is in the bucket's queue.
-func unreadCodeRemedy(b Bucket, lookupQueued bool) string {
+// pinRemedy returns the remedy for clients that are pinned by unseen_code.
+func (o codeObstacles) pinRemedy(usual string) string {
 	switch {
-	case b.Code == nil:
-	case b.lacksLogin():
+	case o.loginRejected:
+		return correctBucketLogin
+	case o.noConnection:
+		return "Sluice is waiting for a connection to read stored code. SHOW PINS shows the statement."
+	}
+	return usual
+}
+
+// stallRemedy returns the remedy if such clients have all connections.
+func (o codeObstacles) stallRemedy(usual string) string {
+	switch {
+	case o.loginRejected:
 		return correctBucketLogin + " If the stall lasts, " + freeOneConnection
-	case lookupQueued || slices.ContainsFunc(b.Code.Problems(), awaitsConnection):
+	case o.noConnection:
 		return freeOneConnection
 	}
-	return ""
+	return usual
 }
 
 // codeRows builds a bucket's SHOW POOLING rows about stored code. One row tells how soon Sluice
