@@ -1,12 +1,14 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/clienterrors"
 	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/tds"
 )
 
 // addError counts an error that the client got, or that could not be delivered to it.
@@ -68,6 +70,13 @@ func (w *Wire) CountFailedHandshake(reason string, err error) {
 	case "protocol": // omit the text of err, which may quote the client's bytes
 		account{w.profile}.addError(reason, 0, "The client sent an invalid TDS handshake.")
 	default:
-		account{w.profile}.addError(reason, 0, "The handshake failed: "+err.Error())
+		account{w.profile}.addError(reason, 0, explainFailedHandshake(err))
 	}
+}
+
+func explainFailedHandshake(err error) string {
+	if errors.Is(err, tds.ErrNoAgreement) {
+		return "The handshake failed: the client's encryption setting conflicts with tls.mode. Change the client's setting, or change tls.mode and restart the node."
+	}
+	return "The handshake failed: " + err.Error()
 }

@@ -105,3 +105,15 @@ func TestRemedyNamesTheSetting(t *testing.T) {
 		t.Errorf("a full server: %+v", s.Problems)
 	}
 }
+
+func TestRemedyForAnUnreachableServer(t *testing.T) {
+	for failure, want := range map[string]string{
+		"prelogin to a:1: the server does not support the encryption that backend_tls requires": "Enable encryption",
+		"login to a:1: connection_timeout reached":                                              "logins are slow",
+		"prelogin to a:1: connection_timeout reached":                                           "",
+	} {
+		if got := serverRemedy(row{"status": "unreachable", "error": failure}); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: %q", failure, got)
+		}
+	}
+}

@@ -216,8 +216,18 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 // undoVerbs has the command that ends each status of a bucket that an operator has chosen.
 var undoVerbs = map[string]string{"paused": "RESUME", "disabled": "ENABLE"}
 
-// serverRemedies has the remedy for each status of a bucket whose error suggests none in Sluice.
-var serverRemedies = map[string]string{"full": "Lower max_connections to what the server allows, or raise the server's limit."}
+// serverRemedy returns the remedy for the error in a row of SHOW BUCKETS, or "" if no setting is involved.
+func serverRemedy(r status.Row) string {
+	switch {
+	case r["status"] == "full":
+		return "Lower max_connections to what the server allows, or raise the server's limit."
+	case strings.Contains(r["error"], "encryption that backend_tls requires"):
+		return "Enable encryption on the server. Or set backend_tls.mode: off, which sends passwords unencrypted."
+	case strings.HasPrefix(r["error"], "login to ") && strings.Contains(r["error"], "connection_timeout reached"):
+		return "The server accepts connections, but its logins are slow. Check its load and logon triggers, or raise connection_timeout."
+	}
+	return ""
+}
 
 // addBucketProblem adds the problems in a row of SHOW BUCKETS whose status is not ok.
 func (s *summary) addBucketProblem(r status.Row) {
@@ -227,7 +237,7 @@ func (s *summary) addBucketProblem(r status.Row) {
 		s.addProblem(r["node"], Problem{Kind: status.KindPause, Bucket: id, Text: r["status"], Remedy: remedy})
 	}
 	if verb == "" || r["error"] != "" {
-		s.addProblem(r["node"], Problem{Kind: status.KindServer, Bucket: id, Text: strings.TrimSuffix(r["status"]+": "+r["error"], ": "), Remedy: serverRemedies[r["status"]]})
+		s.addProblem(r["node"], Problem{Kind: status.KindServer, Bucket: id, Text: strings.TrimSuffix(r["status"]+": "+r["error"], ": "), Remedy: serverRemedy(r)})
 	}
 }
 
