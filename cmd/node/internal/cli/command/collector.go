@@ -105,11 +105,13 @@ type gcPacer struct {
 // whether p.percent has changed. The second is true when a busy period has ended, and the caller
 // should return unused memory to the OS.
 func (p *gcPacer) step(want int) (changed, calm bool) {
+	// Only a small heap exceeds the default. A fall to the default may therefore mean that the heap has
+	// grown, so it applies at once and does not end a busy period.
 	if want < p.percent { // decrease gradually, because the load may return
-		want = max(want, p.percent/2)
+		want = max(want, min(p.percent/2, defaultGCPercent))
 	}
 	changed, p.percent = want != p.percent, want
-	p.peakPercent = max(p.peakPercent, want)
+	p.peakPercent = max(p.peakPercent, min(want, defaultGCPercent))
 	p.secondsUntilRelease = max(p.secondsUntilRelease-1, 0)
 	if calm = !changed && p.percent <= p.peakPercent/2 && p.secondsUntilRelease == 0; calm {
 		p.peakPercent, p.secondsUntilRelease = p.percent, releaseIntervalSeconds

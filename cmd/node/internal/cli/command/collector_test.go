@@ -64,3 +64,12 @@ func TestMemoryGoesBackOnceAMinute(t *testing.T) {
 		t.Errorf("%d times in ten minutes", calm)
 	}
 }
+
+func TestGrowingHeapIsNotTakenForCalm(t *testing.T) {
+	p := gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
+	for second, want := range []int{400, 400, 100, 100, 100} {
+		if _, calm := p.step(want); calm || p.percent != want {
+			t.Errorf("second %d: %d%%, want %d%%; calm: %v", second, p.percent, want, calm)
+		}
+	}
+}
