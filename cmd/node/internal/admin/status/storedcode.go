@@ -60,7 +60,7 @@ func (o codeObstacles) stallRemedy(usual string) string {
 	case o.loginRejected:
 		return correctBucketLogin + " If the stall lasts, " + freeOneConnection
 	case o.noConnection:
-		return freeOneConnection
+		return freeOneConnection + " That does not help if the code is encrypted, hidden or dynamic: see docs/reference/pins.md."
 	}
 	return usual
 }
