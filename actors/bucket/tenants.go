@@ -72,14 +72,17 @@ func (a *accounts) lookUp(r *Request) {
 }
 
 // refreshLimits applies changed weights and limits to a request that has no connection yet. The request
-// stays with its tenant.
+// stays with its tenant. If clients are now grouped differently, that tenant is left without a limit,
+// because its requests may belong to many of the new tenants.
 func (r *Request) refreshLimits() {
 	if r.Limits == nil {
 		return
 	}
 	tenant, user := r.Limits.Limits()
-	r.Tenant.Weight, r.Tenant.Most, r.User = tenant.Weight, tenant.Most, user
-	r.tenant.Tenant = r.Tenant
+	if tenant.Name != r.Tenant.Name {
+		tenant = Tenant{Name: r.Tenant.Name}
+	}
+	r.Tenant, r.User, r.tenant.Tenant = tenant, user, tenant
 	if r.user != nil {
 		r.user.Most = user.Most
 	}

@@ -139,3 +139,27 @@ func TestTurnsByWeight(t *testing.T) {
 		}
 	}
 }
+
+type currentLimits struct{ tenant, user Tenant }
+
+func (l currentLimits) Limits() (tenant, user Tenant) { return l.tenant, l.user }
+
+// Requests that were queued before fairness.tenant was set share one account. One tenant's limit must
+// not apply to all of them together.
+func TestChangedLimitAppliesOnlyToItsTenant(t *testing.T) {
+	for name, tt := range map[string]struct{ queuedAs, current, want Tenant }{
+		"same tenant":      {Tenant{"a", 1, 1}, Tenant{"a", 2, 3}, Tenant{"a", 2, 3}},
+		"tenants added":    {Tenant{}, Tenant{"a", 1, 2}, Tenant{}},
+		"tenants removed":  {Tenant{"a", 1, 2}, Tenant{}, Tenant{Name: "a"}},
+		"tenants replaced": {Tenant{"web", 1, 40}, Tenant{"db1", 1, 2}, Tenant{Name: "web"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := &Request{Tenant: tt.queuedAs, Limits: currentLimits{tenant: tt.current}}
+			newAccounts().recordEnqueue(r)
+			r.refreshLimits()
+			if got := r.tenant.Tenant; got != tt.want {
+				t.Errorf("account = %+v, want %+v", got, tt.want)
+			}
+		})
+	}
+}
