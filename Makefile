@@ -71,7 +71,7 @@ API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030
 	9843c0045883ed33122258ec3855a5458a3a4e1b
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full program race lint lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day bench pooling mission tenants tenants-full overload failover drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help build generate demo test test-full program race lint linter lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day bench pooling mission tenants tenants-full overload failover drivers external sqlserver pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -125,6 +125,8 @@ typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm c
 
 bin/gotestsum:
 	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
+
+linter: $(LINT)
 
 $(LINT):
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
