@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// noisyWait is the wait in the queue from which a dominant tenant is reported.
+	// noisyWait is the wait in the queue from which a dominant tenant or idle sessions are reported.
 	noisyWait = 500 * time.Millisecond
 	// minSlowRequests is the number of slow requests from which a server can be reported as slow.
 	minSlowRequests = 3
@@ -25,8 +25,10 @@ const (
 
 // load describes the clients that hold or await a bucket's connections.
 type load struct {
-	stall    stall
-	byTenant map[tenantstats.Tenant]demand
+	stall        stall
+	byTenant     map[tenantstats.Tenant]demand
+	inUse        int // connections that clients hold
+	idleSessions int // those of inUse that transaction pooling might free
 }
 
 // demand counts requests in progress.
@@ -42,6 +44,10 @@ func (d demand) plus(o demand) demand {
 func (l *load) add(d *session.Doing) {
 	if d.Has {
 		l.stall.add(d)
+		l.inUse++
+		if d.Idle && !d.InTx && !d.Pool && d.NotPooled == "" {
+			l.idleSessions++
+		}
 	}
 	var one demand
 	switch {
@@ -126,6 +132,10 @@ func (l *load) diagnose(c circumstances) (why, help string) {
 	}
 	if why != "" || l.stall.readers > 0 { // a client that does not read also prolongs its request
 		return why, help
+	}
+	if c.oldestWait >= noisyWait && 2*l.idleSessions > l.inUse {
+		return fmt.Sprintf(whyIdle+"%d of %d connections belong to idle clients in session pooling", l.idleSessions, l.inUse),
+			"Shrink the applications' pools, raise max_connections, or use transaction pooling. SHOW POOLING has the next step for that."
 	}
 	slow, slowHelp := l.slowResponses(c.completed)
 	if slow != "" && c.completed[0].all == 0 { // nothing completes, so only another tenant's requests are evidence of noise

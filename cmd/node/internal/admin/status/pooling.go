@@ -52,6 +52,7 @@ const (
 	whyNoisy    = "noisy tenant: "
 	whySlow     = "slow responses: "
 	whyOverload = "overloaded: "
+	whyIdle     = "idle sessions: "
 	whyRejected = "bucket login rejected: "
 )
 
@@ -59,10 +60,10 @@ const (
 // bucket's own login.
 func IsRejectedLogin(why string) bool { return strings.HasPrefix(why, whyRejected) }
 
-// IsAdvice reports whether the why column of SHOW POOLING names a noisy tenant, a slow server or
-// an overload.
+// IsAdvice reports whether the why column of SHOW POOLING names a noisy tenant, a slow server, an
+// overload or idle sessions.
 func IsAdvice(why string) bool {
-	return strings.HasPrefix(why, whyNoisy) || strings.HasPrefix(why, whySlow) || strings.HasPrefix(why, whyOverload)
+	return strings.HasPrefix(why, whyNoisy) || strings.HasPrefix(why, whySlow) || strings.HasPrefix(why, whyOverload) || strings.HasPrefix(why, whyIdle)
 }
 
 // isDiagnosis reports whether the why column of SHOW POOLING explains a delay of the whole bucket.
