@@ -42,6 +42,7 @@ func (g *Governor) slowServerError(r *Request) error {
 	return &refusal.Error{
 		Cause: refusal.BackendUnavailable, Bucket: g.cfg.ID, Node: g.cfg.Node, Waited: time.Since(r.arrived),
 		Detail: "the server has not responded to the login yet", Err: errSlowServer,
+		Remedy: "Retry later. If logins stay slow, check the network and the server's load and logon triggers, or raise login_wait.",
 	}
 }
 

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,5 +63,11 @@ func TestRequestsArePatient(t *testing.T) {
 		if got := r.deadline.Sub(now); got != tc.deadline || r.loginDeadline.IsZero() == tc.answer {
 			t.Errorf("%+v: %v, answer by %v", tc, got, r.loginDeadline)
 		}
+	}
+}
+
+func TestSlowLoginNamesTheSetting(t *testing.T) {
+	if err := new(Governor).slowServerError(&Request{}); !strings.Contains(err.Error(), "login_wait") {
+		t.Error(err)
 	}
 }

@@ -26,7 +26,10 @@ const (
 // even room to send the error, so the caller must just close the socket.
 func (r *clientAdmission) checkCapacity(clients, backends int) (why *refusal.Error, tell bool) {
 	if r.maxClients > 0 && clients >= r.maxClients {
-		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.maxClients)}, clients < r.maxClients+maxConcurrentRejections
+		return &refusal.Error{
+			Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.maxClients),
+			Remedy: "Close unused connections, which SHOW CLIENTS lists, or raise the limit and restart the node.",
+		}, clients < r.maxClients+maxConcurrentRejections
 	}
 	if r.maxFiles > 0 {
 		if left := r.maxFiles - reservedFiles - clients - backends; left <= maxConcurrentRejections {

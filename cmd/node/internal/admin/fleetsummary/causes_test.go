@@ -109,6 +109,7 @@ func TestRemedyNamesTheSetting(t *testing.T) {
 func TestRemedyForAnUnreachableServer(t *testing.T) {
 	for failure, want := range map[string]string{
 		"prelogin to a:1: the server does not support the encryption that backend_tls requires": "Enable encryption",
+		"connect to a:1: dial tcp a:1: connect: connection refused":                             "host and port",
 		"login to a:1: connection_timeout reached":                                              "logins are slow",
 		"prelogin to a:1: connection_timeout reached":                                           "",
 	} {

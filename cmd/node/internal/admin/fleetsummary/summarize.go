@@ -222,9 +222,11 @@ func serverRemedy(r status.Row) string {
 	case r["status"] == "full":
 		return "Lower max_connections to what the server allows, or raise the server's limit."
 	case strings.Contains(r["error"], "encryption that backend_tls requires"):
-		return "Enable encryption on the server. Or set backend_tls.mode: off, which sends passwords unencrypted."
+		return "Enable encryption on the server. Or set backend_tls.mode: off for this bucket, which sends passwords unencrypted."
 	case strings.HasPrefix(r["error"], "login to ") && strings.Contains(r["error"], "connection_timeout reached"):
 		return "The server accepts connections, but its logins are slow. Check its load and logon triggers, or raise connection_timeout."
+	case strings.HasPrefix(r["error"], "connect to "):
+		return "Check that the server is running and reachable from the node, and check the bucket's host and port."
 	}
 	return ""
 }

@@ -1,0 +1,13 @@
+package node
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestClientLimitMentionsTheRestart(t *testing.T) {
+	admission := clientAdmission{maxClients: 1}
+	if why, _ := admission.checkCapacity(1, 0); why == nil || !strings.Contains(why.Error(), "restart") {
+		t.Error(why)
+	}
+}
