@@ -225,7 +225,7 @@ tenants: ## move 300 of 300,000 tenants while 30,000 clients write, and write do
 
 tenants-full: ## the same with 300,000 connected clients on 16 nodes, one of which is upgraded, and write docs/results/tenants-full.md
 	$(GO) run ./scripts/tenants --nodes 16 --clients 300000 --writers 4000 --interval 20s --moves 250 --move-clients 16 \
-		--upgrade --time-limit 20m --document docs/results/tenants-full.md $(TENANTSFLAGS)
+		--upgrade --timer-slack 2ms --time-limit 20m --document docs/results/tenants-full.md $(TENANTSFLAGS)
 
 overload: ## offer a fleet up to five times its capacity and write docs/results/overload.md
 	$(GO) run ./scripts/overload --document docs/results/overload.md

@@ -31,6 +31,9 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := setTimerSlack(o.timerSlack); err != nil {
+		return err
+	}
 	stamp := publish.NewStamp(ctx, "go run ./scripts/tenants", args...)
 	dir, cleanUp, err := rig.WorkDir(o.keep, "tenants")
 	if err != nil {

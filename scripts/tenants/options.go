@@ -16,7 +16,7 @@ type options struct {
 	interval, steady, idle           time.Duration
 	signUpInterval, removalInterval  time.Duration
 	waitTimeout, timeLimit           time.Duration
-	queueTimeout                     time.Duration
+	queueTimeout, timerSlack         time.Duration
 	upgrade, kill                    bool
 	seed                             uint64
 }
@@ -45,6 +45,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.waitTimeout, "patience", 3*time.Minute, "timeout of each step that makes no progress")
 	f.DurationVar(&o.queueTimeout, "queue-timeout", 30*time.Second, "the nodes' queue_timeout, which must outlast each pause")
 	f.DurationVar(&o.timeLimit, "time-limit", 0, "time after which the run stops and reports how far it got (0: unlimited)")
+	f.DurationVar(&o.timerSlack, "timer-slack", 0, "how long Linux may delay the timers of all processes, to save context switches (0: its default)")
 	f.BoolVar(&o.upgrade, "upgrade", false, "upgrade the node in place instead of restarting it; none of its clients may notice")
 	f.BoolVar(&o.kill, "kill", false, "restart the node with SIGKILL instead of SIGTERM")
 	f.Uint64Var(&o.seed, "seed", 1, "seed for the choice of tenants and destinations")
@@ -80,6 +81,8 @@ func (o options) check() error {
 	// Each batch leaves one bucket, and the buckets take turns.
 	entries := max(o.moves+o.clients-moving, o.buckets*min(o.batch, o.moves)*((o.batches()+o.buckets-1)/o.buckets))
 	switch {
+	case o.timerSlack < 0:
+		return errors.New("--timer-slack must not be negative")
 	case o.upgrade && o.kill:
 		return errors.New("--kill needs --upgrade=false")
 	case o.moveClients < o.nodes:
