@@ -100,7 +100,7 @@ func Start(o Options) (*Server, error) {
 	}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	s.handshake.Shake = func(t *tls.Conn) error { return t.HandshakeContext(s.ctx) }
-	s.watchdog = watchdog{start: s.wg.Go, each: s.eachWatch, done: s.ctx.Done()}
+	s.watchdog = watchdog{start: s.wg.Go, done: s.ctx.Done()}
 	s.wg.Go(func() { s.accept(ln) })
 	return s, nil
 }
@@ -255,15 +255,6 @@ func (s *Server) addSession(ses *session) int {
 	}
 	s.sessions[spid] = ses
 	return spid
-}
-
-func (s *Server) eachWatch(look func(*watch)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, ses := range s.sessions {
-		look(ses.in.watch)
-		ses.streams.each(func(stream *session) { look(stream.in.watch) })
-	}
 }
 
 func (s *Server) removeSession(spid int) {

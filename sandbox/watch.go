@@ -1,6 +1,8 @@
 package sandbox
 
 import (
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +32,8 @@ const (
 // when it needs the next packet.
 type watch struct {
 	word     atomic.Uint64
-	seen     uint64 // the value of watch.word at the previous tick; only the watchdog uses it
+	seen     uint64      // the value of watch.word at the previous tick; only the watchdog uses it
+	listed   atomic.Bool // the watchdog polls this watch
 	result   chan watchResult
 	read     func() (tds.Header, []byte, error)
 	onResult func(watchResult)
@@ -54,6 +57,7 @@ func newWatch(r *packetReader, dog *watchdog, notice func(watchResult)) *watch {
 func (w *watch) arm() {
 	if v := w.word.Load(); v&watchMask == watchOff {
 		w.word.Store(v + watchNext + watchArmed)
+		w.watchdog.add(w)
 		w.watchdog.wake()
 	}
 }
@@ -99,12 +103,23 @@ func (w *watch) run() {
 	w.result <- p
 }
 
-// watchdog polls all watches on every tick, for as long as there are requests.
+// watchdog polls the watches of recent requests on every tick, for as long as there are requests.
 type watchdog struct {
 	awake atomic.Bool
-	start func(func())            // runs a function on a goroutine that the server waits for
-	each  func(look func(*watch)) // visits all watches
-	done  <-chan struct{}         // closed to stop the watchdog
+	start func(func())    // runs a function on a goroutine that the server waits for
+	done  <-chan struct{} // closed to stop the watchdog
+
+	mu      sync.Mutex
+	watches []*watch
+}
+
+// add makes the watchdog poll w until a tick finds it inactive.
+func (d *watchdog) add(w *watch) {
+	if !w.listed.Load() && w.listed.CompareAndSwap(false, true) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.watches = append(d.watches, w)
+	}
 }
 
 // wake starts the watchdog if it sleeps.
@@ -139,10 +154,15 @@ func (d *watchdog) run() {
 }
 
 func (d *watchdog) poll() (active bool) {
-	d.each(func(w *watch) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.watches = slices.DeleteFunc(d.watches, func(w *watch) bool {
 		if w.poll() {
-			active = true
+			return false
 		}
+		w.listed.Store(false)
+		// A request that began since the poll may have found the watch still listed.
+		return w.word.Load() == w.seen || !w.listed.CompareAndSwap(false, true)
 	})
-	return active
+	return len(d.watches) > 0
 }

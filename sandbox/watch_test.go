@@ -16,9 +16,8 @@ func TestWatch(t *testing.T) {
 		done := make(chan struct{})
 		packets := make(chan tds.Header, 1)
 		var reads, noticed atomic.Int32
-		var w *watch
-		dog := &watchdog{start: wg.Go, each: func(look func(*watch)) { look(w) }, done: done}
-		w = newWatch(&packetReader{}, dog, func(watchResult) { noticed.Add(1) })
+		dog := &watchdog{start: wg.Go, done: done}
+		w := newWatch(&packetReader{}, dog, func(watchResult) { noticed.Add(1) })
 		w.read = func() (tds.Header, []byte, error) {
 			reads.Add(1)
 			return <-packets, nil, nil
