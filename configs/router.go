@@ -215,6 +215,10 @@ func (r *Router) AccountTerms(tenant, userAlias string) (weight, maxConnections 
 // FoldName returns the form in which names are compared. Case (as in [strings.EqualFold]) and
 // trailing spaces are ignored, as in SQL Server's usual collations.
 func FoldName(name string) string {
+	name = strings.TrimRight(name, " ")
+	if isLowerASCII(name) {
+		return name
+	}
 	return strings.Map(func(r rune) rune {
 		if r >= utf8.RuneSelf {
 			for first, next := r, unicode.SimpleFold(r); next != first; next = unicode.SimpleFold(next) {
@@ -225,5 +229,14 @@ func FoldName(name string) string {
 			r += 'a' - 'A'
 		}
 		return r
-	}, strings.TrimRight(name, " "))
+	}, name)
+}
+
+func isLowerASCII(s string) bool {
+	for _, c := range []byte(s) {
+		if c >= utf8.RuneSelf || 'A' <= c && c <= 'Z' {
+			return false
+		}
+	}
+	return true
 }

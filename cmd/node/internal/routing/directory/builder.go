@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"unicode"
@@ -75,6 +76,38 @@ func (b *builder) addUnchanged(at position) bool {
 	return true
 }
 
+// addUnchangedLines is addUnchanged for the lines at the start of text, of which the first has the given
+// number. It returns how many it has added, and their size. A reread spends most of its time here.
+func (b *builder) addUnchangedLines(text []byte, line int) (count, size int) {
+	m, first := b.m, b.expected
+	expected := m.base.list[first:min(len(m.base.list), first+maxEntries-m.size)]
+	for _, r := range expected {
+		rest := text[size:]
+		length := bytes.IndexByte(rest, '\n')
+		if length <= 0 || b.seen.has(first+count) {
+			break
+		}
+		end := length
+		if rest[end-1] == '\r' {
+			end--
+		}
+		if hashLine(rest[:end]) != r.text {
+			break
+		}
+		b.seen.add(first + count)
+		m.kept.add(first + count)
+		m.counts[r.bucket]++
+		count++
+		size += length + 1
+	}
+	if count > 0 {
+		b.expected += count
+		m.size += count
+		b.order = append(b.order, span{m.base, first, count, line})
+	}
+	return count, size
+}
+
 // add adds a parsed row. An empty bucket leaves the name unassigned.
 func (b *builder) add(at position, name, bucket string) error {
 	m, key := b.m, configs.FoldName(name)
@@ -87,7 +120,7 @@ func (b *builder) add(at position, name, bucket string) error {
 		return b.errorf(at.line, "the name is empty")
 	case utf8.RuneCountInString(name) > maxNameLength:
 		return b.errorf(at.line, "the name %.30q... is longer than %d characters", name, maxNameLength)
-	case strings.ContainsFunc(name, isInvalidInName):
+	case !isIdentifier(name) && strings.ContainsFunc(name, isInvalidInName):
 		return b.errorf(at.line, "the name %+q contains a control character or a damaged character", name)
 	case in != nil && in.list[first].bucket != id:
 		return b.errorf(at.line, "%q is mapped to bucket %q, but %s %d maps it to %q", name, bucket, b.unit, b.lineOf(in, first), m.buckets[in.list[first].bucket])

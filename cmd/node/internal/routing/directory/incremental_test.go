@@ -98,6 +98,7 @@ func TestEarlierReadsDoNotMatter(t *testing.T) {
 				}
 			}
 			text := "name,bucket,note\n" + strings.Join(edited, "\n") + "\n"
+			text = strings.ReplaceAll(text, "\n", []string{"\n", "\n", "\r\n", "\r", "\r\r\n", "\x1a\n\ufeff"}[rng.IntN(6)])
 			text = text[:len(text)-max(rng.IntN(20)-15, 0)]
 			want, wantErr := parseCSV(strings.NewReader(text), configs.DirectoryByDatabase, testBuckets, nil)
 			got, err := parseCSV(strings.NewReader(text), configs.DirectoryByDatabase, testBuckets, earlier)
@@ -158,19 +159,30 @@ func TestSignUpsAreAppendedToTheSavedCopy(t *testing.T) {
 	step(tenants(105, "b1"), false)
 }
 
+// The source and the saved copy are both processed in blocks of 64 KiB.
+func TestChangesInALargeFile(t *testing.T) {
+	c, text := fileConfig(t), tenants(30_000, "b1")
+	s := advance(t, nil, c, text)
+	text = strings.NewReplacer("t9000,b1\n", "", "t20000,b1", "t20000,b2").Replace(text)
+	s = advance(t, s, c, text)
+	if s.changes != (Changes{Moved: 1, Removed: 1}) || s.latest.parsed != 2 {
+		t.Errorf("%+v after parsing %d rows; %v", s.changes, s.latest.parsed, s.Err)
+	}
+	if saved, _, err := loadSaved(s.savedCopyPath, s.id, false); err != nil || !maps.Equal(contents(saved), contents(s.Mapping)) {
+		t.Errorf("the saved copy differs; %v", err)
+	}
+	s = advance(t, s, c, text+"t25000,b2\n")
+	if want := `line 30000: "t25000" is mapped to bucket "b2", but line 25000 maps`; !strings.Contains(fmt.Sprint(s.Err), want) {
+		t.Errorf("got %v, want %s", s.Err, want)
+	}
+}
+
 // BenchmarkChange reads, compares and saves a file of 300,000 names after each change.
 func BenchmarkChange(b *testing.B) {
 	for _, kind := range []string{"none", "sign-up", "removal", "100 moves"} {
 		b.Run(kind, func(b *testing.B) {
-			c := fileConfig(b)
-			for i := range 120 {
-				c.Buckets = append(c.Buckets, configs.Bucket{ID: fmt.Sprintf("bucket-%03d", i)})
-			}
+			c, text := largeDirectory(b)
 			const width = len("tenant_000000,bucket-000\n")
-			var text []byte
-			for i := range 300_000 {
-				text = fmt.Appendf(text, "tenant_%06d,bucket-%03d\n", i, i%120)
-			}
 			s, n := advance(b, nil, c, string(text)), 0
 			for b.Loop() {
 				b.StopTimer()
@@ -196,4 +208,29 @@ func BenchmarkChange(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkStart does what an upgrade does with a file of 300,000 names that has a saved copy.
+func BenchmarkStart(b *testing.B) {
+	c, text := largeDirectory(b)
+	advance(b, nil, c, string(text))
+	for b.Loop() {
+		if err := CheckStart(b.Context(), c); err != nil {
+			b.Fatal(err)
+		}
+		text = text[len("tenant_000000,bucket-000\n"):]
+		advance(b, nil, c, string(text))
+	}
+}
+
+func largeDirectory(b *testing.B) (c *configs.Config, text []byte) {
+	b.Helper()
+	c = fileConfig(b)
+	for i := range 120 {
+		c.Buckets = append(c.Buckets, configs.Bucket{ID: fmt.Sprintf("bucket-%03d", i)})
+	}
+	for i := range 300_000 {
+		text = fmt.Appendf(text, "tenant_%06d,bucket-%03d\n", i, i%120)
+	}
+	return c, text
 }

@@ -13,8 +13,8 @@ var seed = maphash.MakeSeed()
 type rows struct {
 	names    strings.Builder // all names, concatenated
 	list     []row
-	index    []int32 // hash table with linear probing: a position in list plus 1, or 0
-	suspects []int   // positions of the names that cause a warning
+	index    []slot // hash table with linear probing
+	suspects []int  // positions of the names that cause a warning
 }
 
 type row struct {
@@ -22,6 +22,15 @@ type row struct {
 	end    uint32 // end of the name in rows.names
 	bucket int32  // index into Mapping.buckets
 }
+
+// slot is an element of an index. Its low bits are a position in rows.list plus 1, or 0 if it is empty. The
+// others are a part of the name's hash, so that a search rarely has to read another name.
+type slot uint32
+
+const (
+	positionMask slot = 1<<20 - 1
+	_                 = positionMask - maxEntries // does not compile unless all positions fit
+)
 
 // textHash identifies the text from which a row was parsed. The seed is random, so two texts have the
 // same hash with a probability of 2^-63. The value 0 stands for an unknown text, and matches none.
@@ -41,13 +50,23 @@ func (r *rows) name(i int) string {
 	return r.names.String()[start:r.list[i].end]
 }
 
-// slot returns the element of the index that has the name, or else the empty one where it belongs.
-func (r *rows) slot(name string) *int32 {
-	for at := maphash.String(seed, name); ; at++ {
-		if s := &r.index[at&uint64(len(r.index)-1)]; *s == 0 || r.name(int(*s-1)) == name {
-			return s
+func (s slot) position() int { return int(s&positionMask) - 1 }
+
+// probe returns the slot that has the name, or else the empty one where it belongs, and the name's high bits.
+func (r *rows) probe(name string) (s *slot, tag slot) {
+	hash := maphash.String(seed, name)
+	tag = slot(hash>>32) &^ positionMask
+	for at := hash; ; at++ {
+		s = &r.index[at&uint64(len(r.index)-1)]
+		if *s == 0 || *s&^positionMask == tag && r.name(s.position()) == name {
+			return s, tag
 		}
 	}
+}
+
+func (r *rows) addToIndex(name string, position int) {
+	s, tag := r.probe(name)
+	*s = tag | slot(position+1)
 }
 
 // find returns the position of a name, or -1.
@@ -55,15 +74,16 @@ func (r *rows) find(name string) int {
 	if len(r.list) == 0 {
 		return -1
 	}
-	return int(*r.slot(name)) - 1
+	s, _ := r.probe(name)
+	return s.position()
 }
 
 // reserve enlarges the index, so that it is at most two thirds full with count names.
 func (r *rows) reserve(count int) {
 	if need := count + count/2 + 1; need > len(r.index) {
-		r.index = make([]int32, 1<<bits.Len(uint(need)))
+		r.index = make([]slot, 1<<bits.Len(uint(need)))
 		for i := range r.list {
-			*r.slot(r.name(i)) = int32(i + 1)
+			r.addToIndex(r.name(i), i)
 		}
 	}
 }
@@ -74,7 +94,7 @@ func (r *rows) add(name string, bucket int32, text textHash) {
 	if isSuspect(name) {
 		r.suspects = append(r.suspects, len(r.list))
 	}
-	*r.slot(name) = int32(len(r.list) + 1)
+	r.addToIndex(name, len(r.list))
 	r.names.WriteString(name)
 	r.list = append(r.list, row{text, uint32(r.names.Len()), bucket})
 }

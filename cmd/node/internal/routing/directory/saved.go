@@ -98,18 +98,36 @@ func (c savedCopy) summaryOf(m *Mapping, source string, read time.Time) savedSum
 	return s
 }
 
-func appendRow(b []byte, name string, bucket int32) []byte {
-	return append(append(append(strconv.AppendInt(b, int64(bucket), 10), '\t'), name...), '\n')
+// rowEncoder has the start of a line for each bucket.
+type rowEncoder []string
+
+func (m *Mapping) rowEncoder() (e rowEncoder) {
+	for i := range m.buckets {
+		e = append(e, strconv.Itoa(i)+"\t")
+	}
+	return e
+}
+
+func (e rowEncoder) appendRow(b []byte, name string, bucket int32) []byte {
+	return append(append(append(b, e[bucket]...), name...), '\n')
 }
 
 func (m *Mapping) encode(to io.Writer, s savedSummary) error {
 	summary, summaryErr := s.encode()
 	buckets, bucketsErr := json.Marshal(m.buckets[1:])
-	w := bufio.NewWriterSize(to, 64<<10)
+	w := bufio.NewWriter(to) // Flush returns any error
 	fmt.Fprintf(w, "%s,\"buckets\":%s}\n", summary, buckets)
+	const blockSize = 64 << 10
+	encoder := m.rowEncoder()
+	block := make([]byte, 0, 2*blockSize)
 	for name, bucket := range m.unsharedRows(nil) {
-		_, _ = w.Write(appendRow(w.AvailableBuffer(), name, bucket)) // Flush returns the error
+		block = encoder.appendRow(block, name, bucket)
+		if len(block) >= blockSize {
+			_, _ = w.Write(block)
+			block = block[:0]
+		}
 	}
+	_, _ = w.Write(block)
 	for name, bucket := range m.missing {
 		fmt.Fprintf(w, "%s\t%s\n", bucket, name)
 	}
@@ -153,9 +171,10 @@ func (c savedCopy) extend(path string, m *Mapping, read time.Time) (savedCopy, e
 		return c, errReplaced
 	}
 	var lines []byte
+	encoder := m.rowEncoder()
 	for name, bucket := range m.unsharedRows(c.mapping) {
 		if in, _ := c.mapping.find(name); in == nil {
-			lines = appendRow(lines, name, bucket)
+			lines = encoder.appendRow(lines, name, bucket)
 		}
 	}
 	c.summary.Checksum = c.checksumOf(m)
@@ -208,6 +227,9 @@ func decodeMapping(r io.Reader, source string) (*Mapping, time.Time, error) {
 		return nil, time.Time{}, errors.New("it is a copy of another source")
 	}
 	b := newBuilder(h.Buckets, "line")
+	expected := min(max(h.Entries, 0), maxEntries)
+	b.m.extra.list = make([]row, 0, expected)
+	b.m.extra.reserve(expected)
 	for line := 2; b.m.Len() < h.Entries && lines.Scan(); line++ {
 		number, name, _ := strings.Cut(lines.Text(), "\t")
 		i, err := strconv.Atoi(number)

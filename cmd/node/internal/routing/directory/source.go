@@ -38,6 +38,11 @@ func CheckSettings(d configs.Directory) (err error) {
 
 // CheckStart reports whether a node could start with c, from the source or from its saved copy.
 func CheckStart(ctx context.Context, c *configs.Config) error {
+	if s := newState(c); c.Directory.Enabled() {
+		if _, _, err := loadSaved(s.savedCopyPath, s.id, false); err == nil {
+			return nil // the node would start whatever the source has
+		}
+	}
 	_, err := (*State)(nil).Next(ctx, c)
 	return err
 }

@@ -27,12 +27,28 @@ var suspectNameKinds = []struct {
 }
 
 func isSuspect(name string) bool {
+	if isIdentifier(name) {
+		return false
+	}
 	for _, s := range suspectNameKinds {
 		if s.matches(name) {
 			return true
 		}
 	}
 	return false
+}
+
+// isIdentifier reports whether a name has only ASCII letters, digits and underscores. Most names do, and
+// need no other check.
+func isIdentifier(name string) bool {
+	for _, c := range []byte(name) {
+		switch {
+		case 'a' <= c && c <= 'z', '0' <= c && c <= '9', c == '_', 'A' <= c && c <= 'Z':
+		default:
+			return false
+		}
+	}
+	return true
 }
 
 func isQuoted(name string) bool {

@@ -13,7 +13,11 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-const maxLineLength = 64 << 10
+const (
+	maxLineLength = 64 << 10
+	byteOrderMark = "\ufeff"
+	endOfFileMark = "\x1a" // written by cmd.exe's copy
+)
 
 var errWorkbook = errors.New("this is an Excel workbook or an archive: save it as CSV")
 
@@ -23,7 +27,7 @@ type textReader struct {
 	blocks     *bufio.Scanner // yields whole lines, many at a time
 	block      []byte
 	at, cr, lf int  // offsets in block of the next line, CR and LF; len(block) if there is none
-	plain      bool // block is UTF-8 without zero bytes
+	plain      bool // block is UTF-8 without zero bytes, byte order marks or end-of-file marks
 
 	head          [][]byte // the first lines, after peek
 	line          []byte
@@ -115,12 +119,25 @@ func (t *textReader) next() (line []byte, _ error) {
 		return nil, t.err
 	}
 	t.count++
-	line = bytes.TrimPrefix(t.cutLine(), []byte("\ufeff"))
-	line = bytes.TrimSuffix(line, []byte{0x1a}) // the end-of-file mark of cmd.exe's copy
+	line = t.cutLine()
 	if !t.plain {
 		line, t.err = t.decode(line)
 	}
 	return line, t.err
+}
+
+// verbatim returns some of the following lines, with their line breaks, if they need no decoding.
+func (t *textReader) verbatim() []byte {
+	if !t.plain || t.count < len(t.head) || t.lf == len(t.block) {
+		return nil
+	}
+	return t.block[t.at:]
+}
+
+// skip consumes whole lines that verbatim has returned.
+func (t *textReader) skip(count, size int) {
+	t.count += count
+	t.at += size
 }
 
 func (t *textReader) nextBlock() error {
@@ -134,7 +151,8 @@ func (t *textReader) nextBlock() error {
 	t.at = 0
 	t.cr = -1
 	t.lf = -1
-	t.plain = bytes.IndexByte(t.block, 0) < 0 && utf8.Valid(t.block)
+	t.plain = bytes.IndexByte(t.block, 0) < 0 && utf8.Valid(t.block) &&
+		!bytes.Contains(t.block, []byte(byteOrderMark)) && !bytes.Contains(t.block, []byte(endOfFileMark))
 	return nil
 }
 
@@ -166,6 +184,8 @@ func (t *textReader) index(c byte) int {
 }
 
 func (t *textReader) decode(line []byte) ([]byte, error) {
+	line = bytes.TrimPrefix(line, []byte(byteOrderMark))
+	line = bytes.TrimSuffix(line, []byte(endOfFileMark))
 	if bytes.IndexByte(line, 0) >= 0 {
 		return nil, fmt.Errorf("line %d: contains zero bytes: the file is incomplete, or mixes UTF-16 with another encoding", t.count)
 	}
