@@ -86,13 +86,13 @@ func Start(cfg Config) (*Gossip, error) {
 func (g *Gossip) open(ml *memberlist.Config) error {
 	cfg := &g.cfg
 	logger := libraryLogger(g.log, g.noteProblem)
-	inner := cfg.Transport
+	var inner endpoint = cfg.Transport
 	if inner == nil {
 		t, err := listenNet(cfg.BindAddr, cfg.BindPort, logger)
 		if err != nil {
 			return err
 		}
-		cfg.BindPort = t.GetAutoBindPort()
+		cfg.BindPort = t.addr().Port
 		inner = t
 	}
 	g.net = wrapTransport(inner)
@@ -168,6 +168,9 @@ func (g *Gossip) Addr() string { return g.net.addr.Load().String() }
 // Members returns this member and then the others, sorted by ID. It includes those that
 // left or failed within the last minute.
 func (g *Gossip) Members() []Member { return g.members.list() }
+
+// CountAlive returns how many of the Members are alive.
+func (g *Gossip) CountAlive() int { return g.members.countAlive() }
 
 // Missing returns the names of the members that failed within the last 15 minutes, unless a member
 // with that name has been alive since.

@@ -188,6 +188,20 @@ func (t *members) sweep(now time.Time) (gone []string) {
 	return gone
 }
 
+func (t *members) countAlive() (n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.self.State == Alive {
+		n++
+	}
+	for _, e := range t.byID {
+		if e.State == Alive {
+			n++
+		}
+	}
+	return n
+}
+
 // list returns copies of all members: this one first, then the others sorted by ID.
 func (t *members) list() []Member {
 	t.mu.Lock()

@@ -17,7 +17,7 @@ type queue struct {
 	mu sync.Mutex
 	// tiers[i] holds the values that have been sent i times, oldest first.
 	tiers []*list.List
-	items map[register]*list.Element
+	items map[register]*queued
 }
 
 type register struct{ id, key string }
@@ -25,10 +25,11 @@ type register struct{ id, key string }
 type queued struct {
 	register
 	entry
-	tier int
+	tier    int
+	element *list.Element // in that tier
 }
 
-func newQueue() *queue { return &queue{items: map[register]*list.Element{}} }
+func newQueue() *queue { return &queue{items: map[register]*queued{}} }
 
 // add queues a value at the end of the given tier. If the same key is already queued in that tier
 // or a lower one, add updates the queued value in place. It never replaces a newer version.
@@ -41,8 +42,7 @@ func (q *queue) insert(id, key string, e entry, tier int, front bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := register{id, key}
-	if el := q.items[r]; el != nil {
-		old := el.Value.(*queued)
+	if old := q.items[r]; old != nil {
 		if e.version < old.version {
 			return
 		}
@@ -50,12 +50,14 @@ func (q *queue) insert(id, key string, e entry, tier int, front bool) {
 			old.entry = e
 			return
 		}
-		q.remove(el)
+		q.remove(old.element)
 	}
 	if len(q.items) >= maxQueued {
 		q.evict()
 	}
-	q.push(&queued{register: r, entry: e, tier: tier}, front)
+	it := &queued{register: r, entry: e, tier: tier}
+	q.items[r] = it
+	q.push(it, front)
 }
 
 func (q *queue) push(it *queued, front bool) {
@@ -64,9 +66,9 @@ func (q *queue) push(it *queued, front bool) {
 	}
 	l := q.tiers[it.tier]
 	if front {
-		q.items[it.register] = l.PushFront(it)
+		it.element = l.PushFront(it)
 	} else {
-		q.items[it.register] = l.PushBack(it)
+		it.element = l.PushBack(it)
 	}
 }
 
@@ -90,9 +92,9 @@ func (q *queue) evict() {
 func (q *queue) drop(id string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for r, el := range q.items {
+	for r, it := range q.items {
 		if r.id == id {
-			q.remove(el)
+			q.remove(it.element)
 		}
 	}
 }
@@ -122,9 +124,9 @@ func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 	}
 	var (
 		room   = limit - maxHeader
-		picked []*list.Element
+		picked = make([]*list.Element, 0, 64)
 		counts = map[string]int{}
-		order  []string
+		order  = make([]string, 0, 16)
 		skips  int
 	)
 	for t := range q.tiers {
@@ -163,10 +165,13 @@ func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 	}
 	for _, el := range picked {
 		it := el.Value.(*queued)
-		q.remove(el)
-		if it.tier++; it.tier < transmits {
-			q.push(it, false)
+		if it.tier+1 >= transmits {
+			q.remove(el)
+			continue
 		}
+		q.tiers[it.tier].Remove(el)
+		it.tier++
+		q.push(it, false)
 	}
 	return b
 }

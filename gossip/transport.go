@@ -2,8 +2,6 @@ package gossip
 
 import (
 	"context"
-	"fmt"
-	"log"
 	"net"
 	"sync/atomic"
 	"time"
@@ -11,10 +9,19 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport wraps memberlist's transport. It counts sent packets and, unlike the
-// original, aborts dials and dialed connections on shutdown.
+// endpoint is the part of a memberlist.NodeAwareTransport that uses its own port.
+type endpoint interface {
+	FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
+	WriteToAddress(b []byte, a memberlist.Address) (time.Time, error)
+	PacketCh() <-chan *memberlist.Packet
+	StreamCh() <-chan net.Conn
+	Shutdown() error
+}
+
+// transport implements memberlist.NodeAwareTransport. It counts sent packets, and aborts dials and
+// dialed connections on shutdown.
 type transport struct {
-	memberlist.NodeAwareTransport
+	endpoint
 	ctx    context.Context
 	cancel context.CancelFunc
 	// addr is the result of the last FinalAdvertiseAddr.
@@ -28,45 +35,28 @@ type contextDialer interface {
 	DialContext(ctx context.Context, addr string) (net.Conn, error)
 }
 
-func wrapTransport(inner memberlist.NodeAwareTransport) *transport {
-	t := &transport{NodeAwareTransport: inner}
+func wrapTransport(inner endpoint) *transport {
+	t := &transport{endpoint: inner}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
-// listenNet opens the port for UDP and TCP. With port 0 it retries, because the chosen
-// port may be free for only one of them.
-func listenNet(bind string, port int, l *log.Logger) (*memberlist.NetTransport, error) {
-	if bind == "" {
-		bind = "0.0.0.0"
-	}
-	tries := 1
-	if port == 0 {
-		tries = 10
-	}
-	var err error
-	for range tries {
-		var t *memberlist.NetTransport
-		t, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{bind}, BindPort: port, Logger: l})
-		if err == nil {
-			return t, nil
-		}
-	}
-	return nil, fmt.Errorf("gossip: listen on %s port %d: %w", bind, port, err)
-}
-
 func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
-	a, p, err := t.NodeAwareTransport.FinalAdvertiseAddr(ip, port)
+	a, p, err := t.endpoint.FinalAdvertiseAddr(ip, port)
 	if err == nil {
 		t.addr.Store(&net.TCPAddr{IP: a, Port: p})
 	}
 	return a, p, err
 }
 
+func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
+	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
+}
+
 func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	t.packets.Add(1)
 	t.bytes.Add(uint64(len(b)))
-	return t.NodeAwareTransport.WriteToAddress(b, a)
+	return t.endpoint.WriteToAddress(b, a)
 }
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
@@ -76,7 +66,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 		conn net.Conn
 		err  error
 	)
-	if d, ok := t.NodeAwareTransport.(contextDialer); ok {
+	if d, ok := t.endpoint.(contextDialer); ok {
 		conn, err = d.DialContext(ctx, addr)
 	} else {
 		conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", addr)
@@ -104,5 +94,5 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 
 func (t *transport) Shutdown() error {
 	t.cancel()
-	return t.NodeAwareTransport.Shutdown()
+	return t.endpoint.Shutdown()
 }

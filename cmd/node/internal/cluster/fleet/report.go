@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/keeper"
-	"sluice.internal/sluice.git/gossip"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -56,13 +55,7 @@ func (f *Fleet) Members() int {
 	if g == nil {
 		return 1
 	}
-	n := 0
-	for _, m := range g.Members() {
-		if m.State == gossip.Alive {
-			n++
-		}
-	}
-	return n
+	return g.CountAlive()
 }
 
 // FailedNodes returns the names of the nodes that have recently failed and not returned.
