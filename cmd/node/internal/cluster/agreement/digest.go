@@ -4,11 +4,13 @@
 package agreement
 
 import (
+	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"iter"
 	"maps"
 	"strings"
+	"sync"
 
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
@@ -75,6 +77,9 @@ type snapshot struct {
 	table       *routing.Table
 	ledgerNames map[string]string // the name of each bucket in the ledger, by id; both are case-folded
 	directory   [cells]uint64     // the sum of the hashes of each cell's entries
+
+	hostsHash  uint64                 // the result of Digest.hosts
+	shortReply func() ([]byte, error) // the digest for a node with the same addresses
 }
 
 // newSnapshot hashes t. If it has the same configuration as earlier, which may be nil, only the
@@ -96,6 +101,8 @@ func newSnapshot(t *routing.Table, earlier *snapshot) *snapshot {
 		s.hashEntries(now.All, func(cell int, h uint64) { s.directory[cell] += h })
 	}
 	s.Digest = s.digest(buckets)
+	s.hostsHash = s.hosts()
+	s.shortReply = sync.OnceValues(func() ([]byte, error) { return json.Marshal(Digest{Settings: s.Settings, SameHosts: true}) })
 	return s
 }
 

@@ -80,8 +80,8 @@ func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]by
 		return json.Marshal(Digest{})
 	}
 	own := m.current()
-	if len(request) == 8 && binary.BigEndian.Uint64(request) == own.hosts() {
-		return json.Marshal(Digest{Settings: own.Settings, SameHosts: true})
+	if len(request) == 8 && binary.BigEndian.Uint64(request) == own.hostsHash {
+		return own.shortReply()
 	}
 	return json.Marshal(Digest{Settings: own.Settings, Servers: m.Servers.withLoginData(own.Servers)})
 }
@@ -90,7 +90,7 @@ func (m *Monitor) ServeDigest(_ context.Context, _ string, request []byte) ([]by
 // respond, its digest is taken from last, the result of the previous survey.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
 	own := m.current()
-	hosts := own.hosts()
+	hosts := own.hostsHash
 	// What logins have revealed about the servers matters only if the nodes' addresses differ.
 	otherHosts := func(d Digest) bool { return d.Servers != nil && d.hosts() != hosts }
 	var request []byte
@@ -109,7 +109,11 @@ func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([
 	if differ && request != nil {
 		members = m.fetch(ctx, nil, digestsOf(members))
 	}
-	return compare(own.Digest, members), digestsOf(members)
+	compared := own.Digest
+	if !differ {
+		compared.Servers = nil
+	}
+	return compare(compared, members), digestsOf(members)
 }
 
 func (m *Monitor) fetch(ctx context.Context, request []byte, last map[limits.Process]Digest) (members []member) {
