@@ -15,6 +15,7 @@ const maxResponses = maxProofs
 func (c *Cache) StoreAnswer(key backend.Key, a *backend.Answer) {
 	putBounded(c.responses, maxResponses, key, a)
 	c.unpruned = true
+	c.answered = nil
 }
 
 // HasNewAnswers reports whether a response has been stored, or a proof has expired, since the last
@@ -31,7 +32,12 @@ func (c *Cache) ForgetAnswer(key backend.Key) { delete(c.responses, key) }
 // ForgetDatabase drops the cached responses to logins that ask for a database or
 // end up in it. An empty name means all databases.
 func (c *Cache) ForgetDatabase(database string) {
+	if database != "" && c.answered != nil && !c.answered.mayHave(database) {
+		return
+	}
+	c.answered = make(nameFilter, 0, 2*len(c.responses))
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
+		c.answered = c.answered.with(a.Database).with(k.Database)
 		return database == "" || strings.EqualFold(a.Database, database) || strings.EqualFold(k.Database, database)
 	})
 }

@@ -25,6 +25,9 @@ type Cache struct {
 	sweptAt   time.Time // when Expire last looked at the proofs
 	responses map[backend.Key]*backend.Answer
 	unpruned  bool // see HasNewAnswers
+	// answered has the databases of all responses, or is nil. A PAUSE calls ForgetDatabase for up to 256
+	// names in each bucket, and most of them are in another one.
+	answered  nameFilter
 	sealed    sealedLogins
 	databases map[string]databaseUse // by user
 }
@@ -123,6 +126,7 @@ const sweepsPerAge = 8
 // logins that no session has used since the previous call. Call it periodically.
 func (c *Cache) Expire(now time.Time) {
 	c.sealed.sweep()
+	c.answered = nil
 	if now.Sub(c.oldest) < c.maxAge || now.Sub(c.sweptAt) < c.maxAge/sweepsPerAge {
 		return
 	}

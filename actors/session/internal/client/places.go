@@ -1,7 +1,6 @@
 package client
 
 import (
-	"net/netip"
 	"slices"
 
 	"sluice.internal/sluice.git/actors/refusal"
@@ -132,7 +131,6 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 
 // Subject describes the client for matching against pauses and moves. Any goroutine may call it.
 func (g *Pass) Subject() gate.Client {
-	address, _ := netip.ParseAddr(g.profile.IP())
 	h := g.profile.loadHandshake()
-	return gate.Client{User: h.user, UserAlias: h.userAlias(), App: h.app, Address: address, Database: h.database, Others: g.loadPlaces().all}
+	return gate.Client{User: h.user, UserAlias: h.userAlias(), App: h.app, Address: g.profile.parsedIP(), Database: h.database, Others: g.loadPlaces().all}
 }

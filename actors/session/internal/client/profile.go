@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 	"unique"
@@ -157,6 +158,16 @@ func (p *Profile) Address() net.Addr {
 		return from
 	}
 	return p.socket.RemoteAddr()
+}
+
+// parsedIP is like IP, but usually does not allocate. A pause needs it for every client.
+func (p *Profile) parsedIP() netip.Addr {
+	if a, ok := p.Address().(*net.TCPAddr); ok {
+		ip, _ := netip.AddrFromSlice(a.IP)
+		return ip.Unmap()
+	}
+	ip, _ := netip.ParseAddr(p.IP())
+	return ip
 }
 
 // IP returns the client's address without its port.

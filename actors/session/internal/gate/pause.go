@@ -82,6 +82,7 @@ func (c *Client) Tenants() []Pause {
 // Set is an immutable set of pauses. The zero value is empty.
 type Set struct {
 	byKey    map[Pause]Pause
+	kinds    []Kind // those that occur in byKey
 	networks []network
 }
 
@@ -98,6 +99,9 @@ func NewSet(pauses ...Pause) Set {
 			s.networks = append(s.networks, network{prefix, p})
 		}
 		s.byKey[p.Key()] = p
+		if !slices.Contains(s.kinds, p.Kind) {
+			s.kinds = append(s.kinds, p.Kind)
+		}
 	}
 	return s
 }
@@ -131,6 +135,9 @@ func (s *Set) each(c *Client, yield func(Pause) bool) {
 		return
 	}
 	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {User, cmp.Or(c.UserAlias, c.User)}, {Application, c.App}} {
+		if !slices.Contains(s.kinds, key.Kind) {
+			continue
+		}
 		if p, ok := s.byKey[key.Key()]; ok && !yield(p) {
 			return
 		}
