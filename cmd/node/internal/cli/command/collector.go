@@ -18,7 +18,8 @@ import (
 // The collector's CPU cost is proportional to the allocation rate divided by the GC percentage (GOGC),
 // whatever the heap size. So when the rate falls, the node lowers the percentage in proportion, and
 // saves memory at a constant cost. But a node that is short of CPU also allocates little, and cannot
-// afford that cost.
+// afford that cost. And on a slow or shared machine, a collection can take many times longer than assumed.
+// So gcBudget limits these additional collections by their measured duration.
 
 const (
 	// defaultGCAllocRate is an allocation rate in bytes per second. At or above it, the node uses Go's
@@ -74,9 +75,14 @@ func runGCPacer(ctx context.Context, load *admission.Queue) {
 	const every = time.Second
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	heap := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/cpu/classes/gc/total:cpu-seconds"},
+	}
 	metrics.Read(heap)
 	allocated, pace := heap[1].Value.Uint64(), gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
+	var budget gcBudget
+	applied := defaultGCPercent
 	defer debug.SetGCPercent(defaultGCPercent)
 	for {
 		select {
@@ -90,12 +96,15 @@ func runGCPacer(ctx context.Context, load *admission.Queue) {
 		if load.Status().Short[admission.CPU] {
 			want = max(want, overloadGCPercent(heap[0].Value.Uint64()))
 		}
-		changed, calm := pace.step(want)
+		budget.step(heap[2].Value.Uint64(), heap[3].Value.Float64())
+		calm := pace.step(want)
 		allocated = all
-		if changed {
-			debug.SetGCPercent(pace.percent)
+		if percent := budget.allow(pace.percent); percent != applied {
+			applied = percent
+			debug.SetGCPercent(percent)
 		}
 		if calm {
+			pace.secondsUntilRelease = max(pace.secondsUntilRelease, 2*budget.interval)
 			runtime.GC() // releases the stacks of exited goroutines; the next collection frees their memory
 			debug.FreeOSMemory()
 		}
@@ -109,20 +118,20 @@ type gcPacer struct {
 	secondsUntilRelease int // seconds until memory may be released again
 }
 
-// step moves p.percent toward the target, want. It is called once per second. The first result reports
-// whether p.percent has changed. The second is true when a busy period has ended, and the caller
-// should return unused memory to the OS.
-func (p *gcPacer) step(want int) (changed, calm bool) {
+// step moves p.percent toward the target, want. It is called once per second. The result is true when a
+// busy period has ended, and the caller should return unused memory to the OS.
+func (p *gcPacer) step(want int) (calm bool) {
 	// Only a small heap exceeds the default. A fall to the default may therefore mean that the heap has
 	// grown, so it applies at once and does not end a busy period.
 	if want < p.percent { // decrease gradually, because the load may return
 		want = max(want, min(p.percent/2, defaultGCPercent))
 	}
-	changed, p.percent = want != p.percent, want
+	changed := want != p.percent
+	p.percent = want
 	p.peakPercent = max(p.peakPercent, min(want, defaultGCPercent))
 	p.secondsUntilRelease = max(p.secondsUntilRelease-1, 0)
 	if calm = !changed && p.percent <= p.peakPercent/2 && p.secondsUntilRelease == 0; calm {
 		p.peakPercent, p.secondsUntilRelease = p.percent, releaseIntervalSeconds
 	}
-	return changed, calm
+	return calm
 }

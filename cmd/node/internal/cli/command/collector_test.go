@@ -31,7 +31,7 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 	p := gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
 	var calm []int
 	for i, want := range []int{100, 10, 10, 10, 10, 10, 11, 11, 10, 10, 40, 40, 12, 12, 12, 12} {
-		if _, now := p.step(want); now {
+		if now := p.step(want); now {
 			calm = append(calm, i)
 		}
 	}
@@ -39,7 +39,7 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 		t.Errorf("memory goes back in seconds %v, not %v", calm, want)
 	}
 	for range releaseIntervalSeconds {
-		if _, now := p.step(12); now {
+		if now := p.step(12); now {
 			calm = append(calm, 0)
 		}
 	}
@@ -56,7 +56,7 @@ func TestMemoryGoesBackOnceAMinute(t *testing.T) {
 		if second%5 == 0 {
 			want = 25
 		}
-		if _, now := p.step(want); now {
+		if now := p.step(want); now {
 			calm++
 		}
 	}
@@ -68,8 +68,36 @@ func TestMemoryGoesBackOnceAMinute(t *testing.T) {
 func TestGrowingHeapIsNotTakenForCalm(t *testing.T) {
 	p := gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
 	for second, want := range []int{400, 400, 100, 100, 100} {
-		if _, calm := p.step(want); calm || p.percent != want {
+		if calm := p.step(want); calm || p.percent != want {
 			t.Errorf("second %d: %d%%, want %d%%; calm: %v", second, p.percent, want, calm)
+		}
+	}
+}
+
+func TestSlowCollectionsAreSpacedOut(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		cycles  uint64
+		seconds float64
+		want    int // seconds at Go's default
+	}{
+		{"quick", 1, 0.01, 0},
+		{"slow", 1, 1, 50},
+		{"several", 4, 2, 25},
+		{"a suspended process", 1, 3600, maxGCIntervalSeconds},
+	} {
+		b, got := gcBudget{cycles: 7, seconds: 3}, 0
+		for range 1000 {
+			b.step(7+tt.cycles, 3+tt.seconds)
+			if b.allow(minGCPercent) == defaultGCPercent {
+				got++
+			}
+			if b.allow(maxOverloadGCPercent) != maxOverloadGCPercent {
+				t.Fatalf("%s: a higher percentage was lowered", tt.name)
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%s: %d s, want %d", tt.name, got, tt.want)
 		}
 	}
 }
