@@ -23,6 +23,8 @@ type Release struct {
 	// ClosesByLogin means that the release obeys a request to close the idle connections of
 	// a login.
 	ClosesByLogin bool
+	// PassesClients means that an upgrade from or to the release keeps clients connected.
+	PassesClients bool
 }
 
 // All returns the releases that tests compare with, oldest first.
@@ -39,7 +41,7 @@ func All() []Release {
 		{Version: "0.9.0", Commit: "9843c004", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 		{Version: "0.9.1", Commit: "1fabe19b", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
 		{Version: "0.10.0", Commit: "7d4ec8c3", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
-		{Version: "0.11.0", Commit: "8e584432", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true},
+		{Version: "0.11.0", Commit: "8e584432", Handover: 2, Calls: true, SameSlots: true, ClosesByLogin: true, PassesClients: true},
 	}
 }
 

@@ -34,6 +34,9 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 				if r.Handover == 1 {
 					upgradesDrainFirst(t, p, port, earlier, current)
 				} else {
+					if r.PassesClients {
+						upgradesKeepClients(t, p, port, current, earlier)
+					}
 					upgradesOverlap(t, p, port, current, earlier)
 					pause := "PAUSE DATABASE shop"
 					// Without FORCE, these versions refuse to pause a database that only a fallback route
@@ -100,6 +103,26 @@ func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte
 		})
 	}
 	clients.end()
+}
+
+// upgradesKeepClients upgrades to each binary in turn, under busy and idle clients that never reconnect.
+func upgradesKeepClients(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
+	var clients []*resident
+	for id, encrypt := range []string{"disable", "true", "false", "true"} {
+		clients = append(clients, newResident(t, port, id, encrypt))
+	}
+	if _, err := clients[0].ExecContext(t.Context(), "CREATE TABLE writes (client int, setting int)"); err != nil {
+		t.Fatal(err)
+	}
+	for _, binary := range binaries {
+		p.installBinary(binary)
+		p.upgradeWhileWriting(clients[:2]...)
+	}
+	for _, r := range clients {
+		r.check(t)
+		nodetest.MustClose(t, r)
+		nodetest.MustClose(t, r.db)
+	}
 }
 
 // Each binary reads the pauses that the previous one has stored, in Redis or in a file.
