@@ -32,13 +32,20 @@ func (c *Cache) ForgetAnswer(key backend.Key) { delete(c.responses, key) }
 // ForgetDatabase drops the cached responses to logins that ask for a database or
 // end up in it. An empty name means all databases.
 func (c *Cache) ForgetDatabase(database string) {
-	if database != "" && c.answered != nil && !c.answered.mayHave(database) {
+	if database == "" {
+		clear(c.responses)
+		return
+	}
+	if c.answered != nil && !c.answered.mayHave(database) {
 		return
 	}
 	c.answered = make(nameFilter, 0, 2*len(c.responses))
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
+		if a == nil {
+			return true
+		}
 		c.answered = c.answered.with(a.Database).with(k.Database)
-		return database == "" || strings.EqualFold(a.Database, database) || strings.EqualFold(k.Database, database)
+		return strings.EqualFold(a.Database, database) || strings.EqualFold(k.Database, database)
 	})
 }
 

@@ -20,6 +20,7 @@ func TestSeveralDatabasesAreForgotten(t *testing.T) {
 	asked, byDefault, later := backend.Key{Database: "Shop"}, backend.Key{User: "ann"}, backend.Key{Database: "later"}
 	c.StoreAnswer(asked, &backend.Answer{})
 	c.StoreAnswer(byDefault, &backend.Answer{Database: "Büro"})
+	c.StoreAnswer(backend.Key{User: "unanswered"}, nil)
 	forget := func(database string, left int) {
 		t.Helper()
 		c.ForgetDatabase(database)
