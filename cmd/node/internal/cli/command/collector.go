@@ -76,8 +76,10 @@ func runGCPacer(ctx context.Context, load *admission.Queue) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	heap := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
-		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/cpu/classes/gc/total:cpu-seconds"},
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/cpu/classes/gc/total:cpu-seconds"},
 	}
 	metrics.Read(heap)
 	allocated, pace := heap[1].Value.Uint64(), gcPacer{percent: defaultGCPercent, peakPercent: defaultGCPercent}
