@@ -2,7 +2,6 @@ package routing
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 	"weak"
 
@@ -33,12 +32,10 @@ func (l *Live) shareNames(ctx context.Context) {
 			}
 			failing = err != nil
 		}
-		// Nodes that have started together would otherwise all compress the names, and only one can store them.
-		jitter := rand.N(s.ShareInterval() / 2)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(s.ShareInterval() + jitter):
+		case <-time.After(s.ShareInterval()):
 		}
 	}
 }
