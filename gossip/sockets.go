@@ -25,7 +25,7 @@ const (
 )
 
 // sockets is the gossip port, for UDP and TCP. memberlist.NetTransport would allocate 64 KiB for each
-// packet, which causes most of the garbage collections on a node with idle clients.
+// packet, or 2 MB per second in a busy fleet.
 type sockets struct {
 	bind    string
 	tcp     *net.TCPListener
