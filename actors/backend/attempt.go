@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"syscall"
+	"time"
 
 	"sluice.internal/sluice.git/actors/backend/internal/census"
 )
@@ -16,6 +17,8 @@ type dialer struct {
 	net.Dialer
 	target Target
 	entry  *census.Entry // may be nil
+	// multiSubnetTimeout, if set, replaces Timeout for a name with several addresses.
+	multiSubnetTimeout time.Duration
 	// closeUnwanted closes an unwanted connection. It returns when the server has
 	// closed it too, or when Target.Unanswered has taken over the wait for that.
 	closeUnwanted func(*net.TCPConn)

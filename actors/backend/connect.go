@@ -23,6 +23,8 @@ const (
 	maxAddresses = 64
 	// connectAttemptTimeout bounds one TCP handshake, and allows for one lost SYN.
 	connectAttemptTimeout = 2 * time.Second
+	// minAttemptTimeout bounds the first handshakes in a failover; see Target.multiSubnetTimeout.
+	minAttemptTimeout = 250 * time.Millisecond
 )
 
 // dialFunc is net.Dialer's DialContext.
@@ -60,6 +62,10 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(ips) > 1 && d.multiSubnetTimeout > 0 {
+		d = new(*d)
+		d.Timeout = d.multiSubnetTimeout
+	}
 	dialIfRoom := func(ctx context.Context, network, ip string) (net.Conn, error) {
 		if err := d.entry.MayDial(ip, d.target.mayScout); err != nil {
 			return nil, err
@@ -82,15 +88,29 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 		}
 	}}
 	d.Timeout, d.KeepAliveConfig = connectAttemptTimeout, t.keepAliveConfig()
+	began := time.Now()
+	by, bounded := ctx.Deadline()
 	for {
+		d.multiSubnetTimeout = t.multiSubnetTimeout(time.Since(began), time.Until(by))
 		c, err := connect(ctx, &d, address)
-		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || mayBeOpen.Load() || !bounded || ctx.Err() != nil {
+		if !timedOut(err) || t.searching || mayBeOpen.Load() || !bounded || ctx.Err() != nil {
 			return c, err
 		} else if !time.Now().Before(by) {
 			<-ctx.Done() // the deadline has passed; wait until context.Cause reports that
 			return nil, err
 		}
 	}
+}
+
+// multiSubnetTimeout returns the timeout of the next handshakes with a name's addresses. During a
+// failover all of them are silent, and the system repeats a SYN only after a second, so a new handshake
+// finds the primary sooner. The timeout grows, and the second half of the dial has the normal one, so that
+// a distant server or a saturated node still connects. A search makes only one attempt per server.
+func (t *Target) multiSubnetTimeout(elapsed, remaining time.Duration) time.Duration {
+	if !t.AfterFailure || t.searching || remaining <= max(elapsed, 2*connectAttemptTimeout) {
+		return connectAttemptTimeout
+	}
+	return min(max(elapsed/4, minAttemptTimeout), connectAttemptTimeout)
 }
 
 func timedOut(err error) bool {

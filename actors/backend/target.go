@@ -81,6 +81,9 @@ type Target struct {
 	Spare *Spare
 	// DetectRecovery makes Dial ask master about a database that it cannot open; see ErrRecovering.
 	DetectRecovery bool
+	// AfterFailure means that the previous login found the server or the database unavailable. Dial then
+	// repeats its TCP handshakes sooner if the host name has several addresses.
+	AfterFailure bool
 
 	// mayScout is set by Dial, which reads the server's name; see census.Entry.MayDial.
 	mayScout bool

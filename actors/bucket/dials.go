@@ -75,6 +75,7 @@ func (g *Governor) dial(d *dial) {
 	target := new(*cfg.Target)
 	target.Spare = g.takeSpare(d.spare)
 	target.DetectRecovery = r != nil && r.Trusted
+	target.AfterFailure = r != nil && g.state.reach.outageFor(r) != nil
 	tested := g.state.testedForSharing(r)
 	target.ShareDatabases = target.ShareDatabases && tested == nil
 	var (
