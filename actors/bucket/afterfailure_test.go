@@ -26,10 +26,21 @@ func TestOnlyDialsInAnOutageAreMarkedAfterFailure(t *testing.T) {
 		})
 		defer r.end()
 		for _, database := range []string{"other", "sales", "other", "sales"} {
-			r.timeLogin(database)
+			r.logIn(database)
 		}
 		if want := []bool{false, false, true, false, false}; !slices.Equal(marked, want) {
 			t.Errorf("got %v, want %v", marked, want)
 		}
 	})
+}
+
+// logIn logs in to a database, and releases the connection.
+func (r *rig) logIn(database string) {
+	s := r.session(4)
+	s.askIn(database, "a", "right")
+	if g := s.wait(); g.Err != nil {
+		r.t.Errorf("login to %s: %v", database, g.Err)
+	} else {
+		s.release(Unused)
+	}
 }

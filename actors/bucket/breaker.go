@@ -103,7 +103,6 @@ type reachability struct {
 	dialing       int                 // number of backend logins in progress or about to start
 	dialingTo     map[destination]int // logins in progress by destination; the values sum to the total above
 	slow          int                 // number of logins in progress that are slow; see markSlowLogins
-	loginTimes    loginTimes
 	// neutralServer is backend.Target.NeutralServer, or nil if there is only
 	// one server.
 	neutralServer func(database string) (string, bool)
@@ -142,6 +141,33 @@ func (s *reachability) markSlowLogins(dials []*dial) {
 }
 
 func (d *dial) slow() bool { return d.ticks >= 2 }
+
+// doCancelSlowLogin cancels a slow login to free its slot.
+type doCancelSlowLogin struct{ dial *dial }
+
+func (doCancelSlowLogin) effect() {}
+
+// errNoLoginResponse is the error of a login that doCancelSlowLogin canceled.
+var errNoLoginResponse = errors.New("bucket: no response to a login")
+
+// cancelSlowLogin frees a slot by canceling one slow login. It does so only if the pool is full and
+// a request for another destination is waiting. The request whose login is canceled keeps waiting.
+// This happens at most once per request, because the server may only be slow.
+func (s *state) cancelSlowLogin() []effect {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len()+len(s.conns.spares) > 0 || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
+		return nil
+	}
+	for _, d := range s.conns.dials {
+		if r := d.req; !d.slow() || r == nil || r.slowLoginCanceled || d.canceled || d.detached {
+			continue
+		}
+		if s.queue.anyWaiter(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
+			d.req.slowLoginCanceled = true
+			return []effect{doCancelSlowLogin{d}}
+		}
+	}
+	return nil
+}
 
 // atLoginLimit reports whether the limit on parallel logins is reached.
 func (s *reachability) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }

@@ -85,7 +85,6 @@ func (s *state) recordDialEnd(d *dial, err error, now time.Time) []effect {
 	s.conns.finishDial(d, err != nil)
 	if err == nil {
 		s.pace.recordLoginTime(now.Sub(d.began))
-		s.reach.loginTimes.record(d.to, now.Sub(d.began))
 	}
 	return s.reach.recordLoginResult(d, err, now)
 }

@@ -89,7 +89,6 @@ func (s *state) recycle(now time.Time) []effect {
 	clear(s.reach.unavailable)
 	s.reach.responded = false
 	s.reach.server = breaker{}
-	s.reach.loginTimes = loginTimes{}
 	s.reach.unreachableAt = time.Time{}
 	return slices.Concat(s.closeSpares(), s.recallAll(now), s.closeIdle("target changed"))
 }
