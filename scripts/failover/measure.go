@@ -28,7 +28,9 @@ type bench struct {
 	dir         string
 	mirrorPort  int
 	idleTimeout time.Duration
-	starting    sync.Mutex // starting runtimes takes much CPU, so one round does it at a time
+	// starting is held from a round's start until a second after its failover. Starting runtimes
+	// takes much CPU time, which would distort the times of another round.
+	starting sync.Mutex
 }
 
 // outageDuration returns how long neither server is the primary in the given round. Each round has
@@ -87,10 +89,11 @@ func (b *bench) round(ctx context.Context, rows []comparison, round int) (err er
 	b.starting.Lock()
 	err = forEachTrial(trials, func(_ int, t *trial) error { return t.start(ctx) })
 	rig.Sleep(ctx, time.Second) // pools fill in the background
-	b.starting.Unlock()
 	if err != nil {
+		b.starting.Unlock()
 		return err
 	}
+	time.AfterFunc(warmUp+outageDuration(round)+time.Second, b.starting.Unlock)
 	return forEachTrial(trials, func(i int, t *trial) (err error) {
 		if *results[i], err = t.run(ctx); err == nil {
 			logOutcome(filepath.Base(t.dir), *results[i])
