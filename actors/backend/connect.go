@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -106,8 +107,9 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 // failover all of them are silent, and the system repeats a SYN only after a second, so a new handshake
 // finds the primary sooner. The timeout grows, and the second half of the dial has the normal one, so that
 // a distant server or a saturated node still connects. A search makes only one attempt per server.
+// Only Linux keeps track of a handshake that completes as it times out; see connectingSocket.
 func (t *Target) multiSubnetTimeout(elapsed, remaining time.Duration) time.Duration {
-	if !t.AfterFailure || t.searching || remaining <= max(elapsed, 2*connectAttemptTimeout) {
+	if !t.AfterFailure || runtime.GOOS != "linux" || t.searching || remaining <= max(elapsed, 2*connectAttemptTimeout) {
 		return connectAttemptTimeout
 	}
 	return min(max(elapsed/4, minAttemptTimeout), connectAttemptTimeout)
