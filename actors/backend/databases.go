@@ -75,7 +75,7 @@ func (s *Servers) neutralOrigin(at instance, ip string) origin {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return origin{servers: s, instance: at, server: getOrAdd(s.instances, at), ip: s.ipCohort(hostOf(at.address), ip)}
+	return origin{servers: s, instance: at, server: getOrAdd(s.instances, at), ip: s.ipCohort(hostOf(at.address), ip, time.Now())}
 }
 
 // notPrimaryMessage is the text of the error that the statement from PrimaryCheck raises.

@@ -21,6 +21,8 @@ const (
 	// out fast round-robin rotation.
 	minIdenticalLookups = 10
 	lookupTimeout       = 5 * time.Second
+	// demotionWindow is how long a "not primary" refusal confirms a change of the server's address.
+	demotionWindow = time.Minute
 
 	// These constants detect round-robin DNS, in which addresses disappear and come back. A name
 	// counts as round-robin after minRotationReappearances such returns, because one alone may be a
@@ -40,6 +42,7 @@ type hostName struct {
 	repeats    int      // number of consecutive lookups that returned latestIPs
 	lookedUpAt time.Time
 	addresses  map[string]*hostAddress
+	demotedAt  time.Time // when the host last refused a login because it was not primary
 
 	reappearances int
 	reappearedAt  time.Time
@@ -81,7 +84,7 @@ func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 		if a.missingSince.IsZero() {
 			a.missingSince = now
 		}
-		if a.cohort != nil && h.isGone(now.Sub(a.missingSince)) {
+		if a.cohort != nil && h.isGone(a, now) {
 			a.cohort.retire()
 			a.cohort, gone = nil, append(gone, ip)
 		}
@@ -92,9 +95,15 @@ func (h *hostName) observe(answer []string, now time.Time) (gone []string) {
 	return gone
 }
 
-func (h *hostName) isGone(missing time.Duration) bool {
-	if h.rotates() {
+func (h *hostName) isGone(a *hostAddress, now time.Time) bool {
+	missing := now.Sub(a.missingSince)
+	switch {
+	case a.missingSince.IsZero():
+		return false
+	case h.rotates():
 		return missing > rotationMargin*max(h.longestGap, dnsLookupInterval)
+	case now.Sub(h.demotedAt) < demotionWindow:
+		return true
 	}
 	return h.repeats >= minIdenticalLookups && missing >= (minIdenticalLookups-1)*dnsConfirmInterval || missing > maxRotationGap
 }
@@ -126,16 +135,34 @@ func (h *hostName) interval() (every time.Duration) {
 }
 
 // ipCohort returns the group of connections to one IP address of a host, for a new
-// connection to join. s.mu is held.
-func (s *Servers) ipCohort(host, ip string) *cohort {
+// connection to join. The group is retired if the name has left the address during the login. s.mu is held.
+func (s *Servers) ipCohort(host, ip string, now time.Time) *cohort {
 	if ip == "" {
 		return nil
 	}
-	a := getOrAdd(s.names, strings.ToLower(host)).address(ip)
+	h := getOrAdd(s.names, strings.ToLower(host))
+	a := h.address(ip)
+	if h.isGone(a, now) {
+		late := new(cohort)
+		late.retire()
+		return late
+	}
 	if a.cohort == nil {
 		a.cohort = new(cohort)
 	}
 	return a.cohort
+}
+
+// recordDemotion records that a host has refused a login because it was not primary.
+func (s *Servers) recordDemotion(host string, now time.Time) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h, ok := s.names.Peek(strings.ToLower(host)); ok {
+		h.demotedAt = now
+	}
 }
 
 // recordLookup records the result of a lookup. A failed lookup has no addresses, and retires nothing.

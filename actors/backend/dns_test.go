@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
@@ -101,5 +102,36 @@ func TestConnectionIsRetiredByDNSButNotByFailedLookups(t *testing.T) {
 	tg.CheckNames(t.Context())
 	if want := (Event{Kind: AddressChanged, From: ip, To: "127.0.0.9"}); !c.Retired() || len(events) != 1 || events[0] != want {
 		t.Errorf("retired: %v, events %v", c.Retired(), events)
+	}
+}
+
+// A login can reach the old primary just as it becomes a readable secondary.
+func TestRoleErrorConfirmsDNSChange(t *testing.T) {
+	t.Parallel()
+	const host = "primary.test"
+	for name, tc := range map[string]struct {
+		number  int32
+		after   time.Duration
+		earlier []int
+		want    bool
+	}{
+		"failover":       {983, time.Second, nil, true},
+		"wrong password": {18456, time.Second, nil, false},
+		"much later":     {983, 2 * demotionWindow, nil, false},
+		"round robin":    {983, time.Second, []int{0, 1, 0, 1}, false},
+	} {
+		s, now := NewServers(nil), time.Now()
+		for _, ip := range append(tc.earlier, 0) {
+			s.recordLookup(host, oneOf(ip), now)
+		}
+		search := (&Target{Address: host + ":1433", Servers: s}).Search(login())
+		search.Failed(search.Next(), &LoginError{Errors: []*tds.ServerError{{Number: tc.number}}})
+		early := s.ipCohort(host, "0", now)
+		now = now.Add(tc.after)
+		s.recordLookup(host, oneOf(1), now)
+		late, moved := s.ipCohort(host, "0", now), s.ipCohort(host, "1", now)
+		if early.isRetired() != tc.want || late.isRetired() != tc.want || moved.isRetired() {
+			t.Errorf("%s: retired: early login %t, late login %t, new address %t", name, early.isRetired(), late.isRetired(), moved.isRetired())
+		}
 	}
 }

@@ -101,6 +101,9 @@ func (s *Search) targetAt(address string) *Target {
 // Failed records the error of an attempt.
 func (s *Search) Failed(at *Target, err error) {
 	s.failures = append(s.failures, failure{at.Address, err})
+	if hasRoleError(err) {
+		s.target.Servers.recordDemotion(hostOf(at.Address), time.Now())
+	}
 	if !errors.Is(err, census.ErrFull) {
 		s.target.Servers.recordAttempt(at.Address, !isUnreachable(err, at.Address), time.Now())
 	}

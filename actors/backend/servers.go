@@ -336,7 +336,7 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 			p.cohort.expires = p.readOnlyAt.Add(primarySearchInterval)
 		}
 	}
-	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
+	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip, now)}
 }
 
 // retireAfterMove compares the server that has just accepted a login with p, the database's
