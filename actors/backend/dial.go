@@ -94,6 +94,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		}
 		return nil, &DialError{StageConnect, address, contextCauseOr(ctx, err)}
 	}
+	t.reportProgress()
 	w := &Wire{Address: address, target: t, tcp: c.(*net.TCPConn)}
 	entry.Connected(hostOf(c.RemoteAddr().String()))
 	w.closer = t.closer(w.tcp, entry)
@@ -323,7 +324,11 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 	if with == nil {
 		with = credential.Password{}
 	}
-	login := func(w *Wire) (*Conn, error) { return w.finishDial(ctx, l, with) }
+	login := func(w *Wire) (*Conn, error) {
+		t.reportProgress()
+		defer t.reportProgress()
+		return w.finishDial(ctx, l, with)
+	}
 	if c, err := t.Spare.logIn(ctx, address, with.Federated(), login); c != nil || err != nil {
 		return c, err
 	}

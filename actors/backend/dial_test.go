@@ -421,3 +421,17 @@ func TestDialBoundsRedirects(t *testing.T) {
 	}
 	testwait.Until(t, "all connections end", func() bool { return s.Open() == 0 })
 }
+
+func TestDialReportsEachStep(t *testing.T) {
+	t.Parallel()
+	tg, steps := target(tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()})), 0
+	tg.Progress = func() { steps++ }
+	c, err := Dial(t.Context(), tg, login(), Key{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if steps != 3 {
+		t.Errorf("%d steps, want the TCP handshake, the TDS handshake and the login", steps)
+	}
+}

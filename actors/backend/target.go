@@ -81,9 +81,12 @@ type Target struct {
 	Spare *Spare
 	// DetectRecovery makes Dial ask master about a database that it cannot open; see ErrRecovering.
 	DetectRecovery bool
-	// AfterFailure means that the previous login found the server or the database unavailable. Dial then
-	// repeats its TCP handshakes sooner if the host name has several addresses.
+	// AfterFailure means that the previous login found the server or the database unavailable. On Linux,
+	// Dial then repeats its TCP handshakes sooner if the host name has several addresses.
 	AfterFailure bool
+	// Progress, if set, is called when a step of Dial completes: the TCP handshake, the TDS
+	// handshake, or the login. It must not block.
+	Progress func()
 
 	// mayScout is set by Dial, which reads the server's name; see census.Entry.MayDial.
 	mayScout bool
@@ -92,6 +95,12 @@ type Target struct {
 	alternate      bool // this attempt uses another server than the configured Address
 	searching      bool // the search covers more than one server
 	untriedServers int  // number of servers that have not been tried yet
+}
+
+func (t *Target) reportProgress() {
+	if t.Progress != nil {
+		t.Progress()
+	}
 }
 
 // LoginName is the server's name in a LOGIN7.

@@ -131,6 +131,7 @@ func (s *reachability) removePendingLogin(to destination) {
 // otherwise block all others. It also sets breaker.stalledProbe.
 func (s *reachability) markSlowLogins(dials []*dial) {
 	for _, d := range dials {
+		d.silentTicks.Add(1)
 		if d.ticks++; d.ticks == 2 {
 			s.slow++
 		}
@@ -141,33 +142,6 @@ func (s *reachability) markSlowLogins(dials []*dial) {
 }
 
 func (d *dial) slow() bool { return d.ticks >= 2 }
-
-// doCancelSlowLogin cancels a slow login to free its slot.
-type doCancelSlowLogin struct{ dial *dial }
-
-func (doCancelSlowLogin) effect() {}
-
-// errNoLoginResponse is the error of a login that doCancelSlowLogin canceled.
-var errNoLoginResponse = errors.New("bucket: no response to a login")
-
-// cancelSlowLogin frees a slot by canceling one slow login. It does so only if the pool is full and
-// a request for another destination is waiting. The request whose login is canceled keeps waiting.
-// This happens at most once per request, because the server may only be slow.
-func (s *state) cancelSlowLogin() []effect {
-	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len()+len(s.conns.spares) > 0 || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
-		return nil
-	}
-	for _, d := range s.conns.dials {
-		if r := d.req; !d.slow() || r == nil || r.slowLoginCanceled || d.canceled || d.detached {
-			continue
-		}
-		if s.queue.anyWaiter(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
-			d.req.slowLoginCanceled = true
-			return []effect{doCancelSlowLogin{d}}
-		}
-	}
-	return nil
-}
 
 // atLoginLimit reports whether the limit on parallel logins is reached.
 func (s *reachability) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }
@@ -219,8 +193,12 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 	switch s.outcome(d.req, err, now) {
 	case loginDecided:
 		s.responded, s.server = true, breaker{}
+		b := s.unavailable[d.to]
 		if !s.stillRecovering(d, err) {
 			delete(s.unavailable, d.to)
+		}
+		if err == nil {
+			return b.restartStalledProbe(now)
 		}
 	case destinationUnavailable:
 		s.responded = s.responded || isServerFull(err) // a "server full" error is a response too

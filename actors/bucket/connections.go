@@ -48,6 +48,8 @@ type dial struct {
 	ticks    int // number of governor ticks since the dial began
 	cancel   context.CancelCauseFunc
 
+	silentTicks atomic.Int32 // number of ticks since a step of the login last completed
+
 	spare     *spare // the spare that the dial continues; may be nil
 	usedSpare bool   // the login ran on the spare; owned by the dial's goroutine until it reports
 }

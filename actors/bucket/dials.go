@@ -35,7 +35,7 @@ func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 		inc(g.cfg.Metrics.Dials.CalledOff)
 		g.events.markReachable()
 	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoLoginResponse), errors.Is(m.err, backend.ErrEnclaves),
-		errors.Is(m.err, credential.ErrExpired):
+		errors.Is(m.err, errOvertaken), errors.Is(m.err, credential.ErrExpired):
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
@@ -70,12 +70,17 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	}
 }
 
+// admitRetryDelay paces the attempts of a request while Config.Admit denies them. An Entitle
+// normally ends that state sooner.
+const admitRetryDelay = 100 * time.Millisecond
+
 func (g *Governor) dial(d *dial) {
 	r, cfg := d.req, g.cfg
 	target := new(*cfg.Target)
 	target.Spare = g.takeSpare(d.spare)
 	target.DetectRecovery = r != nil && r.Trusted
 	target.AfterFailure = r != nil && g.state.reach.outageFor(r) != nil
+	target.Progress = d.recordProgress
 	tested := g.state.testedForSharing(r)
 	target.ShareDatabases = target.ShareDatabases && tested == nil
 	var (
@@ -111,6 +116,12 @@ func (g *Governor) dial(d *dial) {
 			return dialed{d, id, nil, errLoginUnknown}
 		}
 		if cfg.Admit != nil && !cfg.Admit() {
+			if r != nil { // MinIdle tries again only at a tick
+				select {
+				case <-ctx.Done():
+				case <-time.After(admitRetryDelay):
+				}
+			}
 			return dialed{d, id, nil, errSlotLost}
 		}
 		start := time.Now()

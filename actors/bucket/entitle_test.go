@@ -114,8 +114,9 @@ func TestForce(t *testing.T) {
 		}
 		now := time.Now()
 		r.entitle(2, 1, true)
-		if g := dialling.wait(); causeOf(g.Err) != refusal.SlotLost {
-			t.Errorf("got %v, want slot_lost", g.Err)
+		synctest.Wait()
+		if u, _ := l.last(); u.Waiting != 1 || len(dialling.grants) != 0 {
+			t.Errorf("the canceled login is not queued again: %+v", u)
 		}
 		if lost := <-b.died; lost != b.lease || !lost.Lost() {
 			t.Error("the newer client was not told")
@@ -262,6 +263,23 @@ func TestGrantsAreNotReported(t *testing.T) {
 		<-time.After(2 * time.Second)
 		if u, n := l.last(); n-before > 4 || u.Acquired != 1000 {
 			t.Errorf("%d reports, the last %+v", n-before, u)
+		}
+		r.end()
+	})
+}
+
+// A loan has expired, and the governor has not yet received the Entitle that says so.
+func TestRequestWaitsForTheRightToDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		admitted := time.Now().Add(500 * time.Millisecond)
+		r, _ := newGovernedRig(t, Settings{Limit: 2}, func(c *Config) {
+			c.Admit = func() bool { return time.Now().After(admitted) }
+		})
+		r.entitle(1, 2, false)
+		s := r.session(16)
+		s.ask("ann", "p")
+		if g := s.wait(); g.Err != nil || !time.Now().After(admitted) || r.srv.logins.Load() != 1 {
+			t.Errorf("got %v, %v after the admission and with %d logins", g.Err, time.Since(admitted), r.srv.logins.Load())
 		}
 		r.end()
 	})

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -20,13 +21,16 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	out := s.recordDialEnd(d, err, now)
 	if err != nil {
 		out = append(out, s.handleLoginFailure(r, err, now)...)
-		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.mayWaitAfterCredentialFailure(r, err)) {
+		switch {
+		case errors.Is(err, errSlotLost):
+			out = append(out, s.awaitAnotherSlot(r)...)
+		case !s.closed && (s.reach.shouldRetry(r, err, now) || s.mayWaitAfterCredentialFailure(r, err)):
 			r.clearRoutedServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.unreservedCount() > 0 {
 				out = append(out, s.close(s.keyUsage.takeLeastNeeded(&s.conns, now), "evicted")) // make room at the server for r's login
 			}
-		} else {
+		default:
 			out = append(out, s.refuse(r, err)...)
 		}
 		if logins.BadCredentials(err) {
@@ -38,11 +42,20 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	s.recordLoginSuccess(r, now)
 	switch {
 	case d.canceled: // the login succeeded before the cancellation took effect
-		return append(s.refuse(r, errSlotLost), s.conns.abort(c))
+		return slices.Concat(out, s.awaitAnotherSlot(r), []effect{s.conns.abort(c)}, s.serveNext())
 	case r.finished || s.closed:
-		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
+		return slices.Concat(out, s.refuse(r, errClosed), s.makeIdle(c, now))
 	}
-	return append(s.grant(r, c, false), s.serveNext()...)
+	return slices.Concat(out, s.grant(r, c, false), s.serveNext())
+}
+
+// awaitAnotherSlot queues a request again whose slot was revoked during its login. It was never sent,
+// so it has lost nothing.
+func (s *state) awaitAnotherSlot(r *Request) []effect {
+	if r.finished || s.closed || !r.deadline.After(s.now) {
+		return s.refuse(r, errSlotLost)
+	}
+	return s.requeue(r)
 }
 
 // handleUnclaimedDialResult handles the result of a dial that no request waits for.
@@ -64,9 +77,9 @@ func (s *state) handleUnclaimedDialResult(d *dial, id logins.ID, c *backend.Conn
 		s.minIdle.resetBackoff(true)
 	}
 	if d.canceled {
-		return []effect{s.conns.abort(c)}
+		return append(out, s.conns.abort(c))
 	}
-	out = s.makeIdle(c, now)
+	out = append(out, s.makeIdle(c, now)...)
 	if first {
 		out = append(out, s.fillMinIdle(now)...)
 	}

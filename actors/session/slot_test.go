@@ -180,7 +180,7 @@ func TestSlotLostMidRequest(t *testing.T) {
 	expectSlotLost(t, c)
 }
 
-// A login whose connection is being opened is canceled.
+// A login whose connection is being opened is canceled. Unless it is relayed, it waits for another slot.
 func TestSlotLostWhileDialling(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]tdstest.Step{
@@ -195,7 +195,7 @@ func TestSlotLostWhileDialling(t *testing.T) {
 					close(reached)
 					<-stall
 					return nil
-				}})
+				}}, sqlServer(nil))
 				n := startWithSlots(t, s, 1, nil)
 				c := n.dial()
 				sendPreLogin(t, c)
@@ -213,6 +213,14 @@ func TestSlotLostWhileDialling(t *testing.T) {
 				}()
 				<-reached
 				n.revokeSlots()
+				if !dedicated {
+					defer c.Close()
+					n.setSlots(101, 1, false)
+					if got := <-answer; len(got) > 0 {
+						t.Errorf("got %v", got)
+					}
+					return
+				}
 				if got := <-answer; !slices.Equal(got, []int32{50016}) {
 					t.Errorf("got %v", got)
 				}

@@ -1,0 +1,68 @@
+package bucket
+
+import (
+	"errors"
+	"time"
+)
+
+// recordProgress notes that a step of the login has completed. It runs on the dial's goroutine.
+func (d *dial) recordProgress() { d.silentTicks.Store(0) }
+
+// stalled reports whether one step of the login has lasted a whole second. A distant server or a
+// saturated node lengthens all steps, so a login to another database would be no faster.
+func (d *dial) stalled() bool { return d.silentTicks.Load() >= 2 }
+
+// mayRestart reports whether the login may be canceled, so that its request tries again. That happens
+// at most once per request, because the server may only be slow.
+func (d *dial) mayRestart() bool { return !d.unclaimed() && !d.canceled && !d.req.slowLoginCanceled }
+
+// doRestartProbe cancels a probe that a later login to its database has overtaken.
+type doRestartProbe struct{ dial *dial }
+
+func (doRestartProbe) effect() {}
+
+// restartStalledProbe is called when a login has succeeded. A probe that still waits may be connected
+// to the old primary, and would hold its request until connection_timeout. b may be nil.
+func (b *breaker) restartStalledProbe(now time.Time) []effect {
+	if b == nil || b.stalledProbe == nil || !b.stalledProbe.mayRestart() || b.stalledProbe.silentTicks.Load() == 0 {
+		return nil
+	}
+	if b.stalledProbe.req.deadline.Sub(now) < restartTime {
+		return nil
+	}
+	b.stalledProbe.req.slowLoginCanceled = true
+	return []effect{doRestartProbe{b.stalledProbe}}
+}
+
+// restartTime is the least time that a request must have left for its probe to be canceled. Closing
+// an unanswered connection takes a second.
+const restartTime = 2 * time.Second
+
+// errOvertaken is the error of a login that doRestartProbe canceled. It opens no breaker.
+var errOvertaken = errors.New("bucket: a later login has succeeded first")
+
+// doCancelSlowLogin cancels a slow login to free its slot.
+type doCancelSlowLogin struct{ dial *dial }
+
+func (doCancelSlowLogin) effect() {}
+
+// errNoLoginResponse is the error of a login that doCancelSlowLogin canceled.
+var errNoLoginResponse = errors.New("bucket: no response to a login")
+
+// cancelSlowLogin frees a slot by canceling one stalled login. It does so only if the pool is full and
+// a request for another destination is waiting. The request whose login is canceled keeps waiting.
+func (s *state) cancelSlowLogin() []effect {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len()+len(s.conns.spares) > 0 || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
+		return nil
+	}
+	for _, d := range s.conns.dials {
+		if !d.stalled() || !d.mayRestart() {
+			continue
+		}
+		if s.queue.anyWaiter(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
+			d.req.slowLoginCanceled = true
+			return []effect{doCancelSlowLogin{d}}
+		}
+	}
+	return nil
+}
