@@ -193,12 +193,8 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 	switch s.outcome(d.req, err, now) {
 	case loginDecided:
 		s.responded, s.server = true, breaker{}
-		b := s.unavailable[d.to]
 		if !s.stillRecovering(d, err) {
 			delete(s.unavailable, d.to)
-		}
-		if err == nil {
-			return b.restartStalledProbe(now)
 		}
 	case destinationUnavailable:
 		s.responded = s.responded || isServerFull(err) // a "server full" error is a response too

@@ -43,8 +43,8 @@ type Config struct {
 	Revoked func(Revoked)
 	// Admit reports whether the node still owns its slots. The dialing
 	// goroutine calls it immediately before each dial, and it must not block.
-	// While it returns false, a pooled request waits until its deadline, and a
-	// dedicated one fails with refusal.SlotLost. A nil Admit allows all dials.
+	// If it returns false, the request fails with refusal.SlotLost; a pooled one
+	// first tries again until its deadline. A nil Admit allows all dials.
 	Admit func() bool
 	// Why returns a brief reason why this node cannot get more slots, or "". The text
 	// goes to clients whose wait timed out. The function may be nil. It runs in the

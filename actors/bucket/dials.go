@@ -35,7 +35,7 @@ func (g *Governor) handleDialDone(c *actor.Context[Msg], m dialed, now time.Time
 		inc(g.cfg.Metrics.Dials.CalledOff)
 		g.events.markReachable()
 	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoLoginResponse), errors.Is(m.err, backend.ErrEnclaves),
-		errors.Is(m.err, errOvertaken), errors.Is(m.err, credential.ErrExpired):
+		errors.Is(m.err, credential.ErrExpired):
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:

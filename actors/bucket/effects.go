@@ -68,8 +68,6 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		e.dial.cancel(backend.ErrCut)
 	case doCancelSlowLogin:
 		e.dial.cancel(errNoLoginResponse)
-	case doRestartProbe:
-		e.dial.cancel(errOvertaken)
 	case doClean:
 		g.goAndReport(func() Msg { return cleaned{e.conn, e.check, g.cfg.clean(g.ctx, e.conn)} })
 	case doAnnounceRevoked:

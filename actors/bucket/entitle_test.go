@@ -137,6 +137,9 @@ func TestForce(t *testing.T) {
 		if n := r.metrics.CleanFailed.(*counter).n.Load() + r.metrics.DialFailed.(*counter).n.Load(); n != 0 || r.metrics.Gauges.Failure.Load() != nil {
 			t.Error("what was cut counts as failed")
 		}
+		if g := dialling.wait(); causeOf(g.Err) != refusal.SlotLost {
+			t.Errorf("got %v, want slot_lost", g.Err)
+		}
 		r.end()
 	})
 }

@@ -347,6 +347,9 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 		err.Cause, err.Waited = refusal.QueueFull, 0
 		m.QueueFull.Inc()
 	case queue.TimedOut:
+		if r.lostSlot {
+			return errSlotLost
+		}
 		if away := g.state.reach.outageFor(r); away != nil && !g.state.paused {
 			m.QueueWait.Update(now.Sub(r.arrived).Seconds())
 			r.waited = now.Sub(r.arrived)

@@ -42,19 +42,20 @@ func (s *state) handleDialResult(d *dial, c *backend.Conn, err error, now time.T
 	s.recordLoginSuccess(r, now)
 	switch {
 	case d.canceled: // the login succeeded before the cancellation took effect
-		return slices.Concat(out, s.awaitAnotherSlot(r), []effect{s.conns.abort(c)}, s.serveNext())
+		return slices.Concat(s.awaitAnotherSlot(r), []effect{s.conns.abort(c)}, s.serveNext())
 	case r.finished || s.closed:
-		return slices.Concat(out, s.refuse(r, errClosed), s.makeIdle(c, now))
+		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
 	}
-	return slices.Concat(out, s.grant(r, c, false), s.serveNext())
+	return append(s.grant(r, c, false), s.serveNext()...)
 }
 
 // awaitAnotherSlot queues a request again whose slot was revoked during its login. It was never sent,
-// so it has lost nothing.
+// so it fails only if its wait expires.
 func (s *state) awaitAnotherSlot(r *Request) []effect {
 	if r.finished || s.closed || !r.deadline.After(s.now) {
 		return s.refuse(r, errSlotLost)
 	}
+	r.lostSlot = true
 	return s.requeue(r)
 }
 
@@ -77,9 +78,9 @@ func (s *state) handleUnclaimedDialResult(d *dial, id logins.ID, c *backend.Conn
 		s.minIdle.resetBackoff(true)
 	}
 	if d.canceled {
-		return append(out, s.conns.abort(c))
+		return []effect{s.conns.abort(c)}
 	}
-	out = append(out, s.makeIdle(c, now)...)
+	out = s.makeIdle(c, now)
 	if first {
 		out = append(out, s.fillMinIdle(now)...)
 	}

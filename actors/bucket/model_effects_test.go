@@ -91,8 +91,6 @@ func (m *model) do(e effect) []effect {
 			m.now = m.now.Add(e.after)
 			m.step(m.st.releaseExpiredReservations(m.now))
 		})
-	case doRestartProbe:
-		m.canceledSlowLogins[e.dial] = true
 	case doCancelSlowLogin:
 		if m.st.conns.open < m.limit || m.st.conns.idle.len() > 0 {
 			m.fail("a login is given up with %d of %d open", m.st.conns.open, m.limit)

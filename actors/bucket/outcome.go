@@ -72,7 +72,7 @@ func outcomeOf(err error, address string) outcome {
 		return loginDecided
 	case errors.Is(err, errNoLoginResponse):
 		return destinationUnavailable
-	case errors.Is(err, errSlotLost), errors.Is(err, errOvertaken), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
+	case errors.Is(err, errSlotLost), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
 		return loginUntried
 	case !errors.As(err, &failed):
 		return loginUntried
@@ -87,5 +87,5 @@ func outcomeOf(err error, address string) outcome {
 // recovering. Such a failure does not suggest that the server is misconfigured.
 func inconclusive(err error) bool {
 	var attempt interface{ Incomplete() bool }
-	return errors.Is(err, errNoLoginResponse) || errors.Is(err, errOvertaken) || errors.Is(err, backend.ErrRecovering) || errors.As(err, &attempt) && attempt.Incomplete()
+	return errors.Is(err, errNoLoginResponse) || errors.Is(err, backend.ErrRecovering) || errors.As(err, &attempt) && attempt.Incomplete()
 }

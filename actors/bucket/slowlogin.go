@@ -1,9 +1,6 @@
 package bucket
 
-import (
-	"errors"
-	"time"
-)
+import "errors"
 
 // recordProgress notes that a step of the login has completed. It runs on the dial's goroutine.
 func (d *dial) recordProgress() { d.silentTicks.Store(0) }
@@ -15,31 +12,6 @@ func (d *dial) stalled() bool { return d.silentTicks.Load() >= 2 }
 // mayRestart reports whether the login may be canceled, so that its request tries again. That happens
 // at most once per request, because the server may only be slow.
 func (d *dial) mayRestart() bool { return !d.unclaimed() && !d.canceled && !d.req.slowLoginCanceled }
-
-// doRestartProbe cancels a probe that a later login to its database has overtaken.
-type doRestartProbe struct{ dial *dial }
-
-func (doRestartProbe) effect() {}
-
-// restartStalledProbe is called when a login has succeeded. A probe that still waits may be connected
-// to the old primary, and would hold its request until connection_timeout. b may be nil.
-func (b *breaker) restartStalledProbe(now time.Time) []effect {
-	if b == nil || b.stalledProbe == nil || !b.stalledProbe.mayRestart() || b.stalledProbe.silentTicks.Load() == 0 {
-		return nil
-	}
-	if b.stalledProbe.req.deadline.Sub(now) < restartTime {
-		return nil
-	}
-	b.stalledProbe.req.slowLoginCanceled = true
-	return []effect{doRestartProbe{b.stalledProbe}}
-}
-
-// restartTime is the least time that a request must have left for its probe to be canceled. Closing
-// an unanswered connection takes a second.
-const restartTime = 2 * time.Second
-
-// errOvertaken is the error of a login that doRestartProbe canceled. It opens no breaker.
-var errOvertaken = errors.New("bucket: a later login has succeeded first")
 
 // doCancelSlowLogin cancels a slow login to free its slot.
 type doCancelSlowLogin struct{ dial *dial }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,22 +13,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// slowLoginRig has the default timeouts. plan returns the duration of each step of a login, and its error.
-func slowLoginRig(t *testing.T, slots int, plan func(database string) ([]time.Duration, error)) *rig {
+// slowLoginRig has the default timeouts. plan returns the duration of each step of a login.
+func slowLoginRig(t *testing.T, slots int, plan func(database string) []time.Duration) *rig {
 	return newRig(t, Settings{Limit: slots}, QueueSettings{Timeout: 30 * time.Second, LoginWait: 12 * time.Second, MaxSize: 99}, func(c *Config) {
 		dial := c.dial
 		c.dial = func(ctx context.Context, to *backend.Target, l *tds.Login7, k backend.Key) (*backend.Conn, error) {
-			steps, err := plan(k.Database)
-			for _, step := range steps {
+			for _, step := range plan(k.Database) {
 				select {
 				case <-time.After(step):
 					to.Progress()
 				case <-ctx.Done():
 					return nil, &backend.DialError{Stage: backend.StageLogin, Err: context.Cause(ctx)}
 				}
-			}
-			if err != nil {
-				return nil, err
 			}
 			return dial(ctx, to, l, k)
 		}
@@ -55,7 +50,7 @@ func TestProgressingLoginsAreNotCanceled(t *testing.T) {
 	const step, steps, rounds = 700 * time.Millisecond, 4, 4
 	for _, slots := range []int{1, 2, 3} {
 		synctest.Test(t, func(t *testing.T) {
-			r := slowLoginRig(t, slots, func(string) ([]time.Duration, error) { return slices.Repeat([]time.Duration{step}, steps), nil })
+			r := slowLoginRig(t, slots, func(string) []time.Duration { return slices.Repeat([]time.Duration{step}, steps) })
 			defer r.end()
 			var clients sync.WaitGroup
 			for i := range rounds * slots {
@@ -70,7 +65,7 @@ func TestStalledLoginYieldsItsSlotEvenAfterSlowLogins(t *testing.T) {
 	steps := map[string][]time.Duration{"hung": {time.Millisecond, time.Hour}, "slow": {time.Millisecond, 8 * time.Second}}
 	for _, blocker := range []string{"hung", "slow"} {
 		synctest.Test(t, func(t *testing.T) {
-			r := slowLoginRig(t, 1, func(database string) ([]time.Duration, error) { return steps[database], nil })
+			r := slowLoginRig(t, 1, func(database string) []time.Duration { return steps[database] })
 			defer r.end()
 			r.logInWithin(8*time.Second, "slow", "ann")
 			r.session(4).askIn(blocker, "bob", "right")
@@ -78,30 +73,4 @@ func TestStalledLoginYieldsItsSlotEvenAfterSlowLogins(t *testing.T) {
 			r.logInWithin(2*time.Second, "healthy", "ann")
 		})
 	}
-}
-
-// The old primary vanishes while a probe is connected to it, and a second probe finds the new one.
-func TestOvertakenProbeIsRepeated(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var attempts atomic.Int32
-		r := slowLoginRig(t, 4, func(string) ([]time.Duration, error) {
-			switch attempts.Add(1) {
-			case 2:
-				return nil, refusedWith(983)
-			case 3:
-				return []time.Duration{time.Hour}, nil
-			}
-			return nil, nil
-		})
-		defer r.end()
-		r.logInWithin(0, "db", "first")
-		var clients sync.WaitGroup
-		clients.Go(func() { r.logInWithin(tickInterval, "db", "ann") })
-		<-time.After(tickInterval / 2)
-		r.logInWithin(tickInterval, "db", "bob")
-		clients.Wait()
-		if n := attempts.Load(); n != 5 {
-			t.Errorf("%d logins, want 5", n)
-		}
-	})
 }

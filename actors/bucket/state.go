@@ -98,7 +98,8 @@ type Request struct {
 	cancelWatch       func()       // stops the governor's watch on the session
 	onConnDied        func(*Lease) // tells the session that its backend is gone
 	finished          bool         // the session has stopped, or has been sent a reply
-	slowLoginCanceled bool         // a slow login for this request was canceled
+	lostSlot          bool         // a slot was revoked during a login for this request
+	slowLoginCanceled bool         // cancelSlowLogin has canceled a login for this request
 	expiredInOutage   bool         // see ExpiredInOutage
 	why               wait.Reason  // see WaitReason
 	charge

@@ -214,7 +214,6 @@ func TestSlotLostWhileDialling(t *testing.T) {
 				<-reached
 				n.revokeSlots()
 				if !dedicated {
-					defer c.Close()
 					n.setSlots(101, 1, false)
 					if got := <-answer; len(got) > 0 {
 						t.Errorf("got %v", got)
