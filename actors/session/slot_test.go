@@ -27,14 +27,14 @@ func sockets(t *testing.T, s *tdstest.Server) int {
 	if _, err := fmt.Sscanf(s.Addr()[strings.LastIndex(s.Addr(), ":"):], ":%d", &port); err != nil {
 		t.Fatal(err)
 	}
-	n := 0
+	local := map[string]bool{} // the kernel repeats lines if the list changes between reads
 	for line := range strings.Lines(string(file)) {
 		f := strings.Fields(line)
 		if len(f) > 3 && strings.HasSuffix(f[2], fmt.Sprintf(":%04X", port)) && f[3] == "01" {
-			n++
+			local[f[1]] = true
 		}
 	}
-	return n
+	return len(local)
 }
 
 // startWithSlots starts a node with the given number of slots. At each usage report, it checks that the
