@@ -89,7 +89,7 @@ func readmeFigures(t *testing.T) string {
 	upgrades := readResults(t, "upgrades.md")
 	const latency, fivefold = "p50 relative to HAProxy", "Calls completed at 5 times the capacity"
 	return "| Test | Result |\n|---|---|\n" + legacyFigures(mission) +
-		fmt.Sprintf("| [300,000 connected clients on 16 nodes](docs/results/tenants-full.md), with %.0f writes per second, sign-ups, 250 moves, an upgrade and `queue_timeout: 3m` "+
+		fmt.Sprintf("| [300,000 connected clients on 16 nodes](docs/results/tenants-full.md), with %.0f writes per second, sign-ups, 250 moves and an upgrade "+
 			"| no disconnects, and no write lost or misrouted; peak memory %s MB per node; %.1f ms of CPU time per login |\n",
 			full.first("Steady load", "Writes per second"), full.span("%.0f", `node-\d+`, "Peak (MB)"), full.first(`Node CPU per login \(ms\)`, "Measured")) +
 		fmt.Sprintf("| [Five times the capacity](docs/results/overload.md) of the servers, the nodes' CPU or TLS logins "+
