@@ -26,6 +26,8 @@ type Conn struct {
 	// IdleSince is when the last lease ended, and CheckedAt is when the server
 	// last responded. The governor owns both.
 	IdleSince, CheckedAt time.Time
+	// Dead means that Watch has reported a disconnect. The governor owns it.
+	Dead bool
 	// Session is owned by the session that leases the connection, and otherwise
 	// by the governor.
 	Session Session

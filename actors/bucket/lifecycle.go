@@ -154,6 +154,8 @@ func (s *state) makeIdleSince(c *backend.Conn, since, now time.Time) []effect {
 		return s.closeVacated(c, now)
 	case c.SingleClient() && c.Session.Owner != 0:
 		return []effect{s.close(c, "reset unsafe")}
+	case c.Dead:
+		return []effect{s.close(c, "died while idle")}
 	}
 	c.IdleSince = since
 	if out := s.giveToDialingRequest(c); out != nil {
@@ -295,6 +297,7 @@ func (s *state) handleSessionDown(session actor.ID, now time.Time) []effect {
 // Servers disconnect the sessions of a database that becomes unavailable, so
 // the cached login response is dropped and the next login goes to the server.
 func (s *state) handleConnDeath(c *backend.Conn) (out []effect, idle bool) {
+	c.Dead = true // a release may already be on its way
 	s.logins.ForgetAnswer(c.Key)
 	if s.conns.idle.remove(c) {
 		return []effect{s.close(c, "died while idle")}, true
