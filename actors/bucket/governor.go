@@ -348,6 +348,8 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 		m.QueueFull.Inc()
 	case queue.TimedOut:
 		if r.lostSlot {
+			m.QueueWait.Update(now.Sub(r.arrived).Seconds())
+			r.waited = now.Sub(r.arrived)
 			return errSlotLost
 		}
 		if away := g.state.reach.outageFor(r); away != nil && !g.state.paused {
