@@ -63,8 +63,9 @@ func (c *closer) startWatchdog(t *Target) {
 		return
 	}
 	w := &watchdog{tcp: c.tcp, timeout: t.DeadServerTimeout, maxHealthySilence: t.probeAfter() + time.Second}
+	servers, address := t.Servers, t.Address // copied, because t.Progress can keep a request and its login alive
 	onDead := func() {
-		t.Servers.emit(Event{Kind: Unresponsive, From: t.Address})
+		servers.emit(Event{Kind: Unresponsive, From: address})
 		c.abort()
 	}
 	w.onDead.Store(&onDead)
