@@ -24,9 +24,8 @@ import (
 // configuration.
 type mixedFleet struct {
 	*Cluster
-	t *testing.T
-	// away marks the nodes that the simulated load balancer skips.
-	away []atomic.Bool
+	t        *testing.T
+	balancer simulatedBalancer
 	// cut is set while applications may lose connections.
 	cut      atomic.Bool
 	requests atomic.Int64
@@ -43,12 +42,15 @@ const (
 
 func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *mixedFleet {
 	t.Helper()
-	f := &mixedFleet{t: t, away: make([]atomic.Bool, len(runs))}
+	f := &mixedFleet{t: t}
 	f.Cluster = newTestFleet(t, p.old, len(runs), func(o *Options) {
 		o.Buckets, o.Limit, o.Witnesses, o.QueueTimeout, o.Hold = 1, mixedLimit, 3, rebalanceTimeout, hold
 		// Use the default timeouts, because Redis is slow on a busy machine.
 		o.Set = []string{"redis.dial_timeout=5s", "redis.read_timeout=3s", "redis.write_timeout=3s"}
 	})
+	for _, n := range f.Nodes {
+		f.balancer.targets = append(f.balancer.targets, balancerTarget{address: n.Addr(n.Ports.TDS)})
+	}
 	for i, program := range runs {
 		f.start(i, program, fmt.Sprintf("--limits.bootstrap=%v", i == 0))
 	}
@@ -91,12 +93,12 @@ func (f *mixedFleet) awaitReady() {
 		if err := n.Ready(f.t.Context()); err != nil {
 			f.t.Fatal(err)
 		}
-		f.away[i].Store(false)
+		f.balancer.setRemoved(i, false)
 	}
 }
 
-// application returns a client-side pool that connects to f.Nodes[home]. While that node is marked
-// in f.away, the pool connects to the next available node. Connections expire quickly, so the load
+// application returns a client-side pool that connects to f.Nodes[home]. While that node is out
+// of rotation, the pool connects to the next available node. Connections expire quickly, so the load
 // soon moves back when the home node returns.
 func (f *mixedFleet) application(home int) *sql.DB {
 	c, err := mssql.NewConnector(fmt.Sprintf("sqlserver://%s:%s@%s?database=%s&encrypt=disable&dial timeout=30",
@@ -104,16 +106,7 @@ func (f *mixedFleet) application(home int) *sql.DB {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	c.Dialer = dialer(func(ctx context.Context) (net.Conn, error) {
-		for i := range f.Nodes {
-			i = (home + i) % len(f.Nodes)
-			if !f.away[i].Load() {
-				n := f.Nodes[i]
-				return new(net.Dialer).DialContext(ctx, "tcp", n.Addr(n.Ports.TDS))
-			}
-		}
-		return nil, errors.New("all nodes are away")
-	})
+	c.Dialer = dialer(func(ctx context.Context) (net.Conn, error) { return f.balancer.dial(ctx, home) })
 	db := sql.OpenDB(c)
 	db.SetMaxOpenConns(mixedClients)
 	db.SetMaxIdleConns(mixedClients)
@@ -179,7 +172,7 @@ func (f *mixedFleet) awaitEqualShares(what string) {
 		open = open[:0]
 		sum := 0
 		for i, n := range f.Nodes {
-			if f.away[i].Load() {
+			if f.balancer.target(i).removed {
 				continue
 			}
 			h, err := f.Probe.Health(f.t.Context(), n)
@@ -206,7 +199,9 @@ func replacedNodes(t *testing.T, p programs) {
 	f.awaitEqualShares("the release")
 	for _, next := range []struct{ name, former, program string }{{"this program", p.old, p.current}, {"the release again", p.current, p.old}} {
 		for i, n := range f.Nodes {
-			f.away[i].Store(true)
+			if !f.balancer.deregister(t.Context(), i) {
+				t.Fatalf("%s has not accepted its connections", n.Name)
+			}
 			f.cut.Store(next.former == p.old)
 			if err := n.End(syscall.SIGTERM, false); err != nil {
 				t.Error(err)
@@ -225,7 +220,7 @@ func (f *mixedFleet) killTwo(withGuards bool) {
 	f.t.Helper()
 	f.cut.Store(true)
 	for i, n := range f.Nodes[3:] {
-		f.away[3+i].Store(true)
+		f.balancer.setRemoved(3+i, true)
 		if err := n.End(syscall.SIGKILL, withGuards); err != nil {
 			f.t.Error(err)
 		}
