@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+	"weak"
 
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
@@ -434,4 +436,22 @@ func TestDialReportsEachStep(t *testing.T) {
 	if steps != 3 {
 		t.Errorf("%d steps, want the TCP handshake, the TDS handshake and the login", steps)
 	}
+}
+
+// The progress callback refers to a request and its login, which a pooled connection outlives.
+func TestConnectionDoesNotRetainTheProgressCallback(t *testing.T) {
+	tg := target(tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()}))
+	tg.DeadServerTimeout = time.Minute // starts a watchdog
+	request := new([64]byte)
+	retained := weak.Make(request)
+	tg.Progress = func() { request[0]++ }
+	c, err := Dial(t.Context(), tg, login(), Key{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	testwait.Until(t, "the request is collected", func() bool {
+		runtime.GC()
+		return retained.Value() == nil
+	})
 }

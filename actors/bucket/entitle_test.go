@@ -137,8 +137,13 @@ func TestForce(t *testing.T) {
 		if n := r.metrics.CleanFailed.(*counter).n.Load() + r.metrics.DialFailed.(*counter).n.Load(); n != 0 || r.metrics.Gauges.Failure.Load() != nil {
 			t.Error("what was cut counts as failed")
 		}
+		waits := &r.metrics.QueueWait.(*counter).n
+		before := waits.Load()
 		if g := dialling.wait(); causeOf(g.Err) != refusal.SlotLost {
 			t.Errorf("got %v, want slot_lost", g.Err)
+		}
+		if n := waits.Load() - before; n != 1 {
+			t.Errorf("the expired wait was recorded %d times, want once", n)
 		}
 		r.end()
 	})
