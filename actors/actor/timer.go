@@ -5,7 +5,7 @@ import "time"
 // Timer is a message an actor will send to itself; see [Context.After].
 type Timer struct {
 	owner        *cellBase
-	runtimeTimer *time.Timer  // guarded by owner.mu
+	runtimeTimer *time.Timer  // guarded by owner.mu; nil without a delay
 	elem         elem[*Timer] // in owner.timers while armed
 }
 
@@ -15,8 +15,14 @@ type Timer struct {
 func (t *Timer) Stop() bool {
 	t.owner.mu.Lock()
 	defer t.owner.mu.Unlock()
-	t.runtimeTimer.Stop()
+	t.stopRuntimeTimer()
 	return t.owner.timers.remove(&t.elem)
+}
+
+func (t *Timer) stopRuntimeTimer() {
+	if t.runtimeTimer != nil {
+		t.runtimeTimer.Stop()
+	}
 }
 
 // startTimer starts a timer. When d has passed, the timer locks mu, calls fire and wakes the actor.
@@ -30,7 +36,7 @@ func (c *cellBase) startTimer(d time.Duration, fire func()) *Timer {
 	if !c.dead {
 		c.timers.push(&t.elem)
 	}
-	t.runtimeTimer = time.AfterFunc(d, func() {
+	expire := func() {
 		c.mu.Lock()
 		wake := false
 		if c.timers.remove(&t.elem) {
@@ -38,13 +44,20 @@ func (c *cellBase) startTimer(d time.Duration, fire func()) *Timer {
 			wake = c.wake()
 		}
 		c.unlock(wake)
-	})
+	}
+	if d <= 0 {
+		// In a synctest bubble, runtime timers that are already due run concurrently in one race
+		// context, which crashes the race detector of Go 1.26.
+		go expire()
+		return t
+	}
+	t.runtimeTimer = time.AfterFunc(d, expire)
 	return t
 }
 
 // stopRuntimeTimers stops the runtime timers of Timers that have been removed from their list.
 func stopRuntimeTimers(timers []*Timer) {
 	for _, t := range timers {
-		t.runtimeTimer.Stop()
+		t.stopRuntimeTimer()
 	}
 }

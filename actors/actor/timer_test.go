@@ -178,7 +178,7 @@ func TestTimerStoppedAsItFires(t *testing.T) {
 	before := runtime.NumGoroutine()
 	cell, fired := ref.cell, false
 	cell.mu.Lock()
-	timer := cell.startTimer(0, func() { fired = true })
+	timer := cell.startTimer(time.Nanosecond, func() { fired = true })
 	for timer.runtimeTimer.Stop() { // true means that the callback had not started yet
 		timer.runtimeTimer.Reset(0)
 		runtime.Gosched()
@@ -194,4 +194,31 @@ func TestTimerStoppedAsItFires(t *testing.T) {
 		t.Error("fired after it was stopped")
 	}
 	shutdown(t, s)
+}
+
+// countdown sends itself each number below the one it has received, without a delay.
+type countdown struct{ received *atomic.Int64 }
+
+func (k countdown) Receive(c *Context[int], m int) {
+	k.received.Add(1)
+	if m > 1 {
+		c.After(0, m-1)
+	}
+}
+
+// With runtime timers, this load crashes the race detector: see startTimer.
+func TestConcurrentTimersWithoutDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const actors, messages = 50, 400
+		s := NewSystem()
+		var received atomic.Int64
+		for range actors {
+			_ = Spawn(s, "test", func() Actor[int] { return countdown{&received} }, With()).Tell(messages)
+		}
+		synctest.Wait()
+		if n := received.Load(); n != actors*messages {
+			t.Errorf("%d messages arrived, want %d", n, actors*messages)
+		}
+		shutdown(t, s)
+	})
 }
