@@ -6,7 +6,18 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/tds"
 )
+
+// maxDrainingAge is the age, counted from the dial, up to which a connection sends new requests to a
+// removed node. A draining node keeps a connection for at least a second after accepting it. Later, a
+// request can cross the disconnect. The pool's lifetime does not prevent that, because it excludes
+// the time that a login is queued.
+const maxDrainingAge = 500 * time.Millisecond
+
+var errConnectionRetired = errors.New("the connection's node is out of rotation")
 
 // simulatedBalancer sends each connection to its home node, or to the next node that is in rotation.
 type simulatedBalancer struct {
@@ -41,49 +52,60 @@ func (b *simulatedBalancer) deregister(ctx context.Context, i int) bool {
 }
 
 // choose picks a node for a connection, which is pending until done is first called.
-func (b *simulatedBalancer) choose(home int) (address string, done func(), err error) {
+func (b *simulatedBalancer) choose(home int) (node int, done func(), err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i := range b.targets {
-		target := &b.targets[(home+i)%len(b.targets)]
-		if target.removed {
+		i = (home + i) % len(b.targets)
+		if b.targets[i].removed {
 			continue
 		}
-		target.pending++
-		return target.address, sync.OnceFunc(func() {
+		b.targets[i].pending++
+		return i, sync.OnceFunc(func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			target.pending--
+			b.targets[i].pending--
 		}), nil
 	}
-	return "", nil, errors.New("no node is in rotation")
+	return 0, nil, errors.New("no node is in rotation")
 }
 
 func (b *simulatedBalancer) dial(ctx context.Context, home int) (net.Conn, error) {
-	address, done, err := b.choose(home)
+	node, done, err := b.choose(home)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	start := time.Now()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", b.target(node).address)
 	if err != nil {
 		done()
 		return nil, err
 	}
-	return pendingConn{conn, done}, nil
+	retired := func() bool { return b.target(node).removed && time.Since(start) > maxDrainingAge }
+	return balancedConn{Conn: conn, done: done, retired: retired}, nil
 }
 
-// pendingConn calls done after a read or a close.
-type pendingConn struct {
+// balancedConn is an unencrypted client connection of a simulatedBalancer.
+type balancedConn struct {
 	net.Conn
-	done func()
+	done    func() // called after a read or a close
+	retired func() bool
 }
 
-func (c pendingConn) Read(p []byte) (int, error) {
+func (c balancedConn) Read(p []byte) (int, error) {
 	defer c.done()
 	return c.Conn.Read(p)
 }
 
-func (c pendingConn) Close() error {
+// Write sends one packet. If it refuses a request, the driver sends it on another connection.
+func (c balancedConn) Write(packet []byte) (int, error) {
+	if tds.PacketType(packet[0]).IsRequest() && c.retired() {
+		return 0, errConnectionRetired
+	}
+	return c.Conn.Write(packet)
+}
+
+func (c balancedConn) Close() error {
 	defer c.done()
 	return c.Conn.Close()
 }

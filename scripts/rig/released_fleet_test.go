@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -138,8 +139,7 @@ func (f *mixedFleet) logWarnings() {
 // work sends queries continuously, and verifies the responses.
 func (f *mixedFleet) work(ctx context.Context, db *sql.DB) {
 	for i := 0; ctx.Err() == nil; i++ {
-		var got int
-		err := db.QueryRowContext(context.WithoutCancel(ctx), "WAITFOR DELAY '00:00:00.010'; SELECT @p1", i).Scan(&got)
+		got, err := echoNumber(context.WithoutCancel(ctx), db, i)
 		f.requests.Add(1)
 		if err != nil && f.cut.Load() {
 			if _, network := load.OfNetwork(err); network {
@@ -151,6 +151,21 @@ func (f *mixedFleet) work(ctx context.Context, db *sql.DB) {
 			f.t.Errorf("%s: request %d: %d, %v", time.Now().Format(time.TimeOnly), i, got, cause(err))
 		}
 	}
+}
+
+// echoNumber has the server return n. It reads the whole response: after QueryRow, the driver may send
+// an attention, which can cross a drain's disconnect.
+func echoNumber(ctx context.Context, db *sql.DB, n int) (int, error) {
+	rows, err := db.QueryContext(ctx, "WAITFOR DELAY '00:00:00.010'; SELECT @p1", n)
+	if err != nil {
+		return 0, err
+	}
+	defer rows.Close()
+	got, scanErr := 0, sql.ErrNoRows
+	for rows.Next() {
+		scanErr = rows.Scan(&got)
+	}
+	return got, cmp.Or(rows.Err(), scanErr)
 }
 
 // cause extracts the node's or server's error, which the driver sometimes hides.
