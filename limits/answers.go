@@ -293,7 +293,6 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	n.renew(sent)
 	n.heartbeats.setPins(op.Pins, n.p)
 	n.members.updateFrom(r)
-	n.advanceSyncForJoin(op)
 	for _, id := range r.Moved {
 		n.takeOwnershipOfLoan(id)
 	}

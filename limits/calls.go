@@ -91,18 +91,6 @@ func (n *Node) needsUrgentSync() bool {
 	return false
 }
 
-// advanceSyncForJoin brings the next Sync forward while a new session waits for slots (R13). Peers
-// acknowledge its member list at once. The session itself asks more often once it has its witnesses.
-func (n *Node) advanceSyncForJoin(last Sync) {
-	switch l := &n.ledger; {
-	case !l.open:
-	case n.members.version > last.Ack:
-		l.nextSync = min(l.nextSync, n.now+minSyncInterval)
-	case !l.eligible && len(n.heartbeats.pins) >= n.p.Quorum():
-		l.nextSync = min(l.nextSync, n.now+n.p.Heartbeat/4)
-	}
-}
-
 // callLedgerIfDue makes the next call to the ledger if one is due.
 func (n *Node) callLedgerIfDue() {
 	l := &n.ledger

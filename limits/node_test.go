@@ -20,30 +20,6 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-func TestNewSessionIsAcknowledgedWithinAHeartbeat(t *testing.T) {
-	r := newJoinedRig(t, 0, rigParams(), 4)
-	r.addSession("b#1/1")
-	r.wait(r.n.p.Heartbeat + 2*minSyncInterval)
-	if !r.syncSession("b#1/1").Clear {
-		t.Error("the new session may not own slots yet")
-	}
-}
-
-func TestNewSessionNoticesItsAcknowledgmentSoon(t *testing.T) {
-	r := newJoinedRig(t, 0, rigParams(), 4)
-	r.n = NewNode("b#1", rigParams(), func() string { return "tag" }, r.now)
-	r.step(Configure{Declared: Counts{bucketB: 4}})
-	r.wait(r.n.p.Heartbeat / 2)
-	if r.n.phase != phaseJoined || r.n.ledger.eligible {
-		t.Fatalf("before the acknowledgment, the node is %s, eligible: %t", r.n.phase, r.n.ledger.eligible)
-	}
-	r.syncSession(a1)
-	r.wait(r.n.p.Heartbeat / 4)
-	if !r.n.ledger.eligible {
-		t.Error("the node still waits")
-	}
-}
-
 // The first Join succeeded and its reply was lost. The ledger has since lost its data, and waits for
 // that session.
 func TestJoinTwiceInARecovery(t *testing.T) {
