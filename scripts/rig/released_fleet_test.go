@@ -52,8 +52,13 @@ func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *m
 	for _, n := range f.Nodes {
 		f.balancer.targets = append(f.balancer.targets, balancerTarget{address: n.Addr(n.Ports.TDS)})
 	}
-	for i, program := range runs {
-		f.start(i, program, fmt.Sprintf("--limits.bootstrap=%v", i == 0))
+	// The first node must create the ledger. Any other would begin a recovery that lasts for hold.
+	f.start(0, runs[0], "--limits.bootstrap=true")
+	if err := f.Nodes[0].Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for i, program := range runs[1:] {
+		f.start(1+i, program, "--limits.bootstrap=false")
 	}
 	f.awaitReady()
 	ctx, stop := context.WithCancel(t.Context())
