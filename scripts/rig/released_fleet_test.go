@@ -165,7 +165,7 @@ func echoNumber(ctx context.Context, db *sql.DB, n int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer rows.Close()
+	defer func() { _ = rows.Close() }()
 	got, scanErr := 0, sql.ErrNoRows
 	for rows.Next() {
 		scanErr = rows.Scan(&got)
