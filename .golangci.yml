@@ -38,9 +38,9 @@ linters:
         - pattern: ^time\.Sleep$
           pkg: ^time$
           msg: "wait for a condition, or use testing/synctest"
-        - pattern: ^sql\.(DB|Conn)\.BeginTx$
+        - pattern: ^sql\.Open(DB)?$
           pkg: ^database/sql$
-          msg: "use nodetest.Begin or Begin: go-mssqldb has a data race when a cancelled context ends a transaction"
+          msg: "use testdriver: go-mssqldb reuses the buffer of a closed connection while it still reads it"
     # The direction of dependence: cmd -> session -> bucket -> queue, backend ->
     # actor, tds, limits. deps_test.go checks it through indirect imports too;
     # here an editor shows it while the import is typed.

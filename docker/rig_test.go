@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/microsoft/go-mssqldb"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // rig runs the stack of compose.yaml as local processes. Each service has its own loopback address,
@@ -241,7 +241,7 @@ func open(t *testing.T, addr, database string) *sql.DB {
 		Scheme: "sqlserver", User: url.UserPassword("app", appPassword), Host: addr,
 		RawQuery: url.Values{"database": {database}, "TrustServerCertificate": {"true"}, "dial timeout": {"5"}, "app name": {"stack"}}.Encode(),
 	}
-	db, err := sql.Open("sqlserver", u.String())
+	db, err := testdriver.Open(u.String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -27,7 +28,7 @@ func open(t testing.TB, s *Server, user, password string, params ...string) *sql
 		q.Set(params[i], params[i+1])
 	}
 	u := url.URL{Scheme: "sqlserver", User: url.UserPassword(user, password), Host: s.Addr().String(), RawQuery: q.Encode()}
-	db, err := sql.Open("sqlserver", u.String())
+	db, err := testdriver.Open(u.String())
 	if err != nil {
 		t.Fatal(err)
 	}

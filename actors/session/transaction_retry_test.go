@@ -2,16 +2,14 @@ package session
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
 
-	_ "github.com/microsoft/go-mssqldb"
-
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -144,7 +142,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			return replyOneRowWithReset(c, m)
 		}))
 		n := startNode(t, srv.Addr(), change)
-		db, err := sql.Open("sqlserver", "sqlserver://u:p@"+n.addr()+"?database=db&encrypt=disable")
+		db, err := testdriver.Open("sqlserver://u:p@" + n.addr() + "?database=db&encrypt=disable")
 		if err != nil {
 			t.Fatal(err)
 		}

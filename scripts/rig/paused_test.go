@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/microsoft/go-mssqldb"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // holders are clients that connect to a node repeatedly and keep their connections.
@@ -26,7 +26,7 @@ func (h *holders) held() int {
 
 // start starts count clients of a node's first bucket, which run until ctx ends.
 func (h *holders) start(ctx context.Context, t *testing.T, n *Node, count int) {
-	db, err := sql.Open("sqlserver", "sqlserver://"+User+":"+Password+"@"+n.Addr(n.Ports.TDS)+"?encrypt=disable&database="+Database(0))
+	db, err := testdriver.Open("sqlserver://" + User + ":" + Password + "@" + n.Addr(n.Ports.TDS) + "?encrypt=disable&database=" + Database(0))
 	if err != nil {
 		t.Fatal(err)
 	}

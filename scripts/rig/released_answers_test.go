@@ -19,6 +19,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // buildVersion matches the one label whose value differs between releases.
@@ -349,7 +351,7 @@ func (c versionPair) occupy() {
 // open returns a handle of a database behind a node.
 func open(t *testing.T, n *Node, database string) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("sqlserver", "sqlserver://"+User+":"+Password+"@"+n.Addr(n.Ports.TDS)+"?encrypt=disable&database="+database)
+	db, err := testdriver.Open("sqlserver://" + User + ":" + Password + "@" + n.Addr(n.Ports.TDS) + "?encrypt=disable&database=" + database)
 	if err != nil {
 		t.Fatal(err)
 	}

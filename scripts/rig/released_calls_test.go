@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // startPeers starts a node of the release and one of the current version, and waits
@@ -143,7 +145,7 @@ func closeIdleBetweenVersions(t *testing.T, p programs) {
 	}
 	sessions := func() int { return run(admin, "SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE login_name = 'shop'") }
 	leaveIdleConnection := func(n *Node) {
-		db, err := sql.Open("sqlserver", "sqlserver://shop:p@"+n.Addr(n.Ports.TDS)+"?encrypt=disable&database="+Database(0))
+		db, err := testdriver.Open("sqlserver://shop:p@" + n.Addr(n.Ports.TDS) + "?encrypt=disable&database=" + Database(0))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/scripts/load"
 )
 
@@ -113,7 +114,7 @@ func (f *mixedFleet) application(home int) *sql.DB {
 		f.t.Fatal(err)
 	}
 	c.Dialer = dialer(func(ctx context.Context) (net.Conn, error) { return f.balancer.dial(ctx, home) })
-	db := sql.OpenDB(c)
+	db := testdriver.OpenDB(c)
 	db.SetMaxOpenConns(mixedClients)
 	db.SetMaxIdleConns(mixedClients)
 	db.SetConnMaxLifetime(300 * time.Millisecond)

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	mssql "github.com/microsoft/go-mssqldb"
+
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // client is one connection of go-mssqldb.
@@ -37,7 +39,7 @@ func connect(t *testing.T, dsn *url.URL) *client {
 	check(t, err)
 	c := &client{}
 	connector.Dialer = c
-	db := sql.OpenDB(connector)
+	db := testdriver.OpenDB(connector)
 	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	c.Conn, err = db.Conn(ctx)

@@ -18,6 +18,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
@@ -81,7 +82,7 @@ func (w *entraFixture) open(token string, asked bool, options ...string) *sql.DB
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	db := sql.OpenDB(connector)
+	db := testdriver.OpenDB(connector)
 	w.t.Cleanup(func() { _ = db.Close() })
 	return db
 }

@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
@@ -36,7 +37,7 @@ func TestAddressAsHost(t *testing.T) {
 				t.Fatal(err)
 			}
 			connector.Dialer = &balancer{header: "PROXY TCP4 " + address + " 192.0.2.1 5000 1433\r\n"}
-			db := sql.OpenDB(connector)
+			db := testdriver.OpenDB(connector)
 			t.Cleanup(func() { nodetest.MustClose(t, db) })
 			tx := nodetest.BeginHolding(t, db) // occupies the backend, so that the next client needs a new one
 			if got := nodetest.One[string](t, tx, backendHost); got != address {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -23,7 +24,7 @@ func TestWitness500ClientsOn20Connections(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 500 {
 		wg.Go(func() {
-			db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
+			db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1"))
 			if err != nil {
 				t.Error(err)
 				return
@@ -115,7 +116,7 @@ func TestWaiterThatLeavesMakesRoom(t *testing.T) {
 	ctx, leave := context.WithCancel(t.Context())
 	gone := make(chan error, 1)
 	go func() {
-		db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
+		db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1"))
 		if err == nil {
 			defer nodetest.MustClose(t, db)
 			err = db.PingContext(ctx)

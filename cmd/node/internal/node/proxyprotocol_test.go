@@ -3,7 +3,6 @@ package node_test
 import (
 	"bufio"
 	"context"
-	"database/sql"
 	"io"
 	"net"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -70,7 +70,7 @@ func TestAddressesFromBalancers(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Dialer = &balancer{header: header}
-		db := sql.OpenDB(c)
+		db := testdriver.OpenDB(c)
 		defer nodetest.MustClose(t, db)
 		if err := db.QueryRowContext(t.Context(), "SELECT HOST_NAME()").Scan(&host); err != nil {
 			return "", err

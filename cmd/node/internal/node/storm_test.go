@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"context"
-	"database/sql"
 	"net"
 	"net/http"
 	"runtime"
@@ -14,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -57,7 +57,7 @@ func TestProgramStormOfLogins(t *testing.T) {
 	for i := range clients {
 		wg.Go(func() {
 			testwait.Pause(t.Context(), within*time.Duration(i)/clients)
-			db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
+			db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1"))
 			if err != nil {
 				t.Error(err)
 				return
@@ -155,7 +155,7 @@ func TestHandshakesWaitForAPlace(t *testing.T) {
 	for i := range 20 {
 		wg.Go(func() {
 			trusts := []string{"true", "false"}[i%2]
-			db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1", "encrypt", "true", "trustservercertificate", trusts))
+			db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1", "encrypt", "true", "trustservercertificate", trusts))
 			if err != nil {
 				t.Error(err)
 				return

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -184,7 +185,7 @@ func TestWrongPasswordsAreHeldOff(t *testing.T) {
 		wg.Go(func() {
 			for i := range 20 {
 				password := "guess-" + strings.Repeat("x", worker) + strings.Repeat("y", i)
-				db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1", "user", "app", "password", password))
+				db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1", "user", "app", "password", password))
 				if err != nil {
 					t.Error(err)
 					return
@@ -225,7 +226,7 @@ func TestWrongPasswordKeepsNobodyOut(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins()})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 10, "app1")))
 	ping := func(password string) []int32 {
-		db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1", "user", "app", "password", password))
+		db, err := testdriver.Open(nodetest.DSN(n.TDS(), "app1", "user", "app", "password", password))
 		if err != nil {
 			t.Fatal(err)
 		}

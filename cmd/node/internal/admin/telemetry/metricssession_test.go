@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
@@ -89,7 +90,7 @@ func checkDisconnectMetrics(t *testing.T, s *sandbox.Server, m metricChecker) {
 		socket = conn
 		return conn, err
 	})
-	db := sql.OpenDB(c)
+	db := testdriver.OpenDB(c)
 	t.Cleanup(func() { _ = db.Close() })
 	nodetest.One[int](t, db, "SELECT 1")
 	before := s.Stats().Requests

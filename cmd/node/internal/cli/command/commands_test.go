@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"context"
-	"database/sql"
 	"io"
 	"net"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 func TestCheckNamesEveryMistakeAndNoSecret(t *testing.T) {
@@ -82,7 +82,7 @@ func TestDemo(t *testing.T) {
 		t.Fatal("the first line is not READY")
 	}
 	for _, database := range []string{"app1", "app2"} {
-		db, err := sql.Open("sqlserver", "sqlserver://"+ready[3]+":Sluice%21123@"+ready[1]+":"+ready[2]+"?encrypt=disable&database="+database)
+		db, err := testdriver.Open("sqlserver://" + ready[3] + ":Sluice%21123@" + ready[1] + ":" + ready[2] + "?encrypt=disable&database=" + database)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"io"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 )
 
 // sumOf sums all series of the named metric over all nodes.
@@ -70,7 +70,7 @@ func BenchmarkFleetAcquire(b *testing.B) {
 			Scheme: "sqlserver", User: url.UserPassword(demoUser, demoPassword), Host: n.Addr("tds").String(),
 			RawQuery: url.Values{"database": {"app1"}, "encrypt": {"disable"}}.Encode(),
 		}
-		db, err := sql.Open("sqlserver", u.String())
+		db, err := testdriver.Open(u.String())
 		if err != nil {
 			return err
 		}

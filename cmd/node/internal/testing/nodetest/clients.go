@@ -12,6 +12,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
@@ -38,7 +39,7 @@ func DSN(addr net.Addr, database string, options ...string) string {
 // Open returns a database handle that is closed with the test.
 func Open(t *testing.T, dsn string) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("sqlserver", dsn)
+	db, err := testdriver.Open(dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,9 +75,7 @@ type Beginner interface {
 	BeginTx(ctx context.Context, o *sql.TxOptions) (*sql.Tx, error)
 }
 
-// Begin starts a transaction that is rolled back when the test ends. It does not use the
-// test's context: when a cancelled context ends a transaction, go-mssqldb reuses a buffer
-// that it is still reading, and the race detector fails whichever tests are running.
+// Begin starts a transaction that is rolled back when the test ends.
 func Begin(t *testing.T, b Beginner) *sql.Tx {
 	t.Helper()
 	tx, err := b.BeginTx(context.Background(), nil)

@@ -2,7 +2,6 @@ package nodetest
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/keeper"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testdriver"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/redisledger"
@@ -250,7 +250,7 @@ func (l *Traffic) Run(clients, node int) (stop func()) {
 }
 
 func (l *Traffic) connectAndQuery(n *Node) error {
-	db, err := sql.Open("sqlserver", DSN(n.TDS(), "app1"))
+	db, err := testdriver.Open(DSN(n.TDS(), "app1"))
 	if err != nil {
 		return err
 	}
