@@ -28,7 +28,7 @@ func writer(t *testing.T, c *sql.Conn, inTransaction bool, acknowledged *atomic.
 			_, err := c.ExecContext(ctx, "INSERT orders VALUES (@p1)", 1)
 			return err
 		}
-		tx, err := c.BeginTx(ctx, nil) //nolint:forbidigo // ctx is never cancelled, and nodetest.Begin is for the test's own goroutine
+		tx, err := c.BeginTx(ctx, nil)
 		if err != nil {
 			return err
 		}
