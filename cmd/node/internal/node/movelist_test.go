@@ -80,6 +80,19 @@ func TestSlowTenantDoesNotKeepTheOthersPaused(t *testing.T) {
 	wantOutcomes(t, nodetest.Rows(t, op, "RESUME DATABASE app2,app3, APP2"), "app2 true false, app3 true false")
 }
 
+// The manual prescribes Exec for go-mssqldb, which then reads the rows that follow the error.
+func TestGoClientGetsTheOutcomesOfALongList(t *testing.T) {
+	t.Parallel()
+	w := startWithConsole(t, configs.PoolingTransaction, nil)
+	slow, op := w.client("app1"), w.Console(t, configs.RoleOperator)
+	run(t, slow, "CREATE TABLE t (n int)")
+	run(t, slow, "BEGIN TRAN INSERT t VALUES (1)")
+	if _, err := op.ExecContext(t.Context(), "PAUSE DATABASE app1, a, b, c, d 0 FORCE"); nodetest.SQLError(err) != int32(refusal.BadCommand) {
+		t.Fatal(err)
+	}
+	wantOutcomes(t, nodetest.Rows(t, op, "SHOW OUTCOMES"), "app1 false true, a true true, b true true, c true true, d true true")
+}
+
 // A client that has entered a second database delays the pauses of both.
 func TestListCountsAClientForEachOfItsDatabases(t *testing.T) {
 	t.Parallel()
