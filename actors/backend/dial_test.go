@@ -14,6 +14,7 @@ import (
 	"time"
 	"weak"
 
+	"sluice.internal/sluice.git/internal/testing/testport"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -295,13 +296,8 @@ func TestDialFailures(t *testing.T) {
 
 func TestDialNobodyListens(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
-	_, err = Dial(context.Background(), &Target{Address: addr, ConnectTimeout: testwait.Timeout}, login(), Key{})
+	addr := testport.Reserve(t)
+	_, err := Dial(context.Background(), &Target{Address: addr, ConnectTimeout: testwait.Timeout}, login(), Key{})
 	if d := (*DialError)(nil); !errors.As(err, &d) || d.Stage != StageConnect {
 		t.Errorf("got %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testing/testport"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -87,7 +88,7 @@ func TestClusterFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a failover takes seconds")
 	}
-	masterBus, replicaBus := portOf(freeAddr(t)), portOf(freeAddr(t))
+	masterBus, replicaBus := portOf(testport.Reserve(t)), portOf(testport.Reserve(t))
 	master := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", masterBus)
 	replica := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", replicaBus)
 	if err := master.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"sluice.internal/sluice.git/internal/testing/testport"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/sandbox/redisd"
 	"sluice.internal/sluice.git/tds/testcert"
@@ -83,7 +84,7 @@ func TestUserWithFewRights(t *testing.T) {
 // A database other than 0 and a cluster each need the extra permissions in the package
 // comment. With those permissions, the server denies no command.
 func TestRightsForDatabasesAndClusters(t *testing.T) {
-	cluster := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
+	cluster := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(testport.Reserve(t)))
 	if err := cluster.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +224,7 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 }
 
 func TestCluster(t *testing.T) {
-	s := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
+	s := startInstalled(t, "--cluster-enabled", "yes", "--cluster-port", portOf(testport.Reserve(t)))
 	if err := s.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -273,7 +274,7 @@ func sentinelOf(t *testing.T, master string) string {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	addr := freeAddr(t)
+	addr := testport.Reserve(t)
 	launch(t, "redis-server", addr, file, "--sentinel")
 	return addr
 }
@@ -283,7 +284,7 @@ func TestRedisRestartedWithItsData(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")
 	}
-	addr, args := freeAddr(t), []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir", t.TempDir()}
+	addr, args := testport.Reserve(t), []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir", t.TempDir()}
 	stop := launch(t, "redis-server", addr, args...)
 	l := expectEmptyLedger(t, Config{Addrs: []string{addr}, Key: Key("f")})
 	before, err := l.Do(t.Context(), limits.Hello{})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"sluice.internal/sluice.git/internal/testing/testport"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/ledgertest"
 	"sluice.internal/sluice.git/sandbox/redisd"
@@ -65,7 +66,7 @@ func start(t testing.TB, program string, args ...string) *server {
 	if _, err := exec.LookPath(program); err != nil {
 		t.Skipf("%s is not installed (Debian 12 has redis-server alone)", program)
 	}
-	addr := freeAddr(t)
+	addr := testport.Reserve(t)
 	stop := launch(t, program, addr, append([]string{"--save", "", "--appendonly", "no", "--enable-debug-command", "local", "--dir", t.TempDir()}, args...)...)
 	s := &server{addr: addr, client: plain(t, addr), stop: stop}
 	s.changeReplid = func() {
@@ -74,16 +75,6 @@ func start(t testing.TB, program string, args ...string) *server {
 		}
 	}
 	return s
-}
-
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	return l.Addr().String()
 }
 
 // launch runs program until stop is called or the test ends, and waits until it
@@ -95,12 +86,19 @@ func launch(t testing.TB, program, addr string, args ...string) (stop func()) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(program, append(args, "--bind", "127.0.0.1", "--port", port)...)
+	var output strings.Builder
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	cmd.WaitDelay = time.Second // a forked child may keep the pipe open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
+		if t.Failed() {
+			t.Logf("log of %s at %s:\n%s", program, addr, &output)
+		}
 	})
 	t.Cleanup(stop)
 	c := plain(t, addr)
@@ -118,7 +116,7 @@ func eventually(t testing.TB, what string, done func() bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			t.Fatalf("not within 10 s: %s", what)
+			t.Fatalf("not within a minute: %s", what)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"sluice.internal/sluice.git/internal/testing/testport"
 )
 
 // start starts a server, and closes it when the test ends.
@@ -37,13 +39,8 @@ func realServer(t *testing.T) string {
 	if err != nil {
 		t.Skip("redis-server is not installed: nothing to compare with")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
+	addr := testport.Reserve(t)
 	_, port, err := net.SplitHostPort(addr)
-	l.Close()
 	if err != nil {
 		t.Fatal(err)
 	}
