@@ -62,6 +62,8 @@ type compiler struct {
 	nalias  int
 	tables  []*table // the tables that the statement reads
 	catalog []CatalogRead
+	// generated holds the system views that are already in prefix.
+	generated map[CatalogRead]generatedRows
 	// virtual means that the statement reads a SQLite virtual table, such as jsonb_each. Such a
 	// read makes SQLite take a snapshot of all tables.
 	virtual bool

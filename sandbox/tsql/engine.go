@@ -77,6 +77,7 @@ type Engine struct {
 	rowVersion atomic.Uint64 // rowversion counter
 	locks      appLocks
 	plans      planCache
+	empty      emptyStores
 	started    time.Time
 
 	serverState sync.Map // lower-case login name -> whether it has VIEW SERVER STATE, after a GRANT, DENY or REVOKE
@@ -175,7 +176,7 @@ func (e *Engine) Close() error {
 	for _, s := range list {
 		s.Close()
 	}
-	return errors.Join(e.keepOpenConn.Close(), os.RemoveAll(e.dir))
+	return errors.Join(e.empty.close(), e.keepOpenConn.Close(), os.RemoveAll(e.dir))
 }
 
 // HasDatabase reports whether a database exists and is online.

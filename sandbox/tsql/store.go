@@ -32,12 +32,27 @@ func (s *Session) open() (*store, error) {
 	if s.store != nil {
 		return s.store, nil
 	}
-	c, err := s.eng.drv.Open(s.eng.dsn)
+	st, err := openStore(s.eng.drv, s.eng.dsn)
+	s.store = st
+	return st, err
+}
+
+func openStore(drv *sqlite.Driver, dsn string) (*store, error) {
+	c, err := drv.Open(dsn)
 	if err != nil {
 		return nil, err
 	}
-	s.store = &store{c: c, stmts: map[string]driver.Stmt{}, running: map[string]bool{}}
-	return s.store, nil
+	return &store{c: c, stmts: map[string]driver.Stmt{}, running: map[string]bool{}}, nil
+}
+
+// storeFor returns the connection for a statement, and a function to call when it has run.
+func (s *Session) storeFor(c *compiler) (st *store, done func(), err error) {
+	if len(c.catalog) == 0 || len(c.tables) > 0 {
+		st, err = s.open()
+		return st, func() {}, err
+	}
+	st, err = s.eng.empty.get(s.eng.drv)
+	return st, func() { s.eng.empty.put(st) }, err
 }
 
 func (st *store) close() error {
@@ -167,10 +182,11 @@ func (s *Session) execute(ctx context.Context, c *compiler, sql string, row func
 	if err := s.eng.beforeCatalogRead(ctx, c.catalog); err != nil {
 		return err
 	}
-	st, err := s.open()
+	st, done, err := s.storeFor(c)
 	if err != nil {
 		return err
 	}
+	defer done()
 	ex := &execution{ectx: *s.newECtx(ctx, c.f), c: c, id: s.eng.nextRun.Add(1)}
 	ex.leaf = make([]Value, c.nleaf)
 	ex.row = func(vals []driver.Value) error { return row(ex, vals) }

@@ -201,20 +201,43 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 		}
 		defer func(virtual bool) { c.virtual = virtual }(c.virtual) // keeps beforeRead from waiting for a writer
 	}
-	c.catalog = append(c.catalog, CatalogRead{Database: s.db.name, View: schema + "." + strings.ToLower(n.name)})
+	read := CatalogRead{Database: s.db.name, View: schema + "." + strings.ToLower(n.name)}
+	c.catalog = append(c.catalog, read)
 	if written != nil {
 		return c.viewSQL(written, x, sc)
 	}
-	releases := s.eng.schemaReleases.Load()
-	sql, err := c.rowsSQL(v)
+	rows, err := c.viewRows(read, v)
 	if err != nil {
 		return "", err
 	}
-	sql = c.addSource(sc, x.alias, n, sql, v.cols, nil)
+	sql := c.addSource(sc, x.alias, n, rows.cte, v.cols, nil)
 	if s.eng.opts.SchemaLocks && definitionViews[strings.ToUpper(n.name)] {
-		sc.sources[len(sc.sources)-1].definitions = &definitionSource{v, s.db, releases}
+		sc.sources[len(sc.sources)-1].definitions = &definitionSource{v, s.db, rows.releases}
 	}
 	return sql, nil
+}
+
+// generatedRows are the rows of a system view in a statement.
+type generatedRows struct {
+	cte      string
+	releases uint64 // see definitionSource
+}
+
+// viewRows generates a view's rows once per statement, because catalog queries name the same view many times.
+func (c *compiler) viewRows(read CatalogRead, v sysRows) (generatedRows, error) {
+	if rows, ok := c.generated[read]; ok {
+		return rows, nil
+	}
+	releases := c.s.eng.schemaReleases.Load()
+	cte, err := c.rowsSQL(v)
+	if err != nil {
+		return generatedRows{}, err
+	}
+	if c.generated == nil {
+		c.generated = map[CatalogRead]generatedRows{}
+	}
+	c.generated[read] = generatedRows{cte, releases}
+	return c.generated[read], nil
 }
 
 func filterRows(rows [][]Value, col int, want string) (out [][]Value) {

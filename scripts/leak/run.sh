@@ -19,6 +19,7 @@ bin=$PWD/bin/sluice-leak.test
 "$go" test -trimpath -c -o "$bin" ./cmd/node/internal/testing/leak
 cd cmd/node/internal/testing/leak # where the test finds its files
 ulimit -Sn "$(ulimit -Hn)"
+export GOGC=${GOGC:-400} # the emulator allocates much and keeps little
 
 # Without -race, which CI has: the point here is how much is compared.
 leak() {
