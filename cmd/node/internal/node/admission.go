@@ -21,3 +21,5 @@ func newAdmission(log *slog.Logger, memory *memlimit.Monitor) (*admission.Queue,
 		},
 	})
 }
+
+func (n *Node) shortOfCPU() bool { return n.sessions.Admission.Status().Short[admission.CPU] }

@@ -101,7 +101,7 @@ type Node struct {
 type Options struct {
 	Log     *telemetry.Logger
 	Version string // version of the binary
-	// Memory follows the memory of the process's cgroup. It is nil if that has no limit.
+	// Memory tunes the garbage collector. It is nil for a node that shares its process, as in the demo.
 	Memory *memlimit.Monitor
 	// Read rereads the configuration. It is nil if there are no files to reload.
 	Read func() (*configs.Config, error)
@@ -158,9 +158,9 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		n.Close()
 		return nil, err
 	}
+	n.sessions.Sends = o.Memory.Sends()
 	if o.Memory != nil {
-		n.sessions.Sends = &o.Memory.Sends
-		n.background.Go(func() { o.Memory.Run(n.consoleCtx) })
+		n.background.Go(func() { o.Memory.Run(n.consoleCtx, n.shortOfCPU) })
 	}
 	n.metrics.RegisterAdmission(n.sessions.Admission)
 	if err := n.assemble(o.Version, o.predecessor); err != nil {

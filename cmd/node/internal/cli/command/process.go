@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"sync"
 	"syscall"
 
@@ -14,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/crashes"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/memlimit"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/signals"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
@@ -30,8 +29,7 @@ type process struct {
 	node     *node.Node
 	crashes  *crashes.Record // nil until the configuration is loaded
 
-	stopPacing  func() // ends paceCollector
-	interrupted int    // clients that were still busy when the drain ended
+	interrupted int // clients that were still busy when the drain ended
 
 	isMain     bool
 	main       *handover.Lifeline   // the link to the main process; nil in a main process before its first upgrade
@@ -162,11 +160,8 @@ func (p *process) retire(ctx context.Context, stopping bool) error {
 	relay := p.node.Relay()
 	p.node = nil
 	p.successor = nil
-	p.stopPacing()
-	p.stopPacing = paceCollector(nil) // the closed node may report a shortage of CPU forever
 	if p.isMain || relay.Clients() > 0 {
-		runtime.GC() // a sync.Pool keeps its buffers through one collection
-		debug.FreeOSMemory()
+		memlimit.Release()
 	}
 	if !p.isMain {
 		relay.Wait()

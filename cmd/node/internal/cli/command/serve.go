@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -82,8 +83,6 @@ func serve(ctx context.Context, args []string, h host) error {
 	if err != nil {
 		return err
 	}
-	p.stopPacing = paceCollector(p.node.Status().Sessions.Admission)
-	defer func() { p.stopPacing() }()
 	if h.serving != nil {
 		h.serving(p)
 	}
@@ -92,6 +91,10 @@ func serve(ctx context.Context, args []string, h host) error {
 	return err
 }
 
+// mutexSampling is the number of waits for a mutex per sample in /debug/pprof/mutex. An uncontended mutex
+// costs nothing more.
+const mutexSampling = 10
+
 // configure loads the configuration, and sets up the process for it.
 func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, node.Options, error) {
 	cfg, read, err := h.load()
@@ -99,6 +102,7 @@ func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, no
 		return nil, node.Options{}, err
 	}
 	raiseFileLimit()
+	runtime.SetMutexProfileFraction(mutexSampling)
 	log := p.logQueue.logger(cfg.Log)
 	redisledger.LogClient(log.Logger)
 	p.log = log.Logger

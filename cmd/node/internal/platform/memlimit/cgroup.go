@@ -1,5 +1,6 @@
-// Package memlimit keeps a process within its cgroup's memory limit, at which it would be killed. The
-// cgroup also counts sockets, and the node's other processes.
+// Package memlimit owns the settings of the garbage collector. It keeps a process within its cgroup's
+// memory limit, at which it would be killed. The cgroup also counts sockets, and the node's other processes.
+// Within that limit, it lets a small heap grow more, and releases memory after a busy period.
 package memlimit
 
 import (

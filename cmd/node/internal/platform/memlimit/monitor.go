@@ -18,34 +18,39 @@ const (
 	warnInterval = time.Minute
 )
 
-// Monitor follows the use of a cgroup's memory. A process has at most one.
+// Monitor follows the memory use of the process and its cgroup. A process has at most one.
 type Monitor struct {
-	// Sends is the budget for writes to clients.
-	Sends sendbudget.Budget
-
 	group   cgroup
 	log     *slog.Logger
 	goLimit int64 // the garbage collector's initial limit
-	adjusts bool  // GOMEMLIMIT is not set
+	adjusts bool  // the cgroup has a limit, and GOMEMLIMIT is not set
+	sends   sendbudget.Budget
 
 	inUse     atomic.Int64 // see plan
 	reduction atomic.Int64 // by how much the collector's limit is below goLimit
 }
 
-// New sets the garbage collector's limit, unless GOMEMLIMIT does. It returns nil if no cgroup limits the
-// process's memory.
+// New sets the garbage collector's limit from that of the cgroup, unless GOMEMLIMIT is set.
 func New(log *slog.Logger) *Monitor {
 	group := findCgroup(readFile("/proc/self/cgroup"), readFile)
-	if group.limit == 0 {
-		return nil
-	}
-	m := &Monitor{group: group, log: log, goLimit: debug.SetMemoryLimit(-1), adjusts: os.Getenv("GOMEMLIMIT") == ""}
+	m := &Monitor{group: group, log: log, goLimit: debug.SetMemoryLimit(-1), adjusts: group.limit > 0 && os.Getenv("GOMEMLIMIT") == ""}
 	if m.adjusts {
 		m.goLimit = group.limit - percent(group.limit, 100-goPercent)
 		debug.SetMemoryLimit(m.goLimit)
 		log.Info("memory limit set for the garbage collector", "bytes", m.goLimit)
 	}
 	return m
+}
+
+// limited reports whether a cgroup limits the memory. m may be nil.
+func (m *Monitor) limited() bool { return m != nil && m.group.limit > 0 }
+
+// Sends returns the budget for writes to clients, or nil if no cgroup limits the memory.
+func (m *Monitor) Sends() *sendbudget.Budget {
+	if !m.limited() {
+		return nil
+	}
+	return &m.sends
 }
 
 // GoLimit returns the garbage collector's limit, without the reductions by Run. m may be nil.
@@ -56,24 +61,48 @@ func (m *Monitor) GoLimit() int64 {
 	return m.goLimit
 }
 
-// Reader returns a function for admission.Options.MemoryInUse, or nil if m is nil.
+// Reader returns a function for admission.Options.MemoryInUse, or nil if no cgroup limits the memory.
 func (m *Monitor) Reader() func() int64 {
-	if m == nil {
+	if !m.limited() {
 		return nil
 	}
 	live := admission.NewMemoryReader()
 	return func() int64 { return max(live(), m.inUse.Load()) }
 }
 
-// Run measures the memory until ctx ends. Meanwhile, the collector's limit may be below its initial value.
-func (m *Monitor) Run(ctx context.Context) {
-	defer m.setGoLimit(m.goLimit)
-	tick := time.NewTicker(readInterval)
-	defer tick.Stop()
+// Run adjusts the collector until ctx ends, and then restores its settings. If GOGC is set, it adjusts only
+// the limit.
+func (m *Monitor) Run(ctx context.Context, shortOfCPU func() bool) {
+	var limitTicks, heapTicks <-chan time.Time
+	adjustLimit := m.limitAdjuster()
+	if m.limited() {
+		defer m.setGoLimit(m.goLimit)
+		limitTicks = time.Tick(readInterval)
+		adjustLimit()
+	}
+	var heap heapTuner
+	if os.Getenv("GOGC") == "" {
+		defer debug.SetGCPercent(defaultGCPercent)
+		heapTicks = time.Tick(heapInterval)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-limitTicks:
+			adjustLimit()
+		case <-heapTicks:
+			heap.step(shortOfCPU())
+		}
+	}
+}
+
+// limitAdjuster returns a function that reads the cgroup's use, and applies the plan for it.
+func (m *Monitor) limitAdjuster() func() {
 	live := admission.NewMemoryReader()
 	var r reading
 	var warned time.Time
-	for {
+	return func() {
 		if u, ok := m.group.usage(); ok {
 			r.usage = u
 			r.resident = resident()
@@ -82,15 +111,10 @@ func (m *Monitor) Run(ctx context.Context) {
 		p := r.plan(m.group.limit, m.goLimit)
 		m.setGoLimit(p.goLimit)
 		m.inUse.Store(p.inUse)
-		if m.Sends.Renew(p.sendBudget) && time.Since(warned) >= warnInterval {
+		if m.sends.Renew(p.sendBudget) && time.Since(warned) >= warnInterval {
 			warned = time.Now()
 			m.log.Warn("memory is low, so clients that read slowly keep their server connections",
 				"limit_bytes", m.group.limit, "process_bytes", r.processes, "kernel_bytes", r.kernel)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

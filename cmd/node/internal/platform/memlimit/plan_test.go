@@ -57,7 +57,7 @@ func TestAdmissionSeesSocketMemory(t *testing.T) {
 	m := Monitor{goLimit: limit, group: cgroup{limit: limit, read: func(string) string { return "anon 1\nsock 950000000000" }}}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	m.Run(ctx)
+	m.Run(ctx, func() bool { return false })
 	if got := m.Reader()(); got != limit {
 		t.Errorf("%d bytes are in use", got)
 	}

@@ -1,0 +1,83 @@
+package memlimit
+
+import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+const (
+	// Go's default GC percentage lets the heap double between collections. A small heap may grow more.
+	defaultGCPercent, maxGCPercent = 100, 400
+	// smallHeapGrowth is the heap growth, in bytes, below which a collection is not worth its fixed cost.
+	smallHeapGrowth = 16 << 20
+	// overloadHeapGrowth replaces smallHeapGrowth on a node that is short of CPU. There, each collection
+	// scans the stacks of all waiting requests, however small the heap is.
+	overloadHeapGrowth = 96 << 20
+
+	heapInterval = time.Second
+	// A node is busy once it allocates busyBytes in a heapInterval, until it allocates less than half of that.
+	busyBytes = 8 << 20
+	// releaseInterval is the minimum time between calls of Release, because each scans the heap twice.
+	releaseInterval = time.Minute
+)
+
+// gcPercent returns by how much the heap may grow between collections, in percent of the live heap.
+func gcPercent(live uint64, shortOfCPU bool) int {
+	growth := uint64(smallHeapGrowth)
+	if shortOfCPU {
+		growth = overloadHeapGrowth
+	}
+	return int(max(min(growth*100/max(live, 1), maxGCPercent), defaultGCPercent))
+}
+
+// releaseTimer decides when a busy period has ended, so that the memory that it needed can be released.
+type releaseTimer struct {
+	idle    bool          // the node has not been busy since the last release; its start counts as busy
+	blocked time.Duration // until the next release is allowed
+}
+
+// due is called once per heapInterval, with the bytes allocated in it. A node that is short of CPU
+// allocates little, but is busy.
+func (t *releaseTimer) due(allocated uint64, shortOfCPU bool) bool {
+	t.blocked = max(t.blocked-heapInterval, 0)
+	if allocated >= busyBytes || shortOfCPU {
+		t.idle = false
+		return false
+	}
+	if t.idle || t.blocked > 0 || allocated >= busyBytes/2 {
+		return false
+	}
+	t.idle = true
+	t.blocked = releaseInterval
+	return true
+}
+
+// heapTuner applies gcPercent and releaseTimer to the process.
+type heapTuner struct {
+	percent   int    // the one in effect; 0 before the first step
+	allocated uint64 // bytes until the previous step
+	release   releaseTimer
+}
+
+// step is called once per heapInterval.
+func (h *heapTuner) step(shortOfCPU bool) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(samples)
+	live, allocated := samples[0].Value.Uint64(), samples[1].Value.Uint64()
+	if percent := gcPercent(live, shortOfCPU); percent != h.percent { // each change stops all goroutines
+		h.percent = percent
+		debug.SetGCPercent(percent)
+	}
+	if h.release.due(allocated-h.allocated, shortOfCPU) {
+		Release()
+	}
+	h.allocated = allocated
+}
+
+// Release returns unused memory to the operating system.
+func Release() {
+	runtime.GC() // pooled buffers and the stacks of ended goroutines survive one collection
+	debug.FreeOSMemory()
+}
