@@ -3,116 +3,75 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
+	"path"
 	"slices"
 	"strings"
-
-	"sluice.internal/sluice.git/scripts/mission/locktime"
+	"time"
 )
 
-const (
-	module = "sluice.internal/sluice.git/"
-	// metricsAnchor is a statement in the source of the node's metrics handler. withTimedMutexes
-	// inserts a call of locktime.WriteMetrics after it.
-	metricsAnchor = "expose(w, all.Bytes())"
-)
+const module = "sluice.internal/sluice.git/"
 
-var (
-	mutexField    = regexp.MustCompile(`^(\t+\w+ +)sync\.(RW)?Mutex\b`)
-	packageClause = regexp.MustCompile(`(?m)^package \w+`)
-)
+// lockWaits maps a function that unlocks a mutex to the time for which other goroutines have waited for that.
+type lockWaits map[string]time.Duration
 
-// withTimedMutexes returns the text of a Go file with its mutexes replaced.
-func withTimedMutexes(name, source string) string {
-	lines := strings.Split(source, "\n")
-	for i, line := range lines {
-		lines[i] = mutexField.ReplaceAllString(line, fmt.Sprintf("${1}locktime.Mutex[struct{ _ sync.Locker `site:\"%s:%d\"` }]", name, i+1))
-	}
-	timed := strings.Replace(strings.Join(lines, "\n"), metricsAnchor, metricsAnchor+"; locktime.WriteMetrics(w)", 1)
-	if timed == source {
-		return source
-	}
-	return packageClause.ReplaceAllString(timed, `$0; import "`+module+`scripts/mission/locktime"`)
-}
-
-// buildWithLockTimes builds a node whose mutexes measure how long they are held, and returns the
-// path of the binary in dir. The modified source files are passed to go build -overlay, so the
-// product itself needs no code for this measurement.
-func buildWithLockTimes(ctx context.Context, dir string) (binary string, err error) {
-	const format = `{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{$.Dir}}/{{.}}{{"\n"}}{{end}}`
-	files, err := goCommand(ctx, "list", "-deps", "-f", format, module+"cmd/node")
-	if err != nil {
-		return "", err
-	}
-	replaced := map[string]string{}
-	for line := range strings.Lines(files) {
-		name, path, _ := strings.Cut(strings.TrimSpace(line), " ")
-		name, own := strings.CutPrefix(name, module)
-		if !own || strings.HasPrefix(name, "sandbox/") || strings.HasPrefix(name, "tds/") { // these packages have no node-wide state
-			continue
+// lockWaits reads the mutex profiles of all nodes.
+func (f *fleet) lockWaits(ctx context.Context) (lockWaits, error) {
+	waits := lockWaits{}
+	for _, n := range f.nodes {
+		profile, err := n.Get(ctx, n.Ports.Health, "/debug/pprof/mutex?debug=1")
+		if err == nil {
+			err = waits.add(string(profile))
 		}
-		source, err := os.ReadFile(path)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if timed := withTimedMutexes(name, string(source)); timed != string(source) {
-			replaced[path] = filepath.Join(dir, fmt.Sprint("timed-", len(replaced)))
-			if err := os.WriteFile(replaced[path], []byte(timed), 0o600); err != nil {
-				return "", err
+	}
+	return waits, nil
+}
+
+// add adds a mutex profile in Go's text format. A sample counts for the innermost function of Sluice in its
+// stack. Samples without one, which are of the runtime's own locks, are left out.
+func (w lockWaits) add(profile string) error {
+	var cyclesPerSecond, cycles float64
+	_, header, _ := strings.Cut(profile, "cycles/second=")
+	if _, err := fmt.Sscan(header, &cyclesPerSecond); err != nil {
+		return errors.New("the response is not a mutex profile")
+	}
+	for line := range strings.Lines(profile) {
+		switch fields := strings.Fields(line); {
+		case len(fields) > 2 && fields[2] == "@": // CYCLES COUNT @ ADDRESS...
+			if _, err := fmt.Sscan(fields[0], &cycles); err != nil {
+				return fmt.Errorf("mutex profile: %q: %w", line, err)
 			}
+		case len(fields) > 2 && strings.HasPrefix(fields[2], module) && cycles > 0: // # ADDRESS FUNCTION+OFFSET FILE
+			function, _, _ := strings.Cut(path.Base(fields[2]), "+")
+			w[function] += time.Duration(cycles / cyclesPerSecond * float64(time.Second))
+			cycles = 0
 		}
 	}
-	overlay, binary := filepath.Join(dir, "timed.json"), filepath.Join(dir, "sluice-timed")
-	text, err := json.Marshal(map[string]any{"Replace": replaced})
-	if err == nil {
-		err = os.WriteFile(overlay, text, 0o600)
-	}
-	if err == nil {
-		_, err = goCommand(ctx, "build", "-trimpath", "-overlay", overlay, "-o", binary, module+"cmd/node")
-	}
-	return binary, err
+	return nil
 }
 
-func goCommand(ctx context.Context, args ...string) (string, error) {
-	c := exec.CommandContext(ctx, "go", args...)
-	c.Env = append(c.Environ(), "CGO_ENABLED=0")
-	out, err := c.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("go %s: %w\n%s", args[0], err, out)
-	}
-	return string(out), nil
-}
-
-// lockNote reports the time for which node-wide mutexes were held. A mutex is node-wide if a node has
-// one instance of it, or fewer instances than buckets.
+// lockNote reports the waits for mutexes in the measured period.
 func (m measurement) lockNote() string {
-	held := map[string]float64{}
-	var total, long float64
-	for name, instances := range m.last.nodes {
-		labels, ok := strings.CutPrefix(name, locktime.Instances)
-		if !ok || int(instances) >= max(m.buckets, 2)*m.nodes {
-			continue
+	microseconds := map[string]float64{}
+	var total float64
+	for function, waited := range m.last.locks {
+		if waited -= m.first.locks[function]; waited > 0 {
+			microseconds[function] = 1e6 * m.perCall(waited.Seconds())
+			total += microseconds[function]
 		}
-		microseconds := func(metric string) float64 {
-			return 1e6 * m.perCall(m.last.nodes[metric+labels]-m.first.nodes[metric+labels])
-		}
-		held[strings.Split(labels, `"`)[1]] = microseconds(locktime.Seconds)
-		total, long = total+microseconds(locktime.Seconds), long+microseconds(locktime.LongSeconds)
 	}
-	if len(held) == 0 {
-		return "The binary does not measure its locks."
+	if total == 0 {
+		return "The mutex profile has no samples."
 	}
-	sites := slices.SortedFunc(maps.Keys(held), func(a, b string) int { return cmp.Compare(held[b], held[a]) })
-	sites = sites[:min(len(sites), 6)]
-	for i, site := range sites {
-		sites[i] = fmt.Sprintf("`%s` %.1f µs", site, held[site])
+	longest := slices.SortedFunc(maps.Keys(microseconds), func(a, b string) int { return cmp.Compare(microseconds[b], microseconds[a]) })
+	longest = longest[:min(len(longest), 3)]
+	for i, function := range longest {
+		longest[i] = fmt.Sprintf("`%s` %.1f µs", function, microseconds[function])
 	}
-	return fmt.Sprintf("Node-wide locks were held for %.1f µs per call, which is %.2f%% of its CPU time; %.1f µs of that was in holds of over %v. The longest: %s.",
-		total, 100*total/(1000*m.cpuPerCall()), long, locktime.Long, strings.Join(sites, ", "))
+	return fmt.Sprintf("Goroutines waited for mutexes for %.1f µs per call. The longest waits were for %s.", total, strings.Join(longest, ", "))
 }

@@ -1,56 +1,42 @@
 package main
 
 import (
-	"bytes"
-	"go/parser"
-	"go/token"
-	"os"
+	"maps"
+	"runtime/pprof"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"sluice.internal/sluice.git/scripts/mission/locktime"
-	"sluice.internal/sluice.git/scripts/rig"
 )
 
-func TestOverlayTimesMutexesAndServesThem(t *testing.T) {
-	source, err := os.ReadFile("../../cmd/node/internal/admin/telemetry/metrics.go")
-	if err != nil {
+func TestMutexProfileIsSummedByFunction(t *testing.T) {
+	const profile = `--- mutex:
+cycles/second=2000000000
+sampling period=10
+4000000000 20 @ 0x1 0x2 0x3
+#	0x1	sync.(*Mutex).Unlock+0x124	sync/mutex.go:65
+#	0x2	` + module + `internal/admission.(*Queue).Enter+0x2c	queue.go:10
+#	0x3	` + module + `actors/session.serve+0x1	serve.go:20
+
+6000000000 10 @ 0x4
+#	0x4	runtime.unlock+0x1	runtime/lock_spinbit.go:1
+
+1000000000 10 @ 0x1 0x5
+#	0x1	sync.(*Mutex).Unlock+0x124	sync/mutex.go:65
+#	0x5	` + module + `internal/admission.(*Queue).Enter+0x90	queue.go:15
+`
+	waits := lockWaits{}
+	want := lockWaits{"admission.(*Queue).Enter": 2500 * time.Millisecond}
+	if err := waits.add(profile); err != nil || !maps.Equal(waits, want) {
+		t.Errorf("got %v, %v; want %v", waits, err, want)
+	}
+	var own strings.Builder
+	if err := pprof.Lookup("mutex").WriteTo(&own, 1); err != nil {
 		t.Fatal(err)
 	}
-	timed := withTimedMutexes("metrics.go", string(source))
-	_, err = parser.ParseFile(token.NewFileSet(), "", timed, 0)
-	if err != nil || !strings.Contains(timed, "locktime.WriteMetrics") || strings.Contains(timed, "sync.Mutex") {
-		t.Errorf("%v in\n%s", err, timed)
+	if err := waits.add(own.String()); err != nil {
+		t.Errorf("this Go version's profile: %v", err)
 	}
-}
-
-func TestLockNote(t *testing.T) {
-	scrape := func() rig.Metrics {
-		var page bytes.Buffer
-		locktime.WriteMetrics(&page)
-		return rig.ParseMetrics(page.Bytes())
-	}
-	m := measurement{variant: variant{options: testOptions(t, "--buckets 120")}, out: new(outcomes), first: counters{nodes: scrape()}}
-	synctest.Test(t, func(*testing.T) {
-		var ofNode locktime.Mutex[struct {
-			_ int `site:"node"`
-		}]
-		var ofBuckets [120]locktime.Mutex[struct {
-			_ int `site:"bucket"`
-		}]
-		for i := range ofBuckets {
-			ofNode.Lock()
-			ofBuckets[i].Lock()
-			<-time.After(time.Microsecond)
-			ofBuckets[i].Unlock()
-			ofNode.Unlock()
-		}
-	})
-	m.last.nodes = scrape()
-	m.last.nodes["process_cpu_seconds_total"] = 0.012
-	if got := m.lockNote(); !strings.Contains(got, "120.0 µs per call, which is 1.00%") || strings.Contains(got, "bucket") {
-		t.Error(got)
+	if waits.add("not found") == nil {
+		t.Error("an error page is accepted as a profile")
 	}
 }

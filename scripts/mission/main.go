@@ -44,8 +44,8 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	defer cleanUp()
-	untimed := len(legacy)+len(days)+len(thin)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct && !v.lockTimes })
-	if o.sluice == "" && untimed {
+	pooled := len(legacy)+len(days)+len(thin)+len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct })
+	if o.sluice == "" && pooled {
 		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
 			return err
 		}
@@ -68,11 +68,6 @@ func measure(ctx context.Context, args []string) error {
 		if _, err := exec.LookPath("haproxy"); v.haproxy && err != nil {
 			fmt.Printf("%s: skipped: %v\n\n", v.name, err)
 			continue
-		}
-		if v.lockTimes && v.sluice == "" {
-			if v.sluice, err = buildWithLockTimes(ctx, dir); err != nil {
-				return err
-			}
 		}
 		v.sluice = cmp.Or(v.sluice, o.sluice)
 		m, err := runVariant(ctx, v, dir)

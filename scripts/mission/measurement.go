@@ -65,6 +65,7 @@ type counters struct {
 	messages, catalogQueries, logins int
 	nodes                            rig.Metrics
 	tenancy                          tenancyCounts
+	locks                            lockWaits // with --lock-times
 }
 
 // waitedRoundTrips counts the extra requests that the nodes sent to the server while a client
@@ -196,7 +197,13 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 // its end. With --queue, it also samples the nodes' queue length in between.
 func (b testbed) observe(ctx context.Context, start time.Time, m *measurement) (err error) {
 	p := m.measured()
-	if m.first, err = b.countersAt(ctx, start, p.from); err != nil {
+	read := func(at time.Duration) (c counters, err error) {
+		if c, err = b.countersAt(ctx, start, at); err == nil && m.lockTimes && !m.direct {
+			c.locks, err = b.fleet.lockWaits(ctx)
+		}
+		return c, err
+	}
+	if m.first, err = read(p.from); err != nil {
 		return err
 	}
 	for at := p.from; m.queue > 0 && at < p.to; at = time.Since(start) + queueSampleEvery {
@@ -206,7 +213,7 @@ func (b testbed) observe(ctx context.Context, start time.Time, m *measurement) (
 		}
 		m.queueLengths = append(m.queueLengths, c.nodes.Sum("proxy_queue_length"))
 	}
-	m.last, err = b.countersAt(ctx, start, p.to)
+	m.last, err = read(p.to)
 	return err
 }
 

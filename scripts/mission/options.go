@@ -80,7 +80,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.IntVar(&o.deployers, "deployers", 0, "realistic: clients that together migrate every database, after a third of --duration")
 	f.BoolVar(&o.reconnect, "reconnect", false, "realistic: each tenant logs in as part of its first call")
 	f.BoolVar(&o.trust, "trust", false, "realistic: set pool.procedures to trust, so that no stored code is read")
-	f.BoolVar(&o.lockTimes, "lock-times", false, "realistic: build the node with mutexes that measure how long they are held, unless --sluice is given")
+	f.BoolVar(&o.lockTimes, "lock-times", false, "realistic: report the waits for mutexes, from the nodes' mutex profiles")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
