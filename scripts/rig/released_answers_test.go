@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,7 +34,7 @@ type fieldTypes map[string]string
 var allowedMissing = []*regexp.Regexp{
 	// The current version's Redis client does not send HELLO.
 	regexp.MustCompile(`^proxy_redis_.*"hello"`),
-	// Only the node that starts a fleet recovers the ledger. Here that is the first release's node.
+	// Only the node that starts a fleet recovers the ledger. Here that is the release's node.
 	regexp.MustCompile(`^proxy_redis_.*"recover"`),
 }
 
@@ -66,6 +67,17 @@ func (f fieldTypes) addJSON(path string, v any) {
 	}
 }
 
+// addJSONValues adds the fields of a response with one or more JSON values. Other text has none.
+func (f fieldTypes) addJSONValues(text []byte) {
+	for d := json.NewDecoder(bytes.NewReader(text)); ; {
+		var v any
+		if d.Decode(&v) != nil {
+			return
+		}
+		f.addJSON("", v)
+	}
+}
+
 var metricType = regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`)
 
 // addMetrics adds metrics with their labels.
@@ -85,7 +97,7 @@ type versionPair struct {
 	consoles map[*Node]*sql.DB
 }
 
-// compareFields fails if the current version's response lacks anything in the first release's. It waits for
+// compareFields fails if the current version's response lacks anything in the release's. It waits for
 // the nodes to reach the same state.
 func (c versionPair) compareFields(what string, answer func(n *Node) fieldTypes) {
 	c.t.Helper()
@@ -101,14 +113,20 @@ func (c versionPair) compareFields(what string, answer func(n *Node) fieldTypes)
 // http compares the responses for a path, in which CLIENT stands for a client id.
 func (c versionPair) http(method, path string) {
 	c.t.Helper()
+	c.request(method, path, "")
+}
+
+// request is like http, for a request with a body.
+func (c versionPair) request(method, path, content string) {
+	c.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	c.compareFields(method+" "+path, func(n *Node) fieldTypes {
 		port := n.Ports.Health
 		if path == "/metrics" {
 			port = n.Ports.Metrics
 		}
-		url := "http://" + n.Addr(port) + strings.ReplaceAll(path, "CLIENT", c.client(n))
-		req, err := http.NewRequestWithContext(c.t.Context(), method, url, nil)
+		address := "http://" + n.Addr(port) + strings.ReplaceAll(path, "CLIENT", c.client(n))
+		req, err := http.NewRequestWithContext(c.t.Context(), method, address, strings.NewReader(content))
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -122,14 +140,11 @@ func (c versionPair) http(method, path string) {
 			c.t.Fatal(err)
 		}
 		if n == c.Nodes[0] && resp.StatusCode >= http.StatusBadRequest {
-			c.t.Errorf("the first release does not answer %s %s: %s", method, url, body)
+			c.t.Errorf("the release does not answer %s %s: %s", method, address, body)
 		}
 		f := fieldTypes{"status": resp.Status, "content": resp.Header.Get("Content-Type")}
-		var v any
-		if json.Unmarshal(body, &v) == nil {
-			f.addJSON("", v)
-		}
-		if path == "/metrics" {
+		f.addJSONValues(body)
+		if strings.HasSuffix(path, "/metrics") {
 			body = buildVersion.ReplaceAll(body, []byte(`proxy_build_info{version="VERSION"`))
 			f.addMetrics(bytes.ReplaceAll(body, []byte(n.Name), []byte("NODE")))
 		}
@@ -170,7 +185,7 @@ func (c versionPair) routes(source string) {
 }
 
 // values compares both versions' responses for every valid value of a URL parameter. query is the
-// URL up to that value. To discover the valid values, it sends an invalid one to the first release,
+// URL up to that value. To discover the valid values, it sends an invalid one to the release,
 // whose error message lists them.
 func (c versionPair) values(query string) {
 	c.t.Helper()
@@ -233,15 +248,15 @@ func (c versionPair) client(n *Node) string {
 	return all[0]
 }
 
-// commands compares the console commands that the first release lists.
+// commands compares the console commands that the release lists.
 func (c versionPair) commands(which func(usage string) bool) {
 	c.t.Helper()
 	_, all := c.command(c.Nodes[0], "SHOW HELP")
 	for _, usage := range slices.DeleteFunc(all, func(usage string) bool { return !which(usage) }) {
 		answer := func(n *Node) fieldTypes {
-			text := strings.NewReplacer("[", "", "]", "", "bucket", BucketName(1), "seconds", "0").Replace(usage)
-			if usage == "KILL client" {
-				text = "KILL " + c.client(n)
+			text := strings.NewReplacer("[", "", "]", "", "bucket", BucketName(1), "seconds", "0", "name", Database(1)).Replace(usage)
+			if usage == "KILL client" || usage == "SHOW CLIENT id" {
+				text = usage[:strings.LastIndex(usage, " ")+1] + c.client(n)
 			}
 			f, first := c.command(n, text)
 			if usage == "SHOW CONFIG" || usage == "SHOW LISTS" { // these commands return names in rows, not as columns
@@ -259,9 +274,10 @@ func (c versionPair) commands(which func(usage string) bool) {
 	}
 }
 
-func sameResponses(t *testing.T, p programs) {
-	c := startCompared(t, p)
-	c.occupy()
+// actorPages compares the forms of /debug/actors and /debug/tenants.
+func (c versionPair) actorPages() {
+	t := c.t
+	t.Helper()
 	c.http(http.MethodGet, "/debug/actors?id=CLIENT")
 	var page struct{ Kinds []struct{ Kind string } }
 	text, _, err := c.Probe.Get(t.Context(), c.Nodes[0], "/debug/actors?kind=session")
@@ -272,11 +288,17 @@ func sameResponses(t *testing.T, p programs) {
 		t.Fatalf("kinds of actors: %v, %v", page, err)
 	}
 	for _, k := range page.Kinds {
-		c.http(http.MethodGet, "/debug/actors?state=1&kind="+k.Kind)
+		c.http(http.MethodGet, "/debug/actors?state=1&kind="+url.QueryEscape(k.Kind))
 	}
 	for _, query := range []string{"/debug/actors?show=", "/debug/actors?show=lists&format=", "/debug/actors?kind=session&sort=", "/debug/tenants?by="} {
 		c.values(query)
 	}
+}
+
+func sameResponses(t *testing.T, p programs) {
+	c := startCompared(t, p)
+	c.occupy()
+	c.actorPages()
 	const last = "DRAIN" // this command stops the nodes
 	c.commands(func(usage string) bool { return usage != last })
 	c.routes(p.source)

@@ -76,6 +76,7 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				// These two tests depend on the layout of the first release's source.
 				{"answers have the former names and types", sameResponses, r == releases[0]},
 				{"former examples start a node", firstReleaseExamples, r == releases[0]},
+				{"answers have the latest names and types", sameResponsesAsLatest, r == releases[len(releases)-1]},
 			} {
 				if check.applies {
 					t.Run(check.name, func(t *testing.T) {
