@@ -44,8 +44,8 @@ func newPool(d *driver, n, buckets int, keep bool) *pool {
 	return p
 }
 
-// warmUp connects every client, and makes a call with it.
-func (p *pool) warmUp(ctx context.Context) error {
+// callAll makes a call with every client, and repeats it for a while if it fails. No other call may be in progress.
+func (p *pool) callAll(ctx context.Context) error {
 	const parallel = 96
 	err := loop.Each(ctx, len(p.clients), parallel, func(i int) (err error) {
 		c := p.clients[i]
@@ -55,6 +55,7 @@ func (p *pool) warmUp(ctx context.Context) error {
 			}
 		}
 	})
+	p.idle = nil
 	p.closed = nil
 	for _, c := range p.clients {
 		p.put(c)

@@ -23,6 +23,8 @@ import (
 const baselineCommit = "9ac0cd30"
 
 type options struct {
+	checkRecovery bool // after the load, every client makes a call
+
 	sluice, baseline, binaries string
 	only, document, keep       string
 	buckets, clients           int

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// All overloads at once, with few buckets and one step of overload. Only counts are asserted, with
-// wide margins, so a slow machine passes. SLUICE_TEST_BINARY selects another binary.
+// All overloads at once, with few buckets and one step of overload. It asserts counts that no speed of the
+// machine can change, and leaves throughput to the benchmark. SLUICE_TEST_BINARY selects another binary.
 func TestProgramSurvivesOverload(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")
@@ -28,6 +28,7 @@ func TestProgramSurvivesOverload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	o.checkRecovery = true
 	dir := t.TempDir()
 	overloads := slices.DeleteFunc(o.bottlenecks(), func(b bottleneck) bool { return b.name == "stall" }) // its verdict depends on timing
 	if err := loop.All(overloads, func(_ int, b bottleneck) error {
@@ -36,18 +37,48 @@ func TestProgramSurvivesOverload(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		run := c.trials[0]
-		f := c.figures(run.calls, 0)
-		t.Logf("%s: capacity %.1f, %+v", b.name, run.capacity, f)
-		// The capacity of the servers is the only one that other work on the machine cannot change.
-		if f.completed == 0 || b.queryTime > 0 && f.completed < run.capacity/3 {
-			t.Errorf("%s: %.1f of %.1f calls per second completed; failed calls: %v", b.name, f.completed, run.capacity, f.failures)
-		}
-		if run.fences > 0 || run.disconnects > 0 {
-			t.Errorf("%s: %d fences and %d disconnected clients", b.name, run.fences, run.disconnects)
-		}
+		checkCounts(t, c)
 		return nil
 	}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// timeoutFailures are the ways in which a call may fail because it waited too long or found no free client.
+var timeoutFailures = []string{
+	errCanceled.Error(), errAbandoned.Error(), errLoginTimeout.Error(), errLoginClosed.Error(), errNoClient.Error(),
+	"error 50004", "error 50005", "error 50040", "login error 50004", "login error 50005",
+}
+
+func checkCounts(t *testing.T, c comparison) {
+	run := c.trials[0]
+	f := c.figures(run.calls, 0)
+	t.Logf("%s: capacity %.1f, %+v", c.name, run.capacity, f)
+	// The capacity of the servers is the only one that other work on the machine cannot change.
+	if c.queryTime > 0 && (len(f.failures) == 0 || f.completed < run.capacity/3) {
+		t.Errorf("%s: %.1f of %.1f calls per second completed; failed calls: %v", c.name, f.completed, run.capacity, f.failures)
+	}
+	for failure, n := range f.failures {
+		if !slices.Contains(timeoutFailures, failure) {
+			t.Errorf("%s: %d calls failed with %s", c.name, n, failure)
+		}
+	}
+	if run.fences > 0 || run.disconnects > 0 {
+		t.Errorf("%s: %d fences and %d disconnected clients", c.name, run.fences, run.disconnects)
+	}
+	acknowledged := 0
+	for _, s := range run.calls.samples {
+		if s.err == nil {
+			acknowledged += max(c.statements, 1)
+		}
+	}
+	if executed := int(run.fleet.engine.executed.Load()); executed < acknowledged {
+		t.Errorf("%s: %d statements were acknowledged, but the server executed %d", c.name, acknowledged, executed)
+	}
+	if limit := c.buckets * c.connections; run.peakSessions > limit {
+		t.Errorf("%s: the server had %d sessions, and the limit is %d", c.name, run.peakSessions, limit)
+	}
+	if run.unserved != nil {
+		t.Errorf("%s: after the overload, not every client is served: %v", c.name, run.unserved)
 	}
 }

@@ -28,6 +28,8 @@ type trial struct {
 
 	capacity            float64 // calls per second; all loads and targets refer to it
 	fences, disconnects int
+	peakSessions        int   // at the server
+	unserved            error // why a client failed after the load; see options.checkRecovery
 	slowestHealth       [nodes]time.Duration
 	cpu                 []cpuReading
 }
@@ -107,7 +109,13 @@ func compare(ctx context.Context, o options, b bottleneck, binaries []binary, di
 		return c, err
 	}
 	release()
-	return c, each(func(t *trial) error { return t.count(ctx) })
+	return c, each(func(t *trial) error {
+		if o.checkRecovery {
+			t.fleet.engine.queryTime.Store(0)
+			t.unserved = t.calls.callAll(ctx)
+		}
+		return t.count(ctx)
+	})
 }
 
 func (t *trial) warmUp(ctx context.Context, o options, b bottleneck) (err error) {
@@ -118,7 +126,7 @@ func (t *trial) warmUp(ctx context.Context, o options, b bottleneck) (err error)
 		t.bystanders = newPool(t.driver, nodes*b.buckets, b.buckets, true)
 		connected = t.bystanders
 	}
-	if err := connected.warmUp(ctx); err != nil {
+	if err := connected.callAll(ctx); err != nil {
 		return err
 	}
 	t.fleet.engine.queryTime.Store(int64(b.queryTime))
@@ -169,11 +177,12 @@ func (t *trial) checkHealth(ctx context.Context, node int) {
 	}
 }
 
-// count counts the fences since the warm-up, and the clients that were disconnected.
+// count counts the fences since the warm-up, the clients that were disconnected, and the server sessions.
 func (t *trial) count(ctx context.Context) error {
 	fences, err := t.fleet.fences(ctx)
 	t.calls.finish()
 	t.bystanders.finish()
+	t.peakSessions = t.fleet.server.Stats().PeakSessions
 	t.fences, t.disconnects = fences-t.fences, int(t.driver.disconnects.Load())
 	return err
 }

@@ -19,6 +19,7 @@ type engine struct {
 	*tsql.Engine
 	queryTime atomic.Int64           // nanoseconds
 	stall     atomic.Pointer[window] // calls that arrive in it begin at its end
+	executed  atomic.Int64           // statements of calls
 	catalog   scripted.Catalog
 }
 
@@ -65,6 +66,7 @@ func (s session) Execute(ctx context.Context, proc string, params []tsql.Param, 
 	if !rig.Sleep(ctx, s.engine.callTime(time.Now())) {
 		return ctx.Err()
 	}
+	s.engine.executed.Add(1)
 	const curCmdUpdate = 0xC5
 	sink.Done(tsql.Done{CurCmd: curCmdUpdate, Count: 1, HasCount: true})
 	sink.ReturnStatus(0)
