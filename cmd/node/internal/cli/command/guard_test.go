@@ -64,8 +64,11 @@ func (p *program) start() {
 	p.t.Cleanup(func() {
 		_ = cmd.Process.Kill() // normally the process has already exited
 		p.killGuards()
+		text, _ := os.ReadFile(p.log)
+		if strings.Contains(string(text), "WARNING: DATA RACE") { // a killed process has no exit status for this
+			p.t.Error("a process of the node has a data race")
+		}
 		if p.t.Failed() {
-			text, _ := os.ReadFile(p.log)
 			p.t.Logf("log:\n%s", text)
 		}
 	})
@@ -136,8 +139,16 @@ func (p *program) wait() error {
 	}
 }
 
-// builtProgram is the content of the binary, which is built once for all tests.
+// builtProgram is the content of the binary, which is built once for all tests. With the race detector it is
+// this test binary, which TestMain runs as the program, so that the detector also watches the nodes.
 var builtProgram = sync.OnceValues(func() ([]byte, error) {
+	if raceEnabled {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, err
+		}
+		return os.ReadFile(self)
+	}
 	tmp, err := os.MkdirTemp("", "sluice")
 	if err != nil {
 		return nil, err

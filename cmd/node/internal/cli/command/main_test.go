@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
@@ -18,7 +19,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	if filepath.Base(os.Args[0]) == "sluice" || len(os.Args) == 2 && os.Args[1] == "init" || len(os.Args) > 2 && os.Args[1] == "__complete" {
+	if strings.HasPrefix(filepath.Base(os.Args[0]), "sluice") || len(os.Args) == 2 && os.Args[1] == "init" || len(os.Args) > 2 && os.Args[1] == "__complete" {
 		Main("")
 		return
 	}
