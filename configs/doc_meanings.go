@@ -23,7 +23,7 @@ var meanings = map[string]string{
 	"proxy.idle_timeout":        "`pool.max_idle_time` overrides it.",
 	"proxy.proxy_protocol_from": "The header supplies the client's address.",
 
-	"proxy.pooling":    "A changed [mode](../concepts.md#pooling-modes) applies to new logins.",
+	"proxy.pooling":    "A changed [mode](../concepts.md#pooling-modes) applies to new logins. Leaving `transaction` can also [convert connected clients](../pooling.md#return-to-session-pooling).",
 	"proxy.admin_addr": "See [Ports](../security.md#ports).",
 
 	"proxy.mars_memory": "One client can use [a quarter](guarantees.md#mars) of this total, and [stalled clients](guarantees.md#unread-results) together half. A [memory limit](../sizing.md#memory) changes the default.",
