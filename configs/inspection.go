@@ -2,7 +2,7 @@ package configs
 
 import "fmt"
 
-// Inspects reports whether nodes ask the server of bucket b about idle transactions. That takes
+// Inspects reports whether nodes ask the server of bucket b about idle transactions. That requires
 // inspect_transactions, a login, and clients in transaction pooling.
 func (c *Config) Inspects(b EffectiveBucket) bool {
 	return b.InspectTransactions && b.HasLogin() && c.poolsTransactions(b)

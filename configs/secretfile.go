@@ -99,8 +99,9 @@ func (s secretFiles) read(v reflect.Value, path string) {
 	}
 }
 
-// warnOfLineBreak reports the line ending that a variable keeps if it was made from a file, as a
-// Kubernetes Secret often is. The secret is not trimmed, because the other side may have the same one.
+// warnOfLineBreak reports the line ending that an environment variable keeps if it was made from a file,
+// as a Kubernetes Secret often is. The secret is not trimmed, because the server or peer may expect the
+// same line ending.
 func (s secretFiles) warnOfLineBreak(secret, key string) {
 	if strings.TrimRight(secret, "\r\n") == secret {
 		return

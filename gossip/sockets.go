@@ -18,7 +18,7 @@ import (
 const (
 	anyAddress  = "0.0.0.0"
 	maxDatagram = 64 << 10
-	// receiveBuffer is the preferred size of the kernel's queue of packets.
+	// receiveBuffer is the preferred size of the UDP socket's receive buffer.
 	receiveBuffer = 2 << 20
 	// socketRetry is the pause after a failed accept or read, as when descriptors have run out.
 	socketRetry = 50 * time.Millisecond

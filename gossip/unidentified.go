@@ -15,7 +15,8 @@ func (g *Gossip) Rejected() uint64 { return g.problems.rejected.Load() }
 // Rejected returns the number of incoming connections that did not complete a handshake.
 func (l *Links) Rejected() uint64 { return l.problems.rejected.Load() }
 
-// dropUnidentified makes room for one problem, so that a scan cannot hide those of members. The caller holds mu.
+// dropUnidentified makes room for one problem, so that a port scan cannot hide the problems of members. The
+// caller holds mu.
 func (b *problemSet) dropUnidentified() bool {
 	for k, p := range b.m {
 		if p.Unidentified() {

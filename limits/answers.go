@@ -304,8 +304,8 @@ func (n *Node) handleSyncReply(op Sync, sent time.Duration, r Reply) {
 	n.nudgePeers(op.Items, r.Buckets)
 }
 
-// nudgePeers asks other sessions to call the ledger. For a bucket in which the Sync returned slots,
-// those are the sessions that wait for them. Otherwise they are sessions that can give slots.
+// nudgePeers asks other sessions to call the ledger. For a bucket in which the Sync returned slots, those
+// are the sessions that wait for them. For any other bucket, they are sessions that can give up slots.
 func (n *Node) nudgePeers(items []Item, shares map[string]Share) {
 	hints := map[Process][]string{}
 	for _, i := range items {

@@ -35,7 +35,8 @@ const (
 	idleLoanHeartbeats = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks a peer for slots, of which due are within this node's claim. No other request may be pending.
+// borrow asks a peer for slots, of which due are within this node's fair share (see updateClaim). No other
+// request may be pending.
 func (l *loans) borrow(from Process, slots, due int, at sessionState) {
 	l.requestSeq++
 	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.requestSeq), from: from, slots: slots, sent: at.now, session: at.owner()}
@@ -136,8 +137,8 @@ func (l *loans) usableUntil(at sessionState) time.Duration {
 	return until
 }
 
-// returnUnneeded gives back the recalled slots, and those that have been unneeded for
-// idleLoanHeartbeats heartbeats. The room argument counts the other slots that the node does not need.
+// returnUnneeded gives back the recalled slots, and those that have been unneeded for idleLoanHeartbeats
+// heartbeats. The room argument counts the slots that the node does not need, without the recalled ones.
 //
 // Only spare slots, which the governor has released, can be given back. The result is the number of
 // slots that the governor has yet to release.

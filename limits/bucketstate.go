@@ -22,13 +22,13 @@ type bucketState struct {
 	use       Usage
 	usedAt    time.Duration // when use arrived
 
-	claimed     int // slots that the node is due; see updateClaim
-	protected   int // the part of claimed that bursts on other nodes do not take; see division.addStandby
+	claimed     int // the node's fair share of the slots; see updateClaim
+	protected   int // the part of claimed that the node keeps despite bursts on other nodes; see division.addStandby
 	claimExpiry time.Duration
 
 	recalled  int  // slots that the ledger has recalled
 	surplus   int  // slots to give back to the ledger unasked; see updateSurplus
-	unclaimed int  // free slots in the ledger beyond what sessions lack; negative if it recalls slots
+	unclaimed int  // free slots in the ledger minus the sessions' unmet demand; negative if the ledger recalls slots
 	overLimit bool // sessions own more than a lowered limit
 	asked     askedHolders
 
@@ -58,7 +58,8 @@ func (b *bucketState) need() int { return b.use.InUse + b.use.Waiting }
 // available returns the slots that the node can use, without those that their lenders want back.
 func (b *bucketState) available() int { return b.entitled() - b.loans.recalled() }
 
-// oldestWait returns how long the oldest request has waited. A governor reports only changes.
+// oldestWait returns how long the oldest request has waited. It adds the time since the governor's last
+// report, because a governor reports only changes.
 func (b *bucketState) oldestWait(now time.Duration) time.Duration {
 	if b.use.Waiting == 0 {
 		return b.use.Age

@@ -31,7 +31,7 @@ type ledgerView struct {
 
 const (
 	minSyncInterval = 5 * time.Millisecond   // minimum interval between Syncs
-	fallInterval    = 100 * time.Millisecond // minimum interval before a Sync that only reports falling demand
+	minFallInterval = 100 * time.Millisecond // minimum interval before a Sync that only reports falling demand
 	slowCall        = 300 * time.Millisecond // if a ledger call takes longer, the node borrows from peers instead
 	retryMin        = 20 * time.Millisecond
 )
@@ -96,7 +96,7 @@ func (n *Node) syncDueAt() time.Duration {
 	case n.heartbeats.pinsMissing(), slices.ContainsFunc(n.active.list, n.isUrgent):
 		pause = minSyncInterval
 	case slices.ContainsFunc(n.active.list, (*bucketState).demandFell):
-		pause = fallInterval
+		pause = minFallInterval
 	case !n.heartbeats.pinsOutdated():
 		return l.nextSync
 	}

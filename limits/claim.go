@@ -15,7 +15,7 @@ type Need struct {
 	// must keep closing one key's connection to open another's.
 	Keys int
 	// Kept is the part of Slots that will not serve another request soon: connections that have been
-	// held for long, and the one that is reserved for lookups.
+	// leased for a long time, and the slot that is reserved for lookups.
 	Kept int
 	// Owned is the number of slots that the node owns. Usable is that number without lent slots, and
 	// with borrowed ones.
@@ -25,10 +25,12 @@ type Need struct {
 	Waited, Stalled time.Duration
 }
 
-// claimLifetime is how long a claim is reused, unless the node's own usage or slots change.
+// claimLifetime is how long the result of updateClaim is reused, unless the node's own usage or slots
+// change.
 const claimLifetime = 250 * time.Millisecond
 
-// updateClaim computes the node's part of the bucket.
+// updateClaim computes the node's claim: its fair share of the bucket's slots, given the needs of all
+// nodes.
 func (n *Node) updateClaim(b *bucketState) {
 	if n.now >= b.claimExpiry {
 		b.claimed, b.protected = n.claim(b)
@@ -42,7 +44,7 @@ func (n *Node) claim(b *bucketState) (claimed, protected int) {
 	if b.need() == 0 && b.use.Keys == 0 {
 		return 0, 0
 	}
-	d := division{parties: make([]party, 0, 32)}
+	d := division{nodes: make([]nodeNeed, 0, 32)}
 	d.add(n.self, Need{
 		Slots: b.need(), Tenants: b.use.Tenants, Keys: b.use.Keys, Kept: b.use.Kept, Owned: b.owned, Usable: b.entitled(),
 		Waited: b.oldestWait(n.now), Stalled: b.stalled(n.now),
@@ -51,9 +53,9 @@ func (n *Node) claim(b *bucketState) (claimed, protected int) {
 		d.add(p, n.needs[p][b.name])
 	}
 	if n.ledger.canGrant(n) {
-		d.slots = b.limit.Max - n.slotsOfTheDead(b)
+		d.slots = b.limit.Max - n.slotsOfDeadProcesses(b)
 	} else {
-		for _, p := range d.parties {
+		for _, p := range d.nodes {
 			d.slots += p.Owned
 		}
 	}
@@ -62,9 +64,9 @@ func (n *Node) claim(b *bucketState) (claimed, protected int) {
 	return max(d.forRequests(), forKeys), protected
 }
 
-// slotsOfTheDead returns the slots that were last reported by processes that have left gossip and no
+// slotsOfDeadProcesses returns the slots that were last reported by processes that have left gossip and no
 // longer call the ledger. They stay unusable until those sessions are reaped.
-func (n *Node) slotsOfTheDead(b *bucketState) (slots int) {
+func (n *Node) slotsOfDeadProcesses(b *bucketState) (slots int) {
 	for _, s := range n.members.sessions {
 		if g := n.watching.seen[s]; g.last-g.since > 2*n.p.Heartbeat && !slices.Contains(n.peers, s.Process()) {
 			slots += min(n.needs[s.Process()][b.name].Owned, b.limit.Max)
@@ -73,8 +75,8 @@ func (n *Node) slotsOfTheDead(b *bucketState) (slots int) {
 	return slots
 }
 
-// demand returns the number that the node reports to the ledger. The ledger counts lent slots as the
-// lender's. Slots that no node has asked for may go to any node that needs them.
+// demand returns the number of slots that the node reports to the ledger. The ledger counts lent slots as
+// the lender's. Slots that no node has asked for may go to any node that needs them.
 func (b *bucketState) demand() int {
 	slots := b.claimed
 	if b.unclaimed > 0 {

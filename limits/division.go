@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// party is a node's part in a division.
-type party struct {
+// nodeNeed is one node's input to a division.
+type nodeNeed struct {
 	process Process
 	Need
 }
@@ -15,37 +15,39 @@ type party struct {
 // division divides a bucket's slots among the nodes, by their needs. Every node computes it from
 // gossip, with and without the ledger. It decides only what a node asks for or gives up.
 type division struct {
-	slots   int
-	parties []party // the first is this node
+	slots int
+	nodes []nodeNeed // the first is this node
 }
 
-// holderLead is how much longer a node must have stalled than the holder of a slot, to take that
-// slot when there are too few for both. Each move costs a login.
-const holderLead = time.Second
+// minStallLead is how much longer a node must have stalled than the node that holds a slot (see
+// Need.Stalled), to take that slot when there are too few for both. Each move costs a login.
+const minStallLead = time.Second
 
-// turnover returns the part of the need whose connections are released again soon.
+// turnover returns the needed slots whose connections will be released again soon: all but Need.Kept.
 func (n Need) turnover() int { return n.Slots - n.Kept }
 
-// unkept returns the number of slots that turn over.
-func (d division) unkept() int {
+// sharedSlots returns the number of slots that remain after every node's Need.Kept.
+func (d division) sharedSlots() int {
 	slots := d.slots
-	for _, p := range d.parties {
+	for _, p := range d.nodes {
 		slots -= p.Kept
 	}
 	return slots
 }
 
-// longWait is the wait after which a request comes before other nodes' standby slots.
+// longWait is the wait after which a request takes precedence over other nodes' standby slots; see
+// addStandby.
 const longWait = 500 * time.Millisecond
 
-// addStandby gives every node with regular requests a need of one slot beyond its kept connections.
-// Such a node would otherwise give up its last connection between two requests, and fetch another.
-// It returns this node's kept and standby slots, or 0 if it has no standby slot.
+// addStandby gives every node with regular requests a need of one slot beyond Need.Kept, its standby
+// slot. Such a node would otherwise give up its last connection between two requests, and then need a
+// slot from a peer. It returns this node's kept and standby slots, or 0 if it has no standby slot.
 //
-// No node has one if a request has waited long, or if too few slots would remain for new needs.
+// No node has a standby slot if a request has waited long, or if too few slots would remain for new
+// needs.
 func (d division) addStandby() int {
 	active := 0
-	for _, p := range d.parties {
+	for _, p := range d.nodes {
 		if p.Waited >= longWait {
 			return 0
 		}
@@ -53,29 +55,29 @@ func (d division) addStandby() int {
 			active++
 		}
 	}
-	if active+ceil(active, 4) > d.unkept() {
+	if active+ceil(active, 4) > d.sharedSlots() {
 		return 0
 	}
-	for i, p := range d.parties {
+	for i, p := range d.nodes {
 		if p.Keys > 0 {
-			d.parties[i].Slots = max(p.Slots, p.Kept+1)
+			d.nodes[i].Slots = max(p.Slots, p.Kept+1)
 		}
 	}
-	if mine := d.parties[0]; mine.Keys > 0 {
+	if mine := d.nodes[0]; mine.Keys > 0 {
 		return mine.Kept + 1
 	}
 	return 0
 }
 
-// forRequests returns how many slots this node may ask for to serve its requests. Every node has
-// its kept connections. The other slots are divided with max-min fairness, weighted by tenants if
-// all nodes report them.
+// forRequests returns how many slots this node may ask for to serve its requests. Every node gets its
+// Need.Kept. The other slots are divided with max-min fairness, weighted by tenants if all nodes report
+// them.
 //
-// If no slot turns over, the next one that any node releases goes to the node that has stalled longest.
+// If all slots are kept, the next slot that any node releases goes to the node that has stalled longest.
 func (d division) forRequests() int {
-	mine, slots := d.parties[0], d.unkept()
+	mine, slots := d.nodes[0], d.sharedSlots()
 	wanted := 0
-	for _, p := range d.parties {
+	for _, p := range d.nodes {
 		wanted += p.turnover()
 	}
 	if wanted <= max(slots, 0) || wanted == mine.turnover() {
@@ -88,45 +90,46 @@ func (d division) forRequests() int {
 	return mine.Kept + share
 }
 
-// divide returns this node's part of slots, which are too few for the parties' turnover. It raises
-// a common level until the slots run out. The first level gives one slot to every party.
+// divide returns this node's part of slots, which are fewer than the sum of all nodes' turnover. It
+// raises a common limit per node, the level, until the slots run out. The first level gives one slot to
+// every node.
 func (d division) divide(slots int) int {
 	weighted, heaviest := true, 1
-	for _, p := range d.parties {
+	for _, p := range d.nodes {
 		weighted = weighted && (p.Tenants > 0 || p.turnover() == 0)
 		heaviest = max(heaviest, p.Tenants)
 	}
-	at := func(p party, level int) int {
+	at := func(p nodeNeed, level int) int {
 		if weighted {
 			level = ceil(level*p.Tenants, heaviest)
 		}
 		return min(p.turnover(), level)
 	}
 	total := func(level int) (n int) {
-		for _, p := range d.parties {
+		for _, p := range d.nodes {
 			n += at(p, level)
 		}
 		return n
 	}
 	level := sort.Search(slots*heaviest, func(below int) bool { return total(below+1) > slots })
-	holds := func(p party) bool { return p.Usable-p.Kept > at(p, level) }
-	priority := func(p party) (lead time.Duration) {
+	holds := func(p nodeNeed) bool { return p.Usable-p.Kept > at(p, level) }
+	priority := func(p nodeNeed) (lead time.Duration) {
 		if holds(p) {
-			lead = holderLead
+			lead = minStallLead
 		}
-		if level == 0 { // a party that gets no slot must have its turn
-			lead += p.Stalled.Truncate(holderLead) // coarse, so that the nodes agree
+		if level == 0 { // nodes take turns, so that one without a slot does not starve
+			lead += p.Stalled.Truncate(minStallLead) // coarse, so that the nodes agree
 		}
 		return lead
 	}
-	mine, rest := d.parties[0], slots-total(level)
-	for _, p := range d.parties[1:] {
+	mine, rest := d.nodes[0], slots-total(level)
+	for _, p := range d.nodes[1:] {
 		if at(p, level+1) == at(p, level) || cmp.Or(cmp.Compare(priority(p), priority(mine)), cmp.Compare(mine.process, p.process)) < 0 {
 			continue
 		}
 		rest--
-		// Two nodes claim a slot until its holder learns that its turn is over. The ledger then cuts
-		// the largest claim, so a party with more kept connections must be served first.
+		// Two nodes claim a slot until its holder learns that its turn is over. The ledger then cuts the
+		// largest claim, so a node with more kept connections must be served first.
 		if level == 0 && p.Kept > mine.Kept && !holds(p) && !holds(mine) {
 			return 0
 		}
@@ -137,18 +140,18 @@ func (d division) divide(slots int) int {
 	return at(mine, level)
 }
 
-// forKeys returns how many slots this node may ask for so that each pool key can keep a connection
-// open, besides the kept ones. The peers' requests come first, and the remaining slots are divided
-// among the nodes with max-min fairness.
+// forKeys returns how many slots this node may ask for so that each pool key can keep a connection open,
+// in addition to Need.Kept. The peers' requests come first, and the remaining slots are divided among the
+// nodes with max-min fairness.
 //
 // A peer's reported need is only a sample. To leave a margin, forKeys assumes that each peer wants
 // twice its turnover, plus one slot per pool key.
 func (d division) forKeys() int {
-	mine, slots := d.parties[0], d.unkept()
+	mine, slots := d.nodes[0], d.sharedSlots()
 	keys := sort.Search(min(mine.Keys, max(slots, 0)), func(below int) bool {
 		level := below + 1
 		total := level
-		for _, p := range d.parties[1:] {
+		for _, p := range d.nodes[1:] {
 			total += max(p.turnover(), min(p.Keys+2*p.turnover(), level))
 		}
 		return total > slots
@@ -170,5 +173,5 @@ func (d *division) add(p Process, n Need) {
 	n.Tenants = min(n.Tenants, maxCount)
 	n.Keys = min(n.Keys, maxCount)
 	n.Stalled = min(n.Stalled, maxCount*time.Second)
-	d.parties = append(d.parties, party{p, n})
+	d.nodes = append(d.nodes, nodeNeed{p, n})
 }

@@ -46,7 +46,7 @@ type Usage struct {
 type Peers struct {
 	Processes []Process
 	// Sibling is the node's other process after an upgrade, or "". It is a further peer, which may have
-	// this process's name because only one of the two is a witness; see [Witnessing].
+	// this process's name because only one of the two processes acts as a witness; see [Witnessing].
 	Sibling Process
 	// Siblings are further processes of the node, which count like Sibling.
 	Siblings []Process

@@ -103,11 +103,12 @@ func (b *heartbeats) pinsOutdated() bool { return !maps.Equal(b.reportedBootIDs,
 // pinsMissing reports whether the ledger has no boot ID at all for a witness that is known.
 func (b *heartbeats) pinsMissing() bool { return len(b.pins) < len(b.reportedBootIDs) }
 
-// inheritWitnesses takes the witnesses' boot IDs from the predecessor's sessions in a List reply. The
-// new process of an upgrade cannot hear the witnesses until it has the node's ports. It will then be
-// a witness itself, in place of its predecessor.
+// inheritWitnesses takes the witnesses' boot IDs from the predecessor's sessions in a List reply. The new
+// process of an upgrade receives no messages from the witnesses until it has the fleet ports. It will
+// then be a witness itself, in place of its predecessor.
 //
-// A wrong boot ID is harmless: it only makes a promise count for nothing, or a Reap wait for consent.
+// A wrong boot ID is harmless: at worst, that witness's acknowledgements are ignored, or a Reap waits for
+// its consent.
 func (n *Node) inheritWitnesses(r Reply) {
 	if n.p.Predecessor == "" {
 		return

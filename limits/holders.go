@@ -6,18 +6,19 @@ import (
 	"time"
 )
 
-// deliveryTime is how long a node waits for the holder that it has nudged, before it nudges others.
-const deliveryTime = 200 * time.Millisecond
+// nudgeTimeout is how long a node waits for a slot from the session that it has sent a Nudge, before it
+// nudges others.
+const nudgeTimeout = 200 * time.Millisecond
 
-// askedHolders records whom a node has nudged since it last got a slot of a bucket.
+// askedHolders records the sessions that a node has sent a Nudge since it last got a slot of a bucket.
 type askedHolders struct {
 	sessions []Session
-	until    time.Duration // the end of the last one's deliveryTime
+	until    time.Duration // when the nudgeTimeout of the last Nudge ends
 }
 
 // holdersToAsk returns the sessions to nudge for slots that the node lacks. listed are those that the
-// ledger names. Each session that calls the ledger meanwhile is told to return at least one slot, so
-// the node asks one holder first, and several only if that one does not deliver.
+// ledger names. Each session that calls the ledger meanwhile is told to return at least one slot, so the
+// node asks one session first, and several only if that one returns no slot.
 func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 	a := &b.asked
 	if len(listed) == 0 {
@@ -40,7 +41,7 @@ func (n *Node) holdersToAsk(b *bucketState, listed []Session) []Session {
 	}
 	holders = holders[:min(len(holders), count)]
 	a.sessions = append(a.sessions, holders...)
-	a.until = n.now + deliveryTime
+	a.until = n.now + nudgeTimeout
 	return holders
 }
 

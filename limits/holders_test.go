@@ -23,7 +23,7 @@ func TestHoldersToAsk(t *testing.T) {
 		{"all are asked again", "[c#1/1 d#1/1 b#1/1]", true},
 	} {
 		if step.timedOut {
-			n.now += deliveryTime
+			n.now += nudgeTimeout
 		}
 		if got := fmt.Sprint(n.holdersToAsk(b, listed)); got != step.want {
 			t.Errorf("%s: %s, want %s", step.what, got, step.want)

@@ -118,8 +118,8 @@ func (l *loans) handleReturn(m Return) {
 }
 
 // transferable returns the loans whose slots the ledger should transfer to the borrowers. The lender
-// cannot take slots back while a transfer is unanswered. So the ledger must have replied to it since
-// the loan began, and the borrower must reach the ledger too.
+// cannot take slots back while a transfer is unanswered. So the ledger must have replied to the lender
+// since the loan began, and the borrower must reach the ledger too.
 func (l *loans) transferable(lastReplyAt, now time.Duration) (ids []string) {
 	for id, x := range l.lent {
 		if x.state == lentOut && x.session != "" && x.n > 0 && now < x.until && lastReplyAt >= x.began && !x.noLedger {

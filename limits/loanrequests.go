@@ -13,7 +13,7 @@ type loanRequest struct {
 }
 
 // releaseTimeout is how long a request for idle slots waits for the governor to release them. A request
-// for slots that are due to the peer waits for a quarter of Params.Loan.
+// for slots within the peer's fair share (Borrow.Due) waits for a quarter of Params.Loan.
 const releaseTimeout = 300 * time.Millisecond
 
 // requestedSlots returns the number of slots in waiting loan requests.
@@ -72,8 +72,8 @@ func (n *Node) serveLoanRequests(b *bucketState, at sessionState) {
 }
 
 // slotsToGive returns how many of the requested slots the node gives up, after setAside for earlier
-// requests. Any peer gets those that no request needs. A peer that is due slots also gets those
-// beyond the node's claim.
+// requests. Any peer gets the slots that no client needs. A peer below its fair share (Borrow.Due) also
+// gets the slots beyond this node's fair share.
 func (b *bucketState) slotsToGive(m Borrow, setAside int) int {
 	have, idle := b.available()-setAside, 0
 	if b.use.Waiting == 0 {
@@ -82,9 +82,9 @@ func (b *bucketState) slotsToGive(m Borrow, setAside int) int {
 	return min(m.N, max(idle, min(m.Due, have-b.claimed)))
 }
 
-// give answers a request with up to k spare slots. A lender gets its own slots back first, which is
-// how it recalls them. Borrowed slots are never lent again (R16), so those of another lender go back
-// to that lender, and the peer asks there.
+// give answers a request with up to k spare slots. If the peer has lent slots to this node, it gets those
+// back first; that is how a lender recalls a loan. Borrowed slots are never lent again (R16), so those of
+// another lender go back to that lender, and the peer is told to ask that lender.
 func (b *bucketState) give(r *loanRequest, k int, at sessionState) {
 	l := b.loans
 	if l.giveBack(k, func(x *borrowedLoan) bool { return x.from == r.from }) > 0 {

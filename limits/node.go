@@ -308,7 +308,7 @@ func (n *Node) applyHint(h Hint) {
 		if b.loans.lenders.report(h.From, h.Spare[name]) && b.use.Waiting > 0 {
 			n.outdated.add(b)
 		}
-		if need := h.Needs[name]; b.resting && b.claimed > 0 && need.Slots > need.Usable { // the peer's need may lower this node's claim
+		if need := h.Needs[name]; b.resting && b.claimed > 0 && need.Slots > need.Usable { // the peer's need may lower this node's fair share
 			b.claimExpiry = 0
 			n.outdated.add(b)
 		}
@@ -326,7 +326,7 @@ func (n *Node) setWitnessing(on bool) {
 
 func (n *Node) setPeers(e Peers) {
 	if slices.ContainsFunc(e.Processes, func(p Process) bool { return p != n.self && n.p.isWitness(p.Name()) && !slices.Contains(n.peers, p) }) {
-		n.heartbeats.next = n.now // the new witness's promises count only once the ledger has its boot ID
+		n.heartbeats.next = n.now // the new witness's acknowledgements count only once the ledger has its boot ID
 	}
 	n.peers = slices.DeleteFunc(slices.Clone(e.Processes), func(p Process) bool { return p == n.self })
 	nameTaken := slices.ContainsFunc(n.peers, func(p Process) bool { return p.Name() == n.self.Name() })
@@ -346,7 +346,7 @@ func (n *Node) setPeers(e Peers) {
 		for _, b := range n.buckets {
 			b.loans.lenders.report(p, 0)
 		}
-		if !slices.ContainsFunc(n.members.sessions, func(s Session) bool { return s.Process() == p }) { // see slotsOfTheDead
+		if !slices.ContainsFunc(n.members.sessions, func(s Session) bool { return s.Process() == p }) { // see slotsOfDeadProcesses
 			delete(n.needs, p)
 		}
 	}

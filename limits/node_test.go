@@ -195,15 +195,15 @@ func TestFallingDemand(t *testing.T) {
 	before := r.n.seq
 	for inUse := 99; inUse >= 50; inUse-- {
 		r.reportUsage(inUse, 0)
-		r.wait(fallInterval / 10)
+		r.wait(minFallInterval / 10)
 	}
-	r.wait(fallInterval)
+	r.wait(minFallInterval)
 	if demand, syncs := r.l.buckets[bucketB].shares[a1].demand, r.n.seq-before; demand != 50 || syncs > 6 {
 		t.Errorf("the ledger has a demand of %d after %d Syncs, want 50 after at most 6", demand, syncs)
 	}
 }
 
-// The new process of an upgrade hears no witness before it serves clients.
+// The new process of an upgrade receives no message from a witness before it serves clients.
 func TestSuccessorRecordsItsWitnessesFirst(t *testing.T) {
 	p := rigParams("a", "w1", "w2")
 	r := newJoinedRig(t, 0, p, 4)

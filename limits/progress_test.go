@@ -31,7 +31,7 @@ func newThinFleet(seed uint64, hosts, limit int) *world {
 	return w
 }
 
-// load gives a host connections that are kept, and clients that release theirs.
+// load gives a host two kinds of clients: kept never release their connections, and brief do.
 func (w *world) load(host, kept, brief int) {
 	w.fault("n%d keeps %d connections, and wants %d more", host, kept, brief)
 	w.hosts[host].kept["b0"] = kept
@@ -51,7 +51,7 @@ const (
 type progress struct {
 	*world
 	usedAt       time.Duration // the last time when no request waited, or no usable slot was unused
-	allKeptAt    time.Duration // the last time when no connection turned over
+	allKeptAt    time.Duration // the last time when every connection in use was kept
 	unused, wait time.Duration // the longest times seen
 }
 

@@ -75,7 +75,7 @@ func (n *Node) updateBucket(b *bucketState) {
 }
 
 // limitRecall reduces the number of slots that the ledger has recalled for other sessions. The ledger
-// does not know which connections are kept, and takes from the session that has the most slots.
+// does not know which connections are in Need.Kept, and takes from the session that has the most slots.
 func (n *Node) limitRecall(b *bucketState) {
 	switch {
 	case b.overLimit:
@@ -96,7 +96,8 @@ func (n *Node) slotsToBorrow(b *bucketState) int {
 }
 
 // slotsDue returns how many slots a lender should give even if it could use them itself. There are none
-// while the ledger is only slow: the cause may be a lack of CPU, with which loans expire while in use.
+// while the ledger is only slow: the cause may be a lack of CPU, which would let loans expire while their
+// slots are in use.
 func (n *Node) slotsDue(b *bucketState) int {
 	if n.ledger.isGranting(n) {
 		return 0

@@ -84,7 +84,8 @@ func (n *Node) bucketView(b *bucketState) BucketView {
 	}
 }
 
-// lendableSlots returns the number of slots that the node has beyond its claim, and would give to a peer.
+// lendableSlots returns the number of slots that the node has beyond its fair share, and would give to a
+// peer.
 func (n *Node) lendableSlots(b *bucketState) int {
 	if !n.mayLend() || b.use.Waiting > 0 && b.claimed >= b.need() {
 		return 0

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// encodedColumnSize is the size of a column's valueForm and fixed size. The encoding passes between
-// releases, so the numbers of the forms must not change.
+// encodedColumnSize is the size of a column's valueForm and fixed size. Different releases exchange this
+// encoding in an upgrade, so the values of valueForm must not change.
 const encodedColumnSize = 1 + 4
 
 // MarshalBinary implements encoding.BinaryMarshaler. It never fails.

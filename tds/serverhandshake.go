@@ -190,8 +190,8 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 func (h *ServerHandshake) preLoginResponse(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption)
-	// SQL Server returns only the options that the client has sent. Public recordings show it for
-	// MARS (github.com/FreeTDS/freetds/issues/425), and for all three
+	// SQL Server returns only the options that the client has sent. Public recordings show it for MARS
+	// (github.com/FreeTDS/freetds/issues/425), and for INSTOPT, THREADID and MARS
 	// (github.com/AzureAD/microsoft-authentication-library-for-java/issues/391).
 	for _, o := range [...]PreLoginOption{OptInstance, OptThreadID, OptMARS} {
 		answer.Present[o] = asked.Has(o)

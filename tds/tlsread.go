@@ -16,8 +16,9 @@ func (c *PacketConn) ReadRecords(b []byte) (int, error) {
 	if !ok || len(b) < 2*maxRecordSize {
 		return c.Read(b)
 	}
-	// The ciphertext is read into b, behind room for the incomplete record that crypto/tls may hold. A
-	// record is longer than its plaintext, so all plaintext fits and never overtakes the ciphertext.
+	// The ciphertext is read into b, at an offset that leaves room for the incomplete record that
+	// crypto/tls may hold. A record is longer than its plaintext, so all plaintext fits and never
+	// overtakes the ciphertext.
 	ciphertext := b[maxRecordSize:]
 	source.supply(nil, nil)
 	defer source.passThrough()
@@ -36,7 +37,7 @@ func (c *PacketConn) decryptSupplied(b []byte) (n int, err error) {
 		more, err = c.Read(b[n:])
 		n += more
 	}
-	if errors.Is(err, drainedError{}) {
+	if errors.Is(err, wouldBlockError{}) {
 		return n, nil
 	}
 	return n, err
@@ -53,7 +54,7 @@ type recordSource struct {
 // supply stores the result of a read from the socket.
 func (s *recordSource) supply(b []byte, err error) {
 	if err == nil {
-		err = drainedError{}
+		err = wouldBlockError{}
 	}
 	s.supplied = b
 	s.end = err
@@ -79,9 +80,9 @@ func (s *recordSource) Read(b []byte) (int, error) {
 // NetConn returns the underlying connection.
 func (s *recordSource) NetConn() net.Conn { return s.Conn }
 
-// drainedError looks like an expired deadline, after which crypto/tls can resume an incomplete record.
-type drainedError struct{}
+// wouldBlockError looks like an expired deadline, after which crypto/tls can resume an incomplete record.
+type wouldBlockError struct{}
 
-func (drainedError) Error() string   { return "tds: no further TLS record has arrived" }
-func (drainedError) Timeout() bool   { return true }
-func (drainedError) Temporary() bool { return true }
+func (wouldBlockError) Error() string   { return "tds: no further TLS record has arrived" }
+func (wouldBlockError) Timeout() bool   { return true }
+func (wouldBlockError) Temporary() bool { return true }

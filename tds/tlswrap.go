@@ -47,7 +47,7 @@ type HandshakeConn struct {
 	finished bool
 
 	moreRecords atomic.Bool   // WriteRecords is about to write another record
-	batch       *bufio.Writer // its unsent records; nil between its calls
+	batch       *bufio.Writer // the unsent records of WriteRecords; nil between its calls
 
 	budget int              // bytes that may still be read before Finish
 	header [HeaderSize]byte // header of the packet being read

@@ -5,7 +5,7 @@ import "time"
 // Timer is a message an actor will send to itself; see [Context.After].
 type Timer struct {
 	owner        *cellBase
-	runtimeTimer *time.Timer  // guarded by owner.mu; nil without a delay
+	runtimeTimer *time.Timer  // guarded by owner.mu; nil if the timer has no delay
 	elem         elem[*Timer] // in owner.timers while armed
 }
 

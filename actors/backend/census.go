@@ -12,7 +12,7 @@ import (
 type Census = census.Census
 
 // ErrSameServer means that a login was accepted, but its connection was closed, because the new IP
-// address of a host name may lead to the server that has all of the bucket's connections.
+// address of a host name may lead to the server that is already at the bucket's connection limit.
 var ErrSameServer = census.ErrSameServer
 
 // Addresses returns the configured addresses, in order.

@@ -25,7 +25,8 @@ const (
 	maxAddresses = 64
 	// connectAttemptTimeout bounds one TCP handshake, and allows for one lost SYN.
 	connectAttemptTimeout = 2 * time.Second
-	// minAttemptTimeout bounds the first handshakes in a failover; see Target.multiSubnetTimeout.
+	// minAttemptTimeout is the timeout of the first TCP handshakes in a failover; see
+	// Target.multiSubnetTimeout.
 	minAttemptTimeout = 250 * time.Millisecond
 )
 
@@ -68,13 +69,13 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 		d = new(*d)
 		d.Timeout = d.multiSubnetTimeout
 	}
-	dialIfRoom := func(ctx context.Context, network, ip string) (net.Conn, error) {
+	dialWithinLimit := func(ctx context.Context, network, ip string) (net.Conn, error) {
 		if err := d.entry.MayDial(ip, d.target.mayScout); err != nil {
 			return nil, err
 		}
 		return dial(ctx, network, ip)
 	}
-	return dialParallel(ctx, ips, dialIfRoom, func(c net.Conn) { d.closeUnwanted(c.(*net.TCPConn)) })
+	return dialParallel(ctx, ips, dialWithinLimit, func(c net.Conn) { d.closeUnwanted(c.(*net.TCPConn)) })
 }
 
 // connect opens a TCP connection for t. An address that does not respond may belong
@@ -104,10 +105,10 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 	}
 }
 
-// multiSubnetTimeout returns the timeout of the next handshakes with a name's addresses. During a
-// failover all of them are silent, and the system repeats a SYN only after a second, so a new handshake
-// finds the primary sooner. The timeout grows, and the second half of the dial has the normal one, so that
-// a distant server or a saturated node still connects. A search makes only one attempt per server.
+// multiSubnetTimeout returns the timeout of the next TCP handshakes with a host name's addresses. During a
+// failover no address responds, and the kernel repeats a SYN only after a second, so a new handshake finds
+// the primary sooner. The timeout grows, and the second half of the dial uses connectAttemptTimeout, so
+// that a distant server or a saturated node still connects. A Search makes only one attempt per server.
 // Only Linux keeps track of a handshake that completes as it times out; see connectingSocket.
 func (t *Target) multiSubnetTimeout(elapsed, remaining time.Duration) time.Duration {
 	if !t.AfterFailure || runtime.GOOS != "linux" || t.searching || remaining <= max(elapsed, 2*connectAttemptTimeout) {

@@ -297,7 +297,8 @@ type notClosedError struct{}
 
 func (notClosedError) Error() string { return "the server has not closed the previous connection" }
 
-// Incomplete reports that the node itself has withheld the login, so that the request waits for another.
+// Incomplete reports that the node itself has withheld the login, so that the request waits for another
+// login attempt.
 func (notClosedError) Incomplete() bool { return true }
 
 // closeForRetry closes a connection so that the same dial can reuse its slot.
@@ -330,7 +331,7 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 		with = credential.Password{}
 	}
 	login := func(w *Wire) (*Conn, error) {
-		t.socket.record(w.closer) // it may be the spare's
+		t.socket.record(w.closer) // w may belong to the Spare
 		t.reportProgress()
 		defer t.reportProgress()
 		return w.finishDial(ctx, l, with)

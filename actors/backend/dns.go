@@ -134,8 +134,8 @@ func (h *hostName) interval() (every time.Duration) {
 	return every
 }
 
-// ipCohort returns the group of connections to one IP address of a host, for a new
-// connection to join. The group is retired if the name has left the address during the login. s.mu is held.
+// ipCohort returns the group of connections to one IP address of a host, for a new connection to join. The
+// group is retired if DNS has removed the address during the login. s.mu is held.
 func (s *Servers) ipCohort(host, ip string, now time.Time) *cohort {
 	if ip == "" {
 		return nil

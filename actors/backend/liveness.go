@@ -63,7 +63,7 @@ func (c *closer) startWatchdog(t *Target) {
 		return
 	}
 	w := &watchdog{tcp: c.tcp, timeout: t.DeadServerTimeout, maxHealthySilence: t.probeAfter() + time.Second}
-	servers, address := t.Servers, t.Address // copied, because t.Progress can keep a request and its login alive
+	servers, address := t.Servers, t.Address // copied, so that the watchdog does not retain a request and its login through t.Progress
 	onDead := func() {
 		servers.emit(Event{Kind: Unresponsive, From: address})
 		c.abort()

@@ -1,7 +1,7 @@
 package backend
 
-// A login's slot is free once its dial has ended, also by a panic. So the dial must close its socket
-// first. It has only one at a time, because all of its attempts share that slot.
+// A login's slot is free once its dial has ended, even by a panic. So the dial must close its socket
+// first. A dial has only one socket at a time, because all of its attempts share that slot.
 
 // dialSocket is the latest socket of a dial. Only the dialing goroutine uses it.
 type dialSocket struct{ latest *closer }

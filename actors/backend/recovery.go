@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// A login gets the same error for a database that is recovering as for one that was dropped, or that
-// the user may not open. A login to master, in the same slot, finds out which it is.
+// A login gets the same error for a database that is recovering as for one that was dropped, or that the
+// user may not open. A login to master, in the same slot, distinguishes these cases.
 
 // ErrRecovering marks a server's refusal to open a database that is recovering, or whose state
 // master has yet to report. The login is worth repeating.
@@ -28,9 +28,9 @@ const (
 
 // databaseStateQuery selects the state of a database, or of the login's default database for "".
 //
-// An online database accepts logins only once sys.databases shows its collation, which is also NULL
-// while AUTO_CLOSE has closed it. A mirror is RESTORING until it takes over. A login without VIEW ANY
-// DATABASE sees no row, so the property is read too.
+// An online database accepts logins only once sys.databases shows its collation, which is also NULL while
+// AUTO_CLOSE has closed it. A mirror is RESTORING until it takes over. A login without VIEW ANY DATABASE
+// sees no row, so DATABASEPROPERTYEX is read too.
 func databaseStateQuery(database string) string {
 	name := "N'" + strings.ReplaceAll(database, "'", "''") + "'"
 	if database == "" {
@@ -59,7 +59,8 @@ func deniesMaster(err error) bool {
 	return rejectsCredentials(err) || isCredentialError(err) || cannotOpenDatabase(err) || refusedWith(err, noAccess, logonTrigger, azureFirewall)
 }
 
-// runOrDetectRecovery is Search.run, but it adds ErrRecovering to a refusal if the target asks for that.
+// runOrDetectRecovery is Search.run, but it adds ErrRecovering to a refusal if Target.DetectRecovery is
+// set.
 func (s *Search) runOrDetectRecovery(ctx context.Context, key Key) (*Conn, error) {
 	c, err := s.run(ctx, key)
 	if !s.target.DetectRecovery || !cannotOpenDatabase(err) || errors.Is(err, ErrNoPrimary) || strings.EqualFold(s.login.Database, NeutralDatabase) {

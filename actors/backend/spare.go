@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Spare is a connection whose handshake runs before its login is known. A Dial continues it if it
-// is the Target's Spare. The two share one slot, so that Dial opens no other connection until the
+// Spare is a connection whose handshake runs before its login is known. Dial logs in on it if it is set
+// as Target.Spare. The spare and the Dial share one slot, so Dial opens no other connection until the
 // spare has closed.
 //
 // Call Open once, on any goroutine. Dial and Close may start meanwhile, but must not overlap each other.
@@ -26,11 +26,11 @@ type Spare struct {
 
 // NewSpare returns an unopened spare for the server that a login with the given key would try first.
 // federated is as for the function Open. ctx limits the handshake.
-func NewSpare(ctx context.Context, t *Target, like Key, federated bool) *Spare {
-	search := t.Search(&tds.Login7{UserName: like.User, Database: like.Database, TypeFlags: like.TypeFlags})
+func NewSpare(ctx context.Context, t *Target, key Key, federated bool) *Spare {
+	search := t.Search(&tds.Login7{UserName: key.User, Database: key.Database, TypeFlags: key.TypeFlags})
 	s := &Spare{at: search.Next(), federated: federated, mayBeOpen: search.mayBeOpen, opened: make(chan struct{})}
-	if like.Server != "" {
-		s.at = search.targetAt(like.Server)
+	if key.Server != "" {
+		s.at = search.targetAt(key.Server)
 	}
 	s.at.socket = new(dialSocket)
 	s.ctx, s.cancel = context.WithCancelCause(ctx)

@@ -88,7 +88,8 @@ type Target struct {
 	// handshake, or the login. It must not block.
 	Progress func()
 
-	// mayScout is set by Dial, which reads the server's name; see census.Entry.MayDial.
+	// mayScout lets the connection exceed the limit in order to learn the server's name. Only Dial reads
+	// that name, so only Dial sets it; see census.Entry.MayDial.
 	mayScout bool
 	socket   *dialSocket // set by Dial and Spare.Open
 

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A cached login response claims that its database exists. An open connection to that database is
-// the evidence, whichever login it belongs to.
+// A cached login response is valid only while its database exists. Any open connection to that database
+// proves that it does, whichever login the connection belongs to.
 
 // servedDatabase is a database at one version of the server. An upgrade can change login responses.
 type servedDatabase struct {
@@ -22,7 +22,7 @@ func servedDatabaseOf(k *backend.Key, a *backend.Answer) servedDatabase {
 	return servedDatabase{to, a.Ack.ProgVersion}
 }
 
-// pruneAnswers drops the cached login responses that have lost their evidence.
+// pruneAnswers drops the cached login responses that no open connection shows to be valid.
 func (s *state) pruneAnswers() {
 	// Pruning visits every tenant's response, so it is repeated only if its result can differ.
 	open := s.conns.families()

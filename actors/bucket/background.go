@@ -67,10 +67,10 @@ func (s *idleStack) forBackground() int {
 	return max(len(s.conns)-2, 0)
 }
 
-// servedDuringPause reports whether r may be served although the bucket is paused. A background
-// request may, while any client is pinned. The pause waits for pinned clients, and such a client
-// may be waiting for that request. The same holds for any client with a connection if there is a
-// background slot.
+// servedDuringPause reports whether r may be served although the bucket is paused. A background request
+// may, while any client is pinned. The pause waits for pinned clients, and such a client may be waiting
+// for that request. With Settings.BackgroundSlot, any client that has a connection counts like a pinned
+// one.
 func (s *state) servedDuringPause(r *Request) bool {
 	return r.Background && (s.conns.countPinned() > 0 || s.backgroundSlots() > 0 && len(s.conns.leases) > s.conns.backgroundLeases)
 }

@@ -6,14 +6,15 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// With Settings.BackgroundSlot, clients may use all of the node's slots but one. Idle clients can then
-// never keep out the background request that would let them give their connections back.
+// With Settings.BackgroundSlot, clients may use all of the node's slots but one, the background slot.
+// Idle clients can then never block the background request that would let them release their connections.
 //
-// The slot is a count, not a particular connection. If clients already have every slot, the next one
-// that they release is withheld. The rules of lookups.go count the slot as their last connection, so
-// they withhold no other.
+// The slot is a count, not a particular connection. If clients already have every slot, the next one that
+// they release is withheld. The rules of lookups.go count the background slot as the last connection that
+// they reserve for lookups, so they reserve no other.
 
-// backgroundSlots returns how many slots are kept from clients: 0 or 1. A node's only slot is not.
+// backgroundSlots returns how many slots are reserved for background requests: 0 or 1. A node's only slot
+// is never reserved.
 func (s *state) backgroundSlots() int {
 	if s.settings.BackgroundSlot && s.limit() > 1 {
 		return 1

@@ -181,7 +181,7 @@ func TestKeptConnections(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
 		kept  int
-	}{{longHold / 2, 1}, {longHold, 3}} {
+	}{{longLease / 2, 1}, {longLease, 3}} {
 		x.run(c.after)
 		x.st.now = x.now
 		if u := x.st.usage(); u.InUse != 3 || u.Kept != c.kept {

@@ -95,15 +95,15 @@ func destinationOf(k *backend.Key) destination {
 // reachability tracks whether the server and each of its databases are available,
 // and the logins in progress.
 type reachability struct {
-	address       string // the server's address
-	responded     bool   // the current server has responded to a login at least once
-	server        breaker
-	unreachableAt time.Time // time of the last login that could not reach the server
-	unavailable   map[destination]*breaker
-	dialing       int                 // number of backend logins in progress or about to start
-	dialingTo     map[destination]int // logins in progress by destination; the values sum to the total above
-	slow          int                 // number of logins in progress that are slow; see markSlowLogins
-	patience      stallPatience
+	address        string // the server's address
+	responded      bool   // the current server has responded to a login at least once
+	server         breaker
+	unreachableAt  time.Time // time of the last login that could not reach the server
+	unavailable    map[destination]*breaker
+	dialing        int                 // number of backend logins in progress or about to start
+	dialingTo      map[destination]int // logins in progress by destination; the values sum to the total above
+	slow           int                 // number of logins in progress that are slow; see markSlowLogins
+	stallThreshold stallThreshold
 	// neutralServer is backend.Target.NeutralServer, or nil if there is only
 	// one server.
 	neutralServer func(database string) (string, bool)
@@ -193,7 +193,7 @@ func (s *reachability) recordLoginResult(d *dial, err error, now time.Time) []ef
 	}
 	switch s.outcome(d.req, err, now) {
 	case loginDecided:
-		s.patience.recordResponse(d)
+		s.stallThreshold.recordResponse(d)
 		s.responded, s.server = true, breaker{}
 		if !s.stillRecovering(d, err) {
 			delete(s.unavailable, d.to)

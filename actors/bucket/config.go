@@ -21,7 +21,8 @@ type Config struct {
 	Warm    *Warm
 	Metrics *Metrics
 	Log     *slog.Logger
-	// Panics lets the bucket survive a panic in a login or a cleaning, and reports it. It may be nil.
+	// Panics lets the bucket survive a panic during a login or a connection's reset, and reports it. It
+	// may be nil.
 	Panics *panics.Reporter
 
 	// Governed means that the bucket starts with no slots and gets them from Entitle
@@ -39,15 +40,15 @@ type Config struct {
 	// A grant that finds a free slot causes no immediate report.
 	Report func(Usage)
 	// FileCeiling returns how many connections the process's file descriptors allow, given how many the
-	// bucket has; 0 means unlimited. It runs in each of the governor's turns, and may be nil.
+	// bucket has open; 0 means unlimited. The governor calls it for each message. It may be nil.
 	FileCeiling func(open int) int
 	// Revoked is called when the server refuses a password that it used to accept. It
 	// runs in the governor's turn and must not block. It may be nil.
 	Revoked func(Revoked)
-	// Admit reports whether the node still owns its slots. The dialing
-	// goroutine calls it immediately before each dial, and it must not block.
-	// If it returns false, the request fails with refusal.SlotLost; a pooled one
-	// first tries again until its deadline. A nil Admit allows all dials.
+	// Admit reports whether the node still owns its slots. The dialing goroutine calls it immediately
+	// before each dial, and it must not block. If it returns false, the request fails with
+	// refusal.SlotLost; a pooled request first tries again until its deadline. A nil Admit allows all
+	// dials.
 	Admit func() bool
 	// Why returns a brief reason why this node cannot get more slots, or "". The text
 	// goes to clients whose wait timed out. The function may be nil. It runs in the
@@ -58,7 +59,7 @@ type Config struct {
 	dial  func(context.Context, *backend.Target, *tds.Login7, backend.Key) (*backend.Conn, error)
 	clean func(context.Context, *backend.Conn) error
 	close func(*backend.Conn)
-	// dialsSpares means that the dial function can continue a backend.Spare.
+	// dialsSpares means that the dial function can log in on a backend.Spare.
 	dialsSpares bool
 }
 

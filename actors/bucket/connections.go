@@ -51,7 +51,7 @@ type dial struct {
 
 	silentTicks atomic.Int32 // number of ticks since a step of the login last completed
 
-	spare     *spare // the spare that the dial continues; may be nil
+	spare     *spare // the connection, opened in advance, on which the dial logs in; may be nil
 	usedSpare bool   // the login ran on the spare; owned by the dial's goroutine until it reports
 }
 

@@ -21,7 +21,7 @@ func (s *state) demand() int {
 		kept++ // the connection for lookups
 	}
 	switch {
-	case s.paused || s.shortOfFiles() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
+	case s.paused || s.shortOfDescriptors() || s.queue.waiting == 0 || s.localWaitRemaining() > 0:
 		return 0
 	case s.reach.server.failures > 0: // the server is unreachable, so logins start one at a time
 		return 1
@@ -49,13 +49,13 @@ func (s *state) sharesConnections() bool {
 	return false
 }
 
-// longHold is the time after which a connection in use is no longer expected back soon, as when a
-// user has a record open.
-const longHold = time.Second
+// longLease is the time after which a connection in use is no longer expected to be released soon, as when
+// a user has a record open.
+const longLease = time.Second
 
 func (l *Lease) heldLong(now time.Time) bool {
 	since, _ := l.Held()
-	return now.Sub(since) >= longHold && l.phase.Load() != resting
+	return now.Sub(since) >= longLease && l.phase.Load() != resting
 }
 
 // localWaitRemaining returns the time until the queue starts asking other nodes for

@@ -71,8 +71,8 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	}
 }
 
-// admitRetryDelay paces the attempts of a request while Config.Admit denies them. An Entitle
-// normally ends that state sooner.
+// admitRetryDelay is the delay between a request's dials while Config.Admit denies them. An Entitle
+// normally updates the slots sooner.
 const admitRetryDelay = 100 * time.Millisecond
 
 func (g *Governor) dial(d *dial) {
@@ -82,7 +82,7 @@ func (g *Governor) dial(d *dial) {
 	target.DetectRecovery = r != nil && r.Trusted
 	target.AfterFailure = r != nil && g.state.reach.outageFor(r) != nil
 	target.Progress = d.recordProgress
-	tested := g.state.testedForSharing(r)
+	tested := g.state.earlierSharingTest(r)
 	target.ShareDatabases = target.ShareDatabases && tested == nil
 	var (
 		login *tds.Login7

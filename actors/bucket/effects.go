@@ -51,8 +51,8 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 				e.conn.Abort()
 			}
 			g.cfg.close(e.conn)
-			if e.successor != nil {
-				return closedAhead{e.conn, e.successor}
+			if e.plannedSpare != nil {
+				return closedForSpare{e.conn, e.plannedSpare}
 			}
 			return closed{e.slotRecipient, e.conn}
 		})

@@ -69,7 +69,7 @@ func (s *state) slots() int { return s.entitled.limit(s.settings.Limit) }
 
 // limit returns how many connections this node may have open at all of the bucket's servers together.
 func (s *state) limit() int {
-	if s.shortOfFiles() {
+	if s.shortOfDescriptors() {
 		return s.fileCeiling
 	}
 	return s.slots() + s.conns.exempt.all

@@ -13,12 +13,12 @@ type Export struct {
 	// Reply is called once, with nil if the login is not stored. It must not block.
 	Reply func(*tds.Login7)
 	// Current asks for the login that would open the session's next connection. It may have a newer
-	// password than Digest, and there is none if the server has stopped accepting that password.
+	// password than Digest, and Reply gets nil if the server has stopped accepting that password.
 	Current bool
 }
 
-// Import stores the login of a session that comes from another process of the node. It verifies no
-// other client's login.
+// Import stores the login of a session that comes from another process of the node. The login is not used
+// to verify another client's password.
 type Import struct {
 	Key    backend.Key
 	Digest Digest
@@ -48,6 +48,6 @@ func (s *state) exportLogin(m Export) *tds.Login7 {
 }
 
 func (s *state) importLogin(m Import) (kept uint64) {
-	s.reach.responded = true // to the other process, so a failed login means an outage; see shouldRetry
+	s.reach.responded = true // the server has responded to the other process, so a failed login means an outage; see shouldRetry
 	return s.logins.Import(logins.ID{Key: m.Key, Digest: m.Digest}, m.Login)
 }

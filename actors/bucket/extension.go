@@ -16,8 +16,8 @@ func (r *Request) expiry() time.Time { return later(r.deadline, r.extendedTo) }
 // expired reports whether r may wait no longer.
 func (r *Request) expired(now time.Time) bool { return !r.expiry().After(now) }
 
-// extend brings r's expiry up to date, and never moves it back. The queue may keep an earlier one until
-// that passes; see refuseTimedOut.
+// extend brings r's expiry up to date, and never moves it back. The queue may keep an earlier expiry
+// until that time; see refuseTimedOut.
 func (s *state) extend(r *Request) {
 	e := &r.Extension
 	if e.Scope == wait.Never || r.finished { // after the reply, the session owns the extension

@@ -49,8 +49,8 @@ func (g *Governor) checkNames(now time.Time) {
 	}
 }
 
-// closeRetired closes the retired connections that are not in use. The others are closed when they
-// are released. All spares are closed, because they may lead to the old server.
+// closeRetired closes the retired connections that are not in use. The others are closed when they are
+// released. All spare connections are closed, because they may lead to the old server.
 func (s *state) closeRetired(now time.Time) []effect {
 	out := append(s.closeSpares(), s.recallAll(now)...)
 	for _, c := range s.conns.idle.oldestFirst() {
@@ -62,8 +62,9 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// reviewMovedNames makes the census look for silent IP addresses that a host name has left. Slow
-// logins may hang there, and would use up MaxParallelLogins, so they start again.
+// reviewMovedNames makes the census look for unresponsive IP addresses that DNS has removed from the host
+// name. Slow logins may hang at such an address, and would use up MaxParallelLogins, so they are
+// restarted.
 func (g *Governor) reviewMovedNames(now time.Time) {
 	timeout := g.cfg.Target.DeadServerTimeout
 	if timeout <= 0 {
@@ -128,8 +129,8 @@ func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 	return first == cannotOpenDatabase || first == cannotOpenDefault
 }
 
-// stillRecovering reports whether d's database was recovering, and d has failed without asking for
-// its state. Only logins for connected clients ask.
+// stillRecovering reports whether d's database was recovering, and d has failed without asking for its
+// state. Only logins for connected clients query the state.
 func (s *reachability) stillRecovering(d *dial, err error) bool {
 	b := s.unavailable[d.to]
 	return b != nil && errors.Is(b.lastErr, backend.ErrRecovering) && err != nil && (d.req == nil || !d.req.Trusted)

@@ -31,7 +31,7 @@ type Governor struct {
 	workers   *sync.WaitGroup
 	tasks     sync.WaitGroup             // this governor's goroutines, which g.workers also counts
 	conns     map[*backend.Conn]struct{} // connections that are open and not being closed
-	spares    map[*spare]*backend.Spare  // spares that no dial or close has taken
+	spares    map[*spare]*backend.Spare  // connections opened in advance that are not yet being used or closed
 	shutCause error                      // why the bucket was shut
 
 	events eventLog
@@ -184,9 +184,9 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case closed:
 		delete(g.state.vacancies.closing, m.conn)
 		g.run(c, g.state.handleCloseResult(m.then))
-	case closedAhead:
+	case closedForSpare:
 		delete(g.state.vacancies.closing, m.conn)
-		g.run(c, g.state.handleClosedAhead(m.successor))
+		g.run(c, g.state.handleClosedForSpare(m.plannedSpare))
 	case spareOpened:
 		g.run(c, g.state.handleSpareOpened(m.spare, m.err))
 	case unanswered:

@@ -235,7 +235,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		return nil
 	}
 	s.conns.endLease(l)
-	if !l.background || s.backgroundSlots() == 0 { // work in the background slot says nothing about clients
+	if !l.background || s.backgroundSlots() == 0 { // a request in the background slot does not show that clients make progress
 		s.stall.recordCompletion(l, now)
 		s.pins.recordRelease(l, s.currentPinLoad, now)
 	}
@@ -300,7 +300,7 @@ func (s *state) handleSessionDown(session actor.ID, now time.Time) []effect {
 // Servers disconnect the sessions of a database that becomes unavailable, so
 // the cached login response is dropped and the next login goes to the server.
 func (s *state) handleConnDeath(c *backend.Conn) (out []effect, idle bool) {
-	c.Dead = true // a release may already be on its way
+	c.Dead = true // a Release for c may already be in the mailbox
 	s.logins.ForgetAnswer(c.Key)
 	if s.conns.idle.remove(c) {
 		return []effect{s.close(c, "died while idle")}, true

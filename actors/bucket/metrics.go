@@ -129,8 +129,8 @@ func (g *Gauges) Unused() int64 { return g.Idle.Load() + g.Resting.Load() }
 func (g *Governor) countDatabaseEviction(e doClose) {
 	var wanted *backend.Key
 	switch {
-	case e.successor != nil:
-		wanted = &e.successor.like
+	case e.plannedSpare != nil:
+		wanted = &e.plannedSpare.poolKey
 	case e.slotRecipient != nil && e.slotRecipient.Trusted:
 		wanted = &e.slotRecipient.Key
 	}

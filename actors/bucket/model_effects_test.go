@@ -311,8 +311,8 @@ func (m *model) close(e doClose) {
 	m.later(func() {
 		m.move(e.conn, placeClosed, placeClosing)
 		delete(m.places, e.conn)
-		if e.successor != nil {
-			m.step(m.st.handleClosedAhead(e.successor))
+		if e.plannedSpare != nil {
+			m.step(m.st.handleClosedForSpare(e.plannedSpare))
 			return
 		}
 		m.step(m.st.handleCloseResult(e.slotRecipient))

@@ -21,7 +21,7 @@ func TestRandomSchedulesWithSpares(t *testing.T) {
 	}
 	for seed := range seeds {
 		m := newModel(seed)
-		m.st.ahead.enabled = true
+		m.st.sparePlan.enabled = true
 		m.fleet.on = true
 		m.spares = modelSpares{open: map[*spare]bool{}, seen: seen}
 		if err := m.run(300); err != nil {
@@ -36,22 +36,22 @@ func TestRandomSchedulesWithSpares(t *testing.T) {
 	}
 }
 
-// useOwnLogin turns most requests into calls of tenants with a login each, in runs with spares. The
-// runs are too short to earn spares, so it also supplies a history of replacements.
+// useOwnLogin turns most requests into calls of tenants with a login each, in runs with spares. The runs
+// are too short to reach minCredit, so it also supplies a history of replacements.
 func (m *model) useOwnLogin(r *Request, password string) {
-	if !m.st.ahead.enabled || r.Dedicated || m.rng.IntN(8) == 0 {
+	if !m.st.sparePlan.enabled || r.Dedicated || m.rng.IntN(8) == 0 {
 		return
 	}
 	r.Key.User = fmt.Sprintf("t%05d", r.Session) // tenantOf derives a weight of 0 from this length
 	r.Trusted = true
 	m.passwords[r.Key.User+"/"+r.Key.Database] = password
-	m.st.ahead.demand = spareDemand{last: m.now, gap: time.Millisecond, handshake: time.Millisecond, credit: maxCredit, replacements: 256}
+	m.st.sparePlan.demand = spareDemand{last: m.now, gap: time.Millisecond, handshake: time.Millisecond, credit: maxCredit, replacements: 256}
 }
 
 // steerSpares makes spares likely, which need a healthy pool with several idle connections. It also
 // disturbs the pool while it has some.
 func (m *model) steerSpares() {
-	if !m.st.ahead.enabled {
+	if !m.st.sparePlan.enabled {
 		return
 	}
 	if len(m.spares.open) > 0 && m.rng.IntN(8) == 0 {

@@ -9,9 +9,10 @@ import (
 	"sluice.internal/sluice.git/internal/wait"
 )
 
-// In a long FIFO queue, each request reaches the server just before its client gives up, so the
-// server completes nothing. A waiter that is too late to finish therefore yields: it goes behind the
-// other waiters of its fair share. Package patience decides which waiters are late.
+// In a long FIFO queue, each request reaches the server just before its client gives up, so the server
+// completes nothing. A waiter that is too late to finish therefore yields: it goes behind the other
+// waiters of its tenant, or behind all others without fair queuing. Package patience decides which
+// waiters are late.
 
 // asWait describes r to the queue's patience.Estimator.
 func (r *Request) asWait() patience.Wait {
@@ -34,7 +35,7 @@ func (l *waitList) tooLate(r *Request, now time.Time) bool {
 	return r.mayYield() && l.patience.Late(r.asWait(), now)
 }
 
-// orderMatters reports whether another order could have served r, or another waiter in its place.
+// orderMatters reports whether another queue order could have served r, or another waiter in its place.
 func (s *state) orderMatters(r *Request) bool {
 	return s.queue.waiting > 0 && r.Trusted && !r.Background && !r.Pins && r.heldBy != wait.CodeShare && !s.paused && s.limit() > 0 && s.reach.outageFor(r) == nil
 }
@@ -53,7 +54,8 @@ func (s *state) recordLoss(r *Request, now time.Time) {
 	}
 }
 
-// recordOutcome notes what became of a released lease whose request had waited.
+// recordOutcome reports to the patience.Estimator whether the request of a released lease finished or was
+// abandoned. The request must have waited in the queue.
 func (s *state) recordOutcome(l *Lease, now time.Time) {
 	r := l.queuedAs
 	turn := r.arrived.Add(l.Waited)
@@ -72,7 +74,8 @@ func (s *state) recordOutcome(l *Lease, now time.Time) {
 	}
 }
 
-// reviewOrder decides again which waiters yield. It runs before each turn, and at each tick.
+// reviewOrder decides again which waiters yield. It runs before each request is dequeued, and at each
+// tick.
 func (s *state) reviewOrder() {
 	l := &s.queue
 	if !l.patience.Review(l.waiting, s.now) {
@@ -119,9 +122,9 @@ func (l *waitList) overloadedWaiters(now time.Time) int {
 // isPooledLogin reports whether r is a login that needs a connection only for its response.
 func (r *Request) isPooledLogin() bool { return !r.Trusted && !r.Background && r.Key.Transaction }
 
-// urgentLogin returns a login that goes before first, or nil. Logins have less time than requests, so
-// none would reach the front of an overloaded queue. There, one that has used half of its time is next
-// within its fair share.
+// urgentLogin returns a login to serve before the request first, or nil. Logins have shorter deadlines
+// than requests, so none would reach the front of an overloaded queue. In such a queue, a login that has
+// used half of its wait goes next, unless fair queuing prefers first's tenant.
 func (c *chooser) urgentLogin(first *Request) *Request {
 	if first == nil || !first.Trusted || !c.queue.overloaded(c.now) {
 		return nil

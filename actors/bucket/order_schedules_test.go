@@ -129,7 +129,7 @@ func TestOverloadCompletesEveryShapeOfCall(t *testing.T) {
 	}
 }
 
-// A pool of one connection has few turns to learn from.
+// A pool of one connection serves few requests from which to learn the clients' timeout.
 func TestSmallPoolsLearnQuickly(t *testing.T) {
 	const pools = 40
 	for _, takes := range []time.Duration{sec, 5 * sec / 2, 4 * sec} {

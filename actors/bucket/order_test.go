@@ -179,7 +179,8 @@ func TestPatientCallsOutlastImpatientOnes(t *testing.T) {
 	})
 }
 
-// Patient calls expire in the burst. The order must not keep them expiring afterwards.
+// Calls without a command timeout expire in the burst. The queue order must not keep them expiring
+// afterwards.
 func TestExpiriesDoNotSustainThemselves(t *testing.T) {
 	for seed := range uint64(4) {
 		o := newOverload(seed, 4, sec/2)

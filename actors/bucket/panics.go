@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A login or a cleaning parses what a server sends. If it panics, it fails like any other, so that its
-// slot is freed in the usual way. A panic while a connection is closed stays fatal, because the
+// A login or a reset parses what a server sends. A panic there is treated like any other failure, so that
+// its slot is freed in the usual way. A panic while a connection is closed stays fatal, because the
 // server may still count that connection.
 
 func (c *Config) guard(f func() error) error {

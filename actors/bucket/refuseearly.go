@@ -41,8 +41,8 @@ var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue t
 // queuing, tenants take turns. For example, if r is third among its tenant's requests and five
 // tenants are waiting, about 15 requests are ahead at most.
 //
-// Waiters that are too late to finish are not ahead of r. While the queue passes them over, a request
-// that never yields gets its turn in time, however long the queue is.
+// Waiters that are too late to finish are not ahead of r. While the queue skips them, a request for which
+// mayYield is false is served in time, however long the queue is.
 func (s *state) wouldTimeOut(r *Request) bool {
 	if !s.settings.RefuseEarly || r.Background || r.Extension.Active() || s.queue.throughput.rate < 1 || s.reach.degraded() {
 		return false

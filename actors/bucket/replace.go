@@ -93,9 +93,9 @@ func (p *pace) recordLoginTime(took time.Duration) {
 	p.meanLoginTime += (took - p.meanLoginTime) / 4
 }
 
-// cost returns the time that a replacement takes from the pool, but at most bound. Replacing a
-// connection that its pool key still needs costs two logins: one now, and one when that key takes the
-// slot back.
+// cost returns the time that a replacement takes from the pool, but at most bound. Replacing a connection
+// that its pool key still needs costs two logins: one now, and one when that key needs a connection
+// again.
 func (p *pace) cost(bound time.Duration) time.Duration {
 	return min(2*cmp.Or(p.meanLoginTime, unusedAfter), unusedAfter, bound)
 }
@@ -166,7 +166,7 @@ func (p *pace) admit(c replacementRequest, limit int, calls uint64, now time.Tim
 // first waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
 	if len(s.conns.spares) > 0 && s.conns.idle.unreservedCount() == 0 {
-		return true // the spares are all the capacity that is left
+		return true // the spare connections have the only slots that r could get
 	}
 	if rival != nil && r.farAheadOf(rival) {
 		return true
@@ -198,8 +198,8 @@ func (s *state) shortSince(r *Request) time.Time {
 }
 
 // farAheadOf reports whether r arrived so long before rival that rival may not overtake it. Each grant
-// marks only one waiter as overtaken, so the marks alone would let a pool key fall ever further behind.
-// If fair queuing has put r first, arrival times say nothing.
+// sets overtakenAt for only one waiter, so that field alone would let a pool key fall ever further
+// behind. If fair queuing has put r first, arrival times are ignored.
 func (r *Request) farAheadOf(rival *Request) bool {
 	return rival.tenant.totalCharge <= r.tenant.totalCharge && rival.arrived.Sub(r.arrived) >= maxOvertakenTime
 }

@@ -66,7 +66,7 @@ func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
 		rng: rand.New(rand.NewPCG(1, 1)), now: epoch, login: login, query: query, then: map[*Request]func(){},
 		holds: map[*Request]func(func()){},
 	}
-	x.st.ahead.enabled = true
+	x.st.sparePlan.enabled = true
 	x.spares.ready = map[*spare]bool{}
 	var tick func()
 	tick = func() {
@@ -130,8 +130,8 @@ func (x *traffic) carryOut(effects []effect) {
 			x.spares.abandoned++
 			x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleCloseResult(e.slotRecipient)) })
 		case doClose:
-			if e.successor != nil {
-				x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleClosedAhead(e.successor)) })
+			if e.plannedSpare != nil {
+				x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleClosedForSpare(e.plannedSpare)) })
 				continue
 			}
 			x.onServer(time.Millisecond, func() { x.carryOut(x.st.handleCloseResult(e.slotRecipient)) })

@@ -13,7 +13,7 @@ type Usage struct {
 	Version uint64 // version of the latest Entitle
 	Slots   int    // slots that the bucket may use
 	Open    int    // connections at the server that has the most, including those dialing or closing
-	InUse   int    // leases, and slots that are being prepared for a request; with any of them, also the background slot
+	InUse   int    // leases, and slots that are being prepared for a request; includes the background slot if there are any
 	Kept    int    // the part of InUse that will not serve a waiter soon: long leases, and the background slot
 	Idle    int
 	Waiting int // additional slots wanted; 0 while paused, or while the node's connections may suffice
@@ -32,7 +32,7 @@ func (s *state) usage() Usage {
 		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.activeWeight,
 		InUse: s.conns.open - idle - len(s.conns.cleanings) - s.conns.closing - s.conns.unclaimedDials,
 	}
-	if u.InUse > 0 && s.backgroundSlotFree() && !s.lacksBackgroundSlot() { // so that the node does not lend it
+	if u.InUse > 0 && s.backgroundSlotFree() && !s.lacksBackgroundSlot() { // so that the node does not lend the background slot to a peer
 		u.InUse++
 		u.Kept++
 	}

@@ -53,7 +53,7 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
 	g.spares = map[*spare]*backend.Spare{}
-	g.state.ahead.enabled = cfg.dialsSpares
+	g.state.sparePlan.enabled = cfg.dialsSpares
 	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
 	g.state.conns.rests = &restSignals{restingCount: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {

@@ -32,7 +32,7 @@ type restSignals struct {
 	inDemand     atomic.Bool               // a copy of the wanted flag from the end of the governor's last turn
 	crowded      atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
 	clientsWait  atomic.Bool               // the queue has a request that is not a background request
-	scarce       atomic.Bool               // idle clients should give their connections back; see Scarce
+	scarce       atomic.Bool               // idle clients should release their connections; see Scarce
 	stopped      atomic.Bool               // the bucket is paused or closed
 	retireBefore atomic.Pointer[time.Time] // connections opened before this time have an outdated target; may be nil
 	lifetime     atomic.Int64              // Settings.MaxLifetime

@@ -2,18 +2,19 @@ package bucket
 
 import "time"
 
-// Some idle clients can give up their connection, but only at the cost of a round trip, such as one
-// whose transaction has only read. They do so while connections are scarce. Scarcity begins when
-// half of the pool is still free, so that requests rarely wait for that round trip.
+// Some idle clients can release their connection only at the cost of a round trip, for example if their
+// transaction has only read. They do so while connections are scarce. Scarcity begins when half of the
+// pool is still free, so that requests rarely wait for that round trip.
 
-// scarcityLasts is how long connections count as scarce after the last sign of it. Without this
-// delay, a steady load would keep filling half of the pool and releasing all of it at once.
-const scarcityLasts = 10 * time.Second
+// scarcityDuration is how long connections count as scarce after publishScarcity last found a shortage.
+// Without this delay, a steady load would keep filling half of the pool and releasing all of it at once.
+const scarcityDuration = 10 * time.Second
 
-// Scarce reports whether an idle client should give the connection back if it can. If it returns
-// false, the bucket calls wake when connections become scarce. wake must not block.
+// Scarce reports whether an idle client should release the connection if it can. If it returns false, the
+// bucket calls wake when connections become scarce. wake must not block.
 func (l *Lease) Scarce(now time.Time, wake func()) bool {
-	// The governor sets the flag before it looks for callbacks, so one side sees the other.
+	// The governor sets the flag before it looks for callbacks, so either Scarce sees the flag or the
+	// governor sees wake.
 	l.onScarce.Store(&wake)
 	return l.Claim(now) == Revoking || l.rests == nil || l.rests.scarce.Load()
 }
@@ -30,7 +31,7 @@ func (s *state) publishScarcity(now time.Time) {
 	}
 	needed := s.queue.waiting > 0 || s.paused || s.closed || len(s.vacancies.vacant) > 0
 	if needed || 2*s.headroom() < s.clientLimit() {
-		s.scarceUntil = now.Add(scarcityLasts)
+		s.scarceUntil = now.Add(scarcityDuration)
 	}
 	scarce := now.Before(s.scarceUntil)
 	if s.conns.rests.scarce.Load() == scarce {

@@ -26,7 +26,7 @@ func TestScarcityBeginsBeforeRequestsWait(t *testing.T) {
 		expect("with more than half in use", true, 1)
 		third.release(Known)
 		expect("right after a release", true, 1)
-		<-time.After(scarcityLasts + 2*tickInterval)
+		<-time.After(scarcityDuration + 2*tickInterval)
 		expect("after a quiet period", false, 1)
 	})
 }

@@ -9,7 +9,7 @@ import (
 // A connection to backend.NeutralDatabase helps only a login that uses several databases. For any other
 // login it would be a second connection, next to the one that verified the password.
 
-// shareIfUseful makes r log in to its own database, unless its login has used another one.
+// shareIfUseful makes r log in to its own database, unless its login has used several databases.
 func (s *state) shareIfUseful(r *Request) {
 	if r.LoginDatabase == "" {
 		return
@@ -20,17 +20,19 @@ func (s *state) shareIfUseful(r *Request) {
 	}
 }
 
-// recordDatabase records the database of a new connection, if a neutral connection could replace it.
+// recordDatabase records the database of a new connection, if a connection to backend.NeutralDatabase
+// could replace it.
 func (s *state) recordDatabase(c *backend.Conn) {
 	if c.Key.Transaction && (c.Answer != nil && c.Answer.Shareable || strings.EqualFold(c.Key.Database, backend.NeutralDatabase)) {
 		s.logins.RecordDatabase(c.Key.User, c.Key.Database)
 	}
 }
 
-// testedForSharing returns an earlier response whose Shareable field applies to r's login, which then
-// saves the two round trips of that test. The result is nil if the test must run. The password must be
-// the same, because another one may belong to a contained user. r may be nil.
-func (s *state) testedForSharing(r *Request) *backend.Answer {
+// earlierSharingTest returns a cached login response whose Shareable field applies to r's login. That saves
+// the two round trips that test whether the login can share connections across databases. The result is
+// nil if the test must run. The password must be the same, because another one may belong to a contained
+// user. r may be nil.
+func (s *state) earlierSharingTest(r *Request) *backend.Answer {
 	if r == nil || !r.Trusted || s.logins.UsesSeveralDatabases(r.Key.User) {
 		return nil
 	}

@@ -8,24 +8,24 @@ func (d *dial) recordProgress() { d.silentTicks.Store(0) }
 // A login has stalled if one of its steps has lasted for this many ticks. The steps are timed
 // separately, because a distant server or a saturated node lengthens all of them.
 const (
-	stallTicks         = 2 // at least one second
-	stallTicksIfUnsure = 5 // at least four seconds
+	stallTicks            = 2 // at least one second
+	stallTicksAfterCancel = 5 // at least four seconds
 )
 
-// stallPatience decides when a login has stalled. A cancellation helps only if logins to other
-// databases are faster. So after one, the next comes later, until a login has proved to be fast.
-type stallPatience struct {
-	ticks int // 0 unless a cancellation has yet to prove useful
+// stallThreshold decides when a login has stalled. A cancellation helps only if logins to other databases
+// are faster. So after a cancellation the threshold is raised, until a login has proved to be fast.
+type stallThreshold struct {
+	ticks int // the raised threshold; 0 unless a login was canceled and none has been fast since
 }
 
-func (p *stallPatience) stalled(d *dial) bool {
+func (p *stallThreshold) stalled(d *dial) bool {
 	return int(d.silentTicks.Load()) >= max(p.ticks, stallTicks)
 }
 
-func (p *stallPatience) recordCancellation() { p.ticks = max(p.ticks, stallTicksIfUnsure) }
+func (p *stallThreshold) recordCancellation() { p.ticks = max(p.ticks, stallTicksAfterCancel) }
 
 // recordResponse notes that the server has accepted or refused a login.
-func (p *stallPatience) recordResponse(d *dial) {
+func (p *stallThreshold) recordResponse(d *dial) {
 	switch {
 	case !d.slow():
 		p.reset()
@@ -34,7 +34,7 @@ func (p *stallPatience) recordResponse(d *dial) {
 	}
 }
 
-func (p *stallPatience) reset() { p.ticks = 0 }
+func (p *stallThreshold) reset() { p.ticks = 0 }
 
 // mayRestart reports whether the login may be canceled, so that its request tries again. That happens
 // at most once per request, because the server may only be slow.
@@ -52,19 +52,19 @@ var errNoLoginResponse = errors.New("bucket: no response to a login")
 // a request for another destination is waiting. The request whose login is canceled keeps waiting.
 func (s *state) cancelSlowLogin() []effect {
 	if s.reach.dialing == 0 {
-		s.reach.patience.reset()
+		s.reach.stallThreshold.reset()
 	}
 	hasRoom := (s.conns.open < s.limit() || s.conns.idle.len()+len(s.conns.spares) > 0) && !s.onlyBackgroundSlotLeft()
 	if s.reach.slow == 0 || s.queue.waiting == 0 || hasRoom || s.conns.closing+len(s.conns.slotRecipients)+len(s.conns.cleanings) > 0 {
 		return nil
 	}
 	for _, d := range s.conns.dials {
-		if !s.reach.patience.stalled(d) || !d.mayRestart() {
+		if !s.reach.stallThreshold.stalled(d) || !d.mayRestart() {
 			continue
 		}
 		if s.queue.anyWaiter(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
 			d.req.slowLoginCanceled = true
-			s.reach.patience.recordCancellation()
+			s.reach.stallThreshold.recordCancellation()
 			return []effect{doCancelSlowLogin{d}}
 		}
 	}

@@ -104,14 +104,14 @@ func TestStallPatience(t *testing.T) {
 		d.silentTicks.Store(int32(ticks))
 		return d
 	}
-	var p stallPatience
+	var p stallThreshold
 	for _, step := range []struct {
 		name  string
 		event func()
 		want  int
 	}{
 		{"a slow login", func() { p.recordResponse(silentFor(8)) }, stallTicks},
-		{"a cancellation", p.recordCancellation, stallTicksIfUnsure},
+		{"a cancellation", p.recordCancellation, stallTicksAfterCancel},
 		{"another slow login", func() { p.recordResponse(silentFor(8)) }, 8 + stallTicks},
 		{"a fast login", func() { p.recordResponse(silentFor(1)) }, stallTicks},
 	} {

@@ -13,15 +13,15 @@ const (
 	// spareLifetime is the age at which a tick closes an unused spare. SQL Server does not document
 	// how long it waits for LOGIN7. Drivers allow 15 seconds for a whole login (MS-TDS 3.2.2).
 	spareLifetime = 4 * time.Second
-	// frequentGap is the longest mean time between replacements at which spares are made. With random
+	// maxReplacementGap is the longest mean time between replacements at which spares are opened. With random
 	// arrivals, about one spare in 100 then expires.
-	frequentGap = time.Second
+	maxReplacementGap = time.Second
 	// A pool has at most maxSpares, and at most one for every slotsPerSpare slots.
 	maxSpares     = 32
 	slotsPerSpare = 4
 
 	// The server may log an abandoned handshake as an error. So each replacement earns one credit, an
-	// abandoned handshake costs abandonCost, and spares are made only with minCredit.
+	// abandoned handshake costs abandonCost, and spares are opened only with at least minCredit.
 	abandonCost = 100
 	minCredit   = 32
 	maxCredit   = 1000
@@ -33,14 +33,15 @@ const (
 	recentEvictions = 8
 )
 
-// spareDemand decides how many spares a pool should have, from its recent unavoidable replacements.
+// spareDemand decides how many spares a pool should have, from its recent replacements for pool keys that
+// had no connection.
 type spareDemand struct {
 	last      time.Time     // time of the latest replacement
 	gap       time.Duration // moving average of the time between replacements
 	handshake time.Duration // moving average of the duration of a spare's handshake
 	credit    int
 
-	evicted []eviction // the latest, oldest first
+	evicted []eviction // the latest recentEvictions, oldest first
 	// Both counts decay. A near miss is a replacement that one of the evicted connections would have avoided.
 	replacements, nearMisses float64
 }
@@ -84,7 +85,7 @@ func (d *spareDemand) recordAbandoned() { d.credit -= abandonCost }
 
 // wanted returns the number of spares for a pool of the given size, including those in preparation.
 func (d *spareDemand) wanted(limit int) int {
-	if d.credit < minCredit || d.gap > frequentGap {
+	if d.credit < minCredit || d.gap > maxReplacementGap {
 		return 0
 	}
 	gap := max(d.gap, time.Microsecond).Seconds()

@@ -14,19 +14,20 @@ type (
 		spare *spare
 		err   error
 	}
-	// closedAhead replaces the "closed" message for a connection that made room for a spare.
-	closedAhead struct {
-		conn      *backend.Conn
-		successor *spare
+	// closedForSpare replaces the "closed" message for a connection that was closed to free a slot for a
+	// spare.
+	closedForSpare struct {
+		conn         *backend.Conn
+		plannedSpare *spare
 	}
 )
 
-func (spareOpened) bucketMsg() {}
-func (closedAhead) bucketMsg() {}
+func (spareOpened) bucketMsg()    {}
+func (closedForSpare) bucketMsg() {}
 
 func (g *Governor) openSpare(p *spare) {
 	ctx, cancel := context.WithTimeout(context.Background(), spareLifetime)
-	conn := backend.NewSpare(ctx, g.cfg.Target, p.like, p.federated)
+	conn := backend.NewSpare(ctx, g.cfg.Target, p.poolKey, p.federated)
 	g.spares[p] = conn
 	admit := g.cfg.Admit
 	g.goAndReport(func() Msg {
@@ -70,6 +71,6 @@ func (g *Governor) countSpare(d *dial) {
 		inc(g.cfg.Metrics.SparesUsed)
 	default:
 		inc(g.cfg.Metrics.SparesAbandoned)
-		g.state.ahead.demand.recordAbandoned()
+		g.state.sparePlan.demand.recordAbandoned()
 	}
 }

@@ -11,18 +11,18 @@ import (
 // these depends on the client. While replacements are frequent, the bucket therefore closes its least
 // needed connections early, and opens spares in their slots: connections that are ready for LOGIN7.
 //
-// Only a replacement starts a spare, so a quiet pool makes none. A spare does not let a request
-// bypass the pace of replacements.
+// Only a replacement starts a spare, so a quiet pool opens none. A spare does not let a request bypass
+// the rate limit on replacements.
 
 // spare is a connection without a login. It has a slot from the start of its handshake. A dial may
 // take it over before the handshake is complete.
 type spare struct {
-	like      backend.Key // the pool key of the request that caused the spare, which selects the server
+	poolKey   backend.Key // the pool key of the request that caused the spare, which selects the server
 	federated bool
 	began     time.Time
 }
 
-// sparePlan is the state from which spares are made. The spares themselves are in type connections.
+// sparePlan is the state that decides when to open spares. The spares themselves are in type connections.
 type sparePlan struct {
 	enabled bool
 	demand  spareDemand
@@ -56,13 +56,13 @@ func (cs *connections) takeSpare() *spare {
 }
 
 // openFor finds a slot for r, in which a connection is then opened. The pool must have a free or
-// replaceable one.
+// replaceable slot.
 func (s *state) openFor(r *Request) (out []effect) {
 	cs := &s.conns
 	full := cs.open >= s.limit()
-	unavoidable := s.ahead.enabled && (full || len(cs.spares) > 0) && r.Trusted && !r.Background && !cs.hasAtLeast(1, r)
+	unavoidable := s.sparePlan.enabled && (full || len(cs.spares) > 0) && r.Trusted && !r.Background && !cs.hasAtLeast(1, r)
 	if unavoidable {
-		s.ahead.demand.recordReplacement(r, s.now)
+		s.sparePlan.demand.recordReplacement(r, s.now)
 	}
 	switch {
 	case len(cs.spares) > 0 && !r.Dedicated:
@@ -72,7 +72,7 @@ func (s *state) openFor(r *Request) (out []effect) {
 		cs.takeSlot()
 		out = s.useSlot(r)
 	case cs.idle.unreservedCount() == 0: // a session that dials itself cannot continue a handshake
-		s.ahead.demand.recordAbandoned()
+		s.sparePlan.demand.recordAbandoned()
 		cs.slotRecipients = append(cs.slotRecipients, r)
 		out = []effect{doCloseSpare{spare: cs.takeSpare(), slotRecipient: r}}
 	default:
@@ -90,7 +90,7 @@ func (s *state) openFor(r *Request) (out []effect) {
 // evict removes the least needed idle connection, which the caller must close.
 func (s *state) evict() *backend.Conn {
 	c := s.keyUsage.takeLeastNeeded(&s.conns, s.now)
-	s.ahead.demand.recordEviction(c)
+	s.sparePlan.demand.recordEviction(c)
 	return c
 }
 
@@ -99,17 +99,17 @@ func (s *state) planSpares(r *Request) (out []effect) {
 	if !s.mayOpenSpare() {
 		return nil
 	}
-	missing := s.ahead.demand.wanted(s.limit()) - len(s.conns.spares) - len(s.ahead.planned)
+	missing := s.sparePlan.demand.wanted(s.limit()) - len(s.conns.spares) - len(s.sparePlan.planned)
 	for range min(missing, 2) {
 		_, with := s.credentials(r)
-		p := &spare{like: r.Key, federated: with != nil && with.Federated()}
+		p := &spare{poolKey: r.Key, federated: with != nil && with.Federated()}
 		switch {
 		case s.conns.open < s.limit():
 			out = append(out, s.openSpare(p))
 		case s.conns.idle.unreservedCount() > 1:
 			closing := s.close(s.evict(), "evicted").(doClose)
-			closing.successor = p
-			s.ahead.planned = append(s.ahead.planned, p)
+			closing.plannedSpare = p
+			s.sparePlan.planned = append(s.sparePlan.planned, p)
 			out = append(out, closing)
 		}
 	}
@@ -127,11 +127,11 @@ func (s *state) openSpare(p *spare) effect {
 	return doOpenSpare{p}
 }
 
-// handleClosedAhead handles the completion of a doClose whose successor is p.
-func (s *state) handleClosedAhead(p *spare) (out []effect) {
+// handleClosedForSpare handles the completion of a doClose that has freed a slot for p.
+func (s *state) handleClosedForSpare(p *spare) (out []effect) {
 	s.conns.finishClose()
-	if at := slices.Index(s.ahead.planned, p); at >= 0 {
-		s.ahead.planned = slices.Delete(s.ahead.planned, at, at+1)
+	if at := slices.Index(s.sparePlan.planned, p); at >= 0 {
+		s.sparePlan.planned = slices.Delete(s.sparePlan.planned, at, at+1)
 		if s.conns.open < s.limit() && s.mayOpenSpare() {
 			out = append(out, s.openSpare(p))
 		}
@@ -143,7 +143,7 @@ func (s *state) handleClosedAhead(p *spare) (out []effect) {
 // logins decide whether the server is reachable.
 func (s *state) handleSpareOpened(p *spare, err error) []effect {
 	if err == nil {
-		s.ahead.demand.recordHandshake(s.now.Sub(p.began))
+		s.sparePlan.demand.recordHandshake(s.now.Sub(p.began))
 		return nil
 	}
 	return s.closeSparesIf(false, func(o *spare) bool { return o == p })
@@ -155,7 +155,7 @@ func (s *state) closeSparesIf(abort bool, due func(*spare) bool) (out []effect) 
 			return false
 		}
 		s.conns.closing++
-		s.ahead.demand.recordAbandoned()
+		s.sparePlan.demand.recordAbandoned()
 		out = append(out, doCloseSpare{spare: p, abort: abort})
 		return true
 	})
@@ -164,7 +164,7 @@ func (s *state) closeSparesIf(abort bool, due func(*spare) bool) (out []effect) 
 
 // closeSpares closes all spares, and cancels the planned ones.
 func (s *state) closeSpares() []effect {
-	s.ahead.planned = nil
+	s.sparePlan.planned = nil
 	return s.closeSparesIf(false, func(*spare) bool { return true })
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// trafficSpares counts the spares of a traffic.
+// trafficSpares counts the spare connections of a simulated load.
 type trafficSpares struct {
 	ready                   map[*spare]bool
 	opened, used, abandoned int // used counts only spares whose handshake was complete
@@ -70,7 +70,7 @@ func TestSparesDoNotDisplaceUsefulConnections(t *testing.T) {
 		logins := map[bool]int{}
 		for _, enabled := range []bool{false, true} {
 			x := tenantTraffic(t, tenants, 10*time.Millisecond, time.Hour)
-			x.st.ahead.enabled = enabled
+			x.st.sparePlan.enabled = enabled
 			_, logins[enabled] = x.run(30 * time.Second)
 		}
 		t.Logf("%d tenants: %d logins with spares, %d without", tenants, logins[true], logins[false])

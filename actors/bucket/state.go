@@ -176,7 +176,7 @@ type state struct {
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace
-	ahead     sparePlan
+	sparePlan sparePlan
 	keyUsage  keyUse
 	loginAt   time.Time // when the latest loginDue timer fires
 	demandAt  time.Time // when the demandDue timer fires
@@ -212,7 +212,7 @@ type (
 	doClose struct {
 		conn          *backend.Conn
 		slotRecipient *Request // the request that takes over the slot; may be nil
-		successor     *spare   // the spare that is planned for the slot; may be nil
+		plannedSpare  *spare   // the spare that is planned for the slot; may be nil
 		why           string
 		abort         bool // abort instead of closing gracefully
 	}

@@ -71,9 +71,9 @@ func (g *Governor) recountExemptConnections() {
 	}
 }
 
-// detectUnresponsiveServers makes the census check which servers have stopped responding. It logs
-// those servers, and recounts the exempt connections. Detection is off without a DeadServerTimeout.
-// A bucket with one address only follows its host name.
+// detectUnresponsiveServers makes the census check which servers have stopped responding. It logs those
+// servers, and recounts the exempt connections. Detection is off without a DeadServerTimeout. A bucket
+// with one address only checks whether DNS has moved its host name.
 func (g *Governor) detectUnresponsiveServers(now time.Time) {
 	g.reviewMovedNames(now)
 	t, target := &g.counts, g.cfg.Target

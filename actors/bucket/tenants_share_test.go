@@ -44,7 +44,8 @@ func TestTenantsGetTheirShare(t *testing.T) {
 				r.srv.login = 20 * time.Millisecond
 				const warmUp = time.Second
 				// In a small pool, a replacement can start a series of logins that costs each small tenant
-				// 0.2 s. The pace allows one every 1.25 s, so a short span may contain two.
+				// 0.2 s. The rate limit allows one replacement every 1.25 s, so a short span may contain
+				// two.
 				span := 6 * time.Second
 				if testing.Short() && load.hold < 100*time.Millisecond && load.limit >= 20 {
 					span = 2 * time.Second

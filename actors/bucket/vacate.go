@@ -141,7 +141,8 @@ func (s *state) vacate(m Vacate, now time.Time) []effect {
 	return append(out, s.recallAll(now)...)
 }
 
-// retireScope outdates the existing connections and cached logins of a scope.
+// retireScope closes a scope's idle connections, marks its others to be closed on release, and forgets
+// its cached logins.
 func (s *state) retireScope(which scope, now time.Time) []effect {
 	s.vacancies.extend(which, now, now)
 	which.forgetLogins(s.logins)

@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A request can run for hours, and the governor does not know when it reaches the statement that
-// caused its Vacate. Closing every released connection would cost a login per request, so after
-// vacateDuration a busy scope reuses connections within these limits, if Vacate.Reuse allows it.
+// A request can run for hours, and the governor does not know when it reaches the statement that caused
+// its Vacate. Closing every released connection would cost a login per request, so after vacateDuration a
+// busy database or login (a scope) reuses connections within these limits, if Vacate.Reuse allows it.
 const (
 	// reusePeriod is how often all reused connections are retired. A statement that waits for
 	// exclusive access then gets it, and a change to a login takes effect.
@@ -21,11 +21,12 @@ const (
 	// reuseIdleTime is how long a reused connection may be idle. It is short because a statement
 	// may be waiting for that session to end.
 	reuseIdleTime = 250 * time.Millisecond
-	// reuseCheckInterval is how often the limits are applied while a vacancy is open.
+	// reuseCheckInterval is how often the limits are applied while a Vacate waits for its Until channel.
 	reuseCheckInterval = reuseIdleTime / 2
 )
 
-// reuse is the current period of an open vacancy. The first period starts vacateDuration after the Vacate.
+// reuse is the current reusePeriod of an openVacancy. The first period starts vacateDuration after the
+// Vacate.
 type reuse struct {
 	start  time.Time
 	closes int // released connections that were closed since start
@@ -76,7 +77,7 @@ func (s *state) limitReuse(now time.Time) (out []effect) {
 	return out
 }
 
-// reuseCheck is a message that the governor sends itself while a vacancy is open.
+// reuseCheck is a message that the governor sends itself while a Vacate waits for its Until channel.
 type reuseCheck struct{}
 
 func (reuseCheck) bucketMsg() {}

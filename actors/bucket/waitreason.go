@@ -31,7 +31,7 @@ func (s *state) recordWaitReason(r *Request) {
 		r.why = wait.BucketPaused
 	case s.reach.outageFor(r) != nil:
 		r.why = s.outageReason(r)
-		if s.mayOpen(r) && !s.atTenantLimit(r) { // only a rule for lookups can keep it from trying the server again
+		if s.mayOpen(r) && !s.atTenantLimit(r) { // only the connections reserved for lookups can keep r from retrying the server
 			r.heldBy = code
 		}
 	case s.atTenantLimit(r):
@@ -74,7 +74,7 @@ func (s *state) shortageReason() wait.Reason {
 	switch {
 	case s.limit() == 0:
 		return wait.NoSlots
-	case s.shortOfFiles():
+	case s.shortOfDescriptors():
 		return wait.OutOfFiles
 	case s.limit() < s.settings.Limit:
 		return wait.NodeFull
@@ -98,7 +98,7 @@ func (s *state) explainWaiter(r *Request) wait.Explanation {
 	return wait.Explanation{}
 }
 
-// explainQueue returns why the requests without a reason of their own wait.
+// explainQueue returns the wait reason of the requests for which explainWaiter has none.
 func (g *Governor) explainQueue() wait.Explanation {
 	s := g.state
 	head, full := s.queue.head, s.conns.open >= s.limit() || s.onlyBackgroundSlotLeft()
@@ -123,7 +123,7 @@ func (g *Governor) explainQueue() wait.Explanation {
 		return wait.TicketExpired.Explain()
 	case head != nil && s.lockout.Restricts() && !s.maySendPassword(head):
 		return wait.PasswordRefused.Explain()
-	case full && s.shortOfFiles():
+	case full && s.shortOfDescriptors():
 		return wait.OutOfFiles.Explain()
 	case full && s.shortageReason() == wait.NodeFull:
 		return g.explainSlots()
@@ -160,7 +160,7 @@ func (g *Governor) explainSlots() wait.Explanation {
 func (g *Governor) timeoutError(r *Request) *refusal.Error {
 	s := g.state
 	why := s.explainWaiter(r)
-	if why.Reason == "" && s.conns.open >= s.limit() && s.shortOfFiles() {
+	if why.Reason == "" && s.conns.open >= s.limit() && s.shortOfDescriptors() {
 		why = wait.OutOfFiles.Explain()
 	}
 	if why.Reason == "" && s.entitled.governed && s.slots() < s.settings.Limit {

@@ -8,10 +8,11 @@ import (
 )
 
 // After an upgrade, the previous process of a node reaches other nodes through the process that has the
-// ports. A receiver takes the forwarder for the sender, which decides only where the reply goes: promises,
-// loans and ledger calls name the session that they belong to. So the receiver may run any release.
+// fleet ports, the forwarder. A receiver takes the forwarder for the sender, which decides only where the
+// reply goes: witnesses' acknowledgements, loans and ledger calls name the session that they belong to. So
+// the receiver may run any release.
 
-// The marks on the number of a ledger call that was forwarded. Every process counts its calls from 1.
+// Flags in the number of a ledger call that was forwarded. Every process counts its calls from 1.
 const (
 	forwardedCall = 1 << 63
 	secondProcess = 1 << 62
@@ -20,10 +21,10 @@ const (
 // Forwarder forwards the messages of one of the node's two previous processes.
 type Forwarder struct {
 	Previous limits.Process
-	Second   bool // it must differ between the two
+	Second   bool // must differ between the two processes' Forwarders
 }
 
-func (f Forwarder) mark() uint64 {
+func (f Forwarder) callFlags() uint64 {
 	if f.Second {
 		return forwardedCall | secondProcess
 	}
@@ -31,14 +32,15 @@ func (f Forwarder) mark() uint64 {
 }
 
 // ForwardRequest returns what to send to a peer for a message of the node's previous process. ok is false
-// for the messages of a witness, a lender or a failure detector, which only the forwarder is to its peers.
+// for the messages of a witness, a lender or a failure detector, because peers know only the forwarder in
+// those roles.
 func ForwardRequest(msg []byte) (_ []byte, ok bool) { return Forwarder{}.Request(msg) }
 
 // Request is [ForwardRequest] for f's process.
 func (f Forwarder) Request(msg []byte) (_ []byte, ok bool) {
 	var call relayedCall
 	if decodeTagged(msg, tagCall, &call) {
-		call.Call |= f.mark()
+		call.Call |= f.callFlags()
 		return encodeTagged(tagCall, call)
 	}
 	switch protocolMessage(msg).(type) {
@@ -57,8 +59,8 @@ func ForwardReply(msg []byte, previous limits.Process) (_ []byte, ok bool) {
 // Reply is [ForwardReply] for f's process.
 func (f Forwarder) Reply(msg []byte) (_ []byte, ok bool) {
 	var reply relayedReply
-	if decodeTagged(msg, tagReply, &reply) && reply.Call&(forwardedCall|secondProcess) == f.mark() {
-		reply.Call &^= f.mark()
+	if decodeTagged(msg, tagReply, &reply) && reply.Call&(forwardedCall|secondProcess) == f.callFlags() {
+		reply.Call &^= f.callFlags()
 		return encodeTagged(tagReply, reply)
 	}
 	switch m := protocolMessage(msg).(type) {

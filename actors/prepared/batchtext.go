@@ -44,7 +44,7 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 			answer = appendUnknown(answer, x.handle, h.Server, tds.DoneMore, v)
 		default:
 			if pinned != nil {
-				pinned.lent.remove(x.handle)
+				pinned.untranslated.remove(x.handle)
 			}
 			h.forgetColumns(x.handle)
 			rest = append(append(rest, text[x.from:x.to]...), ';', 0)

@@ -46,7 +46,7 @@ type Cache struct {
 	request       uint64                      // sequence number of the current request
 	handlesToFree []int32                     // handles to free on the server; those of prepared cursors are negated
 	bytes         int                         // size of the statements in entries
-	lent          lentStatements
+	untranslated  untranslatedHandles
 }
 
 // NewCache returns the cache of a new connection.
@@ -78,7 +78,7 @@ func (c *Cache) Forget() {
 		c.entries.RemoveOldest()
 	}
 	c.handlesToFree = nil
-	c.lent = lentStatements{}
+	c.untranslated = untranslatedHandles{}
 }
 
 // use returns the connection's handle of a statement and keeps it from being

@@ -29,8 +29,8 @@ type keptColumns struct {
 // cost counts the map entry as 8 more columns.
 func (k keptColumns) cost() int { return k.Len() + 8 }
 
-// keepColumns remembers the columns of a cursor. Drivers keep prepared cursors for a long time, so
-// half of the limit is reserved for open ones.
+// keepColumns remembers the columns of a cursor. Drivers keep prepared cursors for a long time, so half
+// of the limit is reserved for open cursors.
 func (h *Handles) keepColumns(handle int32, columns tds.Columns, open bool) {
 	h.forgetColumns(handle)
 	if !columns.Known() {
@@ -50,7 +50,7 @@ func (h *Handles) keepColumns(handle int32, columns tds.Columns, open bool) {
 	}
 }
 
-// forgetColumns discards the columns of one handle, or those of allCursors.
+// forgetColumns discards the columns of one handle, or those of all open cursors if handle is allCursors.
 func (h *Handles) forgetColumns(handle int32) {
 	if h.detail == nil {
 		return
@@ -72,7 +72,7 @@ func (h *Handles) forgetColumns(handle int32) {
 
 // expectColumns gives the walker the columns for rows that the next call returns without metadata.
 func (p *Plan) expectColumns() {
-	c := p.answering()
+	c := p.currentCall()
 	if c == nil || !isCursor(c.proc) {
 		return
 	}

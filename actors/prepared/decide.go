@@ -116,7 +116,7 @@ func (c *Call) decidePrepare(pinned *Cache) Pin {
 	if c.Proc == tds.ProcPrepExecRPC {
 		c.Params = Text{Present: true, Null: true}
 	}
-	c.untranslated = c.obstacle()
+	c.untranslated = c.whyUntranslatable()
 	c.act = actRelay
 	if c.untranslated == "" {
 		c.act = actRecordHandle
@@ -127,8 +127,8 @@ func (c *Call) decidePrepare(pinned *Cache) Pin {
 	return c.untranslated
 }
 
-// obstacle returns why the call's statement could not be prepared on another connection, or "".
-func (c *Call) obstacle() Pin {
+// whyUntranslatable returns why the call's statement could not be prepared on another connection, or "".
+func (c *Call) whyUntranslatable() Pin {
 	understood := !c.hasUnusualParam && c.Handle.Kind != HandleNone && c.Params.Present && c.Stmt.Present && !c.Stmt.Null
 	switch {
 	case c.tooLong || understood && statementSize(c.Params, c.Stmt) > maxStatementBytes:
@@ -151,8 +151,8 @@ func mayBeServerHandle(handle int32, pinned *Cache) bool {
 	if pinned == nil {
 		return false
 	}
-	_, lent := pinned.lent.texts[handle]
-	return lent || handle > 0 && handle < firstHandle && !pinned.owns(handle)
+	_, untranslated := pinned.untranslated.texts[handle]
+	return untranslated || handle > 0 && handle < firstHandle && !pinned.owns(handle)
 }
 
 // buildLocalResponse answers a request that needs no server. For a call that frees a valid handle,

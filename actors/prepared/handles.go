@@ -16,12 +16,12 @@ const firstHandle = 1 << 29
 // firstCursor is the server's first handle for prepared cursors.
 const firstCursor = 1 << 30
 
-// freeHandles is the number of handles that a session may hold regardless of the store. Beyond it,
-// a statement that the session already has gets the same handle again, because some drivers never
-// free theirs. Each other handle then takes handleBytes from the store.
+// unchargedHandles is the number of handles that a session may hold without counting toward Limits.Bytes.
+// Beyond that number, a statement that the session already has gets the same handle again, because some
+// drivers never free theirs. Each further handle counts as handleBytes.
 const (
-	freeHandles = 4096
-	handleBytes = 64
+	unchargedHandles = 4096
+	handleBytes      = 64
 )
 
 // Handles maps the handles that one session's client holds to their statements. Handles
@@ -89,7 +89,7 @@ type boundStatement struct {
 // statementUse describes a session's handles for one statement.
 type statementUse struct {
 	handles int32
-	latest  int32 // it may have been freed
+	latest  int32 // the handle issued last, which may have been freed
 }
 
 // UseServerNumbers makes each new handle equal to the server's. It is for a caller that only
@@ -128,21 +128,22 @@ func (h *Handles) Reset() {
 // Close drops all handles at the end of the session.
 func (h *Handles) Close() { h.Reset() }
 
-// charged returns the number of handles that take memory from the store.
-func (h *Handles) charged() int { return max(len(h.held)-freeHandles, 0) }
+// charged returns the number of handles that count toward Limits.Bytes.
+func (h *Handles) charged() int { return max(len(h.held)-unchargedHandles, 0) }
 
-// hasRoom reports whether a handle can be issued for st, after the given number of pending ones.
+// hasRoom reports whether a handle can be issued for st, in addition to the pending handles that the
+// request already expects.
 func (h *Handles) hasRoom(st *Statement, pending int) bool {
-	if h.shared(st) != nil {
+	if h.reusable(st) != nil {
 		return true
 	}
 	n := len(h.held) + pending
-	return n < h.store.limits.Handles && int(h.last)+pending < firstHandle-1 && (n < freeHandles || !h.store.crowded())
+	return n < h.store.limits.Handles && int(h.last)+pending < firstHandle-1 && (n < unchargedHandles || !h.store.onlyReserveLeft())
 }
 
-// shared returns the handle to issue again for st, or nil if st needs a new one.
-func (h *Handles) shared(st *Statement) *heldHandle {
-	if len(h.held) < freeHandles || h.last == serverNumbers {
+// reusable returns the handle to issue again for st, or nil if st needs a new one.
+func (h *Handles) reusable(st *Statement) *heldHandle {
+	if len(h.held) < unchargedHandles || h.last == serverNumbers {
 		return nil
 	}
 	if i, ok := h.find(h.detail.uses[boundStatement{st, h.bound}].latest); ok {
@@ -154,7 +155,7 @@ func (h *Handles) shared(st *Statement) *heldHandle {
 // add issues a handle for a statement that has the given server handle. It takes over the caller's
 // reference.
 func (h *Handles) add(st *Statement, real int32) int32 {
-	if held := h.shared(st); held != nil {
+	if held := h.reusable(st); held != nil {
 		held.copies++
 		h.store.release(st)
 		return held.number

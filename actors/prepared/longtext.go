@@ -13,7 +13,7 @@ func (c *Call) collectText(w *tds.RPCWalker) {
 	if roles[w.Index] == roleParams {
 		text = &c.Params
 	}
-	if statementSize(c.Params, c.Stmt)+len(w.Value) > maxLentBytes {
+	if statementSize(c.Params, c.Stmt)+len(w.Value) > maxUntranslatedBytes {
 		c.tooLong = true
 		*text = Text{}
 		return

@@ -62,8 +62,8 @@ func appendNamedHeader(dst []byte, st *Statement, options uint16) []byte {
 	return binary.LittleEndian.AppendUint16(append(dst, name...), options)
 }
 
-// Instead returns the result of Combined if the request has a call that is made by name, and
-// otherwise nil. Such a call can also follow from Prepare. Call Instead after any BeforeEnd.
+// Instead returns the result of Combined if the request has a call that is made by name, and otherwise
+// nil. Prepare can also produce such a call. Call Instead after any BeforeEnd.
 func (p *Plan) Instead() []byte {
 	if len(p.named) == 0 {
 		return nil

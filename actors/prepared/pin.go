@@ -22,7 +22,7 @@ const (
 // does not end such a pin.
 func (p Pin) Lasts() bool { return p == PinNotUnderstood || p == PinText || p == PinUntracked }
 
-// add keeps the first reason of a request, unless only a later one lasts.
+// add keeps the first reason of a request, unless Lasts is true only for a later one.
 func (p *Pin) add(other Pin) {
 	if *p == "" || other.Lasts() && !p.Lasts() {
 		*p = other

@@ -38,15 +38,15 @@ type Plan struct {
 	named              []namedCall // see odbccall.go
 	shifts             []shift     // corrections to the ordinals of output parameters, sorted by call
 
-	tracked        []trackedCall // sorted by call; see tracking.go
-	answered       int           // number of tracked calls whose response has ended
-	changes        []Change
-	afterRowChange int  // position after the latest sp_cursor call
-	unmarkedEnd    bool // a DONEPROC has ended neither a call nor the response
-	doubtful       int  // a call whose handle may have been missed, unless the response reaches that call
-	expectedBytes  int  // size of the statements in expectedHandles
-	keptBytes      int  // size of the texts in tracked
-	walker         *tds.Walker
+	tracked           []trackedCall // sorted by call; see tracking.go
+	answered          int           // number of tracked calls whose response has ended
+	changes           []Change
+	afterCursorCall   int  // index of the call that follows the latest sp_cursor call
+	ambiguousDoneProc bool // a DONEPROC had DoneMore without DoneRPCInBatch, so it may not have ended a call
+	maybeMissedCall   int  // index of a call whose handle may have been missed, unless the response reaches that call
+	expectedBytes     int  // size of the statements in expectedHandles
+	keptBytes         int  // size of the texts in tracked
+	walker            *tds.Walker
 
 	combined             []byte         // the request with sp_execute rewritten as sp_prepexec; see combine.go
 	pendingCombinedCalls []combinedCall // calls rewritten as sp_prepexec whose handles have not arrived yet
@@ -155,7 +155,7 @@ func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 // Pin returns a reason to pin the session that was found after Decide. It is final once the
 // response has been read.
 func (p *Plan) Pin() Pin {
-	if p.doubtful > p.call {
+	if p.maybeMissedCall > p.call {
 		return PinUntracked
 	}
 	return p.pin

@@ -46,15 +46,15 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 // Token handles a response token, as a tds.Handler receives it from the walker passed
 // to Walk. It caches a new server handle and replaces it with the client's handle.
 func (p *Plan) Token(t tds.Token, body []byte, at int) error {
-	if c := p.answering(); c != nil {
+	if c := p.currentCall(); c != nil {
 		c.note(t, body)
 	}
 	switch t {
 	case tds.TokenReturnValue:
-		if p.unmarkedEnd && p.doubtful == 0 {
-			p.unclaimedOutput()
+		if p.ambiguousDoneProc && p.maybeMissedCall == 0 {
+			p.noteAmbiguousOutput()
 		}
-		if p.mayRewrite() || p.answering() != nil {
+		if p.mayRewrite() || p.currentCall() != nil {
 			return p.translateReturnValue(body, at)
 		}
 	case tds.TokenDoneProc:
@@ -86,7 +86,7 @@ func (p *Plan) translateReturnValue(body []byte, at int) error {
 	if err != nil {
 		return err
 	}
-	c := p.answering()
+	c := p.currentCall()
 	number := p.issueHandle(rv, c != nil && c.ranWithoutCursor)
 	if c != nil {
 		p.trackOutput(c, rv, number)

@@ -17,8 +17,8 @@ type Limits struct {
 	// Cached is the number of statements that one connection keeps prepared. A request
 	// may exceed it while it runs.
 	Cached int
-	// Bytes limits the total size of the distinct statements that sessions hold. Half of it is
-	// reserved for sessions that hold little.
+	// Bytes limits the total size of the distinct statements that sessions hold. Half of it is reserved
+	// for sessions whose statements take little memory.
 	Bytes int
 }
 
@@ -42,8 +42,8 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// ceiling returns how full the store may become through a session that holds the given bytes.
-// Tenants may share a login and a database, so a session's own use is the only fair measure.
+// ceiling returns the size up to which a session may fill the store, given the bytes that the session
+// holds. Tenants may share a login and a database, so a session's own use is the only fair measure.
 func (l Limits) ceiling(holding int) int {
 	switch {
 	case holding <= l.Bytes/2048:
@@ -66,10 +66,10 @@ type Statement struct {
 	statement.PreparedText // Params and Text share one allocation
 	prepareForm
 
-	hash    uint64
-	refs    int        // references from sessions and connections; guarded by Store.mu
-	holders int        // the references from sessions
-	next    *Statement // the next statement with the same hash
+	hash        uint64
+	refs        int        // references from sessions and connections; guarded by Store.mu
+	sessionRefs int        // the references from sessions
+	next        *Statement // the next statement with the same hash
 }
 
 // prepareForm holds the properties of a prepared statement other than its declaration and SQL text.
@@ -109,9 +109,9 @@ type Store struct {
 	byKey map[uint64]*Statement
 	count int
 	bytes int
-	// held is the memory that counts toward Limits.Bytes. It excludes statements that only
+	// chargedBytes is the memory that counts toward Limits.Bytes. It excludes statements that only
 	// connections have, which maxCachedBytes limits.
-	held int
+	chargedBytes int
 }
 
 // NewStore returns an empty store.
@@ -137,9 +137,9 @@ func (s *Store) Counts() (hits, misses, evicted uint64) {
 	return s.hits.Load(), s.misses.Load(), s.evicted.Load()
 }
 
-// intern returns the matching statement with a new reference, which the caller must release. holding
-// is the size of the session's other statements. intern returns nil if the statement does not fit.
-// One that another session holds always fits.
+// intern returns the matching statement with a new reference, which the caller must release. holding is
+// the size of the session's other statements. intern returns nil if the statement does not fit. A
+// statement that another session holds always fits.
 func (s *Store) intern(params, stmt Text, f prepareForm, holding int) *Statement {
 	f.noParams = params.Null
 	key := s.hash(params, stmt)
@@ -150,11 +150,11 @@ func (s *Store) intern(params, stmt Text, f prepareForm, holding int) *Statement
 	for st != nil && !st.is(params, stmt, f) {
 		st = st.next
 	}
-	if st == nil || st.holders == 0 {
-		if s.held+size > s.limits.ceiling(holding+size) {
+	if st == nil || st.sessionRefs == 0 {
+		if s.chargedBytes+size > s.limits.ceiling(holding+size) {
 			return nil
 		}
-		s.held += size
+		s.chargedBytes += size
 	}
 	if st == nil {
 		st = newStatement(params, stmt, f)
@@ -165,22 +165,22 @@ func (s *Store) intern(params, stmt Text, f prepareForm, holding int) *Statement
 		s.bytes += size
 	}
 	st.refs++
-	st.holders++
+	st.sessionRefs++
 	return st
 }
 
-// chargeHandles accounts for n more handles beyond a session's freeHandles. n may be negative.
+// chargeHandles accounts for n more handles beyond a session's unchargedHandles. n may be negative.
 func (s *Store) chargeHandles(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held += n * handleBytes
+	s.chargedBytes += n * handleBytes
 }
 
-// crowded reports whether only the reserve for small sessions is left.
-func (s *Store) crowded() bool {
+// onlyReserveLeft reports whether only the reserved half of Limits.Bytes is left.
+func (s *Store) onlyReserveLeft() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.held >= s.limits.ceiling(s.limits.Bytes)
+	return s.chargedBytes >= s.limits.ceiling(s.limits.Bytes)
 }
 
 func (s *Store) hash(params, stmt Text) uint64 {
@@ -204,9 +204,9 @@ func (s *Store) retain(st *Statement) *Statement {
 func (s *Store) release(st *Statement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st.holders--
-	if st.holders == 0 {
-		s.held -= st.size()
+	st.sessionRefs--
+	if st.sessionRefs == 0 {
+		s.chargedBytes -= st.size()
 	}
 	s.unref(st)
 }

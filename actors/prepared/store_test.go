@@ -11,16 +11,16 @@ func TestRepeatedPreparesShareAHandle(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
 	var handles []int32
-	for i := range 2 * freeHandles {
+	for i := range 2 * unchargedHandles {
 		handles = append(handles, oneHandle(t, c.do(one, prepExec(fmt.Sprint(i%2), nil))))
 	}
 	handles = append(handles, oneHandle(t, c.do(one, prepare("0 new"))))
-	if c.pin != "" || c.handles.Len() != freeHandles+1 {
+	if c.pin != "" || c.handles.Len() != unchargedHandles+1 {
 		t.Fatalf("pin %q, %d handles", c.pin, c.handles.Len())
 	}
 	to := NewStore(Limits{})
-	if !c.handles.MoveTo(to, new(Request)) || !c.handles.MoveTo(s, new(Request)) || to.held != 0 {
-		t.Fatalf("after two moves, %d bytes are left behind", to.held)
+	if !c.handles.MoveTo(to, new(Request)) || !c.handles.MoveTo(s, new(Request)) || to.chargedBytes != 0 {
+		t.Fatalf("after two moves, %d bytes are left behind", to.chargedBytes)
 	}
 	for i, h := range handles {
 		two.ran = nil
@@ -30,8 +30,8 @@ func TestRepeatedPreparesShareAHandle(t *testing.T) {
 		}
 		c.do(two, unprepare(h))
 	}
-	if c.handles.Len() != 0 || c.handles.bytes() != 0 || s.held != 0 {
-		t.Errorf("%d handles, %d bytes of the session and %d of the store are left", c.handles.Len(), c.handles.bytes(), s.held)
+	if c.handles.Len() != 0 || c.handles.bytes() != 0 || s.chargedBytes != 0 {
+		t.Errorf("%d handles, %d bytes of the session and %d of the store are left", c.handles.Len(), c.handles.bytes(), s.chargedBytes)
 	}
 }
 
@@ -48,8 +48,8 @@ func TestStoreKeepsRoomForSmallSessions(t *testing.T) {
 	for i := range 1000 {
 		c := newClient(t, s)
 		c.do(one, prepare(fmt.Sprint("other ", i)))
-		if c.pin != "" || s.held > limit {
-			t.Fatalf("client %d: pin %q, %d bytes", i, c.pin, s.held)
+		if c.pin != "" || s.chargedBytes > limit {
+			t.Fatalf("client %d: pin %q, %d bytes", i, c.pin, s.chargedBytes)
 		}
 	}
 }

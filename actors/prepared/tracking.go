@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A cursor, or a statement that the store does not take, has only the server's handle. The client
-// needs its connection for exactly as long as it holds such a handle. The response of each call
-// shows which handles the client has received, and which the server has freed.
+// A cursor, or a statement that the Store does not accept, has only the server's handle. The client needs
+// its connection for exactly as long as it holds such a handle. The response of each call shows which
+// handles the client has received, and which the server has freed.
 
 // Change is a server handle that the client has received or given up.
 type Change struct {
@@ -72,7 +72,7 @@ func (p *Plan) track(c *Call, i int) {
 	if c.act == actRecordHandle {
 		t.pin = p.expectHandle(c, i)
 	}
-	if text, ok := p.cache.lent.texts[t.handle]; ok && c.act != actUnknown {
+	if text, ok := p.cache.untranslated.texts[t.handle]; ok && c.act != actUnknown {
 		t.passesServerHandle = true
 		if text == nil && c.Proc == tds.ProcExecute {
 			p.pin.add(PinUntracked) // the statement cannot be analyzed, so it may leave any state
@@ -98,20 +98,20 @@ func (p *Plan) repeatsCursorUse(t *trackedCall) bool {
 	if t.proc != tds.ProcCursor {
 		return false
 	}
-	repeats := t.call > 0 && p.afterRowChange == t.call && p.tracked[len(p.tracked)-1].handle == t.handle
-	p.afterRowChange = t.call + 1
+	repeats := t.call > 0 && p.afterCursorCall == t.call && p.tracked[len(p.tracked)-1].handle == t.handle
+	p.afterCursorCall = t.call + 1
 	return repeats
 }
 
-// answering returns the call whose response is being read, or nil if that call is not tracked.
-func (p *Plan) answering() *trackedCall {
+// currentCall returns the call whose response is being read, or nil if that call is not tracked.
+func (p *Plan) currentCall() *trackedCall {
 	if p.answered < len(p.tracked) && p.tracked[p.answered].call == p.call {
 		return &p.tracked[p.answered]
 	}
 	return nil
 }
 
-// note records a token that tells how the call went. Each of them begins with a number.
+// note records an INFO, RETURNSTATUS or ERROR token of the call. Each of them begins with a number.
 func (c *trackedCall) note(t tds.Token, body []byte) {
 	if len(body) < 4 {
 		return
@@ -146,10 +146,10 @@ func (c *trackedCall) recordOutput(rv tds.ReturnValue, v tds.Version) {
 	if !ok || n <= 0 {
 		return
 	}
-	switch place := rv.Ordinal; {
-	case prepares(c.proc) && place == 0:
+	switch ordinal := rv.Ordinal; {
+	case prepares(c.proc) && ordinal == 0:
 		c.prepared = n
-	case c.opens() && !c.ranWithoutCursor && c.opened == 0 && (place == 1 || c.proc == tds.ProcCursorOpen && place == 0):
+	case c.opens() && !c.ranWithoutCursor && c.opened == 0 && (ordinal == 1 || c.proc == tds.ProcCursorOpen && ordinal == 0):
 		c.opened = n
 	}
 }
@@ -172,7 +172,7 @@ func (p *Plan) trackOutput(c *trackedCall, rv tds.ReturnValue, issued int32) {
 	switch {
 	case issued != 0:
 		c.prepared = issued
-	case p.cache.lent.add(c.prepared, c.text):
+	case p.cache.untranslated.add(c.prepared, c.text):
 		p.changes = append(p.changes, Change{Handle: c.prepared, Pin: c.pin})
 	default:
 		p.pin.add(PinUntracked)
@@ -186,10 +186,10 @@ func (p *Plan) trackOutput(c *trackedCall, rv tds.ReturnValue, issued int32) {
 func (p *Plan) endCall(status tds.DoneStatus) {
 	another := status&tds.DoneRPCInBatch != 0
 	if !another && status&tds.DoneMore != 0 {
-		p.unmarkedEnd = true
+		p.ambiguousDoneProc = true
 		return
 	}
-	if c := p.answering(); c != nil {
+	if c := p.currentCall(); c != nil {
 		p.applyFrees(c)
 		p.answered++
 	}
@@ -205,9 +205,9 @@ func (p *Plan) applyFrees(c *trackedCall) {
 	case c.failed:
 	case isUnprepare(c.proc):
 		p.statementFreed(c)
-	case c.proc == tds.ProcCursorClose, c.proc == tds.ProcCursorFetch && c.autoClosed && !p.unmarkedEnd:
+	case c.proc == tds.ProcCursorClose, c.proc == tds.ProcCursorFetch && c.autoClosed && !p.ambiguousDoneProc:
 		p.cursorClosed(c.handle)
-	case c.opened != 0 && c.autoClosed && !p.unmarkedEnd:
+	case c.opened != 0 && c.autoClosed && !p.ambiguousDoneProc:
 		p.cursorClosed(c.opened)
 	}
 }
@@ -215,7 +215,7 @@ func (p *Plan) applyFrees(c *trackedCall) {
 func (p *Plan) statementFreed(c *trackedCall) {
 	if c.passesServerHandle {
 		p.changes = append(p.changes, Change{Handle: c.handle, Freed: true})
-		p.cache.lent.remove(c.handle)
+		p.cache.untranslated.remove(c.handle)
 		p.handles.forgetColumns(c.handle)
 	}
 }
@@ -225,12 +225,12 @@ func (p *Plan) cursorClosed(handle int32) {
 	p.handles.forgetColumns(handle)
 }
 
-// unclaimedOutput handles an output parameter after a DONEPROC that did not mark the end of a call.
-// If the server never marks it, the parameter may be a handle of a later call.
-func (p *Plan) unclaimedOutput() {
+// noteAmbiguousOutput handles an output parameter after a DONEPROC that did not mark the end of a call. If
+// the server never sets DoneRPCInBatch, the parameter may be a handle of a later call.
+func (p *Plan) noteAmbiguousOutput() {
 	for i := len(p.tracked) - 1; i >= 0 && p.tracked[i].call > p.call; i-- {
 		if p.tracked[i].creates() {
-			p.doubtful = p.tracked[i].call
+			p.maybeMissedCall = p.tracked[i].call
 			return
 		}
 	}

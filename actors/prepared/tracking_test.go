@@ -67,7 +67,7 @@ func TestReplacedServerHandleIsFreed(t *testing.T) {
 	c.pinned = true
 	old := oneHandle(t, c.do(one, prepExec("a", nil)))
 	h := oneHandle(t, c.do(one, prepExec("b", &old)))
-	if lent := one.cache.lent; len(lent.texts) != 1 || lent.bytes != lent.sizeOf(h) || len(one.handles) != 1 {
-		t.Errorf("%+v; the server has %v", lent, one.handles)
+	if untranslated := one.cache.untranslated; len(untranslated.texts) != 1 || untranslated.bytes != untranslated.sizeOf(h) || len(one.handles) != 1 {
+		t.Errorf("%+v; the server has %v", untranslated, one.handles)
 	}
 }

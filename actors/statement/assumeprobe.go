@@ -2,8 +2,8 @@ package statement
 
 import "time"
 
-// AssumeProbes applies the likely results of ContextQuestion and Question, for observe mode. It ends
-// only pins that those queries ask about. likely is the same session as Assume has tracked it.
+// AssumeProbes applies the likely results of ContextQuestion and Question, for observe mode. It ends only
+// pins that those queries ask about. likely is the same session's state, as tracked by Assume.
 func (st *State) AssumeProbes(likely *State, now time.Time) {
 	settings := st.Settings
 	for i := range st.pins {

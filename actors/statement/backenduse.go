@@ -110,7 +110,7 @@ func (r *reader) useBackend(use BackendUse) {
 			r.useLoginValues(u.value)
 		}
 		if use&u.column != 0 {
-			r.noteIdentityReads(columnReads(u.value))
+			r.noteSessionInfoReads(columnReads(u.value))
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (r *reader) noteChange(database []byte, known bool) {
 	r.noteChangeIn(database, known)
 }
 
-// noteChangeIn is like noteChange, for a statement whose objects followObjectDDL accounts for.
+// noteChangeIn is like noteChange, for a statement whose changed objects followObjectDDL records.
 func (r *reader) noteChangeIn(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)

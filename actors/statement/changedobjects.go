@@ -19,8 +19,8 @@ type ObjectChange struct {
 // ChangedObjects narrows ChangedDatabases down to objects, if named is true. DDL that involves no code,
 // such as that of an index or of a new table with constant defaults, adds nothing to the list.
 //
-// A change is not named if it may add to the backend uses or login values of Code.Names, because those
-// also concern requests that do not name the object.
+// The result named is false if a change may add a BackendUse or LoginValues to Code.Names, because those
+// also affect requests that do not name the object.
 func (v *Verdict) ChangedObjects() (objects []ObjectChange, named bool) {
 	if v.objects == nil || v.unnamedChange {
 		return nil, !v.unnamedChange
@@ -62,7 +62,8 @@ const (
 	inReferencedName
 )
 
-// objectDDL is the state of followObjectDDL. Any DDL that it does not know is an unnamed change.
+// objectDDL is the state of followObjectDDL. Any DDL that it does not recognize sets
+// Verdict.unnamedChange.
 type objectDDL struct {
 	stage      ddlStage
 	verb       keyword
@@ -239,7 +240,7 @@ func (r *reader) noteTableCode(d *objectDDL, t *token) {
 	}
 }
 
-// noteDefinedUses looks for dependencies on the backend in a definition.
+// noteDefinedUses looks for @@SPID, login values and other dependencies on the backend in a definition.
 func (r *reader) noteDefinedUses(d *objectDDL, t *token) {
 	names := r.j.Code.Names()
 	var values LoginValues
@@ -261,15 +262,15 @@ func (r *reader) noteDefinedUses(d *objectDDL, t *token) {
 		}
 	}
 	direct := values != 0 || t.kind == tokVar && strings.EqualFold(tds.DecodeUTF16(t.text), "@@SPID")
-	spreads := values&^names.LoginValues() != 0
+	affectsOtherRequests := values&^names.LoginValues() != 0
 	switch d.objectType {
 	case kwProcedure, kwTrigger:
 	case kwTable:
-		spreads = spreads || d.afterDot && names.backendUse(t) != 0
+		affectsOtherRequests = affectsOtherRequests || d.afterDot && names.backendUse(t) != 0
 	default:
-		spreads = direct || names.backendUse(t) != 0
+		affectsOtherRequests = direct || names.backendUse(t) != 0
 	}
-	if spreads {
+	if affectsOtherRequests {
 		r.v.unnamedChange = true
 	} else if direct {
 		r.noteChangedObject(d.object, false)

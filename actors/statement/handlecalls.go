@@ -12,7 +12,7 @@ import (
 // cursorInText names the pin of an API cursor that SQL text has opened.
 const cursorInText = "API cursor in SQL text"
 
-// maxTextHandles limits the handle variables that are followed at a time.
+// maxTextHandles limits the handle variables that are tracked at a time.
 const maxTextHandles = 16
 
 // textHandle is a variable that holds a handle.
@@ -91,7 +91,7 @@ func (r *reader) findTextHandle(args []argument) int {
 	return slices.IndexFunc(r.textHandles, func(h textHandle) bool { return equalFold(h.variable, name) })
 }
 
-// takeTextHandle stops following the variable in a call's first argument.
+// takeTextHandle stops tracking the variable in a call's first argument.
 func (r *reader) takeTextHandle(args []argument) (h textHandle) {
 	if i := r.findTextHandle(args); i >= 0 {
 		h = r.textHandles[i]

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A server handle pins its client until it is freed. Handles can be far more numerous than maxPins,
-// so one pin stands for a set of them, and ends with the last.
+// A server handle pins its client until it is freed. Handles can be far more numerous than maxPins, so
+// one pin stands for a set of them, and ends when the last of them is freed.
 
 const (
 	maxNamedCursors = 16      // a client with this many pins gets one pin for all further cursors
@@ -15,7 +15,8 @@ const (
 	moreCursors = "API cursors"
 )
 
-// handleSet holds the handles of a pin, under the names that the events for their end have.
+// handleSet holds the handles of a pin, by handleName, which is also the name in the event that frees a
+// handle.
 type handleSet struct{ names map[string]struct{} }
 
 func handleName(r Reason, handle int32) string {
@@ -38,7 +39,7 @@ func (st *State) HoldHandle(r Reason, handle int32, why, digest string, now time
 	}
 	p := st.pin(r, why, digest, now)
 	if p.Reason != r {
-		return // the pin for too many pins
+		return // the list is full, and p is the overflow pin
 	}
 	if p.handles == nil {
 		p.handles = &handleSet{map[string]struct{}{}}

@@ -49,10 +49,10 @@ func (p *Pin) revertedCondition() string {
 }
 
 // stillImpersonates reports whether a probe has run as another user, who may not see the client's state.
-// told has the probe's answer for each pin in asked.
-func stillImpersonates(asked []*Pin, told []string) bool {
+// answers has the probe's result for each pin in asked.
+func stillImpersonates(asked []*Pin, answers []string) bool {
 	for i, p := range asked {
-		if p.Reason == ExecuteAs && told[i] != "1" {
+		if p.Reason == ExecuteAs && answers[i] != "1" {
 			return true
 		}
 	}

@@ -18,8 +18,8 @@ type Judge struct {
 	Impersonating bool
 	// PinsFetchedSPID pins a request for which Verdict.FetchesSPID is true.
 	PinsFetchedSPID bool
-	// FullFootprint continues the search for obstacles and objects after an obstacle that is not
-	// final; see Verdict.FullFootprint.
+	// FullFootprint makes the analysis continue after a readonly.Obstacle that is not Final, to find
+	// further obstacles and the objects that are read; see Verdict.FullFootprint.
 	FullFootprint bool
 	// Version is the client's TDS version, which determines the separator of
 	// RPC calls.

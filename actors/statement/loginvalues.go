@@ -102,7 +102,7 @@ func (r *reader) followLoginValues(t *token) {
 }
 
 func (r *reader) useLoginValues(used LoginValues) {
-	r.v.login |= identityReads(used)
+	r.v.login |= sessionInfoReads(used)
 	if used&^LoginDatabase != 0 {
 		r.v.Effects |= UsesHostName
 	}

@@ -19,7 +19,7 @@ type mentions struct {
 	hasUntrackedTables bool // some tables are untracked: their database is unknown, or the list is full
 	hasUse             bool // the text has a USE statement
 	touched            []ObjectName
-	queried            []ObjectName // the unsearched objects that the text names
+	queried            []ObjectName // the objects that the text names and for which Names.Unsearched is true
 
 	ddl      objectDDL
 	database databaseDDL

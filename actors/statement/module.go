@@ -24,9 +24,9 @@ type Module struct {
 	unread           []Reference
 	defines          bool // the module may change the stored code of its database
 	replacesDatabase bool // the module may replace a whole database
-	lastingWrites    bool // the module writes, and is not a plain read; see scratchFilter
+	lastingWrites    bool // the module writes, and has a readonly.Obstacle; writes to scratch tables cause none (see scratch.go)
 
-	login identityReads
+	login sessionInfoReads
 }
 
 // Unread lists the stored code that the module runs and that has not been analyzed yet, sorted and
@@ -206,7 +206,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 		r.noteDatabaseReplaced(AnyName)
 	}
 	r.noteModuleReads(m.effects, triggers)
-	r.noteIdentityReads(m.login)
+	r.noteSessionInfoReads(m.login)
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
 	r.v.control.inner |= m.control
 	for i := range m.unread {

@@ -31,9 +31,9 @@ type Names struct {
 
 	uses           map[uint32]BackendUse
 	login          LoginValues
-	ignoresAccents bool // applies to uses, which no lookup confirms
+	ignoresAccents bool // applies to the keys of uses, because no lookup confirms a match there
 
-	unsearched *Names // the objects that uses may lack; nil if there are none
+	unsearched *Names // the objects that may be missing from uses, or nil; see WithUnsearched
 }
 
 // NewNames returns the set of the given objects. The second argument is
@@ -115,13 +115,13 @@ func hashLetter(h uint32, c rune) uint32 {
 	return (h ^ uint32(c)) * hashPrime
 }
 
-// undecomposed has the letters that collations may equate with ASCII ones, although Unicode does not.
-var undecomposed = map[rune]string{'æ': "ae", 'ð': "d", 'đ': "d", 'ħ': "h", 'ı': "i", 'ł': "l", 'ø': "o", 'œ': "oe", 'ß': "ss", 'þ': "th", 'ŧ': "t"}
+// asciiEquivalents has the letters that collations may equate with ASCII ones, although Unicode does not.
+var asciiEquivalents = map[rune]string{'æ': "ae", 'ð': "d", 'đ': "d", 'ħ': "h", 'ı': "i", 'ł': "l", 'ø': "o", 'œ': "oe", 'ß': "ss", 'þ': "th", 'ŧ': "t"}
 
 // baseLetters returns a character without its accents.
 func baseLetters(c rune) (letters []rune) {
 	for _, part := range norm.NFKD.String(string(c)) {
-		if ascii, ok := undecomposed[unicode.ToLower(part)]; ok {
+		if ascii, ok := asciiEquivalents[unicode.ToLower(part)]; ok {
 			letters = append(letters, []rune(ascii)...)
 		} else if !unicode.Is(unicode.Mn, part) {
 			letters = append(letters, part)

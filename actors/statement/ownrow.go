@@ -5,7 +5,7 @@ package statement
 const loginTimePin = "login_time"
 
 // ownRow finds the columns that one query reads, by name, from its own session's row of sysprocesses or
-// sys.dm_exec_sessions. It does not resolve aliases. A query that lists sessions reads no such row.
+// sys.dm_exec_sessions. It does not resolve aliases. A query that lists all sessions does not count.
 type ownRow struct {
 	filter    sessionFilter
 	columns   LoginValues
@@ -58,7 +58,8 @@ func (o *ownRow) ownColumns(spidStored bool) LoginValues {
 	return 0
 }
 
-// readsLoginTime is stricter than ownColumns, because the result is a pin: no other session may be read.
+// readsLoginTime is stricter than ownColumns, because the result is a pin: the query must read no other
+// session's row.
 func (o *ownRow) readsLoginTime() bool { return o.loginTime && o.views == 1 && o.filter.onlyOwn() }
 
 // sessionFilter looks for a condition such as "session_id = @@SPID" after a query's select list.

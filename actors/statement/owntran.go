@@ -3,16 +3,16 @@ package statement
 // transactionControl is the BEGIN, COMMIT and ROLLBACK statements of a request, as Effects.
 type transactionControl struct {
 	own   Effects // in the text itself
-	inner Effects // in dynamic SQL, and in stored code that is not self-contained
+	inner Effects // in dynamic SQL, and in stored code that may not end the transactions that it begins
 }
 
 // TransactionControl returns which of Begins, Commits and RollsBack the request has, apart from
 // those of stored code that ends every transaction that it begins.
 func (v *Verdict) TransactionControl() Effects { return v.control.own | v.control.inner }
 
-// ownTransaction finds out whether a text is self-contained: each BEGIN TRANSACTION reaches its
+// transactionBalance finds out whether a text is self-contained: each BEGIN TRANSACTION reaches its
 // COMMIT, unless an error or a ROLLBACK comes first. Any other control flow counts as unbalanced.
-type ownTransaction struct {
+type transactionBalance struct {
 	open       bool // the current statement is between a BEGIN and its COMMIT
 	rolledBack bool // the current block has rolled the transaction back
 	unbalanced bool
@@ -31,11 +31,11 @@ func (r *reader) branchDepth() (depth int) {
 
 // noteTransactionControl runs at the start of each statement.
 func (r *reader) noteTransactionControl(k keyword) {
-	t := &r.ownTran
+	t := &r.tranBalance
 	switch k {
 	case kwBegin:
 		r.v.control.own |= Begins
-		*t = ownTransaction{open: true, depth: r.branchDepth(), unbalanced: t.unbalanced || t.open || r.guarded || r.statementMayRepeat}
+		*t = transactionBalance{open: true, depth: r.branchDepth(), unbalanced: t.unbalanced || t.open || r.guarded || r.statementMayRepeat}
 	case kwCommit:
 		r.v.control.own |= Commits
 		t.unbalanced = t.unbalanced || !t.open || r.guarded || r.branchDepth() != t.depth
@@ -50,12 +50,12 @@ func (r *reader) noteTransactionControl(k keyword) {
 
 // noteBlockLeft runs after the END of each block.
 func (r *reader) noteBlockLeft() {
-	t := &r.ownTran
+	t := &r.tranBalance
 	t.rolledBack = false
 	t.unbalanced = t.unbalanced || t.open && r.branchDepth() < t.depth
 }
 
 // selfContained reports whether the text begins transactions, and ends them all.
 func (r *reader) selfContained() bool {
-	return r.v.control.own&Begins != 0 && !r.ownTran.open && !r.ownTran.unbalanced && !r.malformed
+	return r.v.control.own&Begins != 0 && !r.tranBalance.open && !r.tranBalance.unbalanced && !r.malformed
 }

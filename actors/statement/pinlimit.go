@@ -3,7 +3,7 @@ package statement
 // maxPins limits the pins that one client can make the node store. Only a client with a backend has
 // pins, so the connection limit bounds their total.
 //
-// The limit is meant for state that exists. Pins of state that has ended, or may have, make room first.
+// Before the limit applies, pins of dropped objects are merged, and uncertain pins are probed.
 const maxPins = 1024
 
 // maxUncertainPins is how many uncertain pins cause a probe query even if another pin will remain.
@@ -45,8 +45,8 @@ func (st *State) makeRoom() bool {
 	return len(st.pins) < maxPins
 }
 
-// crowded reports whether uncertain pins should be probed before they fill the list.
-func (st *State) crowded() bool {
+// hasManyUncertainPins reports whether uncertain pins should be probed before they fill the list.
+func (st *State) hasManyUncertainPins() bool {
 	if len(st.pins) < maxUncertainPins || st.Impersonating() {
 		return false
 	}

@@ -6,7 +6,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// readAnalysis says whether a request is a plain read, which leaves nothing in its transaction.
+// readAnalysis records whether a request is a plain read, which leaves no write or lock in its
+// transaction. A readonly.Obstacle is a reason why it may not be one. The footprint is that obstacle, and
+// the objects that the request reads or calls.
 type readAnalysis struct {
 	readonly.Footprint
 	complete bool // the request was analyzed to its end
@@ -18,8 +20,8 @@ func (a *readAnalysis) finish(j *Judge) {
 	a.withCode = j.Code != nil
 }
 
-// Obstacle returns what the request's own text shows that it may leave in a transaction. After None,
-// the views and functions of the Footprint remain to be checked; after CodeNotYetRead, procedures too.
+// Obstacle returns why the request's own text may not be a plain read. After None, the views and
+// functions of the Footprint remain to be checked; after CodeNotYetRead, procedures too.
 func (v *Verdict) Obstacle() readonly.Obstacle {
 	switch {
 	case v.reads.Obstacle != readonly.None:
@@ -38,12 +40,14 @@ func (v *Verdict) Footprint() (f *readonly.Footprint, withCode bool) {
 	return f, v.reads.withCode
 }
 
-// FullFootprint reports whether the whole request was analyzed with Judge.FullFootprint. Only then
-// can an inspectable obstacle hide no final one, except in the Footprint's objects and in unreadable code.
+// FullFootprint reports whether the whole request was analyzed with Judge.FullFootprint. Only then does an
+// Inspectable obstacle imply that there is no Final one, apart from those in the Footprint's objects and
+// in unreadable code.
 func (v *Verdict) FullFootprint() bool { return v.reads.Full && v.reads.complete && !v.reads.Partial }
 
-// FootprintOf analyzes the CREATE statement of a procedure. If procedure is false, the text is one
-// that cannot write: the definition of a view or function, or an expression. The footprint is full.
+// FootprintOf analyzes the CREATE statement of a procedure. If procedure is false, the text is one that
+// cannot write: the definition of a view or function, or an expression. The analysis uses
+// Judge.FullFootprint.
 func FootprintOf(definition string, procedure bool) readonly.Footprint {
 	var r reader
 	r.beginStored(Judge{Code: Unread{}, FullFootprint: true})
@@ -100,13 +104,13 @@ func (r *reader) endReads() {
 	}
 	r.endSource(false)
 	r.v.reads.Note(r.reads.statements.end())
-	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous) { // a fragment is unreadable code already
+	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous) { // a fragment of dynamic SQL already counts as unreadable code
 		r.v.reads.NoteGap(readonly.OtherStatement)
 	}
 	r.v.reads.finish(&r.j)
 }
 
-// noteReadEvent makes an obstacle of any part of a request that was not analyzed.
+// noteReadEvent records an obstacle for any part of a request that was not analyzed.
 func (r *reader) noteReadEvent(e *event) {
 	if e.reason == NotUnderstood || e.reason == TooLong {
 		r.v.reads.NoteGap(readonly.OtherStatement)
@@ -115,14 +119,15 @@ func (r *reader) noteReadEvent(e *event) {
 
 func (r *reader) noteUnreadableCall() { r.v.reads.Note(readonly.UnreadableCode) }
 
-// noteRemoteCall records a call on a linked server. Only a full footprint shows the second obstacle.
+// noteRemoteCall records a call on a linked server. Only Judge.FullFootprint reports readonly.Remote
+// instead of readonly.UnreadableCode.
 func (r *reader) noteRemoteCall() {
 	r.noteUnreadableCall()
 	r.v.reads.Note(readonly.Remote)
 }
 
-// noteReadCall records the call of a user procedure. Its summary m, which may be nil, can only
-// spare the lookup of a procedure that is known to write.
+// noteReadCall records the call of a user procedure. Its summary m may be nil. If m shows that the
+// procedure writes, no lookup is needed.
 func (r *reader) noteReadCall(n ObjectName, m *Module) {
 	switch {
 	case m != nil && m.lastingWrites && m.effects&Unseen == 0 && m.Unseen() == "":
@@ -206,26 +211,26 @@ func (q *rpcCall) concurrencyObstacle() readonly.Obstacle {
 		lockFree    = 0x1 | 0x4 | 0x8 // READ_ONLY and both kinds of OPTIMISTIC
 		scrollLocks = 0x2 | 0x20000   // requested, or acceptable as a substitute
 	)
-	place := 3
+	position := 3
 	if q.name == "sp_cursorprepexec" {
-		place = 5
+		position = 5
 	}
 	args := q.args[:min(q.n, maxArgs)]
-	if q.name == "sp_cursoropen" && q.n <= place && !anyNamed(args) { // the default is OPTIMISTIC
+	if q.name == "sp_cursoropen" && q.n <= position && !anyNamed(args) { // the default is OPTIMISTIC
 		return readonly.None
 	}
-	if ccopt, known := integerAt(args, place, "@ccopt"); known && ccopt&lockFree != 0 && ccopt&scrollLocks == 0 {
+	if ccopt, known := integerAt(args, position, "@ccopt"); known && ccopt&lockFree != 0 && ccopt&scrollLocks == 0 {
 		return readonly.None
 	}
 	return readonly.LockHint
 }
 
 // integerAt returns an argument's value, if the server finds the same one by position and by name.
-func integerAt(args []argument, place int, name string) (n int64, known bool) {
-	if place >= len(args) {
+func integerAt(args []argument, position int, name string) (n int64, known bool) {
+	if position >= len(args) {
 		return 0, false
 	}
-	a := &args[place]
+	a := &args[position]
 	if named := findAny(args, name, len(args)); a.omitted || a.minus || named != nil && named != a {
 		return 0, false
 	}

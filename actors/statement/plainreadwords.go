@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/internal/utf16word"
 )
 
-// readScan is the state of the search for obstacles in one text. It looks at tokens at any depth, and
-// does not depend on where the reader thinks that a statement ends.
+// readScan is the state of the search for a readonly.Obstacle in one text. It looks at tokens at any
+// depth, and does not depend on where the reader thinks that a statement ends.
 type readScan struct {
 	statements statementFilter
 	clauses    clauseFilter
@@ -20,7 +20,7 @@ type readScan struct {
 	impersonation impersonationFilter
 }
 
-// statementFilter accepts only the statements that leave nothing in a transaction.
+// statementFilter accepts only the statements that leave no write, lock or other state in a transaction.
 type statementFilter struct {
 	inStatement bool // a token has been read since the last semicolon or label
 	wantsColon  bool // the statement began with an unknown word, which must be a label
@@ -228,14 +228,14 @@ func (r *reader) followSources(t *token) {
 // typeMethods are common methods of built-in types. In alias.column.method(), the alias is no database.
 var typeMethods = strings.Fields("value query exist nodes ToString GetLevel GetAncestor IsDescendantOf STAsText STAsBinary STDistance STIntersects")
 
-// endSource ends the multi-part name that is being read. applied means that a parenthesis follows it.
-func (r *reader) endSource(applied bool) {
+// endSource ends the multi-part name that is being read. isCall means that a parenthesis follows it.
+func (r *reader) endSource(isCall bool) {
 	n := &r.reads.name
 	parts, table := n.parts, n.table
 	n.parts = 0
 	n.dot = false
 	n.table = false
-	if parts == 0 || !table && (!applied || parts == 1) { // a scalar function needs its schema
+	if parts == 0 || !table && (!isCall || parts == 1) { // a scalar function needs its schema
 		return
 	}
 	o := ObjectName{Database: n.part(parts - 3), Schema: n.part(parts - 2), Name: n.part(parts - 1)}
@@ -244,8 +244,8 @@ func (r *reader) endSource(applied bool) {
 	case parts > 3:
 		r.v.reads.Note(readonly.Remote)
 	case last.hasPrefix("#"), equalsWord(o.Schema, "SYS"), equalsWord(o.Schema, "INFORMATION_SCHEMA"):
-	case applied && parts == 3 && !equalsWord(o.Schema, "DBO") && last.isOneOf(typeMethods):
-	case applied:
+	case isCall && parts == 3 && !equalsWord(o.Schema, "DBO") && last.isOneOf(typeMethods):
+	case isCall:
 		r.addSource(readonly.Applies, o)
 	default:
 		r.addSource(readonly.Selects, o)

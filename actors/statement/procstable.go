@@ -6,8 +6,8 @@ import "strings"
 type procedureTraits struct {
 	// state is the call's effect on the session. procHarmless leaves no session state.
 	state procedure
-	// onlyReads means that no call leaves anything in its transaction. For procedures that take a text
-	// or a handle, noteSystemCall decides by the arguments instead.
+	// onlyReads means that no call leaves a write, lock or other state in its transaction. For procedures
+	// that take a text or a handle, noteSystemCall decides by the arguments instead.
 	onlyReads bool
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Readable reports whether the client is pinned, and probe queries could end all of its pins. Probes
-// can end three kinds of pins: an unknown option that ReadBack reports, a context value that
-// ContextQuestion reads, and state that may already have ended. It is also true if many pins of the last
-// kind have accumulated.
+// Readable reports whether the client is pinned, and probe queries could end all of its pins. Probes can
+// end three kinds of pins: an unknown option that ReadBack reports, a context value that ContextQuestion
+// reads, and state that may already have ended. It is also true if many pins for state that may have
+// ended have accumulated.
 func (st *State) Readable() bool {
 	lack := st.Settings.Unfollowed()
 	if lack&^(st.Settings.unknown&(readableOptions|rowSuppressing|1<<ContextInfo)) != 0 {
@@ -22,7 +22,7 @@ func (st *State) Readable() bool {
 			continue
 		}
 		if p.Reason != SetOption && p.endedCondition() == "" || p.probed {
-			return st.crowded()
+			return st.hasManyUncertainPins()
 		}
 	}
 	return len(st.pins) > 0

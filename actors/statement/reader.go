@@ -96,7 +96,7 @@ type currentStatement struct {
 
 // controlFlow tracks which statements of a text run, and how often.
 type controlFlow struct {
-	ownTran            ownTransaction
+	tranBalance        transactionBalance
 	frameCount         int
 	overflowFrames     int  // number of open blocks beyond maxFrames
 	nextIsGuarded      bool // the next statement is the body of an IF, ELSE or WHILE

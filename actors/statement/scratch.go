@@ -8,7 +8,7 @@ import (
 // A scratch table is a table variable, or a #table that the running procedure has certainly created. It
 // ends before the request does, so a write to it leaves nothing that a rollback could undo.
 
-// maxOwnTables limits the #tables that are followed in one procedure.
+// maxOwnTables limits the #tables that are tracked in one procedure.
 const maxOwnTables = 64
 
 // scratchFilter is the state of the search for writes to anything but scratch tables. Each word that
@@ -24,7 +24,7 @@ type scratchFilter struct {
 	usesOwn      bool // the text relies on the creation of a #table
 	own          []ownTable
 
-	names nameFilter
+	names shadowFilter
 	alias aliasTarget
 }
 
@@ -38,15 +38,15 @@ type ownTable struct {
 type writePart uint8
 
 const (
-	noWrite     writePart = iota
-	rowTarget             // after INSERT, UPDATE, DELETE, MERGE or INTO
-	topCount              // after TOP
-	objectKind            // after CREATE, DROP or TRUNCATE
-	indexName             // after CREATE INDEX
-	indexOn               // after the name of the index
-	newTable              // after CREATE TABLE
-	oldTable              // after DROP TABLE, TRUNCATE TABLE or CREATE INDEX ... ON
-	afterTarget           // anything but a dot
+	noWrite       writePart = iota
+	rowTarget               // after INSERT, UPDATE, DELETE, MERGE or INTO
+	topCount                // after TOP
+	objectKind              // after CREATE, DROP or TRUNCATE
+	indexName               // after CREATE INDEX
+	indexOn                 // after the name of the index
+	newTable                // after CREATE TABLE
+	existingTable           // after DROP TABLE, TRUNCATE TABLE or CREATE INDEX ... ON
+	afterTarget             // anything but a dot
 )
 
 var indexKinds = []string{"UNIQUE", "CLUSTERED", "NONCLUSTERED", "COLUMNSTORE"}
@@ -100,16 +100,16 @@ func (r *reader) followWrite(t *token) bool {
 		f.expects = indexOn
 		return t.isName()
 	case indexOn:
-		f.expects = oldTable
+		f.expects = existingTable
 		return t.kw == kwOn
 	case newTable:
-		return r.createOwn(t)
-	case oldTable:
-		return r.readOldTable(t)
+		return r.readNewTable(t)
+	case existingTable:
+		return r.readExistingTable(t)
 	case afterTarget:
 		f.expects = noWrite
 		if f.verb == kwDrop && t.is(',') {
-			f.expects = oldTable
+			f.expects = existingTable
 		}
 		f.begin(t)
 		return !t.is('.')
@@ -139,7 +139,7 @@ func (f *scratchFilter) readObjectKind(t *token) bool {
 	case t.kw == kwTable && f.verb == kwCreate:
 		f.expects = newTable
 	case t.kw == kwTable:
-		f.expects = oldTable
+		f.expects = existingTable
 	case f.verb == kwCreate && t.isWord("INDEX"):
 		f.expects = indexName
 	default:
@@ -157,7 +157,7 @@ func (r *reader) readRowTarget(t *token) bool {
 		f.expects = topCount
 	case t.isWord("PERCENT"), t.kw == kwFrom && f.verb == kwDelete, t.kw == kwInto && (f.verb == kwInsert || f.verb == kwMerge):
 	case f.verb == kwInto && r.stmt == kwSelect && r.paren == 0:
-		return r.createOwn(t)
+		return r.readNewTable(t)
 	default:
 		f.expects = afterTarget
 		f.writes = true
@@ -167,9 +167,9 @@ func (r *reader) readRowTarget(t *token) bool {
 	return true
 }
 
-// createOwn reads the name after CREATE TABLE or SELECT INTO. The table counts as created until the end
+// readNewTable reads the name after CREATE TABLE or SELECT INTO. The table counts as created until the end
 // of the enclosing block.
-func (r *reader) createOwn(t *token) bool {
+func (r *reader) readNewTable(t *token) bool {
 	f := &r.reads.scratch
 	f.expects = afterTarget
 	f.hasTable = true
@@ -182,9 +182,9 @@ func (r *reader) createOwn(t *token) bool {
 	return true
 }
 
-// readOldTable reads the name of a table that must be the procedure's own. After a DROP, the name may
-// mean a table of the caller, in a loop also for earlier statements.
-func (r *reader) readOldTable(t *token) bool {
+// readExistingTable reads the name of a table that the procedure must have created itself. After a DROP, the
+// name may mean a table of the caller, in a loop also for earlier statements.
+func (r *reader) readExistingTable(t *token) bool {
 	f := &r.reads.scratch
 	if f.verb == kwDrop && (t.kw == kwIf || t.kw == kwExists) {
 		return true

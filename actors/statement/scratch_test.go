@@ -7,7 +7,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// scratchWrites has one text on each line. Its table $ is a table variable or an own #table.
+// scratchWrites has one text on each line. Its table $ is a table variable or a #table that the procedure
+// has created.
 var scratchWrites = map[readonly.Obstacle]string{
 	readonly.None: `INSERT $ VALUES (1) INSERT TOP (@n) PERCENT INTO $ (a) SELECT a FROM p
 		UPDATE $ SET a = p.a FROM p WITH (NOLOCK), $ DELETE TOP (1) FROM $ DELETE $

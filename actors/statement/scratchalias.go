@@ -2,9 +2,9 @@ package statement
 
 import "bytes"
 
-// nameFilter finds an alias or a common table expression that is spelled like a scratch table. A write
+// shadowFilter finds an alias or a common table expression that is spelled like a scratch table. A write
 // to that name could reach any table.
-type nameFilter struct {
+type shadowFilter struct {
 	found      bool
 	pending    bool // the last token is such a name, unless a dot follows
 	introduces bool // the next token is neither an alias nor the name of a common table expression
@@ -13,7 +13,7 @@ type nameFilter struct {
 }
 
 // step consumes a token. target means that it is the target of a write.
-func (f *nameFilter) step(t *token, prev keyword, target, merging bool) {
+func (f *shadowFilter) step(t *token, prev keyword, target, merging bool) {
 	f.found = f.found || f.pending && !t.is('.') || mimicsScratch(t)
 	f.pending = !target && !f.introduces && t.isLocalTable()
 	f.hasWith = f.hasWith || prev == kwWith && t.isName()
@@ -22,7 +22,7 @@ func (f *nameFilter) step(t *token, prev keyword, target, merging bool) {
 	f.afterParen = t.is(')')
 }
 
-func (f *nameFilter) mayShadow() bool { return f.found || f.pending }
+func (f *shadowFilter) mayShadow() bool { return f.found || f.pending }
 
 // mimicsScratch reports whether a name begins with @, or with a character that a collation may equate with @ or #.
 func mimicsScratch(t *token) bool {

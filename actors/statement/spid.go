@@ -4,13 +4,12 @@ package statement
 // @@SPID pins.
 const maxQueryDepth = 8
 
-// spidUse decides whether a text depends on @@SPID staying the same between requests.
-// Every use of @@SPID counts, except for two that drivers and tools send: returning the
-// value to the client, and looking up the session in system views. It also records what those
-// two read; see ownRow.
+// spidUse decides whether a text depends on @@SPID staying the same between requests. Every use of @@SPID
+// counts, except for two that drivers and tools send: returning the value to the client, and looking up
+// the session in system views. It also records which session properties those two uses read; see ownRow.
 type spidUse struct {
 	found     bool // the text depends on @@SPID
-	reads     identityReads
+	reads     sessionInfoReads
 	loginTime bool // the text reads its session's login time
 
 	outside  ownRow // the statement without its queries, such as an UPDATE with a FROM clause
@@ -96,7 +95,7 @@ func (r *reader) showsSPID() bool {
 // pinForSPID runs at the end of a text, and pins the client if the text depends on @@SPID.
 func (r *reader) pinForSPID() {
 	r.spid.endStatement()
-	r.noteIdentityReads(r.spid.reads)
+	r.noteSessionInfoReads(r.spid.reads)
 	if r.spid.loginTime {
 		r.record(event{kind: pinMade, reason: SPID, name: loginTimePin})
 	}

@@ -28,8 +28,8 @@ type Outcome struct {
 	// WasOpen and IsOpen report whether a transaction was open before and after
 	// the request.
 	WasOpen, IsOpen bool
-	// MayBeOpen means that a transaction may be open without an announcement. The caller finds out, and
-	// then calls TransactionDone.
+	// MayBeOpen means that a transaction may be open although the server has sent no ENVCHANGE for it.
+	// The caller queries the server, and then calls TransactionDone.
 	MayBeOpen bool
 	// RolledBack means that there was a rollback ENVCHANGE (type 10), or a transaction
 	// manager request to roll back, even to a savepoint.

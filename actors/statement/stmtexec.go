@@ -47,9 +47,10 @@ func (r *reader) doExec() {
 	}
 }
 
-// isNumberedProcedure reports whether the callee's name is followed by a number other than ;1. Such
-// a procedure has its own definition, which is not read. The numbered forms of a catalog procedure
-// act like the first. Other system procedures have none, so the call must not count as their effect.
+// isNumberedProcedure reports whether the callee's name is followed by a number other than ;1. Such a
+// procedure has its own definition, which is not read. The numbered forms of a catalog procedure act like
+// the first. Other system procedures have none, so such a call must not be given the system procedure's
+// effect.
 func (r *reader) isNumberedProcedure(name *token, after []token) bool {
 	if len(after) < 2 || !after[0].is(';') {
 		return false
@@ -146,7 +147,8 @@ func (r *reader) executeAs(toks []token) {
 		}
 	}
 	r.impersonations++
-	// The server is asked whether an impersonation has outlived its inner scope.
+	// In dynamic SQL or a module, the pin is uncertain, so a probe query checks whether the impersonation
+	// has outlived that scope.
 	r.addEvent(event{kind: pinMade, reason: ExecuteAs, name: name, principal: principalIn(toks), cond: r.nested, uncounted: r.truncated})
 }
 

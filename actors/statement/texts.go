@@ -76,10 +76,10 @@ type PreparedText struct {
 	cachedEffects [8]atomic.Uint64      // cached effects; see effectsSlot
 	names         atomic.Pointer[Names] // the Names that the cached effects are valid for; see dependsOnNames
 
-	footprint, fullFootprint atomic.Pointer[readonly.Footprint] // the same for all effects
+	footprint, fullFootprint atomic.Pointer[readonly.Footprint] // stored before cachedEffects, and valid for all of its elements
 }
 
-// footprintSlot returns the cached footprint of the kind that j produces.
+// footprintSlot returns the field that caches the readonly.Footprint for j's value of FullFootprint.
 func (p *PreparedText) footprintSlot(j *Judge) *atomic.Pointer[readonly.Footprint] {
 	if j.FullFootprint {
 		return &p.fullFootprint
@@ -92,7 +92,7 @@ const (
 	effectsCached = 1 << (32 + iota) // the slot holds effects
 	namesObjects
 
-	loginShift = 40 // bit offset of the 16 bits of identityReads
+	loginShift = 40 // bit offset of the 16 bits of sessionInfoReads
 )
 
 // effectsSlot returns the element of p.cachedEffects to use. There is one for each combination of
@@ -116,7 +116,7 @@ func (p *PreparedText) effectsSlot(j *Judge, s *Settings, nested bool) *atomic.U
 func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, ok bool) {
 	stored := p.effectsSlot(j, &v.Settings, nested).Load()
 	footprint := p.footprintSlot(j).Load()
-	if e = Effects(stored); stored == 0 || footprint == nil || identityReads(stored>>loginShift).pins(j) {
+	if e = Effects(stored); stored == 0 || footprint == nil || sessionInfoReads(stored>>loginShift).pins(j) {
 		return 0, false
 	}
 	if j.Code != nil {
@@ -125,7 +125,7 @@ func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, 
 		}
 	}
 	v.Effects, v.namesObjects = v.Effects|e, v.namesObjects || stored&namesObjects != 0
-	v.login |= identityReads(stored >> loginShift)
+	v.login |= sessionInfoReads(stored >> loginShift)
 	v.reads.Merge(footprint)
 	v.reads.finish(j)
 	return e, true

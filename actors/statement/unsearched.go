@@ -6,8 +6,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Until a database has been searched, Names does not list all objects that depend on the backend. A
-// text that names a candidate then needs that object's own summary, as it does for a procedure.
+// Until all definitions of a database have been searched for dependencies on the backend, such as @@SPID,
+// Names does not list every object that has one. An object whose definition is still to be searched is
+// unsearched. A text that names such an object needs that object's own summary, as it does for a
+// procedure.
 
 // WithUnsearched returns a copy of n in which the given objects may depend on the backend in further
 // ways. The analyzer asks Code.Triggers about each one that a text names, with ObjectName.Queried.

@@ -110,14 +110,14 @@ type Verdict struct {
 	unread           []Reference
 	changed          []string        // the databases for ChangedDatabases
 	objects          *[]ObjectChange // for ChangedObjects; may be nil
-	unnamedChange    bool
+	unnamedChange    bool            // the request may change objects that are not listed in objects
 	defines          bool
 	replacesDatabase bool // the request may replace a whole database
 	dropsDatabase    bool // the request may drop a database; see DropsDatabase
 	rollsBackToName  bool // a ROLLBACK names a savepoint or a transaction
 	leavesOpen       bool // the request begins a transaction and runs no query in it; see LeavesTransactionOpen
 	namesObjects     bool
-	login            identityReads
+	login            sessionInfoReads
 	hidesErrors      bool // unread or unreadable code ran inside TRY, which hides its errors
 	setsKeys         bool // the request sets a session context key, perhaps to its tracked value
 	compacted        bool // events were replaced by their net effect

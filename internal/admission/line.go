@@ -8,7 +8,8 @@ import (
 	"sluice.internal/sluice.git/internal/patience"
 )
 
-// Waiter is one piece of work that waits for its turn. If it waits again after a timeout, it regains its place.
+// Waiter is a connection, login or request that waits for admission, its turn. If it waits again after a
+// timeout, it regains its position in the line.
 type Waiter struct {
 	Kind        Kind
 	Source      patience.Source // empty before the login
@@ -50,7 +51,8 @@ func (l *line) join(w *Waiter, now time.Time) {
 	}
 	w.joined = now
 	entry := queue.Waiter[*Waiter]{ID: w.id, Order: uint64(w.id), Deadline: now, Request: w, Yields: l.patience.Late(w.wait(), now)}
-	// Waiters time out on their own, so the list's clock stands still. Without a limit, it then accepts every new ID.
+	// Waiters time out on their own, so Enqueue always gets the zero time. It then accepts every new ID, because
+	// the queue has no size limit.
 	_ = l.waiters.Enqueue(entry, false, time.Time{})
 }
 
@@ -70,8 +72,8 @@ func (l *line) next(now time.Time) *Waiter {
 // abandon removes a waiter that has given up or expired. It returns false if the waiter had left already.
 //
 // Short work often ends before the node notices that its client has given up. So a client that gives up
-// when it is next counts as a wasted turn, which the one before it probably was. A request's deadline
-// limits only its wait, so an expired request shows nothing of the kind.
+// when it is next counts as a wasted turn, because the previous waiter's turn was probably wasted. A
+// request's deadline limits only its wait, so an expired request never counts as a wasted turn.
 func (l *line) abandon(w *Waiter, now time.Time) bool {
 	wasNext := l.waiters.Upcoming() == w
 	if !l.remove(w) {
@@ -102,7 +104,7 @@ func (l *line) gaveUp(w *Waiter, now time.Time) {
 	}
 }
 
-// wasted ignores a turn that no other waiter could have used.
+// wasted records a turn whose client has given up, unless no other waiter could have used that turn.
 func (l *line) wasted(w *Waiter, turn, now time.Time) {
 	if l.len() > 0 {
 		l.patience.Wasted(w.wait(), turn, now)

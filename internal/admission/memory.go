@@ -37,15 +37,16 @@ func (m *memory) observe(inUse int64) bool {
 	return near
 }
 
-// allowance is the number of ordinary places near the limit, and also the size of the reserve.
+// allowance is how many requests of any Owner may wait near the memory limit. The reserve admits as many
+// again; see places.
 func (m *memory) allowance() int64 { return max(m.limit/bytesPerWaiter, minWaiters) }
 
-// crowded reports whether only the reserve has places left.
-func (m *memory) crowded() bool { return m.near.Load() && m.waiters.Load() >= m.allowance() }
+// onlyReserveLeft reports whether further requests may wait only in the reserve.
+func (m *memory) onlyReserveLeft() bool { return m.near.Load() && m.waiters.Load() >= m.allowance() }
 
 // Full reports whether the node has no memory for another waiting request of o.
 func (q *Queue) Full(o Owner) bool {
-	if q == nil || !q.memory.crowded() {
+	if q == nil || !q.memory.onlyReserveLeft() {
 		return false
 	}
 	m := &q.memory
@@ -59,7 +60,7 @@ func (q *Queue) TakePlace(o Owner) Place {
 	if q == nil {
 		return Place{}
 	}
-	p := Place{owner: o, reserved: q.memory.crowded()}
+	p := Place{owner: o, reserved: q.memory.onlyReserveLeft()}
 	q.memory.add(p, 1)
 	return p
 }

@@ -95,7 +95,7 @@ func (s *simulation) giveUp(c *call) {
 	}
 }
 
-// run returns all calls. With fifo, the lines keep no evidence, and so admit in arrival order.
+// run returns all calls. With fifo, the lines learn no timeouts, and so admit in arrival order.
 func (c schedule) run(fifo bool) (calls []*call) {
 	s := simulation{schedule: c, lines: make([]line, 1), events: map[int][]func(){}}
 	if s.series {
@@ -176,7 +176,7 @@ func TestLongTransactionsCompleteSoonAfterAnOverloadBegins(t *testing.T) {
 func TestDisturbancesFailNoMoreThanArrivalOrder(t *testing.T) {
 	const patient = 100 * perSecond
 	flawless := 0
-	seeds := []uint64{233} // patient calls expire at the age at which the others give up
+	seeds := []uint64{233} // calls without a timeout expire at the age at which the others give up
 	for seed := range uint64(40) {
 		seeds = append(seeds, seed)
 	}

@@ -2,19 +2,20 @@ package admission
 
 import "sluice.internal/sluice.git/internal/patience"
 
-// Owner is whose share of the waiting memory a request uses.
+// Owner is the bucket and tenant that are charged for the memory of a waiting request.
 type Owner struct {
 	Bucket string
 	Tenant patience.Source
 }
 
-// Place is the memory of one waiting request.
+// Place is one waiting request's entry in the count that limits their memory.
 type Place struct {
 	owner    Owner
 	reserved bool // taken from the reserve
 }
 
-// places counts waiters by owner, and divides a reserve among the owners once the ordinary places are taken.
+// places counts waiters by owner, and divides a reserve of further places among the owners once
+// memory.allowance requests are waiting.
 //
 // Waiters are never evicted, so a share must leave room for owners that have not arrived yet. A bucket
 // may therefore hold only as much of the reserve as remains free, and a tenant may have only as many

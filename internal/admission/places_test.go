@@ -10,7 +10,8 @@ import (
 
 func ownerOf(bucket, tenant string) Owner { return Owner{bucket, patience.Source{Tenant: tenant}} }
 
-// nearLimit returns a Queue that is near its memory limit, and has minWaiters ordinary places.
+// nearLimit returns a Queue that is near its memory limit, and lets minWaiters requests wait outside the
+// reserve.
 func nearLimit() *Queue {
 	q := new(Queue)
 	q.memory.limit = 64 << 20

@@ -235,11 +235,11 @@ func (q *Queue) waiting() (n [kinds]int) {
 	return n
 }
 
-// release admits waiters for up to n turns. mu must be held.
+// release admits waiters until their costs add up to n. mu must be held.
 func (q *Queue) release(k Kind, n int, now time.Time) {
 	for left := float64(n); left > 0 && q.lines[k].len() > 0; {
 		w := q.lines[k].next(now)
-		left -= w.turns()
+		left -= w.cost()
 		q.totals[k].Admitted++
 		q.totals[k].Waited += max(now.Sub(w.joined), 0)
 		w.admit()

@@ -11,9 +11,9 @@ const longPass, busyPass = 50 * time.Millisecond, 2 * time.Millisecond
 type rate struct {
 	waiters  int // from the line, per core
 	arrivals int // without waiting, per core, if the line is then empty
-	// Whatever else the node has to do, one waiter is admitted for each share of CPU time that it
-	// uses. That gives logins about a quarter of a saturated node. The share of a request is many times
-	// its cost, because it may begin a long transaction. requestTime protects requests from logins.
+	// Whatever else the node has to do, one waiter is admitted for each share of CPU time that it uses.
+	// That gives logins about a quarter of a saturated node. A request's share is many times its CPU
+	// cost, because the request may begin a long transaction. requestPriority protects requests from logins.
 	share time.Duration
 }
 
@@ -25,30 +25,31 @@ var rates = [kinds]rate{
 	Connection: {waiters: 1, arrivals: 32, share: 10 * time.Millisecond},
 }
 
-// turns returns how much of its line's allowance w uses. A login without TLS costs about 0.3 ms.
-func (w *Waiter) turns() float64 {
+// cost returns how much of a pass's allowance w uses, where an ordinary waiter uses 1. A login without
+// TLS costs about 0.3 ms.
+func (w *Waiter) cost() float64 {
 	if w.Unencrypted {
 		return 1.0 / 8
 	}
 	return 1
 }
 
-// sharedPeriod is the CPU time per core after which waiting requests get the node to themselves.
+// sharedPeriod is the CPU time per core after which waiting requests are admitted without any logins.
 const sharedPeriod = 150 * time.Millisecond
 
-// requestTime keeps new logins out of a quarter of the CPU time in which requests wait. The rates only
+// requestPriority keeps new logins out of a quarter of the CPU time in which requests wait. The rates only
 // estimate what a login costs, and a large key or a slow processor must not starve requests.
-type requestTime struct {
+type requestPriority struct {
 	waiting bool          // the previous pass left requests in their line
 	shared  time.Duration // CPU time in which logins were admitted too
-	left    time.Duration // of the requests' own time
+	left    time.Duration // CPU time that remains for requests only
 }
 
 // exclusive records a pass, and reports whether the next one is for requests only.
-func (t *requestTime) exclusive(cpu time.Duration, waiting bool, cores int) bool {
+func (t *requestPriority) exclusive(cpu time.Duration, waiting bool, cores int) bool {
 	switch {
 	case !waiting || !t.waiting:
-		*t = requestTime{waiting: waiting}
+		*t = requestPriority{waiting: waiting}
 	case t.left > 0:
 		t.left -= cpu
 	default:
@@ -69,7 +70,7 @@ type quota struct {
 	wasLong  bool
 	unused   [kinds]time.Duration // CPU time that has not yet added up to a share
 	pace     pace                 // of requests
-	requests requestTime
+	requests requestPriority
 }
 
 // pass is what a pass has cost.

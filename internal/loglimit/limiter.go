@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// MaxKeys bounds the keys of a Limiter. Further ones share the limit of the zero key.
+// MaxKeys bounds the keys of a Limiter. Further keys share the limit of the zero key.
 const MaxKeys = 256
 
-// Limiter lets a caller omit repeats before it builds a line, or more strictly than Handler does. The
-// zero value is ready for use.
+// Limiter lets a caller omit repeated log messages before it builds them, or more strictly than Handler
+// does. The zero value is ready for use.
 type Limiter[K comparable] struct {
 	mu   sync.Mutex
 	keys map[K]*period
 }
 
-// period begins with a key's first line after the previous period.
+// period is one key's current interval. It begins with the first log line after the previous interval.
 type period struct {
 	until    time.Time
 	subjects []string // of the lines that were written
@@ -29,7 +29,8 @@ func (l *Limiter[K]) Allow(key K, interval time.Duration, now time.Time) (omitte
 	return l.AllowEach(key, "", 1, interval, now)
 }
 
-// AllowEach is like Allow, but permits a line for each of the first maxSubjects subjects.
+// AllowEach is like Allow, but permits a line for each of the first maxSubjects subjects of a key, such
+// as databases.
 func (l *Limiter[K]) AllowEach(key K, subject string, maxSubjects int, interval time.Duration, now time.Time) (omitted int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package panics limits a bug to the work that has triggered it. All nodes get the same input, so a
-// panic that ends one would end the fleet.
+// Package panics confines a panic to the work that has triggered it. All nodes get the same input, so a
+// panic that crashes one node would crash the fleet.
 //
 // Guarded work must release its locks and sockets in deferred calls. The accounting of slots is never
 // guarded here: if it is wrong, the connection limit is at risk.
@@ -20,8 +20,8 @@ const (
 	Request     Site = iota // the client is disconnected
 	IdleTask                // the client is disconnected
 	StoredCode              // the code counts as unreadable, or its lookup fails
-	ServerLogin             // the login or cleaning fails, and its connection is closed
-	Arrival                 // the client stays in the previous process
+	ServerLogin             // the login or reset fails, and its connection is closed
+	Arrival                 // in an upgrade, the client stays in the previous process
 	siteCount
 )
 
@@ -74,7 +74,7 @@ func (r *Reporter) Guard(site Site, f func() error, attrs ...any) error {
 	return err
 }
 
-// Report logs and counts a panic once, however many guards it passes. r may be nil.
+// Report logs and counts a panic once, however many calls of Guard it passes through. r may be nil.
 func (r *Reporter) Report(site Site, e *Error, attrs ...any) {
 	if r == nil || e.reported.Swap(true) {
 		return

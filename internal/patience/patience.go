@@ -1,17 +1,21 @@
 // Package patience decides which waiters of a queue are too late to finish. A bucket's queue and the
 // admission queue both use it, to serve the oldest waiter that can still finish.
 //
-// TDS does not carry a client's timeout, so the package learns it from wasted turns: the queue served
-// a waiter, and its client gave up before the response. Without wasted turns, no waiter is late.
-// DESIGN.md has the rules and their reasons. The package has no clock, goroutines or locks.
+// TDS does not carry a client's timeout, so the package estimates it. A waiter gets its turn when the
+// queue serves it. The turn is wasted if the client gives up before the response. A waiter is lost if it
+// gives up or expires, with or without a turn. Its age is the time since its client began to wait.
+// Without wasted turns, no waiter is late. DESIGN.md has the rules and their reasons. The package has no
+// clock, goroutines or locks.
 package patience
 
 import "time"
 
 const (
-	// maxSources bounds the sources with evidence of their own. Others have only the common evidence.
+	// maxSources limits the sources whose timeouts are estimated separately. Other sources use only
+	// Estimator.common.
 	maxSources = 1024
-	// A review visits every waiter. These intervals keep its cost below 1% of a core.
+	// After Review, the queue visits every waiter. These intervals keep the cost of that below 1% of a
+	// core.
 	reviewIntervalPerWaiter = 50 * time.Microsecond
 	maxReviewInterval       = 250 * time.Millisecond
 	// A longer gap between two turns is a stall, and says nothing about their rate.
@@ -28,10 +32,10 @@ type Wait struct {
 	Since  time.Time // when the client began to wait, which may have been in an earlier queue
 }
 
-// Estimator holds one queue's evidence. Its zero value has none.
+// Estimator holds the client timeouts that one queue has observed. Its zero value knows none.
 type Estimator struct {
 	bySource map[Source]timeouts
-	common   timeouts // applies to all sources, and needs wasted turns of at least two
+	common   timeouts // applies to all sources, and needs wasted turns of at least two sources
 
 	responses samples // times from a turn to its first response
 	turns     samples // durations of whole turns
@@ -44,9 +48,9 @@ type Estimator struct {
 	lastTurn time.Time     // zero if the queue has been empty since
 	turnTime time.Duration // moving average of the time between turns; 0 without TimeTurn
 
-	reviewed time.Time
-	rest     time.Duration // added to the interval until the next review
-	active   bool          // the last review found a confirmed timeout
+	reviewed      time.Time
+	extraInterval time.Duration // added to the interval until the next review
+	active        bool          // the last review found a confirmed timeout
 }
 
 // Late reports whether w's client would probably give up before its response, if w were served now.
@@ -67,8 +71,8 @@ func (e *Estimator) Served(w Wait) {
 	e.bySource[w.Source].countTurn()
 }
 
-// TimeTurn records the time of a turn. Only a queue whose capacity is steady calls it, because the margin
-// then relies on the rate of turns. A slow server, for example, may recover at any moment.
+// TimeTurn records the time of a turn. Only a queue whose capacity is steady calls it, because
+// timeout.margin then relies on the rate of turns. A slow server, for example, may recover at any moment.
 func (e *Estimator) TimeTurn(now time.Time) {
 	if gap := now.Sub(e.lastTurn); gap <= maxTurnTime {
 		e.turnTime += (gap - e.turnTime) / 64
@@ -93,8 +97,8 @@ func (e *Estimator) Interrupted(w Wait, ended time.Time) {
 	}
 }
 
-// Left records that w gave up or expired without a turn. That cost the other waiters nothing, so it
-// never establishes a timeout. It only shows that a known one still applies.
+// Left records that w gave up or expired without a turn. That cost the other waiters nothing, so it never
+// establishes a timeout. It only shows that a known timeout still applies.
 func (e *Estimator) Left(w Wait, now time.Time) {
 	e.common.countDeparture(w, now)
 	e.bySource[w.Source].countDeparture(w, now)
@@ -108,10 +112,10 @@ func (e *Estimator) Expired(w Wait, now time.Time) {
 
 // Wasted records that w got its turn at served, and that its client gave up at ended.
 func (e *Estimator) Wasted(w Wait, served, ended time.Time) {
-	if served.Sub(w.Since) <= ended.Sub(served) { // the work was slow, rather than the queue
+	if served.Sub(w.Since) <= ended.Sub(served) { // the client spent more time on the server than in the queue
 		return
 	}
-	if e.silentSince.IsZero() && e.turnTime == 0 { // with timed turns, the margin grows quickly anyway
+	if e.silentSince.IsZero() && e.turnTime == 0 { // with TimeTurn, timeout.margin grows quickly anyway
 		e.silentSince = ended
 	}
 	own, known := e.bySource[w.Source]
@@ -119,22 +123,22 @@ func (e *Estimator) Wasted(w Wait, served, ended time.Time) {
 		if e.bySource == nil {
 			e.bySource = map[Source]timeouts{}
 		}
-		own = own.withWaste(w, served, ended, false)
+		own = own.withWastedTurn(w, served, ended, false)
 		e.bySource[w.Source] = own
 	}
-	// A tenant that overloads its own share says nothing about other tenants.
+	// A tenant that overloads its own fair share says nothing about other tenants.
 	if w.Source.Tenant == "" || !own.anyConfirmed() {
-		e.common = e.common.withWaste(w, served, ended, true)
+		e.common = e.common.withWastedTurn(w, served, ended, true)
 	}
 }
 
-// Review drops outdated evidence, and reports whether the queue must apply Late to all its waiters
-// again. A queue calls it before each turn.
+// Review drops outdated timeouts, and reports whether the queue must apply Late to all its waiters again.
+// A queue calls it before each turn.
 func (e *Estimator) Review(waiters int, now time.Time) (reorder bool) {
 	if len(e.bySource) == 0 && len(e.common) == 0 {
 		return false
 	}
-	if now.Sub(e.reviewed) < e.rest+min(time.Duration(waiters+len(e.bySource))*reviewIntervalPerWaiter, maxReviewInterval) {
+	if now.Sub(e.reviewed) < e.extraInterval+min(time.Duration(waiters+len(e.bySource))*reviewIntervalPerWaiter, maxReviewInterval) {
 		return false
 	}
 	wasActive := e.active
@@ -146,7 +150,7 @@ func (e *Estimator) Review(waiters int, now time.Time) (reorder bool) {
 	e.common = e.common.current(e.service, now)
 	e.common.reviewSilence(e.silentSince)
 	e.active = e.common.anyConfirmed()
-	e.rest = e.common.tolerance(e.turnTime)
+	e.extraInterval = e.common.reviewDelay(e.turnTime)
 	for source, all := range e.bySource {
 		own := all.current(e.service, now)
 		own.reviewSilence(e.silentSince)
@@ -167,7 +171,7 @@ func (e *Estimator) Emptied() {
 	e.common = nil
 	e.lastTurn = time.Time{}
 	e.silentSince = time.Time{}
-	e.rest = 0
+	e.extraInterval = 0
 	e.needsWholeTurn = false
 	e.active = false
 }

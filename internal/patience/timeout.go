@@ -6,18 +6,20 @@ import (
 )
 
 const (
-	// maxTimeouts bounds the different timeouts that are known of one source.
+	// maxTimeouts limits the distinct timeouts that are recorded for one source.
 	maxTimeouts = 6
 	// minEvidenceSpan is the least time between two wasted turns that confirm a timeout. A client
 	// process that crashes ends all its requests at once, which says nothing about the queue.
 	// A shorter series of losses is also over before another order could help.
 	minEvidenceSpan = 750 * time.Millisecond
-	// toleratedWaste is the number of turns of which one may be wasted without any consequence.
-	toleratedWaste = 16
-	// caution is the share of the lost time that is added to the margin. A second of margin drops at
-	// most the arrivals of one second, so it is also the share by which that can increase the failures.
-	caution = 0.08
-	// fewLosses is the number of losses below which a few more are a large share.
+	// maxTurnsPerLoss is the number of turns per lost waiter above which a timeout is forgotten.
+	maxTurnsPerLoss = 16
+	// marginGrowth is the fraction of the lost time that is added to timeout.margin. The lost time is the
+	// duration of the losses, times the fraction of waiters that were lost. A second of margin drops at
+	// most one second of arrivals, so the margin increases the failures by at most this fraction.
+	marginGrowth = 0.08
+	// fewLosses is the number of lost waiters below which dropping a few more would noticeably raise the
+	// failures.
 	fewLosses = 100
 	// minLifetime is the least time for which a timeout is remembered after its last loss.
 	minLifetime = 5 * time.Second
@@ -25,47 +27,49 @@ const (
 
 // timeout is an age at which clients give up.
 type timeout struct {
-	age       time.Duration // moving average
-	confirmed bool
-	outlasted bool   // a waiter has expired at this age, so some clients are more patient
-	starved   bool   // see reviewSilence
-	source    Source // of the first wasted turn
+	age         time.Duration // moving average
+	confirmed   bool
+	outlasted   bool   // a waiter has expired at this age, so some clients have a longer timeout
+	noResponses bool   // no turn has got a response for a long time; see reviewSilence
+	source      Source // of the first wasted turn
 
 	first, last time.Time // of the losses
 	lost        int       // waiters that were lost at this age, with or without a turn
 	total       int       // turns, and waiters that were lost at this age without one
 
-	confirmedAt time.Time
-	misjudged   int // turns that were wasted although the margin applied to them
-	// unfinished is the mean time that the first wasted turns had left. Their work evidently takes longer.
-	// Later ones show less, because a growing queue leaves each turn less time.
-	unfinished time.Duration
-	samples    int // of unfinished
+	confirmedAt         time.Time
+	wastedDespiteMargin int // turns that were wasted although the margin applied to them
+	// meanTimeLeft is the mean time that the first wasted turns had until their clients gave up. Their
+	// work evidently takes longer. Later turns are not sampled, because a growing queue leaves each turn
+	// less time.
+	meanTimeLeft time.Duration
+	samples      int // in meanTimeLeft
 }
 
 // slack covers the variation in the age at which clients with the same timeout are seen to give up.
 func (t *timeout) slack() time.Duration { return min(max(t.age/8, 250*time.Millisecond), time.Second) }
 
-// margin is the time that a waiter must have left. After a short disturbance it is the typical service
-// time. In a lasting overload, other waiters can use every turn, so it grows to cover slower work too.
+// margin is the time that a waiter must have left before the timeout in order not to be late. After a
+// short disturbance it is the typical service time. In a lasting overload, other waiters can use every
+// turn, so it grows to cover slower work too.
 func (t *timeout) margin(service, turnTime time.Duration) time.Duration {
 	if turnTime > 0 {
-		service = max(service, t.unfinished)
+		service = max(service, t.meanTimeLeft)
 	}
 	switch {
 	case service > t.slack(): // slow work has so few turns that the margin would grow too late
 		service = min(service*5/4, max(service, t.age*3/4))
-	case t.outlasted && t.lost < fewLosses: // a patient waiter can finish however late its turn comes
+	case t.outlasted && t.lost < fewLosses: // a waiter with a longer timeout can finish however late its turn comes
 		service = 0
 	}
 	lostTime := float64(t.last.Sub(t.first)) * float64(t.lost) / float64(max(t.total, t.lost))
-	return service + min(max(time.Duration(caution*lostTime), t.affordable(turnTime)), (t.age-service)*3/4)
+	return service + min(max(time.Duration(marginGrowth*lostTime), t.steadyMargin(turnTime)), (t.age-service)*3/4)
 }
 
-// affordable is the margin that a queue with a steady rate can add. Each turnTime of margin drops at most
+// steadyMargin is the margin that a queue with a steady rate can add. Each turnTime of margin drops at most
 // one waiter that could have been served, which is also the cost of each turn that too narrow a margin wastes.
-func (t *timeout) affordable(turnTime time.Duration) time.Duration {
-	return time.Duration((caution*float64(t.lost) + float64(t.misjudged)) * float64(turnTime))
+func (t *timeout) steadyMargin(turnTime time.Duration) time.Duration {
+	return time.Duration((marginGrowth*float64(t.lost) + float64(t.wastedDespiteMargin)) * float64(turnTime))
 }
 
 // addUnfinished records work that had begun when its client gave up.
@@ -73,10 +77,10 @@ func (t *timeout) addUnfinished(served, ended time.Time) {
 	const maxSamples = 8
 	if t.samples < maxSamples {
 		t.samples++
-		t.unfinished += (ended.Sub(served) - t.unfinished) / time.Duration(t.samples)
+		t.meanTimeLeft += (ended.Sub(served) - t.meanTimeLeft) / time.Duration(t.samples)
 	}
 	if t.confirmed && served.After(t.confirmedAt) {
-		t.misjudged++
+		t.wastedDespiteMargin++
 	}
 }
 
@@ -95,18 +99,18 @@ type timeouts []timeout
 // timeout evidently has a longer one.
 func (ts timeouts) near(age, service, turnTime time.Duration) bool {
 	for i := range ts {
-		if t := &ts[i]; t.confirmed && age <= t.age+t.slack() && (t.starved || age > t.age-t.margin(service, turnTime)) {
+		if t := &ts[i]; t.confirmed && age <= t.age+t.slack() && (t.noResponses || age > t.age-t.margin(service, turnTime)) {
 			return true
 		}
 	}
 	return false
 }
 
-// tolerance is how outdated the order of waiters may be. A wide margin needs few reviews.
-func (ts timeouts) tolerance(turnTime time.Duration) (d time.Duration) {
+// reviewDelay is how much longer the next Review may wait. A wide margin needs few reviews.
+func (ts timeouts) reviewDelay(turnTime time.Duration) (d time.Duration) {
 	for i := range ts {
 		if t := &ts[i]; t.confirmed {
-			d = max(d, min(t.affordable(turnTime)/4, t.slack()))
+			d = max(d, min(t.steadyMargin(turnTime)/4, t.slack()))
 		}
 	}
 	return d
@@ -153,21 +157,22 @@ func (ts timeouts) markOutlasted(age time.Duration) {
 
 // reviewSilence marks the timeouts at which waiters have been lost for half of their age without any
 // response. The service time is then unknown, so only the newest waiter is worth a turn. If the cause was
-// a stall, those turns cost what the margin's growth may cost, so that growth starts again afterwards.
+// a stall, those turns have already caused the failures that marginGrowth allows, so the lost time
+// restarts from zero afterwards.
 func (ts timeouts) reviewSilence(since time.Time) {
 	for i := range ts {
 		t := &ts[i]
-		starved := !since.IsZero() && min(t.last.Sub(since), t.last.Sub(t.first)) >= t.age/2
-		if t.starved && !starved {
+		noResponses := !since.IsZero() && min(t.last.Sub(since), t.last.Sub(t.first)) >= t.age/2
+		if t.noResponses && !noResponses {
 			t.first = t.last
 		}
-		t.starved = starved
+		t.noResponses = noResponses
 	}
 }
 
-// withWaste adds a wasted turn. It confirms a timeout if it waited at the same time as the previous one.
-// A client has one request at a time, so it cannot confirm its own timeout.
-func (ts timeouts) withWaste(w Wait, served, ended time.Time, needsTwoSources bool) timeouts {
+// withWastedTurn adds a wasted turn. The turn confirms a timeout if its waiter was queued at the same time as
+// the previous lost waiter. A client has one request at a time, so it cannot confirm its own timeout.
+func (ts timeouts) withWastedTurn(w Wait, served, ended time.Time, needsTwoSources bool) timeouts {
 	age := ended.Sub(w.Since)
 	if t := ts.find(age); t != nil {
 		independent := w.Since.Before(t.last) && (!needsTwoSources || w.Source != t.source)
@@ -194,9 +199,9 @@ func (ts timeouts) withWaste(w Wait, served, ended time.Time, needsTwoSources bo
 }
 
 // current removes the timeouts at which waiters are no longer lost, or only rarely. Slow work has few
-// turns to learn from, so its evidence lasts longer.
+// turns to learn from, so its timeouts are kept longer.
 func (ts timeouts) current(service time.Duration, now time.Time) timeouts {
 	return slices.DeleteFunc(ts, func(t timeout) bool {
-		return now.Sub(t.last) > max(t.age/2, minLifetime, min(3*service, 2*t.age)) || t.total > toleratedWaste*t.lost
+		return now.Sub(t.last) > max(t.age/2, minLifetime, min(3*service, 2*t.age)) || t.total > maxTurnsPerLoss*t.lost
 	})
 }

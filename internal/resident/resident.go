@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Login is what a configuration needs to know of a client. It contains no credential.
+// Login has the properties of a client that routes and TLS settings are checked against. It contains no
+// credential.
 type Login struct {
 	Names
 	Bucket   string   `json:"bucket"` // the bucket that serves the client now
@@ -50,9 +51,9 @@ func (c Client) Logins() []Login {
 	return all
 }
 
-// Verdict is what a configuration says about a Login.
+// Verdict is the result of applying a configuration to a Login.
 type Verdict struct {
-	Server  string `json:"server"`            // the address that the client's requests belong at; "" if there is none
+	Server  string `json:"server"`            // the address of the server to which the login is routed; "" if there is none
 	Refusal string `json:"refusal,omitempty"` // why a new login like this one would be refused
 }
 

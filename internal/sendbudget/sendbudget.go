@@ -1,9 +1,9 @@
-// Package sendbudget bounds the results that wait in the kernel for slow clients.
+// Package sendbudget limits the results that kernel socket buffers hold for slow clients.
 //
-// A socket accepts megabytes that its peer has not read. That frees a server connection early, but
-// counts against a container's memory limit. So writers draw on a budget, which each measurement of the
-// memory renews. Once it is spent, their sockets accept only what the peers read. The bound therefore
-// does not depend on how soon the next measurement comes.
+// A socket accepts megabytes that its peer has not read. That frees a server connection early, but counts
+// against a container's memory limit. So writers draw on a budget, which is renewed each time the node
+// measures its memory. Once it is spent, their sockets accept only what the peers read. The bound
+// therefore does not depend on how soon the next measurement comes.
 package sendbudget
 
 import (
@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// step is the unit in which writes are counted, so that most small ones cost nothing.
+	// step is the unit in which writes are counted, so that most small writes skip the shared counter.
 	step = 32 << 10
 	// maxUnsent is the amount of unsent data at which a bounded socket blocks its writer.
 	maxUnsent = 32 << 10
@@ -26,12 +26,12 @@ const (
 type Budget struct {
 	left atomic.Int64
 
-	mu       sync.Mutex
-	bounded  map[net.Conn]struct{}
-	survived int // the size of bounded after closed sockets were last removed
+	mu               sync.Mutex
+	bounded          map[net.Conn]struct{}
+	sizeAfterPruning int // the size of bounded after closed sockets were last removed
 }
 
-// Spend must precede a write of n bytes to a socket, which brings the writer's count to total.
+// Spend must precede a write of n bytes to a socket, after which the writer has sent total bytes.
 func (b *Budget) Spend(socket net.Conn, n int, total uint64) {
 	if b == nil {
 		return
@@ -68,10 +68,10 @@ func (b *Budget) Renew(bytes int64) (bounding bool) {
 			limitUnsent(socket, systemDefault)
 		}
 		b.bounded = nil
-		b.survived = 0
-	case len(b.bounded) > 2*b.survived:
+		b.sizeAfterPruning = 0
+	case len(b.bounded) > 2*b.sizeAfterPruning:
 		maps.DeleteFunc(b.bounded, func(socket net.Conn, _ struct{}) bool { return !limitUnsent(socket, maxUnsent) })
-		b.survived = len(b.bounded)
+		b.sizeAfterPruning = len(b.bounded)
 	}
 	return len(b.bounded) > 0
 }

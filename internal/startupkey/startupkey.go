@@ -1,4 +1,4 @@
-// Package startupkey words the advice for configuration keys that a reload cannot apply.
+// Package startupkey provides the advice for configuration keys that a reload cannot apply.
 package startupkey
 
 import "runtime"

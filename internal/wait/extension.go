@@ -20,8 +20,9 @@ const (
 	Always
 )
 
-// Extension lets a request that must not be skipped wait beyond queue_timeout. One Extension passes
-// through all stages of the request's wait, so that they share its limit. The zero value extends nothing.
+// Extension lets a request that must not fail, such as one in a transaction, wait beyond queue_timeout.
+// One Extension passes through all stages of the request's wait, so that they share its limit. The zero
+// value extends nothing.
 type Extension struct {
 	Scope Scope
 	Since time.Time     // the request's arrival, plus the time for which it has been paused

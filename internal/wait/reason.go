@@ -20,9 +20,9 @@ type Reason string
 // Description is a row of the table. Operators match on released texts, so those must not change.
 type Description struct {
 	Reason Reason
-	// Text has no figures or names. Traces use it, because it costs the request nothing.
+	// Text is constant, without numbers or names. Traces use it, because it needs no formatting.
 	Text string
-	// Format, if set, is the form with figures or names, for the console and errors.
+	// Format, if set, is the format string with numbers or names, for the console and errors.
 	Format string
 	Limit  string        // how long the wait may last, in Markdown
 	Error  refusal.Cause // the error at the limit; 0: the server's own
@@ -53,7 +53,7 @@ func (r Reason) Compact() Compact {
 // Reason is the inverse of Reason.Compact.
 func (c Compact) Reason() Reason { return table[c].Reason }
 
-// Explanation is a reason with the text for one occasion. The zero value means no wait.
+// Explanation is a reason with its formatted text. The zero value means no wait.
 type Explanation struct {
 	Reason Reason
 	Text   string
@@ -77,9 +77,9 @@ func (e Explanation) Refusal(waited time.Duration) *refusal.Error {
 // PoolIsBusy reports whether the wait is only due to other clients' use of the connections.
 func (r Reason) PoolIsBusy() bool { return r == PoolFull || r == NodeFull || r == Reserve }
 
-// Total returns err with the whole wait of its request or login, since each stage knows only its own
-// part. waitedEarlier reports a wait in another stage. An error without any wait is unchanged, and so
-// is the server's.
+// Total returns err with the whole wait of its request or login, since each stage, such as admission or
+// the bucket's queue, knows only its own wait. waitedEarlier reports a wait in another stage. An error
+// without any wait is unchanged, and so is an error from the server.
 func Total(err error, sinceArrival time.Duration, waitedEarlier bool) error {
 	e, ok := errors.AsType[*refusal.Error](err)
 	if !ok || e.Waited == 0 && !waitedEarlier || e.Waited >= sinceArrival {

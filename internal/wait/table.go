@@ -52,11 +52,11 @@ const (
 	atOwnLimit  = "the tenant or user has reached its connection limit"
 	notReady    = "a connection must first be reset, replaced or allowed to log in"
 
-	inQueue = "`queue_timeout`"
-	forCode = "`queue_timeout`, but at least 3 seconds if the reason applies on arrival"
+	queueLimit    = "`queue_timeout`"
+	codeWaitLimit = "`queue_timeout`, but at least 3 seconds if the reason applies on arrival"
 
-	seeUse  = "SHOW POOLING lists what uses the connections. Raise max_connections only if SQL Server has spare capacity."
-	seeCode = "SHOW POOLING names the lock or permission that delays the lookups."
+	poolFullRemedy = "SHOW POOLING lists what uses the connections. Raise max_connections only if SQL Server has spare capacity."
+	lookupRemedy   = "SHOW POOLING names the lock or permission that delays the lookups."
 )
 
 // table is constant. Its first row stands for no reason. After a change, run make generate.
@@ -90,12 +90,12 @@ var table = [...]Description{
 		Text:   "a lookup of stored code is in progress",
 		Limit:  "2 seconds, without an error. If the request cannot run without the result, `queue_timeout`, but at least 2 seconds.",
 		Error:  refusal.CodeUnread,
-		Remedy: seeCode,
+		Remedy: lookupRemedy,
 	},
 	{
 		Reason:       BucketPaused,
 		Text:         "the bucket is paused",
-		Limit:        inQueue,
+		Limit:        queueLimit,
 		Error:        refusal.Paused,
 		Remedy:       "Run RESUME or ENABLE for the bucket.",
 		ClientRemedy: "Retry after the operator has run RESUME or ENABLE.",
@@ -103,7 +103,7 @@ var table = [...]Description{
 	{
 		Reason: BucketRestarting,
 		Text:   "the bucket's governor failed, and its connections are being closed",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "The bucket recovers automatically. Report this as a bug, with the node's log.",
 	},
@@ -118,7 +118,7 @@ var table = [...]Description{
 		Reason: ServerUnreachable,
 		Text:   unavailable,
 		Format: "the server is unreachable: %v",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.BackendUnavailable,
 		Remedy: "SHOW BUCKETS shows the server's last error",
 	},
@@ -126,21 +126,21 @@ var table = [...]Description{
 		Reason: ServerFull,
 		Text:   unavailable,
 		Format: "the server has reached its connection limit: %v",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Remedy: "Lower max_connections to what the server allows, or raise the server's limit.",
 	},
 	{
 		Reason: DatabaseUnavailable,
 		Text:   unavailable,
 		Format: "database %q is unavailable: %v",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Remedy: "Bring the database online.",
 	},
 	{
 		Reason: NoSlots,
 		Text:   allInUse,
 		Format: "this node holds none of the bucket's %d slots",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Check that the node reaches Redis, and that max_connections is at least the number of nodes.",
 	},
@@ -148,14 +148,14 @@ var table = [...]Description{
 		Reason: NodeFull,
 		Text:   allInUse,
 		Format: "all %d connections of this node are in use, out of max_connections %d for the fleet",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
-		Remedy: seeUse,
+		Remedy: poolFullRemedy,
 	},
 	{
 		Reason: OutOfFiles,
 		Text:   "this node has too few file descriptors for another server connection",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Raise the limit (LimitNOFILE in systemd, or ulimit -n) and restart the node, or add nodes.",
 	},
@@ -163,23 +163,23 @@ var table = [...]Description{
 		Reason: PoolFull,
 		Text:   allInUse,
 		Format: "all %d connections are in use",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
-		Remedy: seeUse,
+		Remedy: poolFullRemedy,
 	},
 	{
 		Reason: Reserve,
 		Text:   "all connections are in use except the reserve",
 		Format: "all connections are in use except %d of the reserve, which is for stalls (reserve_connections)",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
-		Remedy: seeUse,
+		Remedy: poolFullRemedy,
 	},
 	{
 		Reason: LoginLimit,
 		Text:   notReady,
 		Format: "%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Check the server's load and logon triggers, or raise pool.max_parallel_logins.",
 	},
@@ -187,7 +187,7 @@ var table = [...]Description{
 		Reason: TenantLimit,
 		Text:   atOwnLimit,
 		Format: "%q has reached its limit of %d connections on this node",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reduce the tenant's load, or raise its max_connections in the fairness settings.",
 
@@ -197,7 +197,7 @@ var table = [...]Description{
 		Reason: UserLimit,
 		Text:   atOwnLimit,
 		Format: "user %q has reached its limit of %d connections on this node",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reduce the user's load, or raise users[].max_connections.",
 
@@ -207,30 +207,30 @@ var table = [...]Description{
 		Reason: PinMargin,
 		Text:   "the request would pin a connection, and the last ones are kept for requests that do not pin",
 		Format: "the request would pin a connection, and the last %d on this node are kept for requests that do not pin (see SHOW POOLING)",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "SHOW PINS lists the pins. Remove their causes, or raise max_connections.",
 	},
 	{
 		Reason: CodeShare,
 		Text:   "clients that have run unread stored code, and lookups of such code, have their share of the connections (see SHOW POOLING)",
-		Limit:  forCode,
+		Limit:  codeWaitLimit,
 		Error:  refusal.CodeUnread,
-		Remedy: seeCode,
+		Remedy: lookupRemedy,
 	},
 	{
 		Reason: LastForLookup,
 		Text:   "the last connection is kept for the lookup of stored code that is not read yet (see SHOW POOLING)",
-		Limit:  forCode,
+		Limit:  codeWaitLimit,
 		Error:  refusal.CodeUnread,
-		Remedy: seeCode,
+		Remedy: lookupRemedy,
 	},
 	{
 		Reason: LastForCalls,
 		Text:   "the last connection is kept until the stored code that the client may call has been read",
-		Limit:  forCode,
+		Limit:  codeWaitLimit,
 		Error:  refusal.QueueTimeout,
-		Remedy: seeCode,
+		Remedy: lookupRemedy,
 	},
 	{
 		Reason: LookupStarved,
@@ -242,14 +242,14 @@ var table = [...]Description{
 	{
 		Reason: TicketExpired,
 		Text:   "the client's ticket has expired, so the request waits for an open connection",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reconnect the client with a new ticket.",
 	},
 	{
 		Reason: PasswordRefused,
 		Text:   "the server refused the client's password, so the request waits for an open connection",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "Reconnect the client with the current password.",
 	},
@@ -257,7 +257,7 @@ var table = [...]Description{
 		Reason: Preparing,
 		Text:   notReady,
 		Format: "the request is about to be served",
-		Limit:  inQueue,
+		Limit:  queueLimit,
 		Error:  refusal.QueueTimeout,
 		Remedy: "If this lasts, check the server's load.",
 	},

@@ -34,7 +34,7 @@ type heldLock struct {
 // objectsTableID is the ID of sys.sysschobjs, the system base table that lists a database's objects.
 const objectsTableID = 34
 
-// restart forgets the last transaction. id is that of the next one, or 0.
+// restart clears the records of the last transaction. id is the next transaction's ID, or 0.
 func (a *activity) restart(id uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -85,10 +85,10 @@ func (t *table) lockID() int64 {
 	return t.id
 }
 
-// writeTable is write for a statement that changes one table or its definition.
+// writeTable is like Session.write, for a statement that changes one table or its definition.
 func (s *Session) writeTable(ctx context.Context, t *table, fn func(st *store) error) error {
 	return s.change(ctx, !t.isPrivate(), func(st *store) error {
-		s.tran.lasting = s.tran.lasting || !t.session     // a new ##table is private, but outlasts its request
+		s.tran.lasting = s.tran.lasting || !t.session     // a new ##table is in the session's own store, but outlasts its request
 		if !t.session || strings.HasPrefix(t.name, "#") { // table variables are not part of a transaction
 			s.recordWrite(!t.session)
 			s.activity.log(t.db)

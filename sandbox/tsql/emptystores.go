@@ -7,15 +7,15 @@ import (
 	"modernc.org/sqlite"
 )
 
-// emptyStores are connections to empty databases, for statements that read only system views. On a
-// session's connection, any DDL would make SQLite compile those long statements again.
+// emptyStores are pooled connections to empty SQLite databases, for statements that read only system
+// views. On a session's connection, any DDL would make SQLite compile those long statements again.
 type emptyStores struct {
 	mu     sync.Mutex
 	idle   []*store
 	closed bool
 }
 
-// maxIdleEmptyStores bounds the memory of their prepared statements.
+// maxIdleEmptyStores limits the idle connections, and so the memory of their prepared statements.
 const maxIdleEmptyStores = 8
 
 func (p *emptyStores) get(drv *sqlite.Driver) (*store, error) {

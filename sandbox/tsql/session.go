@@ -48,7 +48,7 @@ type Session struct {
 	role              string                     // application role set by sp_setapprole
 	gotoLabel         string
 	text              string  // the last batch
-	runningBatch      string  // text, until the batch ends
+	runningBatch      string  // the same as text while the batch runs; otherwise empty
 	calls             int     // nesting depth of function calls
 	insteadOfTriggers []int64 // the running INSTEAD OF triggers
 	closed            bool
@@ -209,7 +209,7 @@ func (s *Session) request(ctx context.Context, sink Sink, work func(r *runner) e
 	if len(s.temps) > 0 {
 		s.dropTemps(1) // drop the batch's table variables
 	}
-	s.endUnneededStore()
+	s.endUnneededStoreTransaction()
 	if err == nil && !r.rpc && (aborted || !r.anyDone) {
 		r.done(Done{CurCmd: cmdNone, Failed: aborted})
 	}

@@ -39,8 +39,8 @@ func isTransactionView(name string) bool {
 	return strings.HasPrefix(name, "dm_tran_") || name == "dm_db_xtp_transactions" || name == "dm_os_memory_clerks"
 }
 
-// neighbors returns the sessions on the same server as s, including s, by ID.
-func (s *Session) neighbors() (list []*Session) {
+// sessionsOnServer returns the sessions on the same server as s, including s, by ID.
+func (s *Session) sessionsOnServer() (list []*Session) {
 	s.eng.mu.Lock()
 	defer s.eng.mu.Unlock()
 	for other := range s.eng.sessions {
@@ -55,7 +55,7 @@ func (s *Session) neighbors() (list []*Session) {
 // transactionRows makes a view's rows from those of each open transaction.
 func transactionRows(of func(owner *Session, a *activity) [][]Value) func(*Session) [][]Value {
 	return func(s *Session) (rows [][]Value) {
-		for _, other := range s.neighbors() {
+		for _, other := range s.sessionsOnServer() {
 			a := &other.activity
 			a.mu.Lock()
 			if a.id != 0 {
@@ -68,7 +68,7 @@ func transactionRows(of func(owner *Session, a *activity) [][]Value) func(*Sessi
 }
 
 func lockRows(s *Session) (rows [][]Value) {
-	for _, other := range s.neighbors() {
+	for _, other := range s.sessionsOnServer() {
 		rows = append(rows, []Value{int64(other.spid), s.eng.databaseID(other.info.Load().Database)})
 	}
 	owned := transactionRows(func(owner *Session, a *activity) (rows [][]Value) {

@@ -22,7 +22,7 @@ type transaction struct {
 	saves  []savepoint
 	next   int
 
-	lasting bool // SQLite's transaction must last as long as this one; see endUnneededStore
+	lasting bool // SQLite's transaction must last as long as this one; see endUnneededStoreTransaction
 
 	effects      []string // see effect
 	hadTempTable bool     // the session had a #table when the transaction began
@@ -127,10 +127,10 @@ func (s *Session) endStore(commit bool) error {
 	return s.store.control("ROLLBACK")
 }
 
-// endUnneededStore ends SQLite's transaction between requests, if it has written only temporary
-// tables that it created and that are gone. Otherwise an idle session that has run a report would
-// keep the engine's write lock, whereas it blocks nobody on SQL Server.
-func (s *Session) endUnneededStore() {
+// endUnneededStoreTransaction ends SQLite's transaction between requests, if it has written only temporary tables
+// that it created and that are gone. Otherwise an idle session that has used such tables would keep the
+// engine's write lock, whereas it blocks nobody on SQL Server.
+func (s *Session) endUnneededStoreTransaction() {
 	if s.tran.count > 0 && !s.tran.lasting && len(s.temps) == 0 {
 		_ = s.endStore(true) // there is nothing to lose
 	}

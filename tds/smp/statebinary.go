@@ -2,7 +2,8 @@ package smp
 
 import "encoding/binary"
 
-// encodedSession is the binary form of a session. It passes between releases, and must not change.
+// encodedSession is the binary form of a session. Different releases exchange it in an upgrade, so it
+// must not change.
 type encodedSession struct {
 	ID    uint16
 	Sides [2]encodedSide

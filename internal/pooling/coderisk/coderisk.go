@@ -23,7 +23,7 @@ const (
 	None       Level = iota
 	Known            // later calls will need no other connection, but other clients have holds
 	Partial          // only some of the database's code could be read in advance
-	Curable          // the request pins its client for hidden code that a corrected bucket login could read
+	Curable          // the request pins its client for unreadable code that the bucket's login could read if it were corrected
 	Unprepared       // the database's code has not been read in advance
 	LockedOut        // the bucket's login is needed to read the code, and has worked before, but is rejected
 	Unread           // the request calls code that has not been read
@@ -47,13 +47,14 @@ var ErrChanged = errors.New("the request's stored code has been read")
 // Mark is the part of a lease that shows its risk. It is safe for concurrent use.
 type Mark struct {
 	atRisk  atomic.Bool
-	curable atomic.Bool            // a lookup may end the client's pin
+	curable atomic.Bool            // a lookup may end the client's pin; see Curable
 	hold    atomic.Pointer[string] // the database of the client's hold; nil if it has none
 }
 
 func (u *Use) atRisk() bool { return u.Level >= Partial && !u.Lends }
 
-// curable includes unread code, which may turn out to be hidden.
+// curable reports whether a lookup may end the request's pin. That includes Unread, which may turn out to
+// be Curable.
 func (u *Use) curable() bool { return u.Level == Curable || u.Level == Unread }
 
 // Set records the request that starts on the lease.
@@ -136,13 +137,14 @@ func (l *Load) add(hold *string, pinned, atRisk, curable bool) {
 // AtLast reports whether at most one connection is sure to become available for a lookup.
 func (l *Load) AtLast() bool { return l.Pool > 1 && l.Kept >= l.Pool-1 }
 
-// shutsOut reports whether u would fill the pool with curable pins, and leave some client without a
-// connection. The bucket's login may never be corrected, so in any other case the call must run.
-func (l *Load) shutsOut(u *Use) bool {
+// wouldPinWholePool reports whether u would fill the pool with pins that only a lookup can end, and leave some
+// client without a connection. The bucket's login may never be corrected, so in any other case the call
+// must run.
+func (l *Load) wouldPinWholePool(u *Use) bool {
 	return u.Level == Curable && l.curable >= l.Pool-1 && (u.Clients == nil || u.Clients.Load() > int64(l.Pool))
 }
 
-// Reason is the released type of the argument of bucket.Acquire.Held.
+// Reason is the argument of bucket.Acquire.Held. It is a separate type to keep that API compatible.
 type Reason wait.Reason
 
 // Blocks returns why a request may not have a connection now.
@@ -152,10 +154,11 @@ type Reason wait.Reason
 // need connections and prolong each hold. A transaction waits if its database's holds already take
 // more than half of the pool.
 //
-// The last connection never goes to a hold, nor to a client that would keep it while a hold exists or
-// the bucket's login is locked out, unless that client can lend it. It goes to a transaction once its
-// database's code is read. If that was possible only in part, it does so during a stall, since the
-// others may be waiting for this one. A pool of one keeps nothing free, but also reads in advance.
+// The last connection never goes to a hold, nor to a client that would keep it while a hold exists or the
+// bucket's login is locked out, unless that client can lend it. It goes to a transaction once its
+// database's code is read. If that was possible only in part, it does so during a stall, since the others
+// may be waiting for this one. A pool of one connection reserves none, but also makes requests wait until
+// the database's code is read.
 func (l *Load) Blocks(u *Use) wait.Reason {
 	if u.Level == None {
 		return ""
@@ -171,7 +174,7 @@ func (l *Load) Blocks(u *Use) wait.Reason {
 		return wait.LastForCalls
 	case u.Lends || !l.AtLast():
 		return ""
-	case u.Level >= LockedOut || l.Holds > 0, l.shutsOut(u):
+	case u.Level >= LockedOut || l.Holds > 0, l.wouldPinWholePool(u):
 		return wait.LastForLookup
 	case u.Level == Unprepared, u.Level == Partial && !l.Stalled:
 		return wait.LastForCalls

@@ -1,8 +1,9 @@
 // Package conversion decides whether a reload's stricter pooling settings apply to connected clients. Those
 // settings are session pooling and added reasons in pins.raise. It does no I/O.
 //
-// A converted client may keep a connection for life, and a client without one fails. So a bucket's
-// clients are converted only if all of them, in all processes of the fleet, can have their own.
+// A client is converted when those settings are applied to it. It may then keep a backend until it
+// disconnects, and a client that gets no backend fails. So a bucket's clients are converted only if all
+// of them, in all processes of the fleet, can have a backend each.
 package conversion
 
 // Count classifies one process's clients of a bucket.
@@ -10,11 +11,11 @@ type Count struct {
 	Affected int `json:"affected,omitempty"` // the configuration is stricter than the client's settings
 	Holding  int `json:"holding,omitempty"`  // not affected, and keeps a connection while idle
 	Sharing  int `json:"sharing,omitempty"`  // all others in transaction pooling
-	// Kept is how many of the affected clients keep a connection already.
+	// Kept is how many of the affected clients already keep a backend while idle.
 	Kept int `json:"kept,omitempty"`
 }
 
-// Share is one process's report on a bucket. It is a format between nodes.
+// Share is one process's report on a bucket. Nodes exchange it, so its JSON must stay compatible.
 type Share struct {
 	Count
 	Limit int    `json:"limit"` // max_connections

@@ -1,15 +1,16 @@
 // Package passed defines the state with which an idle client passes from one process of a node to the
-// next, in an upgrade or a rollback. The package that owns a part exports and imports it, and rejects
-// values that it does not know.
+// next, in an upgrade or a rollback. The package that owns a part of the state exports and imports that
+// part, and rejects values that it does not know.
 //
-// The names and numbers of all fields are a format between releases. A new field needs the option
+// The names and numbers of all fields must stay compatible between releases. A new field needs the option
 // omitzero, so that an older release declines only the clients that use it. Its zero value must be right
 // for a client of an older release. Any other change needs a new Version.
 package passed
 
 import "time"
 
-// Client is the whole state of a client that has no backend. Times are ages of its connection.
+// Client is the whole state of a client that has no backend. Times are offsets from the start of its
+// connection.
 type Client struct {
 	Version     int
 	Connection  Connection
@@ -169,7 +170,7 @@ type Statement struct {
 	Scroll, Concurrency    int32 `json:",omitzero"`
 }
 
-// Handle is a number that the client holds.
+// Handle is a prepared statement's handle, as the client knows it.
 type Handle struct {
 	Number            int32
 	Statement         int // an index of Handles.Statements
@@ -179,11 +180,11 @@ type Handle struct {
 	Columns           []byte `json:",omitempty"` // of a prepared cursor; see tds.Columns.MarshalBinary
 }
 
-// Transaction is a transaction that no server has.
+// Transaction is a deferred or released transaction, which is not open on any server.
 type Transaction struct {
 	Deferred   bool // the client is in the transaction
-	Released   bool // it has read
-	Inspected  bool `json:",omitzero"` // it was released after an inspection
+	Released   bool // the transaction has read data, and was then ended on the server
+	Inspected  bool `json:",omitzero"` // it was released after the server had shown that it was empty
 	Descriptor uint64
 	Isolation  uint8
 	Name       string

@@ -17,7 +17,8 @@ func (t *LoginTime) Add(o LoginTime) {
 // Mean returns the duration of one login in seconds, or 0 if there was none.
 func (t *LoginTime) Mean() float64 { return t.Seconds / float64(max(t.Count, 1)) }
 
-// LoginTimer adds up the durations of logins on their way to a metric. It is safe for concurrent use.
+// LoginTimer adds up the durations of logins and passes each one on to Metric. It is safe for concurrent
+// use.
 type LoginTimer struct {
 	Metric interface{ Update(seconds float64) }
 

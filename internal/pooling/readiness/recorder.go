@@ -43,8 +43,9 @@ type Cause struct {
 	Object    string // a temporary table, procedure or option; may be empty
 	Statement string // statement text without literals; may be empty
 	Pins      bool
-	// Episode, unless 0, identifies a cause that comes and goes, but counts only once. A transaction is
-	// idle again after each request, although the statement that keeps it has not run again.
+	// Episode, unless 0, identifies one occurrence of the cause, so that repeated reports of it count
+	// once. For example, a transaction is idle again after each request, although the statement that
+	// prevents its release has not run again.
 	Episode uint32
 }
 

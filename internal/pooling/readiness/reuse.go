@@ -23,7 +23,8 @@ func (r *Reuse) add(o Reuse) {
 	r.PeakRate += o.PeakRate
 }
 
-// Distances counts checkouts by the number of other keys that were used since their own. See binOf.
+// Distances counts checkouts by their distance: the number of other pool keys that were used since the
+// last checkout with the same key. See binOf.
 type Distances []int64
 
 // binOf gives each distance below 32 its own bin, and each doubling after that 16 bins.
@@ -89,7 +90,7 @@ type reuse struct {
 	checkouts           gauge         // of that minute
 }
 
-// checkout records a checkout. age is that of the period.
+// checkout records a checkout. age is the time since the recording period began.
 func (r *reuse) checkout(key poolKey, age time.Duration) {
 	r.byDatabase.use(key.database)
 	r.byLogin.use(key.user)

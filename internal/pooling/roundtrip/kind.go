@@ -151,8 +151,9 @@ func (k Kind) Title() string { return kindTable[k].title }
 // Sender returns which part of a node sends the kind.
 func (k Kind) Sender() Sender { return kindTable[k].sender }
 
-// Cancelable reports whether a request of this kind may get an attention. After one, the node would not
-// know whether its BEGIN has run. An attention can also roll back the transaction that a query asks about.
+// Cancelable reports whether a request of this kind may get an attention. After an attention, the node
+// would not know whether its BEGIN has run. An attention can also roll back the transaction that a query
+// asks about.
 func (k Kind) Cancelable() bool {
 	switch k {
 	case SetupBegin, BeginAhead, SetupBeginReported, BeginAheadReported, BeginRequest, BeginNested, BeginBatch, BeginImplicit, TranCount, TranCountKept:

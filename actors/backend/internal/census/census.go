@@ -34,7 +34,7 @@ const (
 type Census struct {
 	anyUnresponsive atomic.Bool  // some server is not responsive
 	declared        atomic.Bool  // see Declared
-	anyStuck        atomic.Bool  // a stuck IP address may have connections; see hosts.go
+	anyStuck        atomic.Bool  // an IP address with host.stuck may have connections
 	distinctCount   atomic.Int32 // number of servers that an operator has declared distinct from others
 
 	mu                 sync.Mutex
@@ -42,7 +42,7 @@ type Census struct {
 	servers            map[string]*server // keyed by address
 	entries            map[*Entry]struct{}
 	lastUnresponsiveAt time.Time // when a server last stopped being responsive
-	scout              *Entry    // the connection that may be beyond the limit; nil if there is none
+	scout              *Entry    // the one connection beyond the limit that learns a new server's name, or nil; see hosts.go
 	wantsScout         bool      // see ReviewHosts
 }
 
@@ -67,7 +67,7 @@ type Entry struct {
 
 	// The remaining fields are guarded by Census.mu.
 	refs            int
-	host            *host  // nil until it is connected, and if the address has no host name
+	host            *host  // the IP address; nil before Connected, or if the address has no host name
 	name            string // the server name from the login response
 	admittedAt      time.Time
 	preLoginDone    bool                 // PRELOGIN was answered, so a login may have been sent
@@ -100,14 +100,14 @@ func (e *Entry) countsAt(s *server, name string) bool {
 	return !e.abandoned()
 }
 
-// connectionsAt returns how many connections count against a new one to s.
+// connectionsAt returns how many connections count toward the limit for a new connection to s.
 func (c *Census) connectionsAt(s *server) (n int) {
 	for e := range c.entries {
 		if e.countsAt(s, s.name) {
 			n++
 		}
 	}
-	return n - c.leftBehind(s).all
+	return n - c.exemptStuck(s).all
 }
 
 func (c *Census) server(address string) *server {
@@ -147,7 +147,7 @@ func (c *Census) add(s *server, now time.Time) *Entry {
 	return e
 }
 
-// Admit counts a connection if its server has room for it, or as the scout.
+// Admit counts a connection if its server is below the limit, or if it can be Census.scout.
 func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,7 +155,7 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	switch {
 	case c.connectionsAt(s) < c.limit && !c.awaitsProbe(s, now):
 		return c.add(s, now), nil
-	case c.roomForScout(s).all > 0:
+	case c.exemptForScout(s).all > 0:
 		c.scout = c.add(s, now)
 		return c.scout, nil
 	case s.is(Silent):
@@ -180,8 +180,8 @@ func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	return false
 }
 
-// Heaviest returns the highest number of connections that may currently be open at any one server.
-// It leaves out the scout, which has no slot.
+// Heaviest returns the highest number of connections that may currently be open at any one server. It
+// leaves out Census.scout, which has no slot.
 func (c *Census) Heaviest() (most int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Declare records an operator's statement that the server at address is distinct from every other
-// server that has connections now. Those connections stop counting toward the limit at address, and
-// Declare returns their number. This includes the IP addresses that its host name has left.
+// Declare records an operator's statement that the server at address is distinct from every other server
+// that has connections now. Those connections stop counting toward the limit at address, and Declare
+// returns their number. This includes the IP addresses that DNS has removed from its host name.
 //
 // The statement holds even if the servers report the same name, as a standby may. It ends for each
 // of the other servers when that server's last connection ends.
@@ -38,8 +38,8 @@ func (c *Census) Declare(address string) (connections int) {
 	return connections
 }
 
-// Declared reports whether Declare has ever taken effect, or an IP address has been stuck. From then
-// on the bucket's own count no longer bounds each server, so connections need Admit instead of Add.
+// Declared reports whether Declare has ever taken effect, or host.stuck has ever been set. From then on
+// the bucket's own count no longer bounds each server, so connections need Admit instead of Add.
 func (c *Census) Declared() bool { return c.declared.Load() }
 
 // Elsewhere counts the connections to all other addresses that were admitted before the given time.

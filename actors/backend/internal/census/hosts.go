@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// One address leads to several servers when its host name moves. The connections at an IP address
-// that the name has left stop counting at the new one if the two report different server names.
-// A full pool learns the new name from its scout, which is one connection beyond the limit.
+// One configured address leads to several servers when DNS moves its host name. The connections to a
+// removed IP address stop counting toward the limit at the new IP address if the two report different
+// server names. A full pool learns the new server's name by opening one connection beyond the limit, the
+// scout.
 
 // ErrSameServer is the error of a login that has reached a full server by another IP address.
 var ErrSameServer = fmt.Errorf("the host name's new address reports no other server name: %w", ErrFull)
@@ -24,8 +25,8 @@ type host struct {
 	entries     int
 	listed      bool // the latest lookup returned the address
 	left        bool // lookups have confirmed the address's removal, and it has not been used since
-	stuck       bool // the address is left and unlisted, and has been silent for a timeout
-	declared    bool // an operator has declared it distinct from the name's other addresses
+	stuck       bool // left is set, listed is not, and the address has sent nothing for a timeout
+	declared    bool // an operator has declared it distinct from the host name's other IP addresses
 }
 
 func (h *host) identified() bool { return h.name != "" || h.accepted }
@@ -49,9 +50,9 @@ func (s *server) host(ip string) *host {
 
 func (e *Entry) stuck() bool { return e.host != nil && e.host.stuck }
 
-// apartFrom reports whether the connection is known to be at another server than h, which is an IP
+// atOtherServer reports whether the connection is known to be at another server than h, which is an IP
 // address of s. h may be nil.
-func (e *Entry) apartFrom(s *server, h *host) bool {
+func (e *Entry) atOtherServer(s *server, h *host) bool {
 	if h == nil || e.host == nil || e.server != s || e.host == h {
 		return false
 	}
@@ -59,10 +60,10 @@ func (e *Entry) apartFrom(s *server, h *host) bool {
 	return e.host.declared != h.declared || name != "" && h.name != "" && name != h.name
 }
 
-// mayShareServer reports whether a report must count two connections of one address together.
-// MayDial keeps a new connection away from a stuck IP address that is full.
+// mayShareServer reports whether Heaviest must count two connections of one address together. MayDial
+// keeps a new connection away from a stuck IP address that is full.
 func mayShareServer(a, b *Entry) bool {
-	return !a.apartFrom(b.server, b.host) && !(a.host == nil && b.stuck()) && !(b.host == nil && a.stuck())
+	return !a.atOtherServer(b.server, b.host) && !(a.host == nil && b.stuck()) && !(b.host == nil && a.stuck())
 }
 
 // Resolved records the IP addresses of a host name, and those whose removal this lookup confirms.
@@ -85,8 +86,9 @@ func (c *Census) Resolved(hostName string, ips, gone []string) {
 	}
 }
 
-// ReviewHosts returns the IP addresses that have just become stuck: their name has left them, and
-// they have sent nothing for the timeout. wantsScout means that a waiting request could be the scout.
+// ReviewHosts returns the IP addresses that have just become stuck: DNS has removed them from their host
+// name, and they have sent nothing for the timeout. wantsScout means that a waiting request could be the
+// scout.
 func (c *Census) ReviewHosts(wantsScout bool, timeout time.Duration, now time.Time) (stuck []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,17 +125,18 @@ func (c *Census) silenceOf(h *host, now time.Time) time.Duration {
 	return now.Sub(h.respondedAt)
 }
 
-// excuse is a number of connections that do not count, and how many of them are closed locally.
-type excuse struct{ all, closed int }
+// exemption is a number of connections that do not count toward the limit, and how many of them are
+// closed locally.
+type exemption struct{ all, closed int }
 
-func (x excuse) orLarger(y excuse) excuse {
+func (x exemption) orLarger(y exemption) exemption {
 	if y.all > x.all {
 		return y
 	}
 	return x
 }
 
-func (c *Census) excuseIf(matches func(*Entry) bool) (x excuse) {
+func (c *Census) exemptIf(matches func(*Entry) bool) (x exemption) {
 	for e := range c.entries {
 		if !matches(e) {
 			continue
@@ -146,41 +149,42 @@ func (c *Census) excuseIf(matches func(*Entry) bool) (x excuse) {
 	return x
 }
 
-// leftBehind returns the stuck connections that do not count at some current IP address of s.
-func (c *Census) leftBehind(s *server) (x excuse) {
+// exemptStuck returns the connections to stuck IP addresses that do not count toward the limit at some
+// current IP address of s.
+func (c *Census) exemptStuck(s *server) (x exemption) {
 	for _, h := range s.hosts {
 		if h.listed && c.anyStuck.Load() {
-			x = x.orLarger(c.excuseIf(func(e *Entry) bool { return e.stuck() && e.apartFrom(s, h) }))
+			x = x.orLarger(c.exemptIf(func(e *Entry) bool { return e.stuck() && e.atOtherServer(s, h) }))
 		}
 	}
 	return x
 }
 
-// roomForScout returns the stuck connections that must be disregarded for one more to fit at s. It
-// returns none if there is a scout already, or if a scout could learn nothing.
-func (c *Census) roomForScout(s *server) excuse {
+// exemptForScout returns the connections to stuck IP addresses that must be exempted for one more
+// connection to fit at s. It returns none if there is a scout already, or if a scout could learn nothing.
+func (c *Census) exemptForScout(s *server) exemption {
 	for _, h := range s.hosts {
 		if h.listed && h.identified() {
-			return excuse{}
+			return exemption{}
 		}
 	}
-	stuck := c.excuseIf(func(e *Entry) bool { return e.server == s && e.stuck() && e.host.name != "" })
+	stuck := c.exemptIf(func(e *Entry) bool { return e.server == s && e.stuck() && e.host.name != "" })
 	needed := c.connectionsAt(s) - c.limit + 1
 	if c.scout != nil || needed <= 0 || needed > stuck.all {
-		return excuse{}
+		return exemption{}
 	}
-	return excuse{needed, min(needed, stuck.closed)}
+	return exemption{needed, min(needed, stuck.closed)}
 }
 
 // fitsAt reports whether the server at h has room for the connection.
 func (e *Entry) fitsAt(h *host) bool {
 	c := e.census
 	if !c.declared.Load() {
-		return true // no IP address has had a count of its own
+		return true // no IP address has ever been counted separately
 	}
 	others := 0
 	for o := range c.entries {
-		if o != e && o.countsAt(e.server, e.server.name) && !o.apartFrom(e.server, h) {
+		if o != e && o.countsAt(e.server, e.server.name) && !o.atOtherServer(e.server, h) {
 			others++
 		}
 	}
@@ -210,7 +214,7 @@ func (e *Entry) Connected(ip string) {
 	})
 }
 
-// Accepted follows LoggedIn if the server has accepted the login. After ErrSameServer, the
+// Accepted must be called after LoggedIn if the server has accepted the login. After ErrSameServer, the
 // connection must be closed unused.
 func (e *Entry) Accepted() (err error) {
 	e.update(func() {

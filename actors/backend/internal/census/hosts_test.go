@@ -46,7 +46,8 @@ func fill(c *Census, ip, name string, now time.Time) (n int) {
 	return n
 }
 
-// movedFromFullServer returns a census whose three connections are at server A, which the name has left.
+// movedFromFullServer returns a census whose three connections are at server A, which DNS has removed
+// from the host name.
 func movedFromFullServer() *Census {
 	c := &Census{limit: 3}
 	fill(c, "old", "A", epoch)

@@ -110,14 +110,14 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 	for i, address := range addresses {
 		listed[i] = c.server(address)
 	}
-	var most excuse
+	var most exemption
 	for _, s := range listed {
-		most = most.orLarger(c.leftBehind(s))
+		most = most.orLarger(c.exemptStuck(s))
 		if c.wantsScout {
-			most = most.orLarger(c.roomForScout(s))
+			most = most.orLarger(c.exemptForScout(s))
 		}
 		if s.is(Responsive) {
-			most = most.orLarger(c.excuseIf(func(e *Entry) bool {
+			most = most.orLarger(c.exemptIf(func(e *Entry) bool {
 				replaced := slices.Contains(e.server.distinctFrom, s) && !slices.Contains(listed, e.server)
 				return (replaced || !e.server.is(Responsive)) && !e.countsAt(s, s.name)
 			}))

@@ -15,11 +15,11 @@ const maxResponses = maxProofs
 func (c *Cache) StoreAnswer(key backend.Key, a *backend.Answer) {
 	putBounded(c.responses, maxResponses, key, a)
 	c.unpruned = true
-	c.answered = nil
+	c.responseDatabases = nil
 }
 
-// HasNewAnswers reports whether a response has been stored, or a proof has expired, since the last
-// call of PruneAnswers.
+// HasNewAnswers reports whether a response has been stored, or a verified password has expired, since the
+// last call of PruneAnswers.
 func (c *Cache) HasNewAnswers() bool { return c.unpruned }
 
 // Answer returns the cached response for a pool key, or nil. It does not check
@@ -36,15 +36,15 @@ func (c *Cache) ForgetDatabase(database string) {
 		clear(c.responses)
 		return
 	}
-	if c.answered != nil && !c.answered.mayHave(database) {
+	if c.responseDatabases != nil && !c.responseDatabases.mayHave(database) {
 		return
 	}
-	c.answered = make(nameFilter, 0, 2*len(c.responses))
+	c.responseDatabases = make(nameFilter, 0, 2*len(c.responses))
 	maps.DeleteFunc(c.responses, func(k backend.Key, a *backend.Answer) bool {
 		if a == nil {
 			return true
 		}
-		c.answered = c.answered.with(a.Database).with(k.Database)
+		c.responseDatabases = c.responseDatabases.with(a.Database).with(k.Database)
 		return strings.EqualFold(a.Database, database) || strings.EqualFold(k.Database, database)
 	})
 }

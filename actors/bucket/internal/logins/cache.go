@@ -22,14 +22,15 @@ type Cache struct {
 	maxAge    time.Duration
 	proofs    map[ID]proof
 	oldest    time.Time // no proof is older, so Expire need not look at any until this one is due
-	sweptAt   time.Time // when Expire last looked at the proofs
+	sweptAt   time.Time // when Expire last scanned proofs
 	responses map[backend.Key]*backend.Answer
 	unpruned  bool // see HasNewAnswers
-	// answered has the databases of all responses, or is nil. A PAUSE calls ForgetDatabase for up to 256
-	// names in each bucket, and most of them are in another one.
-	answered  nameFilter
-	sealed    sealedLogins
-	databases map[string]databaseUse // by user
+	// responseDatabases has the databases of all cached responses, or is nil. A PAUSE calls
+	// ForgetDatabase for up to 256 names in each bucket, and most of those databases belong to other
+	// buckets.
+	responseDatabases nameFilter
+	sealed            sealedLogins
+	databases         map[string]databaseUse // by user
 }
 
 // proof is the digest of the password that the server last accepted for a pool key.
@@ -118,16 +119,16 @@ func (c *Cache) ForgetServer() {
 	clear(c.responses)
 }
 
-// sweepsPerAge limits how often all accepted logins are scanned within their lifetime. With many tenants,
-// some expire in every second.
-const sweepsPerAge = 8
+// sweepsPerMaxAge is the maximum number of scans of all accepted logins within their maximum age. With many
+// tenants, some expire in every second.
+const sweepsPerMaxAge = 8
 
 // Expire drops verified credentials that have reached the maximum age, and stored
 // logins that no session has used since the previous call. Call it periodically.
 func (c *Cache) Expire(now time.Time) {
 	c.sealed.sweep()
-	c.answered = nil
-	if now.Sub(c.oldest) < c.maxAge || now.Sub(c.sweptAt) < c.maxAge/sweepsPerAge {
+	c.responseDatabases = nil
+	if now.Sub(c.oldest) < c.maxAge || now.Sub(c.sweptAt) < c.maxAge/sweepsPerMaxAge {
 		return
 	}
 	c.sweptAt = now

@@ -2,8 +2,8 @@ package logins
 
 import "sluice.internal/sluice.git/tds"
 
-// Import is Retain for a login that the server accepted at an unknown time. Its password may be
-// outdated, so it does not replace the Newest one. It evicts no other login.
+// Import is Retain for a login that the server accepted at an unknown time. Its password may be outdated,
+// so it does not replace the login that Newest returns. It evicts no other login.
 func (c *Cache) Import(id ID, login *tds.Login7) (ref uint64) {
 	if c.sealed.byID.Len() == maxStoredLogins && !c.sealed.byID.Contains(id.storeKey()) {
 		return 0

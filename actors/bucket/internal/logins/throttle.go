@@ -133,7 +133,7 @@ func (t *Throttle) Accepted(a Attempt, now time.Time) {
 // Expire drops old failures and exemptions. Call it periodically.
 func (t *Throttle) Expire(now time.Time) {
 	maps.DeleteFunc(t.failures, func(_ group, f *failures) bool { return now.Sub(f.retryAt) > failureCountTTL })
-	if len(t.failures) == 0 && now.Sub(t.sweptAt) < t.exemptDuration/sweepsPerAge { // nobody needs an exemption
+	if len(t.failures) == 0 && now.Sub(t.sweptAt) < t.exemptDuration/sweepsPerMaxAge { // no login is throttled, so acceptedAt is not consulted
 		return
 	}
 	t.sweptAt = now

@@ -2,23 +2,23 @@ package prepared
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// Limits on the statements whose server handles the client of one connection holds.
+// Limits on the untranslated handles of one connection, and on the size of their statements.
 const (
-	maxLentHandles = 1 << 16
-	maxLentBytes   = 4 << 20
+	maxUntranslatedHandles = 1 << 16
+	maxUntranslatedBytes   = 4 << 20
 )
 
-// lentStatements records the server handles that a connection's client holds. Their texts are kept
-// outside the store, only so that each execution can be analyzed.
-type lentStatements struct {
+// untranslatedHandles records the server handles that a connection's client has received unchanged, and still
+// holds. Their texts are kept outside the store, only so that each execution can be analyzed.
+type untranslatedHandles struct {
 	texts map[int32]*Statement // a text is nil if it did not fit
 	bytes int
 }
 
 // add records a handle, and reports whether there was room for it.
-func (l *lentStatements) add(handle int32, text *Statement) bool {
+func (l *untranslatedHandles) add(handle int32, text *Statement) bool {
 	l.remove(handle)
-	if len(l.texts) == maxLentHandles {
+	if len(l.texts) == maxUntranslatedHandles {
 		return false
 	}
 	if l.texts == nil {
@@ -29,12 +29,12 @@ func (l *lentStatements) add(handle int32, text *Statement) bool {
 	return true
 }
 
-func (l *lentStatements) remove(handle int32) {
+func (l *untranslatedHandles) remove(handle int32) {
 	l.bytes -= l.sizeOf(handle)
 	delete(l.texts, handle)
 }
 
-func (l *lentStatements) sizeOf(handle int32) int {
+func (l *untranslatedHandles) sizeOf(handle int32) int {
 	if text := l.texts[handle]; text != nil {
 		return text.size()
 	}
@@ -45,8 +45,8 @@ func (l *lentStatements) sizeOf(handle int32) int {
 // the connection has no room for it.
 func (p *Plan) keepText(c *Call) *Statement {
 	size := statementSize(c.Params, c.Stmt)
-	used := p.cache.lent.bytes + p.keptBytes
-	if c.tooLong || !c.Stmt.Present || used+size > maxLentBytes {
+	used := p.cache.untranslated.bytes + p.keptBytes
+	if c.tooLong || !c.Stmt.Present || used+size > maxUntranslatedBytes {
 		return nil
 	}
 	p.keptBytes += size
@@ -56,7 +56,7 @@ func (p *Plan) keepText(c *Call) *Statement {
 // Statement is like Handles.Statement, for a server handle that the client has received from this
 // connection.
 func (c *Cache) Statement(call *Call) *statement.PreparedText {
-	if text := c.lent.texts[call.Handle.Value]; text != nil && call.executes() && !call.hasUnusualParam {
+	if text := c.untranslated.texts[call.Handle.Value]; text != nil && call.executes() && !call.hasUnusualParam {
 		return &text.PreparedText
 	}
 	return nil

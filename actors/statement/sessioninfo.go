@@ -2,29 +2,30 @@ package statement
 
 import "slices"
 
-// identityReads is what code reads about the identity of its session without being pinned for it.
-type identityReads uint16
+// sessionInfoReads is a set of the session's properties that code reads without being pinned: login values,
+// and a @@SPID that it returns to the client.
+type sessionInfoReads uint16
 
 const (
 	// calledValues holds the LoginValues that are read through functions, such as HOST_NAME().
-	calledValues identityReads = 1<<columnShift - 1
+	calledValues sessionInfoReads = 1<<columnShift - 1
 	// The LoginValues that are read from the session's row of a system view follow, shifted by columnShift.
 	columnShift = 4
 
-	fetchesSPID identityReads = 1 << (2 * columnShift)
+	fetchesSPID sessionInfoReads = 1 << (2 * columnShift)
 )
 
-func (i identityReads) called() LoginValues { return LoginValues(i & calledValues) }
+func (i sessionInfoReads) called() LoginValues { return LoginValues(i & calledValues) }
 
-func (i identityReads) columns() LoginValues { return (i >> columnShift).called() }
+func (i sessionInfoReads) columns() LoginValues { return (i >> columnShift).called() }
 
-func columnReads(values LoginValues) identityReads { return identityReads(values) << columnShift }
+func columnReads(values LoginValues) sessionInfoReads { return sessionInfoReads(values) << columnShift }
 
 // pins reports whether j pins a client for these reads.
-func (i identityReads) pins(j *Judge) bool { return j.PinsFetchedSPID && i&fetchesSPID != 0 }
+func (i sessionInfoReads) pins(j *Judge) bool { return j.PinsFetchedSPID && i&fetchesSPID != 0 }
 
-// noteIdentityReads records what the text, or stored code that it runs, reads.
-func (r *reader) noteIdentityReads(reads identityReads) {
+// noteSessionInfoReads records what the text, or stored code that it runs, reads.
+func (r *reader) noteSessionInfoReads(reads sessionInfoReads) {
 	r.v.login |= reads
 	if reads.pins(&r.j) {
 		r.record(event{kind: pinMade, reason: SPID, name: "pins.raise"})
