@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// The alert SluiceRequestsFailing repeats minFailures and minClients.
+// The alert SluiceRequestsFailing uses the same values as minFailures and minClients.
 const (
 	minFailures = 10
 	minClients  = 3
 
-	// MinPatience is how long a client must have waited for its cancel to count as a timeout. The
+	// MinClientTimeout is how long a client must have waited for its cancel to count as a timeout. The
 	// shortest command timeout of most drivers is a second.
-	MinPatience = 500 * time.Millisecond
+	MinClientTimeout = 500 * time.Millisecond
 	// Overdue is the age from which a running request without a response can count as failed.
 	Overdue = 30 * time.Second
 )
@@ -33,7 +33,7 @@ func (c Counts) Plus(o Counts) Counts {
 	return Counts{c.Completed + o.Completed, c.TimedOut + o.TimedOut, c.Queued + o.Queued, c.Unanswered + o.Unanswered, c.Clients + o.Clients}
 }
 
-// Failed returns the number of requests that count against the bucket.
+// Failed returns the number of requests that have timed out or are overdue.
 func (c Counts) Failed() int64 { return c.TimedOut + c.Unanswered }
 
 // Failing reports whether most requests fail, and too many to be the fault of one client or job.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A Window judges every period between these lengths that ends now. The short ones reveal a sudden
+// A Window evaluates every period between these lengths that ends now. The short ones reveal a sudden
 // outage of a busy bucket, and the long ones an outage of a quiet bucket.
 const (
 	minSeconds = 10
@@ -16,12 +16,12 @@ const (
 // Window holds the last minute's outcomes of one bucket. It is safe for concurrent use, and its zero
 // value is empty.
 type Window struct {
-	mu      sync.Mutex
-	seconds [maxSeconds]second
-	victims [minClients]victim // the latest clients with a timeout
+	mu              sync.Mutex
+	seconds         [maxSeconds]second
+	timedOutClients [minClients]timedOutClient // the latest clients with a timeout
 }
 
-// second holds the counts of one second. Its atomic fields spare completed requests the lock.
+// second holds the counts of one second. Its atomic fields let Completed avoid the lock.
 type second struct {
 	unix, completed  atomic.Int64
 	timedOut, queued int64
@@ -37,22 +37,22 @@ type Client struct {
 // Origin is what stays the same when a program reconnects.
 type Origin struct{ Address, Host, User, App string }
 
-type victim struct {
+type timedOutClient struct {
 	Client
 	at time.Time
 }
 
-// is reports whether c is the victim's connection or its replacement. One job that reconnects after each
-// timeout is still one client. The node may see the new connection slightly before the end of the old one.
-func (v victim) is(c Client) bool {
-	return v.ID == c.ID || v.Origin == c.Origin && c.Connected.After(v.at.Add(-MinPatience/2))
+// is reports whether c is v's connection or its replacement. One job that reconnects after each timeout is
+// still one client. The node may see the new connection slightly before the end of the old one.
+func (v timedOutClient) is(c Client) bool {
+	return v.ID == c.ID || v.Origin == c.Origin && c.Connected.After(v.at.Add(-MinClientTimeout/2))
 }
 
-func (w *Window) slot(unix int64) *second { return &w.seconds[uint64(unix)%maxSeconds] }
+func (w *Window) secondAt(unix int64) *second { return &w.seconds[uint64(unix)%maxSeconds] }
 
 // begin returns the counts for a time, after clearing those of another minute. The caller holds mu.
 func (w *Window) begin(unix int64) *second {
-	s := w.slot(unix)
+	s := w.secondAt(unix)
 	if s.unix.Load() != unix {
 		s.completed.Store(0)
 		s.timedOut = 0
@@ -65,7 +65,7 @@ func (w *Window) begin(unix int64) *second {
 // Completed records a request that the server has answered.
 func (w *Window) Completed(now time.Time) {
 	unix := now.Unix()
-	s := w.slot(unix)
+	s := w.secondAt(unix)
 	if s.unix.Load() != unix {
 		w.mu.Lock()
 		w.begin(unix)
@@ -83,16 +83,17 @@ func (w *Window) TimedOut(now time.Time, c Client, queued bool) {
 	if queued {
 		s.queued++
 	}
-	w.victims[w.placeOf(c)] = victim{c, now}
+	w.timedOutClients[w.indexOf(c)] = timedOutClient{c, now}
 }
 
-// placeOf returns the index of c among the victims, or else that of the oldest. The caller holds mu.
-func (w *Window) placeOf(c Client) (oldest int) {
-	for i, v := range w.victims {
+// indexOf returns the index of c in timedOutClients, or else that of the oldest entry. The caller holds
+// mu.
+func (w *Window) indexOf(c Client) (oldest int) {
+	for i, v := range w.timedOutClients {
 		if v.is(c) {
 			return i
 		}
-		if v.at.Before(w.victims[oldest].at) {
+		if v.at.Before(w.timedOutClients[oldest].at) {
 			oldest = i
 		}
 	}
@@ -109,7 +110,7 @@ type Live struct {
 // requests failed. If there is none, it returns the whole minute.
 func (w *Window) Worst(now time.Time, live Live) (worst Counts, period time.Duration) {
 	periods := w.periods(now.Unix())
-	// By itself, a long request is just a job.
+	// A long request counts as failed only together with another sign of an outage.
 	silent := periods[Overdue/time.Second].Completed == 0
 	if live.OthersWait || silent || periods[maxSeconds].Clients >= minClients {
 		for i := range periods {
@@ -135,10 +136,10 @@ func (w *Window) periods(now int64) (all [maxSeconds + 1]Counts) {
 	defer w.mu.Unlock()
 	for age := range int64(maxSeconds) {
 		var c Counts
-		if s := w.slot(now - age); s.unix.Load() == now-age {
+		if s := w.secondAt(now - age); s.unix.Load() == now-age {
 			c = Counts{Completed: s.completed.Load(), TimedOut: s.timedOut, Queued: s.queued}
 		}
-		for _, v := range w.victims {
+		for _, v := range w.timedOutClients {
 			if min(v.at.Unix(), now) == now-age { // a timeout may be recorded after the caller has read the clock
 				c.Clients++
 			}

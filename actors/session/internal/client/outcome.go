@@ -97,7 +97,7 @@ func (c *Conn) responding() bool {
 // countTimeout counts a request that has ended without the server's response. The caller must hold mu.
 func (c *Conn) countTimeout() {
 	queued := !c.Usage.Attached()
-	if c.Age()-c.phaseStart < outcomes.MinPatience || !queued && outcomes.IsListener(c.Usage.LastText()) {
+	if c.Age()-c.phaseStart < outcomes.MinClientTimeout || !queued && outcomes.IsListener(c.Usage.LastText()) {
 		return
 	}
 	h := c.loadHandshake()

@@ -49,7 +49,7 @@ func TestTimeoutsAreAProblem(t *testing.T) {
 			nodetest.Eventually(t, "all clients have waited", func() bool {
 				waited := 0
 				for _, r := range nodetest.Rows(t, console, "SHOW BACKENDS") {
-					if ms, _ := strconv.ParseInt(r["running_ms"], 10, 64); ms > outcomes.MinPatience.Milliseconds() {
+					if ms, _ := strconv.ParseInt(r["running_ms"], 10, 64); ms > outcomes.MinClientTimeout.Milliseconds() {
 						waited++
 					}
 				}
