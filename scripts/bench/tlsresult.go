@@ -63,7 +63,8 @@ func newTLSLab(ctx context.Context, o options) (*lab, error) {
 			if node.path == "" {
 				continue
 			}
-			// Each client gets its own node, because the echo server's large results acknowledge no reset.
+			// Each client gets its own node, because the echo server does not acknowledge a reset in a large
+			// result.
 			for _, sides := range []string{serverSide, bothSides} {
 				direct.encrypt = sides == bothSides
 				if err := l.addSluice(ctx, node.name+sides, node.path, nodeSettings{limit: 4, pooling: poolingTransaction, serverTLS: true}, direct); err != nil {

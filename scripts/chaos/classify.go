@@ -133,7 +133,7 @@ const (
 // likelihoodOf rates the fault in s as a likely, possible or impossible cause of f. It considers
 // the kind of failure and the node, but not the time.
 func likelihoodOf(s Step, f failure) likelihood {
-	if s.Fault == Upgrade { // it must disconnect nobody
+	if s.Fault == Upgrade { // an upgrade must not disconnect any client
 		return impossible
 	}
 	when := func(is bool, l likelihood) likelihood {

@@ -28,8 +28,8 @@ type bench struct {
 	dir         string
 	mirrorPort  int
 	idleTimeout time.Duration
-	// starting is held from a round's start until a second after its failover. Starting runtimes
-	// takes much CPU time, which would distort the times of another round.
+	// starting is held from a round's start until a second after its failover. Starting the drivers' language
+	// runtimes takes much CPU time, which would distort the times of another round.
 	starting sync.Mutex
 }
 

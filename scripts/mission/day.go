@@ -9,19 +9,20 @@ import (
 	"time"
 )
 
-// A dayPlan extends the legacy workload with the requests that are not plain reads, and with deployments.
+// A dayPlan configures a working day: the legacy workload, plus requests that are not plain reads, and deployments
+// of stored code.
 type dayPlan struct {
-	inspect     bool          // pool.inspect_transactions
-	habitEvery  int           // one call in this many has a habit
-	deployEvery time.Duration // the first deployment begins after half of it
-	viewGap     time.Duration // how long a deployment leaves the view missing
-	takeTimeout time.Duration // how long new transactions wait for the pool after the load
+	inspect        bool          // pool.inspect_transactions
+	habitEvery     int           // one call in this many is replaced by a habit
+	deployEvery    time.Duration // the first deployment begins after half of this interval
+	viewGap        time.Duration // how long a deployment leaves the view missing
+	acquireTimeout time.Duration // how long new transactions wait for the pool after the load
 }
 
 func dayVariants() []legacyVariant {
 	variant := func(name string, inspect bool) legacyVariant {
 		return legacyVariant{name: name, flags: "--duration 5m --grace 10s", drivers: mixedLegacyDrivers(), day: &dayPlan{
-			inspect: inspect, habitEvery: 500, deployEvery: 30 * time.Second, viewGap: time.Second, takeTimeout: 15 * time.Second,
+			inspect: inspect, habitEvery: 500, deployEvery: 30 * time.Second, viewGap: time.Second, acquireTimeout: 15 * time.Second,
 		}}
 	}
 	return []legacyVariant{variant("legacy-day", true), variant("legacy-day-no-inspect", false)}
@@ -31,7 +32,7 @@ func isDayName(name string) bool {
 	return name == allDay || slices.ContainsFunc(dayVariants(), func(v legacyVariant) bool { return v.name == name })
 }
 
-// selectDays returns the working days that --only names. They need no direct run.
+// selectDays returns the working days that --only names. They need no baseline run without Sluice.
 func selectDays(o options) ([]legacyVariant, error) {
 	names := strings.Split(o.only, ",")
 	return withOptions(o, slices.DeleteFunc(dayVariants(), func(v legacyVariant) bool {

@@ -61,7 +61,7 @@ func TestProgramServesWorkingDay(t *testing.T) {
 		v.sluice = sluice
 		v.day.habitEvery = v.calls() / (2 * len(habits()))
 		v.day.deployEvery = v.duration / 2
-		v.day.takeTimeout = 2 * time.Minute
+		v.day.acquireTimeout = 2 * time.Minute
 		r := runSmallLegacy(t, v)
 		t.Log(daySection(v.options, []legacyResult{r}))
 		if c := r.dayCounts; c.habits != 2*len(habits()) || c.deployments != 2 || c.taken != v.connections-1 {
@@ -74,7 +74,7 @@ func TestProgramServesWorkingDay(t *testing.T) {
 		v := dayVariant(t, small+"--rate 7 --duration 1s --only legacy-day-no-inspect")
 		v.sluice = sluice
 		v.day.habitEvery = 1
-		v.day.takeTimeout = 2 * time.Second
+		v.day.acquireTimeout = 2 * time.Second
 		r, err := runLegacy(t.Context(), v, t.TempDir())
 		if err != nil {
 			t.Fatal(err)

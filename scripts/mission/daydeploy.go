@@ -42,7 +42,7 @@ func reportDefinition(i, version int) string {
 	return fmt.Sprintf("PROCEDURE "+reportProcedure+" @first int AS\n-- version %d\nSET NOCOUNT ON;\n%s", i, version, bodies[i%len(bodies)])
 }
 
-// A deployer changes stored code on the server, so the nodes do not see its statements.
+// A deployer changes stored code directly on the server, so the nodes do not see its statements.
 type deployer struct {
 	engine      *tsql.Engine
 	version     int
@@ -61,7 +61,7 @@ func (d *deployer) reports(verb string) (batches []string) {
 	return batches
 }
 
-// run deploys at regular intervals in a period of a load that starts now.
+// run deploys at regular intervals during p, a period that is measured from now.
 func (d *deployer) run(ctx context.Context, plan dayPlan, p period) error {
 	start := time.Now()
 	for at := p.from + plan.deployEvery/2; at < p.to && rig.Sleep(ctx, at-time.Since(start)); at += plan.deployEvery {

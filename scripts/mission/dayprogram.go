@@ -22,7 +22,7 @@ const (
 	wideQuery = "SELECT TOP (%d) a.id, CAST(REPLICATE('x', 4000) AS varchar(4000)) FROM dbo.accounts a, dbo.accounts b, dbo.accounts c"
 )
 
-// onlyReads selects half of the programs of each driver.
+// onlyReads reports whether the program never writes, which is true for half of the programs of each driver.
 func (p *program) onlyReads() bool {
 	const driversInRotation = 4
 	return p.id/driversInRotation%2 == 0
@@ -87,7 +87,7 @@ func (p *program) cancelQuery() (failure error) {
 	if err := p.client.Attention(); err != nil {
 		return err
 	}
-	// A refusal ends its response, and the acknowledgment follows in another one.
+	// If Sluice has rejected the request, the attention is acknowledged in a further response.
 	for {
 		r, err := p.client.Read()
 		if err != nil {

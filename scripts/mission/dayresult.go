@@ -14,7 +14,8 @@ const (
 	idleHolders  = "idle programs that kept a connection"
 )
 
-// failsUnexpectedly excuses an exhausted pool without inspection, but no damage to data.
+// failsUnexpectedly reports whether a working day has failed. Without pool.inspect_transactions, an exhausted pool
+// is expected, but damage to data is not.
 func (r legacyResult) failsUnexpectedly() bool {
 	if r.day.inspect {
 		return len(r.faults()) > 0
@@ -79,7 +80,7 @@ func daySection(o options, results []legacyResult) string {
 			"[scripts/mission](../../scripts/mission/README.md#a-working-day) explains the method and the checks.",
 		provenance(o),
 		legacyTable(results, legacyResult.dayCalls),
-		fmt.Sprintf("After the load, new transactions have %v to take the whole pool at once, apart from the connection that inspection reserves.", r.day.takeTimeout),
+		fmt.Sprintf("After the load, new transactions have %v to take the whole pool at once, apart from the connection that inspection reserves.", r.day.acquireTimeout),
 		legacyTable(results, legacyResult.dayEnd),
 		"A call that was not served counts as lasting until the end of the run.",
 		legacyTable(results, legacyResult.dayCost),

@@ -20,7 +20,7 @@ type dayCounts struct {
 	missedView      int // calls that the server refused during a deployment
 	deployments     int
 
-	wanted, taken int            // connections, by new transactions after the load
+	wanted, taken int            // connections that new transactions wanted and got after the load
 	holders       map[string]int // idle programs that kept a connection meanwhile, by reason
 }
 
@@ -33,7 +33,7 @@ type dayLoad struct {
 	reports, habits, missedView atomic.Int64
 }
 
-// measureDay starts the programs, offers the load amid deployments, and checks the state that it leaves.
+// measureDay starts the programs, runs the load and the deployments, and checks the final state.
 func (r *legacyRun) measureDay(ctx context.Context) error {
 	d := &dayLoad{
 		programs: r.programs,
@@ -55,7 +55,7 @@ func (r *legacyRun) measureDay(ctx context.Context) error {
 	r.dayCounts = dayCounts{
 		reports: int(d.reports.Load()), habits: int(d.habits.Load()), missedView: int(d.missedView.Load()), deployments: d.deployer.version,
 	}
-	if err := r.takePool(ctx); err != nil || len(r.faults()) > 0 {
+	if err := r.acquireAllConnections(ctx); err != nil || len(r.faults()) > 0 {
 		return err // in an exhausted pool, the remaining checks would only wait for their timeouts
 	}
 	return r.checkEnd(ctx)
@@ -109,9 +109,9 @@ func errorNumber(err error) int32 {
 	return 0
 }
 
-// takePool lets new clients take all connections at once, while the programs are connected and
+// acquireAllConnections lets new clients take all connections at once, while the programs are connected and
 // idle. It leaves one connection for each node, which inspection reserves.
-func (r *legacyRun) takePool(ctx context.Context) (err error) {
+func (r *legacyRun) acquireAllConnections(ctx context.Context) (err error) {
 	addresses := r.fleet.addresses()
 	takers := make([]*program, r.connections-len(addresses))
 	for i := range takers {
@@ -121,7 +121,7 @@ func (r *legacyRun) takePool(ctx context.Context) (err error) {
 		}
 		defer takers[i].close()
 	}
-	deadline := time.Now().Add(r.day.takeTimeout)
+	deadline := time.Now().Add(r.day.acquireTimeout)
 	var taken atomic.Int64
 	_ = loop.All(takers, func(_ int, p *program) error {
 		// A transaction with a savepoint is never released.

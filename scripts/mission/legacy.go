@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A legacyVariant is one run of the legacy workload: a model of desktop programs without lock
-// tables, which share one database.
+// A legacyVariant is one run of the legacy workload: a model of desktop programs that share one database, and do
+// not keep their own locks in a table.
 type legacyVariant struct {
 	options
 	name    string
@@ -49,7 +49,7 @@ func (v legacyVariant) loadOptions() options {
 // legacyFlags are the defaults of all legacy variants.
 const legacyFlags = "--warm-up 5s --duration 30s "
 
-// schemaFlags let a cold node finish its first check and search of 100,000 objects before the measurement.
+// schemaFlags let a new node finish its first catalog scans of 100,000 objects before the measurement.
 const schemaFlags = "--warm-up 15s "
 
 func mixedLegacyDrivers() []*legacyDriver {
@@ -85,7 +85,7 @@ func isLegacyName(name string) bool {
 	return slices.ContainsFunc(legacyVariants(), func(v legacyVariant) bool { return v.selectedBy(name) })
 }
 
-// selectLegacy returns the legacy variants that --only names, if any, after a direct run.
+// selectLegacy returns the legacy variants that --only names, if any, preceded by a baseline run without Sluice.
 func selectLegacy(o options) ([]legacyVariant, error) {
 	selected := slices.DeleteFunc(legacyVariants(), func(v legacyVariant) bool {
 		return o.only != "" && !slices.ContainsFunc(strings.Split(o.only, ","), v.selectedBy)

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// loginsRoundTrip is the round-trip time of the link in the variant with a login per tenant.
+	// loginsRoundTrip is the network round-trip time to the server in the variant with a login per tenant.
 	loginsRoundTrip = time.Millisecond
-	// handshakeRoundTrips precede the LOGIN7 of a replacement: close, TCP, PRELOGIN, and two for TLS.
+	// handshakeRoundTrips precede the LOGIN7 when a server connection is replaced: close, TCP, PRELOGIN, and two
+	// for TLS.
 	handshakeRoundTrips = 5
 )
 
@@ -19,7 +20,7 @@ type loginWaits struct {
 	logins, handshakes atomic.Int64
 }
 
-// during runs a user's call.
+// during runs a user's call, and counts that user's server logins meanwhile as waits.
 func (w *loginWaits) during(user string, call func() error) error {
 	w.calls.Store(user, time.Now())
 	defer w.calls.Delete(user)

@@ -82,7 +82,7 @@ func (p *program) logIn() error {
 
 func (p *program) randomAccount() int { return p.random.IntN(len(p.expected) - pageRows + 1) }
 
-// The calls below these values of call.permille browse, and only read.
+// A call browses if call.permille is below browsePermille, and only reads if it is below readPermille.
 const browsePermille, readPermille = 400, 700
 
 func (c call) permille() int { return 1000 * c.choice / procedures }

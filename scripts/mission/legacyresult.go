@@ -132,7 +132,7 @@ func (r legacyResult) median(v tds.Version) float64 {
 	return measurement{out: r.byVersion[v]}.median(r.measured())
 }
 
-// againstTarget formats a figure with its verdict.
+// againstTarget formats a value, and says whether it meets its target.
 func (r legacyResult) againstTarget(value, target float64, applies bool) string {
 	if !applies {
 		target = noTarget

@@ -79,7 +79,7 @@ func newPrograms(v legacyVariant, l layout, addresses []string, expected expecte
 			expected: expected,
 			random:   rand.New(rand.NewPCG(v.seed, firstWorkerStream+uint64(id))),
 		}
-		if v.longEdits() == 0 { // otherwise the pause would count toward a slow call
+		if v.longEdits() == 0 { // with long edits, the pause would count toward a slow call
 			all[id].slowEditPause = editPause
 		}
 	}
@@ -92,7 +92,7 @@ func (r *legacyRun) closePrograms() {
 	}
 }
 
-// measure starts the programs, offers the load, and checks the state that it leaves.
+// measure starts the programs, runs the load, and checks the final state.
 func (r *legacyRun) measure(ctx context.Context) error {
 	if r.forEach(ctx, "start: ", startProgram) {
 		if err := r.offer(ctx, r.callsWithScratchTables(ctx)); err != nil {
@@ -185,7 +185,7 @@ func (r *legacyRun) offer(ctx context.Context, w workload) (err error) {
 		wg.Go(func() { l.offer(ctx) })
 	}
 	disturbed := make(chan error, 1)
-	go func() { disturbed <- r.disturb(ctx, start) }()
+	go func() { disturbed <- r.runEditsAndOutage(ctx, start) }()
 	defer func() { err = errors.Join(err, <-disturbed) }()
 	r.first, err = r.countersAt(ctx, start, r.measured().from)
 	if err != nil {

@@ -34,7 +34,7 @@ func toTemplate(text string) string {
 // tenantSchemas is the catalog of a database with a schema per tenant.
 type tenantSchemas struct {
 	names   []string
-	lookups recordings // saves the engine's CPU time, which would compete with the nodes
+	lookups recordings // replayed catalog responses; they save the engine's CPU time, which would compete with the nodes
 
 	objectScans, textScans atomic.Int64 // queries; one that scans both counts as a text scan
 }
@@ -47,7 +47,8 @@ func newTenantSchemas(tenants int) *tenantSchemas {
 	return c
 }
 
-// schemaSession resolves the aliases in requests, and gives catalog queries their time and rows.
+// schemaSession replaces tenants' schemas with templateSchema in requests. It gives catalog queries the duration
+// and the rows that all schemas would cause.
 type schemaSession struct {
 	*legacySession
 	catalog *tenantSchemas
@@ -85,8 +86,8 @@ func (s schemaSession) Run(ctx context.Context, sql string, sink tsql.Sink) erro
 	return s.catalog.lookups.replay(resolved, sink, func(k tsql.Sink) error { return s.Session.Run(context.WithoutCancel(ctx), resolved, k) })
 }
 
-// hasConstantResult reports whether a lookup reads only definitions that the workload never changes. A
-// recording has an old server time, which only makes the definitions seem newer than they are.
+// hasConstantResult reports whether a lookup reads only definitions that the workload never changes. A replayed
+// response has an old server time, which only makes the definitions seem newer than they are.
 func hasConstantResult(sql string) bool {
 	has := func(word string) bool { return strings.Contains(sql, word) }
 	return has("sql_modules") && has("tenant_") && !has("scratch_") && !has("ROLLBACK")
@@ -134,7 +135,8 @@ func (k *expandingSink) Row(row []tsql.Value) error {
 	return nil
 }
 
-// scaleTotals multiplies the counts in the digest of a database, or in a group of a node's object index.
+// scaleTotals multiplies by tenants the counts in a summary row of a node's catalog queries: the digest of a
+// database, or of a group of its objects.
 func scaleTotals(row string, tenants int) (scaled string, ok bool) {
 	const digestFormat, groupFormat = "z%d %s", "B%d\x01%d\x01%d"
 	var group, count, sum int
@@ -148,7 +150,7 @@ func scaleTotals(row string, tenants int) (scaled string, ok bool) {
 	return "", false
 }
 
-// withOwnID gives the nth copy of an object in the index its own ID, in the same group.
+// withOwnID gives the nth copy of an object's row a distinct object ID that belongs to the same digest group.
 func withOwnID(row string, n int) string {
 	m := indexRow.FindStringSubmatch(row)
 	if m == nil {

@@ -23,7 +23,7 @@ type legacyEngine struct {
 	schema   string         // of the objects in the embedded engine
 	schemas  *tenantSchemas // nil unless each tenant has its own
 	waits    loginWaits
-	// inspected means that a node may read the embedded engine's views of locks.
+	// inspected means that pool.inspect_transactions is on, so a node may query the embedded engine's locks.
 	inspected bool
 	workTime  time.Duration // added to each request that returns accounts
 
@@ -76,7 +76,7 @@ func startLegacyServer(ctx context.Context, o options, l layout) (*sandbox.Serve
 	}
 	e.Engine = inner
 	config.Engine = e
-	// The link delays each direction by half of the message time. A delay in the engine would apply
+	// The emulated network delays each direction by half of the round-trip time. A delay in the engine would apply
 	// twice to a message with two calls, or with a commit and a begin.
 	config.Link = new(sandbox.Link)
 	config.Link.Set(sandbox.Shape{Delay: (maxMessageTime + minMessageTime) / 4, Jitter: (maxMessageTime - minMessageTime) / 4})

@@ -75,7 +75,8 @@ func (r legacyResult) loginFigures() []figure {
 	}
 }
 
-// tenancyParagraphs returns a description and a table for each of the two kinds that was run.
+// tenancyParagraphs returns a description and a table for the variants with a schema per tenant, and for those with
+// a login per tenant, if they were run.
 func tenancyParagraphs(results []legacyResult) (all []string) {
 	add := func(row func(legacyResult) []figure, text string) {
 		if shown := slices.DeleteFunc(slices.Clone(results), func(r legacyResult) bool { return row(r) == nil }); len(shown) > 0 {

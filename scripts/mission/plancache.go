@@ -18,7 +18,7 @@ type catalogQuery struct {
 var stringLiteral = regexp.MustCompile(`N'(?:[^']|'')*'`)
 
 func parseCatalogQuery(sql string) (q catalogQuery) {
-	if strings.Contains(sql, "ROLLBACK") { // a release has a call for each procedure
+	if strings.Contains(sql, "ROLLBACK") { // the batch that releases a transaction has a call for each procedure
 		return catalogQuery{text: sql}
 	}
 	if i := strings.LastIndex(sql, "EXEC sp_executesql N''"); i > 0 { // in a client's transaction, the query is nested twice

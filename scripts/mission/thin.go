@@ -12,7 +12,7 @@ import (
 
 // A thinPlan runs the legacy workload on a fleet with few slots per node.
 type thinPlan struct {
-	editTime    time.Duration // of each long edit; 0 if there are none
+	editTime    time.Duration // how long each long edit keeps its row locked; 0 if there are none
 	redisOutage bool          // Redis is down for the measured time
 	inspect     bool          // pool.inspect_transactions, with a bucket login
 	targets     thinTargets
@@ -32,7 +32,7 @@ const (
 	thinDirect = "thin-direct"
 	thinThird  = "thin-third"
 
-	// thirdFlags are a third of the sizing plan's nodes, connections and load for one bucket.
+	// thirdFlags are a third of the nodes, connections and load that docs/sizing.md plans for one bucket.
 	thirdFlags = "--nodes 3 --connections 17 --tenants 833 --rate 139 "
 	// editFlags leave about a third of the pool unused.
 	editFlags = "--nodes 9 --tenants 600 --rate 100 --work-time 50ms --warm-up 15s --duration 1m --grace 10s"
@@ -59,7 +59,8 @@ func isThinName(name string) bool {
 	return name == allThin || slices.ContainsFunc(thinVariants(), func(v legacyVariant) bool { return v.name == name })
 }
 
-// selectThin returns the variants that --only names. The one with a latency target follows its direct run.
+// selectThin returns the variants that --only names. The one with a latency target follows its baseline run without
+// Sluice.
 func selectThin(o options) ([]legacyVariant, error) {
 	names := strings.Split(o.only, ",")
 	if slices.Contains(names, thinThird) {

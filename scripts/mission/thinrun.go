@@ -44,8 +44,8 @@ func newEditors(v legacyVariant, addresses []string, expected expectedBalances) 
 	return all
 }
 
-// disturb runs the long edits and the outage of Redis, during a load that begins at start.
-func (r *legacyRun) disturb(ctx context.Context, start time.Time) error {
+// runEditsAndOutage runs the long edits and the outage of Redis, during a load that begins at start.
+func (r *legacyRun) runEditsAndOutage(ctx context.Context, start time.Time) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for i, e := range r.editors {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Processes lists the running processes of a started node, with the guards last.
+// Processes lists the running processes of a started node, with the watchdog processes last.
 func (n *Node) Processes() []Kin {
 	members, guards := nodeProcesses(n.Current().PID())
 	return append(members, guards...)

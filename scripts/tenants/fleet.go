@@ -38,8 +38,8 @@ type fleet struct {
 	endedCPU           time.Duration // CPU time of the process that the restart ended
 }
 
-// sharedMachine divides the cores among the nodes. With more threads, a node's garbage collector would
-// spin while it waits for one that the machine is not running.
+// sharedMachine divides the cores among the nodes. With more threads, a node's garbage collector would spin while
+// it waits for a thread that the kernel has descheduled.
 type sharedMachine struct {
 	rig.Loopback
 	nodes int

@@ -45,7 +45,7 @@ type evidence struct {
 	peaks     []int          // most TCP connections at each bucket's server
 	limit     int            // max_connections
 	reports   []clientReport // indexed by client ID
-	upgraded  bool           // the restart was an upgrade in place, which excuses nothing
+	upgraded  bool           // the restart was an upgrade in place, so no client may have failed
 	restarted int            // index of the restarted node, from 0
 	admitted  []int          // removed tenants whose login was not refused
 

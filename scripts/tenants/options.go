@@ -63,7 +63,7 @@ func parseOptions(args []string) (o options, err error) {
 	return o, o.check()
 }
 
-// maintenance names what happens to the last node.
+// maintenance returns "upgrade" or "restart", whichever the run does to the last node.
 func (o options) maintenance() string {
 	if o.upgrade {
 		return "upgrade"

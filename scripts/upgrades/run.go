@@ -79,7 +79,8 @@ func (r *recorder) endPhase(name string, began time.Time, n *rig.Node) phase {
 	return p
 }
 
-// newCluster prepares a fleet of one node, with the defaults of the timeouts that the rig shortens.
+// newCluster prepares a fleet of one node. It restores the default values of the timeouts that package rig
+// shortens.
 func newCluster(ctx context.Context, o options, dir string) (*rig.Cluster, error) {
 	knows, err := rig.AskCapabilities(o.sluice)
 	if err = errors.Join(err, rig.RunDir(dir)); err != nil {

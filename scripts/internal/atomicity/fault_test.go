@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// These durations are inputs. If the node is slower, a fault merely has no effect.
+// These durations are inputs of the test, not assertions. If the node is slower, a fault merely has no effect.
 const (
 	faultTime    = 3 * queueTimeout
 	crowdingTime = 60 * time.Millisecond // enough for the release of an idle transaction

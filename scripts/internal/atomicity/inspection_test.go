@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// inspectionTime is an input, like faultTime. The node asks the server at most once per second.
+// inspectionTime is an input of the test, like faultTime. The node inspects at most once per second.
 const inspectionTime = 1200 * time.Millisecond
 
 var opaqueProcedures = []string{
@@ -152,8 +152,7 @@ func (p *program) awaitInspection() (end func()) {
 	return leave
 }
 
-// A responseGate passes a server's responses to the node. It offers the answer to an inspection to
-// the program first.
+// A responseGate passes a server's responses to the node. It lets the program delay the response to an inspection.
 type responseGate struct {
 	to         io.Writer
 	answers    chan<- stall

@@ -178,7 +178,7 @@ func (r *relay) forward(id int, messages <-chan tds.Message, server net.Conn, re
 	}
 }
 
-// observe records a request. If the request springs the trap, observe returns its kind.
+// observe records a request. If the request matches the trap, observe returns its name in roundTrips.
 func (r *relay) observe(id int, m tds.Message, text string) (trip string, early bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

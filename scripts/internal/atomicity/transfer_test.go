@@ -42,7 +42,7 @@ type transfer struct {
 	ended     bool // the program believes that it needs no rollback
 
 	calm           bool   // its only faults are inspections; the others would end most transfers before one
-	opaque         string // the last form that only the server can judge, until the program waits for an inspection
+	opaque         string // the last request form whose effects only the server knows, until the program waits for an inspection
 	releasesBefore int64  // site.releases after that form
 }
 

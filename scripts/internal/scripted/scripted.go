@@ -1,4 +1,4 @@
-// Package scripted has the server sessions of load tests.
+// Package scripted provides emulated server sessions for load tests, which return prepared responses.
 package scripted
 
 import (

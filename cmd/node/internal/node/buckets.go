@@ -26,8 +26,8 @@ type runningBucket struct {
 	// warmDatabase is the database that min_idle connections log in to. It is "" if there are no such
 	// connections, or they specify no database.
 	warmDatabase string
-	// readdressed is when a reload last changed the address of the server; zero if none has.
-	readdressed time.Time
+	// addressChangedAt is when a reload last changed the address of the server; zero if none has.
+	addressChangedAt time.Time
 }
 
 // setPauseFields sets the bucket's fields that pauses and moves use, such as its address and wait limits.
@@ -97,7 +97,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	recycle := ch.Reconnect() || t.DeadServerTimeout != rb.target.DeadServerTimeout // a socket gets its timeouts when it is opened
 	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.minIdleLogin(ch.New), Recycle: recycle})
 	if changed.Server != rb.Server {
-		changed.readdressed = time.Now() // later requests reach the governor after the new target
+		changed.addressChangedAt = time.Now() // later requests reach the governor after the new target
 	}
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)

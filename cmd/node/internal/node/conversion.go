@@ -19,40 +19,42 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/conversion"
 )
 
-// This file compares the connected clients of the whole fleet with the configuration. It converts those
-// that fit (package conversion), and finds limits that were lowered below what clients hold. Each
-// process does so for its own clients, after a reload and then for as long as a mismatch remains.
+// To convert a connected client is to apply a reload's stricter pooling settings to it (package conversion). A
+// review compares the connected clients of the whole fleet with the configuration. It converts a bucket's clients
+// if max_connections is high enough, and finds limits that were lowered below what clients hold. Each process
+// reviews its own clients after a reload, and then for as long as a status.Mismatch remains.
 
-// conversionTopic returns a conversion.Share for each bucket, by its id in lower case.
+// conversionTopic is the call that returns a process's client counts for each bucket, by its id in lower case.
 const conversionTopic = "conversion.v1"
 
 const (
 	conversionPoll     = time.Second     // how often a process checks whether a review is due
 	conversionInterval = 5 * time.Second // the time between reviews while a mismatch remains
 	conversionTimeout  = 3 * time.Second // limits the call to other processes
-	// A reload waits up to conversionSettleTime for other nodes to reload too, so that it does not warn of
-	// their former settings.
-	conversionSettleTime  = 3 * time.Second
-	conversionSettlePause = 200 * time.Millisecond
-	// surveyLifetime is how long a survey answers other processes, so that its cost does not grow with the fleet.
+	// A reload waits up to peerReloadWait for other nodes to reload too, so that it does not warn of their former
+	// settings.
+	peerReloadWait = 3 * time.Second
+	peerReloadPoll = 200 * time.Millisecond
+	// surveyLifetime is how long a survey is cached for other processes, so that its cost does not grow with the
+	// fleet.
 	surveyLifetime = time.Second
 	// maxMismatchWarnings limits the buckets that a reload warns of.
 	maxMismatchWarnings = 3
 )
 
-// conversions is a node's state for these reviews.
+// conversions is the state that a node keeps between reviews.
 type conversions struct {
 	latest atomic.Pointer[survey]
 
 	mu         sync.Mutex      // held during a review
 	reviewed   *configs.Config // the configuration of the last review
-	at         time.Time       // when that was
+	at         time.Time       // when the last review ended
 	lowered    map[string]bool // the buckets whose lowered limit clients may exceed
-	converting bool            // some client is converted at its next request
+	converting bool            // some client will be converted at its next request
 	mismatches map[string]status.Mismatch
 }
 
-// survey is this process's report on its clients.
+// survey has this process's client counts for each bucket, under one configuration.
 type survey struct {
 	cfg    *configs.Config
 	at     time.Time
@@ -83,7 +85,8 @@ func (n *Node) serveConversions(context.Context, string, []byte) ([]byte, error)
 	return json.Marshal(s.shares)
 }
 
-// othersShares returns the shares of all other processes by bucket, and describes those that are missing.
+// othersShares returns the client counts of all other processes by bucket, and describes the processes that have
+// not sent theirs.
 func (n *Node) othersShares(ctx context.Context) (shares map[string][]conversion.Share, missing string) {
 	ctx, cancel := context.WithTimeout(ctx, conversionTimeout)
 	defer cancel()
@@ -101,8 +104,8 @@ func (n *Node) othersShares(ctx context.Context) (shares map[string][]conversion
 	return shares, fleet.Failures(results)
 }
 
-// reviewConversions converts the clients that fit, and publishes the mismatches. It reports whether a
-// mismatch may be due to a process that has yet to reload. conversions.mu must be held.
+// reviewConversions runs a review, and publishes the mismatches. It reports whether a mismatch may be due to a
+// process that has yet to reload. conversions.mu must be held.
 func (n *Node) reviewConversions(ctx context.Context) (unsettled bool) {
 	c, cfg := &n.conversions, n.config()
 	c.noteLowered(cfg)
@@ -126,7 +129,7 @@ func (n *Node) reviewConversions(ctx context.Context) (unsettled bool) {
 			unsettled = unsettled || !m.Settled
 		}
 	}
-	if n.config() != cfg { // the survey may have used either routing, so the next review decides
+	if n.config() != cfg { // the survey may have used the old or the new routes, so the next review decides
 		return true
 	}
 	convert(func(bucket string) bool { return fitting[bucket] })
@@ -168,8 +171,8 @@ func (n *Node) convertAfterReload(r *console.Reloaded) {
 	c := &n.conversions
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for start := time.Now(); n.reviewConversions(n.consoleCtx) && time.Since(start) < conversionSettleTime; {
-		time.Sleep(conversionSettlePause)
+	for start := time.Now(); n.reviewConversions(n.consoleCtx) && time.Since(start) < peerReloadWait; {
+		time.Sleep(peerReloadPoll)
 	}
 	if c.converting {
 		r.Changed = append(r.Changed, "connected clients get the stricter pooling settings at their next request")
@@ -183,8 +186,8 @@ func (n *Node) convertAfterReload(r *console.Reloaded) {
 	}
 }
 
-// followConversions repeats the review until ctx ends. It thus converts clients once they fit, and
-// withdraws a conversion if new clients take the room first.
+// followConversions repeats the review until ctx ends. It thus converts clients once max_connections allows it, and
+// cancels a pending conversion if new clients need those connections first.
 func (n *Node) followConversions(ctx context.Context) {
 	c := &n.conversions
 	for {

@@ -97,7 +97,7 @@ var desktopHabits = map[string][]activity{
 	"Keeps table locks":               {runs("INSERT locks SELECT spid, login_time FROM master.dbo.sysprocesses WHERE spid = @@SPID", "COMMIT")},
 }
 
-// habitEnds has what ends each program of the row "Keeps a temporary".
+// habitEnds has the statement that ends the pin of each program in the row "Keeps a temporary".
 var habitEnds = []string{"DROP TABLE #t", "CLOSE c DEALLOCATE c"}
 
 // habitRig is a node that has one connection for clients.

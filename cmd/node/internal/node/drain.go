@@ -77,14 +77,14 @@ func (n *Node) drain(times drainTimes, busy, abort func() bool) (interrupted int
 	for n.sessions.Connections() > 0 && time.Since(time.Unix(0, n.port.lastArrival.Load())) < newClientGrace && !abort() {
 		time.Sleep(drainPoll)
 	}
-	for (busy() || n.fleet.Lends()) && time.Now().Before(deadline) && !abort() {
+	for (busy() || n.fleet.HasLentSlots()) && time.Now().Before(deadline) && !abort() {
 		n.sessions.Drain()
 		time.Sleep(drainPoll)
 	}
 	if interrupted = n.sessions.Connections(); interrupted > 0 && !abort() {
 		n.log.Warn("shutdown_timeout reached; disconnecting remaining clients", "clients", interrupted)
 	}
-	if n.fleet.Lends() && !abort() {
+	if n.fleet.HasLentSlots() && !abort() {
 		n.log.Warn("shutdown_timeout reached; other nodes still use slots of this node, and may disconnect clients")
 	}
 	n.Close()

@@ -6,20 +6,21 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 )
 
-// Clients and server connections share the process's file descriptors. The buckets' limits may add up to
-// far more than they ever use, so only a part is reserved. If the rest runs out, the buckets divide what
-// the clients have left, and their requests wait as in a full pool.
+// Clients and server connections share the process's file descriptors. The buckets' limits may add up to far more
+// than the buckets ever use, so only a part is reserved. If descriptors run short, the buckets divide those that
+// clients do not use, and requests wait as in a full pool.
 
 const (
 	// reserveDivisor limits the reserve for server connections to a fraction of all descriptors.
 	reserveDivisor = 32
-	// ownFiles is the part of reservedFiles that server connections may not take either.
-	ownFiles = 64
-	// spareFiles is the rest. Only buckets with less than an equal share may take those.
-	spareFiles = reservedFiles - ownFiles
+	// internalFiles is the part of reservedFiles that neither clients nor server connections may use.
+	internalFiles = 64
+	// spareFiles is the rest of reservedFiles. Only buckets with less than an equal share of the descriptors may
+	// use it.
+	spareFiles = reservedFiles - internalFiles
 )
 
-// fileUse is a count of descriptors.
+// fileUse describes the process's use of file descriptors.
 type fileUse struct {
 	limit   int // 0 for unlimited
 	clients int
@@ -31,19 +32,21 @@ type fileUse struct {
 // forServers returns how many descriptors new clients must leave to server connections.
 func (u fileUse) forServers() int { return max(u.open, min(u.allowed, u.limit/reserveDivisor)) }
 
-// ample reports whether all buckets can reach their limits.
-func (u fileUse) ample() bool { return u.limit == 0 || u.clients+u.allowed+reservedFiles <= u.limit }
+// coversAllLimits reports whether all buckets can reach their limits.
+func (u fileUse) coversAllLimits() bool {
+	return u.limit == 0 || u.clients+u.allowed+reservedFiles <= u.limit
+}
 
 // ceiling returns how many connections a bucket may have, given how many it has. When a small bucket
 // takes spare descriptors, the ceiling of large ones falls, and they close connections as they release them.
 func (u fileUse) ceiling(own int) int {
-	all := u.limit - ownFiles - u.clients
+	all := u.limit - internalFiles - u.clients
 	reachable := own + all - u.open
 	share := (all - spareFiles) / max(u.buckets, 1)
 	return max(reachable-spareFiles, min(reachable, share), 1)
 }
 
-// fileBudget is what a node remembers between counts.
+// fileBudget has the descriptor limit, and caches a result of countFiles.
 type fileBudget struct {
 	limit   int
 	allowed atomic.Int64 // fileUse.allowed at the last count
@@ -68,7 +71,7 @@ func (n *Node) countFiles() fileUse {
 // fileCeiling implements bucket.Config.FileCeiling.
 func (n *Node) fileCeiling(open int) int {
 	last := fileUse{limit: n.files.limit, clients: n.sessions.Connections(), allowed: int(n.files.allowed.Load())}
-	if last.ample() {
+	if last.coversAllLimits() {
 		return 0
 	}
 	return n.countFiles().ceiling(open)

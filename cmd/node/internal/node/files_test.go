@@ -13,7 +13,7 @@ func withAllClients(u fileUse) fileUse {
 }
 
 func TestClientsLeaveDescriptorsForServers(t *testing.T) {
-	if u := withAllClients(fileUse{limit: 65_535, allowed: 2000}); !u.ample() {
+	if u := withAllClients(fileUse{limit: 65_535, allowed: 2000}); !u.coversAllLimits() {
 		t.Errorf("the buckets cannot reach their limits: %+v", u)
 	}
 	if u := withAllClients(fileUse{limit: 20_000, allowed: 1_000_000}); u.clients < 19_200 {
@@ -31,7 +31,7 @@ func TestBusyBucketsShareTheDescriptors(t *testing.T) {
 					ceiling := u.ceiling(open[i])
 					u.open += ceiling - open[i]
 					open[i] = ceiling
-					if u.clients+u.open+ownFiles > limit {
+					if u.clients+u.open+internalFiles > limit {
 						t.Fatalf("too many descriptors: %+v", u)
 					}
 				}

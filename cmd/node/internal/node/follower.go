@@ -19,12 +19,12 @@ import (
 	"sluice.internal/sluice.git/internal/resident"
 )
 
-// callJudge asks the serving process for a resident.Verdict on each of a list of logins.
-const callJudge = "judge.v1"
+// callCheckLogins asks the serving process whether it would accept each of a list of logins, and for which server.
+const callCheckLogins = "judge.v1"
 
 const (
-	// judgeBatch limits the logins in one call, because ledger calls share the link.
-	judgeBatch = 1000
+	// maxLoginsPerCall limits the size of callCheckLogins, because ledger calls share the link.
+	maxLoginsPerCall = 1000
 	// reviewInterval is how often a previous process reviews its clients.
 	reviewInterval = time.Second
 )
@@ -40,37 +40,37 @@ type follower struct {
 	former      func() formerServers
 	published   *atomic.Pointer[status.Lag]
 
-	mu        sync.Mutex     // held during a reload or a review
-	link      *handover.Link // to the serving process
-	lag       status.Lag
-	agreed    bool // the routes were last found equal, and cannot have diverged since
-	misrouted map[resident.Names]bool
-	applied   bool     // a reload has succeeded since the upgrade
-	eviction  eviction // unchanged once applied is set
-	// dismissals has an entry for each reviewed client: the deadline of its drain, or zero if it may stay.
-	// A client is judged only once for each upgrade, because a later reload disconnects nobody.
-	dismissals map[uint64]time.Time
+	mu          sync.Mutex     // held during a reload or a review
+	link        *handover.Link // to the serving process
+	lag         status.Lag
+	routesMatch bool // both processes routed all clients alike at the last check, and nothing has changed since
+	misrouted   map[resident.Names]bool
+	applied     bool     // a reload has succeeded since the upgrade
+	eviction    eviction // unchanged once applied is set
+	// drainDeadlines has an entry for each reviewed client: the deadline of its drain, or zero if it may stay. A
+	// client's login is checked for refusal only once for each upgrade, because a later reload disconnects nobody.
+	drainDeadlines map[uint64]time.Time
 }
 
 func newFollower(n *Node, l *handover.Link) *follower {
 	return &follower{
 		sessions: n.sessions, link: l, log: n.log.Logger, config: n.config, reloadFiles: n.reloadReplaced, published: &n.status.Lag,
-		former: n.formerServers, dismissals: map[uint64]time.Time{},
+		former: n.formerServers, drainDeadlines: map[uint64]time.Time{},
 	}
 }
 
-// follow makes the next review judge all clients again, by another serving process.
+// follow switches to another serving process, and makes the next review check all clients again.
 func (f *follower) follow(l *handover.Link) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.link = l
-	f.agreed = false
+	f.routesMatch = false
 	f.applied = false
-	maps.DeleteFunc(f.dismissals, func(_ uint64, deadline time.Time) bool { return deadline.IsZero() })
+	maps.DeleteFunc(f.drainDeadlines, func(_ uint64, deadline time.Time) bool { return deadline.IsZero() })
 }
 
-// reloadReplaced reloads a process that has been replaced. It leaves min_idle to the serving process, and
-// returns only the warnings that that process cannot know of.
+// reloadReplaced reloads a process that an upgrade has replaced. It leaves min_idle to the serving process, and
+// returns only the warnings about this process's own connections.
 func (n *Node) reloadReplaced(fallbacks int) (warnings []string, err error) {
 	n.upgrade.closing.Lock()
 	defer n.upgrade.closing.Unlock()
@@ -96,8 +96,8 @@ type reloadOutcome struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// reload reloads the files. Unless it returns an error, no client can then get a connection to another
-// server than it would through the serving process.
+// reload reloads the configuration files. Unless it returns an error, no client can afterwards reach a server other
+// than the one that the serving process would choose.
 func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +114,7 @@ func (f *follower) reload(ctx context.Context, fallbacks int) (reloadOutcome, er
 		}
 	}
 	f.lag.ReloadError = outcome.Failure
-	f.agreed = false
+	f.routesMatch = false
 	return outcome, f.review(ctx)
 }
 
@@ -132,21 +132,21 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// review drains the clients that the serving process would refuse or that use a former server, and holds
-// those that it routes to another server. mu must be held.
+// review drains the clients that the serving process would refuse or that use a bucket's former address. Clients
+// that the serving process routes to another server are made to wait. mu must be held.
 func (f *follower) review(ctx context.Context) error {
 	clients := f.sessions.Residents()
-	isNew := func(c resident.Client) bool { _, known := f.dismissals[c.ID]; return !known }
-	if !f.agreed || slices.ContainsFunc(clients, isNew) {
+	isNew := func(c resident.Client) bool { _, known := f.drainDeadlines[c.ID]; return !known }
+	if !f.routesMatch || slices.ContainsFunc(clients, isNew) {
 		theirs, err := askVerdicts(ctx, f.link, clients)
 		if err != nil {
 			return err
 		}
 		f.holdMisrouted(clients, theirs)
-		f.dismissRefused(clients, theirs)
+		f.scheduleDrains(clients, theirs)
 	}
 	for _, c := range clients {
-		if deadline := f.dismissals[c.ID]; !deadline.IsZero() {
+		if deadline := f.drainDeadlines[c.ID]; !deadline.IsZero() {
 			f.sessions.DrainResident(c, deadline)
 		} else if f.eviction.drains(c, time.Now()) {
 			f.sessions.DrainResident(c, f.eviction.deadline)
@@ -157,7 +157,7 @@ func (f *follower) review(ctx context.Context) error {
 
 type verdicts map[resident.Login]resident.Verdict
 
-// askVerdicts returns another process's verdicts on the clients' logins.
+// askVerdicts asks another process whether it would accept each of the clients' logins, and for which server.
 func askVerdicts(ctx context.Context, link *handover.Link, clients []resident.Client) (verdicts, error) {
 	all := verdicts{}
 	for _, c := range clients {
@@ -165,9 +165,9 @@ func askVerdicts(ctx context.Context, link *handover.Link, clients []resident.Cl
 			all[l] = resident.Verdict{}
 		}
 	}
-	for logins := range slices.Chunk(slices.Collect(maps.Keys(all)), judgeBatch) {
+	for logins := range slices.Chunk(slices.Collect(maps.Keys(all)), maxLoginsPerCall) {
 		var replies []resident.Verdict
-		if err := link.Call(ctx, callJudge, logins, &replies); err != nil {
+		if err := link.Call(ctx, callCheckLogins, logins, &replies); err != nil {
 			return nil, err
 		}
 		if len(replies) != len(logins) {
@@ -198,25 +198,25 @@ func (f *follower) holdMisrouted(clients []resident.Client, theirs verdicts) {
 		f.sessions.HoldResidents(misrouted)
 		f.log.Warn("previous process holds the clients that the serving process routes to another server", "clients", f.lag.Held)
 	}
-	f.agreed = f.lag == status.Lag{}
+	f.routesMatch = f.lag == status.Lag{}
 	f.published.Store(new(f.lag))
 }
 
-// dismissRefused decides on each new client. Console sessions are drained too, because they could change
-// nothing here.
-func (f *follower) dismissRefused(clients []resident.Client, theirs verdicts) {
+// scheduleDrains sets a drain deadline for each new client that the serving process would refuse. Console sessions
+// are drained too, because their commands could change nothing in this process.
+func (f *follower) scheduleDrains(clients []resident.Client, theirs verdicts) {
 	deadline, reasons := time.Now().Add(f.config().ShutdownTimeout), map[string]int{}
 	for _, c := range clients {
-		_, known := f.dismissals[c.ID]
+		_, known := f.drainDeadlines[c.ID]
 		switch why := theirs[c.Login].Refusal; {
 		case known:
 		case c.Console:
-			f.dismissals[c.ID] = deadline
+			f.drainDeadlines[c.ID] = deadline
 		case why != "":
-			f.dismissals[c.ID] = deadline
+			f.drainDeadlines[c.ID] = deadline
 			reasons[why]++
 		default:
-			f.dismissals[c.ID] = time.Time{}
+			f.drainDeadlines[c.ID] = time.Time{}
 		}
 	}
 	for why, count := range reasons {
@@ -224,8 +224,8 @@ func (f *follower) dismissRefused(clients []resident.Client, theirs verdicts) {
 	}
 }
 
-// losses describes each group of clients that cannot stay under the configuration of a new process.
-func (f *follower) losses(ctx context.Context, next *handover.Link) (groups []string, err error) {
+// clientsToDrain describes each group of clients that the configuration of a new process would drain.
+func (f *follower) clientsToDrain(ctx context.Context, next *handover.Link) (groups []string, err error) {
 	clients, former := f.sessions.Residents(), f.former()
 	theirs, err := askVerdicts(ctx, next, clients)
 	if err != nil {
@@ -238,7 +238,7 @@ func (f *follower) losses(ctx context.Context, next *handover.Link) (groups []st
 		case v.Refusal != "":
 			refused++
 			why = v.Refusal
-		case former.serve(c), !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
+		case former.mayBeUsedBy(c), !c.Leased.IsZero() && v.Server != f.sessions.Judge(c.Login).Server:
 			moved++
 		}
 	}

@@ -15,15 +15,15 @@ func (n *Node) formerServers() formerServers {
 	defer n.mu.Unlock()
 	all := formerServers{}
 	for id, b := range n.buckets {
-		if !b.readdressed.IsZero() && b.metrics.Governor.Gauges.Census.Load().Elsewhere(b.target.Address, time.Now()) > 0 {
-			all[id] = b.readdressed
+		if !b.addressChangedAt.IsZero() && b.metrics.Governor.Gauges.Census.Load().Elsewhere(b.target.Address, time.Now()) > 0 {
+			all[id] = b.addressChangedAt
 		}
 	}
 	return all
 }
 
-// serve reports whether a client may hold a connection to one of the servers.
-func (s formerServers) serve(c resident.Client) bool {
+// mayBeUsedBy reports whether a client may hold a connection to its bucket's former address.
+func (s formerServers) mayBeUsedBy(c resident.Client) bool {
 	return !c.Leased.IsZero() && c.Leased.Before(s[c.Login.Bucket])
 }
 
@@ -36,5 +36,5 @@ type eviction struct {
 // drains reports whether a client must be drained now. One in transaction pooling is left alone until the
 // last review, because it stays connected if it releases the server connection in time.
 func (e eviction) drains(c resident.Client, now time.Time) bool {
-	return e.from.serve(c) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
+	return e.from.mayBeUsedBy(c) && (!c.Pooled || e.deadline.Sub(now) < reviewInterval)
 }

@@ -209,7 +209,7 @@ func TestWriteOfAnAlteredProcedureIsKept(t *testing.T) {
 	config.Pool.CodeChecksPerSecond = 0
 	n := nodetest.Start(t, config)
 	c, other := n.Conn(t, "app1"), n.Conn(t, "app1")
-	for range 2 { // the second lookup is a worker's, and so is cached
+	for range 2 { // the second lookup runs in the background, and so is cached
 		executeAll(t, c, "SET IMPLICIT_TRANSACTIONS ON", "EXEC list")
 		executeAll(t, other, "SELECT 1")
 	}
@@ -229,7 +229,7 @@ func TestReadersOfAnAlteredProcedureAreReleased(t *testing.T) {
 	config.Pool.CodeChecksPerSecond = 0
 	n := nodetest.Start(t, config)
 	c, other := n.Conn(t, "app1"), n.Conn(t, "app1")
-	for range 2 { // the second lookup is a worker's, and so is cached
+	for range 2 { // the second lookup runs in the background, and so is cached
 		executeAll(t, c, "SET IMPLICIT_TRANSACTIONS ON", "EXEC list")
 		executeAll(t, other, "SELECT 1")
 	}

@@ -58,8 +58,9 @@ func hostNode(t *testing.T, limit int, schema ...string) (*nodetest.Node, func(h
 	return n, func(host string) *sql.Conn { return n.Conn(t, "app1", "workstation id", host) }
 }
 
-// awaitSearch waits until a node knows which login values a database's code uses. Until then, a request
-// that has waited for storedcode.MaxWait gets a backend with its client's host name, to be safe.
+// awaitSearch waits until a node knows which login properties, such as the host name, a database's stored code
+// reads. Until then, a request that has waited for storedcode.MaxWait gets a backend with its client's host name,
+// to be safe.
 func awaitSearch(t *testing.T, n *nodetest.Node, database string) {
 	t.Helper()
 	c := n.Conn(t, database, "workstation id", n.Config.Proxy.InstanceID) // leaves no backend with another name

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// newInspector returns a bucket's inspector, which lasts across reloads.
+// newInspector returns the inspector that implements inspect_transactions for a bucket. It lasts across reloads.
 func (p *pool) newInspector(log *slog.Logger) *inspect.Inspector {
 	return inspect.New(inspect.Options{
 		Connect: func(ctx context.Context) (storedcode.Conn, error) {
@@ -41,8 +41,8 @@ func logInspection(log *slog.Logger, s inspect.Status) {
 	}
 }
 
-// configureInspector applies inspect_transactions. Without a login it is on too, so that status says
-// what is missing.
+// configureInspector applies inspect_transactions. The inspector is enabled even if the bucket has no login, so
+// that its status reports the missing login.
 func (p *pool) configureInspector(c *configs.Config, b configs.EffectiveBucket) {
 	p.inspector.SetEnabled(c.Inspects(b) || b.InspectTransactions && !b.HasLogin())
 }

@@ -23,7 +23,7 @@ func inspectingConfig(s *sandbox.Server, limit int, on bool) *configs.Config {
 	return c
 }
 
-// A reload enables the inspector, which gets an answer although a client has every other connection.
+// A reload enables the inspector, whose query runs although a client has every other connection.
 func TestInspectorIsWired(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

@@ -18,11 +18,11 @@ type Layout struct {
 	Version    int               `json:"version"` // version of the handover protocol
 	Accounting fleet.Accounting  `json:"accounting"`
 	Listen     map[string]string `json:"listen"` // listening host, by port
-	// KeepsClients means that the process supports a previous process that goes on serving. If either process
-	// of an upgrade lacks this, the old one drains.
+	// KeepsClients means that the process supports upgrades in which the old process keeps serving its clients. If
+	// either process of an upgrade lacks this, the old one drains.
 	KeepsClients bool `json:"keeps_clients,omitempty"`
-	// Attaches means that the process can direct a previous process that did not start it. Without this,
-	// an upgrade drains such a process first.
+	// Attaches means that the process can connect to and control a previous process that did not start it. Without
+	// this, an upgrade drains such a process first.
 	Attaches bool `json:"attaches,omitempty"`
 }
 

@@ -80,7 +80,7 @@ type Node struct {
 	files         fileBudget
 	memory        *memlimit.Monitor // may be nil
 	maxClients    atomic.Int64      // proxy.max_client_connections
-	tls           *clientTLS        // apart from the Node, which relayed connections must not keep in memory
+	tls           *clientTLS        // allocated separately, so that relayed connections do not keep the Node in memory
 	background    sync.WaitGroup    // the node's background goroutines
 	http          httpServers
 	sockets       *sockets.Sockets
@@ -110,8 +110,8 @@ type Options struct {
 	// Next is called by Upgrade to start the new version. If the two versions cannot run side by side,
 	// it only checks that the new one could start. If Next is nil, the node cannot be upgraded.
 	Next func(context.Context, *Node, *Upgrade) error
-	// Crashes is the record in CrashDir. The node enters it, and the owner of the process must leave it. If it
-	// is nil, no crash of this process is reported.
+	// Crashes is the record in CrashDir. The node calls its Enter, and the owner of the process must call Leave. If
+	// it is nil, no crash of this process is reported.
 	Crashes *crashes.Record
 	// BlindAnalyzer sets statement.Judge.Blind. It is for tests.
 	BlindAnalyzer bool

@@ -16,13 +16,13 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/tlsrelay"
 )
 
-// passingPatience is passing.Sender.Patience. A client waits for at most two batches.
-const passingPatience = 400 * time.Millisecond
+// passingTimeout is passing.Sender.ResponseTimeout. A client waits for at most two batches.
+const passingTimeout = 400 * time.Millisecond
 
 // passingState holds a node's state for clients that change processes in an upgrade.
 type passingState struct {
-	relay    *tlsrelay.Relay // set by passClients; it outlives the node
-	relays   tlsrelay.Census // the relays of this process's clients
+	relay    *tlsrelay.Relay     // set by passClients; it outlives the node
+	relays   tlsrelay.ConnCounts // the relays of this process's clients
 	received passing.Totals
 }
 
@@ -53,7 +53,7 @@ func (n *Node) passClients(ctx context.Context, conn *net.UnixConn) {
 }
 
 func (n *Node) runSender(ctx context.Context, conn *net.UnixConn) (passed int, err error) {
-	if n.passing.relay == nil { // it serves all successors
+	if n.passing.relay == nil { // one relay serves all successors
 		if n.passing.relay, err = tlsrelay.New(); err != nil {
 			return 0, err
 		}
@@ -63,7 +63,7 @@ func (n *Node) runSender(ctx context.Context, conn *net.UnixConn) (passed int, e
 	defer departures.Close()
 	limit := fileLimit()
 	sender := passing.Sender[*session.Departure]{
-		Conn: conn, Ready: departures.Ready(), Client: departingClient, Patience: passingPatience,
+		Conn: conn, Ready: departures.Ready(), Client: departingClient, ResponseTimeout: passingTimeout,
 		Relay: relay, Self: tlsrelay.Process{PID: os.Getpid(), Version: n.status.Version},
 		CanRelay: func() error {
 			return checkFilesForPassing(limit, n.sessions.Connections()+n.countFiles().open+2*relay.Clients())
@@ -95,7 +95,7 @@ func (n *Node) receiveClients(conn *net.UnixConn) {
 // arrive implements passing.Receiver.Arrive. proxy.max_client_connections does not apply, because the
 // client is already connected to the node.
 func (n *Node) arrive(state []byte, socket net.Conn) (passing.Arrival, error) {
-	// Package net has just applied its default to the socket, which the old process shares.
+	// Package net has just applied its default keep-alive settings to the socket, which the old process shares.
 	if tcp, ok := socket.(*net.TCPConn); ok && n.sessions.KeepAlive.Enable {
 		_ = tcp.SetKeepAliveConfig(n.sessions.KeepAlive) // the next read reports a broken connection
 	}

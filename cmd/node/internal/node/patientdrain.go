@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// A patient drain releases at most releaseBatch clients per releaseInterval, so that their logins
-// do not overload the other nodes.
+// During shutdown_patience, at most disconnectBatch clients are disconnected per disconnectInterval, so that their
+// new logins do not overload the other nodes.
 const (
-	releaseBatch    = 50
-	releaseInterval = 250 * time.Millisecond
+	disconnectBatch    = 50
+	disconnectInterval = 250 * time.Millisecond
 )
 
-// ShutDown is Drain with shutdown_patience, for a node that stops. That phase can last for hours,
-// so it reloads the configuration for each value from reloads.
+// ShutDown is like Drain, but first waits for up to shutdown_patience. That can last for hours, so it reloads the
+// configuration for each value from reloads.
 func (n *Node) ShutDown(reloads <-chan os.Signal) (interrupted int) {
 	return n.shutDown(reloads, time.Sleep)
 }
@@ -24,9 +24,9 @@ func (n *Node) shutDown(reloads <-chan os.Signal, sleep func(time.Duration)) (in
 	return n.finishDrain()
 }
 
-// drainPatiently closes the client port, and for up to shutdown_patience disconnects only clients
-// that recover their sessions. It returns early when busy returns false and no slot is lent. A reload
-// can change the time that remains.
+// drainPatiently closes the client port, and for up to shutdown_patience disconnects only clients whose drivers
+// support session recovery. It returns early when busy returns false and no slot is lent. A reload can change the
+// time that remains.
 func (n *Node) drainPatiently(busy func() bool, reloads <-chan os.Signal) {
 	cfg := n.config()
 	if cfg.ShutdownPatience == 0 {
@@ -36,9 +36,9 @@ func (n *Node) drainPatiently(busy func() bool, reloads <-chan os.Signal) {
 	n.life.Drain()
 	n.port.close()
 	n.fleet.RecallLoans()
-	for start := time.Now(); (busy() || n.fleet.Lends()) && time.Since(start) < cfg.ShutdownPatience; cfg = n.config() {
-		n.sessions.DrainRecoverable(releaseBatch, start.Add(cfg.ShutdownPatience+cfg.ShutdownTimeout))
-		time.Sleep(releaseInterval)
+	for start := time.Now(); (busy() || n.fleet.HasLentSlots()) && time.Since(start) < cfg.ShutdownPatience; cfg = n.config() {
+		n.sessions.DrainRecoverable(disconnectBatch, start.Add(cfg.ShutdownPatience+cfg.ShutdownTimeout))
+		time.Sleep(disconnectInterval)
 		select {
 		case <-reloads:
 			_ = n.Reload() // Reload logs its errors

@@ -51,7 +51,7 @@ func (p *pool) settingsFor(c *configs.Config, mode configs.PoolingMode, pins con
 	case configs.PoolingTransaction:
 		p.metrics.RegisterPrepared(p.statements)
 		p.metrics.RegisterInspector(p.inspector)
-		j = newJudge(c, silenced, 0) // each client adds its own raised reasons
+		j = newJudge(c, silenced, 0) // each client adds the pins.raise of its own route
 		j.Texts = p.texts
 		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead {
@@ -84,8 +84,8 @@ func (p *pool) hasFreeCapacity() bool {
 	return g.Waiting.Load() == 0 && g.InUse() < g.Limit.Load()
 }
 
-// selectPooling sets the functions of r that select a login's pooling settings. For clients that
-// have theirs already, see conversion.go.
+// selectPooling sets the functions of r that select a login's pooling settings. For clients that are already
+// connected, see conversion.go.
 func (n *Node) selectPooling(r *session.Routing, c *configs.Config) {
 	type way struct {
 		transaction *session.TransactionSettings

@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/internal/resident"
 )
 
-// This file is how the serving process directs the previous ones. retire.go is their side.
+// This file has the serving process's control of the previous ones. retire.go has their side.
 
 const (
 	// previousReloadTimeout is below the timeout of FLEET RELOAD.
@@ -29,24 +29,24 @@ const (
 // previousProcess is an older process of the node, which may have ended.
 type previousProcess struct {
 	*handover.Connection
-	sibling fleet.Sibling
-	program program
-	follows bool  // its layout has KeepsClients
-	clients int64 // as counted by the latest upgrade, which owns this field
+	sibling     fleet.Sibling
+	processInfo processInfo
+	follows     bool  // its layout has KeepsClients
+	clients     int64 // as counted by the latest upgrade, which owns this field
 }
 
-// program identifies a process to operators. It is empty for versions before 0.12.0.
-type program struct {
+// processInfo identifies a process to operators. It is empty for versions before 0.12.0.
+type processInfo struct {
 	PID     int    `json:"pid"`
 	Version string `json:"version"`
 }
 
-// previousProcesses returns those that are running, the oldest first.
+// previousProcesses returns the previous processes that are still running, the oldest first.
 func (n *Node) previousProcesses() []*previousProcess {
 	return slices.DeleteFunc(slices.Clone(n.upgrade.previous), (*previousProcess).Ended)
 }
 
-// forEach calls f for all processes at once, and waits for it.
+// forEach calls f for all processes concurrently, and waits for the calls.
 func forEach(previous []*previousProcess, f func(i int, p *previousProcess)) {
 	var calls sync.WaitGroup
 	for i, p := range previous {
@@ -61,7 +61,7 @@ func (n *Node) attachPrevious(p *previousProcess) {
 	if !p.follows {
 		return
 	}
-	handover.Handle(p.Link, callJudge, func(_ context.Context, logins []resident.Login) (any, error) {
+	handover.Handle(p.Link, callCheckLogins, func(_ context.Context, logins []resident.Login) (any, error) {
 		all := make([]resident.Verdict, len(logins))
 		for i, login := range logins {
 			all[i] = n.sessions.Judge(login)
@@ -88,7 +88,7 @@ func (n *Node) awaitEnd(p *previousProcess) {
 		done(nil)
 	} else {
 		n.log.Warn("the previous process ended unexpectedly; any clients that it served or relayed are disconnected")
-		n.crashes.Add(crashes.Crash{PID: p.program.PID, Version: p.program.Version, Noticed: time.Now().UTC()})
+		n.crashes.Add(crashes.Crash{PID: p.processInfo.PID, Version: p.processInfo.Version, Noticed: time.Now().UTC()})
 	}
 	p.Close()
 	n.fleet.SiblingEnded(n.config(), p.sibling.Process, closedAtServers)
@@ -108,7 +108,7 @@ func closePrevious(previous []*previousProcess) {
 // reloadPrevious passes a reload on to the previous processes. before is the configuration that the reload
 // has replaced.
 func (n *Node) reloadPrevious(before *configs.Config, fallbacks int) ([]string, error) {
-	if n.life.Phase() == lifecycle.Starting { // another process serves
+	if n.life.Phase() == lifecycle.Starting { // the old process is still the serving one
 		return nil, nil
 	}
 	previous := n.previousProcesses()

@@ -151,7 +151,7 @@ func (c *habitClient) failing(text, holds string) {
 	c.holds(holds)
 }
 
-// answered reads the response to a request that was sent with the given result.
+// answered reads the response to a request. sent is the error of sending it.
 func (c *habitClient) answered(sent error) {
 	c.t.Helper()
 	if sent != nil {

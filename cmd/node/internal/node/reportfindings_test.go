@@ -63,7 +63,7 @@ func TestReportNamesUsersOfSessionIdentity(t *testing.T) {
 	}
 }
 
-// A client does not wait for the observer, which must keep the order of its requests.
+// A client does not wait for observe mode's analysis, which must still process its requests in order.
 func TestReportFollowsPipelinedAndCancelledRequests(t *testing.T) {
 	t.Parallel()
 	n := new(habit).start(t, configs.PoolingObserve)

@@ -39,7 +39,7 @@ func TestReportPredictsServerLogins(t *testing.T) {
 		client := clients[i%tenants]
 		client.answered(client.Batch("SELECT 1", 0))
 	}
-	// The limit depends on the speed of the machine, but the distances do not.
+	// The recommended limit depends on the speed of the machine, but the pattern of pool key reuse does not.
 	r := fetchReport(t, n, "")
 	b := r.Buckets[0]
 	if d := b.Reuse.ByDatabase; d.LoginShare(2) < 0.5 || d.LoginShare(tenants) != 0 || b.LoginTime.Count < tenants {

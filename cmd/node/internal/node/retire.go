@@ -12,27 +12,26 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/lifecycle"
 )
 
-// This file is the life of a process after another one has replaced it. previous.go is the serving
-// process's side.
+// This file has what a process does after an upgrade has replaced it. previous.go has the serving process's side.
 
 // The calls from the serving process to a previous one.
 const (
-	callClients = "clients.v1" // returns the number of clients
-	callDrain   = "drain.v1"   // carries a drainOrder, and starts the drain
-	callReload  = "reload.v1"  // carries the confirmed number of fallbacks; returns a reloadOutcome
-	callMetrics = "metrics.v1" // returns the samples; see telemetry.Metrics.SinceNow
-	callLosses  = "losses.v1"  // names the new process of an upgrade; returns follower.losses
-	callFollow  = "follow.v1"  // names the new process, which now serves; returns a reloadOutcome
+	callClients        = "clients.v1" // returns the number of clients
+	callDrain          = "drain.v1"   // carries a drainRequest, and starts the drain
+	callReload         = "reload.v1"  // carries the argument of RELOAD FALLBACKS; returns a reloadOutcome
+	callMetrics        = "metrics.v1" // returns the samples; see telemetry.Metrics.SinceNow
+	callClientsToDrain = "losses.v1"  // names the new process of an upgrade; returns follower.clientsToDrain
+	callFollow         = "follow.v1"  // names the new process, which now serves; returns a reloadOutcome
 )
 
 // retirement is the state of a process that has been replaced.
 type retirement struct {
-	node       *Node
-	successors successors
-	follower   *follower                  // nil unless the successor passes its reloads on
-	order      atomic.Pointer[drainOrder] // nil unless a further upgrade waits for the drain
-	stopping   atomic.Bool                // the serving process has announced its shutdown
-	orphaned   atomic.Bool                // the serving process has ended
+	node           *Node
+	successors     successors
+	follower       *follower                    // nil unless the successor forwards its reloads to this process
+	requestedDrain atomic.Pointer[drainRequest] // nil unless a further upgrade waits for the drain
+	stopping       atomic.Bool                  // the serving process has announced its shutdown
+	orphaned       atomic.Bool                  // the serving process has ended
 
 	open  context.Context // ends when the node has closed; set by Retire
 	tasks sync.WaitGroup
@@ -42,23 +41,23 @@ func newRetirement(n *Node, next *successor) *retirement {
 	return &retirement{node: n, successors: successors{running: []*successor{next}, serving: next}}
 }
 
-// drainOrder asks the previous process to make way for a further upgrade.
-type drainOrder struct {
+// drainRequest asks a previous process to drain, so that a further upgrade can start.
+type drainRequest struct {
 	Limit time.Duration `json:"limit,omitempty"` // how long the upgrade can wait; 0 means no limit
 }
 
 // idleDrainTime is how long a further upgrade waits for idle clients to drop their session state.
 const idleDrainTime = 3 * time.Second
 
-// times returns the drain times of a process that was replaced some time ago. No client gets less than if
-// the drain had begun then. o may be nil.
-func (o *drainOrder) times(timeout, sinceReplaced time.Duration) drainTimes {
+// times returns the drain times of a process that was replaced some time ago. No client gets less time than if the
+// drain had begun at the replacement. o may be nil.
+func (o *drainRequest) times(timeout, sinceReplaced time.Duration) drainTimes {
 	if o == nil {
 		return fullDrain(timeout)
 	}
-	owed := timeout - sinceReplaced
+	remaining := timeout - sinceReplaced
 	busy := min(timeout, cmp.Or(o.Limit, timeout))
-	return drainTimes{idle: max(owed, min(busy, idleDrainTime)), busy: max(owed, busy)}
+	return drainTimes{idle: max(remaining, min(busy, idleDrainTime)), busy: max(remaining, busy)}
 }
 
 // Retire serves this process's clients after HandOver, until none is left or they must be drained, and
@@ -85,7 +84,7 @@ func (n *Node) Retire(reload func()) error {
 			n.serveDuringShutdown(func() bool { return busy() && !r.orphaned.Load() })
 		}
 	}
-	times := r.order.Load().times(n.config().ShutdownTimeout, time.Since(replaced))
+	times := r.requestedDrain.Load().times(n.config().ShutdownTimeout, time.Since(replaced))
 	n.drain(times, busy, r.orphaned.Load) // no process outlives the serving one, whatever its own shutdown_timeout
 	first.StopAccepting()
 	closed()
@@ -101,14 +100,15 @@ func (n *Node) SignalServing(sig os.Signal) error {
 	return n.upgrade.retirement.Load().successors.current().Process.Signal(sig)
 }
 
-// keepServing returns when no client or loan is left, a drain has been ordered, or the serving process stops.
+// keepServing returns when no client or lent slot is left, a drain has been requested, or the serving process
+// stops.
 func (r *retirement) keepServing() {
 	n := r.node
 	n.log.Info("serving the remaining clients", "clients", n.sessions.Connections(), "successor", r.successors.current().Process.Pid)
 	defer runUntilStopped(r.follower.run)()
 	serves := func() bool {
-		needed := n.sessions.Connections() > 0 || n.fleet.Lends()
-		return needed && r.order.Load() == nil && !r.stopping.Load() && !r.orphaned.Load()
+		needed := n.sessions.Connections() > 0 || n.fleet.HasLentSlots()
+		return needed && r.requestedDrain.Load() == nil && !r.stopping.Load() && !r.orphaned.Load()
 	}
 	for serves() {
 		to := r.successors.current()

@@ -10,15 +10,15 @@ import (
 func TestDrainTimesOfAPreviousProcess(t *testing.T) {
 	const s = time.Second
 	for name, tc := range map[string]struct {
-		order *drainOrder
+		order *drainRequest
 		since time.Duration
 		want  drainTimes
 	}{
 		"the node stops": {nil, time.Hour, drainTimes{30 * s, 30 * s}},
-		"no limit":       {&drainOrder{}, time.Hour, drainTimes{3 * s, 30 * s}},
-		"long limit":     {&drainOrder{90 * s}, time.Hour, drainTimes{3 * s, 30 * s}},
-		"short limit":    {&drainOrder{10 * s}, time.Hour, drainTimes{3 * s, 10 * s}},
-		"just replaced":  {&drainOrder{10 * s}, 5 * s, drainTimes{25 * s, 25 * s}},
+		"no limit":       {&drainRequest{}, time.Hour, drainTimes{3 * s, 30 * s}},
+		"long limit":     {&drainRequest{90 * s}, time.Hour, drainTimes{3 * s, 30 * s}},
+		"short limit":    {&drainRequest{10 * s}, time.Hour, drainTimes{3 * s, 10 * s}},
+		"just replaced":  {&drainRequest{10 * s}, 5 * s, drainTimes{25 * s, 25 * s}},
 	} {
 		if got := tc.order.times(30*s, tc.since); got != tc.want {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A previous process has a link to each newer process of its node. It follows the one that serves: that
-// one judges its clients, receives them, and is its gateway.
+// A previous process has a link to each newer process of its node, and follows the serving one. That process checks
+// the logins of its clients, receives the clients that pass, and is its gateway to other nodes.
 
 // successor is a newer process of the node.
 type successor struct {
@@ -55,7 +55,7 @@ func (l *successors) find(name limits.Process) *successor {
 	return nil
 }
 
-// promote makes s the serving process. It returns false unless s is running, and newer than that.
+// promote makes s the serving process. It returns false unless s is running, and is newer than the current one.
 func (l *successors) promote(s *successor) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -66,8 +66,8 @@ func (l *successors) promote(s *successor) bool {
 	return true
 }
 
-// remove forgets a process that has ended. If it was serving, heir is the next newer process, or nil.
-func (l *successors) remove(s *successor) (wasServing bool, heir *successor) {
+// remove forgets a process that has ended. If it was serving, replacement is the next newer process, or nil.
+func (l *successors) remove(s *successor) (wasServing bool, replacement *successor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.Index(l.running, s)
@@ -76,10 +76,10 @@ func (l *successors) remove(s *successor) (wasServing bool, heir *successor) {
 		return false, nil
 	}
 	if i < len(l.running) {
-		heir = l.running[i]
-		l.serving = heir
+		replacement = l.running[i]
+		l.serving = replacement
 	}
-	return true, heir
+	return true, replacement
 }
 
 // serveSuccessor answers the calls of a newer process.
@@ -87,26 +87,26 @@ func (r *retirement) serveSuccessor(s *successor) {
 	n, l, samples := r.node, s.Link, r.node.metrics.SinceNow()
 	handover.Handle(l, callMetrics, func(context.Context, any) (any, error) { return samples(), nil })
 	handover.Handle(l, callClients, func(context.Context, any) (any, error) { return n.sessions.Metrics.Clients.Load(), nil })
-	handover.Handle(l, callDrain, func(_ context.Context, o drainOrder) (any, error) {
-		r.order.Store(&o)
+	handover.Handle(l, callDrain, func(_ context.Context, o drainRequest) (any, error) {
+		r.requestedDrain.Store(&o)
 		return nil, nil
 	})
 	handover.Handle(l, callReload, func(ctx context.Context, fallbacks int) (any, error) {
 		select {
-		case <-s.followed: // until then, the clients would be judged by another process
+		case <-s.followed: // until then, the clients would be checked against another process's configuration
 			return r.follower.reload(ctx, fallbacks)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	})
-	handover.Handle(l, callLosses, func(ctx context.Context, name limits.Process) (any, error) {
+	handover.Handle(l, callClientsToDrain, func(ctx context.Context, name limits.Process) (any, error) {
 		switch next := r.successors.find(name); {
 		case n.life.Phase().Drains():
 			return nil, nil
 		case next == nil:
 			return nil, errors.New("the new process has not attached to the previous one")
 		default:
-			return r.follower.losses(ctx, next.Link)
+			return r.follower.clientsToDrain(ctx, next.Link)
 		}
 	})
 	handover.Handle(l, callFollow, func(ctx context.Context, name limits.Process) (any, error) {
@@ -154,7 +154,7 @@ func (r *retirement) acceptSuccessors(first *handover.Successor) {
 	}
 }
 
-// watchSuccessor returns when s has ended, or when the node has closed and s has been told.
+// watchSuccessor returns when s has ended, or when the node has closed and has sent stepLeft to s.
 func (r *retirement) watchSuccessor(s *successor) {
 	if done, err := s.Await(r.open, stepStopping, nil); err == nil {
 		r.stopping.Store(true)
@@ -169,9 +169,9 @@ func (r *retirement) watchSuccessor(s *successor) {
 		s.Close()
 		return
 	}
-	switch wasServing, heir := r.successors.remove(s); {
-	case heir != nil: // if its upgrade is incomplete, it ends too
-		r.follow(r.open, heir)
+	switch wasServing, replacement := r.successors.remove(s); {
+	case replacement != nil: // if that process's upgrade is incomplete, it ends too
+		r.follow(r.open, replacement)
 	case wasServing:
 		r.orphaned.Store(true)
 	}
@@ -179,7 +179,7 @@ func (r *retirement) watchSuccessor(s *successor) {
 	r.node.fleet.SiblingEnded(r.node.config(), s.name, false)
 }
 
-// unlessClosed calls f, and keeps the node from closing meanwhile. It returns false if that has begun.
+// unlessClosed calls f, and keeps the node from closing meanwhile. It returns false if the node has begun to close.
 func (n *Node) unlessClosed(f func()) bool {
 	n.upgrade.closing.Lock()
 	defer n.upgrade.closing.Unlock()

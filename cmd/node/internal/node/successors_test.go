@@ -8,9 +8,9 @@ import (
 func TestWhichSuccessorServes(t *testing.T) {
 	first, failed, second, third := newSuccessor(nil, "first"), newSuccessor(nil, "failed"), newSuccessor(nil, "second"), newSuccessor(nil, "third")
 	l := successors{running: []*successor{first}, serving: first}
-	remove := func(s *successor, wasServing bool, heir *successor) {
+	remove := func(s *successor, wasServing bool, replacement *successor) {
 		t.Helper()
-		if was, next := l.remove(s); was != wasServing || next != heir {
+		if was, next := l.remove(s); was != wasServing || next != replacement {
 			t.Errorf("%s was serving: %v; its heir is %v", s.name, was, next)
 		}
 	}

@@ -51,7 +51,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 	}
 	direct := &previousProcess{
 		Connection: &old.Connection, sibling: fleet.Sibling{Process: o.Fleet.Process, StateFile: o.Fleet.StateFile},
-		program: o.program(len(old.Earlier)), follows: o.Layout.KeepsClients,
+		processInfo: o.processInfo(len(old.Earlier)), follows: o.Layout.KeepsClients,
 	}
 	n.attachPrevious(direct)
 	if err = n.open(); err == nil {
@@ -64,7 +64,7 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 	}
 	if err == nil {
 		if err = n.restore(state); err == nil {
-			if !o.Layout.Attaches { // that version has not looked for crashes
+			if !o.Layout.Attaches { // the old version does not detect crashes, so their files may be stale
 				n.crashes.Forget()
 			}
 			n.activate()
@@ -85,11 +85,11 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 	return n, nil
 }
 
-func (o upgradeOffer) program(i int) program {
+func (o upgradeOffer) processInfo(i int) processInfo {
 	if i < len(o.Programs) {
 		return o.Programs[i]
 	}
-	return program{}
+	return processInfo{}
 }
 
 // attachEarlier connects this process to the previous processes of earlier upgrades, and sets their links in
@@ -99,14 +99,14 @@ func attachEarlier(ctx context.Context, old *handover.Predecessor, o *upgradeOff
 	if len(old.Earlier) != len(o.Fleet.Earlier) || len(old.Earlier) >= fleet.MaxPrevious {
 		return nil, errors.New("the node has too many previous processes for this version")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, maxSettleWait, errPreviousStillRunning)
+	ctx, cancel := context.WithTimeoutCause(ctx, maxPreviousWait, errPreviousStillRunning)
 	defer cancel()
 	for i, socket := range old.Earlier {
 		c, err := socket.Attach(string(o.Fleet.Successor))
 		if err != nil {
 			return earlier, fmt.Errorf("connect to the previous process: %w", err)
 		}
-		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], program: o.program(i), follows: true}
+		p := &previousProcess{Connection: c, sibling: o.Fleet.Earlier[i], processInfo: o.processInfo(i), follows: true}
 		if done, err := c.Await(ctx, stepAttached, nil); err == nil {
 			done(nil)
 			o.Fleet.Earlier[i].Link = c.Link
@@ -114,7 +114,7 @@ func attachEarlier(ctx context.Context, old *handover.Predecessor, o *upgradeOff
 			continue
 		}
 		closePrevious([]*previousProcess{p})
-		if err := old.Call(ctx, callSettled, nil, nil); err != nil {
+		if err := old.Call(ctx, callAwaitSlots, nil, nil); err != nil {
 			return earlier, err
 		}
 	}

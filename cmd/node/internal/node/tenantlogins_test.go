@@ -59,7 +59,7 @@ func TestSharingBeginsWithTheSecondDatabase(t *testing.T) {
 		t.Errorf("the first call cost %d logins", got)
 	}
 
-	// This client gets the response to a login that skipped the test for sharing.
+	// This client gets the response to a login that skipped the test of whether its database can share connections.
 	loginTo(t, n, logins[1])
 	expectIn(t, first, "app1", 0)
 	later := loginTo(t, n, logins[0])

@@ -62,7 +62,8 @@ func ignoresErrorsFunc(r *configs.Router) func(session.Client) bool {
 		return nil
 	}
 	return func(who session.Client) bool {
-		// The route describes the program, so it also applies while the client is still on another bucket.
+		// A route's ignores_errors describes the application, so it applies even while the client is still on
+		// another bucket.
 		if i := matchRoute(r, who); i >= 0 && c.Routes[i].IgnoresErrors != nil {
 			return *c.Routes[i].IgnoresErrors
 		}

@@ -26,7 +26,7 @@ type Trial struct {
 	// RDS means that a login reached Amazon RDS. LacksDefinitions is tested only there, and means
 	// that the login lacks VIEW DEFINITION in one of the bucket's databases.
 	RDS, LacksDefinitions bool
-	// InspectionFailure is why inspect_transactions would be inactive. It is tested only if that is set.
+	// InspectionFailure is why inspect_transactions would be inactive. It is tested only if that setting is on.
 	InspectionFailure error
 
 	server serverIdentity

@@ -26,7 +26,7 @@ import (
 // except the last. A process of an earlier upgrade has only stepAttached and the last two.
 const (
 	stepPrepare  = "prepare"  // start and join the ledger, but accept nothing; carries an upgradeOffer
-	stepAttached = "attached" // the process of an earlier upgrade answers the calls of the new one
+	stepAttached = "attached" // a process of an earlier upgrade is ready for the new one's calls
 	stepActivate = "activate" // accept clients; carries the runtimeState
 	stepPeers    = "peers"    // open the ports for other nodes; carries gossip addresses
 	stepLeft     = "left"     // the old process has ended; reports whether servers confirmed all its disconnects
@@ -40,8 +40,8 @@ const (
 	stepTimeout = 5 * time.Second
 )
 
-// callSettled asks the old process to wait until the earlier processes have ended, and their slots are released.
-const callSettled = "settled.v1"
+// callAwaitSlots asks the old process to wait until the earlier processes have ended, and their slots are released.
+const callAwaitSlots = "settled.v1"
 
 type upgradeOffer struct {
 	Fleet  fleet.Offer  `json:"fleet"`
@@ -49,7 +49,7 @@ type upgradeOffer struct {
 	LastID actor.ID     `json:"last_id"`
 	State  runtimeState `json:"state"`
 	// Programs has an element for each process of Fleet.Earlier, and then one for the old process.
-	Programs []program `json:"programs,omitempty"`
+	Programs []processInfo `json:"programs,omitempty"`
 }
 
 // upgradeState holds a node's state for upgrades.
@@ -76,10 +76,10 @@ type Upgrade struct {
 	drained int64         // clients of an earlier upgrade's process whose drain has begun
 	notes   []string      // for the operator
 
-	kept []*previousProcess // the previous processes that stay, the oldest first
+	kept []*previousProcess // the previous processes that keep running, the oldest first
 }
 
-// AttachSockets returns the sockets through which the new process reaches the previous processes that stay.
+// AttachSockets returns the sockets through which the new process reaches the previous processes that keep running.
 func (u *Upgrade) AttachSockets() (all []*handover.AttachSocket) {
 	for _, p := range u.kept {
 		all = append(all, p.AttachSocket)
@@ -96,7 +96,7 @@ func (u *Upgrade) allowDrain(clients string) error {
 	return nil
 }
 
-// AcceptsClients begins the outcome of an upgrade whose new process has taken over the ports.
+// AcceptsClients is the prefix of Node.Upgrade's first line if the new process has taken over the ports.
 const AcceptsClients = "the new version accepts clients"
 
 // Errors that prevent an upgrade.
@@ -203,12 +203,12 @@ func (n *Node) HandOver(ctx context.Context, u *Upgrade, next *handover.Successo
 	offer := n.offer(u, next.Link)
 	s := newSuccessor(next, offer.Fleet.Successor)
 	r := newRetirement(n, s)
-	handover.Handle(next.Link, callSettled, func(ctx context.Context, _ any) (any, error) { return nil, n.fleet.AwaitSettled(ctx, s.name) })
+	handover.Handle(next.Link, callAwaitSlots, func(ctx context.Context, _ any) (any, error) { return nil, n.fleet.AwaitSlotsReleased(ctx, s.name) })
 	err := next.Step(ctx, stepPrepare, offer)
 	if err == nil && u.follows {
 		r.follower = newFollower(n, next.Link)
 		r.serveSuccessor(s)
-		err = u.checkLosses(ctx, r.follower, s)
+		err = u.checkClientsToDrain(ctx, r.follower, s)
 	}
 	if err == nil {
 		n.life.Enter(lifecycle.HandingOver) // from here on the console refuses to change the runtime state
@@ -245,25 +245,26 @@ func (n *Node) offer(u *Upgrade, l *handover.Link) upgradeOffer {
 	var earlier []fleet.Sibling
 	for _, p := range u.kept {
 		earlier = append(earlier, p.sibling)
-		o.Programs = append(o.Programs, p.program)
+		o.Programs = append(o.Programs, p.processInfo)
 	}
-	o.Programs = append(o.Programs, program{os.Getpid(), n.status.Version})
+	o.Programs = append(o.Programs, processInfo{os.Getpid(), n.status.Version})
 	o.Fleet = n.fleet.Offer(n.config(), l, earlier)
 	return o
 }
 
-// checkLosses notes the clients of all processes that cannot stay under the configuration of the next one.
-func (u *Upgrade) checkLosses(ctx context.Context, f *follower, next *successor) error {
-	if u.mode == status.UpgradeWithDrain { // MakeWay has counted all clients
+// checkClientsToDrain calls allowDrain for the clients, in any process, that the new process's configuration would
+// drain.
+func (u *Upgrade) checkClientsToDrain(ctx context.Context, f *follower, next *successor) error {
+	if u.mode == status.UpgradeWithDrain { // PrepareUpgrade has counted all clients
 		return nil
 	}
-	groups, err := f.losses(ctx, next.Link)
+	groups, err := f.clientsToDrain(ctx, next.Link)
 	if err != nil {
 		return err
 	}
 	for _, p := range u.kept {
 		var theirs []string
-		if err := p.Call(ctx, callLosses, next.name, &theirs); err != nil && !p.Ended() {
+		if err := p.Call(ctx, callClientsToDrain, next.name, &theirs); err != nil && !p.Ended() {
 			return err
 		}
 		groups = append(groups, theirs...)
@@ -274,8 +275,8 @@ func (u *Upgrade) checkLosses(ctx context.Context, f *follower, next *successor)
 	return u.allowDrain(strings.Join(groups, ", and "))
 }
 
-// follow makes this process and the previous ones follow the next. A previous process that misses the call
-// follows when this one has ended.
+// follow makes this process and the previous ones apply the new process's configuration, and use it as their
+// gateway. A previous process that misses the call does so when this one has ended.
 func (u *Upgrade) follow(ctx context.Context, r *retirement, next *successor) {
 	outcomes := make([]reloadOutcome, len(u.kept))
 	var earlier sync.WaitGroup

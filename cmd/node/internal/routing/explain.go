@@ -5,8 +5,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Explain returns the step of routing that chooses a client's bucket. If the client keeps that bucket
-// only until an operator confirms a removal, removed is the removed name.
+// Explain returns the kind of routing rule that chooses a client's bucket. If the client keeps that bucket only
+// until an operator confirms a removal from the mapping, removed is the removed name.
 func (t *Table) Explain(who session.Client) (by configs.RoutedBy, removed string) {
 	l := configs.Login{
 		ServerName: ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,

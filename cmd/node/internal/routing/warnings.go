@@ -10,16 +10,16 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// This file finds rules that do not route as their author probably thinks. It changes none of them:
-// an entry that began to match would move connected clients to another server.
+// This file finds routing rules that probably do not work as intended. It only warns, because a corrected rule
+// would move connected clients to another server.
 
 // DeadRoutes returns a warning for each route that cannot match.
 func DeadRoutes(r *configs.Router) (warnings []string) {
 	routes := r.Config().Routes
 	for i, route := range routes {
-		if problem := misspelling(route.ServerName); problem != "" {
+		if problem := serverNameProblem(route.ServerName); problem != "" {
 			warnings = append(warnings, fmt.Sprintf("routes[%d]: server_name %q %s", i, route.ServerName, problem))
-		} else if j := hidingRoute(r, i); j >= 0 && hasConditions(routes[j]) { // package configs reports a route without conditions
+		} else if j := shadowingRoute(r, i); j >= 0 && hasConditions(routes[j]) { // package configs reports a route without conditions
 			warnings = append(warnings, fmt.Sprintf("routes[%d] never matches, because routes[%d] matches its logins first; move it up, or remove it", i, j))
 		}
 	}
@@ -32,7 +32,7 @@ func DeadEntries(r *configs.Router, m *directory.Mapping) (warnings []string) {
 	for name, bucket := range m.All {
 		name = directory.DisplayName(name)
 		if key == configs.DirectoryByServerName {
-			if problem := misspelling(name); problem != "" {
+			if problem := serverNameProblem(name); problem != "" {
 				warnings = append(warnings, fmt.Sprintf("the entry %q %s", name, problem))
 				continue
 			}
@@ -51,8 +51,8 @@ func DeadEntries(r *configs.Router, m *directory.Mapping) (warnings []string) {
 // colonPort matches a port in the notation of URLs. An IPv6 address has more colons.
 var colonPort = regexp.MustCompile(`^[^:]+:\d+$`)
 
-// misspelling returns why the usual login does not match a server name or pattern, or "".
-func misspelling(name string) string {
+// serverNameProblem returns why normal logins cannot match a server name or pattern, or "".
+func serverNameProblem(name string) string {
 	name = strings.TrimRight(name, " ")
 	switch {
 	case ServerHost(name) != name, colonPort.MatchString(name):
@@ -67,9 +67,9 @@ func hasConditions(r configs.Route) bool {
 	return sampleLogin(r) != configs.Login{} || r.ReadOnly != nil
 }
 
-// hidingRoute returns an earlier route if such routes take all the logins of route i, and otherwise -1.
-// It tries the shortest and the longest names that the patterns allow.
-func hidingRoute(r *configs.Router, i int) (earlier int) {
+// shadowingRoute returns the index of an earlier route if earlier routes match all the logins of route i, and
+// otherwise -1. It tries the shortest and the longest names that the patterns allow.
+func shadowingRoute(r *configs.Router, i int) (earlier int) {
 	route := r.Config().Routes[i]
 	if strings.Contains(route.User, `\`) { // Windows accounts can still match by their alias
 		return -1
@@ -87,7 +87,7 @@ func hidingRoute(r *configs.Router, i int) (earlier int) {
 			}
 			l := configs.Login{Database: fill(route.Database), User: fill(route.User), ServerName: fill(route.ServerName), AppName: fill(route.AppName), ReadOnly: readOnly}
 			if earlier = r.MatchRoute(l); route.Bucket != "" {
-				earlier = r.Route(l, nil).Route // routes without a bucket do not hide its bucket
+				earlier = r.Route(l, nil).Route // an earlier route without a bucket does not override this route's bucket
 			}
 			if earlier == i {
 				return -1
@@ -122,7 +122,7 @@ func AliasFallbacks(r *configs.Router) (warnings []string) {
 		databases = append(append(databases, b.Database), b.Databases...)
 	}
 	inScope, seen := configs.NewRouter(&configs.Config{Routes: scopes}), map[string]bool{}
-	var general configs.Decision // reported for any other database
+	var general configs.Decision // the decision for unlisted databases, which is reported only once
 	for _, name := range databases {
 		l := configs.Login{Database: name}
 		d := r.Route(l, nil)

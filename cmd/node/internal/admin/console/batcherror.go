@@ -28,8 +28,8 @@ func listCommands(statements []parsedStatement) string {
 	return joinNames(commands)
 }
 
-// endedEarly adds to the error that ends a batch what was skipped, and what remains paused.
-func (o *operator) endedEarly(err *refusal.Error, rest []parsedStatement) *refusal.Error {
+// withSkippedCommands adds the skipped commands and the remaining pauses to the error that ends a batch.
+func (o *operator) withSkippedCommands(err *refusal.Error, rest []parsedStatement) *refusal.Error {
 	if err == nil {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (o *operator) endedEarly(err *refusal.Error, rest []parsedStatement) *refus
 	return withNote(err, "Not run: "+skipped+". "+describePauses(o.listPauses()))
 }
 
-// withUnconfirmed returns the error of a batch that has continued after an unconfirmed RECONNECT. err
+// withUnconfirmed returns the error of a batch that continued after a RECONNECT that some node did not confirm. err
 // is the error of a later command, or nil. rest has the statements after the RECONNECT.
 func withUnconfirmed(err, unconfirmed *refusal.Error, rest []parsedStatement) *refusal.Error {
 	switch {

@@ -10,42 +10,44 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// combination says how the tables of a node's two processes become one. The zero value lists the rows of both.
+// combination says how to merge a command's results from two processes of a node. The zero value lists the rows of
+// both.
 type combination struct {
-	// If folds is set, rows that are equal in the columns of key become one. It has the serving process's
-	// values, except in the columns of sum and highest.
-	folds             bool
+	// If grouped is set, rows with equal key columns are merged, as by GROUP BY. The merged row has the serving
+	// process's values, except in the columns that sum and highest name.
+	grouped           bool
 	key, sum, highest []string
 }
 
-func fold(key, sum, highest string) combination {
+func groupBy(key, sum, highest string) combination {
 	return combination{true, strings.Fields(key), strings.Fields(sum), strings.Fields(highest)}
 }
 
-// withoutFleet returns c for a single node. In a fleet, gossip gives each process the totals of both.
-func (c combination) withoutFleet() combination {
+// forStandalone returns c for a standalone node, which must also add up the fleet_ columns. In a fleet, gossip
+// already gives each process the totals of both.
+func (c combination) forStandalone() combination {
 	c.sum = slices.Concat(c.sum, []string{"fleet_held", "fleet_in_use", "fleet_open", "fleet_waiting"})
 	return c
 }
 
-var bucketStates = fold("bucket", "in_use open waiting", "")
+var bucketStates = groupBy("bucket", "in_use open waiting", "")
 
-// combinations has the commands that concern both processes: lists of SHOW in lower case, and other verbs.
-// RELOAD, RECONNECT, DRAIN and the pauses of clients reach the previous process in their own ways.
+// combinations has the commands that also run in previous processes, by combinationKey. RELOAD, RECONNECT, DRAIN
+// and the pauses of clients reach those processes by other means.
 var combinations = map[string]combination{
 	"clients": {}, "client": {}, "previous": {}, "backends": {}, "servers": {}, "sockets": {}, "queue": {}, "pins": {},
 	"pools": {}, "pooling": {}, "errors": {}, "timeouts": {}, "statements": {}, "tenants": {}, "TRACE": {}, "KILL": {},
 
-	"health":    fold("", "clients", ""),
-	"processes": fold("pid role", "clients", ""),
-	"lists":     fold("list", "items", ""),
-	"buckets":   fold("bucket", "held in_use idle opening cleaning open waiting extended_waits clients", "oldest_wait_ms active_keys"),
-	"databases": fold("name bucket", "current_connections waiting", ""),
-	"users":     fold("user", "clients waiting busy idle_in_transaction idle login", ""),
-	"stats":     fold("bucket", "requests requests_s rows errors served_ms waited_ms", "avg_served_ms avg_waited_ms"),
-	"pauses":    fold("kind name", "active waiting holding", ""),
-	"REREAD":    fold("bucket", "catalogs", ""),
-	"CONFIRM":   fold("", "", ""),
+	"health":    groupBy("", "clients", ""),
+	"processes": groupBy("pid role", "clients", ""),
+	"lists":     groupBy("list", "items", ""),
+	"buckets":   groupBy("bucket", "held in_use idle opening cleaning open waiting extended_waits clients", "oldest_wait_ms active_keys"),
+	"databases": groupBy("name bucket", "current_connections waiting", ""),
+	"users":     groupBy("user", "clients waiting busy idle_in_transaction idle login", ""),
+	"stats":     groupBy("bucket", "requests requests_s rows errors served_ms waited_ms", "avg_served_ms avg_waited_ms"),
+	"pauses":    groupBy("kind name", "active waiting holding", ""),
+	"REREAD":    groupBy("bucket", "catalogs", ""),
+	"CONFIRM":   groupBy("", "", ""),
 
 	"PAUSE": bucketStates, "RESUME": bucketStates, "DISABLE": bucketStates, "ENABLE": bucketStates, "WAIT_CLOSE": bucketStates,
 }
@@ -56,7 +58,7 @@ var sharedLists = []string{"nodes", "buckets", "paused buckets"}
 // stillInUse is in the result of a command whose wait for a bucket's connections has expired.
 const stillInUse = "still in use"
 
-// combine adds the rows of the previous process to own. It matches columns by name, because the versions
+// combine adds theirs, the result of a previous process, to own. It matches columns by name, because the versions
 // may differ. limit is the command's LIMIT, or 0.
 func (c combination) combine(own, theirs status.Table, limit int) status.Table {
 	index := map[string]int{}
@@ -70,13 +72,13 @@ func (c combination) combine(own, theirs status.Table, limit int) status.Table {
 				row[j] = theirs.Rows[i][at]
 			}
 		}
-		if at, both := index[c.keyOf(r)]; !c.folds || !both {
+		if at, both := index[c.keyOf(r)]; !c.grouped || !both {
 			own.Rows = append(own.Rows, row)
 		} else if !slices.Contains(sharedLists, r["list"]) {
-			c.foldRow(own.Columns, own.Rows[at], row)
+			c.combineRow(own.Columns, own.Rows[at], row)
 		}
 	}
-	if c.folds {
+	if c.grouped {
 		own.LeftOut = max(own.LeftOut, theirs.LeftOut)
 	} else {
 		own.LeftOut += theirs.LeftOut
@@ -99,15 +101,15 @@ func (c combination) keyOf(r status.Row) string {
 	return key.String()
 }
 
-func (c combination) foldRow(columns []tds.ResultColumn, own, theirs []any) {
+func (c combination) combineRow(columns []tds.ResultColumn, own, theirs []any) {
 	for i, column := range columns {
 		switch v := theirs[i].(type) {
 		case int64:
-			own[i] = foldNumber(c, column.Name, own[i], v)
+			own[i] = combineNumber(c, column.Name, own[i], v)
 		case float64:
-			own[i] = foldNumber(c, column.Name, own[i], v)
+			own[i] = combineNumber(c, column.Name, own[i], v)
 		case string:
-			own[i] = foldText(column.Name, own[i], v)
+			own[i] = combineText(column.Name, own[i], v)
 		}
 	}
 }
@@ -115,7 +117,7 @@ func (c combination) foldRow(columns []tds.ResultColumn, own, theirs []any) {
 // backendCount finds the number in a result that contains stillInUse.
 var backendCount = regexp.MustCompile(`\d+`)
 
-func foldText(column string, own any, theirs string) any {
+func combineText(column string, own any, theirs string) any {
 	switch text, _ := own.(string); {
 	case column == "previous_process" && text != "":
 		return text + "; " + theirs
@@ -135,7 +137,7 @@ func foldText(column string, own any, theirs string) any {
 	return theirs
 }
 
-func foldNumber[T int64 | float64](c combination, column string, own any, theirs T) any {
+func combineNumber[T int64 | float64](c combination, column string, own any, theirs T) any {
 	switch x, _ := own.(T); {
 	case slices.Contains(c.sum, column):
 		return x + theirs

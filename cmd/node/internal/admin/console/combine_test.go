@@ -50,7 +50,7 @@ func TestTotalsCoverBothProcesses(t *testing.T) {
 	}
 	for want, c := range map[string]combination{
 		"[[b1 1 but 13 still in use: b1 pid 7]]":  combinations["buckets"],
-		"[[b1 13 but 13 still in use: b1 pid 7]]": combinations["buckets"].withoutFleet(),
+		"[[b1 13 but 13 still in use: b1 pid 7]]": combinations["buckets"].forStandalone(),
 	} {
 		if got := fmt.Sprint(c.combine(table(1), table(12), 0).Rows); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -204,7 +204,7 @@ func (o *operator) run(request context.Context, text string) (a session.ConsoleA
 		if request.Err() != nil {
 			a.Err = o.interruption(st, a.Err, rest)
 		} else {
-			a.Err = o.endedEarly(a.Err, rest)
+			a.Err = o.withSkippedCommands(a.Err, rest)
 		}
 	}
 	if unconfirmed != nil {

@@ -34,7 +34,7 @@ func (o *operator) interruption(st parsedStatement, err *refusal.Error, rest []p
 		}
 	}
 	if command, _ := parseClauses(st); !command.waitsForClients() && (skipped == 0 || err != nil) {
-		return o.endedEarly(err, rest)
+		return o.withSkippedCommands(err, rest)
 	}
 	paused := o.listPauses()
 	o.log.Warn("console command interrupted", "command", st.String(), "not_run", skipped, "paused", paused, "user", o.user, "from", o.from, "client", o.id)

@@ -22,8 +22,8 @@ func checkPasted(st parsedStatement) *refusal.Error {
 	return nil
 }
 
-// pastedCharacter describes the first such character of a word. Apostrophes and joiners occur within
-// real names, so they count only at either end.
+// pastedCharacter describes the first character of a word that checkPasted refuses. Apostrophes and zero-width
+// joiners occur within real names, so they count only at either end.
 func pastedCharacter(word string) (kind string, _ rune) {
 	for i, r := range word {
 		atEdge := i == 0 || i+utf8.RuneLen(r) == len(word)

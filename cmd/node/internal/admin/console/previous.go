@@ -22,7 +22,7 @@ import (
 // ErrPreviousNotReloaded means that a reload is known to have reached only the serving process.
 var ErrPreviousNotReloaded = errors.New("the serving process has reloaded, but the clients of the previous process may still use the old routes")
 
-// ReloadPrevious runs RELOAD in a previous process of a release before 0.11.0, which has the given settings.
+// ReloadPrevious runs RELOAD in a previous process of a version before 0.11.0. a is that process's admin settings.
 func ReloadPrevious(ctx context.Context, f *fleet.Fleet, p limits.Process, a configs.Admin, fallbacks int) error {
 	r := request{Verb: "RELOAD", User: status.HTTPUser, Rank: ranks[configs.RoleAdmin], Token: tokenDigest(a)}
 	if fallbacks > 0 {
@@ -34,25 +34,25 @@ func ReloadPrevious(ctx context.Context, f *fleet.Fleet, p limits.Process, a con
 	return nil
 }
 
-// callPrevious runs a command in a previous process. The reply is empty if that process has ended, or
-// does not have the bucket or client in question.
+// callPrevious runs a command in a previous process. The reply is empty if that process has ended, or does not have
+// the bucket or client that the command names.
 func callPrevious(ctx context.Context, f *fleet.Fleet, p limits.Process, r request) reply {
 	payload, _ := json.Marshal(r) // encoding plain values cannot fail
 	answer, err := f.CallPrevious(ctx, p, fleetTopic, payload)
 	theirs := outcomes([]fleet.Result{{Reply: answer, Err: err}})[0].reply
-	if errors.Is(err, fleet.ErrNoPrevious) || isUnknownSubject(theirs.Detail) {
+	if errors.Is(err, fleet.ErrNoPrevious) || isUnknownClientOrBucket(theirs.Detail) {
 		return reply{}
 	}
 	return theirs
 }
 
-func isUnknownSubject(detail string) bool {
+func isUnknownClientOrBucket(detail string) bool {
 	return strings.HasPrefix(detail, "unknown client") || strings.HasPrefix(detail, "unknown bucket")
 }
 
-// runOnNode runs a command in each of the node's processes that it concerns.
+// runOnNode runs a command in this process, and also in the previous ones if combinations lists it.
 func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
-	how, shared := combinations[st.subject()]
+	how, shared := combinations[st.combinationKey()]
 	if o.remote || !shared {
 		return o.runInProcess(st, a)
 	}
@@ -61,7 +61,7 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 		return o.runInProcess(st, a)
 	}
 	if o.status.Fleet.Alone() {
-		how = how.withoutFleet()
+		how = how.forStandalone()
 	}
 	ctx, cancel := o.callContext(st)
 	defer cancel()
@@ -77,7 +77,7 @@ func (o *operator) runOnNode(st parsedStatement, a *session.ConsoleAnswer) (stat
 		switch {
 		case st.waitsForClients():
 			asking.Go(func() { ask() })
-		case st.verb == "KILL", st.verb == "SHOW": // clients pass to newer processes, so this order finds them
+		case st.verb == "KILL", st.verb == "SHOW": // ask the oldest first, so that a client that passes to a newer process is not missed
 			ask()
 		}
 	}
@@ -124,8 +124,8 @@ func (o *operator) runInProcess(st parsedStatement, a *session.ConsoleAnswer) (s
 	return o.dispatchCommand(st, a)
 }
 
-// subject returns the command's key in combinations.
-func (st parsedStatement) subject() string {
+// combinationKey returns the command's key in combinations: the argument of SHOW in lower case, or else the verb.
+func (st parsedStatement) combinationKey() string {
 	if st.verb == "SHOW" && len(st.args) > 0 {
 		return strings.ToLower(st.args[0].text)
 	}

@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// addIdleHolders adds advice for each bucket whose idle holders have half of its limit on all nodes
-// together, or explain the queue of one node. It replaces the advice of an overload, which a node without
-// holders of its own, or an older one, gives for the same state. rows are those of SHOW POOLING.
+// addIdleHolders adds advice for each bucket whose idle holders (see status.IdleHolders) have half of its limit
+// across the fleet, or explain one node's queue. That advice replaces the diagnosis "overloaded", which older nodes
+// and nodes without idle holders report for the same state. rows are those of SHOW POOLING.
 func (s *summary) addIdleHolders(rows []status.Row) {
 	byBucket := map[string][]status.Row{}
 	for _, r := range rows {

@@ -42,8 +42,8 @@ func IsUnknownCommand(text string) bool { return strings.Contains(text, "unknown
 // isAvailable reports whether SHOW BUCKETS reports ok on all nodes.
 func (b *Bucket) isAvailable() bool { return b.Status == ok || b.Status == failing }
 
-// failingRows returns all rows of a bucket if their sum is failing, or else those that are failing by
-// themselves. A few clients may be spread over many nodes, and one node may have a network fault.
+// failingRows returns all SHOW TIMEOUTS rows of a bucket if their sum counts as failing, or else the rows that do
+// so individually. A few clients may be spread over many nodes, and one node may have a network fault.
 func failingRows(rows []status.Row) []status.Row {
 	if sumOutcomes(rows).Failing() {
 		return rows
@@ -68,7 +68,7 @@ func (s *summary) describeFailures(b *Bucket, c outcomes.Counts) Problem {
 		what = "timed out or were abandoned before they got a connection"
 		remedy = "SHOW QUEUE says why they wait, and SHOW POOLING what holds the connections."
 	}
-	if !b.isAvailable() { // another problem has the cause and its remedy
+	if !b.isAvailable() { // the bucket's status is reported as a separate problem, with the remedy
 		remedy = ""
 	}
 	text := fmt.Sprintf("%d of %d recent requests %s", c.Failed(), c.Failed()+c.Completed, what)

@@ -11,8 +11,8 @@ import (
 // isPrevious reports whether a row of SHOW HEALTH is that of a process that an upgrade has replaced.
 func isPrevious(health status.Row) bool { return health["previous_process"] != "" }
 
-// addPreviousProcesses lists the clients that upgrades have left in previous processes. They are no
-// problem, but such a process can have problems of its own.
+// addPreviousProcesses adds advice on the clients that upgrades have left in previous processes. Those clients are
+// not a problem, but it also adds any problems that such a process reports.
 func (s *summary) addPreviousProcesses(health []status.Row) {
 	for _, r := range health {
 		if !isPrevious(r) || r["status"] == string(status.Draining) {
@@ -26,7 +26,8 @@ func (s *summary) addPreviousProcesses(health []status.Row) {
 	}
 }
 
-// addRelays lists each node's TLS relays. Both processes of a node may use the same one.
+// addRelays lists the older processes that relay TLS for each node. Several processes of a node may report the same
+// relay.
 func (s *summary) addRelays(health []status.Row) {
 	relays := map[string][]string{}
 	for _, r := range health {

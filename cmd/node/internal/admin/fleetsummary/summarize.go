@@ -41,7 +41,7 @@ func Summarize(a Responses, now time.Time) Snapshot {
 	s.addWaiters(s.extractNodeErrors(a.Queue))
 	s.addAdvice(a.Pooling, status.Diagnosis.IsSymptom)
 	s.addHolders(a.Backends)
-	s.addAdvice(a.Pooling, status.Diagnosis.IsIndependent) // after the holders, because a blocker does not explain it
+	s.addAdvice(a.Pooling, status.Diagnosis.IsIndependent) // after addHolders, because a blocker does not explain this advice
 	s.addIdleHolders(a.Pooling)
 	s.addUnshared(a.Pooling)
 	s.addErrors(a.Errors)

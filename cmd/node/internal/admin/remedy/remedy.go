@@ -21,7 +21,7 @@ const (
 	IdentityHold      = "identity_hold"
 )
 
-// Inspect is the advice for idle transactions whose obstacle the server may refute.
+// Inspect is the advice for idle transactions that may have written or locked, which only the server can rule out.
 const Inspect = "To release those that have neither written nor locked, set pool.inspect_transactions: true once sluice verify passes."
 
 // None is the text for a reason without a remedy.

@@ -29,7 +29,8 @@ func (b *Bucket) mergeCallers(callers []Caller) {
 	}
 }
 
-// addIdentityNotes names the applications and modules that depend on the identity of a server session.
+// addIdentityNotes names the applications and modules that depend on a server session's @@SPID, login time or login
+// properties.
 func (b *Bucket) addIdentityNotes() {
 	locking, fetching := b.appsWith(statement.SPID.String()), b.appsWith(readiness.ReasonSPIDReturned)
 	b.addNoteIf(locking != "", "These applications are pinned because they use their @@SPID or login time: %s. "+
@@ -42,7 +43,7 @@ func (b *Bucket) addIdentityNotes() {
 	}
 }
 
-// appsWith lists the applications that have a finding.
+// appsWith lists the applications that have a finding with the given reason.
 func (b *Bucket) appsWith(reason string) string {
 	var names []string
 	for _, a := range b.Apps {

@@ -10,8 +10,8 @@ import (
 // if the status is Ready, and otherwise a measurement.
 type LoginCost struct {
 	PerSecond float64 `json:"per_second"`
-	Share     float64 `json:"share"` // the fraction of checkouts, or of measured requests, that need one
-	Millis    float64 `json:"ms"`    // the mean duration of one; 0 if unknown
+	Share     float64 `json:"share"` // the fraction of backend checkouts, or of measured requests, that need a login
+	Millis    float64 `json:"ms"`    // the mean duration of a login; 0 if unknown
 	// Connections is how many logins are in progress on average. It is also the most CPU cores that
 	// they can use on the server.
 	Connections float64 `json:"connections"`
@@ -34,7 +34,7 @@ func (b *Bucket) loginCost(perSecond, share float64) LoginCost {
 	return LoginCost{PerSecond: perSecond, Share: share, Millis: 1000 * seconds, Connections: perSecond * seconds}
 }
 
-// addLogins completes a bucket's conclusion with its server logins.
+// addLogins sets ServerLogins, and adds a note if the logins are costly.
 func (b *Bucket) addLogins(s settings) {
 	switch m := b.Measured; {
 	case b.Status == Measured:
@@ -43,7 +43,7 @@ func (b *Bucket) addLogins(s settings) {
 			"Sluice made %.1f server logins per second on average. %s To avoid them, allow each node a connection for each active login and database, or %s",
 			m.LoginRate, b.ServerLogins.describe(), loginAlternatives)
 	case b.Status != Ready:
-	case len(b.Reuse.ByLogin) == 0: // older nodes do not record it
+	case len(b.Reuse.ByLogin) == 0: // older nodes do not record the reuse of pool keys
 		b.addNoteIf(b.Pools.Logins > b.RecommendedConnections,
 			"Clients use %d logins, so most requests would need a new server login. Consider auth.mode: mapped.", b.Pools.Logins)
 	default:
@@ -51,7 +51,7 @@ func (b *Bucket) addLogins(s settings) {
 	}
 }
 
-// forecastLogins raises the estimated limit until it has room for the logins that it causes.
+// forecastLogins raises the recommended limit until it also covers the connections that are busy logging in.
 func (b *Bucket) forecastLogins(s settings) {
 	distances, keys := b.Reuse.ByDatabase, b.Pools.Databases
 	if s.sharesDatabases {

@@ -20,9 +20,9 @@ type Query struct {
 	Local  bool   `json:"-"`                // do not query other nodes
 }
 
-// PartVersion is the version of Part's JSON format. Version 2 added the version number itself, the
-// overhead and the measurement. Nodes that know only version 1 ignore those fields. Version 3 added the
-// callers and the server logins, and its figures come from the code of transaction pooling.
+// PartVersion is the version of Part's JSON format. Version 2 added the version number itself, the overhead and the
+// measurement. Nodes that know only version 1 ignore those fields. Version 3 added Callers and the server logins,
+// and its estimates use the same code as transaction pooling.
 const PartVersion = 3
 
 // Part is one node's contribution to a report.
@@ -57,7 +57,7 @@ type Observation struct {
 	Reserve           int    `json:"reserve_connections,omitempty"` // in a report, the sum of all nodes
 	HasLogin          bool   `json:"has_login"`
 	ResetCheckFailed  bool   `json:"reset_check_failed,omitempty"`
-	// InspectTransactions is the setting; in a report, it is true if it is on for every node.
+	// InspectTransactions is pool.inspect_transactions. In a report, it is true only if set on every node.
 	InspectTransactions bool `json:"inspect_transactions,omitempty"`
 	// Unobserved is how many connections are in use now by clients in another pooling mode.
 	Unobserved int `json:"unobserved_connections"`

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// clientCounts caches the number of each bucket's clients for a multiple of the time that counting took.
+// clientCounts caches the number of clients of each bucket. The longer the count took, the longer it is cached.
 type clientCounts struct {
 	mu       sync.Mutex
 	byBucket map[string]int

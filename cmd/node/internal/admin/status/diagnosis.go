@@ -133,8 +133,8 @@ type cause struct {
 	help string
 }
 
-// diagnose returns the independent causes of a bucket's delays, the most likely first. It omits what
-// another cause explains: a blocker also makes its victims look noisy and the server slow.
+// diagnose returns the independent causes of a bucket's delays, the most likely first. It omits a finding that
+// another cause explains: a blocker also makes the tenants that it blocks look noisy, and the server slow.
 func (l *load) diagnose(c circumstances) (all []cause) {
 	add := func(why finding, help string) {
 		if why.name != "" {
@@ -153,7 +153,7 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 	switch {
 	case hasBlocker:
 	case l.stall.readers > 0 && l.total().slow < minSlowRequests: // a client that does not read prolongs its own request
-	case len(all) > 0 || l.stall.readers > 0: // these explain a queue, but not the server's speed
+	case len(all) > 0 || l.stall.readers > 0: // idle or non-reading clients explain a queue, but not a slow server
 		add(l.slowResponses(c.completed))
 	default:
 		add(l.explainDemand(c))
@@ -164,7 +164,7 @@ func (l *load) diagnose(c circumstances) (all []cause) {
 // explainDemand returns why running requests delay a bucket, and the remedy, or zero values.
 func (l *load) explainDemand(c circumstances) (why finding, help string) {
 	slow, slowHelp := l.slowResponses(c.completed)
-	if slow.name != "" && c.completed[0].all == 0 { // nothing completes, so only another tenant's requests are evidence of noise
+	if slow.name != "" && c.completed[0].all == 0 { // no request completes, so a tenant counts as noisy only if another tenant has requests too
 		c.tenants = nil
 	}
 	if c.oldestWait >= noisyWait {
@@ -182,7 +182,8 @@ func (l *load) explainDemand(c circumstances) (why finding, help string) {
 	return why, help
 }
 
-// withOverload adds an overload to a diagnosis. It is the finding itself only if no cause is known.
+// withOverload adds to a finding that queued requests time out. Without a finding, it returns the diagnosis
+// overloaded.
 func withOverload(why finding, help string) (finding, string) {
 	const symptom = "queued requests are timing out"
 	if why.name != "" {

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-// Diagnosis is the stable name of a finding, in the column "diagnosis". Code that reads another node's
-// rows decides by this name, never by the text beside it. Only oldernodes.go reads texts.
+// Diagnosis is the stable name of a finding, in the column "diagnosis". Code that reads another node's rows must
+// test this name, never the description. Only oldernodes.go parses descriptions.
 type Diagnosis string
 
 // The diagnoses of SHOW POOLING.
@@ -90,7 +90,7 @@ func (d Diagnosis) IsIndependent() bool {
 	return d == idleSessions || d == loginRejected || d == loginDenied || d == inspectionInactive || d == unconverted || d == limitLowered
 }
 
-// IsIdleHolders reports whether d is one node's summary of its idle holders.
+// IsIdleHolders reports whether d is one node's summary of its IdleHolders.
 func (d Diagnosis) IsIdleHolders() bool { return d == idleHolders }
 
 // IsOverload reports whether d is a queue without a known cause.
@@ -115,7 +115,7 @@ func PreventsSharing(r Row) bool {
 	return false
 }
 
-// finding holds the columns "diagnosis" and "why" of SHOW POOLING. A normal use of connections has no name.
+// finding holds the columns "diagnosis" and "why" of SHOW POOLING. name is empty for a normal use of connections.
 type finding struct {
 	name Diagnosis
 	text string
@@ -126,7 +126,8 @@ func (d Diagnosis) with(format string, values ...any) finding {
 	return finding{d, headings[d] + fmt.Sprintf(format, values...)}
 }
 
-// diagnoseServer names a failure to reach a server, if a setting may be involved. e may be nil.
+// diagnoseServer returns the diagnosis of a failed connection to a server, or "" if no setting can be the cause. e
+// may be nil.
 func diagnoseServer(e *backend.DialError) Diagnosis {
 	switch {
 	case e == nil:
@@ -140,7 +141,8 @@ func diagnoseServer(e *backend.DialError) Diagnosis {
 	return ""
 }
 
-// diagnoseLedger names a node's problem with the ledger. outside means that it is not part of the fleet.
+// diagnoseLedger returns the diagnosis of a node's problem with the ledger, or "". outside means that the node is
+// not part of the fleet.
 func diagnoseLedger(h *fleet.Health, outside bool) Diagnosis {
 	switch {
 	case h == nil, h.Ledger == "", h.Ledger == "open":

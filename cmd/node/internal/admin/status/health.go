@@ -38,7 +38,7 @@ type Health struct {
 	ReloadRefused      bool      `json:"reload_refused,omitempty"`
 	RemovedDatabases   string    `json:"removed_databases,omitempty"` // describes the databases that keep their last bucket
 
-	// Diagnosis names the first entry of ProblemList, if that concerns the ledger.
+	// Diagnosis is that of the first entry of ProblemList, if the entry concerns the ledger.
 	Diagnosis Diagnosis `json:"diagnosis,omitempty"`
 }
 
@@ -61,7 +61,7 @@ type BucketHealth struct {
 	LimitInForce int64 `json:"limit_in_force,omitempty"`
 	// UnreadCode says why clients keep connections for stored code that cannot be read.
 	UnreadCode string `json:"unread_code,omitempty"`
-	// Diagnosis names Error, if a setting may be involved.
+	// Diagnosis classifies Error. It is empty if no setting can be the cause.
 	Diagnosis Diagnosis `json:"diagnosis,omitempty"`
 }
 

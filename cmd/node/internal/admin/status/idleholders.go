@@ -19,7 +19,7 @@ import (
 // holderGroup counts the idle holders of one row of SHOW POOLING.
 type holderGroup struct {
 	count      int64
-	statements map[string]int64 // at most one for each holder
+	statements map[string]int64 // idle holders, by the result of holdCause
 	help       string
 }
 
@@ -34,7 +34,7 @@ func (g *holderGroup) add(n int64, statement string) {
 	g.statements[statement] += n
 }
 
-// statement returns the most common cause, or "".
+// statement returns the statement because of which most of the group keep their connections, or "".
 func (g *holderGroup) statement() string {
 	return commonest(g.statements, func(n int64) int64 { return n })
 }
@@ -63,19 +63,20 @@ func holdCause(d *session.Doing) string {
 	return ""
 }
 
-// withholds reports whether a client keeps its connection however long others wait. The other idle
-// holders usually give way.
+// withholds reports whether a client keeps its connection however long others wait. The other idle holders usually
+// release theirs when requests wait.
 func withholds(d *session.Doing) bool {
 	switch {
-	case d.IdleHold == "", !d.Idle: // an unread result is read into memory
+	case d.IdleHold == "", !d.Idle: // Sluice frees the connection of an unread result by buffering it
 		return false
-	case len(d.Pins) > 0: // the pin ends with a lookup, or the connection is reclaimed
+	case len(d.Pins) > 0: // an unread-code pin ends with a lookup, or its connection is reclaimed
 		return d.Pins[0].Reason != unseenCode
 	}
 	return !d.Obstacle.Temporary() && d.Obstacle != readonly.LastValue
 }
 
-// IdleHolders sums the idle holders of one bucket, on one node or several. Its zero value is empty.
+// IdleHolders counts the clients that keep a connection of one bucket without using it, on one node or several. Its
+// zero value is empty.
 type IdleHolders struct {
 	total    int64
 	byReason map[string]*holderGroup // by the column "why"
@@ -140,7 +141,7 @@ func (l *load) explainIdleHolders(c circumstances) (why finding, help string) {
 	return finding{idleHolders, text}, help
 }
 
-// transactionRemedy returns the remedy for idle transactions with an obstacle, which may be None.
+// transactionRemedy returns the remedy for idle transactions that o keeps from being released. o may be None.
 func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 	help := remedy.For(remedy.IdleInTransaction)
 	switch {
@@ -157,9 +158,9 @@ func transactionRemedy(o readonly.Obstacle, inspection inspect.Status) string {
 	return help
 }
 
-// explainInspection returns the row of SHOW POOLING for a bucket whose inspection is inactive, or zero
-// values. A node of a fleet normally has one slot while its clients need no more, so that is advice only if
-// requests wait, or if the limit allows no second one.
+// explainInspection returns the row of SHOW POOLING for a bucket on which pool.inspect_transactions is inactive, or
+// zero values. Inspection needs a second slot, which a node of a fleet gets only on demand. So a single slot has a
+// diagnosis only if requests wait, or if max_connections is 1.
 func explainInspection(s inspect.Status, h BucketHealth) (why finding, help string) {
 	if s.Mode != inspect.Inactive {
 		return finding{}, ""

@@ -28,13 +28,15 @@ func callerRows(callers []storedcode.LoginCaller, c *configs.Config) (rows []cod
 	return rows
 }
 
-// LimitsSharing reports whether a module's call decides which backends match a client.
+// LimitsSharing reports whether a module's call of HOST_NAME(), APP_NAME() or HOST_ID() restricts which backends a
+// client can use.
 func LimitsSharing(caller storedcode.LoginCaller, c *configs.Config) bool {
 	_, detects := matchSetting(caller.Value, c)
 	return detects
 }
 
-// matchSetting returns the setting for a value, and whether it lets calls decide which backends match.
+// matchSetting returns the configuration key that governs a login property. detects is true if stored code that
+// reads the property restricts which backends a client can use.
 func matchSetting(value statement.LoginValues, c *configs.Config) (key string, detects bool) {
 	if value == statement.LoginAppName {
 		return "pool.match_app_name", c.Pool.MatchAppName == nil

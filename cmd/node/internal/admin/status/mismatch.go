@@ -14,8 +14,8 @@ type Mismatch struct {
 	Exceeded    bool   // clients hold more connections than a lowered limit
 }
 
-// causes returns the findings with their remedies. These have no figures, so that status lists one
-// for all nodes.
+// causes returns the findings with their remedies. The remedies contain no numbers, so that sluice status can list
+// each once for all nodes.
 func (m Mismatch) causes() (all []cause) {
 	if m.Exceeded {
 		all = append(all, cause{
@@ -64,8 +64,8 @@ func (n *Node) mismatchOf(bucket string) Mismatch {
 	return Mismatch{}
 }
 
-// explain returns all causes of a bucket's state. A lowered limit replaces the diagnosis of the load,
-// which would take the clients that were there first for blockers.
+// explain returns all findings about a bucket. An exceeded limit replaces those of diagnose, which would mistake
+// the clients that connected before the limit was lowered for blockers.
 func (l *load) explain(c circumstances, m Mismatch) []cause {
 	if m.Exceeded {
 		return m.causes()

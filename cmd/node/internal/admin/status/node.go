@@ -52,13 +52,14 @@ type Node struct {
 	Tables map[string]View
 
 	Findings Findings // counts of the inconsistencies that audits have found
-	// Life holds the phase of this process.
+	// Life holds the lifecycle phase of this process.
 	Life *lifecycle.Process
 	// Crashes has the recent crashes of the node's processes. It may be nil.
 	Crashes *crashes.Record
 	// Passed returns the number of clients that previous processes have passed to this one. It may be nil.
 	Passed func() uint64
-	// Lag is nil unless this process has been replaced.
+	// Lag is how this process's configuration lags behind the serving one's. It is nil unless an upgrade has
+	// replaced this process.
 	Lag atomic.Pointer[Lag]
 	// ReloadRefused is set from a refused reload until the next successful one.
 	ReloadRefused atomic.Bool

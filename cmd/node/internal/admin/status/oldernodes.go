@@ -8,16 +8,16 @@ import (
 	"sluice.internal/sluice.git/internal/wait"
 )
 
-// Nodes before 0.10.0 send texts without names. This file derives the names. Its patterns describe
-// those releases, so a new reason or diagnosis needs none.
+// Nodes before 0.10.0 send descriptions without a wait_type or diagnosis. This file derives those names from the
+// descriptions. Its patterns describe only those versions, so a new reason or diagnosis needs no pattern.
 
-// oldText is a pattern for the start of a text, with the name that the text has now.
+// oldText maps the descriptions that begin with a pattern to their wait reason or diagnosis.
 type oldText[Name ~string] struct {
 	name  Name
 	start *regexp.Regexp
 }
 
-func released[Name ~string](name Name, start string) oldText[Name] {
+func oldPattern[Name ~string](name Name, start string) oldText[Name] {
 	return oldText[Name]{name, regexp.MustCompile("^" + start)}
 }
 
@@ -44,52 +44,52 @@ func PoolingDiagnosis(r Row) Diagnosis { return nameOf(r["diagnosis"], r["why"],
 func ServerDiagnosis(r Row) Diagnosis { return nameOf(r["diagnosis"], r["error"], oldServerErrors) }
 
 var oldWaits = []oldText[wait.Reason]{
-	released(wait.CPU, `this node is short of CPU`),
-	released(wait.Lookup, `a lookup of stored code`),
-	released(wait.BucketPaused, `the bucket is paused`),
-	released(wait.BucketRestarting, `the bucket's governor failed`),
-	released(wait.BucketRemoved, `the bucket is being removed`),
-	released(wait.ServerUnreachable, `the server is unreachable`),
-	released(wait.ServerFull, `the server has reached its connection limit`),
-	released(wait.DatabaseUnavailable, `database ".*" is unavailable`),
-	released(wait.NoSlots, `this node holds none`),
-	released(wait.NodeFull, `all \d+ connections of this node`),
-	released(wait.PoolFull, `all \d+ connections are in use`),
-	released(wait.Reserve, `all connections are in use except`),
-	released(wait.LoginLimit, `\d+ logins to the server`),
-	released(wait.TenantLimit, `".*" has reached its limit`),
-	released(wait.UserLimit, `user ".*" has reached its limit`),
-	released(wait.PinMargin, `the request would pin`),
-	released(wait.CodeShare, `clients that have run unread stored code`),
-	released(wait.LastForLookup, `the last connection is kept for`),
-	released(wait.LastForCalls, `the last connection is kept until`),
-	released(wait.TicketExpired, `the client's ticket has expired`),
-	released(wait.PasswordRefused, `the server refused the client's password`),
-	released(wait.Preparing, `the request is about to be served`),
-	released(wait.ServerLogin, `a login to the server is in progress`),
+	oldPattern(wait.CPU, `this node is short of CPU`),
+	oldPattern(wait.Lookup, `a lookup of stored code`),
+	oldPattern(wait.BucketPaused, `the bucket is paused`),
+	oldPattern(wait.BucketRestarting, `the bucket's governor failed`),
+	oldPattern(wait.BucketRemoved, `the bucket is being removed`),
+	oldPattern(wait.ServerUnreachable, `the server is unreachable`),
+	oldPattern(wait.ServerFull, `the server has reached its connection limit`),
+	oldPattern(wait.DatabaseUnavailable, `database ".*" is unavailable`),
+	oldPattern(wait.NoSlots, `this node holds none`),
+	oldPattern(wait.NodeFull, `all \d+ connections of this node`),
+	oldPattern(wait.PoolFull, `all \d+ connections are in use`),
+	oldPattern(wait.Reserve, `all connections are in use except`),
+	oldPattern(wait.LoginLimit, `\d+ logins to the server`),
+	oldPattern(wait.TenantLimit, `".*" has reached its limit`),
+	oldPattern(wait.UserLimit, `user ".*" has reached its limit`),
+	oldPattern(wait.PinMargin, `the request would pin`),
+	oldPattern(wait.CodeShare, `clients that have run unread stored code`),
+	oldPattern(wait.LastForLookup, `the last connection is kept for`),
+	oldPattern(wait.LastForCalls, `the last connection is kept until`),
+	oldPattern(wait.TicketExpired, `the client's ticket has expired`),
+	oldPattern(wait.PasswordRefused, `the server refused the client's password`),
+	oldPattern(wait.Preparing, `the request is about to be served`),
+	oldPattern(wait.ServerLogin, `a login to the server is in progress`),
 }
 
 var oldPooling = []oldText[Diagnosis]{
-	released(unreadResult, `waiting for the client to read its result`),
-	released(pinnedClient, `pinned: `),
-	released(idleInTransaction, `idle in a transaction`),
-	released(stalledPool, `stalled: `),
-	released(poolDeadlock, `possible pool deadlock: `),
-	released(noisyTenant, `noisy tenant: `),
-	released(slowResponses, `slow responses: `),
-	released(overloaded, `overloaded: `),
-	released(idleSessions, `idle sessions: `),
-	released(loginRejected, `bucket login rejected: `),
+	oldPattern(unreadResult, `waiting for the client to read its result`),
+	oldPattern(pinnedClient, `pinned: `),
+	oldPattern(idleInTransaction, `idle in a transaction`),
+	oldPattern(stalledPool, `stalled: `),
+	oldPattern(poolDeadlock, `possible pool deadlock: `),
+	oldPattern(noisyTenant, `noisy tenant: `),
+	oldPattern(slowResponses, `slow responses: `),
+	oldPattern(overloaded, `overloaded: `),
+	oldPattern(idleSessions, `idle sessions: `),
+	oldPattern(loginRejected, `bucket login rejected: `),
 }
 
 var oldServerErrors = []oldText[Diagnosis]{
-	released(noEncryption, `.*encryption that backend_tls requires`),
-	released(slowLogins, `login to .*connection_timeout reached`),
-	released(cannotConnect, `connect to `),
+	oldPattern(noEncryption, `.*encryption that backend_tls requires`),
+	oldPattern(slowLogins, `login to .*connection_timeout reached`),
+	oldPattern(cannotConnect, `connect to `),
 }
 
-// nameProblems gives a node's first problem the diagnosis that the node has sent, and derives the
-// names that are missing.
+// nameProblems gives a node's first problem the diagnosis that the node has sent, and derives missing diagnoses and
+// kinds from the descriptions.
 func nameProblems(all []Problem, sent Diagnosis) []Problem {
 	var ledger fleet.Health
 	for _, p := range all {

@@ -10,7 +10,8 @@ import (
 	"sluice.internal/sluice.git/internal/wait"
 )
 
-// The released texts are unchanged, so a row without its name is what an older node sends.
+// The descriptions are the same as in older versions, so a row without wait_type or diagnosis is what an older node
+// sends.
 func TestRowsOfOlderNodesGetTheSameNames(t *testing.T) {
 	fill := strings.NewReplacer("%d", "12", "%q", `"all 3"`, "%v", "an error")
 	for _, old := range oldWaits {

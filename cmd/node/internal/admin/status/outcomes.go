@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	overdueTTL   = 2 * time.Second // bounds the scans of all sessions, whatever the number of viewers
-	lastingQueue = time.Second     // the wait from which overdue requests are taken to harm others
+	overdueTTL     = 2 * time.Second // bounds the scans of all sessions, whatever the number of viewers
+	minHarmfulWait = time.Second     // the queue wait from which overdue requests count as delaying other clients
 )
 
 // cachedOverdue holds the latest result of session.Server.Overdue.
@@ -38,7 +38,7 @@ func showOutcomes(_ context.Context, n *Node, q Query) Table {
 		oldest := b.Gauges.Oldest.Load()
 		live := outcomes.Live{
 			Overdue:    n.overdueIn(b.ID),
-			OthersWait: b.Gauges.Waiting.Load() > 0 && oldest != 0 && time.Since(time.Unix(0, oldest)) >= lastingQueue,
+			OthersWait: b.Gauges.Waiting.Load() > 0 && oldest != 0 && time.Since(time.Unix(0, oldest)) >= minHarmfulWait,
 		}
 		c, period := b.Sessions.Outcomes.Worst(time.Now(), live)
 		t.Add(b.ID, int64(period.Seconds()), c.Completed, c.TimedOut, c.Queued, c.Unanswered, c.Clients)
@@ -53,8 +53,8 @@ func OutcomesOf(r Row) outcomes.Counts {
 	}
 }
 
-// suffersFromRejectedLogin reports whether the server rejects the bucket's own login, and clients are
-// pinned or delayed by code that their logins cannot read instead.
+// suffersFromRejectedLogin reports whether the server rejects the bucket's own login, and clients are pinned or
+// delayed because their own logins cannot read the stored code either.
 func (b Bucket) suffersFromRejectedLogin() bool {
 	if b.Code == nil || b.Code.Status().RejectedUser == "" {
 		return false

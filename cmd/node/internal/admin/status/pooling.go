@@ -84,7 +84,7 @@ func showPooling(ctx context.Context, n *Node, q Query) Table {
 		apps     []string
 		help     string
 		idle     holderGroup
-		withheld int // the connections that clients cannot get by waiting
+		withheld int // connections that waiting clients can never get; see withholds
 	}
 	const apps = 4 // maximum number of application names
 	all, loads := map[key]*group{}, map[string]*load{}

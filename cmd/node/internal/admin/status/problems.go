@@ -75,11 +75,11 @@ var shortages = map[admission.Resource]string{
 	admission.Memory: "the node is near its memory limit, so few requests may wait and others get error 50005; add nodes or memory",
 }
 
-// problems returns the problems in h, the node's shortages, its harmful rejected bucket logins, and each
-// kind of error that clients have often received in the last minute.
+// problems returns the problems in h, the node's CPU and memory shortages, rejected bucket logins that affect
+// clients, and each kind of error that clients have often received in the last minute.
 //
-// /health has only the first group. Anyone who can reach the client
-// port can cause the others, and could thereby change the status that a load balancer reads.
+// /health has only the problems in h. Anyone who can reach the client port can cause the others, and could thereby
+// change the status that a load balancer reads.
 func (n *Node) problems(h Health) []Problem {
 	all, short := h.ProblemList(), n.Sessions.Admission.Status().Short
 	all = append(all, n.Lag.Load().problems()...)

@@ -55,7 +55,7 @@ func showProcesses(_ context.Context, n *Node, _ Query) Table {
 
 const kindCrash = "crash"
 
-// crashProblems returns one problem for all recent crashes. A previous process leaves it to the serving one.
+// crashProblems returns one problem for all recent crashes. Only the serving process reports it.
 func (n *Node) crashProblems(recent []crashes.Crash) []Problem {
 	if len(recent) == 0 || n.Life.Phase().Replaced() {
 		return nil

@@ -7,9 +7,9 @@ type UpgradeMode int
 
 // The modes of an upgrade.
 const (
-	UpgradeDefault        UpgradeMode = iota // drain only the clients that cannot be kept
+	UpgradeDefault        UpgradeMode = iota // drain only the clients that cannot stay connected
 	UpgradeWithDrain                         // drain all clients
-	UpgradeKeepingClients                    // fail if any client cannot be kept
+	UpgradeKeepingClients                    // fail if any client would be drained
 )
 
 // FailedUpgrade is an upgrade after which the previous version kept running.

@@ -8,8 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// writeSymptoms writes the node's own problems, and the counts from which an alert judges a bucket
-// over all nodes.
+// writeSymptoms writes the node's own problems, and the SHOW TIMEOUTS counts that an alert sums over all nodes.
 func writeSymptoms(w io.Writer, s status.Symptoms) {
 	writeProblems(w, fleetsummary.ProblemsOf(s))
 	for _, r := range s.Outcomes {

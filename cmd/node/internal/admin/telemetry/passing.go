@@ -9,7 +9,7 @@ import (
 )
 
 // RegisterPassing registers the metrics of the clients that an upgrade has passed to this process.
-func (m *Metrics) RegisterPassing(received *passing.Totals, relays *tlsrelay.Census) {
+func (m *Metrics) RegisterPassing(received *passing.Totals, relays *tlsrelay.ConnCounts) {
 	m.set.RegisterMetricsWriter(func(w io.Writer) {
 		const offers = "proxy_upgrade_clients_total{result=%q} %d\n"
 		fmt.Fprintf(w, offers, "passed", received.Passed.Load())

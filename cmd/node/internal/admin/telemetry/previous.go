@@ -26,7 +26,7 @@ var (
 	}
 )
 
-// combination is how two processes' values of a series become one.
+// combination is how the values of a series from two processes are merged.
 type combination int
 
 const (
@@ -74,8 +74,8 @@ func formatSamples(all []sample) (text []byte) {
 	return text
 }
 
-// SinceNow returns a function that returns this process's samples for Include. Its counts begin now, as
-// those of the process that replaces this one do.
+// SinceNow returns a function that returns this process's samples, for Include in a newer process. Counters and
+// histograms in them start at zero now, as those of the newer process do.
 func (m *Metrics) SinceNow() func() string {
 	read := func() []sample {
 		var b strings.Builder
@@ -121,8 +121,8 @@ type previousSamples struct {
 	latest []sample
 }
 
-// addTo returns the samples of both processes. The counts of a process that has ended stay included,
-// because Prometheus would take a decrease for a restart.
+// addTo merges the previous process's samples into own. The counters of a process that has ended stay included,
+// because Prometheus would treat a decrease as a restart.
 func (p *previousSamples) addTo(own []byte) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -103,7 +103,8 @@ func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// upgradeKeepingClients has a route of its own, because an older node would ignore a parameter and drain.
+// upgradeKeepingClients has its own URL path, because an older node would ignore a query parameter and drain its
+// clients.
 func (p *Pages) upgradeKeepingClients(w http.ResponseWriter, r *http.Request) {
 	p.upgradeWith(status.UpgradeKeepingClients, w, r)
 }

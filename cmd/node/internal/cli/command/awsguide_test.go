@@ -218,7 +218,7 @@ func TestProgramFollowsTheAWSGuide(t *testing.T) {
 		awaitClients(fmt.Sprint("bucket-00", i+1), programsPerSite)
 	}
 	fullLimit, lowLimit := fmt.Sprintln("max_connections:", siteLimit), fmt.Sprintln("max_connections:", programsPerSite/2)
-	edit(t, buckets, fullLimit, lowLimit) // the pilot's is the first
+	edit(t, buckets, fullLimit, lowLimit) // the pilot server's limit is the first in the file
 	step("reload --fleet", "bucket-001: max_connections")
 	distinct := func(spids []int) int { return len(slices.Compact(slices.Sorted(slices.Values(spids)))) }
 	nodetest.Eventually(t, "the pilot's programs share server sessions", func() bool {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// sqlServer2012 is the first major version with CONCAT, which the queries of transaction pooling use.
+	// sqlServer2012 is the first major version with CONCAT, which Sluice's own queries use in transaction pooling.
 	sqlServer2012 = 11
 	// cannotOpenDatabase is the error of a login that has no user in its database.
 	cannotOpenDatabase = 4060

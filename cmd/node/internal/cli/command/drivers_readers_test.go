@@ -30,7 +30,7 @@ func TestDriversShareConnectionsWithAutocommitOff(t *testing.T) {
 		{"jtds", "jtds"},
 	} {
 		t.Run(d.suite+"/"+d.driver, func(t *testing.T) {
-			if !*flagExternal { // there, the drivers use the same table
+			if !*flagExternal { // on an external server, the drivers use the same table
 				t.Parallel()
 			}
 			suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == d.suite })].require(t)
@@ -49,7 +49,7 @@ func TestDriversShareConnectionsAfterCatalogCalls(t *testing.T) {
 			continue
 		}
 		t.Run(suite.name, func(t *testing.T) {
-			if !*flagExternal { // there, the ODBC drivers use the same tables
+			if !*flagExternal { // on an external server, the ODBC drivers use the same tables
 				t.Parallel()
 			}
 			suite.require(t)

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// A lineClient runs a command of the suites' option --lines, on a connection that it never reopens.
+// A lineClient sends a command to a driver's test script that runs with --lines, and never reopens its connection.
 type lineClient func(verb, sql string) (string, error)
 
 func startSuiteClient(t *testing.T, suite string, node net.Addr, encrypt string) lineClient {

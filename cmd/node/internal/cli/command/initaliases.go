@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/connstring"
 )
 
-// Servers that share both a database name and a login are routed by a directory of their DNS aliases.
+// If servers share both a database name and a login, a tenant directory routes clients by the servers' DNS aliases.
 
 const aliasListHint = "for --route-by server_name, give a CSV file with the column titles Server and Alias, and optionally User and Password"
 

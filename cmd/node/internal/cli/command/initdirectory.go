@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Tenants that share a database name are routed by a directory of their logins or DNS aliases.
+// If tenants share a database name, a tenant directory routes them by login or DNS alias.
 
 const directoryFile = "tenants.csv"
 
@@ -35,12 +35,12 @@ type directoryEntry struct {
 	bucket *plannedBucket
 }
 
-// homes maps case-folded names to their bucket, or to nil if they occur in several.
-type homes map[string]*plannedBucket
+// bucketsByName maps case-folded logins or database names to their bucket, or to nil if they occur in several.
+type bucketsByName map[string]*plannedBucket
 
-func (h homes) of(name string) *plannedBucket { return h[configs.FoldName(name)] }
+func (h bucketsByName) of(name string) *plannedBucket { return h[configs.FoldName(name)] }
 
-func (h homes) add(name string, b *plannedBucket) {
+func (h bucketsByName) add(name string, b *plannedBucket) {
 	key := configs.FoldName(name)
 	if earlier, seen := h[key]; name == "" || seen && earlier != b {
 		b = nil
@@ -48,9 +48,10 @@ func (h homes) add(name string, b *plannedBucket) {
 	h[key] = b
 }
 
-// chooseRouting fills in p.key and p.entries if a directory is to select the bucket. dir is where the files go.
+// chooseRouting fills in p.key and p.entries if a tenant directory is to select the bucket. dir is where init
+// writes its files.
 func (p *plan) chooseRouting(routeBy, dir string) error {
-	users, databases := homes{}, homes{}
+	users, databases := bucketsByName{}, bucketsByName{}
 	for _, b := range p.buckets {
 		for _, c := range b.connections {
 			users.add(c.User, b)
@@ -60,7 +61,7 @@ func (p *plan) chooseRouting(routeBy, dir string) error {
 	if routeBy != routeByServerName && len(p.aliasRows) > 0 {
 		p.note("", "The aliases are ignored. To route by them, run init with --route-by server_name.")
 	}
-	if routeBy == routeByDatabase || routeBy == routeAuto && !p.needsLogins(users) {
+	if routeBy == routeByDatabase || routeBy == routeAuto && !p.needsRoutingByLogin(users) {
 		return nil
 	}
 	if existing := existingDirectory(dir); existing != "" {
@@ -82,9 +83,10 @@ func (p *plan) chooseRouting(routeBy, dir string) error {
 	return nil
 }
 
-// needsLogins reports whether a user database is on several servers that logins can tell apart.
-func (p *plan) needsLogins(users homes) bool {
-	databases := homes{}
+// needsRoutingByLogin reports whether a database name is on several servers whose clients have different logins. It
+// ignores system databases.
+func (p *plan) needsRoutingByLogin(users bucketsByName) bool {
+	databases := bucketsByName{}
 	for _, b := range p.buckets {
 		for _, c := range b.connections {
 			isSystem := slices.Contains([]string{"master", "tempdb", "model", "msdb"}, strings.ToLower(c.Database))
@@ -100,9 +102,10 @@ func (p *plan) needsLogins(users homes) bool {
 	return false
 }
 
-// listTenants lists each login that has one server, and notes the connection strings that nothing routes.
-func (p *plan) listTenants(users, databases homes) {
-	listed := homes{}
+// listTenants adds an entry for each login that is used on only one server, and a note for each connection string
+// that no rule routes.
+func (p *plan) listTenants(users, databases bucketsByName) {
+	listed := bucketsByName{}
 	for _, b := range p.buckets {
 		for _, c := range b.connections {
 			switch {
@@ -120,7 +123,7 @@ func (p *plan) listTenants(users, databases homes) {
 	}
 }
 
-// existingDirectory returns the path of a file in dir that is or configures a directory, or "".
+// existingDirectory returns the path of a file in dir that is or configures a tenant directory, or "".
 func existingDirectory(dir string) string {
 	tenants, proxy := filepath.Join(dir, directoryFile), filepath.Join(dir, "proxy.yaml")
 	if _, err := os.Lstat(tenants); err == nil {

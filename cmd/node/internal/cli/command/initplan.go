@@ -144,7 +144,7 @@ func (p *plan) finish(limit int) {
 		}
 		p.planLogin(b)
 		if p.key == configs.DirectoryByServerName {
-			b.databases = nil // a list would also accept logins with an unknown alias
+			b.databases = nil // a list of databases would also accept logins with an unknown alias
 		}
 	}
 }

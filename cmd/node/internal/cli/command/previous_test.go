@@ -35,7 +35,7 @@ func useCart(t *testing.T, c *sql.Conn) error {
 // output runs a command against the node, and returns its output and its error.
 func (p *program) output(args ...string) string {
 	var out strings.Builder
-	if args[0] == "upgrade" && !slices.Contains(args, "--watch") { // briefly, but a crash still fails it
+	if args[0] == "upgrade" && !slices.Contains(args, "--watch") { // watch only briefly; a crash still fails the command
 		args = append(args, "--watch", "1ms")
 	}
 	err := run(p.t.Context(), append(args, "--address", p.health), &out, io.Discard)
@@ -102,7 +102,7 @@ func TestProgramUpgradeDrainsOnlyWhomItMust(t *testing.T) {
 	nodetest.Eventually(t, "the unencrypted client is disconnected", func() bool { return useCart(t, plain) != nil })
 	wantMatch(t, useCart(t, encrypted), "<nil>")
 	wantMatch(t, p.mustCommand("KILL WHERE app = 'till'"), "clients killed: 1")
-	_ = useCart(t, encrypted) // it reads the reason
+	_ = useCart(t, encrypted) // receives the error that explains the disconnect
 	p.awaitEndOfOverlap()
 
 	encrypted = pinnedClient(t, port, encrypt...)
@@ -164,7 +164,7 @@ func TestProgramHoldsClientsWhoseRoutesAreOutOfDate(t *testing.T) {
 	p.mustCommand("RELOAD")
 	mustSucceed(t, "the client continues", held)
 	p.mustCommand("KILL WHERE database = 'app1'")
-	_ = useCart(t, old) // it reads the reason
+	_ = useCart(t, old) // receives the error that explains the disconnect
 	p.stop()
 }
 

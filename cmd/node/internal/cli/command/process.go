@@ -99,7 +99,7 @@ func (p *process) startSuccessor(ctx context.Context, n *node.Node, u *node.Upgr
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	if err := n.MakeWay(ctx, u, layout); err != nil {
+	if err := n.PrepareUpgrade(ctx, u, layout); err != nil {
 		return err
 	}
 	ctx, cancel = withStartTimeout(ctx)

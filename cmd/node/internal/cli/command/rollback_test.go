@@ -75,7 +75,7 @@ func TestProgramCoversTwoPreviousProcesses(t *testing.T) {
 		nodetest.One[int](t, clients[0], "SELECT 1")
 		wantMatch(t, useCart(t, clients[1]), "<nil>")
 		wantMatch(t, p.mustCommand("KILL WHERE database = 'app1' AND app = 'middle'"), "clients killed: 1")
-		_ = useCart(t, clients[1]) // it reads the reason
+		_ = useCart(t, clients[1]) // receives the error that explains the disconnect
 		p.awaitEndOfOverlap()
 		if got := p.status().Crashes; len(got) > 0 {
 			t.Errorf("crashes: %v", got)

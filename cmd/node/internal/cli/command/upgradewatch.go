@@ -17,7 +17,7 @@ import (
 const (
 	// readyPoll is the interval between health checks of a node that is being upgraded.
 	readyPoll = 200 * time.Millisecond
-	// healthTimeout limits each of them.
+	// healthTimeout limits each health check.
 	healthTimeout = 3 * time.Second
 )
 
@@ -25,7 +25,7 @@ var errNodeEnded = errors.New("the new version has ended, and the node's clients
 
 // nodeSample is the part of /health that shows the progress of an upgrade.
 type nodeSample struct {
-	Started string          `json:"started"` // empty for the first release
+	Started string          `json:"started"` // empty for Sluice's first version
 	Passed  uint64          `json:"passed_clients"`
 	Crashes []crashes.Crash `json:"crashes"`
 
@@ -42,16 +42,17 @@ func sampleNode(ctx context.Context, client *adminclient.Client) (s nodeSample) 
 	return s
 }
 
-// upgradeWatch judges an upgrade by samples of the node.
+// upgradeWatch decides from samples of /health whether an upgrade has succeeded.
 type upgradeWatch struct {
 	before nodeSample
-	// quiet is how long no client must have passed. If it is 0, only readiness counts.
+	// quiet is how long the watch continues after the last client has passed to the new process. If it is 0, only
+	// readiness counts.
 	quiet time.Duration
 	// overlaps means that the new process had the ports when the watch began. Otherwise they may close for a while.
 	overlaps bool
 
 	last    nodeSample // the new process's latest sample
-	changed time.Time  // when it was first ready, or last received a client; zero until it is ready
+	changed time.Time  // when the new process was first ready, or last received a client; zero until it is ready
 }
 
 func (w *upgradeWatch) isReady() bool { return !w.changed.IsZero() }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A table can list the DNS aliases by which clients know each server.
+// A CSV file or spreadsheet can list the DNS aliases by which clients connect to each server.
 
 var (
 	aliasTitle = regexp.MustCompile(`^(dns|client|server)?(alias(es)?|cnames?)(names?)?\d*$`) // matches a normalized title

@@ -11,8 +11,8 @@ import (
 
 var errSplitString = errors.New("the connection string is spread over several cells, and one of them is not KEYWORD=VALUE; put the whole string in one cell")
 
-// laterCell matches a row of quoted cells that has a server or database after another keyword.
-var laterCell = regexp.MustCompile(`(?i)^".*=.*"[,;\t]"(server|data source|database|initial catalog)\s*=`)
+// serverInLaterCell matches a row of quoted cells that has a server or database after another keyword.
+var serverInLaterCell = regexp.MustCompile(`(?i)^".*=.*"[,;\t]"(server|data source|database|initial catalog)\s*=`)
 
 // pairKeywords returns the recognized keywords to which a cell assigns a value.
 func (c cell) pairKeywords() (found []string) {
@@ -24,8 +24,8 @@ func (c cell) pairKeywords() (found []string) {
 	return found
 }
 
-// isSplit reports whether the connection string in the first cell continues in the others. It does not
-// if they have a string of their own, or if a header gives them another meaning.
+// isSplit reports whether the connection string in the first cell continues in the other cells. It does not if they
+// hold another connection string, or if column titles give them another meaning.
 func (t table) isSplit(cells []cell) bool {
 	first := cells[0].pairKeywords()
 	var later []string

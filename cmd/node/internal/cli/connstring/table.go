@@ -78,7 +78,7 @@ func findTable(lines []inputLine) (table, bool) {
 	}
 	lines = separateAligned(lines)
 	head := lines[:min(len(lines), maxTitleLines)]
-	first := slices.IndexFunc(head, func(l inputLine) bool { return isConnectionString(l.text) || laterCell.MatchString(l.text) })
+	first := slices.IndexFunc(head, func(l inputLine) bool { return isConnectionString(l.text) || serverInLaterCell.MatchString(l.text) })
 	for i, line := range head {
 		if first >= 0 && i != first || strings.HasPrefix(line.text, "!") {
 			continue

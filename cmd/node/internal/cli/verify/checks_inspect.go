@@ -16,7 +16,8 @@ const (
 	tempReport = "CREATE TABLE #sluice_report (n int PRIMARY KEY) INSERT #sluice_report VALUES (1) SELECT n FROM #sluice_report"
 )
 
-// inspectionChecks test the answers of pool.inspect_transactions about another session's transactions.
+// inspectionChecks test whether the query of pool.inspect_transactions correctly detects another session's writes
+// and locks.
 func inspectionChecks() []check {
 	return []check{
 		inspectionCheck("inspect-read", "finds nothing after reads of a ##table", keepsConnection, onGlobalTable(checkInspectedReads)),
@@ -96,7 +97,7 @@ func onGlobalTable(run func(observer, object)) func(observer) {
 
 func (o observer) ended() bool { return o.status != "" || o.err != nil }
 
-// look returns the answer about the probe's transaction.
+// look runs the inspection query for the probe's transaction on the second connection.
 func (o observer) look(ignoreTempdb bool) (a inspect.Answer, counts inspect.Counts) {
 	if o.ended() {
 		return a, counts
@@ -110,14 +111,14 @@ func (o observer) look(ignoreTempdb bool) (a inspect.Answer, counts inspect.Coun
 	return a, counts
 }
 
-// expectState fails the check unless the answer about the probe's transaction has the wanted state.
+// expectState fails the check unless inspection finds the probe's transaction in the wanted state.
 func (o observer) expectState(after string, ignoreTempdb bool, want inspect.State) (inspect.Answer, inspect.Counts) {
 	a, counts := o.look(ignoreTempdb)
 	o.require(a.State == want, "after %q, the answer is %q, expected %q: %+v", after, a.State, want, counts)
 	return a, counts
 }
 
-// expectAfter runs SQL in a transaction of its own, and tests the answer that ignores #tables.
+// expectAfter runs SQL in a new transaction, and checks the result of an inspection that ignores #tables.
 func (o observer) expectAfter(sql string, want inspect.State) inspect.Counts {
 	o.setup(o.batch("BEGIN TRAN"))
 	o.setup(o.batch(sql))
@@ -152,7 +153,7 @@ func checkInspectedWrites(o observer, table object) {
 	}
 }
 
-// checkInspectedReport tests a call whose #table ends with it.
+// checkInspectedReport tests a call that creates a #table, which is dropped when the call returns.
 func checkInspectedReport(o observer, call string) {
 	o.setup(o.batch("BEGIN TRAN"))
 	o.setup(o.batch(call))
@@ -161,7 +162,8 @@ func checkInspectedReport(o observer, call string) {
 	o.batch("IF @@TRANCOUNT > 0 ROLLBACK")
 }
 
-// checkInspectionConfirmed tests an answer's condition in its own transaction, and in the session's next one.
+// checkInspectionConfirmed tests the SQL condition by which a session confirms that it is still in the inspected
+// transaction. The condition must be false in the session's next transaction.
 func checkInspectionConfirmed(o observer, table object) {
 	read := "SELECT n FROM " + table.name
 	o.setup(o.batch("SET IMPLICIT_TRANSACTIONS ON"))

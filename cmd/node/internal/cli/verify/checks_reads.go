@@ -31,8 +31,8 @@ func checkTemporaryRead(p *probe) {
 	p.batch("IF @@TRANCOUNT > 0 ROLLBACK DROP TABLE " + table.name)
 }
 
-// checkPlainRead checks that a transaction that has read the table neither blocks another session
-// nor misses its commit. It observes blocking, because sys.dm_tran_locks needs a permission.
+// checkPlainRead checks that a transaction that has read the table does not block another session, and sees that
+// session's commit. It tests for blocking, because sys.dm_tran_locks needs a permission.
 func checkPlainRead(p *probe, table object) {
 	database := p.setup(p.batch(readDatabase)).String()
 	if p.status != "" || p.err != nil {

@@ -3,12 +3,12 @@ package verify
 import "slices"
 
 const (
-	implicitOn    = "SET IMPLICIT_TRANSACTIONS ON"
-	guardedCommit = "IF @@TRANCOUNT > 0 COMMIT TRAN"
-	guardedUndo   = "IF @@TRANCOUNT > 0 ROLLBACK TRAN"
+	implicitOn      = "SET IMPLICIT_TRANSACTIONS ON"
+	guardedCommit   = "IF @@TRANCOUNT > 0 COMMIT TRAN"
+	guardedRollback = "IF @@TRANCOUNT > 0 ROLLBACK TRAN"
 )
 
-// tds71Checks test transactions in TDS 7.1, where the server announces none.
+// tds71Checks test transactions in TDS 7.1, where the server sends no ENVCHANGE token when one begins or ends.
 func tds71Checks() []check {
 	checks := readTransactionChecks()
 	for i := range checks {
@@ -23,7 +23,8 @@ func tds71Checks() []check {
 	})
 }
 
-// checkUnannounced tests what a node infers from requests and errors, and what it learns by asking.
+// checkUnannounced tests the changes of @@TRANCOUNT that a node infers from requests and errors, or reads with a
+// query.
 func checkUnannounced(p *probe) {
 	const insert = "INSERT #sluice_verify VALUES (@p)"
 	after := func(what, count string) { p.expect("@@TRANCOUNT after "+what, p.batch(readTranCount), count) }
@@ -70,8 +71,8 @@ func tds71TableScenarios() []scenario {
 	// Client 1 reads the table only while client 0 has no lock on it.
 	released := []step{batch(0, sum), batch(1, readTranCount), batch(0, readTranCount)}
 	others := []step{batch(1, readTranCount), batch(2, readTranCount), batch(0, readTranCount)}
-	commit := []step{batch(0, guardedCommit), batch(0, guardedUndo), batch(1, sum)}
-	rollback := []step{batch(0, guardedUndo), batch(1, sum)}
+	commit := []step{batch(0, guardedCommit), batch(0, guardedRollback), batch(1, sum)}
+	rollback := []step{batch(0, guardedRollback), batch(1, sum)}
 	start := []step{batch(1, sum), batch(0, implicitOn)}
 	return []scenario{
 		scenario{

@@ -9,13 +9,13 @@ import (
 
 // Cost is what transaction pooling adds on a server. Durations are in milliseconds.
 type Cost struct {
-	Select1   Timing        `json:"select_1"`
-	Reset     Timing        `json:"reset"`              // SELECT 1 with a reset
-	ResetUse  Timing        `json:"reset_use,omitzero"` // zero if the server rejects USE
-	Login     Timing        `json:"login"`
-	Added     AddedLatency  `json:"added_latency"`
-	Replacing LoginLoad     `json:"login_per_tenant"`
-	Catalog   []CatalogCost `json:"catalog_queries"`
+	Select1        Timing        `json:"select_1"`
+	Reset          Timing        `json:"reset"`              // SELECT 1 with a reset
+	ResetUse       Timing        `json:"reset_use,omitzero"` // zero if the server rejects USE
+	Login          Timing        `json:"login"`
+	Added          AddedLatency  `json:"added_latency"`
+	LoginPerTenant LoginLoad     `json:"login_per_tenant"`
+	Catalog        []CatalogCost `json:"catalog_queries"`
 	// ColdStart is nil if one of its queries could not be measured.
 	ColdStart *ColdStart `json:"cold_start,omitempty"`
 	Notes     []string   `json:"notes,omitempty"` // what is missing or understated, and why
@@ -36,7 +36,7 @@ type AddedLatency struct {
 	OtherLogin float64 `json:"other_login_ms"`
 }
 
-// LoginLoad is the cost of a login per tenant, if all tenants call equally often.
+// LoginLoad is the cost of giving each tenant its own SQL login, if all tenants call equally often.
 type LoginLoad struct {
 	Tenants     int     `json:"tenants"`
 	Assumed     bool    `json:"assumed"` // Tenants is an example, because few logins are visible
@@ -93,9 +93,9 @@ func (s samples) cost() *Cost {
 	c := &Cost{
 		Select1: timing(base), Reset: timing(median(s.reset)), ResetUse: timing(median(s.resetUse)), Login: timing(s.login),
 		// The reset is a bit in the client's own request, whereas USE needs a round trip before it.
-		Added:     AddedLatency{millis(max(median(s.reset)-base, 0)), millis(median(s.resetUse)), millis(s.replacement(base))},
-		Replacing: s.loginLoad(base),
-		Catalog:   []CatalogCost{}, ColdStart: s.coldStart(base), Notes: s.notes,
+		Added:          AddedLatency{millis(max(median(s.reset)-base, 0)), millis(median(s.resetUse)), millis(s.replacement(base))},
+		LoginPerTenant: s.loginLoad(base),
+		Catalog:        []CatalogCost{}, ColdStart: s.coldStart(base), Notes: s.notes,
 	}
 	for kind := range roundtrip.Kinds() {
 		if len(s.catalog[kind]) > 0 {

@@ -51,8 +51,8 @@ func TestCostOfKnownSamples(t *testing.T) {
 	shared.databases = 1
 	shared.sqlLogins = 100
 	shared.login = 150 * ms
-	if c := shared.cost(); c.ColdStart.Logins != 15_000 || c.Replacing.Assumed || c.Replacing.Busy != 7.5 || int(c.Replacing.MaxCalls) != 653 {
-		t.Errorf("100 logins in one database: %+v, %+v", c.ColdStart, c.Replacing)
+	if c := shared.cost(); c.ColdStart.Logins != 15_000 || c.LoginPerTenant.Assumed || c.LoginPerTenant.Busy != 7.5 || int(c.LoginPerTenant.MaxCalls) != 653 {
+		t.Errorf("100 logins in one database: %+v, %+v", c.ColdStart, c.LoginPerTenant)
 	}
 
 	delete(s.catalog, roundtrip.CatalogDigest)

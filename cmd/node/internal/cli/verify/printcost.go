@@ -36,7 +36,7 @@ func (p Printer) printCost(report Report) {
 		}
 	}
 	p.line(indent, terminal.Plain, c.Added.describe())
-	p.line(indent, terminal.Plain, c.Replacing.describe())
+	p.line(indent, terminal.Plain, c.LoginPerTenant.describe())
 	if s := c.ColdStart; s != nil {
 		p.line(indent, terminal.Plain, fmt.Sprintf("Cold start of a node, estimated for %s: catalog queries take %v in total with equal code, "+
 			"or %v if all code differs. Allow %v for %s.", count(s.Databases, "database"), rounded(s.EqualCode), rounded(s.DifferentCode), rounded(s.Logins), count(s.LoginCount, "login")))

@@ -9,7 +9,7 @@ type Safety string
 const (
 	Safe    Safety = "safe"
 	Limited Safety = "limited" // safe except for the features of the failed checks
-	Unknown Safety = "unknown" // a relevant check was inconclusive, or one of inspection was skipped
+	Unknown Safety = "unknown" // a relevant check was inconclusive, or an inspection check was skipped
 	Unsafe  Safety = "unsafe"
 )
 

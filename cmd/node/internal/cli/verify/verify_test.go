@@ -130,7 +130,7 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 			{violation{request: replaceBatch(implicitOn, "SET NOCOUNT ON")}, "after an RPC with autocommit off"},
 			{violation{request: replaceBatch(implicitOn, "BEGIN TRAN")}, "after SET IMPLICIT_TRANSACTIONS ON"},
 			{violation{request: rewrite("XACT_ABORT ON", "XACT_ABORT OFF")}, "under XACT_ABORT"},
-			{violation{request: replaceBatch(guardedCommit, guardedUndo)}, "committed rows"},
+			{violation{request: replaceBatch(guardedCommit, guardedRollback)}, "committed rows"},
 		},
 		"reset-acknowledged": {
 			{violation{response: dropEnv(tds.EnvResetConnection)}, "no ENVCHANGE 18"},
@@ -250,8 +250,8 @@ func TestEveryScenarioFailsOnDifference(t *testing.T) {
 			m.Payload = bytes.Replace(m.Payload, tds.AppendUTF16(nil, setContext), tds.AppendUTF16(nil, "SET CONTEXT_INFO 0x52"), 1)
 		},
 		"release-tds71":       replaceBatch("SELECT 71", "SELECT 74"),
-		"release-table-tds71": replaceBatch(guardedCommit, guardedUndo),
-		"transaction-tds71":   replaceBatch(guardedCommit, guardedUndo),
+		"release-table-tds71": replaceBatch(guardedCommit, guardedRollback),
+		"transaction-tds71":   replaceBatch(guardedCommit, guardedRollback),
 		"trigger":             replaceBatch("CREATE TRIGGER", noop),
 		"trigger-identity":    replaceBatch("CREATE TRIGGER", noop),
 		"identity-insert":     replaceBatch("SET IDENTITY_INSERT", noop),

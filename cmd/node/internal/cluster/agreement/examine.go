@@ -98,7 +98,7 @@ func (m *Monitor) fetchDetails(ctx context.Context, request detailRequest, nodes
 		switch {
 		case r.Err != nil || json.Unmarshal(r.Reply, &d) != nil:
 			return nil
-		case d.Settings == nil: // the process has withdrawn since it sent its digest
+		case d.Settings == nil: // the process has called Withdraw since it sent its digest
 			want--
 		case len(d.Settings[directorySetting]) != cells:
 			return nil

@@ -17,18 +17,18 @@ type message struct {
 	Sibling bool `json:"sibling,omitempty"`
 
 	Version int `json:"version,omitempty"`
-	// Objects narrows some of the Databases down, by bucket and database. It is safe to ignore.
+	// Objects lists the changed objects of some of the Databases, by bucket and database. It is safe to ignore.
 	Objects map[string]map[string][]object `json:"objects,omitempty"`
 }
 
-// object is a statement.ObjectChange.
+// object is the JSON form of statement.ObjectChange.
 type object struct {
 	Schema  string `json:"schema,omitempty"`
 	Name    string `json:"name,omitempty"`
 	Removes bool   `json:"removes,omitempty"`
 }
 
-// size is what a change counts towards maxBatchBytes.
+// size returns the bytes that a change counts towards maxBatchBytes.
 func (p place) size() int {
 	const fieldBytes = 16 // the JSON around an object, which needs no escapes
 	n := len(p.bucket) + len(p.Database) + 1

@@ -64,7 +64,7 @@ type Fleet struct {
 
 	mu           sync.Mutex
 	peerStatuses map[limits.Process]map[string]gossipedStatus   // by process and bucket
-	previousOf   map[limits.Process][MaxPrevious]limits.Process // the previous processes that other nodes have named
+	previousOf   map[limits.Process][MaxPrevious]limits.Process // the previous processes that other nodes have published in gossip
 }
 
 // Options holds the dependencies that a node passes to its Fleet.
@@ -83,7 +83,7 @@ type Options struct {
 	Joins func()
 	// Predecessor is the process that this one replaces in an upgrade, or nil.
 	Predecessor *Predecessor
-	// Life holds the phase of this process. It may be nil if the node is never upgraded.
+	// Life holds the lifecycle phase of this process. It may be nil if the node is never upgraded.
 	Life *lifecycle.Process
 }
 

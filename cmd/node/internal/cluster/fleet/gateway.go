@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// After an upgrade, only the newest process has ports for other nodes. It is the gateway of the previous
-// processes: it forwards their slot messages and calls, and tells them what gossip knows.
+// After an upgrade, only the newest process has the gossip and peer ports. It is the gateway of the previous
+// processes: it forwards their keepers' messages and their calls, and sends them the gossip state.
 
 // The kinds of messages between the gateway and the previous process.
 const (
@@ -29,7 +29,7 @@ var previousKeys = [MaxPrevious]string{"/previous", "/previous/2"}
 // MaxPrevious is the largest number of previous processes of a node.
 const MaxPrevious = 2
 
-// gatewayInterval is how often the previous process exchanges its gossipState.
+// gatewayInterval is how often a previous process and its gateway exchange their gossipState.
 const gatewayInterval = time.Second
 
 // gossipState is what one of a node's processes knows of the fleet.
@@ -60,10 +60,10 @@ func (f *Fleet) serveGateway(s *sibling) {
 		if g == nil {
 			return nil, ErrUnreachable
 		}
-		if s.heard.Load() == nil {
+		if s.lastState.Load() == nil {
 			f.publishPrevious()
 		}
-		f.hearSibling(s, &theirs)
+		f.receiveGossipState(s, &theirs)
 		own := f.ownGossipState()
 		own.Members = g.Members()
 		for p, buckets := range f.gossipedStatuses() {
@@ -86,7 +86,7 @@ func (f *Fleet) serveGateway(s *sibling) {
 	})
 }
 
-// publishPrevious names the previous processes to other nodes.
+// publishPrevious publishes the names of the previous processes in gossip.
 func (f *Fleet) publishPrevious() {
 	f.mu.Lock() // so that an older list cannot overtake a newer one
 	defer f.mu.Unlock()
@@ -111,7 +111,7 @@ func (f *Fleet) UseGateway(p limits.Process) {
 		for running := true; running && f.overlap.gateway.Load() == s; running = f.sleep(gatewayInterval) {
 			var theirs gossipState
 			if s.Link.Call(f.ctx, kindGossip, f.ownGossipState(), &theirs) == nil {
-				f.hearSibling(s, &theirs)
+				f.receiveGossipState(s, &theirs)
 			}
 		}
 	})
@@ -125,8 +125,8 @@ func (f *Fleet) ownGossipState() gossipState {
 	return gossipState{Statuses: map[limits.Process]map[string]keeper.Status{f.self: own}}
 }
 
-func (f *Fleet) hearSibling(s *sibling, state *gossipState) {
-	s.heard.Store(state)
+func (f *Fleet) receiveGossipState(s *sibling, state *gossipState) {
+	s.lastState.Store(state)
 	f.deliverPeers()
 	for p, statuses := range state.Statuses {
 		_ = f.slots.Deliver(keeper.Hint{From: p, Status: statuses})
@@ -168,26 +168,29 @@ func (s *sibling) state() *gossipState {
 	if s == nil {
 		return nil
 	}
-	return s.heard.Load()
+	return s.lastState.Load()
 }
 
-// informants returns the siblings whose gossipState is current: the gateway, or in the gateway all others.
-func (o *overlap) informants() []*sibling {
+// gossipSources returns the siblings whose gossipState is current. In a previous process that is the gateway, and
+// in the gateway it is all siblings.
+func (o *overlap) gossipSources() []*sibling {
 	if s := o.gateway.Load(); s != nil {
 		return []*sibling{s}
 	}
 	return o.all()
 }
 
-// isPeer reports whether the keepers of this process and of s exchange all kinds of messages.
+// isPeer reports whether this process's keeper and that of s can exchange all slot messages, and not only hints to
+// synchronize with the ledger.
 func (o *overlap) isPeer(s *sibling) bool {
-	return slices.ContainsFunc(o.informants(), func(from *sibling) bool {
+	return slices.ContainsFunc(o.gossipSources(), func(from *sibling) bool {
 		state := from.state()
 		return state != nil && (from == s || state.Statuses[s.Process] != nil)
 	})
 }
 
-// portOwner returns the sibling that has the ports for other nodes if this process does not, or nil.
+// portOwner returns the sibling that has the gossip and peer ports, or nil. Call it only if this process does not
+// have them.
 func (o *overlap) portOwner() *sibling {
 	s, all := o.gateway.Load(), o.all()
 	if s == nil && len(all) > 0 { // the two processes of an upgrade in progress

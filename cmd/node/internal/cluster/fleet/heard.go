@@ -115,7 +115,7 @@ func (f *Fleet) gossipedStatuses() map[limits.Process]map[string]gossipedStatus 
 	for p, m := range f.peerStatuses {
 		out[p] = maps.Clone(m)
 	}
-	for _, from := range f.overlap.informants() {
+	for _, from := range f.overlap.gossipSources() {
 		state, now := from.state(), time.Now()
 		if state == nil {
 			continue

@@ -185,7 +185,7 @@ func (f *Fleet) RecallLoans() {
 
 // Lends reports whether another process may be using slots of this one. If this process stopped, the
 // clients on those slots would be disconnected.
-func (f *Fleet) Lends() bool { return f.slots.View().Lending }
+func (f *Fleet) HasLentSlots() bool { return f.slots.View().Lending }
 
 // awaitKeeper sends a command to the keeper, and waits until the keeper has executed it or stopped.
 func (f *Fleet) awaitKeeper(command func(done actor.Reply[struct{}]) keeper.Msg) {

@@ -7,13 +7,13 @@ import (
 	"sluice.internal/sluice.git/gossip"
 )
 
-// withoutOutsiders removes the problems that anyone who can reach the fleet's ports can cause, such as a
-// health check or a port scan. That hides no fault of a member or seed, because this node also connects
-// to those, and reports its own failures.
+// withoutOutsiders removes the problems that anyone who can reach the fleet's ports can cause, for example with a
+// health check or a port scan. That hides no fault of a member or seed, because this node also connects to those,
+// and reports its own failures.
 //
-// Gossip with another key or cluster name comes from a node. It is kept if that node is on a member's
-// host, or may be one of the ledger's users that are not members.
-func withoutOutsiders(ofGossip, ofLinks []gossip.Problem, members []gossip.Member, ledgerHasOthers bool) []gossip.Problem {
+// Gossip with another key or cluster name comes from a Sluice node. That problem is kept if the sender is on a
+// member's host, or if the ledger lists nodes that are not gossip members.
+func withoutOutsiders(ofGossip, ofLinks []gossip.Problem, members []gossip.Member, ledgerHasNonMembers bool) []gossip.Problem {
 	hosts := map[string]bool{}
 	for _, m := range members {
 		if host, _, err := net.SplitHostPort(m.Addr); err == nil {
@@ -21,13 +21,13 @@ func withoutOutsiders(ofGossip, ofLinks []gossip.Problem, members []gossip.Membe
 		}
 	}
 	ofGossip = slices.DeleteFunc(ofGossip, func(p gossip.Problem) bool {
-		return p.Unidentified() && (p.Kind == gossip.NotPeer || !hosts[p.Subject] && !ledgerHasOthers)
+		return p.Unidentified() && (p.Kind == gossip.NotPeer || !hosts[p.Subject] && !ledgerHasNonMembers)
 	})
 	return append(ofGossip, slices.DeleteFunc(ofLinks, gossip.Problem.Unidentified)...)
 }
 
-// networkProblems returns the problems of gossip and the links that concern the fleet.
-func (f *Fleet) networkProblems(ledgerHasOthers bool) []gossip.Problem {
+// networkProblems returns the problems of gossip and of the peer connections, filtered by withoutOutsiders.
+func (f *Fleet) networkProblems(ledgerHasNonMembers bool) []gossip.Problem {
 	var (
 		ofGossip, ofLinks []gossip.Problem
 		members           []gossip.Member
@@ -39,5 +39,5 @@ func (f *Fleet) networkProblems(ledgerHasOthers bool) []gossip.Problem {
 	if l := f.links.Load(); l != nil {
 		ofLinks = l.Problems()
 	}
-	return withoutOutsiders(ofGossip, ofLinks, members, ledgerHasOthers)
+	return withoutOutsiders(ofGossip, ofLinks, members, ledgerHasNonMembers)
 }

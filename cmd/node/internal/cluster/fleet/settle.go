@@ -15,10 +15,12 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A sibling is settled once it has ended and its slots are released. A process that has been replaced
-// leaves that to the newer ones, because only they are sure to know every process of the node.
+// A sibling (another process of this node) is settled once it has ended and its slots are released. A process that
+// an upgrade has replaced releases no sibling's slots, because only newer processes are sure to know every process
+// of the node.
 
-// unsettle notes that slots may be held under a name, which is that of a process or of a state file.
+// unsettle records that a process, or the sessions in a state file, may still hold slots. name is the process or
+// the file's path.
 func (o *overlap) unsettle(name string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -44,8 +46,8 @@ func (o *overlap) pending() map[string]chan struct{} {
 	return maps.Clone(o.unsettled)
 }
 
-// AwaitSettled waits until no other process of this node runs or holds slots, apart from the given ones.
-func (f *Fleet) AwaitSettled(ctx context.Context, except ...limits.Process) error {
+// AwaitSlotsReleased waits until no other process of this node runs or holds slots, apart from the given ones.
+func (f *Fleet) AwaitSlotsReleased(ctx context.Context, except ...limits.Process) error {
 	for name, settled := range f.overlap.pending() {
 		if slices.Contains(except, limits.Process(name)) {
 			continue
@@ -61,7 +63,7 @@ func (f *Fleet) AwaitSettled(ctx context.Context, except ...limits.Process) erro
 
 // settleOtherStates releases, in the background, any slots that are still recorded in the node's other
 // state files. An upgrade switches files, so slots remain there if the node crashed after an upgrade.
-// AwaitSettled blocks until the work is done.
+// AwaitSlotsReleased blocks until the work is done.
 func (f *Fleet) settleOtherStates(cfg *configs.Config) {
 	for _, path := range statePaths(cfg)[1:] {
 		f.overlap.unsettle(path)
@@ -111,13 +113,13 @@ const reclaimPoll = 10 * time.Millisecond
 // reclaim takes back the slots of an ended sibling on a standalone node. It removes the sibling's sessions
 // from the in-memory ledger, and returns when the ledger grants slots again.
 //
-// If the sibling hosted the ledger, the next oldest process now has an empty one. That ledger recovers like a
-// Redis that has lost its data, and grants nothing until each session has reported or is removed.
+// If the sibling hosted the ledger, the next oldest process now hosts an empty one. That ledger recovers like a
+// Redis that has lost its data, and grants nothing until each session has reported its slots or is removed.
 func (f *Fleet) reclaim(ended limits.Process, r stateRecord, closedAtServers bool) {
 	f.redeclareLimits() // makes the keeper call the ledger, and so notice if it is empty
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
 		list, err := f.ledger.Do(f.ctx, limits.List{})
-		if f.life.Phase().Retired() { // the list may have processes that this one does not know
+		if f.life.Phase().Retired() { // the list may have newer processes that this one does not know
 			return
 		}
 		if err != nil || list.Status != limits.OK {
@@ -136,8 +138,8 @@ func (f *Fleet) reclaim(ended limits.Process, r stateRecord, closedAtServers boo
 	}
 }
 
-// reclaimable returns the sessions of an ended process. It includes those of settled processes, for which a
-// recovering ledger waits if a keeper's list of members was out of date.
+// reclaimable returns the ledger sessions of an ended process. It includes those of settled processes, because a
+// recovering ledger waits for them if a keeper has reported an outdated list of sessions.
 func reclaimable(list limits.Reply, ended, self limits.Process, unsettled map[string]chan struct{}) []limits.Session {
 	return slices.DeleteFunc(append(slices.Collect(maps.Keys(list.Sessions)), list.Missing...), func(s limits.Session) bool {
 		p := s.Process()
@@ -154,7 +156,7 @@ func memoryLedger(p *Predecessor) keeper.Ledger {
 }
 
 // inheritedLedger forwards calls to the in-memory ledger of the node's oldest running process, so that all
-// processes use the same one. Once that is this process, it uses its own ledger, which starts empty.
+// processes use the same one. Once this process is the oldest, it uses its own ledger, which starts empty.
 type inheritedLedger struct {
 	older []Sibling // the oldest first
 	own   *keeper.Memory

@@ -18,7 +18,7 @@ func TestReclaimSparesUnsettledSiblings(t *testing.T) {
 	}
 }
 
-// Without an earlier process, the choice must be that of older versions, which make it themselves.
+// Without a process of an earlier upgrade, the state file must be the one that older versions choose by themselves.
 func TestSuccessorGetsAFreeStateFile(t *testing.T) {
 	cfg := configs.Defaults()
 	first := statePath(cfg)

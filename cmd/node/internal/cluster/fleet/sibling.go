@@ -23,11 +23,11 @@ const (
 	kindVacate = "vacate"
 )
 
-// overlap is the state of upgrades.
+// overlap is this process's record of its siblings.
 type overlap struct {
 	predecessor *Predecessor               // the process that started this one, or nil
-	siblings    atomic.Pointer[[]*sibling] // see all
-	gateway     atomic.Pointer[sibling]    // nil unless this process has been replaced
+	siblings    atomic.Pointer[[]*sibling] // the oldest first; replaced, never modified
+	gateway     atomic.Pointer[sibling]    // the sibling that forwards to other nodes; nil unless this process has been replaced
 
 	mu        sync.Mutex               // guards unsettled, and changes of siblings
 	unsettled map[string]chan struct{} // the other processes that may have a ledger session; see unsettle
@@ -43,7 +43,7 @@ type Sibling struct {
 type sibling struct {
 	Sibling
 	forwarder *keeper.Forwarder           // nil unless it is older than this process
-	heard     atomic.Pointer[gossipState] // see state
+	lastState atomic.Pointer[gossipState] // the latest that it has sent; see state
 }
 
 // all returns the running siblings, the oldest first. The caller must not change the list.

@@ -66,11 +66,12 @@ type Offer struct {
 	StateFile  string         `json:"state_file,omitempty"`
 	GossipPort int            `json:"gossip_port,omitempty"`
 	PeerPort   int            `json:"peer_port,omitempty"`
-	// Earlier are the previous processes that stay, the oldest first.
+	// Earlier are the previous processes of earlier upgrades that keep running, the oldest first.
 	Earlier []Sibling `json:"earlier,omitempty"`
 }
 
-// Predecessor is the old process of an upgrade. Each process in Earlier has a link, unless it is settled.
+// Predecessor is the old process of an upgrade. Each process in Earlier has a Link, unless it has ended and its
+// slots are released.
 type Predecessor struct {
 	Offer
 	Link *handover.Link
@@ -91,8 +92,8 @@ func (f *Fleet) attachOlder(older []Sibling) {
 	}
 }
 
-// Offer registers the new process of an upgrade, and returns the message to send to it. earlier are the
-// previous processes that stay. Call AwaitSettled first, for all others.
+// Offer registers the new process of an upgrade, and returns the message to send to it. earlier are the previous
+// processes that keep running. Call AwaitSlotsReleased first, for all others.
 func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link, earlier []Sibling) Offer {
 	o := Offer{Process: f.self, Successor: limits.NewProcess(f.self.Name(), random64()), Earlier: earlier}
 	next := Sibling{Process: o.Successor, Link: l}

@@ -11,11 +11,12 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 )
 
-// eventAttach is the only record on an AttachSocket. Its descriptors are a link and a socket for clients.
+// eventAttach is the only record on an AttachSocket. It carries two sockets: one for a Link, and one for passing
+// clients.
 const eventAttach = "attach"
 
-// AttachSocket leads to a previous process. Each upgrade passes it on, so that the new process can connect
-// to a process that did not start it.
+// AttachSocket is a Unix socket to a previous process. Each upgrade passes it on, so that the new process can
+// connect to a process that did not start it.
 type AttachSocket struct{ conn *net.UnixConn }
 
 // Close closes this process's copy of the socket. a may be nil.
@@ -25,8 +26,8 @@ func (a *AttachSocket) Close() {
 	}
 }
 
-// Attach connects this process to the previous one, which receives a Successor with the given name. If
-// that process has ended or does not accept, the link ends.
+// Attach connects this process to the previous one, whose Accept returns a Successor and the given name. If that
+// process has ended or does not accept, the returned link ends.
 func (a *AttachSocket) Attach(name string) (*Connection, error) {
 	link, farLink, err := descriptors.Pair()
 	if err != nil {
@@ -54,10 +55,10 @@ var ErrNoAttach = errors.New("the attach socket is closed")
 // Accept waits until the new process of a later upgrade attaches to this one. After an error other than
 // ErrNoAttach, it may be called again.
 func (s *Successor) Accept() (later *Successor, name string, err error) {
-	if s.attaching == nil {
+	if s.attachConn == nil {
 		return nil, "", ErrNoAttach
 	}
-	r, err := readRecord(s.attaching)
+	r, err := readRecord(s.attachConn)
 	if err != nil {
 		return nil, "", errors.Join(ErrNoAttach, err)
 	}
@@ -89,12 +90,12 @@ func (s *Successor) Accept() (later *Successor, name string, err error) {
 // StopAccepting makes Accept return. It is separate from Close, because later processes can attach after
 // this successor has ended.
 func (s *Successor) StopAccepting() {
-	if s.attaching != nil {
-		s.attaching.Close()
+	if s.attachConn != nil {
+		s.attachConn.Close()
 	}
 }
 
-// addAttachSockets adds the sockets of the earlier processes to a reply, and then a new one for this process.
+// addAttachSockets adds the AttachSocket of each earlier process to a reply, and then a new one for this process.
 // The caller must close the descriptors that were added, even after an error.
 func (s *Successor) addAttachSockets(reply *record, earlier []*AttachSocket) error {
 	for _, a := range earlier {
@@ -108,7 +109,7 @@ func (s *Successor) addAttachSockets(reply *record, earlier []*AttachSocket) err
 	if err != nil {
 		return err
 	}
-	s.attaching = near
+	s.attachConn = near
 	reply.fds = append(reply.fds, far)
 	reply.Attach = len(earlier) + 1
 	return nil

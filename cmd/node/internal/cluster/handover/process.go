@@ -45,7 +45,7 @@ type Successor struct {
 	// Clients is the socket over which clients pass, or nil if the new version cannot receive any.
 	Clients *net.UnixConn
 
-	attaching *net.UnixConn // this process's end of its AttachSocket, or nil
+	attachConn *net.UnixConn // this process's end of its AttachSocket, or nil
 
 	// The remaining fields are set only by Start.
 	cmd    *exec.Cmd
@@ -53,8 +53,8 @@ type Successor struct {
 	kill   sync.Once
 }
 
-// Start runs a binary as the successor of this process, and passes it the listening sockets of s.
-// args includes the program name. earlier leads to the previous processes that stay.
+// Start runs a binary as the successor of this process, and passes it the listening sockets of s. args includes the
+// program name. earlier has a socket for each previous process that keeps running.
 func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, main *Lifeline, earlier ...*AttachSocket) (*Successor, error) {
 	conn, fd, err := descriptors.Pair()
 	if err != nil {
@@ -190,7 +190,7 @@ type Predecessor struct {
 	Connection
 	Sockets *sockets.Sockets
 	Main    *Lifeline
-	// Earlier leads to the previous processes of earlier upgrades, in the order given to Start.
+	// Earlier has a socket for each previous process of earlier upgrades, in the order given to Start.
 	Earlier []*AttachSocket
 }
 

@@ -67,7 +67,7 @@ func TestOtherVersionsGetNoSocketForClients(t *testing.T) {
 	}
 }
 
-// greeted returns both sides of an upgrade.
+// greeted returns both sides of an upgrade after their handshake.
 func greeted(t *testing.T, earlier ...*AttachSocket) (*Successor, *Predecessor) {
 	t.Helper()
 	near, far := connectedPair(t)
@@ -114,7 +114,7 @@ func TestLaterProcessAttachesToAnEarlierOne(t *testing.T) {
 	refused.Close()
 }
 
-// Such a version would leave the earlier process out of reloads and pauses.
+// A version that cannot attach would leave the earlier process out of reloads and pauses.
 func TestVersionThatCannotAttachIsRefusedBesideAnEarlierProcess(t *testing.T) {
 	_, second := greeted(t)
 	near, far := connectedPair(t)

@@ -18,11 +18,11 @@ type record struct {
 	PID     int    `json:"pid,omitempty"`
 	// Systemd reports for each attached listening socket whether systemd holds it too.
 	Systemd []bool `json:"systemd,omitempty"`
-	// Passing lists versions of the protocol that passes clients. A hello has all that the new process
-	// supports. The reply has the chosen one, if any, and its last descriptor is then the socket for it.
+	// Passing lists versions of the protocol that passes clients. A hello has all that the new process supports.
+	// The reply has the chosen version, if any, and its last descriptor is then the socket for passing clients.
 	Passing []int `json:"passing,omitempty"`
-	// Attach is 1 in the hello of a process that accepts attach sockets. In the reply, it is their number. They
-	// follow the listening sockets, and the old process's own is the last.
+	// Attach is 1 in the hello of a process that supports AttachSocket. In the reply, it is the number of such
+	// sockets. They follow the listening sockets, and the old process's own is the last.
 	Attach int `json:"attach,omitempty"`
 	// Name identifies a process that attaches.
 	Name string `json:"name,omitempty"`

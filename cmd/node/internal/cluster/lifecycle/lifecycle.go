@@ -34,10 +34,11 @@ var transitions = [...][]Phase{
 	Retiring:    nil,
 }
 
-// Replaced reports whether a newer process has the node's console state, which must not change here.
+// Replaced reports whether a newer process has taken over the state that console commands set, such as pauses. This
+// process must then not change that state.
 func (p Phase) Replaced() bool { return p == HandingOver || p.Retired() }
 
-// Retired reports whether the process has given up the node's ports for good.
+// Retired reports whether the process has permanently given up the node's ports.
 func (p Phase) Retired() bool { return p == Previous || p == Retiring }
 
 // Ending reports whether the process has begun to shut down.
@@ -46,7 +47,7 @@ func (p Phase) Ending() bool { return p == Stopping || p.Drains() }
 // Drains reports whether the process has closed the client port, and disconnects its clients.
 func (p Phase) Drains() bool { return p == Draining || p == Retiring }
 
-// Leaving reports whether the process wants no further clients.
+// Leaving reports whether the process is shutting down or has been replaced, and so should get no new clients.
 func (p Phase) Leaving() bool { return p.Ending() || p == Previous }
 
 // Process holds the phase of a process. The zero value is Starting, and so is nil.

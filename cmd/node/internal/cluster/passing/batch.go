@@ -8,21 +8,21 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 )
 
-// batch is the clients of one offer, in the old process.
+// batch is the old process's record of the clients that it offers in one message.
 type batch struct {
 	offer   message
-	fds     []int     // one for each entry of offer; closed once they are sent
-	bytes   int       // total size of the states
-	clients []offered // one for each entry of offer; nil once they are decided
+	fds     []int           // one for each entry of offer; closed once they are sent
+	bytes   int             // total size of the states
+	clients []offeredClient // one for each entry of offer; nil once each has had its Decision
 	passed  int
 }
 
-type offered struct {
+type offeredClient struct {
 	Client
 	inner *net.UnixConn // the relay's end of the socket pair, if the client has TLS
 }
 
-func (o offered) closeInner() {
+func (o offeredClient) closeInner() {
 	if o.inner != nil {
 		o.inner.Close()
 	}
@@ -30,13 +30,13 @@ func (o offered) closeInner() {
 
 func (b *batch) full() bool { return len(b.clients) == MaxBatch || b.bytes >= fullBatchBytes }
 
-// add adds a client. The batch has its own descriptor of the socket. The session's could be closed by a
-// KILL, and its number be reused for another connection, before the offer is sent.
+// add adds a client. The batch duplicates the socket's descriptor, because a KILL could close the session's
+// descriptor, and another connection could reuse its number, before the offer is sent.
 func (b *batch) add(c Client, self tlsrelay.Process, canRelay func() error) (err error) {
 	if len(c.State) > MaxState {
 		return errors.New("its session state is too large")
 	}
-	o := offered{Client: c}
+	o := offeredClient{Client: c}
 	e := entry{Size: len(c.State), state: c.State}
 	if relayed, ok := c.Socket.(*tlsrelay.Conn); ok {
 		e.Relay = &relayed.Relay
@@ -58,7 +58,7 @@ func (b *batch) add(c Client, self tlsrelay.Process, canRelay func() error) (err
 	return nil
 }
 
-// resume keeps all undecided clients in this process.
+// resume keeps all clients that still await a Decision in this process.
 func (b *batch) resume() {
 	for _, c := range b.clients {
 		c.closeInner()
@@ -67,7 +67,7 @@ func (b *batch) resume() {
 	b.clients = nil
 }
 
-// commit gives up the undecided clients that were accepted, and returns the message that lists them.
+// commit hands over the waiting clients that the new process has accepted, and returns the message that lists them.
 func (b *batch) commit(accept message, relay *tlsrelay.Relay) message {
 	commit := accept.next(stepCommit)
 	for i, c := range b.clients {

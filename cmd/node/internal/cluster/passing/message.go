@@ -14,13 +14,13 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 )
 
-// Version is the version of this protocol, and of the stream between a relay and a session.
+// Version is the version of this protocol, and of the stream between a TLS relay and a session.
 const Version = 1
 
 const (
-	// MaxBatch is the most clients in one offer.
+	// MaxBatch is the maximum number of clients in one offer.
 	MaxBatch = 32
-	// MaxState is the size of the largest state that can pass, in bytes.
+	// MaxState is the maximum size of a client's serialized session state, in bytes.
 	MaxState = 16 << 20
 	// fullBatchBytes is the total size of states at which a batch takes no further client.
 	fullBatchBytes = 1 << 20
@@ -38,7 +38,7 @@ const (
 	stepCommit = "commit"
 )
 
-// errProtocol never quotes a message, because states contain passwords.
+// errProtocol never quotes a message, because session states contain passwords.
 var errProtocol = errors.New("invalid message from the other process")
 
 // message is one step of a batch. Each step lists the same clients in the same order.
@@ -51,9 +51,9 @@ type message struct {
 // entry is one client of a message.
 type entry struct {
 	Size   int               `json:"size,omitempty"`   // the length of state
-	Relay  *tlsrelay.Process `json:"relay,omitempty"`  // offer: the socket leads to this relay
+	Relay  *tlsrelay.Process `json:"relay,omitempty"`  // offer: the socket leads to this TLS relay, not to the client
 	OK     bool              `json:"ok,omitempty"`     // accept, commit: the step includes this client
-	Reason string            `json:"reason,omitempty"` // accept: why it does not
+	Reason string            `json:"reason,omitempty"` // accept: why the new process has declined the client
 
 	state []byte // offer: follows the JSON
 }

@@ -94,8 +94,8 @@ func TestPanicDeclinesOnlyItsClient(t *testing.T) {
 	}
 }
 
-// To the survivor, the death of a process is the end of the stream. So each case shows what the old process
-// does if the new one dies at that point, and the reverse.
+// A process sees the other's death as the end of the stream. So each case shows what the old process does if the
+// new one dies at that point, and the reverse.
 func TestEitherSideEndsAtEachStep(t *testing.T) {
 	faults := map[string]func(message, []int) ([]byte, []int){
 		"lost":       func(message, []int) ([]byte, []int) { return nil, nil },
@@ -168,7 +168,7 @@ func TestMissingDescriptorDeclinesTheBatch(t *testing.T) {
 func TestNoClientWaitsForAStalledProcess(t *testing.T) {
 	c := connect(t, 3)
 	u := newUpgrade(t, c[:2]...)
-	u.sender.Patience = time.Nanosecond
+	u.sender.ResponseTimeout = time.Nanosecond
 	toOld, toNew := u.intercept(t)
 	u.start(t)
 	c[0].expectKept(t, "resumed")

@@ -29,19 +29,19 @@ type Totals struct {
 	Withdrawn atomic.Uint64 // accepted, but not committed
 }
 
-// Receiver is the new process's side.
+// Receiver receives clients in the new process.
 type Receiver struct {
 	Conn *net.UnixConn
-	// Arrive builds a client without reading or writing its socket. An error declines the client, and must
-	// not quote its state. Calls run concurrently.
+	// Arrive restores a client's session without reading or writing its socket. An error declines the client, and
+	// must not quote its state. Calls run concurrently.
 	Arrive func(state []byte, socket net.Conn) (Arrival, error)
-	Relays *tlsrelay.Census
+	Relays *tlsrelay.ConnCounts
 	Totals *Totals
 	Panics *panics.Reporter // makes a panic in Arrive decline the client; may be nil
 }
 
-// Run receives clients until ctx ends or the old process closes the connection. Every Arrival is decided
-// by then, and the connection is closed.
+// Run receives clients until ctx ends or the old process closes the connection. When it returns, every Arrival is
+// committed or aborted, and the connection is closed.
 func (r *Receiver) Run(ctx context.Context) error {
 	defer r.Conn.Close()
 	defer context.AfterFunc(ctx, func() { r.Conn.Close() })()
@@ -61,7 +61,7 @@ func Ended(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// receive takes a batch through its steps.
+// receive runs the offer, accept and commit steps of one batch.
 func (r *Receiver) receive(number uint64) error {
 	offer, fds, err := read(r.Conn, stepOffer, number)
 	if err != nil {
@@ -87,7 +87,8 @@ func (r *Receiver) receive(number uint64) error {
 	return err
 }
 
-// prepare builds the clients of an offer. The Arrival of a declined client is nil.
+// prepare restores the sessions of an offer, and returns the accept message. The Arrival of a declined client is
+// nil.
 func (r *Receiver) prepare(offer message, fds []int) ([]Arrival, message) {
 	arrivals := make([]Arrival, len(offer.Clients))
 	accept := offer.next(stepAccept)

@@ -37,7 +37,8 @@ func pair(t *testing.T) (a, b *net.UnixConn) {
 	return a, b
 }
 
-// stopped is a client in the old process. Its application has sent one request, which equals its state.
+// stopped is a suspended client in the old process. Its application has sent one request, whose bytes are also its
+// session state.
 type stopped struct {
 	state   string
 	app     net.Conn
@@ -142,10 +143,10 @@ func newUpgrade(t *testing.T, clients ...*stopped) *upgrade {
 	must(t, err)
 	u := &upgrade{ready: make(chan *stopped, len(clients))}
 	u.sender = Sender[*stopped]{
-		Conn: near, Ready: u.ready, Patience: time.Hour, Relay: relay, CanRelay: func() error { return nil },
+		Conn: near, Ready: u.ready, ResponseTimeout: time.Hour, Relay: relay, CanRelay: func() error { return nil },
 		Client: func(s *stopped) Client { return Client{s, []byte(s.state), s.socket, s.secure} },
 	}
-	u.receiver = Receiver{Conn: far, Arrive: u.arrive, Relays: new(tlsrelay.Census), Totals: new(Totals)}
+	u.receiver = Receiver{Conn: far, Arrive: u.arrive, Relays: new(tlsrelay.ConnCounts), Totals: new(Totals)}
 	for _, c := range clients {
 		u.ready <- c
 	}

@@ -10,14 +10,14 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/descriptors"
 )
 
-// Passing at full speed would take all CPU time from requests. So a pause follows each batch, restFactor
-// times as long as the batch took. The next batch's clients are already stopped, which limits it to maxRest.
+// Passing at full speed would take all CPU time from requests. So a pause follows each batch, pauseFactor times as
+// long as the batch took. maxPause limits it, because the next batch's clients are already suspended.
 const (
-	restFactor = 2
-	maxRest    = 100 * time.Millisecond
+	pauseFactor = 2
+	maxPause    = 100 * time.Millisecond
 )
 
-// Client is a client that the old process has stopped reading.
+// Client is a suspended client: the old process does not read its requests until the Decision.
 type Client struct {
 	Decision
 	State  []byte
@@ -25,23 +25,23 @@ type Client struct {
 	TLS    *tls.Conn // nil unless this process encrypts the client's traffic
 }
 
-// Decision ends the stop of a Client. The Sender calls exactly one of its methods.
+// Decision ends the suspension of a Client. The Sender calls exactly one of its methods.
 type Decision interface {
 	// Commit ends the session and leaves its socket open. It returns false if the session has already ended.
 	Commit() bool
-	// Decline and Resume serve the client as before. After Resume, it may soon be offered again.
+	// Decline and Resume keep the client in this process. After Resume, it may soon be offered again.
 	Decline(why string)
 	Resume()
 }
 
-// Sender is the old process's side. T is the type in which stopped clients are delivered.
+// Sender passes clients from the old process. T is the type in which Ready delivers suspended clients.
 type Sender[T any] struct {
 	Conn   *net.UnixConn
 	Ready  <-chan T
 	Client func(T) Client
-	// Patience is how long clients stay stopped while the new process does not respond. Each
-	// full MiB of their states adds as much again.
-	Patience time.Duration
+	// ResponseTimeout is how long clients stay suspended while the new process does not respond. It is extended by
+	// the same amount for each full MiB of their states.
+	ResponseTimeout time.Duration
 
 	Relay *tlsrelay.Relay
 	Self  tlsrelay.Process
@@ -49,8 +49,8 @@ type Sender[T any] struct {
 	CanRelay func() error
 }
 
-// Run passes clients until ctx ends or the connection fails, which it then closes. It returns the number of
-// clients that have passed. Every client that it has received is decided by then.
+// Run passes clients until ctx ends or the connection fails, and closes the connection. It returns the number of
+// clients that have passed. By then, every client received from Ready has had its Decision.
 func (s *Sender[T]) Run(ctx context.Context) (passed int, err error) {
 	defer s.Conn.Close()
 	for number := uint64(1); err == nil; number++ {
@@ -61,7 +61,7 @@ func (s *Sender[T]) Run(ctx context.Context) (passed int, err error) {
 		began := time.Now()
 		err = s.exchange(ctx, b)
 		passed += b.passed
-		time.Sleep(min(restFactor*time.Since(began), maxRest))
+		time.Sleep(min(pauseFactor*time.Since(began), maxPause))
 	}
 	if ctx.Err() != nil {
 		err = nil
@@ -94,7 +94,7 @@ type response struct {
 	err    error
 }
 
-// exchange takes a batch through its steps.
+// exchange runs the offer, accept and commit steps of one batch.
 func (s *Sender[T]) exchange(ctx context.Context, b *batch) error {
 	offer := b.offer.encode() // a copy, because the clients may resume while it is being sent
 	responded := make(chan response, 1)
@@ -112,15 +112,16 @@ func (s *Sender[T]) exchange(ctx context.Context, b *batch) error {
 		b.resume()
 		return r.err
 	}
-	// This write ignores ctx, because its clients would be lost. It does not block: the new process
-	// has read everything before it.
+	// This write ignores ctx, because the committed clients would otherwise be lost. It does not block: the new
+	// process has read all earlier messages.
 	_, err := s.Conn.Write(b.commit(r.accept, s.Relay).encode())
 	return err
 }
 
-// await waits for the response to an offer. Once that is overdue, no client waits for it.
+// await waits for the response to an offer. After ResponseTimeout it keeps waiting, but resumes the batch's clients
+// and any that become ready.
 func (s *Sender[T]) await(ctx context.Context, b *batch, responded <-chan response) response {
-	overdue := time.NewTimer(s.Patience * time.Duration(1+b.bytes/fullBatchBytes))
+	overdue := time.NewTimer(s.ResponseTimeout * time.Duration(1+b.bytes/fullBatchBytes))
 	defer overdue.Stop()
 	var others <-chan T
 	for {

@@ -7,19 +7,19 @@ import (
 	"sync"
 )
 
-// droppedLog reports the pauses that a restart has lost. It lists those that localCopy omits in a
-// file of its own, which is never merged into the record; see record.savedPart.
+// droppedLog logs the pauses that a restart has lost. To detect them, it lists the pauses that localCopy omits in a
+// separate file, which is never merged into the record; see record.savedPart.
 type droppedLog struct {
 	store Store // nil on a standalone node, which keeps all pauses
 
 	mu      sync.Mutex
-	checked bool  // the previous process's list has been compared with the record
+	checked bool  // the list from before the restart has been compared with the record
 	listed  state // the content of the store
 	failing bool  // the last write failed
 }
 
-// update lists the pauses in force. Its first call logs those of the previous list that the fleet
-// no longer knows. The record must be up to date.
+// update saves the list of active pauses. Its first call logs the pauses from before the restart that the fleet no
+// longer has. The record that latest returns must be up to date.
 func (d *droppedLog) update(ctx context.Context, log *slog.Logger, latest func() record) {
 	if d.store == nil {
 		return

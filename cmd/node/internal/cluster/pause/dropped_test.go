@@ -41,7 +41,7 @@ func TestColdRestartKeepsOrLogsEveryPause(t *testing.T) {
 	restart(4)
 	w.pauses = nil
 	w.noRedis = true
-	restart(2) // without an answer, nothing is known to be lost
+	restart(2) // without a reply from the fleet, no pause is known to be lost
 	w.noRedis = false
 	restart(2, "billing", "192.0.2.1")
 	restart(2)

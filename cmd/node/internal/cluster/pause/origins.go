@@ -14,7 +14,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Each node remembers where its logins of a tenant went at PAUSE, and reports at RESUME where they go now.
+// Each node remembers the bucket of each of a tenant's logins at PAUSE, and reports their current buckets at
+// RESUME.
 
 // maxOrigins is how many different logins a node remembers for each pause.
 const maxOrigins = 256
@@ -80,7 +81,7 @@ func (p *Pauses) newOrigin(pause entry, logins []session.Client) origin {
 	return o
 }
 
-// localProgress compares a tenant's origin with this node's routing.
+// localProgress compares a tenant's routing at PAUSE with this node's current routing.
 func (p *Pauses) localProgress(pause entry, connected []session.Client) (g progress) {
 	o := p.origins.of(pause)
 	explain := func(who session.Client) configs.RoutedBy {
@@ -106,8 +107,8 @@ func (p *Pauses) localProgress(pause entry, connected []session.Client) (g progr
 	return g
 }
 
-// movesWith reports whether a login must follow a tenant. The exceptions are those of Routing.Strands:
-// a login that its read-only intent routes, and one that belongs to another database.
+// movesWith reports whether a login must go to a tenant's new bucket. The exceptions are those of Routing.Strands:
+// a login that is routed by its read-only intent, and one that belongs to another database.
 func (p *Pauses) movesWith(tenant session.Pause, who session.Client, by configs.RoutedBy) bool {
 	plain := who
 	plain.ReadOnly = false
@@ -134,7 +135,7 @@ func (p *Pauses) handleProgress(_ context.Context, _ string, payload []byte) ([]
 	return json.Marshal(replies)
 }
 
-// surveyMoves is a survey with clients that also has the progress of each tenant's move.
+// surveyMoves is like survey with connected clients, and also collects the progress of each tenant's move.
 func (p *Pauses) surveyMoves(ctx context.Context, pauses []session.Pause) (s survey) {
 	s.clients, s.unresponsive = p.clientLogins(ctx, pauses)
 	if s.unresponsive != "" {
@@ -143,12 +144,12 @@ func (p *Pauses) surveyMoves(ctx context.Context, pauses []session.Pause) (s sur
 	request, _ := json.Marshal(pauses)
 	results := p.call(ctx, replyTimeout, topicProgress, request)
 	s.progress = map[session.Pause]progress{}
-	if lacksTopic(results) { // this node answers for the clients of older nodes
+	if lacksTopic(results) { // older nodes cannot report progress, so compute it here for their clients
 		entries := p.snapshot().pauses.byKey()
 		for _, pause := range pauses {
 			s.progress[pause] = p.localProgress(entries[pause.Key()], s.clients[pause])
 		}
-		results = slices.DeleteFunc(results, isOlder)
+		results = slices.DeleteFunc(results, isFromOlderNode)
 	}
 	for i, r := range results {
 		replies, err := decodeList[progress](r, len(pauses))

@@ -45,8 +45,8 @@ type Options struct {
 	FindDatabase func(name string) (found bool, nearest string)
 	// FindUser is like FindDatabase, for a user. Every user is found unless the directory is keyed by user.
 	FindUser func(name string) (found bool, nearest string)
-	// Explain returns the step of routing that chooses a login's bucket, and the name whose unconfirmed
-	// removal keeps the login there, if any.
+	// Explain returns the kind of routing rule that chooses a login's bucket. removed is the name whose unconfirmed
+	// removal from the mapping keeps the login there, if any.
 	Explain func(session.Client) (by configs.RoutedBy, removed string)
 
 	journalLimit, pageLimit int // tests lower maxJournal and maxPage

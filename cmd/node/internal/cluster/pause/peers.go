@@ -52,10 +52,10 @@ func decodeList[T any](r fleet.Result, n int) (items []T, err error) {
 
 // lacksTopic reports whether some node is too old for a call.
 func lacksTopic(results []fleet.Result) bool {
-	return slices.ContainsFunc(results, isOlder)
+	return slices.ContainsFunc(results, isFromOlderNode)
 }
 
-func isOlder(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }
+func isFromOlderNode(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }
 
 // exchangeRequest is what exchange sends to every node. Record has all of the sender's pauses, but
 // only its new moves. About names the tenant, if any, whose quarantine the reply should report.

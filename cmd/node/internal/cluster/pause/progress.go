@@ -14,7 +14,7 @@ import (
 // or the merged replies of all nodes.
 type progress struct {
 	Paths []loginPath `json:"paths,omitempty"`
-	// Named means that a rule routes the tenant by its name alone.
+	// Named means that a routing rule matches the tenant's database or user name, whatever the rest of the login.
 	Named bool `json:"named,omitempty"`
 	// Removed is a name whose unconfirmed removal keeps one of the tenant's logins on its bucket.
 	// RemovedBefore is the same for a removal that is older than the pause.
@@ -22,7 +22,7 @@ type progress struct {
 	RemovedBefore string `json:"removed_before,omitempty"`
 }
 
-// loginPath stands for all logins that went to one bucket at PAUSE, and go to one bucket now.
+// loginPath represents all logins that had the bucket From at PAUSE, and have the bucket To now.
 type loginPath struct {
 	Login session.Client   `json:"login"` // an example
 	From  string           `json:"from"`  // equals To if it is unknown
@@ -67,13 +67,13 @@ func (l loginPath) reaches(r *session.Routing, bucket string) bool {
 	return serverOf(r, l.To) == serverOf(r, bucket)
 }
 
-// changesServer reports whether any login has left its server.
+// changesServer reports whether any login is now routed to another server than at PAUSE.
 func (g progress) changesServer(r *session.Routing) bool {
 	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return !l.reaches(r, l.From) })
 }
 
-// routedByLogin reports whether only the tenant's logins show where it is, as for a database in a
-// directory of users. home is the bucket of the name alone.
+// routedByLogin reports whether the tenant's bucket can be derived only from its clients' logins, as for a database
+// when the directory is keyed by user. home is where the tenant's name alone is routed.
 func (g progress) routedByLogin(home session.Home) bool {
 	return !g.Named && len(g.Paths) > 0 && (home.Bucket == "" || g.usesDirectory())
 }
@@ -82,7 +82,7 @@ func (g progress) usesDirectory() bool {
 	return slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.By == configs.ByDirectory })
 }
 
-// checkRemovals returns an error if a move may be waiting for a confirmation.
+// checkRemovals returns an error if a move may be waiting for CONFIRM REMOVALS.
 func (g progress) checkRemovals() error {
 	if g.Removed == "" {
 		return nil
@@ -112,9 +112,9 @@ func (g progress) checkSplit(r *session.Routing) error {
 	return nil
 }
 
-// checkTarget returns an error unless the logins go to the server of the bucket to. Once the tenant has
-// arrived there, logins that have always used another server, such as a replica, may stay. So may those
-// whose route overrides the directory. nameArrived means that the tenant's name shows its arrival.
+// checkTarget returns an error unless the logins are routed to the server of the bucket to. Once the tenant is
+// routed there, logins that have always used another server, such as a replica, may keep it. So may logins whose
+// route overrides the directory. nameArrived means that the tenant's name alone is already routed there.
 func (g progress) checkTarget(r *session.Routing, to string, nameArrived bool) error {
 	arrived := nameArrived || slices.ContainsFunc(g.Paths, func(l loginPath) bool { return l.reaches(r, to) && !l.reaches(r, l.From) })
 	for _, l := range g.Paths {
@@ -126,8 +126,8 @@ func (g progress) checkTarget(r *session.Routing, to string, nameArrived bool) e
 	return nil
 }
 
-// endChecked is resumePlan.end, but also refuses a move that is half done. With FORCE, the survey has
-// no progress, so these checks pass.
+// endChecked is like resumePlan.end, but also refuses a move whose logins are only partly rerouted. With FORCE, the
+// survey has no progress, so these checks pass.
 func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session.Home, error) {
 	g := c.survey.progress[name]
 	if c.survey.unresponsive != "" {
@@ -136,7 +136,7 @@ func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session
 	byName := c.routing.HomeOf(name)
 	plan := *c
 	if g.routedByLogin(byName) && !strings.EqualFold(c.To, byName.Bucket) {
-		plan.To = "" // the record is compared with the name's bucket, so TO would cause a quarantine
+		plan.To = "" // the record of moves is compared with the bucket of the name alone, so TO would cause a quarantine
 	}
 	end, home, err := plan.end(name, pause)
 	var incomplete error
@@ -147,7 +147,8 @@ func (c *resumePlan) endChecked(name session.Pause, pause entry) (entry, session
 		nameArrived := plan.To != "" && (!g.routedByLogin(byName) || mappingChanged(byName, pause))
 		incomplete = g.checkTarget(c.routing, c.To, nameArrived)
 	}
-	// A TO that passes states where the data is. Otherwise a removal is the likely cause of any error.
+	// A TO that has passed the checks confirms where the data is. Otherwise an unconfirmed removal is the likely
+	// cause of any error.
 	if c.To == "" || err != nil || incomplete != nil {
 		incomplete = cmp.Or(g.checkRemovals(), incomplete)
 	}

@@ -14,27 +14,27 @@ type Process struct {
 	Version string `json:"version"`
 }
 
-// Census counts the open Conns of this process by their relay, so that relays can be listed without a
-// link to them. The zero value is ready for use.
-type Census struct {
+// ConnCounts counts the open Conns of this process by their relay's process, so that those processes can be listed
+// without calling them. The zero value is ready for use.
+type ConnCounts struct {
 	mu   sync.Mutex
 	open map[Process]int
 }
 
 // Conn returns the connection of a client whose relay runs in the given process.
-func (c *Census) Conn(inner *net.UnixConn, relay Process) *Conn {
+func (c *ConnCounts) Conn(inner *net.UnixConn, relay Process) *Conn {
 	c.add(relay, 1)
-	return &Conn{UnixConn: inner, Relay: relay, census: c}
+	return &Conn{UnixConn: inner, Relay: relay, counts: c}
 }
 
 // Clients returns the number of open Conns of each relay.
-func (c *Census) Clients() map[Process]int {
+func (c *ConnCounts) Clients() map[Process]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.open)
 }
 
-func (c *Census) add(relay Process, n int) {
+func (c *ConnCounts) add(relay Process, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {
@@ -51,14 +51,14 @@ type Conn struct {
 	*net.UnixConn
 	Relay Process
 
-	census *Census
+	counts *ConnCounts
 	closed atomic.Bool
 }
 
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	if !c.closed.Swap(true) {
-		c.census.add(c.Relay, -1)
+		c.counts.add(c.Relay, -1)
 	}
 	return c.UnixConn.Close()
 }

@@ -29,7 +29,7 @@ func (d *direction) park(poller *idle.Poller, source net.Conn) bool {
 // Happened implements idle.Owner.
 func (d *direction) Happened() { d.wake() }
 
-// wake runs the direction if it is parked, and returns its last ticket.
+// wake runs the direction if it is parked, and returns its last registration with the poller.
 func (d *direction) wake() idle.Ticket {
 	d.mu.Lock()
 	defer d.mu.Unlock()

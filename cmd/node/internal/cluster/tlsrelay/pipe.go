@@ -38,7 +38,7 @@ type pipe struct {
 	closed              atomic.Bool
 }
 
-// forwardRequests copies from the client until it has to wait. readable means that the socket has input.
+// forwardRequests copies from the client until a read would block. readable means that the socket has input.
 //
 // The poller cannot see input that crypto/tls has buffered. A read with an expired deadline returns exactly
 // that input, so the direction parks only after a read has timed out.
@@ -75,18 +75,18 @@ func (p *pipe) forwardRequests(readable bool) {
 	}
 }
 
-// forwardResponses copies to the client until it has to wait between two frames.
+// forwardResponses copies to the client, and parks when no partial frame is buffered.
 func (p *pipe) forwardResponses() {
 	b := responseBuffers.Get().(*[responseBufferSize]byte)
 	defer responseBuffers.Put(b)
-	for held := 0; ; {
-		n, err := p.inner.Read(b[held:])
+	for buffered := 0; ; {
+		n, err := p.inner.Read(b[buffered:])
 		if err != nil {
-			_ = p.send(b[:held]) // some drivers need a fatal error in a truncated packet
+			_ = p.send(b[:buffered]) // some drivers need a fatal error in a truncated packet
 			break
 		}
-		held += n
-		whole, err := wholeFrames(b[:held])
+		buffered += n
+		whole, err := wholeFrames(b[:buffered])
 		if p.send(b[:whole]) != nil {
 			break
 		}
@@ -96,8 +96,8 @@ func (p *pipe) forwardResponses() {
 		if err != nil {
 			break
 		}
-		held = copy(b[:], b[whole:held])
-		if held == 0 && p.responses.park(p.relay.poller, p.inner) {
+		buffered = copy(b[:], b[whole:buffered])
+		if buffered == 0 && p.responses.park(p.relay.poller, p.inner) {
 			return
 		}
 	}

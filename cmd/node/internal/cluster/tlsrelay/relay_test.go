@@ -85,7 +85,7 @@ func newRig(t *testing.T, relay *Relay) *rig {
 	must(t, err)
 	far, err := descriptors.UnixConn(fd)
 	must(t, err)
-	r := &rig{Relay: relay, wire: &heldConn{Conn: dialed}, socket: socket, inner: inner, session: new(Census).Conn(far, Process{})}
+	r := &rig{Relay: relay, wire: &heldConn{Conn: dialed}, socket: socket, inner: inner, session: new(ConnCounts).Conn(far, Process{})}
 	r.client = tls.Client(r.wire, &tls.Config{InsecureSkipVerify: true})
 	r.secure = tls.Server(socket, tds.NewServerTLS(&tls.Config{Certificates: []tls.Certificate{tdstest.Certificate(t, 0)}}).Wrapped)
 	shaken := make(chan error, 1)

@@ -46,7 +46,7 @@ type Target struct {
 	Address  string `json:"address"`
 	Database string `json:"database,omitempty"` // empty for all databases
 	Login    string `json:"login,omitempty"`
-	// Reuse is bucket.Vacate.Reuse. Nodes before 0.10.0 neither send nor read it, and never reuse.
+	// Reuse is bucket.Vacate.Reuse. Nodes before 0.10.0 neither send nor read it, and never reuse the connections.
 	Reuse bool `json:"reuse,omitempty"`
 }
 

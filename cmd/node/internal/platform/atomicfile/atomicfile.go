@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Replace replaces the file at path atomically and durably, and describes the new file.
+// Replace replaces the file at path atomically and durably, and returns the new file's FileInfo.
 func Replace(path string, write func(io.Writer) error) (os.FileInfo, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package crashes finds the processes of a node that have ended without shutting down.
 //
-// Each process keeps a locked file in a directory of the node, and removes it before it exits. A file
-// that nobody has locked is thus the trace of a crash, whatever the process was doing, and even if the
-// whole node or its machine was restarted since.
+// Each process keeps a locked file in a directory of the node, and removes it before it exits. An unlocked file is
+// thus evidence of a crash, whatever the process was doing, and even if the whole node or its machine was restarted
+// since.
 package crashes
 
 import (
@@ -51,7 +51,7 @@ func (c Crash) String() string {
 	return fmt.Sprintf("process %d (version %s)", c.PID, c.Version)
 }
 
-// Record is one process's view of the node's crashes. Without a directory, it has only those of Add.
+// Record is one process's view of the node's crashes. Without a directory, it has only those passed to Add.
 type Record struct {
 	dir string
 	log *slog.Logger
@@ -61,7 +61,7 @@ type Record struct {
 	found, added []Crash
 }
 
-// New returns the record in dir, which may be empty.
+// New returns the record that is stored in dir. dir may be "".
 func New(dir string, log *slog.Logger) *Record { return &Record{dir: dir, log: log} }
 
 // Enter makes any end of this process count as a crash, until Leave. It also looks for earlier crashes.
@@ -91,7 +91,7 @@ func (r *Record) createOwn(self Crash) (err error) {
 
 func filePattern(pid int) string { return fmt.Sprint(pid, "-*") }
 
-// Leave ends what Enter began. r may be nil.
+// Leave removes this process's file, so that its exit does not count as a crash. r may be nil.
 func (r *Record) Leave() {
 	if r == nil || r.own == nil {
 		return
@@ -102,8 +102,8 @@ func (r *Record) Leave() {
 	r.own = nil
 }
 
-// Forget removes the traces of earlier crashes. Call it before Enter if a version that does not look for
-// them has run since, because they would seem new.
+// Forget removes the files of earlier crashes. Call it before Enter if a version that does not detect crashes has
+// run since, because they would seem new.
 func (r *Record) Forget() {
 	if r.dir == "" {
 		return
@@ -115,7 +115,7 @@ func (r *Record) Forget() {
 	}
 }
 
-// Add reports a crash that was noticed in another way. It does nothing if the process has a file.
+// Add reports a crash that was noticed in another way. It does nothing if the crashed process has a file.
 func (r *Record) Add(c Crash) {
 	hasFile := slices.ContainsFunc(r.paths(), func(path string) bool {
 		matches, _ := filepath.Match(filePattern(c.PID), filepath.Base(path)) // the pattern is valid

@@ -1,4 +1,4 @@
-// Package rds recognizes Amazon RDS for SQL Server, and words the advice that differs there.
+// Package rds recognizes Amazon RDS for SQL Server, and provides the advice that is specific to it.
 package rds
 
 import (
@@ -23,8 +23,8 @@ func IsEndpoint(host string) bool {
 	return strings.HasSuffix(host, ".rds.amazonaws.com")
 }
 
-// Grants tells the master user how to let a login read definitions. That user lacks
-// CONNECT ANY DATABASE, and so cannot grant it.
+// Grants returns the instructions by which RDS's master user lets a login read definitions. That user lacks CONNECT
+// ANY DATABASE, and so cannot grant it.
 func Grants(login string) string {
 	return fmt.Sprintf("run GRANT VIEW ANY DEFINITION TO %[1]s in master, and CREATE USER %[1]s FOR LOGIN %[1]s in each database where it has no user",
 		"["+strings.ReplaceAll(login, "]", "]]")+"]")

@@ -76,8 +76,8 @@ func (b *builder) addUnchanged(at position) bool {
 	return true
 }
 
-// addUnchangedLines is addUnchanged for the lines at the start of text, of which the first has the given
-// number. It returns how many it has added, and their size. A reread spends most of its time here.
+// addUnchangedLines is like addUnchanged for the lines at the start of text. line is the number of the first. It
+// returns how many lines it has added, and their size in bytes. A reread spends most of its time here.
 func (b *builder) addUnchangedLines(text []byte, line int) (count, size int) {
 	m, first := b.m, b.expected
 	expected := m.base.list[first:min(len(m.base.list), first+maxEntries-m.size)]

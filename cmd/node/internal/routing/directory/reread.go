@@ -25,16 +25,16 @@ type Rereader struct {
 	requested chan struct{} // signals Run that a read has been requested
 	expedited chan struct{} // signals Run that an operator waits for that read
 
-	mu           sync.Mutex
-	mapping      *Mapping      // the mapping by which logins are routed
-	maxWait      time.Duration // how long a login may wait
-	progress     chan struct{} // closed and replaced when mapping or ended changes
-	begun, ended int64         // numbers of the latest reads that have begun and ended
-	waiting      int
-	readStart    time.Time // start of the read in progress; zero if there is none
-	notBefore    time.Time // end of the pause after the last read
-	earliest     time.Time // its end if the next read is expedited
-	failed       bool      // the last read failed
+	mu                 sync.Mutex
+	mapping            *Mapping      // the mapping by which logins are routed
+	maxWait            time.Duration // how long a login may wait
+	progress           chan struct{} // closed and replaced when mapping or ended changes
+	begun, ended       int64         // numbers of the latest reads that have begun and ended
+	waiting            int
+	readStart          time.Time // start of the read in progress; zero if there is none
+	notBefore          time.Time // end of the pause after the last read
+	expeditedNotBefore time.Time // replaces notBefore if the next read is expedited
+	failed             bool      // the last read failed
 }
 
 // NewRereader returns a Rereader. The caller must call Update and Run.
@@ -110,7 +110,7 @@ func (r *Rereader) awaitEndOfPause(ctx context.Context) bool {
 	for end := r.notBefore; ; {
 		select {
 		case <-r.expedited:
-			end = r.earliest
+			end = r.expeditedNotBefore
 		case <-time.After(time.Until(end)):
 			return true
 		case <-ctx.Done():
@@ -189,5 +189,5 @@ func (r *Rereader) serve(outdated func() bool, read func() error) {
 	if !r.failed {
 		pause = min(pause, minPause)
 	}
-	r.earliest = time.Now().Add(pause)
+	r.expeditedNotBefore = time.Now().Add(pause)
 }

@@ -13,8 +13,8 @@ var seed = maphash.MakeSeed()
 type rows struct {
 	names    strings.Builder // all names, concatenated
 	list     []row
-	index    []slot // hash table with linear probing
-	suspects []int  // positions of the names that cause a warning
+	index    []indexEntry // hash table with linear probing
+	suspects []int        // positions of the names that cause a warning
 }
 
 type row struct {
@@ -23,13 +23,13 @@ type row struct {
 	bucket int32  // index into Mapping.buckets
 }
 
-// slot is an element of an index. Its low bits are a position in rows.list plus 1, or 0 if it is empty. The
-// others are a part of the name's hash, so that a search rarely has to read another name.
-type slot uint32
+// indexEntry is an element of rows.index. Its low bits are a position in rows.list plus 1, or 0 if it is empty. The
+// high bits are a part of the name's hash, so that a search rarely has to read another name.
+type indexEntry uint32
 
 const (
-	positionMask slot = 1<<20 - 1
-	_                 = positionMask - maxEntries // does not compile unless all positions fit
+	positionMask indexEntry = 1<<20 - 1
+	_                       = positionMask - maxEntries // does not compile unless all positions fit
 )
 
 // textHash identifies the text from which a row was parsed. The seed is random, so two texts have the
@@ -50,12 +50,13 @@ func (r *rows) name(i int) string {
 	return r.names.String()[start:r.list[i].end]
 }
 
-func (s slot) position() int { return int(s&positionMask) - 1 }
+func (s indexEntry) position() int { return int(s&positionMask) - 1 }
 
-// probe returns the slot that has the name, or else the empty one where it belongs, and the name's high bits.
-func (r *rows) probe(name string) (s *slot, tag slot) {
+// probe returns the entry that has the name, or else the empty one where it belongs. tag is the high bits of an
+// entry for the name.
+func (r *rows) probe(name string) (s *indexEntry, tag indexEntry) {
 	hash := maphash.String(seed, name)
-	tag = slot(hash>>32) &^ positionMask
+	tag = indexEntry(hash>>32) &^ positionMask
 	for at := hash; ; at++ {
 		s = &r.index[at&uint64(len(r.index)-1)]
 		if *s == 0 || *s&^positionMask == tag && r.name(s.position()) == name {
@@ -66,7 +67,7 @@ func (r *rows) probe(name string) (s *slot, tag slot) {
 
 func (r *rows) addToIndex(name string, position int) {
 	s, tag := r.probe(name)
-	*s = tag | slot(position+1)
+	*s = tag | indexEntry(position+1)
 }
 
 // find returns the position of a name, or -1.
@@ -81,7 +82,7 @@ func (r *rows) find(name string) int {
 // reserve enlarges the index, so that it is at most two thirds full with count names.
 func (r *rows) reserve(count int) {
 	if need := count + count/2 + 1; need > len(r.index) {
-		r.index = make([]slot, 1<<bits.Len(uint(need)))
+		r.index = make([]indexEntry, 1<<bits.Len(uint(need)))
 		for i := range r.list {
 			r.addToIndex(r.name(i), i)
 		}

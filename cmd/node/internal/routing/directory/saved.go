@@ -82,7 +82,7 @@ func (m *Mapping) summary(source string, read time.Time) savedSummary {
 	return savedCopy{}.summaryOf(m, source, read)
 }
 
-// checksumOf visits only the entries of m that the copy does not share.
+// checksumOf returns the checksum of m. It visits only the entries in which m and the saved copy may differ.
 func (c savedCopy) checksumOf(m *Mapping) uint32 {
 	if c.mapping == nil || c.mapping.base != m.base {
 		return checksum(m.All)
@@ -98,7 +98,7 @@ func (c savedCopy) summaryOf(m *Mapping, source string, read time.Time) savedSum
 	return s
 }
 
-// rowEncoder has the start of a line for each bucket.
+// rowEncoder has the prefix of a saved line for each bucket.
 type rowEncoder []string
 
 func (m *Mapping) rowEncoder() (e rowEncoder) {

@@ -40,7 +40,7 @@ func CheckSettings(d configs.Directory) (err error) {
 func CheckStart(ctx context.Context, c *configs.Config) error {
 	if s := newState(c); c.Directory.Enabled() {
 		if _, _, err := loadSaved(s.savedCopyPath, s.id, false); err == nil {
-			return nil // the node would start whatever the source has
+			return nil // the node would start from the saved copy, even if the source is invalid
 		}
 	}
 	_, err := (*State)(nil).Next(ctx, c)

@@ -75,7 +75,7 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	c.Buckets[0].ConnectionTimeout = &connect
 	c.Proxy.Pooling = configs.PoolingTransaction
 	c.Pool.CleanTimeout = 2 * time.Second
-	if !x.sequential { // there, no client could end the hold with its next request
+	if !x.sequential { // in a sequential trial, no client could end the identity hold with its next request
 		c.Pool.IdentityHold = 30 * time.Second
 	}
 	c.Proxy.QueueTimeout, c.Pool.ShareDatabases = responseTimeout, x.acrossDatabases

@@ -97,7 +97,8 @@ var plainReads = []readCase{
 	{name: "closed-cursor", do: func(p *player) error { return inOrder(p.cursorOpen, p.cursorFetch, p.cursorClose) }},
 }
 
-// traps resemble plain reads. The server fails the test if a node releases one that had an effect.
+// traps resemble plain reads. The server fails the test if a node releases a transaction in which one has written
+// or locked.
 var traps = []readCase{
 	inBatches("updlock", "SELECT v FROM parts WITH (ROWLOCK, UPDLOCK) WHERE id = 1", plainRead),
 	inBatches("hint-without-with", "SELECT v FROM parts p (xlock) WHERE id = 1"),

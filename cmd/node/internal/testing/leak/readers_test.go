@@ -65,7 +65,7 @@ func (p *player) turnAutocommitOff(mayLock bool) (commitMode, error) {
 	return m, inOrder(p.dropPinningState, p.cursorClose, func() error { return p.sendAll(batches("USE app1", setLevel+level), m.off) })
 }
 
-// think leaves the client idle for a random time, so that its next request can meet a release in any phase.
+// think leaves the client idle for a random time, so that its next request can arrive in any phase of a release.
 func (p *player) think() error {
 	testwait.Pause(p.run.t.Context(), time.Duration(p.r.Int64N(int64(50*time.Millisecond))))
 	return nil
@@ -82,9 +82,9 @@ func (p *player) browse() error {
 	return p.think()
 }
 
-// mayLockParts reports whether a client may keep locks on the shared table until it calls done. On
-// SQL Server, two such clients could deadlock on one side only. The second does not wait, because it
-// might hold a backend that the first needs.
+// mayLockParts reports whether a client may keep locks on the shared table until it calls done. On SQL Server, two
+// such clients could deadlock in only one of the compared runs. The second client does not wait, because it might
+// hold a backend that the first needs.
 func (x *trial) mayLockParts() (ok bool, done func()) {
 	if x.server != nil && !x.oneWriter && x.partsLocker.TryLock() {
 		return true, x.partsLocker.Unlock

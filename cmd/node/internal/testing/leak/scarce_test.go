@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// scarcePool is a client whose neighbors take every connection that a node can release.
+// scarcePool is a client, and other clients (its neighbors) that take every connection that a node can release.
 type scarcePool struct {
 	t         *testing.T
 	trial     *trial
@@ -27,7 +27,7 @@ func TestReadOnlyTransactionsInAScarcePool(t *testing.T) {
 	needsOwnDatabases(t)
 	for _, m := range commitModes {
 		t.Run(m.name, func(t *testing.T) {
-			if !external() { // there, short database names could collide
+			if !external() { // on an external server, short database names could collide
 				t.Parallel()
 			}
 			s := newScarcePool(t, m, new(trial))

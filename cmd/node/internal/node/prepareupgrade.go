@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// settleTime is how long the number of the previous processes' clients must have stopped falling before a
-	// further upgrade gives up on them.
-	settleTime = 2 * time.Second
-	// maxSettleWait limits that wait, because clients may keep leaving slowly for hours. It starts again with
+	// stableCountTime is how long the number of clients in the previous processes must be unchanged before a
+	// further upgrade stops waiting for them to leave.
+	stableCountTime = 2 * time.Second
+	// maxPreviousWait limits that wait, because clients may keep leaving slowly for hours. It starts again with
 	// each full batch of clients that has passed, because a large node needs longer to pass them all.
-	maxSettleWait = 30 * time.Second
+	maxPreviousWait = 30 * time.Second
 )
 
 // An upgrade never kills a previous process, because that may be the main process or relay TLS.
 var errPreviousStillRunning = errors.New("the process of the previous upgrade has not ended; repeat the upgrade, or restart the node if that process hangs")
 
-// MakeWay prepares for a new process with the given layout. It drains the previous processes that cannot
-// stay beside that one. Call it only once the new binary has passed its checks.
-func (n *Node) MakeWay(ctx context.Context, u *Upgrade, next Layout) error {
+// PrepareUpgrade drains the previous processes that cannot run concurrently with a new process of the given layout.
+// Call it only once the new binary has passed its checks.
+func (n *Node) PrepareUpgrade(ctx context.Context, u *Upgrade, next Layout) error {
 	previous := n.previousProcesses()
 	if len(previous) > 0 && n.Layout().Conflict(next) == nil {
 		if err := n.checkNewPorts(next); err != nil {
@@ -56,7 +56,7 @@ func (n *Node) MakeWay(ctx context.Context, u *Upgrade, next Layout) error {
 	return n.drainPrevious(ctx, u, previous)
 }
 
-// roomForPrevious returns how many previous processes can stay beside this one and the next.
+// roomForPrevious returns how many previous processes can keep running in addition to this one and the new one.
 func (n *Node) roomForPrevious(u *Upgrade, previous []*previousProcess, next Layout) int {
 	tooOld := slices.ContainsFunc(previous, func(p *previousProcess) bool { return p.AttachSocket == nil })
 	if tooOld || !next.Attaches || u.mode == status.UpgradeWithDrain || n.Layout().Conflict(next) != nil {
@@ -85,10 +85,10 @@ func (n *Node) drainPrevious(ctx context.Context, u *Upgrade, previous []*previo
 			kept = append(kept, p.sibling.Process)
 		} else if !p.Ended() {
 			n.log.Info("upgrade waits until the previous version has drained", "clients", p.clients)
-			_ = p.Call(ctx, callDrain, drainOrder{Limit: u.timeout / 2}, nil) // a release before 0.11.0 is draining anyway
+			_ = p.Call(ctx, callDrain, drainRequest{Limit: u.timeout / 2}, nil) // a release before 0.11.0 is draining anyway
 		}
 	}
-	return n.fleet.AwaitSettled(ctx, kept...)
+	return n.fleet.AwaitSlotsReleased(ctx, kept...)
 }
 
 // planDrain decides whether this process's own clients must be drained.
@@ -110,14 +110,14 @@ func (n *Node) planDrain(u *Upgrade, next Layout) error {
 // awaitStayingClients counts the clients of each previous process, until none would be drained or their
 // number has stopped falling.
 func (n *Node) awaitStayingClients(ctx context.Context, u *Upgrade, previous []*previousProcess, room int) error {
-	limit := maxSettleWait
+	limit := maxPreviousWait
 	if u.timeout > 0 { // a quarter for this wait, half for the drain, and the rest for the start
-		limit = min(limit, max(u.timeout/4, settleTime))
+		limit = min(limit, max(u.timeout/4, stableCountTime))
 	}
 	var last int64
 	var batches uint64
 	start := time.Now()
-	for changed := start; time.Since(changed) < settleTime && time.Since(start) < limit; time.Sleep(drainPoll) {
+	for changed := start; time.Since(changed) < stableCountTime && time.Since(start) < limit; time.Sleep(drainPoll) {
 		if now := n.passing.received.Passed.Load() / passing.MaxBatch; now > batches {
 			batches = now
 			start = time.Now()
@@ -136,7 +136,7 @@ func (n *Node) awaitStayingClients(ctx context.Context, u *Upgrade, previous []*
 
 // countPreviousClients sets the field clients of each process, and returns the sum.
 func countPreviousClients(ctx context.Context, previous []*previousProcess) (total int64, _ error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, maxSettleWait, errPreviousStillRunning)
+	ctx, cancel := context.WithTimeoutCause(ctx, maxPreviousWait, errPreviousStillRunning)
 	defer cancel()
 	for _, p := range previous {
 		p.clients = 0
