@@ -66,7 +66,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
 	},
 
-	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "rhythm", "server calls idle revision obstacle parseFailed"},
+	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "rhythm", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
 	"clientstate.announcements": {"seen missed", "", ""},
 	"statement.State":           {"Settings", "", "pins cursorTriggers"},
 	"statement.Settings": {

@@ -98,13 +98,6 @@ func (c *calls) anyUnread() bool {
 	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
 }
 
-func (c *calls) all() (list []storedcode.Call) {
-	for _, o := range c.list() {
-		list = append(list, o.Call)
-	}
-	return list
-}
-
 // lookupResult is the result of looking up a call's code.
 type lookupResult struct {
 	call
@@ -169,7 +162,12 @@ func (c *calls) resolve(session *statement.State, learn func(lookupResult)) {
 }
 
 // Calls returns the code that must be read before the client's backend can be released.
-func (s *State) Calls() []storedcode.Call { return s.calls.all() }
+func (s *State) Calls() (list []storedcode.Call) {
+	for _, o := range s.calls.list() {
+		list = append(list, o.Call)
+	}
+	return list
+}
 
 // CodeRead applies the effects of called code that has been analyzed since it ran, and reports
 // whether any is still unread.

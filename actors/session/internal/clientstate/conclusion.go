@@ -224,9 +224,9 @@ func (c *Conclusion) Decide() {
 	e.Pinned = s.updatePins(c.Verdict.Digest, c.Open(), c.Now)
 	switch {
 	case e.AwaitsNext:
-		s.idle.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
+		s.grantIdentityHold(s.values.HoldTime(policy.IdentityHold))
 	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
 		e.AwaitsNext = true
-		s.idle.grantIdentityHold(0) // no waiting time: save the values right after the response is sent
+		s.grantIdentityHold(0) // no waiting time: save the values right after the response is sent
 	}
 }

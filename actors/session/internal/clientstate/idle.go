@@ -18,14 +18,6 @@ const (
 	hiddenCodeRetryInterval = time.Second
 )
 
-// idleTimes are the times of a client between two requests.
-type idleTimes struct {
-	// identityHoldEnd is the connection's age at which the identity hold ends. A negative value is
-	// a hold that has not started yet: -time.Second means that it will last one second.
-	identityHoldEnd time.Duration
-	since           time.Duration // the connection's age at the end of the last request
-}
-
 // pinRevision tracks the steps that follow when an idle client's called code has been analyzed.
 // CodeRead sets pinsRevised. A read-back sets pinsProbed. Finally, RevisePins sets pinsUpToDate.
 type pinRevision uint8
@@ -38,15 +30,15 @@ const (
 
 // grantIdentityHold sets the duration of the next identity hold. Only a server's response grants one,
 // so requests that the node answers itself cannot extend it.
-func (i *idleTimes) grantIdentityHold(length time.Duration) { i.identityHoldEnd = -length }
+func (s *State) grantIdentityHold(length time.Duration) { s.identityHoldEnd = -length }
 
 // identityHoldLeft starts or continues the identity hold, and returns the time that remains.
-func (i *idleTimes) identityHoldLeft(age time.Duration) time.Duration {
+func (s *State) identityHoldLeft(age time.Duration) time.Duration {
 	age = max(age, 1)
-	if i.identityHoldEnd <= 0 {
-		i.identityHoldEnd = age - i.identityHoldEnd
+	if s.identityHoldEnd <= 0 {
+		s.identityHoldEnd = age - s.identityHoldEnd
 	}
-	return max(i.identityHoldEnd-age, 0)
+	return max(s.identityHoldEnd-age, 0)
 }
 
 // Arrived is called once for each new request. It returns false if the node has reclaimed the
@@ -58,10 +50,10 @@ func (s *State) Arrived(reset bool) (intact bool) {
 }
 
 // Finished records that the client has the whole response.
-func (s *State) Finished(age time.Duration) { s.idle.since = age }
+func (s *State) Finished(age time.Duration) { s.idleSince = age }
 
 // IdleSince returns the connection's age at the end of the last request.
-func (s *State) IdleSince() time.Duration { return s.idle.since }
+func (s *State) IdleSince() time.Duration { return s.idleSince }
 
 // Rhythm returns the record of the client's pauses after reads.
 func (s *State) Rhythm() *idle.Rhythm { return &s.rhythm }
@@ -95,7 +87,7 @@ func (s *State) Idle(age time.Duration) idle.Client {
 	switch c.Reason {
 	case idle.NotKept:
 	case idle.AwaitsNextRead:
-		c.Due = s.idle.identityHoldLeft(age)
+		c.Due = s.identityHoldLeft(age)
 		c.CanSave = s.session.Settings.Executes() && s.values.SurvivesQuery()
 	case idle.InTransaction:
 		c.Due = s.untilRetry(age)
@@ -145,7 +137,7 @@ func (s *State) Lends(open bool, age time.Duration) bool {
 	// A catalog query would overwrite @@ERROR. That is acceptable if the client only waits for a
 	// code lookup, and has been idle for the length of an identity hold. An unpinned client would
 	// have released its backend by then.
-	waitsOnly := s.calls.anyUnread() && age-s.idle.since >= s.values.HoldTime(s.login.Policy.IdentityHold)
+	waitsOnly := s.calls.anyUnread() && age-s.idleSince >= s.values.HoldTime(s.login.Policy.IdentityHold)
 	return s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
 }
 

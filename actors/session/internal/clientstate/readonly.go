@@ -164,8 +164,7 @@ func (s *State) CheckCode(c *idle.Client) (condition string) {
 	if confirmation := s.applyInspection(c); confirmation != "" {
 		condition = confirmation
 	}
-	otherPin := slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return p.Reason != statement.Transaction })
-	c.SurvivesLoss = c.Obstacle == readonly.None && condition == "" && !otherPin
+	c.SurvivesLoss = c.Obstacle == readonly.None && condition == "" && !s.PinnedBeyondTransaction()
 	return condition
 }
 

@@ -31,10 +31,14 @@ type State struct {
 	machine *txstate.Machine       // this package never modifies it
 	server  *serversession.Session // nil without a backend
 
+	idleSince time.Duration // the connection's age at the end of the last request
+	// identityHoldEnd is the connection's age at which the identity hold ends. A negative value is
+	// a hold that has not started yet: -time.Second means that it will last one second.
+	identityHoldEnd time.Duration
+
 	session     statement.State
 	values      lastvalues.Client
 	calls       calls
-	idle        idleTimes
 	rhythm      idle.Rhythm
 	announces   announcements
 	doubt       doubt
@@ -73,6 +77,11 @@ func (s *State) Pinned() bool { return s.session.Pinned() }
 // PinnedBy reports whether any of the given reasons pins the client.
 func (s *State) PinnedBy(reasons ...statement.Reason) bool {
 	return slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return slices.Contains(reasons, pin.Reason) })
+}
+
+// PinnedBeyondTransaction reports whether the client has a pin other than that of an unannounced transaction.
+func (s *State) PinnedBeyondTransaction() bool {
+	return slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return pin.Reason != statement.Transaction })
 }
 
 // Impersonating reports whether the session runs as another user.

@@ -36,6 +36,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 				r.msg.replaceText(tds.AppendUTF16(nil, d.Text))
 			}
 		}
+		r.analyzeBuffered(c.analyzer(&r.analysis.want))
 	case tds.PacketRPC:
 		r.readCalls(c.analyzer(&r.analysis.want), &r.rpc)
 		if r.rpc.Err() != nil {
@@ -51,7 +52,6 @@ func (c *Client) analyze(r *request) (answer []byte) {
 		if r.msg.complete {
 			r.finishCallScan()
 		}
-		return nil
 	case tds.PacketTransMgr:
 		m, err := tds.DecodeTransMgr(r.msg.payload(), c.conn.Version())
 		if err != nil || !r.msg.complete {
@@ -59,14 +59,6 @@ func (c *Client) analyze(r *request) (answer []byte) {
 		}
 		r.manager = m
 		c.analyzer(&r.analysis.want) // selects the database whose code the transaction may run
-		return nil
-	default:
-		return nil
-	}
-	if j := c.analyzer(&r.analysis.want); r.msg.complete {
-		r.analyzeWhole(j)
-	} else {
-		r.analyzeBeginning(j)
 	}
 	return nil
 }
@@ -79,25 +71,21 @@ func (c *Client) pinnedStatements() *prepared.Cache {
 	return nil
 }
 
-// analyzeWhole analyzes a request that is fully buffered.
-func (r *request) analyzeWhole(j statement.Judge) {
-	if r.msg.typ == tds.PacketRPC {
+// analyzeBuffered analyzes a batch or an RPC that has not been sent yet, as far as it is in the buffer.
+func (r *request) analyzeBuffered(j statement.Judge) {
+	switch {
+	case r.msg.typ == tds.PacketRPC:
 		r.readCalls(j, nil)
-		r.finishCallScan()
-		return
+		if r.msg.complete {
+			r.finishCallScan()
+		}
+	case r.msg.complete:
+		r.analysis.verdict, r.analysis.known = j.Batch(r.msg.body(), true, r.analysis.want), true
+	default:
+		r.beginScan(j, statement.BatchText)
+		r.scan.Add(r.msg.body())
+		r.analysis.streamed = true
 	}
-	r.analysis.verdict, r.analysis.known = j.Batch(r.msg.body(), true, r.analysis.want), true
-}
-
-// analyzeBeginning analyzes a request of which only the beginning is in the buffer.
-func (r *request) analyzeBeginning(j statement.Judge) {
-	if r.msg.typ == tds.PacketRPC {
-		r.readCalls(j, nil)
-		return
-	}
-	r.beginScan(j, statement.BatchText)
-	r.scan.Add(r.msg.body())
-	r.analysis.streamed = true
 }
 
 // One pass over an RPC request serves both the analyzer and package prepared. The buffered part is

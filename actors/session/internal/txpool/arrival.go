@@ -1,8 +1,6 @@
 package txpool
 
 import (
-	"slices"
-
 	"sluice.internal/sluice.git/actors/session/internal/idle"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/pooling/readonly"
@@ -38,13 +36,12 @@ func (r *request) mayReadUnsavedValue() bool {
 	r.analysis.want = *c.state.Settings()
 	switch j := c.analyzer(&r.analysis.want); r.msg.typ {
 	case tds.PacketSQLBatch:
-		r.analyzeWhole(j)
+		r.analyzeBuffered(j)
 	case tds.PacketRPC:
 		r.readCalls(j, &r.rpc)
 		r.finishCallScan()
 	}
-	reads := r.valuesRequest(&r.analysis.verdict)
-	interferes := c.state.Values().QueryWouldInterfere(&c.session().Values, &reads)
+	interferes := r.queryWouldInterfere()
 	r.analysis = analysis{}
 	return interferes
 }
@@ -68,8 +65,7 @@ func (r *request) needsOtherBackend() bool {
 		v := r.verdictSoFar()
 		needs := c.state.Lacks(v.LoginValues()|v.SessionColumns()) != 0 || r.starvesLookup()
 		// With another pin, a release could read settings back, and so outdate the analysis.
-		otherPin := slices.ContainsFunc(c.state.Pins(), func(p statement.Pin) bool { return p.Reason != statement.Transaction })
-		return needs && !otherPin && !r.msg.reset && r.msg.headers.Transaction == c.machine.Transaction()
+		return needs && !c.state.PinnedBeyondTransaction() && !r.msg.reset && r.msg.headers.Transaction == c.machine.Transaction()
 	default:
 		return false
 	}

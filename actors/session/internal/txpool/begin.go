@@ -51,7 +51,7 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 
 // transactionState returns the input for deferred.Transaction.Decide.
 func (c *Client) transactionState(r *request, isolation byte) deferred.State {
-	ended := r.msg.reset && !r.msg.keepsTransaction() // the reset ends the transaction before the request runs
+	ended := r.msg.resetsTransaction() // the reset ends the transaction before the request runs
 	s := deferred.State{Deferred: c.machine.Deferred(), Open: c.machine.Open() && !ended, MayDefer: c.mayDefer(&r.analysis.want, isolation)}
 	switch named := r.msg.headers.Transaction; {
 	case !c.conn.Version().AtLeast(tds.V72):
@@ -137,7 +137,7 @@ func (r *request) deferBegin(dst []byte, t deferred.Transaction) []byte {
 // If the request carries a reset, translateDescriptor first ends any deferred transaction, unless
 // the reset keeps transactions.
 func (c *Client) translateDescriptor(r *request) {
-	if c.machine.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
+	if c.machine.Deferred() && r.msg.resetsTransaction() {
 		c.stepKind(txstate.EvEnded)
 		c.resets.rolledBack, _ = c.tran.Descriptors()
 		c.tran = deferred.Transaction{}
@@ -197,13 +197,17 @@ func (w preparation) beginsDeferred() bool {
 	return r.msg.typ != tds.PacketSQLBatch || !statement.OnlyDescribesServer(r.msg.body())
 }
 
-// beginDeferred begins the client's transaction at the server. If the server refuses, the transaction
-// stays deferred.
+// beginDeferred begins the client's transaction at the server, if the request needs it. If the server
+// refuses, the transaction stays deferred.
 func (w preparation) beginDeferred() (err error) {
 	c, r, s, v := w.c, w.r, w.s, w.c.conn.Version()
-	if w.canAdopt() {
+	switch {
+	case !w.beginsDeferred():
+		r.msg.setTransaction(0)
+		return nil
+	case w.canAdopt():
 		c.tran.Adopt(s.TakeSpare())
-	} else {
+	default:
 		err = c.tran.Begin(w.link, &r.analysis.want, v)
 	}
 	refused := (*tds.ServerError)(nil)

@@ -24,7 +24,7 @@ func (r *request) allowsBranches() bool {
 	if !j.known || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
 		return false
 	}
-	return !c.state.KeepsSession() && (c.state.Stateless() || r.msg.reset && !r.msg.keepsTransaction() && !c.state.OutlivesReset())
+	return !c.state.KeepsSession() && (c.state.Stateless() || r.msg.resetsTransaction() && !c.state.OutlivesReset())
 }
 
 // sharedState is the state that a branch copies from the main Client.
@@ -41,16 +41,16 @@ func (c *Client) offerBranches(r *request) {
 	switch lane := c.conn.Lane(); {
 	case lane == nil:
 	case r.allowsBranches():
-		c.control.share(&sharedState{r.analysis.want, c.settings, c.login})
+		c.control.shared.Store(&sharedState{r.analysis.want, c.settings, c.login})
 		lane.Admit(true)
 	case r.analysis.want.MayBe(statement.XactAbort, false):
-		c.control.share(&sharedState{session: r.analysis.want})
+		c.control.shared.Store(&sharedState{session: r.analysis.want})
 	}
 }
 
 // XactAbort reports whether a MARS client's running request has XACT_ABORT on. Any goroutine may call it.
 func (c *Client) XactAbort() bool {
-	shared := c.control.sharedState()
+	shared := c.control.shared.Load()
 	return shared != nil && shared.session.MayBe(statement.XactAbort, false)
 }
 
@@ -60,14 +60,14 @@ func (c *Client) stopBranches() {
 	if lane == nil {
 		return
 	}
-	c.control.share(nil)
+	c.control.shared.Store(nil)
 	lane.Admit(false)
 }
 
 // Branch returns the branch that serves a message on conn, which comes from client.Conn.Branch. It
 // returns nil if the message must wait for the running request.
 func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
-	shared := c.control.sharedState()
+	shared := c.control.shared.Load()
 	if shared == nil || shared.login == nil {
 		return nil
 	}

@@ -39,7 +39,7 @@ type Client struct {
 	lease          *bucket.Lease   // nil without a backend
 	resumableLease *bucket.Lease   // a released lease that can be resumed until another client needs it
 	state          clientstate.State
-	timer          *time.Timer             // calls onIdleTimer; nil until it is first needed
+	timer          *time.Timer             // calls submitReview; nil until it is first needed
 	resetHistory   *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
 	code           storedcode.Client       // the client's view of the bucket's stored code
 	recovery       *clientrecovery.Session // nil: the client has no session recovery

@@ -22,7 +22,11 @@ import (
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
-	j, library := c.judge(), c.settings.library()
+	j, library := c.settings.Judge, c.settings.library()
+	j.PinsFetchedSPID = j.PinsFetchedSPID || c.state.Raised().Has(statement.SPID)
+	if c.state.Raised().Has(statement.UnseenCode) {
+		j.Unseen = statement.PinUnseen
+	}
 	j.Lasting = c.login.Traits.Lasting
 	j.LastingInside = c.login.Traits.LastingInside
 	j.Version = c.conn.Version()
@@ -62,11 +66,8 @@ func (r *request) analyzeAgain(afterLookup bool) {
 	if afterLookup {
 		c.code.Rewind(event)
 	}
-	switch {
-	case r.analysis.streamed:
-		r.analyzeBeginning(j)
-	case r.analysis.known:
-		r.analyzeWhole(j)
+	if r.analysis.streamed || r.analysis.known {
+		r.analyzeBuffered(j)
 	}
 	r.decideNeeds()
 }

@@ -50,7 +50,7 @@ func (w preparation) enforceCodeRisk() error {
 		return nil
 	}
 	u := r.codeRisk()
-	if u.Level > claim.allowed && !claim.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove(r.verdictSoFar()) {
+	if u.Level > claim.allowed && !claim.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove() {
 		claim.moved = true
 		return w.moveToOtherBackend()
 	}

@@ -52,13 +52,6 @@ func (r *request) levelBeforeReset() uint8 {
 
 // conclude records the session state after the response, and returns what to do with the backend.
 func (w *conclusion) conclude() txstate.Decision {
-	w.c.lease.Conn.Session.Measured(w.Now.Sub(w.r.run.sent))
-	w.assessBackend()
-	return w.decide()
-}
-
-// decide is conclude without the checks of the backend's health.
-func (w *conclusion) decide() txstate.Decision {
 	c, r := w.c, w.r
 	wasOpen := c.machine.Open() && (!w.Reset || w.KeepsTransaction || w.Dropped)
 	if !wasOpen {
@@ -109,9 +102,10 @@ func (w *conclusion) checkSavepoint() {
 	w.Event.OutOfSync = true
 }
 
-// assessBackend records in the event any reason not to reuse the backend.
+// assessBackend records the backend's response time, and in the event any reason not to reuse it.
 func (w *conclusion) assessBackend() {
 	c, r, found, e := w.c, w.r, w.Response, &w.Event
+	c.lease.Conn.Session.Measured(w.Now.Sub(r.run.sent))
 	if found.RoleError != 0 {
 		c.reportRoleError(c.session(), found.RoleError)
 	}

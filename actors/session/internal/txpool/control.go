@@ -19,8 +19,8 @@ type control struct {
 	machine txstate.Machine
 	lease   *bucket.Lease // nil without a backend
 	waiting *acquisition  // the wait in progress, if any
-	shared  *sharedState  // state for concurrent MARS requests; nil if none may run
 
+	shared atomic.Pointer[sharedState] // state for concurrent MARS requests; nil if none may run
 	// turn is the wait for admission that began the current request or transaction; nil if there was none.
 	turn atomic.Pointer[admission.Waiter]
 
@@ -321,17 +321,4 @@ func (c *control) close(how bucket.GiveBack) (abort *backend.Conn) {
 	c.machine.Step(txstate.Event{Kind: txstate.EvLeft})
 	c.waiting.wake()
 	return abort
-}
-
-// share sets the state for concurrent MARS requests; nil forbids such requests.
-func (c *control) share(s *sharedState) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.shared = s
-}
-
-func (c *control) sharedState() *sharedState {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.shared
 }

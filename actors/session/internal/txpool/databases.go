@@ -91,8 +91,7 @@ func neutralFallbackRequest(req *bucket.Request, err error) *bucket.Request {
 // sharingRefused reports whether the server has refused the login of a neutral backend, as a
 // logon trigger may. The client then stops sharing.
 func (c *Client) sharingRefused(req *bucket.Request, err error) bool {
-	refused := (*backend.LoginError)(nil)
-	if req.LoginDatabase == "" || !errors.As(err, &refused) {
+	if _, refused := errors.AsType[*backend.LoginError](err); !refused || req.LoginDatabase == "" {
 		return false
 	}
 	c.stopSharing(sharingBackoff, err)

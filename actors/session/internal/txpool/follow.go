@@ -73,8 +73,8 @@ func (o moveError) Error() string { return string(o) }
 func (r *request) followMapping(v *client.Verdict) error {
 	c := r.client
 	err := r.moveTo(v.To)
-	var why moveError
-	if !errors.As(err, &why) {
+	why, cannotMove := errors.AsType[moveError](err)
+	if !cannotMove {
 		return err
 	}
 	if e := c.conn.Pass.CannotFollow(v, string(why)); e != nil {

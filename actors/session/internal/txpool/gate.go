@@ -116,7 +116,7 @@ func (w preparation) recheckGate() error {
 		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.usedDatabases()); e != nil {
 			return gateError{e}
 		}
-		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.reset && !r.msg.keepsTransaction()); e != nil {
+		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.resetsTransaction()); e != nil {
 			return gateError{e}
 		}
 		return nil

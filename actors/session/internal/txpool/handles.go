@@ -33,6 +33,13 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 		return nil, false, w.rewriteText()
 	}
 	w.planHandles()
+	return w.prepareMissing(r.msg.payload(), &r.rpc)
+}
+
+// prepareMissing prepares the statements of a planned RPC that need a separate request, and writes their
+// handles into its payload. The results are those of prepareStatements.
+func (w preparation) prepareMissing(payload []byte, rpc *prepared.Request) (answer []byte, rolledBack bool, err error) {
+	r := w.r
 	b := r.plan.Before()
 	if b == nil {
 		return nil, false, nil
@@ -44,7 +51,7 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	if err != nil {
 		return nil, false, err
 	}
-	answer, err = r.plan.BeforeEnd(r.msg.payload(), &r.rpc)
+	answer, err = r.plan.BeforeEnd(payload, rpc)
 	return answer, result.Transaction.RolledBack, err
 }
 
@@ -94,14 +101,8 @@ func (w preparation) serverHandle(number int32) (real int32, ok bool, err error)
 	}
 	defer r.plan.End()
 	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.machine.Transaction())
-	if before := r.plan.Before(); before != nil {
-		if _, err := w.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
-			return 0, false, err
-		}
-		answer, err := r.plan.BeforeEnd(b, &rpc)
-		if err != nil || answer != nil {
-			return 0, false, err
-		}
+	if answer, _, err := w.prepareMissing(b, &rpc); err != nil || answer != nil {
+		return 0, false, err
 	}
 	return int32(binary.LittleEndian.Uint32(b[rpc.First.Handle.At:])), true, nil
 }
@@ -138,11 +139,6 @@ func (f *relayedResponse) planToken(t tds.Token, body []byte, at int) error {
 		from = -f.held[i].Trim(-from)
 	}
 	return nil
-}
-
-// sendRewritten forwards one payload of a long request, with the backend's handles.
-func (l *longRequest) sendRewritten(payload []byte, last bool) error {
-	return l.r.rewriteRest(payload, last, l.send)
 }
 
 // rewriteRest replaces the handles in one payload of a long request, and passes it to send. It works in

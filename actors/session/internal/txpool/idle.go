@@ -31,8 +31,6 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 	return d.After
 }
 
-func (c *Client) onIdleTimer() { c.reviewAndSchedule(idle.Timer) }
-
 // reviewAndSchedule reviews a client that stays idle. It returns false if the session has ended.
 func (c *Client) reviewAndSchedule(cause idle.Cause) bool {
 	d, alive := c.review(cause)
@@ -125,7 +123,5 @@ func (c *Client) refuseReclaimed(r *request) {
 		c.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
 			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.idleBefore, "remedy", "GRANT VIEW DEFINITION")
 	}
-	e := c.conn.Error(refusal.StateLost, nil, "")
-	c.respondWithError(r, e)
-	c.conn.Close(bucket.Used, e)
+	c.closeWithError(r, bucket.Used, c.conn.Error(refusal.StateLost, nil, ""))
 }

@@ -17,7 +17,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		beginning = r.sendableBytes(false)
 	}
 	serverErr = out.send(beginning, false)
-	for serverErr == nil {
+	for serverErr == nil && !r.msg.complete {
 		h, packet, err := c.conn.Wire.Input().Next()
 		switch {
 		case err != nil:
@@ -28,26 +28,21 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 			return tds.ErrMixedMessage, nil
 		}
 		c.conn.Wire.CountPacket(h.Type)
+		r.msg.recordEnd(h)
 		last := h.EOM()
-		if last {
-			r.msg.complete, r.msg.ignored = true, h.Status&tds.StatusIgnore != 0
-		}
 		payload := packet[tds.HeaderSize:]
 		if !changes {
 			r.readRest(payload, last)
 		}
 		switch {
 		case changes:
-			serverErr = out.sendRewritten(payload, last)
+			serverErr = r.rewriteRest(payload, last, out.send)
 		case len(out.rest) > 0, len(packet) > c.lease.Conn.Answer.PacketSize, r.run.refusal != nil, r.run.fatal:
 			serverErr = out.send(payload, last)
 		default:
 			serverErr = c.server().Send(packet)
 		}
 		c.conn.Wire.Input().Take(h.Length)
-		if last {
-			break
-		}
 	}
 	return nil, serverErr
 }

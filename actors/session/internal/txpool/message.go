@@ -138,8 +138,14 @@ func (m *message) add(h tds.Header, packet []byte) bool {
 		old.free() // nothing has been analyzed yet
 	}
 	m.packets++
-	m.complete, m.ignored = h.EOM(), h.EOM() && h.Status&tds.StatusIgnore != 0
+	m.recordEnd(h)
 	return true
+}
+
+// recordEnd records whether the packet with header h ends the message, and how.
+func (m *envelope) recordEnd(h tds.Header) {
+	m.complete = h.EOM()
+	m.ignored = h.EOM() && h.Status&tds.StatusIgnore != 0
 }
 
 // free makes the message empty.
@@ -159,6 +165,9 @@ func (m *envelope) resetBits() tds.Status {
 // keepsTransaction reports whether the reset that the client asks for leaves its transaction open
 // (RESETCONNECTIONSKIPTRAN, MS-TDS 2.2.3.1.2). RESETCONNECTION wins if both bits are set.
 func (m *envelope) keepsTransaction() bool { return m.resetBits() == tds.StatusResetSkipTran }
+
+// resetsTransaction reports whether the client asks for a reset that rolls back any transaction.
+func (m *envelope) resetsTransaction() bool { return m.reset && !m.keepsTransaction() }
 
 // answerable reports whether the node may answer the request without a server. It may not if the
 // request asks for a reset, or names a transaction other than the open one.

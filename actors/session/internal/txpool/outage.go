@@ -22,13 +22,13 @@ func (r *request) analyzeWithLastKnownCode() {
 	case a.streamed && !r.msg.complete:
 		r.analyzeAndDiscard(j)
 	case a.known && !a.streamed && a.verdict.RunsUnknownCode():
-		r.analyzeWhole(j)
+		r.analyzeBuffered(j)
 	}
 }
 
 // analyzeAndDiscard analyzes a long request while it reads the rest from the client.
 func (r *request) analyzeAndDiscard(j statement.Judge) {
-	r.analyzeBeginning(j)
+	r.analyzeBuffered(j)
 	calls := r.msg.typ == tds.PacketRPC
 	add := func(payload []byte, last bool) {
 		if !calls {

@@ -94,7 +94,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		err = w.enforceCodeRisk()
 	}
 	if err == nil && w.c.machine.Deferred() {
-		err = w.beginTransaction()
+		err = w.beginDeferred()
 	}
 	if r.msg.reset {
 		w.s.Prepared.Forget()
@@ -161,7 +161,7 @@ func (w preparation) restoreSettings() error {
 		byBegin = c.tran.Isolation()
 	}
 	sql := s.Plan(want, byBegin)
-	if s.Prepared.Due() && !w.queryWouldInterfere(r.verdictSoFar()) {
+	if s.Prepared.Due() && !r.queryWouldInterfere() {
 		if err := w.freeHandles(); err != nil {
 			return err
 		}
@@ -230,7 +230,7 @@ func (w preparation) requireLoginValues() error {
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = neverShares
-	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
+	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove():
 		run.assumed |= assumed
 	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.state.Lacks(v.LoginValues()|run.analysisGaps.Used) != 0 && w.r.analysis.want.Executes():
@@ -241,18 +241,9 @@ func (w preparation) requireLoginValues() error {
 	return w.moveToOtherBackend()
 }
 
-// mayMove reports whether a request with verdict v would lose nothing on another backend.
-func (w preparation) mayMove(v *statement.Verdict) bool {
-	return w.c.machine.Free() && !w.c.conn.Lane().IsBranch() && !w.queryWouldInterfere(v)
-}
-
-// beginTransaction begins the client's deferred transaction, if the request needs it.
-func (w preparation) beginTransaction() error {
-	if !w.beginsDeferred() {
-		w.r.msg.setTransaction(0)
-		return nil
-	}
-	return w.beginDeferred()
+// mayMove reports whether the request would lose nothing on another backend.
+func (w preparation) mayMove() bool {
+	return w.c.machine.Free() && !w.c.conn.Lane().IsBranch() && !w.r.queryWouldInterfere()
 }
 
 // backendIsStale reports whether the backend was opened before the request arrived, and so may have

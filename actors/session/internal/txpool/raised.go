@@ -36,13 +36,3 @@ func (c *Client) setRaised(reasons statement.ReasonSet) {
 	c.raised.adopted.Store(uint32(reasons))
 	c.raised.offered.Store(0)
 }
-
-// judge returns the bucket's analyzer, with the client's raised reasons.
-func (c *Client) judge() statement.Judge {
-	j, raised := c.settings.Judge, c.state.Raised()
-	j.PinsFetchedSPID = j.PinsFetchedSPID || raised.Has(statement.SPID)
-	if raised.Has(statement.UnseenCode) {
-		j.Unseen = statement.PinUnseen
-	}
-	return j
-}

@@ -71,8 +71,7 @@ func (c *Client) mayRunLookup(next *request, open bool) bool {
 	if next == nil {
 		return c.state.Lends(open, c.conn.Age()) && (!open || c.resets.pending == 0)
 	}
-	reads := next.valuesRequest(next.verdictSoFar())
-	return c.state.RunsCatalogQueries() && !c.state.Values().QueryWouldInterfere(&c.session().Values, &reads)
+	return c.state.RunsCatalogQueries() && !next.queryWouldInterfere()
 }
 
 // loanError returns the error that a worker's own connection would have reported.

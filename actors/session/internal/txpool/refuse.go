@@ -37,7 +37,7 @@ func (r *request) stakes(v *statement.Verdict) unserved.Request {
 
 func (r *request) transactionAtStake(v *statement.Verdict) unserved.Transaction {
 	c := r.client
-	ended := r.msg.reset && !r.msg.keepsTransaction()
+	ended := r.msg.resetsTransaction()
 	switch {
 	case c.machine.Open() && !ended, c.machine.Deferred() && (c.tran.Released() || c.conn.Quirks().BeginsByText):
 		return unserved.Started
@@ -73,7 +73,7 @@ func (r *request) maySurvive(err error) bool {
 // the session.
 func (c *Client) refuse(r *request, err error) bool {
 	if !r.maySurvive(err) {
-		c.closeWithError(r, err)
+		c.closeWithError(r, bucket.Broken, unserved.Closing(err))
 		return false
 	}
 	c.state.Values().Refused()
@@ -88,7 +88,7 @@ func (w preparation) refuse(err error) txstate.Decision {
 	if r.maySurvive(r.err) {
 		return w.answerEarly(r.failure(r.err), false)
 	}
-	w.c.closeWithError(r, r.err)
+	w.c.closeWithError(r, bucket.Broken, unserved.Closing(r.err))
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }
 
@@ -116,14 +116,8 @@ func (r *request) failure(err error) (tokens []byte) {
 	return client.FailedDone(r.msg.typ).Append(tokens, conn.Version())
 }
 
-func (c *Client) closeWithError(r *request, err error) {
-	err = unserved.Closing(err)
-	c.respondWithError(r, err)
-	c.conn.Close(bucket.Broken, err)
-}
-
-// respondWithError answers a request with an error after which the caller closes the connection.
-func (c *Client) respondWithError(r *request, err error) {
+// closeWithError answers a request with an error, and ends the session. how applies to any backend.
+func (c *Client) closeWithError(r *request, how bucket.GiveBack, err error) {
 	c.skipRest(r)
 	tokens, _ := c.conn.Wire.ReportError(err)
 	own, isOwn := errors.AsType[*refusal.Error](err)
@@ -132,4 +126,5 @@ func (c *Client) respondWithError(r *request, err error) {
 		tokens = append(c.recovery.AppendUpdate(nil, true, c.state.Settings(), &c.login.Base), tokens...)
 	}
 	c.checkWriteError(c.conn.Wire.ReplyFatal(tokens, client.FailedDone(r.msg.typ).Kind))
+	c.conn.Close(how, err)
 }

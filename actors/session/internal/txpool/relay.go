@@ -50,12 +50,10 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 func (r *request) transmit() (clientErr, serverErr error) {
 	m, size := &r.msg, r.client.lease.Conn.Answer.PacketSize
 	status := m.status &^ (tds.StatusEOM | tds.StatusReset | tds.StatusResetSkipTran)
-	switch {
-	case r.carriesNodeReset():
+	status |= m.resetBits()
+	if r.carriesNodeReset() {
 		status |= tds.StatusReset
 		r.traceBatch("reset")
-	default:
-		status |= m.resetBits()
 	}
 	if m.ignored && m.complete {
 		return nil, r.sendBuffered(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))

@@ -96,10 +96,8 @@ func (s *resets) applyPending(r *request) {
 	if r.msg.typ == tds.PacketBulkLoad {
 		return
 	}
-	if s.pending != 0 {
-		r.msg.status |= s.pending
-		s.pending = 0
-	}
+	r.msg.status |= s.pending
+	s.pending = 0
 	r.msg.reset = r.msg.status&(tds.StatusReset|tds.StatusResetSkipTran) != 0
 	if r.msg.reset {
 		s.count++

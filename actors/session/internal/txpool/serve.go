@@ -125,8 +125,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 			d = c.stepKind(txstate.EvWritten)
 		case txstate.ActProtocol:
 			e := c.conn.Error(refusal.Protocol, nil, "bulk load data without a preceding INSERT BULK")
-			c.respondWithError(r, e)
-			c.conn.Close(bucket.Used, e)
+			c.closeWithError(r, bucket.Used, e)
 			return false
 		case txstate.ActCut:
 			c.skipRest(r)
@@ -147,6 +146,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 // send the last packets, because the client may be slow to read them. See also conclusion.respondEarly.
 func (c *Client) finish(r *request) txstate.Decision {
 	step := r.newConclusion()
+	step.assessBackend()
 	d := step.conclude()
 	if d.Release && d.Act == txstate.ActNone {
 		r.run.handedOver = c.lease != nil && c.lease.InDemand()

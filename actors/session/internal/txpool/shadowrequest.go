@@ -129,7 +129,7 @@ func (s *Shadow) start() shadowStage {
 	w := preparation{c, r, c.session(), r.link()}
 	r.run.analysisGaps = r.analysisGaps()
 	if c.machine.Deferred() {
-		_ = w.beginTransaction() // an assumed BEGIN does not fail
+		_ = w.beginDeferred() // an assumed BEGIN does not fail
 	}
 	if r.msg.reset {
 		w.s.Prepared.Forget()
@@ -155,8 +155,7 @@ func (s *Shadow) start() shadowStage {
 // stream takes the place of transmitLong, for one packet.
 func (s *Shadow) stream(h tds.Header, payload []byte) {
 	r := s.current.request
-	r.msg.complete = h.EOM()
-	r.msg.ignored = h.EOM() && h.Status&tds.StatusIgnore != 0
+	r.msg.recordEnd(h)
 	if r.analysis.handles && r.plan.Long() {
 		_ = r.rewriteRest(payload, h.EOM(), func([]byte, bool) error { return nil })
 	} else {
@@ -225,7 +224,7 @@ func (s *Shadow) conclude(e Ending) {
 	}
 	c.stepKind(txstate.EvResponseRead)
 	step := r.newConclusion()
-	if d := step.decide(); d.Release {
+	if d := step.conclude(); d.Release {
 		c.release(d.How, step.Now)
 	}
 	c.stepKind(txstate.EvWritten)

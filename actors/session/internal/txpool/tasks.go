@@ -1,6 +1,9 @@
 package txpool
 
-import "sluice.internal/sluice.git/internal/panics"
+import (
+	"sluice.internal/sluice.git/actors/session/internal/idle"
+	"sluice.internal/sluice.git/internal/panics"
+)
 
 // A task runs on the goroutine of a timer, a sweep or a request. Its panic closes the client while the
 // task is still the owner, so no request sees the state that it has left. If closing panics too, the
@@ -14,11 +17,11 @@ func (c *Client) submit(task func()) {
 	})
 }
 
-// submitReview is submit(c.onIdleTimer) with one allocation less, because requests call it.
+// submitReview submits a review. Requests call it, so it avoids the extra allocation of submit.
 func (c *Client) submitReview() {
 	c.owner.submit(func() {
 		defer c.recoverTask()
-		c.onIdleTimer()
+		c.reviewAndSchedule(idle.Timer)
 	})
 }
 

@@ -42,9 +42,9 @@ func (r *request) valuesOutcome() lastvalues.Outcome {
 }
 
 // queryWouldInterfere reports whether a query of the node would destroy a value that the request reads.
-func (w preparation) queryWouldInterfere(v *statement.Verdict) bool {
-	reads := w.r.valuesRequest(v)
-	return w.c.state.Values().QueryWouldInterfere(&w.s.Values, &reads)
+func (r *request) queryWouldInterfere() bool {
+	reads := r.valuesRequest(r.verdictSoFar())
+	return r.client.state.Values().QueryWouldInterfere(&r.client.session().Values, &reads)
 }
 
 func (w preparation) restoreIdentity() error {

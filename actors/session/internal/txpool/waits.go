@@ -85,22 +85,16 @@ func (w *waitTimer) set(at, now time.Time) {
 // fire checks the waiters that are due.
 func (w *waitTimer) fire() {
 	now := time.Now()
-	for _, d := range w.checkDue(now) {
-		for d.requests > 0 && d.idle.Reclaim(now) {
-			d.requests--
+	for idle, needed := range w.checkDue(now) {
+		for needed > 0 && idle.Reclaim(now) {
+			needed--
 		}
 	}
 }
 
-// reclaimDemand is the number of waiting requests that may reclaim a backend from one set of idle clients.
-type reclaimDemand struct {
-	idle     *reclaim.Clients
-	requests int
-}
-
-// checkDue checks the waiters that are due, and returns how many backends to reclaim: one for each
-// waiter.
-func (w *waitTimer) checkDue(now time.Time) (all []reclaimDemand) {
+// checkDue checks the waiters that are due, and returns how many backends to reclaim from each set of
+// idle clients: one for each waiter.
+func (w *waitTimer) checkDue(now time.Time) (needed map[*reclaim.Clients]int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.at = time.Time{}
@@ -119,11 +113,10 @@ func (w *waitTimer) checkDue(now time.Time) (all []reclaimDemand) {
 			}
 			// A request that waits for a new connection's login needs no reclaimed backend.
 			if r.idle != nil && r.request.Opening() == 0 {
-				at := slices.IndexFunc(all, func(d reclaimDemand) bool { return d.idle == r.idle })
-				if at < 0 {
-					at, all = len(all), append(all, reclaimDemand{idle: r.idle})
+				if needed == nil {
+					needed = map[*reclaim.Clients]int{}
 				}
-				all[at].requests++
+				needed[r.idle]++
 			}
 			r.checks = min(r.checks+1, len(w.queues)-1)
 			w.add(r, now)
@@ -135,5 +128,5 @@ func (w *waitTimer) checkDue(now time.Time) (all []reclaimDemand) {
 			w.set(queue[0].due, now)
 		}
 	}
-	return all
+	return needed
 }
