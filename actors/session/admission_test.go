@@ -191,7 +191,7 @@ func TestTransactionIsAdmittedOnceAtItsBegin(t *testing.T) {
 	})
 	begun, empty, late := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
 	mustBegin(t, empty)
-	commitAndBegin(t, empty) // uses the turn of the BEGIN
+	commitAndBegin(t, empty) // uses the admission of the BEGIN
 	resume := cpu.saturate(n, admission.Request)
 
 	if err := late.TransMgr(tds.TransMgr{Type: tds.TMBegin}); err != nil {
@@ -261,7 +261,7 @@ func TestWaitForAdmissionFailsOnlyRequestsThatNeedAServer(t *testing.T) {
 	aborts := n.connect(credentials())
 	query(t, aborts, "SET XACT_ABORT ON")
 	mustBegin(t, aborts)
-	commitAndBegin(t, aborts) // uses the turn of the BEGIN
+	commitAndBegin(t, aborts) // uses the admission of the BEGIN
 	resume := cpu.saturate(n, admission.Request)
 	sendBatch(t, aborts, "SELECT 1")
 	sendBatch(t, queries, "SELECT 1")

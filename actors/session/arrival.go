@@ -17,7 +17,7 @@ import (
 // ErrRefused means that the configuration would refuse the login of an arriving client.
 var ErrRefused = errors.New("the configuration refuses the client")
 
-// Arrival is a client that another process of the node has offered. It has no actor and is in no list,
+// Arrival is a client that another process of the node has offered. It has no actor and is not registered,
 // so nothing uses its socket. Call either Commit or Abort, before the Server is closed.
 type Arrival struct {
 	session  *Session

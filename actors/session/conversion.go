@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/passed"
 )
 
-// A client in transaction pooling is unconverted if a new login would get session pooling, or further
-// reasons in pins.raise. Package conversion decides whether it may be converted.
+// After a reload, a client in transaction pooling is "unconverted" if a new login would get session pooling,
+// or further reasons in pins.raise. To convert the client is to apply those settings to it. Package
+// conversion decides whether the pool has room for that.
 
 var sessionPooling = statement.SetOf(statement.SessionPooling)
 
@@ -22,8 +23,8 @@ func (r *Routing) pooling(who Client, b *Bucket) *TransactionSettings {
 	return settings
 }
 
-// lackedReasons returns what a client with the given raised reasons must adopt to be converted.
-func (r *Routing) lackedReasons(c *client.Conn, raised statement.ReasonSet) statement.ReasonSet {
+// missingReasons returns the pin reasons that a new login would get in addition to raised.
+func (r *Routing) missingReasons(c *client.Conn, raised statement.ReasonSet) statement.ReasonSet {
 	who := c.Client()
 	b := r.Buckets[who.Bucket]
 	if b == nil || raised.Has(statement.SessionPooling) {
@@ -36,8 +37,8 @@ func (r *Routing) lackedReasons(c *client.Conn, raised statement.ReasonSet) stat
 }
 
 // SurveyConversions counts the clients of each bucket. It changes nothing unless convert is called.
-// That function converts, at their next request, the affected clients of the buckets that fit. For all
-// other clients, it withdraws any earlier conversion that has not taken effect.
+// That function converts, at their next request, the unconverted clients of the buckets for which fits is
+// true. For all other clients, it withdraws any earlier conversion that has not taken effect.
 func (s *Server) SurveyConversions() (counts map[string]conversion.Count, convert func(fits func(bucket string) bool)) {
 	type candidate struct {
 		conn    *client.Conn
@@ -57,7 +58,7 @@ func (s *Server) SurveyConversions() (counts map[string]conversion.Count, conver
 		var lacks statement.ReasonSet
 		if pooled {
 			raised := service.Raised()
-			lacks = r.lackedReasons(m.conn, raised)
+			lacks = r.missingReasons(m.conn, raised)
 			keeps = keeps || raised.Has(statement.SessionPooling)
 			if lacks != 0 || service.HasOffer() {
 				candidates = append(candidates, candidate{m.conn, service, b.ID, lacks})
@@ -100,18 +101,19 @@ func keepsBackend(c *client.Conn) bool {
 // reload: it has arrived in an upgrade, or was logging in or moving during a reload.
 func (s *Server) TakeUnconverted() bool { return s.unconverted.Swap(false) }
 
-// noteUnconverted is called once a survey can find a client that has just got its settings.
+// noteUnconverted checks a client that has just got its settings. SurveyConversions must be able to find
+// the client by then.
 func (s *Server) noteUnconverted(c *client.Conn) {
-	if service, pooled := c.Service().(*txpool.Client); pooled && s.Routing.Load().lackedReasons(c, service.Raised()) != 0 {
+	if service, pooled := c.Service().(*txpool.Client); pooled && s.Routing.Load().missingReasons(c, service.Raised()) != 0 {
 		s.unconverted.Store(true)
 	}
 }
 
 // exportUnconverted returns nil if the next process can derive the client's reasons from the configuration.
-// A client that has yet to get its own backend is converted again there.
+// A client that is not yet pinned for session pooling is converted again there.
 func (s *Server) exportUnconverted(c *client.Conn, service *txpool.Client) *passed.Unconverted {
 	raised := service.Raised() &^ sessionPooling
-	if s.Routing.Load().lackedReasons(c, raised) == 0 {
+	if s.Routing.Load().missingReasons(c, raised) == 0 {
 		return nil
 	}
 	return &passed.Unconverted{Raised: uint32(raised)}

@@ -29,21 +29,22 @@ const (
 	declinedPause = 30 * time.Second // the same after Departure.Decline
 )
 
-// Departures offers a Server's clients to another process of the node.
+// Departures offers a Server's clients to another process of the node, in an upgrade. A client is first
+// "stopped": it is idle, and nothing reads its socket.
 type Departures struct {
-	srv   *Server
-	room  chan struct{} // has an element for each stopped client
-	ready chan *Departure
-	quit  chan struct{}
-	scans sync.WaitGroup
+	srv     *Server
+	stopped chan struct{} // a semaphore with an element for each stopped client
+	ready   chan *Departure
+	quit    chan struct{}
+	scans   sync.WaitGroup
 
 	mu       sync.Mutex
 	closed   bool
-	setbacks map[actor.ID]setback // at most one for each client that the process has had
+	failures map[actor.ID]departureFailure // at most one for each client that the process has had
 }
 
-// setback is why a stopped client did not depart.
-type setback struct {
+// departureFailure is why a stopped client did not depart.
+type departureFailure struct {
 	reason, detail string
 	retry          time.Time
 }
@@ -53,8 +54,8 @@ type setback struct {
 // Departures first.
 func (s *Server) BeginDepartures(window int) *Departures {
 	d := &Departures{
-		srv: s, room: make(chan struct{}, window), ready: make(chan *Departure, window), quit: make(chan struct{}),
-		setbacks: map[actor.ID]setback{},
+		srv: s, stopped: make(chan struct{}, window), ready: make(chan *Departure, window), quit: make(chan struct{}),
+		failures: map[actor.ID]departureFailure{},
 	}
 	s.departures.Store(d)
 	s.clientHost().SetCollector((*collector)(d))
@@ -65,8 +66,8 @@ func (s *Server) BeginDepartures(window int) *Departures {
 // Ready delivers the stopped clients. It is never closed.
 func (d *Departures) Ready() <-chan *Departure { return d.ready }
 
-// Close resumes the clients that were not received from Ready. The caller must decide all others
-// before it closes the Server.
+// Close resumes the clients that were not received from Ready. The caller must commit, decline or
+// resume all others before it closes the Server.
 func (d *Departures) Close() {
 	d.mu.Lock()
 	closed := d.closed
@@ -90,7 +91,7 @@ func (d *Departures) Close() {
 
 func (d *Departures) scan() {
 	for {
-		d.srv.sessions.each(d.invite)
+		d.srv.sessions.each(d.requestStop)
 		select {
 		case <-d.quit:
 			return
@@ -99,31 +100,31 @@ func (d *Departures) scan() {
 	}
 }
 
-// invite waits for room, and asks a client to stop.
-func (d *Departures) invite(m member) {
-	if _, pooled := m.conn.Service().(*txpool.Client); !pooled || d.srv.credentialObstacle(m.conn) != "" || time.Now().Before(d.setback(m.ref.ID()).retry) {
+// requestStop waits until another client may be stopped, and asks this one to stop.
+func (d *Departures) requestStop(m member) {
+	if _, pooled := m.conn.Service().(*txpool.Client); !pooled || d.srv.credentialObstacle(m.conn) != "" || time.Now().Before(d.lastFailure(m.ref.ID()).retry) {
 		return
 	}
 	select {
 	case <-d.quit:
 		return
-	case d.room <- struct{}{}:
+	case d.stopped <- struct{}{}:
 	}
 	if m.conn.StopSoon() {
 		m.conn.Go(func() { (*collector)(d).Collect(m.conn) })
 	} else {
-		<-d.room
+		<-d.stopped
 	}
 }
 
-// setback returns a client's last setback. d may be nil.
-func (d *Departures) setback(id actor.ID) setback {
+// lastFailure returns why a client's last attempt to depart has failed. d may be nil.
+func (d *Departures) lastFailure(id actor.ID) departureFailure {
 	if d == nil {
-		return setback{}
+		return departureFailure{}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.setbacks[id]
+	return d.failures[id]
 }
 
 // offer queues a client for Ready, which always has space for it. It returns false after Close.
@@ -142,7 +143,7 @@ type collector Departures
 // Reserve implements client.Collector.
 func (d *collector) Reserve() bool {
 	select {
-	case d.room <- struct{}{}:
+	case d.stopped <- struct{}{}:
 		return true
 	default:
 		return false
@@ -155,7 +156,7 @@ func (d *collector) Collect(c *client.Conn) {
 	switch err := p.export(); {
 	case errors.Is(err, txpool.ErrNeedsBackend):
 		c.Resume(true)
-		<-d.room
+		<-d.stopped
 	case err != nil:
 		p.keep(stayState, err.Error(), declinedPause)
 	case !p.from.offer(p):
@@ -195,11 +196,11 @@ func (p *Departure) export() error {
 	return err
 }
 
-// Commit ends the session without a sign to the client, and gives Socket and TLS to the caller. Only
+// Commit ends the session without notifying the client, and gives Socket and TLS to the caller. Only
 // then may the other process read. Commit returns false if the session was killed, drained or timed
 // out meanwhile. The client then stays, and the other process must abort.
 func (p *Departure) Commit() bool {
-	defer func() { <-p.from.room }()
+	defer func() { <-p.from.stopped }()
 	return p.conn.Depart(p.service)
 }
 
@@ -212,8 +213,8 @@ func (p *Departure) Resume() { p.keep("", "", resumedPause) }
 func (p *Departure) keep(reason, detail string, pause time.Duration) {
 	d := p.from
 	d.mu.Lock()
-	d.setbacks[p.conn.Owner().ID()] = setback{reason, detail, time.Now().Add(pause)}
+	d.failures[p.conn.Owner().ID()] = departureFailure{reason, detail, time.Now().Add(pause)}
 	d.mu.Unlock()
 	p.conn.Resume(false)
-	<-d.room
+	<-d.stopped
 }

@@ -17,7 +17,7 @@ import (
 
 // This file passes a client's credentials from one process of a node to the next.
 
-// ticketExporter is a credential.Credential that can pass. An access token cannot.
+// ticketExporter is a credential.Credential that can be sent to another process. An access token cannot.
 type ticketExporter interface{ Export() *passed.Ticket }
 
 // ticketImporter is a credential.Authenticator that accepts such credentials.
@@ -25,7 +25,7 @@ type ticketImporter interface {
 	Import(*passed.Identity) (credential.Credential, error)
 }
 
-// passedProof is the credential.Login.Proof of a passed ticket. No login has it.
+// passedProof is the credential.Login.Proof of a Kerberos ticket from another process. No real login has it.
 const passedProof = "passed"
 
 // credentialObstacle returns the Stay.Reason of a client whose credential cannot pass, or "".

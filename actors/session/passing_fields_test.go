@@ -21,7 +21,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 
 	"client.Conn": {
 		"Profile Wire Pass tran phaseStart times drain", "Usage timeouts mu traits phase movable parking service",
-		"Pins closed gone timeoutEnforced messagesDelivered obstacle awaited cause watch",
+		"Pins closed gone timeoutEnforced messagesDelivered obstacle pendingOutcome cause watch",
 	},
 	"client.Profile":          {"acceptedAt packetSize hello", "host owner socket bucket terms greeted", ""},
 	"client.handshake":        {"from lane user database app host names process version quirks readOnly security", "hasLogin", "asksMARS"},
@@ -50,7 +50,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"conn login control machine state code recovery handles tran resets sharesFrom raised",
 		"settings onBackendLost owner resumableLease timer resetHistory admissionUnused extendsNext holdsNext", "lease listedAsReclaimable",
 	},
-	"txpool.control":         {"machine", "mu turn", "lease waiting shared sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
+	"txpool.control":         {"machine", "mu admissionWait", "lease waiting shared sent attentionPending querying hasDeadline graceGiven queued stopped broken"},
 	"txpool.raisedReasons":   {"adopted", "offered", ""},
 	"txpool.resets":          {"count pending rolledBack", "", ""},
 	"txpool.backendLogin":    {"Login answer", "governor digest storedLoginID", "pending"},
@@ -66,7 +66,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 		"deferred", "", "tran stage hasBackend hadBackend unannounced begun pinned inIdentityHold suspect failing attentionPending clientGone failedBackends",
 	},
 
-	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "rhythm", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
+	"clientstate.State":         {"login machine session values announces doubt inferred ownValues reclaimed raised", "readPauses", "server calls idleSince identityHoldEnd revision obstacle parseFailed"},
 	"clientstate.announcements": {"seen missed", "", ""},
 	"statement.State":           {"Settings", "", "pins cursorTriggers"},
 	"statement.Settings": {

@@ -13,7 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Residents lists the clients whose logins have been routed, and those of the console.
+// Residents lists the process's connected clients: those whose logins have been routed, and those of the
+// console.
 func (s *Server) Residents() (all []resident.Client) {
 	s.sessions.each(func(m member) {
 		who := m.conn.Client()
@@ -93,7 +94,7 @@ func (s *Server) DrainResident(c resident.Client, deadline time.Time) {
 	}
 }
 
-// HoldResidents makes the clients with these names wait as if paused, and releases those of an earlier
+// HoldResidents makes the clients with these names wait as if paused, and resumes those of an earlier
 // call. The map must not change afterwards.
 func (s *Server) HoldResidents(misrouted map[resident.Names]bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.misrouted = misrouted })

@@ -51,7 +51,7 @@ func (s *Server) Staying(limit int) (some []Stay, byReason map[string]int) {
 func (s *Server) reasonToStay(m member) (reason, detail string) {
 	status := m.conn.Status(m.conn.Now())
 	_, pooled := m.conn.Service().(*txpool.Client)
-	credential, last := s.credentialObstacle(m.conn), s.departures.Load().setback(m.ref.ID())
+	credential, last := s.credentialObstacle(m.conn), s.departures.Load().lastFailure(m.ref.ID())
 	switch {
 	case status.Console:
 		return stayConsole, ""
@@ -63,7 +63,7 @@ func (s *Server) reasonToStay(m member) (reason, detail string) {
 		return credential, ""
 	case status.Draining, !pooled:
 		return stayDraining, ""
-	case m.conn.Pins.Any(): // it outlasts the transaction
+	case m.conn.Pins.Any(): // a pin outlasts the transaction
 		return stayPinned, ""
 	case status.Transaction > 0:
 		return stayTransaction, ""

@@ -159,7 +159,7 @@ func (s *Server) Drain() {
 }
 
 // DrainRecoverable drains up to limit clients whose drivers will recover their sessions, and returns
-// their number. One that gains session state before it is disconnected may stay until the deadline.
+// their number. A client that gains session state before it is disconnected may stay until the deadline.
 func (s *Server) DrainRecoverable(limit int, deadline time.Time) int {
 	var batch []*client.Conn
 	s.sessions.each(func(m member) {

@@ -19,7 +19,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// browseQuery returns 3 MB, several times what the sockets of a browse hold.
+// browseQuery returns 3 MB, several times what the sockets between the node and a client hold.
 const (
 	browseQuery = "SELECT a.n, b.n, CAST(REPLICATE('x', 7500) AS varchar(7500)) FROM digits a, digits b ORDER BY 1, 2"
 	browseRows  = 400
@@ -71,7 +71,7 @@ func browseOn(t *testing.T, n *node, srv *sandbox.Server, connect func(*node) *t
 	return b
 }
 
-// displace runs another client's request, which needs the connection of the browse.
+// displace runs another client's request, which needs the stalled client's connection.
 func (b *browse) displace() {
 	b.t.Helper()
 	other := connectPlainly(b.n)

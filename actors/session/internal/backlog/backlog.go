@@ -2,7 +2,7 @@
 // serve other clients.
 //
 // A blocked write cannot be interrupted, because that would corrupt a TLS stream. So a write that may
-// block runs on a goroutine of its own. Its sender normally waits for it, and stops waiting only if the
+// block runs on a goroutine of its own. The sender normally waits for that write, and stops waiting only if the
 // client has stalled while its backend is needed.
 package backlog
 
@@ -20,13 +20,13 @@ const (
 	// overhead is charged for the buffers and goroutines of a request that waits without a backend. So
 	// the budget also bounds the number of such requests.
 	overhead = 256 << 10
-	// firstPartSize fits the most that the relay reads at a time.
+	// firstPartSize is the size of the largest read of the relay.
 	firstPartSize = 128 << 10
 )
 
 // Budget is the node's memory for unread results.
 type Budget interface {
-	// Reserve takes n more bytes for a client that holds some already, or returns false.
+	// Reserve takes n more bytes for a client that has reserved held bytes, or returns false.
 	Reserve(held, n int) bool
 	// Release returns reserved bytes.
 	Release(n int)
@@ -45,7 +45,7 @@ type Demand uint8
 
 // The values of Demand.
 const (
-	NoBackend Demand = iota // the sender has none, and gets none before the response ends
+	NoBackend Demand = iota // the sender has no backend, and gets none before the response ends
 	Quiet
 	Needed
 )
@@ -124,7 +124,7 @@ func (q *Queue) add(b []byte) <-chan struct{} {
 }
 
 // reserve charges all parts to the budget, if the sender should go on without waiting for them. Once
-// it has begun, it continues without demand, because only a whole response frees a backend.
+// buffering has begun, it continues even if no other client waits, because only a whole response frees a backend.
 func (q *Queue) reserve(d Demand) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -48,7 +48,8 @@ func (g *LoginGate) Admit(k admission.Kind, socket net.Conn, deadline time.Time)
 	return nil
 }
 
-// EndHandshake tells the admission queue whether the client has used its turns.
+// EndHandshake tells the admission queue whether the client has completed the handshake for which it
+// was admitted.
 func (g *LoginGate) EndHandshake(completed bool) {
 	queue := g.Conn.Host().Admission
 	for _, w := range g.waits {

@@ -9,8 +9,8 @@ import (
 // A response may outlast its request on the server (package backlog). The connection stays busy until
 // the response is written, so drains, upgrades and timeouts see only a client that reads slowly.
 
-// minBlockingResponse is the size up to which a response is assumed to fit the socket's buffers, on a
-// connection that cannot be written without the risk of blocking.
+// minBlockingResponse is the size up to which a response is assumed to fit the socket's buffers. It
+// applies to connections that have no nonblocking write, as with TLS.
 const minBlockingResponse = 64 << 10
 
 // responseBacklog is the backlog of the current response.

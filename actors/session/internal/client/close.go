@@ -20,7 +20,7 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 		err = c.cause
 	}
 	now := c.Age()
-	c.countGivingUp()
+	c.countInterrupted()
 	c.setPhase(phase.Done, now)
 	c.host.changes.end(c)
 	ticket, parked := c.parking.leave()

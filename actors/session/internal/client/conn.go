@@ -58,7 +58,7 @@ type Conn struct {
 	timeoutEnforced   bool  // a timeout has expired the session, or interrupted it during a request
 	messagesDelivered uint8 // messages passed to the service since the last request began, modulo 256
 	obstacle          readonly.Obstacle
-	awaited           awaited
+	pendingOutcome    pendingOutcome
 	parking           parking
 	service           Service
 	phaseStart        time.Duration // when the phase began, measured like all times here from the accept

@@ -19,7 +19,7 @@ type departure uint8
 
 const (
 	staying  departure = iota
-	wanted             // the client stops when it is next parked, if the Collector has room
+	wanted             // the client stops when it is next parked, if Collector.Reserve allows it
 	stopped            // the Collector has the client
 	departed           // the socket no longer belongs to the Conn
 )
@@ -29,7 +29,7 @@ var ErrDeparted = errors.New("the client has passed to another process")
 
 // Collector takes the clients that stop after StopSoon.
 type Collector interface {
-	// Reserve reports whether there is room for a client. If so, Collect must follow. It is called
+	// Reserve reports whether another client may be stopped. If so, Collect must follow. It is called
 	// with the connection's lock, and must not block.
 	Reserve() bool
 	// Collect takes a stopped client. It may block.
@@ -53,7 +53,7 @@ func (c *Conn) mayStop() bool {
 
 func (c *Conn) isEnding() bool { return c.cause != nil || c.gone || c.drain.Active() }
 
-// StopSoon stops a parked client now, and returns true: the caller then has the Collector's role.
+// StopSoon stops a parked client now, and returns true: the caller must then call Collect.
 // Any other client goes to the Collector as soon as it can stop.
 func (c *Conn) StopSoon() bool {
 	otherStreams := c.Lane().Busy()
@@ -82,7 +82,7 @@ func (c *Conn) stop() {
 // stopIfWanted gives a client that is about to be parked to the Collector, and reports whether it did.
 func (c *Conn) stopIfWanted() bool {
 	collector := c.host.collector.Load()
-	if collector == nil { // no client has ever been wanted
+	if collector == nil { // SetCollector has never been called
 		return false
 	}
 	c.mu.Lock()

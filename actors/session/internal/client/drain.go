@@ -31,7 +31,7 @@ const minIdleForSilentDrain = 2 * time.Second
 // transaction or other state to lose.
 func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) (drained bool) {
 	c.mu.Lock()
-	unnoticed := c.hasNothingToLose() && c.Age()-c.phaseStart >= minIdleForSilentDrain
+	unnoticed := c.isRecoverable() && c.Age()-c.phaseStart >= minIdleForSilentDrain
 	c.mu.Unlock()
 	if unnoticed {
 		c.Drain(cause, time.Time{})
@@ -43,12 +43,12 @@ func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) (drained bool) {
 func (c *Conn) WouldRecover() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.hasNothingToLose() && !c.drain.Active() && c.Age()-c.phaseStart >= c.Quirks().Drain.RecoversAfter()
+	return c.isRecoverable() && !c.drain.Active() && c.Age()-c.phaseStart >= c.Quirks().Drain.RecoversAfter()
 }
 
-// hasNothingToLose reports whether the client is idle, and session recovery covers all of its
+// isRecoverable reports whether the client is idle, and session recovery covers all of its
 // state. The caller must hold mu.
-func (c *Conn) hasNothingToLose() bool {
+func (c *Conn) isRecoverable() bool {
 	return c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState())
 }
 

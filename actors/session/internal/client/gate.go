@@ -38,7 +38,8 @@ type Verdict struct {
 	Pause   string          // describes the pause that applies to the client; "" if none does
 	Wait    time.Duration   // how long a request may wait for the end of the pause
 	Changed <-chan struct{} // closed when pauses change
-	// Presumed means that the node cannot read the pauses. No operator will end such a pause, so its time counts.
+	// Presumed means that the node cannot read the pauses. No operator will end such a pause, so it
+	// counts against the limit of an extended wait.
 	Presumed bool
 	// Lapsed means that the node may have been excluded from its fleet. A pause may then have
 	// completed without waiting for this node's transactions, so even open transactions must stop.
@@ -128,8 +129,8 @@ var ErrWoken = errors.New("session: the wait for a pause has ended")
 const disconnectPollInterval = 250 * time.Millisecond
 
 // AwaitResume waits until the client is no longer paused. It returns nil if the request may then
-// run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait), unless e is active. The
-// error is ErrWoken or a *refusal.Error.
+// run, or a Verdict if the client has moved. The deadline is since.Add(v.Wait), unless e extends the
+// wait. The error is ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, e *wait.Extension, wake <-chan struct{}) (*Verdict, error) {
 	deadline := since.Add(v.Wait)
 	v, err := c.awaitResumeUntil(v, e, wake, func(*Verdict) <-chan time.Time { return time.After(time.Until(deadline)) })

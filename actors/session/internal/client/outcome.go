@@ -10,12 +10,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// awaited says which outcome the client has yet to add to its bucket's outcomes.Window. A timeout is
-// added when the client gives up, because a frozen server never ends the exchange.
-type awaited uint8
+// pendingOutcome is the kind of login or request that is not yet counted in its bucket's outcomes.Window.
+// A timeout is counted when the client gives up, because a frozen server never responds.
+type pendingOutcome uint8
 
 const (
-	awaitsLogin awaited = iota // meaningful only in phase.Login
+	awaitsLogin pendingOutcome = iota // meaningful only in phase.Login
 	awaitsNothing
 	awaitsStatement
 	// awaitsTransaction is not counted on success. The BEGIN and ROLLBACK around each statement that
@@ -24,7 +24,7 @@ const (
 	awaitsAcknowledgement // the client has given up, which is already counted
 )
 
-func awaitedFor(typ tds.PacketType) awaited {
+func pendingOutcomeOf(typ tds.PacketType) pendingOutcome {
 	switch typ {
 	case tds.PacketSQLBatch, tds.PacketRPC:
 		return awaitsStatement
@@ -34,16 +34,16 @@ func awaitedFor(typ tds.PacketType) awaited {
 	return awaitsNothing // the length of a bulk load depends on its client
 }
 
-// owesOutcome reports whether a request, or a login that waits for a backend, is not counted yet. The
+// hasPendingOutcome reports whether a request, or a login that waits for a backend, is not counted yet. The
 // caller must hold mu.
-func (c *Conn) owesOutcome() bool {
+func (c *Conn) hasPendingOutcome() bool {
 	switch {
 	case c.traits.Console || c.Bucket() == nil:
 		return false
 	case c.phase == phase.Login:
-		return c.awaited == awaitsLogin && (c.Usage.Read(c.Age()).Waiting || isTimeout(c.cause))
+		return c.pendingOutcome == awaitsLogin && (c.Usage.Read(c.Age()).Waiting || isTimeout(c.cause))
 	}
-	return c.phase == phase.Busy && (c.awaited == awaitsStatement || c.awaited == awaitsTransaction)
+	return c.phase == phase.Busy && (c.pendingOutcome == awaitsStatement || c.pendingOutcome == awaitsTransaction)
 }
 
 func isTimeout(err error) bool {
@@ -51,13 +51,13 @@ func isTimeout(err error) bool {
 	return ok && (e.Cause == refusal.QueryTimeout || e.Cause == refusal.TransactionTimeout || e.Cause == refusal.QueueTimeout)
 }
 
-// countEnd counts the outcome of an exchange that has ended. The caller must hold mu.
+// countEnd counts the outcome of a request that has ended. The caller must hold mu.
 func (c *Conn) countEnd(r *Result) {
 	switch sent := c.Usage.SentAt() >= c.phaseStart; {
-	case !c.owesOutcome():
+	case !c.hasPendingOutcome():
 	case c.Wire.TimedOut():
-		c.countGivingUp()
-	case sent && c.awaited == awaitsStatement:
+		c.countInterrupted()
+	case sent && c.pendingOutcome == awaitsStatement:
 		c.Bucket().Metrics.Outcomes.Completed(r.At)
 	case !sent && r.Failed:
 		c.countTimeout()
@@ -69,14 +69,14 @@ func (c *Conn) CountCancel() {
 	Inc(c.Bucket().Metrics.Cancels)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.countGivingUp()
+	c.countInterrupted()
 }
 
-// countGivingUp counts the request or login that a cancel, timeout or disconnect ends, if there is one.
+// countInterrupted counts the request or login that a cancel, timeout or disconnect ends, if there is one.
 // The caller must hold mu.
-func (c *Conn) countGivingUp() {
+func (c *Conn) countInterrupted() {
 	switch {
-	case !c.owesOutcome():
+	case !c.hasPendingOutcome():
 		return
 	case isTimeout(c.cause):
 		c.countTimeout()
@@ -86,7 +86,7 @@ func (c *Conn) countGivingUp() {
 	default:
 		c.countTimeout()
 	}
-	c.awaited = awaitsAcknowledgement
+	c.pendingOutcome = awaitsAcknowledgement
 }
 
 // responding reports whether the client has received a part of its response. The caller must hold mu.
@@ -110,7 +110,7 @@ func (c *Conn) Overdue(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	age := now.Sub(c.acceptedAt)
-	if c.phase != phase.Busy || age-c.phaseStart < outcomes.Overdue || c.awaited == awaitsNothing || c.responding() {
+	if c.phase != phase.Busy || age-c.phaseStart < outcomes.Overdue || c.pendingOutcome == awaitsNothing || c.responding() {
 		return false
 	}
 	u := c.Usage.Read(age)

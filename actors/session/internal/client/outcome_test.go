@@ -50,7 +50,7 @@ func TestOutcomeOfARequest(t *testing.T) {
 		refuse = func(c *Conn) { c.countEnd(&Result{At: c.Now(), Failed: true}) }
 		login  = func(c *Conn) { c.phase = phase.Login }
 		queue  = func(c *Conn) { c.Usage.BeginWait(nil) }
-		leave  = (*Conn).countGivingUp
+		leave  = (*Conn).countInterrupted
 
 		completed = outcomes.Counts{Completed: 1}
 		timedOut  = outcomes.Counts{TimedOut: 1, Clients: 1}

@@ -122,7 +122,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 			return stopReading
 		}
 		if attention { // before the service can acknowledge it
-			c.countGivingUp()
+			c.countInterrupted()
 		}
 		c.messagesDelivered++
 		m.At = c.acceptedAt.Add(c.phaseStart)
@@ -142,7 +142,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 	m.At = c.acceptedAt.Add(now)
 	m.Pause = now - c.phaseStart
 	c.messagesDelivered = 0
-	c.awaited = awaitedFor(m.Header.Type)
+	c.pendingOutcome = pendingOutcomeOf(m.Header.Type)
 	c.parking.noteRequest(m.Pause, c.host.Parker.delay())
 	c.drain.BeginExchange(c.Wire.bytesOut.Load())
 	c.setPhase(phase.Busy, now)
@@ -174,7 +174,7 @@ func (c *Conn) handleReadError(err error) {
 	c.mu.Lock()
 	was, service := c.phase, c.service
 	c.gone = true
-	c.countGivingUp()
+	c.countInterrupted()
 	c.watch.Stop()
 	c.mu.Unlock()
 	switch was {

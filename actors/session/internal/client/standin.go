@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 )
 
-// StandIns makes the connections on which observe mode runs transaction pooling without effect. They
+// StandIns makes the dummy connections on which observe mode simulates transaction pooling. They
 // have no socket, and a host and bucket whose logs and metrics are discarded. The zero value is ready
 // for concurrent use.
 type StandIns struct {
@@ -37,7 +37,7 @@ func (s *StandIns) For(c *Conn) *Conn {
 	return standIn
 }
 
-// idOnly is an Owner whose other methods panic, so that a stand-in can never end the real session.
+// idOnly is an Owner whose other methods panic, so that a dummy connection can never end the real session.
 type idOnly struct {
 	Owner
 	id actor.ID

@@ -34,7 +34,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 		s.ReleasedTransaction = true
 	}
 	c.mu.Unlock()
-	if s.LeasesPerRequest && s.Usage.Attached { // after a release, the server's transaction is the younger one
+	if s.LeasesPerRequest && s.Usage.Attached { // a released transaction has begun again on this backend
 		s.Transaction = min(s.Transaction, max(s.Usage.Backend.Held, 1))
 	}
 	// A MARS branch starts only while the client's main request runs, so read the phase first.

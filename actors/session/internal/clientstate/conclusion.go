@@ -31,7 +31,7 @@ type Conclusion struct {
 	Commits                 bool // the request is a COMMIT during an identity hold, as after an INSERT
 	Prepares                bool // the request prepares statements
 	Branch                  bool // the request ran on a MARS branch, so values such as @@ERROR are not saved
-	Holds                   bool // an identity hold must follow, so that the values can be saved
+	Holds                   bool // an identity hold must follow, so that an upgrade can save values such as @@IDENTITY
 	AsksAtOnce              bool // the query for @@TRANCOUNT cannot be postponed
 	// KeptLevel is the isolation level that the client had before its reset. The node compares it
 	// with the level afterwards, to learn whether this server's resets keep the level. It is 0 if
@@ -220,7 +220,7 @@ func (c *Conclusion) Decide() {
 	if s.raised.Has(statement.Prepared) && c.Prepares {
 		c.pin(statement.Prepared, raisedPin)
 	}
-	s.pinSession(c.Now)
+	s.pinIfConverted(c.Now)
 	e.Pinned = s.updatePins(c.Verdict.Digest, c.Open(), c.Now)
 	switch {
 	case e.AwaitsNext:

@@ -11,19 +11,19 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Where the server announces no transactions, as in TDS 7.1, a request leaves the transaction in
-// doubt. It then counts as open until the server has returned a @@TRANCOUNT of 0. Predictions in this
-// file only choose when to ask; the one exception is cannotBegin.
+// Some servers do not announce transactions with ENVCHANGE tokens, and none does in TDS 7.1. A request
+// can then leave its transaction "in doubt": it counts as open until the server has returned a @@TRANCOUNT
+// of 0. Predictions in this file only choose when to send that query; the one exception is cannotBegin.
 
 // doubt describes a transaction that may or may not be open. It is 0 if the state is certain.
 type doubt uint8
 
 const (
-	inDoubt           doubt = 1 << iota
-	probablyOpen            // asking would probably not free the backend
-	onlyRowRejected         // the error was one that ends only its statement, except in a trigger
-	mayHaveRolledBack       // a request has failed or rolled back since the state was last certain
-	unanswered              // the query has failed, as under FMTONLY; it is repeated after the next request
+	inDoubt            doubt = 1 << iota
+	probablyOpen             // the query would probably not free the backend
+	constraintViolated       // the error was a constraint violation, which ends only its statement, except in a trigger
+	mayHaveRolledBack        // a request has failed or rolled back since the state was last certain
+	unanswered               // the query has failed, as under FMTONLY; it is repeated after the next request
 )
 
 // leavesDoubt reports whether a transaction may have begun or ended without an announcement.
@@ -71,8 +71,8 @@ func (c *Conclusion) cannotBegin() bool {
 	return !s.session.Settings.MayBe(statement.ImplicitTransactions, byDefault) && !c.Verdict.Changes().Has(statement.ImplicitTransactions)
 }
 
-// suggestsHiddenTransaction reports whether a server that cannot be asked has probably begun a
-// transaction that matters, without a sign in its DONE tokens.
+// suggestsHiddenTransaction reports whether the request has probably begun a transaction that must keep its
+// backend, although no DONE token shows that. It applies where the node does not query @@TRANCOUNT.
 func (c *Conclusion) suggestsHiddenTransaction() bool {
 	const tranCountChanged = 266
 	if s := c.state; !s.login.Traits.Silent || s.announces.seen {
@@ -120,11 +120,11 @@ func (c *Conclusion) nextDoubt() doubt {
 	wasOpen := c.Event.Unannounced && (s.doubt == 0 || s.doubt&probablyOpen != 0)
 	began := t.Depth > 0 || c.Effects&statement.Implicit != 0 && !c.Response.NotCompiled(c.Type) && !response.IsUnknownName(c.Response.Number())
 	onlyWrote := c.Effects&(statement.Writes|statement.Commits|statement.RollsBack) == statement.Writes && d&mayHaveRolledBack == 0
-	// A reader is asked immediately, because a release and the survival of a failover need the answer.
+	// After a read, the query runs immediately: only its result lets the client be released, or survive a failover.
 	if (wasOpen || began) && !c.probablyEnded() && (onlyWrote || !s.values.SurvivesQuery()) {
 		d |= probablyOpen
 		if response.ViolatesConstraint(c.Response.Number()) && c.Effects&statement.Unseen == 0 {
-			d |= onlyRowRejected
+			d |= constraintViolated
 		}
 	}
 	return d
@@ -138,14 +138,15 @@ func (c *Conclusion) probablyEnded() bool {
 	return aborted || found.Transaction.Ended || response.EndsTransaction(found.Number())
 }
 
-// postponesQuestion reports whether the query for @@TRANCOUNT can wait until the client is idle.
-func (c *Conclusion) postponesQuestion() bool {
+// postponesTranCount reports whether the query for @@TRANCOUNT can wait until the client is idle.
+func (c *Conclusion) postponesTranCount() bool {
 	s := c.state
 	healthy := !c.Event.Suspect && !c.Event.Failing && c.Response.RoleError == 0
 	return !c.AsksAtOnce && healthy && s.probesKeepRowCount() && s.askDelay() != idle.Delay{}
 }
 
-// probesKeepRowCount reports whether the server is like SQL Server, and only TDS 7.1 hides its transactions.
+// probesKeepRowCount reports whether the query for @@TRANCOUNT can restore @@ROWCOUNT. That is done in
+// TDS 7.1, on servers that behave like SQL Server.
 func (s *State) probesKeepRowCount() bool {
 	return !s.login.Format.Version.AtLeast(tds.V72) && !s.login.Traits.Leaves()
 }
@@ -158,12 +159,12 @@ func (c *Conclusion) assumeOpen() {
 	c.Event.Unannounced = true
 }
 
-// askDelay returns the delay for a transaction that is in doubt. The query would delay the transaction's
+// askDelay returns how long to postpone the query for @@TRANCOUNT. That query would delay the transaction's
 // next statement, and it destroys a nonzero @@ERROR.
 func (s *State) askDelay() idle.Delay {
 	open, destroysValue := s.doubt&probablyOpen != 0, !s.values.SurvivesQuery()
 	switch {
-	case s.doubt&onlyRowRejected != 0, open && s.values.ReadsUnsavable():
+	case s.doubt&constraintViolated != 0, open && s.values.ReadsUnsavable():
 		return idle.Delay{InDemand: time.Hour, Quiet: time.Hour}
 	case destroysValue && (open || s.hasLastingPin()):
 		return idle.Delay{InDemand: 5 * time.Second, Quiet: time.Minute}
@@ -176,7 +177,7 @@ func (s *State) askDelay() idle.Delay {
 	return idle.Delay{}
 }
 
-// InDoubt reports whether the transaction only counts as open, and AskTransaction can find out.
+// InDoubt reports whether the transaction is only assumed to be open, and AskTransaction can check that.
 func (s *State) InDoubt() bool {
 	return s.doubt&(inDoubt|unanswered) == inDoubt && !s.parseFailed && !s.PinnedBy(statement.BulkLoad)
 }

@@ -8,8 +8,8 @@ import (
 
 const sharedColumnsWarning = "a system view returned the login values of a shared connection; call HOST_NAME(), APP_NAME() or HOST_ID() instead, or set pool.match_host_name and pool.match_app_name"
 
-// readSessionColumns warns, once per pool key and value, if the client has read a value of its session's row
-// that is not its own. Unlike UsedLoginValues, it has no effect on later requests.
+// readSessionColumns warns, once per pool key and value, if the client has read another client's
+// login value from a view such as sysprocesses. Unlike UsedLoginValues, it has no effect on later requests.
 func (s *State) readSessionColumns(read statement.LoginValues) {
 	l, wrong := s.login, s.Lacks(read)
 	if wrong != 0 && wrong&^l.Policy.columnWarnings.Add(l.Key, wrong) != 0 {
@@ -17,8 +17,8 @@ func (s *State) readSessionColumns(read statement.LoginValues) {
 	}
 }
 
-// learnIdentityReads records what stored code has read about its session before it was analyzed.
-func (s *State) learnIdentityReads(m *statement.Module, now time.Time) {
+// recordLoginValueReads records the login values and @@SPID that stored code has read before it was analyzed.
+func (s *State) recordLoginValueReads(m *statement.Module, now time.Time) {
 	s.UsedLoginValues(m.LoginValues())
 	s.readSessionColumns(m.SessionColumns())
 	if m.FetchesSPID() && s.raised.Has(statement.SPID) {
@@ -26,9 +26,9 @@ func (s *State) learnIdentityReads(m *statement.Module, now time.Time) {
 	}
 }
 
-// endStoredSession marks the backend for closing if rows may hold its @@SPID. Other clients take such rows
-// for live locks until the session leaves sysprocesses.
-func (s *State) endStoredSession() {
+// closeIfSPIDStored marks the backend for closing if a table may hold its @@SPID. Other clients treat such
+// rows as locks until the session leaves sysprocesses.
+func (s *State) closeIfSPIDStored() {
 	if s.PinnedBy(statement.SPID) {
 		s.server.RequireClosing()
 	}

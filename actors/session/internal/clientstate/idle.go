@@ -55,8 +55,8 @@ func (s *State) Finished(age time.Duration) { s.idleSince = age }
 // IdleSince returns the connection's age at the end of the last request.
 func (s *State) IdleSince() time.Duration { return s.idleSince }
 
-// Rhythm returns the record of the client's pauses after reads.
-func (s *State) Rhythm() *idle.Rhythm { return &s.rhythm }
+// ReadPauses returns the record of the client's pauses after reads.
+func (s *State) ReadPauses() *idle.ReadPauses { return &s.readPauses }
 
 // Reason returns why the client keeps its backend.
 func (s *State) Reason() idle.Reason {
@@ -73,7 +73,7 @@ func (s *State) Reason() idle.Reason {
 	return idle.AwaitsNextRead
 }
 
-// Refresh applies what has happened while the client was idle with a backend.
+// Refresh applies the lookups and the pause of read-backs that have ended while the client was idle.
 func (s *State) Refresh(now time.Time, age time.Duration) {
 	s.CodeRead(now)
 	if s.server.ReadBackPause.Expire(age) {
@@ -83,7 +83,7 @@ func (s *State) Refresh(now time.Time, age time.Duration) {
 
 // Idle describes the client for idle.Next.
 func (s *State) Idle(age time.Duration) idle.Client {
-	c := idle.Client{Reason: s.Reason(), Pinned: s.Pinned(), Rhythm: s.rhythm}
+	c := idle.Client{Reason: s.Reason(), Pinned: s.Pinned(), ReadPauses: s.readPauses}
 	switch c.Reason {
 	case idle.NotKept:
 	case idle.AwaitsNextRead:
@@ -128,9 +128,9 @@ func (s *State) Reclaimable() bool {
 		!slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return pin.Reason != statement.UnseenCode })
 }
 
-// Lends reports whether the idle client's backend can run a catalog query without changing its session.
+// MayRunLookup reports whether the idle client's backend can run a catalog query without changing its session.
 // An open transaction must have no obstacle so far. Its isolation level then keeps no locks.
-func (s *State) Lends(open bool, age time.Duration) bool {
+func (s *State) MayRunLookup(open bool, age time.Duration) bool {
 	if open {
 		return s.obstacle == readonly.None && s.RunsCatalogQueries() && s.lastValue() == idle.NoLastValue
 	}

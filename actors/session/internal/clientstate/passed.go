@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/passed"
 )
 
-// raisable has the reasons that a passed client may bring.
+// raisable has the raised reasons that a client from another process may have.
 const raisable statement.ReasonSet = 1<<statement.SetOption | 1<<statement.Prepared | 1<<statement.UnseenCode | 1<<statement.SPID | 1<<statement.Transaction
 
 // Export returns the state for another process of the node. ok is false if a part of it is on a backend.

@@ -73,7 +73,7 @@ func (c *Conclusion) Questions() (q Question) {
 		c.assumeOpen()
 	default:
 		s.doubt = c.nextDoubt()
-		if c.postponesQuestion() {
+		if c.postponesTranCount() {
 			c.assumeOpen()
 		} else {
 			q |= AskTranCount

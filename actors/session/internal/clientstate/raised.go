@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// A client starts with the raised reasons of its Policy, and a reload can add more. One of them is
-// statement.SessionPooling, with which the client keeps its backend until it disconnects.
+// A "raised" reason pins only because the configuration says so, as in pins.raise. A client starts with
+// those of its Policy, and a reload can add more. One is statement.SessionPooling: the client is then
+// "converted" to session pooling, and keeps its backend until it disconnects.
 
 // raisedPin is the name of pins that exist only because of the pins.raise setting.
 const raisedPin = "pins.raise"
@@ -15,7 +16,7 @@ const raisedPin = "pins.raise"
 // Raised returns the reasons that pin this client where they do not by default.
 func (s *State) Raised() statement.ReasonSet { return s.raised }
 
-// SetRaised replaces those reasons. Call it between requests.
+// SetRaised replaces the client's raised reasons. Call it between requests.
 func (s *State) SetRaised(reasons statement.ReasonSet) { s.raised = reasons }
 
 // Silenced returns the reasons that do not pin this client.
@@ -24,8 +25,8 @@ func (s *State) Silenced() statement.ReasonSet { return s.login.Policy.Silenced 
 // KeepsSession reports whether the client has been converted to session pooling.
 func (s *State) KeepsSession() bool { return s.raised.Has(statement.SessionPooling) }
 
-// SessionValues returns the login values that a backend must match before the client may keep it for
-// life. On any other, a later call of HOST_NAME() would be refused.
+// SessionValues returns the login values that a backend must match before the client may keep it until
+// it disconnects. On any other backend, a later call of HOST_NAME() would be refused.
 func (s *State) SessionValues() statement.LoginValues {
 	if !s.KeepsSession() {
 		return 0
@@ -33,9 +34,9 @@ func (s *State) SessionValues() statement.LoginValues {
 	return clientValues | statement.LoginDatabase
 }
 
-// pinSession pins a converted client to the first backend that has its SessionValues. Any request
+// pinIfConverted pins a converted client to the first backend that has its SessionValues. Any request
 // gets such a backend, unless a transaction, a pin or an earlier value ties it to another.
-func (s *State) pinSession(now time.Time) {
+func (s *State) pinIfConverted(now time.Time) {
 	if !s.KeepsSession() || s.PinnedBy(statement.SessionPooling) {
 		return
 	}

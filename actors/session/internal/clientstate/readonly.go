@@ -17,7 +17,8 @@ import (
 
 // A transaction that has only read is equivalent to an empty one, so it needs no backend. Every
 // request in the server's transaction must be known to be such a read. The first that is not leaves
-// an obstacle, which lasts until no transaction is open, unless an inspection refutes it (inspection.go).
+// an "obstacle": a reason to keep the backend. It lasts until no transaction is open, unless an inspection
+// rules it out (inspection.go).
 
 // RecordTransaction records what the request has done in the open transaction, if there is one. Call it
 // after Decide. wasOpen means that the server had a transaction before the request, and before holds
@@ -33,7 +34,7 @@ func (c *Conclusion) RecordTransaction(wasOpen bool, before *statement.Settings)
 	s.KeepTransaction(c.obstacle(wasOpen, before))
 	if s.obstacle == readonly.None || s.obstacle.Inspectable() && recordedAll && c.Verdict.FullFootprint() {
 		s.calls.code.RecordReads(reads, c.Verdict, c.Response.Error)
-		c.recordValues()
+		c.checkLiterals()
 	} else {
 		*reads = storedcode.Reads{}
 	}
@@ -84,9 +85,9 @@ func releasesLocks(s *statement.Settings) bool {
 // KeepTransaction makes the open transaction keep its backend until it ends, unless o is None.
 func (s *State) KeepTransaction(o readonly.Obstacle) { s.obstacle = s.obstacle.Or(o) }
 
-// noteSilenced keeps the transaction if it has state that is about to lose its pin. Silencing gives up
-// state only between transactions.
-func (s *State) noteSilenced(open bool) {
+// keepForSilencedPins prevents the release of a transaction that has state whose pin is silenced. Such
+// state may be discarded only between transactions.
+func (s *State) keepForSilencedPins(open bool) {
 	if open && slices.ContainsFunc(s.Pins(), func(p statement.Pin) bool { return s.Silenced().Has(p.Reason) }) {
 		s.KeepTransaction(readonly.SilencedState)
 	}

@@ -39,7 +39,7 @@ type State struct {
 	session     statement.State
 	values      lastvalues.Client
 	calls       calls
-	rhythm      idle.Rhythm
+	readPauses  idle.ReadPauses
 	announces   announcements
 	doubt       doubt
 	revision    pinRevision
@@ -114,7 +114,7 @@ func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, 
 // result is false if a reset could not remove that state.
 func (s *State) Detach(abandoned bool) (reusable bool) {
 	if abandoned {
-		s.endStoredSession()
+		s.closeIfSPIDStored()
 		s.requireCleanupFor(anyReason)
 	}
 	s.ForgetTransaction()
@@ -199,7 +199,7 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 	}
 	silenced := s.Silenced()
 	s.requireCleanupFor(silenced &^ statement.SetOf(statement.UnseenCode))
-	s.noteSilenced(open)
+	s.keepForSilencedPins(open)
 	s.session.Silence(silenced)
 	if !s.Pinned() {
 		s.server.ReadBackPause = serversession.ReadBackPause{}

@@ -184,7 +184,7 @@ func TestRandomSchedules(t *testing.T) {
 			case 5: // several procedures may call the same hidden procedure
 				s.summaries[name] = []*statement.Module{nil, statement.Unreadable("hidden a"), statement.Unreadable("hidden b")}[random.IntN(3)]
 			case 6:
-				s.wake(idle.Displaced)
+				s.wake(idle.NeedsOther)
 			default:
 				s.stayIdle(time.Duration(random.IntN(1500)) * time.Millisecond)
 			}
@@ -192,9 +192,9 @@ func TestRandomSchedules(t *testing.T) {
 			switch rest := s.Idle(s.age); {
 			case mustKeep && (rest.Reason == idle.NotKept || rest.Reason == idle.AwaitsNextRead):
 				t.Fatalf("seed %d: the backend is not kept; state %v, unknown code %v", seed, hasState, unknown)
-			case s.Lends(s.fsm.Open(), s.age) && s.fsm.Open(), rest.Reclaimable && (s.fsm.Open() || s.calls.anyUnread()):
+			case s.MayRunLookup(s.fsm.Open(), s.age) && s.fsm.Open(), rest.Reclaimable && (s.fsm.Open() || s.calls.anyUnread()):
 				t.Fatalf("seed %d: %+v", seed, rest)
-			case rest.Reason == idle.UnreadCode && !s.Lends(s.fsm.Open(), s.age+time.Second):
+			case rest.Reason == idle.UnreadCode && !s.MayRunLookup(s.fsm.Open(), s.age+time.Second):
 				t.Fatalf("seed %d: a lookup cannot get the holder's connection", seed)
 			}
 		}
@@ -269,7 +269,7 @@ func TestLendsOnlyASessionThatStaysAsItIs(t *testing.T) {
 			s := newShell()
 			s.run("EXEC p", false)
 			s.run(text, failed)
-			if got := s.Lends(s.fsm.Open(), s.age); got != (want && !failed) {
+			if got := s.MayRunLookup(s.fsm.Open(), s.age); got != (want && !failed) {
 				t.Errorf("%s, failed %v: lends %v", text, failed, got)
 			}
 		}

@@ -2,7 +2,7 @@ package deferred
 
 import "sluice.internal/sluice.git/internal/pooling/passed"
 
-// Export returns a transaction that no server has, for another process of the node.
+// Export returns a deferred or released transaction, for another process of the node.
 func (t *Transaction) Export() passed.Transaction {
 	o := t.options()
 	return passed.Transaction{Deferred: true, Released: o.released, Inspected: o.inspected, Descriptor: t.client, Isolation: o.isolation, Name: o.name}

@@ -8,7 +8,7 @@ import (
 
 // Release defers the client's transaction again, after the node has ended it on the server. The
 // argument is the descriptor that the server had given it. The client keeps the descriptor that it
-// knows, which for an implicit transaction is that one.
+// knows, which for an implicit transaction is the server's.
 func (t *Transaction) Release(server uint64) {
 	switch {
 	case t.server != server: // the node did not begin this transaction

@@ -26,7 +26,7 @@ type Transaction struct {
 	requested unique.Handle[options] // zero for the default options; shared, to keep idle clients small
 }
 
-// options are the arguments of a BEGIN, and what else many transactions have in common.
+// options are the arguments of a BEGIN, and flags. They are interned, because few values occur.
 type options struct {
 	isolation byte // isolation level; 0 means the session's level
 	name      string

@@ -1,5 +1,6 @@
 // Package idle decides whether a client keeps its backend between requests. It has no sockets, timers
-// or clock. A review calls Next and performs the step, until the step is Keep.
+// or clock. A "review" of a client calls Next and performs the step, until the step is Keep. A "reader" is
+// a client whose open transaction has only read.
 package idle
 
 import (
@@ -16,7 +17,7 @@ const (
 	// MaxInterval bounds how late an idle transaction notices a move, a failover or the end of a lookup.
 	// It is also how long a reader that never pauses may keep others waiting.
 	MaxInterval = time.Second
-	// LastValueHold is how long a reader keeps others waiting for a value that it has never been seen to read.
+	// LastValueHold is how long a reader keeps its backend, while others wait, for an UnreadLastValue.
 	LastValueHold = 5 * time.Second
 )
 
@@ -104,7 +105,7 @@ func inDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision
 		limit = min(limit, c.AskAfter.InDemand)
 	}
 	switch {
-	case cause == Request, cause == Displaced: // the request may read a value that the query would destroy
+	case cause == Request, cause == NeedsOther: // the request may read a value that the query would destroy
 	case cause == Dependent, idle >= limit:
 		d.Step = AskTransaction
 	default:
@@ -116,11 +117,11 @@ func inDoubt(c *Client, cause Cause, demand Demand, idle time.Duration) Decision
 func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: c.Obstacle}
 	wanted := wantsRelease(c, cause, demand, idle)
-	rested := cause == Timer && idle >= MinIdle
-	inspects := c.Inspection != NoInspection && rested && demand >= Scarce
+	idleLongEnough := cause == Timer && idle >= MinIdle
+	inspects := c.Inspection != NoInspection && idleLongEnough && demand >= Scarce
 	needsLookup := wanted && c.Obstacle == readonly.CodeNotYetRead && cause != Observed
 	switch {
-	case (c.Obstacle == readonly.None && (wanted || rested) || inspects) && !c.Done.Has(CheckCode):
+	case (c.Obstacle == readonly.None && (wanted || idleLongEnough) || inspects) && !c.Done.Has(CheckCode):
 		d.Step = CheckCode
 		d.Obstacle = cmp.Or(c.Obstacle, readonly.Recent)
 	case inspects && c.Inspection == InspectNow && !c.Done.Has(Inspect):
@@ -146,7 +147,7 @@ func inTransaction(c *Client, cause Cause, demand Demand, idle time.Duration) De
 
 // nextReview returns the time until a transaction that may yet be released is reviewed. The intervals double.
 func nextReview(c *Client, idle time.Duration) time.Duration {
-	if first := c.Rhythm.MinIdle(); idle < first && c.Obstacle == readonly.None {
+	if first := c.ReadPauses.MinIdle(); idle < first && c.Obstacle == readonly.None {
 		return first - idle
 	}
 	if idle < MinIdle {
@@ -155,7 +156,7 @@ func nextReview(c *Client, idle time.Duration) time.Duration {
 	return min(idle, MaxInterval, cmp.Or(c.Due, MaxInterval))
 }
 
-// withLastValue decides for a transaction that, as far as is known, keeps its backend only for a value.
+// withLastValue decides for a transaction that, as far as is known, keeps its backend only for a LastValue.
 func withLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) Decision {
 	d := Decision{Reason: InTransaction, Obstacle: readonly.LastValue}
 	othersWait := cause == Timer && demand == Urgent || cause == Observed
@@ -173,7 +174,7 @@ func withLastValue(c *Client, cause Cause, demand Demand, idle time.Duration) De
 // wantsRelease reports whether releasing a transaction that has only read is worth its round trips.
 func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) bool {
 	switch cause {
-	case Displaced, Upgrade:
+	case NeedsOther, Upgrade:
 		return true
 	case Request:
 		return demand == Urgent
@@ -181,7 +182,7 @@ func wantsRelease(c *Client, cause Cause, demand Demand, idle time.Duration) boo
 		return idle >= MinIdle
 	case Timer:
 		// Even in a quiet pool, a release ends a pin, or lets the client survive a failover.
-		return idle >= c.Rhythm.MinIdle() && demand >= Scarce || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
+		return idle >= c.ReadPauses.MinIdle() && demand >= Scarce || idle >= MaxInterval && (c.Pinned || !c.SurvivesLoss)
 	default:
 		return false
 	}
@@ -193,9 +194,9 @@ func inHold(c *Client, cause Cause) Decision {
 	case cause == Request, cause == Dependent: // the request's analysis shows whether it needs the values
 	case cause == Upgrade && c.CanSave && !c.Done.Has(SaveValues):
 		return Decision{Step: SaveValues, Reason: AwaitsNextRead}
-	case cause == Upgrade && c.CanSave, cause == Displaced, c.Due == 0:
+	case cause == Upgrade && c.CanSave, cause == NeedsOther, c.Due == 0:
 		return release
-	case c.Done.Has(AskTransaction): // the time in doubt has served as the hold
+	case c.Done.Has(AskTransaction): // the wait before that query has served as the identity hold
 		return release
 	}
 	return Decision{Reason: AwaitsNextRead, After: c.Due}

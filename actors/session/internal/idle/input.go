@@ -27,14 +27,14 @@ type Cause uint8
 
 // The causes.
 const (
-	Timer     Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
-	Request                // the next request has arrived
-	Dependent              // that request depends on whether a transaction is open
-	Displaced              // that request needs another backend
-	Pressure               // other clients wait, and the driver is known to reset its connections
-	Upgrade                // the client is to pass to another process
-	Lost                   // the backend has failed
-	Observed               // like Timer, in observe mode, which assumes that connections are scarce
+	Timer      Cause = iota // a request has ended, Decision.After has elapsed, or a lookup has progressed
+	Request                 // the next request has arrived
+	Dependent               // that request depends on whether a transaction is open
+	NeedsOther              // that request needs another backend
+	Pressure                // other clients wait, and the driver is known to reset its connections
+	Upgrade                 // the client is to pass to another process
+	Lost                    // the backend has failed
+	Observed                // like Timer, in observe mode, which assumes that connections are scarce
 )
 
 // Demand is how much the bucket, a pause or a drain needs the client's backend.
@@ -44,8 +44,8 @@ type Demand uint8
 const (
 	Quiet    Demand = iota
 	Draining        // a drain waits for the end of the transaction
-	Scarce          // an idle client should release its backend
-	Urgent          // even a busy client should
+	Scarce          // few connections are free, so an idle client should release its backend
+	Urgent          // even a client that sends requests without a pause should release it
 )
 
 // Delay is how long a client must be idle before the node asks for @@TRANCOUNT.
@@ -57,9 +57,9 @@ type Delay struct {
 // Inspection says whether the server may be asked about a transaction that analysis cannot release.
 type Inspection uint8
 
-// The states of an inspection. A positive answer removes the obstacle instead.
+// The states of an inspection. If the server finds the transaction empty, Client.Obstacle is None instead.
 const (
-	NoInspection Inspection = iota // the server has been asked already, or its answer would not count
+	NoInspection Inspection = iota // the server has been asked already, or its answer could not remove the obstacle
 	InspectLater                   // the transaction's stored code must be checked first
 	InspectNow
 )
@@ -69,9 +69,9 @@ type LastValue uint8
 
 // The kinds of such values.
 const (
-	NoLastValue     LastValue = iota
-	UnreadLastValue           // the application has never read such a value
-	ExpectedLastValue
+	NoLastValue       LastValue = iota
+	UnreadLastValue             // the application has never read such a value
+	ExpectedLastValue           // the application has read such a value before
 )
 
 // Client is the state of a client between two requests.
@@ -88,12 +88,12 @@ type Client struct {
 	Obstacle     readonly.Obstacle // includes stored code once CheckCode is done
 	Inspection   Inspection
 	LastValue    LastValue
-	AwaitsAccess bool // a permission would remove the obstacle
+	AwaitsAccess bool // a permission to read stored code would remove the obstacle
 	AwaitsLookup bool // a lookup is pending, although the server could confirm a release without it
-	SurvivesLoss bool // the client could go on without asking the server; set once CheckCode is done
+	SurvivesLoss bool // the client could continue if its backend failed; set once CheckCode is done
 	InDoubt      bool // the transaction may not be open
 	AskAfter     Delay
-	Rhythm       Rhythm
+	ReadPauses   ReadPauses
 
 	// These fields apply outside a transaction.
 	NeedsReadBack bool // a query could remove a pin

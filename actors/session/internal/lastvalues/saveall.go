@@ -2,10 +2,10 @@ package lastvalues
 
 import "sluice.internal/sluice.git/actors/session/internal/query"
 
-// HasUnsavable reports whether the backend still has an @@ERROR or @@ROWCOUNT that no other one could get.
+// HasUnsavable reports whether the backend still has an @@ERROR or @@ROWCOUNT that cannot be restored elsewhere.
 func (c *Client) HasUnsavable(b *Backend) bool { return !c.SurvivesQuery() && c.isCurrent(b) }
 
-// GiveUp discards the value of HasUnsavable, so that a request which reads it is refused. It saves the
+// GiveUp discards the value that HasUnsavable reports, so that a request which reads it is refused. It saves the
 // @@ROWCOUNT of a failed request.
 func (c *Client) GiveUp(b *Backend, server *query.Prober, transaction uint64) (err error) {
 	if c.last.rows == 0 {

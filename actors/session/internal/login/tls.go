@@ -80,7 +80,7 @@ type tlsHandshake struct {
 	deadline    time.Time // the login deadline
 	admitted    bool
 	hello       helloSummary
-	slots       chan struct{} // where it holds a slot, or nil
+	slots       chan struct{} // the handshake semaphore, while acquired
 	certificate *Certificate
 	security    resident.Security
 }

@@ -5,7 +5,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Assumer is a Runner without a server. It gives the likely answers to the node's queries in observe
+// Assumer is a Runner without a server. It returns the likely results of the node's queries in observe
 // mode, which must not send them.
 type Assumer interface {
 	Runner

@@ -40,8 +40,8 @@ type Request struct {
 	Token func(t tds.Token, body []byte) error
 }
 
-// Cancelable reports whether the request may get an attention. One that may begin a transaction must
-// reach its COMMIT.
+// Cancelable reports whether the request may get an attention. A request that may begin a
+// transaction must reach its COMMIT.
 func (q *Request) Cancelable() bool { return q.Kind.Cancelable() && !q.MayBegin }
 
 // Batch returns the request for a batch outside a transaction.

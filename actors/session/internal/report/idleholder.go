@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// minIdleHold is how long a client must have had its backend to be an idle holder. The time since its last
-// request does not matter: a program that calls twice a second can keep a backend all day.
+// minIdleHold is how long a client must have had its backend before idleHold reports it. The time since its
+// last request does not matter: a program that calls twice a second can keep a backend all day.
 const minIdleHold = time.Second
 
 // obstacle returns why an idle client's transaction cannot be released, or None.
@@ -19,8 +19,8 @@ func (s Status) obstacle() readonly.Obstacle {
 	return s.Obstacle
 }
 
-// idleHold returns the reason of an idle holder, or "". That is a client in transaction pooling for which
-// the server does no work, and whose backend the node cannot give to others.
+// idleHold returns why a client in transaction pooling keeps a backend on which the server does no work,
+// and which the node cannot give to others. It returns "" for all other clients.
 func (s Status) idleHold() string {
 	switch {
 	case !s.LeasesPerRequest || s.Usage.Backend.Held < minIdleHold || s.converted():

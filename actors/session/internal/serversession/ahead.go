@@ -130,7 +130,7 @@ func (l *Link) SendAhead(d Departure) error {
 	shared.Unread = true
 	q := setupBatch(sql, &s.settings, s.spare, begins, l.version())
 	s.ahead = setupAhead{resets: resets, begins: begins, reports: reportsSpare(q.Kind), sent: deferred.Now(), trips: l.Meters.RoundTrips}
-	s.doubtSpare(q.Kind)
+	s.markSpareUnconfirmed(q.Kind)
 	return l.Wire.Send(l.packets(&q, status))
 }
 

@@ -106,7 +106,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	s.Values.Queried(selects)
 	l.Meters.RoundTrips.Count(q.Kind.Purpose(), l.Awaited)
 	l.in = queryResponse{request: q, session: s}
-	s.doubtSpare(q.Kind)
+	s.markSpareUnconfirmed(q.Kind)
 	sent := deferred.Now()
 	err := l.Wire.Ask(l.packets(&q, status), false, &l.in)
 	if err == nil {
@@ -138,7 +138,7 @@ func (l *Link) Cancel() (query.Result, error) {
 		return query.Result{}, err
 	}
 	l.in = queryResponse{session: l.Session}
-	l.Session.doubtSpare(roundtrip.Attention)
+	l.Session.markSpareUnconfirmed(roundtrip.Attention)
 	err := l.Wire.Send(tds.AppendAttention(nil))
 	if err == nil {
 		err = l.read(true)
@@ -202,11 +202,11 @@ func (l *Link) readMessage(cancelled *bool) error {
 }
 
 func (l *Link) handleDeadline(cancelled *bool) error {
-	cancel, err := l.Supervisor.Overdue(*cancelled || l.in.unwanted)
+	cancel, err := l.Supervisor.Overdue(*cancelled || l.in.cancelRequested)
 	if err != nil || !cancel {
 		return err
 	}
-	l.in.unwanted = true
+	l.in.cancelRequested = true
 	if !l.in.request.Cancelable() {
 		return nil
 	}
@@ -222,10 +222,10 @@ func confirmsReset(found *response.Summary, v tds.Version) bool {
 // queryResponse collects the response to a query.
 type queryResponse struct {
 	query.Result
-	request       query.Request
-	session       *Session
-	unwanted      bool // the Supervisor has asked to cancel the query
-	reportedBegun bool // the response has the message of reportBegun
+	request         query.Request
+	session         *Session
+	cancelRequested bool // the Supervisor has asked to cancel the query
+	reportedBegun   bool // the response has the message of reportBegun
 }
 
 func (in *queryResponse) addPacket(w *tds.Walker, h tds.Header, packet []byte) error {

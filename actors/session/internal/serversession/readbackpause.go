@@ -8,8 +8,9 @@ const (
 	maxReadBackPause   = 5 * time.Minute
 )
 
-// ReadBackPause keeps a pinned client from repeating a failed read-back after each request. The cause may
-// be temporary, so the pause ends. The zero value means that no read-back has failed during the current pin.
+// ReadBackPause keeps a pinned client from repeating a failed query of its session state (a read-back)
+// after each request. The cause may be temporary, so the pause ends. The zero value means that no
+// read-back has failed during the current pin.
 type ReadBackPause struct {
 	checksum uint32 // of the queries that failed; 0 once the pause is over
 	length   time.Duration

@@ -8,12 +8,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Servers announce no transactions in TDS 7.1, so there a batch that begins a spare transaction reports
-// the outcome itself. The spare is deferred.Unconfirmed from the moment that any message which could
+// Servers announce no transactions in TDS 7.1, so a batch that begins a spare transaction (spare.go)
+// reports the outcome itself. The transaction is deferred.Unconfirmed as soon as any message that could
 // begin or end it is sent. Only a complete response without an error changes that. So whatever fails or
 // is canceled, the transaction is rolled back before the next request, and no client adopts it.
 
-// reportBegun ends such a batch. PRINT returns no rows, and leaves @@ROWCOUNT at 0 as BEGIN does.
+// reportBegun is the last statement of a batch that begins a spare transaction.
+// PRINT returns no rows, and leaves @@ROWCOUNT at 0 as BEGIN does.
 const (
 	begunMessage = "sluice: one transaction is open"
 	reportBegun  = "IF @@TRANCOUNT = 1 PRINT '" + begunMessage + "'"
@@ -38,14 +39,14 @@ func isBegunReport(t tds.Token, body []byte) bool {
 	return t == tds.TokenInfo && bytes.Contains(body, begunMessageUTF16)
 }
 
-// doubtSpare must be called before a message is sent.
-func (s *Session) doubtSpare(kind roundtrip.Kind) {
+// markSpareUnconfirmed marks an unannounced spare transaction as unconfirmed. Call it before any message is sent.
+func (s *Session) markSpareUnconfirmed(kind roundtrip.Kind) {
 	if reportsSpare(kind) || s.spare.Report != deferred.NoSpare {
 		s.spare = deferred.Spare{Report: deferred.Unconfirmed}
 	}
 }
 
-// noteReport records what a complete response proves about an unannounced spare.
+// noteReport records what a complete response proves about an unannounced spare transaction.
 func (s *Session) noteReport(in *queryResponse, sent deferred.Mark) {
 	switch begins := reportsSpare(in.request.Kind); {
 	case s.spare.Report == deferred.NoSpare, in.Failed, in.Cancelled:

@@ -12,7 +12,7 @@ type Transaction struct {
 	Question *inspect.Question
 	// BeganPinned means that the session may have had a #table when the transaction began.
 	BeganPinned bool
-	// MayHaveState means that a value of a request may have run as SQL, and set a savepoint or read @@SPID.
+	// MayHaveState means that a literal or parameter may have run as dynamic SQL, and set a savepoint or read @@SPID.
 	MayHaveState bool
 }
 

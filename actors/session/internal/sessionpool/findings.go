@@ -11,13 +11,13 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/readonly"
 )
 
-// findings records the decisions of one client's shadow for the readiness report and the metrics. It
+// findings records the decisions of one client's txpool.Shadow for the readiness report and the metrics. It
 // implements txpool.Observer. The lock of the observer guards it.
 type findings struct {
 	config *Observing
 	app    string
 	record *readiness.Client
-	timer  *time.Timer // calls observer.rest
+	timer  *time.Timer // calls observer.review
 
 	need    readiness.Need // as of the last request that the shadow has concluded
 	causes  []readiness.Cause
@@ -45,7 +45,7 @@ func (f *findings) Unread(ref statement.Reference) {
 	f.record.Note(readiness.Cause{Reason: readiness.ReasonUnread, Object: name})
 }
 
-// Ran implements txpool.Observer. It records the findings that do not pin.
+// Ran implements txpool.Observer. It records the warnings that do not pin, such as a use of HOST_NAME().
 func (f *findings) Ran(v *statement.Verdict) {
 	note := func(reason string) { f.record.Note(readiness.Cause{Reason: reason, Statement: v.Digest}) }
 	if (v.LoginValues()|v.SessionColumns())&statement.LoginHostName != 0 {
@@ -59,8 +59,8 @@ func (f *findings) Ran(v *statement.Verdict) {
 	}
 }
 
-// hold records what the client would hold after a request.
-func (f *findings) hold(h txpool.Holding) {
+// recordIdle records what the client would hold after a request.
+func (f *findings) recordIdle(h txpool.IdleState) {
 	if h.Due > 0 {
 		f.timer.Reset(h.Due)
 	}
@@ -113,8 +113,8 @@ func (f *findings) publish(running bool) {
 	f.record.Set(need, f.causes)
 }
 
-// pinForLife records a client that has no shadow.
-func (f *findings) pinForLife(reason string) {
+// pinUntilDisconnect records a client that has no shadow as pinned until it disconnects.
+func (f *findings) pinUntilDisconnect(reason string) {
 	f.record.Set(readiness.Pinned, []readiness.Cause{{Reason: reason, Pins: true}})
 }
 

@@ -44,7 +44,7 @@ type exchange struct {
 	request, response []packetCopy // the packets that the shadow has not got yet
 	began             time.Time    // zero for an attention
 	took              time.Duration
-	ending            txpool.Ending
+	ending            txpool.ResponseEnd
 	ended             bool
 }
 
@@ -55,7 +55,7 @@ type packetCopy struct {
 
 func newObserver(conn *client.Conn, l *Login) *observer {
 	w := &observer{conn: conn, findings: findings{config: l.Observing, app: l.Login7.AppName}}
-	w.findings.timer = time.AfterFunc(math.MaxInt64, func() { w.update(w.rest) })
+	w.findings.timer = time.AfterFunc(math.MaxInt64, func() { w.update(w.review) })
 	return w
 }
 
@@ -71,7 +71,7 @@ func (w *observer) loggedIn(l *Login, answer *backend.Answer) {
 		w.findings.record = config.Recorder.Connect(readiness.Login{User: l.Login7.UserName, Database: l.Login7.Database, App: w.findings.app})
 	}
 	if l.Unpooled != "" {
-		w.findings.pinForLife(l.Unpooled)
+		w.findings.pinUntilDisconnect(l.Unpooled)
 		return
 	}
 	w.shadow = txpool.NewShadow(config.standIns.For(w.conn), config.shadowSettings(), l.Login7, answer, &w.findings)
@@ -102,7 +102,7 @@ func (w *observer) containPanic() {
 
 // abandon stops observing a client, which then counts as pinned.
 func (w *observer) abandon() {
-	w.findings.pinForLife(statement.OutOfStep.String())
+	w.findings.pinUntilDisconnect(statement.OutOfStep.String())
 	w.closeShadow()
 }
 
@@ -217,7 +217,7 @@ func (w *observer) advance() {
 		x := w.exchanges[0]
 		w.exchanges = slices.Delete(w.exchanges, 0, 1)
 		cost := w.shadow.End(x.ending)
-		w.findings.hold(w.shadow.Rest())
+		w.findings.recordIdle(w.shadow.Review())
 		w.findings.publish(w.lastRunning() != nil)
 		if !x.began.IsZero() {
 			cost.Took = x.took
@@ -270,10 +270,10 @@ func (w *observer) endWait() {
 	}
 }
 
-// rest is called when Holding.Due has elapsed, or a late lookup has ended.
-func (w *observer) rest() {
+// review is called when IdleState.Due has elapsed, or a late lookup has ended.
+func (w *observer) review() {
 	if len(w.exchanges) == 0 {
-		w.findings.hold(w.shadow.Rest())
+		w.findings.recordIdle(w.shadow.Review())
 		w.findings.publish(false)
 	}
 }

@@ -16,12 +16,12 @@ const maxWatchedBytes = 128 << 10
 var watchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // spidWatch notices that a request stores its @@SPID. Other clients may then wait for that session to end,
-// so the backend must be closed with the client. Only requests that contain the word are analyzed.
+// so the backend must be closed with the client. Only requests that contain @@SPID are analyzed.
 type spidWatch struct {
 	payload *[]byte // the start of a request of several packets
 }
 
-// scanPackets takes whole packets of the request, which words has already scanned, and adds its finding to words.
+// scanPackets takes whole packets of the request, which words has already scanned. It may set foundStoredSPID.
 func (w *spidWatch) scanPackets(packets []byte, words *stateWordScanner, v tds.Version) {
 	for len(packets) >= tds.HeaderSize {
 		n := int(binary.BigEndian.Uint16(packets[2:]))

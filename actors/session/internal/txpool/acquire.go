@@ -35,7 +35,7 @@ func (r *request) acquire() txstate.Decision {
 	if risk, r.err = r.awaitCode(); r.err != nil {
 		return r.failWait()
 	}
-	r.run.claim.allowed = risk.Level
+	r.run.risk.allowed = risk.Level
 	now := r.msg.start
 	if r.msg.packets != 1 || r.run.lookedUp || r.run.queuedForCPU { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
@@ -57,8 +57,8 @@ func (r *request) acquire() txstate.Decision {
 			req.AtOnce = c.conn.Host().Admission.Full(c.memoryOwner())
 			req.Since = r.msg.start
 			req.Begins = c.machine.Deferred() || r.effects()&(statement.Begins|statement.Implicit) != 0
-			if claim := &r.run.claim; claim.lastBucket == c.conn.Bucket() && (claim.moved || claim.revised || r.run.extension.Active()) {
-				req.Replaces = claim.last
+			if declared := &r.run.risk; declared.lastBucket == c.conn.Bucket() && (declared.moved || declared.revised || r.run.extension.Active()) {
+				req.Replaces = declared.last
 			}
 			g = c.requestBackend(r, req, r.run.assumed|c.state.SessionValues())
 			again = g.Err != nil && c.sharingRefused(req, g.Err)
@@ -68,7 +68,7 @@ func (r *request) acquire() txstate.Decision {
 		r.decideNeeds() // during the wait, other clients may have shown that login values must match
 	}
 	if errors.Is(g.Err, coderisk.ErrChanged) {
-		r.run.assumed, r.run.claim.revised = assumed, true
+		r.run.assumed, r.run.risk.revised = assumed, true
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
 	r.watchClient(now)
@@ -131,7 +131,7 @@ func (c *Client) askBucket(r *request, req *bucket.Request) bucket.Grant {
 	refused, g := c.control.endWait(), a.grant
 	a.free()
 	if r != nil && err == nil {
-		r.run.claim.last, r.run.claim.lastBucket = req, c.conn.Bucket()
+		r.run.risk.last, r.run.risk.lastBucket = req, c.conn.Bucket()
 		r.run.extension = req.Extension
 		r.run.expiredInOutage = req.ExpiredInOutage()
 		if why := req.WaitReason(); why != "" && (g.Lease == nil || g.Lease.Waited > 0) {

@@ -22,7 +22,7 @@ const minAdmissionWait = 10 * time.Second
 // errMemoryFull refuses a request that would have to wait while the node is near its memory limit.
 var errMemoryFull = wait.Memory.Explain().Refusal(0)
 
-// admissionGracePeriod is how long a client keeps its turn after a request that needed no server. The first
+// admissionGracePeriod is how long a client stays admitted after a request that needed no server. The first
 // statement of a transaction then follows its BEGIN without a second wait.
 const admissionGracePeriod = 2 * time.Second
 
@@ -37,7 +37,7 @@ func (r *request) awaitAdmission() error {
 		c.admissionUnused = false
 		return nil
 	}
-	c.control.turn.Store(nil)
+	c.control.admissionWait.Store(nil)
 	c.admissionUnused = queue.Enter(admission.Request)
 	if c.admissionUnused || r.endsEmptyTransaction() {
 		return nil
@@ -67,31 +67,31 @@ func (r *request) waitForCPU(deadline time.Time) error {
 		conn.Usage.EndWaitFor()
 	}()
 	key := &c.login.Key
-	turn := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: deadline}
-	c.control.turn.Store(turn)
+	waiter := &admission.Waiter{Kind: admission.Request, Source: patience.Source{User: key.User, Database: key.Database}, Since: r.msg.start, Deadline: deadline}
+	c.control.admissionWait.Store(waiter)
 	if !r.msg.complete { // an attention would be behind the rest of the request
-		return host.Admission.Wait(turn, nil)
+		return host.Admission.Wait(waiter, nil)
 	}
-	return host.AdmitRequest(conn, turn)
+	return host.AdmitRequest(conn, waiter)
 }
 
-// finishAdmission returns why the analyzed request may not get a backend, or nil. A request that outlasts
-// the timeout of awaitAdmission returns to its place in the line.
+// finishAdmission returns why the analyzed request may not get a backend, or nil. A request whose wait is extended
+// beyond the timeout of awaitAdmission returns to its place in the admission queue.
 func (r *request) finishAdmission() error {
 	c := r.client
-	if r.run.notAdmitted == nil || !r.outlasts(r.run.notAdmitted) {
+	if r.run.notAdmitted == nil || !r.keepsWaitingAfter(r.run.notAdmitted) {
 		return r.run.notAdmitted
 	}
-	turn := c.control.turn.Load()
-	if turn == nil { // an attention has taken it
+	waiter := c.control.admissionWait.Load()
+	if waiter == nil { // an attention has ended the wait
 		return bucket.ErrWithdrawn
 	}
-	turn.Deadline = r.extension().Deadline(0)
+	waiter.Deadline = r.extension().Deadline(0)
 	interrupted := r.await(func(stop <-chan struct{}) {
 		defer c.conn.CountExtendedWait()()
 		c.conn.Usage.BeginWaitFor(wait.CPU)
 		defer c.conn.Usage.EndWaitFor()
-		if c.conn.Host().Admission.Wait(turn, stop) == nil {
+		if c.conn.Host().Admission.Wait(waiter, stop) == nil {
 			r.run.notAdmitted = nil
 		}
 	})
@@ -100,13 +100,13 @@ func (r *request) finishAdmission() error {
 
 // reportResponse tells the queues in which the request has waited that the server is responding.
 func (c *Client) reportResponse() {
-	c.conn.Host().Admission.Answered(c.control.turn.Load())
+	c.conn.Host().Admission.Answered(c.control.admissionWait.Load())
 	if c.lease != nil && c.lease.Waited > 0 {
 		c.lease.Answered(c.conn.Now())
 	}
 }
 
-// memoryOwner returns whose share of the waiting memory the client's requests use.
+// memoryOwner returns the bucket and tenant that are charged for the memory of a queued request.
 func (c *Client) memoryOwner() admission.Owner {
 	tenant := patience.Source{User: c.login.Key.User, Database: c.login.Key.Database}
 	if t := c.conn.Terms(); t != nil && t.Tenant.Name != "" {

@@ -10,7 +10,7 @@ import (
 // This file finds out what a new request needs from the backend that its client has kept. Each need is
 // a cause for a review.
 
-// dependsOnTransaction reports whether to resolve a doubt before the request is analyzed. If not, the
+// dependsOnTransaction reports whether to query @@TRANCOUNT before the request is analyzed. If not, the
 // request runs on the client's backend, as a part of the transaction would.
 func (r *request) dependsOnTransaction() bool {
 	c := r.client
@@ -27,7 +27,7 @@ func (r *request) dependsOnTransaction() bool {
 }
 
 // mayReadUnsavedValue reports whether a query would destroy a value that the request may read, such as
-// @@ERROR. It discards its analysis, which the end of the transaction could outdate.
+// @@ERROR. It discards its analysis, which would be invalid if the transaction turned out to have ended.
 func (r *request) mayReadUnsavedValue() bool {
 	c := r.client
 	if !r.msg.complete {
@@ -64,18 +64,18 @@ func (r *request) needsOtherBackend() bool {
 		// The host that an audit trigger stores must not depend on whether the transaction was released.
 		v := r.verdictSoFar()
 		needs := c.state.Lacks(v.LoginValues()|v.SessionColumns()) != 0 || r.starvesLookup()
-		// With another pin, a release could read settings back, and so outdate the analysis.
+		// With another pin, a release could read settings back, and so invalidate the analysis.
 		return needs && !c.state.PinnedBeyondTransaction() && !r.msg.reset && r.msg.headers.Transaction == c.machine.Transaction()
 	default:
 		return false
 	}
 }
 
-// displace releases the client's backend if it can. It returns false if the session has ended.
-func (r *request) displace() bool {
+// releaseForOtherBackend releases the client's backend if it can. It returns false if the session has ended.
+func (r *request) releaseForOtherBackend() bool {
 	c := r.client
 	named := c.machine.Transaction() != 0
-	alive := c.survivesReview(idle.Displaced)
+	alive := c.survivesReview(idle.NeedsOther)
 	if named && c.machine.Deferred() { // the request names the server's transaction, which has ended
 		ours, _ := c.tran.Descriptors()
 		r.msg.setTransaction(ours)

@@ -31,7 +31,7 @@ func (s *backlogSender) Demand() backlog.Demand {
 }
 
 // idleUntilRead waits until the client has accepted the response of a request that ended at the given
-// time, and returns when that was. It gives up the ownership meanwhile, so that reviews can release the
+// time, and returns when that was. It releases Client.owner meanwhile, so that reviews can release the
 // backend, and an attention is acknowledged after the response.
 func (c *Client) idleUntilRead(ended time.Time) time.Time {
 	c.beginIdle(ended)

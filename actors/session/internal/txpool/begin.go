@@ -115,8 +115,8 @@ func (c *Client) endDeferred(dst []byte, how tds.EnvType) []byte {
 
 // deferBegin makes t the client's transaction, and appends the token that announces it.
 //
-// An application's own BEGIN is a statement of its transaction, so that transaction is not an empty
-// one, which a drain may end. It is like one that a server has begun and the node has released.
+// An application's own BEGIN is a statement of its transaction, so a drain must not end that
+// transaction as an empty one. It counts as a released transaction instead.
 func (r *request) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	c := r.client
 	c.tran = t

@@ -31,7 +31,7 @@ func (c *Client) handleAttention(size int) {
 func (c *Client) takeAttention(size int) {
 	c.conn.Wire.CountPacket(tds.PacketAttention)
 	c.conn.CountCancel()
-	c.conn.Host().Admission.GaveUp(c.control.turn.Swap(nil))
+	c.conn.Host().Admission.GaveUp(c.control.admissionWait.Swap(nil))
 	in := c.conn.Wire.Input()
 	for in.Take(size); startsWithAttention(in.Buffered()); in.Take(tds.HeaderSize) {
 		c.conn.Wire.CountPacket(tds.PacketAttention)
@@ -56,7 +56,7 @@ func (c *Client) ClientLost(err error, _ bool) {
 	c.conn.Disconnect() // a client that has stopped reading would block the writer
 	if cancel != nil {
 		client.Inc(c.conn.Bucket().Metrics.Abandoned)
-		c.conn.Host().Admission.GaveUp(c.control.turn.Swap(nil))
+		c.conn.Host().Admission.GaveUp(c.control.admissionWait.Swap(nil))
 		c.sendAttention(cancel)
 	}
 }

@@ -50,7 +50,7 @@ type Client struct {
 	// are shared across databases. See stopSharing.
 	sharesFrom          uint32
 	listedAsReclaimable bool // the client is listed in Settings.Idle
-	admissionUnused     bool // the last request was admitted, but needed no backend
+	admissionUnused     bool // the last request passed admission, but needed no backend
 	extendsNext         bool // see request.sharesExtension
 	holdsNext           bool // the next response starts an identity hold, so that Export can save all values
 }

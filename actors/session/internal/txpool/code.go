@@ -47,7 +47,7 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	return j
 }
 
-// beginCode returns the client's view of the stored code at a place.
+// beginCode returns the client's view of the stored code for the given user and database.
 func (c *Client) beginCode(library *storedcode.Library, at storedcode.Place) statement.Code {
 	if c.shadow() != nil {
 		return c.shadow().code.begin(library, at.Database)
@@ -173,7 +173,7 @@ func (r *request) mayAwaitCode() bool {
 }
 
 // awaitCode waits briefly, without a backend, for the request's stored code to be read. It returns
-// the risk that remains.
+// the remaining risk of running unread code.
 func (r *request) awaitCode() (coderisk.Use, error) {
 	c := r.client
 	if !r.mayAwaitCode() {

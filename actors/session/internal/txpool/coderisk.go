@@ -15,13 +15,13 @@ import (
 // This file tells the bucket what stored code a request may run. The bucket decides whether the
 // request may have a connection; see package coderisk.
 
-// codeClaim is what a request has told the bucket about its stored code.
-type codeClaim struct {
-	allowed     coderisk.Level  // the level with which the request got its backend
+// declaredRisk is what a request has told the bucket about its stored code.
+type declaredRisk struct {
+	allowed     coderisk.Level  // the risk level with which the request got its backend
 	moved       bool            // the request has given up a backend because its level rose
 	revised     bool            // the request has left the queue because its level changed
 	preloadFrom time.Time       // when the request began to wait for a preload; zero if it has not
-	last        *bucket.Request // the request's latest answered request, whose place in the queue it may take again
+	last        *bucket.Request // the latest that the bucket has answered; a retry may take its place in the queue
 	lastBucket  *client.Bucket
 }
 
@@ -35,14 +35,14 @@ func (r *request) codeRisk() coderisk.Use {
 	if u.Level == coderisk.Curable {
 		u.Clients = c.conn.NodeClients()
 	}
-	return c.code.RiskAfterWait(u, r.run.claim.preloadFrom)
+	return c.code.RiskAfterWait(u, r.run.risk.preloadFrom)
 }
 
 // enforceCodeRisk marks the lease with the request's risk. If the risk has risen since the request
-// got the backend, and the pool is crowded, the result is errPostponed and the bucket decides again.
+// got the backend, and the pool has no room for that risk, the result is errPostponed and the bucket decides again.
 // That happens only once, so that frequent DDL cannot starve the request.
 func (w preparation) enforceCodeRisk() error {
-	c, r, claim := w.c, w.r, &w.r.run.claim
+	c, r, declared := w.c, w.r, &w.r.run.risk
 	if !c.machine.Free() {
 		if len(r.verdictSoFar().Unread()) > 0 || c.code.CallsCurable() {
 			c.lease.Code.SetCurable()
@@ -50,8 +50,8 @@ func (w preparation) enforceCodeRisk() error {
 		return nil
 	}
 	u := r.codeRisk()
-	if u.Level > claim.allowed && !claim.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove() {
-		claim.moved = true
+	if u.Level > declared.allowed && !declared.moved && !c.lease.TryKeep(u) && r.mayAwaitCode() && w.mayMove() {
+		declared.moved = true
 		return w.moveToOtherBackend()
 	}
 	c.lease.Code.Set(u)
@@ -77,7 +77,8 @@ func (r *request) starvesLookup() bool {
 	return c.askAllHeld(bucket.AllHeld{OrKept: true}, time.Now().Add(storedcode.MaxWait))
 }
 
-// askAllHeld returns the bucket's answer, or false if there is none by the deadline.
+// askAllHeld asks the bucket whether clients that await lookups hold every connection. It returns false
+// if there is no answer by the deadline.
 func (c *Client) askAllHeld(question bucket.AllHeld, deadline time.Time) bool {
 	answer := make(chan bool, 1)
 	question.Reply = func(all bool) { answer <- all }
@@ -92,15 +93,15 @@ func (c *Client) askAllHeld(question bucket.AllHeld, deadline time.Time) bool {
 	}
 }
 
-// concedeIfAwaited ends the wait for code that has never been readable, if other clients, a pause or a
+// stopAwaitingCodeIfNeeded ends the wait for code that has never been readable, if other clients, a pause or a
 // drain wait for the backend.
-func (c *Client) concedeIfAwaited() {
+func (c *Client) stopAwaitingCodeIfNeeded() {
 	if c.lease.Contended(c.conn.Now()) || c.conn.Pass.Check() != nil || c.conn.Draining() {
 		c.code.Concede()
 	}
 }
 
-// codeReader reads the code for which the bucket keeps a request in its queue.
+// codeReader reads the stored code that a queued request must know before the bucket grants it a backend.
 type codeReader struct {
 	r         *request
 	queued    coderisk.Use    // the risk that the queued request has stated
@@ -109,7 +110,7 @@ type codeReader struct {
 	preloadAt time.Time       // when the next preload may start
 }
 
-// wait returns when signal fires, or after the reading has made progress or is due for a retry. It
+// wait returns when signal fires, or after a lookup has made progress or is due for a retry. It
 // reports whether the request's risk has changed.
 func (w *codeReader) wait(why coderisk.Reason, signal <-chan struct{}) (changed bool) {
 	r := w.r
@@ -123,7 +124,7 @@ func (w *codeReader) wait(why coderisk.Reason, signal <-chan struct{}) (changed 
 	return u.Level != w.queued.Level || u.Lends != w.queued.Lends
 }
 
-// awaitProgress starts the reading if it is not in progress. It returns false if signal fires.
+// awaitProgress starts the lookups that are not in progress, and waits for one. It returns false if signal fires.
 func (w *codeReader) awaitProgress(why wait.Reason, signal <-chan struct{}) bool {
 	r, c := w.r, w.r.client
 	var checked, read, footprints <-chan struct{}
@@ -134,8 +135,8 @@ func (w *codeReader) awaitProgress(why wait.Reason, signal <-chan struct{}) bool
 	case coderisk.Unread:
 		read = r.lookUp().Done()
 	case coderisk.Unprepared:
-		if r.run.claim.preloadFrom.IsZero() {
-			r.run.claim.preloadFrom = now
+		if r.run.risk.preloadFrom.IsZero() {
+			r.run.risk.preloadFrom = now
 		}
 		if checked == nil && w.preloaded == nil && !now.Before(w.preloadAt) {
 			w.preloaded, w.preloadAt = c.code.Preload(), now.Add(lookupRetryInterval)

@@ -21,8 +21,8 @@ type control struct {
 	waiting *acquisition  // the wait in progress, if any
 
 	shared atomic.Pointer[sharedState] // state for concurrent MARS requests; nil if none may run
-	// turn is the wait for admission that began the current request or transaction; nil if there was none.
-	turn atomic.Pointer[admission.Waiter]
+	// admissionWait is the wait for admission that began the current request or transaction; nil if there was none.
+	admissionWait atomic.Pointer[admission.Waiter]
 
 	// These fields describe the message that is being sent or executed.
 	sent             bool // the server has the whole message, so an attention may follow
@@ -67,7 +67,7 @@ func (c *control) setBackend(l *bucket.Lease) (broken bool) {
 	c.hasDeadline = false
 	c.queued = wasQueued(l)
 	if l == nil {
-		c.turn.Store(nil)
+		c.admissionWait.Store(nil)
 	}
 	return c.broken
 }

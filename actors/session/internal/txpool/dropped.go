@@ -35,7 +35,7 @@ func (r *request) droppedResponse() []byte {
 // that fails, it ends the session.
 func (r *request) abortTransaction(tokens []byte) []byte {
 	c := r.client
-	link := c.patientLink()
+	link := c.untimedLink()
 	defer link.close()
 	if !r.run.rolledBack {
 		if err := link.RollBack(c.machine.Transaction()); err != nil {

@@ -20,7 +20,7 @@ var ErrNeedsBackend = errors.New("the client needs its server connection")
 
 var errLoginNotStored = errors.New("the client's login is no longer stored, or its password has changed")
 
-// Export returns the state of a stopped client, for another process of the node. It first releases a
+// Export returns the state of a client that no goroutine reads, for another process of the node. It first releases a
 // backend that the client can do without. The client can be served afterwards, whatever the result.
 func (c *Client) Export() (*passed.Client, error) {
 	c.owner.acquire()
@@ -58,7 +58,7 @@ func (c *Client) awaitsValueRead() bool {
 	return !c.state.Values().Restorable() && c.login.Policy.IdentityHold > 0 && c.conn.IdleFor() < unsavedValueWait
 }
 
-// stored gets the client's login from its bucket, or nil. With current, its password must still be valid.
+// stored gets the client's login from its bucket, or nil. If current is set, its password must still be valid.
 func (l *backendLogin) stored(current bool) (*tds.Login7, error) {
 	reply := make(chan *tds.Login7, 1)
 	if err := l.governor.Tell(bucket.Export{Key: l.Key, Digest: l.digest, Current: current, Reply: func(l *tds.Login7) { reply <- l }}); err != nil {

@@ -9,21 +9,23 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// extension returns the request's wait.Extension, updated with its latest analysis. Each stage of the
-// wait takes its deadline from it.
+// A request that must not fail keeps waiting beyond queue_timeout. That is an "extended wait".
+
+// extension returns the state of the request's extended wait, updated with its latest analysis. Each
+// stage of the wait (admission, pause, lookup, queue) takes its deadline from it.
 func (r *request) extension() *wait.Extension {
 	c, e := r.client, &r.run.extension
 	if e.Since.IsZero() {
 		e.Since = r.msg.start
 		e.Limit = c.settings.ExtensionLimit
 	}
-	e.Scope = unserved.Scope(r.stakes(r.verdictSoFar()))
+	e.Scope = unserved.Scope(r.unservedRequest(r.verdictSoFar()))
 	return e
 }
 
 // sharesExtension reports whether the client's next request continues this one's extended wait. Some
-// drivers send one statement as two requests: if the prepare has outlasted an outage, the execution must
-// outlast the backlog.
+// drivers send one statement as two requests: if the prepare has waited through an outage, the execution
+// must not time out in the queue that the outage has left.
 func (r *request) sharesExtension() bool {
 	call := r.rpc.First.Proc
 	return r.run.extension.Active() && r.analysis.handles && (call == tds.ProcPrepare || call == tds.ProcCursorPrepare)
@@ -32,22 +34,22 @@ func (r *request) sharesExtension() bool {
 // mayKeepWaiting reports whether the request has time left in an extended wait.
 func (r *request) mayKeepWaiting() bool { return time.Now().Before(r.extension().Deadline(0)) }
 
-// outlasts reports whether the request keeps waiting although a stage has refused it with err. That
+// keepsWaitingAfter reports whether the request keeps waiting although a stage has refused it with err. That
 // stage did not know of the extension: admission precedes the analysis, a full mailbox never delivers
 // the request, and a reload may have set ignores_errors.
-func (r *request) outlasts(err error) bool {
+func (r *request) keepsWaitingAfter(err error) bool {
 	c := r.client
 	o := unserved.ObstacleOf(err, r.run.expiredInOutage)
 	if o != unserved.Busy && o != unserved.Outage {
 		return false
 	}
-	if g := c.conn.Bucket().Metrics.Pool; g != nil && g.Failure.Load() != nil && r.run.claim.last == nil { // the bucket has not seen the request
+	if g := c.conn.Bucket().Metrics.Pool; g != nil && g.Failure.Load() != nil && r.run.risk.last == nil { // the bucket has not seen the request
 		r.extension().NoteOutage()
 	}
 	return r.mayKeepWaiting() && !errors.Is(err, errMemoryFull)
 }
 
-// retryInterval is the delay before a request that outlasts a refusal asks again.
+// retryInterval is the delay before a refused request in an extended wait asks again.
 const retryInterval = time.Second
 
 func (r *request) awaitRetry() error {

@@ -29,11 +29,11 @@ func (c *Client) Requeue() {
 }
 
 // failWait returns the next action after a wait for a backend has failed with r.err. After
-// errRequeue, or a refusal that it outlasts, the request starts the acquire step again. Any other error
-// is reported to the state machine as a refusal.
+// errRequeue, or a refusal during an extended wait, the request starts the acquire step again. Any other
+// error is reported to the state machine as a refusal.
 func (r *request) failWait() txstate.Decision {
 	c := r.client
-	if r.outlasts(r.err) {
+	if r.keepsWaitingAfter(r.err) {
 		r.err = r.awaitRetry()
 	}
 	if r.err == nil || errors.Is(r.err, errRequeue) {

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/reclaim"
 )
 
-// This file schedules the reviews of a client that keeps its backend between requests (review.go).
+// A review decides whether an idle client still keeps its backend (review.go). This file schedules reviews.
 
 // beginIdle makes the client idle after a request. It returns the remaining time of the identity hold.
 func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
@@ -20,7 +20,7 @@ func (c *Client) beginIdle(at time.Time) (hold time.Duration) {
 		return 0
 	}
 	d := (&review{c: c, cause: idle.Timer}).next()
-	c.state.Rhythm().BeginIdle(d)
+	c.state.ReadPauses().BeginIdle(d)
 	c.schedule(d)
 	if d.Step != idle.Keep || c.code.LoanDue() { // the review runs after this request, and before the next
 		c.submitReview()
@@ -51,7 +51,7 @@ func (c *Client) schedule(d idle.Decision) {
 	switch {
 	case len(c.state.Calls()) > 0:
 		c.followCode(c.waker())
-		c.concedeIfAwaited()
+		c.stopAwaitingCodeIfNeeded()
 	case c.state.Reads().AwaitsLookup() && c.mayRunLookup(nil, true):
 		c.followCode(c.waker())
 	default:

@@ -118,9 +118,9 @@ type idleLink struct {
 	client         *Client
 	timeout        time.Duration
 	inCatalogQuery bool // the link runs a catalog query
-	// patient means that the query waits through a stall of the server, as the client's own would.
+	// untimed means that the query waits through a stall of the server, as the client's own would.
 	// timeout is then only the interval at which the link checks whether to give up.
-	patient bool
+	untimed bool
 	walker  tds.Walker
 	prober  query.Prober
 }
@@ -137,10 +137,10 @@ func (c *Client) idleLink(timeout time.Duration) *idleLink {
 	return l
 }
 
-// patientLink returns an idleLink whose queries are never canceled.
-func (c *Client) patientLink() *idleLink {
+// untimedLink returns an idleLink whose queries are never canceled.
+func (c *Client) untimedLink() *idleLink {
 	l := c.idleLink(idle.MaxInterval)
-	l.patient = true
+	l.untimed = true
 	return l
 }
 
@@ -148,7 +148,7 @@ func (l *idleLink) close() {
 	l.Link = serversession.Link{}
 	l.client = nil
 	l.inCatalogQuery = false
-	l.patient = false
+	l.untimed = false
 	idleLinks.Put(l)
 }
 
@@ -159,7 +159,7 @@ func (l *idleLink) Begin(bool) error {
 
 // Overdue implements serversession.Supervisor.
 func (l *idleLink) Overdue(cancelled bool) (cancel bool, err error) {
-	if c := l.client; l.patient && !c.conn.Closed() && !c.conn.Left() && !c.lease.Conn.Retired() {
+	if c := l.client; l.untimed && !c.conn.Closed() && !c.conn.Left() && !c.lease.Conn.Retired() {
 		return false, l.Begin(false)
 	}
 	if cancelled || !l.inCatalogQuery {

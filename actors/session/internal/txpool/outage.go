@@ -9,10 +9,10 @@ import (
 // A request whose wait expires during an outage gets the error of the last server login, which would
 // end the session. But the request has not run, and a waiting client has no state on a server. The
 // client can therefore stay connected, which matters to applications that never reconnect.
-// Package unserved decides that, and needs the whole analysis.
+// Package unserved decides that, from an analysis of the whole request.
 
 // analyzeWithLastKnownCode completes the analysis. It resolves the calls that are unread only because
-// the outage prevents a check.
+// the outage prevents the node from checking their cached definitions.
 func (r *request) analyzeWithLastKnownCode() {
 	j := r.client.analyzer(&r.analysis.want)
 	if code, ok := j.Code.(*storedcode.Client); ok {

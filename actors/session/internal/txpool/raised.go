@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// A reload can make a client's settings stricter. The node then offers it further raised reasons,
-// which it adopts with its next request. Until then the offer can be withdrawn; afterwards the reasons stay.
+// A reload can add pin reasons for a client, from pins.raise or for session pooling. The node "offers"
+// these raised reasons, and the client adopts them with its next request. Until then the offer can be
+// withdrawn; afterwards the reasons stay.
 
 // raisedReasons holds two statement.ReasonSets, which any goroutine may read.
 type raisedReasons struct {

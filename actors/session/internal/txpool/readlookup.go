@@ -13,7 +13,7 @@ import (
 )
 
 // Clients keep their backends until their stored code is known. If they fill the pool, no lookup gets a
-// connection, so they run its queries in their own sessions.
+// connection, so they run its queries in their own sessions. A storedcode.Loan is one such query.
 
 var (
 	errLookupEndedTransaction = errors.New("session: a failed catalog query has ended the client's transaction")
@@ -30,7 +30,7 @@ func (c *Client) runLookup(next *request, open bool) error {
 	}
 	link := c.idleLink(idleQueryTimeout)
 	defer link.close()
-	link.patient = open // a cancel could roll back the transaction
+	link.untimed = open // a cancel could roll back the transaction
 	server, values := &link.prober, c.state.Values()
 	transaction, batch := c.machine.Transaction(), storedcode.BatchInTransaction
 	switch {
@@ -53,7 +53,7 @@ func (c *Client) runLookup(next *request, open bool) error {
 	link.inCatalogQuery = !open
 	link.timeout = loan.Timeout
 	rows, whole, err := server.Texts(loan.Query.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
-	loan.Return(rows, loanError(err, whole))
+	loan.Return(rows, lookupError(err, whole))
 	switch {
 	case errors.Is(err, query.ErrCancelled) && next == nil:
 		return link.WithdrawCancelReport()
@@ -69,13 +69,13 @@ func (c *Client) runLookup(next *request, open bool) error {
 // value that it can still read.
 func (c *Client) mayRunLookup(next *request, open bool) bool {
 	if next == nil {
-		return c.state.Lends(open, c.conn.Age()) && (!open || c.resets.pending == 0)
+		return c.state.MayRunLookup(open, c.conn.Age()) && (!open || c.resets.pending == 0)
 	}
 	return c.state.RunsCatalogQueries() && !next.queryWouldInterfere()
 }
 
-// loanError returns the error that a worker's own connection would have reported.
-func loanError(err error, whole bool) error {
+// lookupError returns the error that the catalog query would have had on a connection of its own.
+func lookupError(err error, whole bool) error {
 	switch {
 	case errors.Is(err, query.ErrCancelled):
 		return context.DeadlineExceeded
@@ -111,7 +111,7 @@ func (c *Client) runLookupsWhile(open bool, deadline time.Time, waits func(wake 
 // runIdleLookup performs the step idle.RunLookup. A request that needs another backend has no later review, so
 // it waits for the whole lookup.
 func (c *Client) runIdleLookup(cause idle.Cause) error {
-	if cause != idle.Displaced {
+	if cause != idle.NeedsOther {
 		c.followCode(c.waker())
 		return c.runLookup(nil, c.machine.Open())
 	}

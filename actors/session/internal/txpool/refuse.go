@@ -17,13 +17,13 @@ import (
 // Every request that gets an error instead of running passes through this file, which applies
 // unserved.Decide. extension.go applies it to waits.
 
-// stakes describes a request with verdict v for package unserved.
-func (r *request) stakes(v *statement.Verdict) unserved.Request {
+// unservedRequest describes a request with verdict v for package unserved.
+func (r *request) unservedRequest(v *statement.Verdict) unserved.Request {
 	c, a := r.client, &r.analysis
 	// A transaction-manager request has no analysis either.
 	unknown := !r.msg.complete || !a.known && !a.streamed || a.pin != "" || v.Effects&statement.Cut != 0
 	return unserved.Request{
-		Transaction:    r.transactionAtStake(v),
+		Transaction:    r.transactionKind(v),
 		IgnoresErrors:  c.conn.IgnoresErrors(),
 		XactAbort:      a.want.MayBe(statement.XactAbort, false) || v.Settings.MayBe(statement.XactAbort, false),
 		Extended:       r.run.extension.Active() || c.extendsNext,
@@ -35,7 +35,7 @@ func (r *request) stakes(v *statement.Verdict) unserved.Request {
 	}
 }
 
-func (r *request) transactionAtStake(v *statement.Verdict) unserved.Transaction {
+func (r *request) transactionKind(v *statement.Verdict) unserved.Transaction {
 	c := r.client
 	ended := r.msg.resetsTransaction()
 	switch {
@@ -58,7 +58,7 @@ func (r *request) followsFailure() bool {
 // maySurvive reports whether the session continues if the request, which can wait no longer, gets err.
 // It may read the rest of a long request.
 func (r *request) maySurvive(err error) bool {
-	// A node that releases its clients drains them; see client.Conn.WaitFailed.
+	// A draining client is disconnected even in an outage; see client.Conn.WaitFailed.
 	o := unserved.ObstacleOf(err, r.run.expiredInOutage && !r.client.conn.Draining())
 	switch {
 	case o == unserved.Outage:
@@ -66,7 +66,7 @@ func (r *request) maySurvive(err error) bool {
 	case o != unserved.Fatal && r.followsFailure() && !r.msg.complete && r.analysis.streamed && r.msg.typ == tds.PacketSQLBatch:
 		r.analyzeAndDiscard(r.client.analyzer(&r.analysis.want)) // the rest may check @@ERROR
 	}
-	return unserved.Decide(o, r.stakes(r.verdictSoFar())) == unserved.Fail
+	return unserved.Decide(o, r.unservedRequest(r.verdictSoFar())) == unserved.Fail
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended
@@ -92,11 +92,11 @@ func (w preparation) refuse(err error) txstate.Decision {
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }
 
-// refuseRest is Client.refuse for a long request with verdict v that the server has in part. The relay
+// refuseRest is Client.refuse for a long request with verdict v that is partly sent. The relay
 // step sends the error.
 func (r *request) refuseRest(err error, v *statement.Verdict) {
 	r.err = err
-	r.run.fatal = unserved.Decide(unserved.ObstacleOf(err, false), r.stakes(v)) != unserved.Fail
+	r.run.fatal = unserved.Decide(unserved.ObstacleOf(err, false), r.unservedRequest(v)) != unserved.Fail
 	if r.run.fatal {
 		r.err = unserved.Closing(err)
 	} else {
@@ -121,7 +121,7 @@ func (c *Client) closeWithError(r *request, how bucket.GiveBack, err error) {
 	c.skipRest(r)
 	tokens, _ := c.conn.Wire.ReportError(err)
 	own, isOwn := errors.AsType[*refusal.Error](err)
-	if c.recovery != nil && (isOwn && own.Fatal || unserved.Scope(r.stakes(r.verdictSoFar())) == wait.Always) {
+	if c.recovery != nil && (isOwn && own.Fatal || unserved.Scope(r.unservedRequest(r.verdictSoFar())) == wait.Always) {
 		// A driver that resumed the session on a new connection would skip the request after all.
 		tokens = append(c.recovery.AppendUpdate(nil, true, c.state.Settings(), &c.login.Base), tokens...)
 	}

@@ -76,7 +76,7 @@ type backendRun struct {
 
 	analysisGaps storedcode.Doubt      // gaps in the analysis when the request got its backend
 	assumed      statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
-	claim        codeClaim
+	risk         declaredRisk
 }
 
 var (

@@ -15,7 +15,7 @@ type review struct {
 	c         *Client
 	cause     idle.Cause
 	done      idle.Steps
-	condition string // the statements by which the server confirms the code before EndTransaction
+	condition string // SQL by which the server confirms, in EndTransaction, that the release is still safe
 	err       error  // the error of the last step's query
 }
 
@@ -79,7 +79,7 @@ func (c *Client) demand(cause idle.Cause) idle.Demand {
 	switch {
 	case claim == bucket.Revoking, claim == bucket.Wanted && now.Sub(since) > idle.MaxInterval, c.conn.Pass.Check() != nil:
 		return idle.Urgent
-	case cause != idle.Timer, c.conn.Age()-c.state.IdleSince() < c.state.Rhythm().MinIdle() && !c.state.InDoubt(): // saves busy clients the subscription
+	case cause != idle.Timer, c.conn.Age()-c.state.IdleSince() < c.state.ReadPauses().MinIdle() && !c.state.InDoubt(): // a busy client avoids the cost of Lease.Scarce
 	case c.lease.Scarce(now, c.waker()):
 		return idle.Scarce
 	case c.conn.Draining():
@@ -99,7 +99,7 @@ func (v *review) perform(d idle.Decision) {
 	case idle.Inspect:
 		c.state.Inspect(c.settings.Inspector, c.lease.Conn.SPID, c.waker())
 	case idle.GiveUpValue:
-		link := c.patientLink()
+		link := c.untimedLink()
 		defer link.close()
 		v.err = c.state.GiveUpValue(&link.prober)
 	case idle.EndTransaction:
@@ -128,9 +128,9 @@ func (v *review) perform(d idle.Decision) {
 	}
 }
 
-// askTransaction finds out whether a transaction that is in doubt is open.
+// askTransaction queries @@TRANCOUNT for a transaction that is only assumed to be open.
 func (c *Client) askTransaction() error {
-	link := c.patientLink()
+	link := c.untimedLink()
 	defer link.close()
 	if open, err := c.state.AskTransaction(&link.prober); open {
 		return err
@@ -143,7 +143,7 @@ func (c *Client) askTransaction() error {
 // endTransaction ends a transaction that has only read, if the server confirms the condition. The
 // client's next request begins it again, like any deferred transaction.
 func (c *Client) endTransaction(condition string) error {
-	link := c.patientLink()
+	link := c.untimedLink()
 	defer link.close()
 	if ended, err := c.state.EndTransaction(&link.prober, condition); !ended {
 		return err

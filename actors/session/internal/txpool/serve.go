@@ -67,7 +67,7 @@ func (c *Client) serve(r *request) bool {
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
 	r.decideNeeds()
-	if r.needsOtherBackend() && !r.displace() {
+	if r.needsOtherBackend() && !r.releaseForOtherBackend() {
 		return false
 	}
 	c.conn.Running(r.describe(), r.msg.start)
@@ -208,7 +208,7 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 func (c *Client) beginRequest(r *request, m client.Message) {
 	h, lane := m.Header, c.conn.Lane()
 	c.endIdle()
-	c.state.Rhythm().EndIdle(m.Pause)
+	c.state.ReadPauses().EndIdle(m.Pause)
 	if ran, wrote := lane.BranchRan(); ran {
 		rows := query.RowCount(lane.BranchRowCount())
 		c.state.Values().RanElsewhere(wrote)

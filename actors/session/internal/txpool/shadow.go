@@ -17,7 +17,7 @@ import (
 )
 
 // Shadow runs a Client on copies of the packets of a client in session pooling, for observe mode.
-// The Client makes every decision. The Shadow replaces only its surroundings: it passes the packets in
+// The Client makes every decision. The Shadow replaces only its I/O: it passes the packets in
 // (shadowrequest.go), grants a backend that does not exist, assumes the answers to the node's queries
 // (shadowserver.go), and reads stored code with the bucket's login (shadowcode.go).
 //
@@ -32,11 +32,11 @@ type Shadow struct {
 	cause    transactionCause
 }
 
-// Observer is the user of a Shadow.
+// Observer runs a Shadow, and receives its results.
 type Observer interface {
 	// MayRead reports whether the bucket can spare a connection for reading stored code.
 	MayRead() bool
-	// Wake asks for a call of Shadow.Rest. Any goroutine may call it, and it must not block.
+	// Wake asks for a call of Shadow.Review. Any goroutine may call it, and it must not block.
 	Wake()
 	// Ran receives the verdict on each request, and on stored code that was read after it had run.
 	Ran(*statement.Verdict)
@@ -52,7 +52,7 @@ func NewShadow(conn *client.Conn, settings *Settings, hello *tds.Login7, answer 
 	login := new(backendLogin)
 	login.Key = backend.Key{User: hello.UserName, Database: hello.Database, AppName: hello.AppName}
 	login.recordResponse(answer, hello, conn.Version())
-	// Session pooling does not probe the server's traits, but this one follows from the protocol.
+	// Session pooling does not probe the server's traits, but no server announces transactions in TDS 7.1.
 	login.Traits.Silent = login.Traits.Silent || !conn.Version().AtLeast(tds.V72)
 	c := newClient(conn, settings, login)
 	s := &Shadow{client: c, observer: observer}
@@ -96,26 +96,26 @@ func (s *Shadow) detach() {
 	c.lease = nil
 }
 
-// Holding describes what an idle client would hold in transaction pooling.
-type Holding struct {
+// IdleState describes what an idle client would hold in transaction pooling.
+type IdleState struct {
 	Reason idle.Reason     // why the client would keep its backend
 	Pins   []statement.Pin // valid until the next call of the Shadow
 	// Obstacle is why a transaction that has been idle for longIdle cannot be released. Cause is the
 	// statement responsible, if it is known.
 	Obstacle readonly.Obstacle
 	Cause    string
-	// Episode changes with the transaction or the Cause; see readiness.Cause.
+	// Episode is a number that changes with the transaction or the Cause; see readiness.Cause.
 	Episode uint32
 	// Unsure means that the result depends on stored code that could not be read.
 	Unsure bool
-	// Due is the time after which Rest must be called again; 0: never.
+	// Due is the time after which Review must be called again; 0: never.
 	Due time.Duration
-	// Queries is the number of probe queries since the last call of Rest.
+	// Queries is the number of probe queries since the last call of Review.
 	Queries int
 }
 
-// Rest takes the steps that are due for an idle client, and returns the result.
-func (s *Shadow) Rest() Holding {
+// Review takes the steps that are due for an idle client, and returns the result.
+func (s *Shadow) Review() IdleState {
 	c := s.client
 	s.code.follow()
 	idleFor := c.conn.Age() - c.state.IdleSince()
@@ -123,9 +123,9 @@ func (s *Shadow) Rest() Holding {
 	d, _ := c.review(idle.Observed)
 	s.code.givenUp = false
 	if !c.machine.Open() && (!c.machine.Deferred() || !c.tran.Released()) {
-		s.code.assumedPlain = false
+		s.code.assumedReadOnly = false
 	}
-	h := Holding{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.assumed || s.code.assumedPlain, Queries: s.server.queries}
+	h := IdleState{Reason: c.state.Reason(), Pins: c.state.Pins(), Unsure: s.code.assumed || s.code.assumedReadOnly, Queries: s.server.queries}
 	s.server.queries = 0
 	switch {
 	case d.Reason == idle.Pinned, d.Reason == idle.UnreadCode: // observe mode makes one attempt to read code
@@ -141,7 +141,7 @@ func (s *Shadow) Rest() Holding {
 	return h
 }
 
-// longIdle separates a client that idles in its transaction from one that is between two statements.
+// longIdle is the time after which a client counts as idle in its transaction, not as between two statements.
 const longIdle = 200 * time.Millisecond
 
 // Close frees the client's statements.

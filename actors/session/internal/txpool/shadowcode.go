@@ -12,11 +12,11 @@ import (
 // stays unread here is assumed to have no effect, and the Observer is told.
 type shadowCode struct {
 	*storedcode.Client
-	shadow       *Shadow
-	hasLogin     bool
-	givenUp      bool // Summary and CheckReads assume the result for unread code
-	assumed      bool // the client has called an unread procedure since its last reset
-	assumedPlain bool // its transaction has read objects that could not be looked up
+	shadow          *Shadow
+	hasLogin        bool
+	givenUp         bool // Summary and CheckReads assume that unread code has no effect
+	assumed         bool // the client has called an unread procedure since its last reset
+	assumedReadOnly bool // its transaction has read objects that could not be looked up
 }
 
 // begin returns the code with which to analyze a request in the given database.
@@ -90,7 +90,7 @@ func (k *shadowCode) CheckReads(r *storedcode.Reads) (o readonly.Obstacle, confi
 			return o, confirm
 		}
 	}
-	k.assumedPlain = true
+	k.assumedReadOnly = true
 	return readonly.None, ""
 }
 

@@ -179,15 +179,15 @@ func (s *Shadow) Response(h tds.Header, packet []byte) {
 	}
 }
 
-// Ending is what session pooling knows at the end of a response.
-type Ending struct {
+// ResponseEnd is what session pooling knows at the end of a response.
+type ResponseEnd struct {
 	Cancelled bool // an attention was sent
 	TranCount int  // an estimate of @@TRANCOUNT, which omits implicit transactions that were not announced
 }
 
 // End concludes the current request, or an attention between requests. It returns the work that
 // transaction pooling would do before the request, if another client had used the backend meanwhile.
-func (s *Shadow) End(e Ending) readiness.Cost {
+func (s *Shadow) End(e ResponseEnd) readiness.Cost {
 	c, x := s.client, &s.current
 	defer s.endRequest()
 	switch {
@@ -207,7 +207,7 @@ func (s *Shadow) End(e Ending) readiness.Cost {
 }
 
 // conclude takes the place of Client.finish.
-func (s *Shadow) conclude(e Ending) {
+func (s *Shadow) conclude(e ResponseEnd) {
 	c, r := s.client, s.current.request
 	found := &r.response.summary
 	if !r.msg.complete {

@@ -14,7 +14,7 @@ type assumedServer struct {
 	client     *Client
 	session    statement.State
 	descriptor uint64 // the observed server's descriptor of the deferred transaction
-	tranCount  int    // Ending.TranCount, without a deferred transaction
+	tranCount  int    // ResponseEnd.TranCount, without a deferred transaction
 	unreported bool   // the SQL text has probably begun a transaction that tranCount omits
 	queries    int
 }

@@ -5,8 +5,8 @@ import (
 	"sluice.internal/sluice.git/internal/panics"
 )
 
-// A task runs on the goroutine of a timer, a sweep or a request. Its panic closes the client while the
-// task is still the owner, so no request sees the state that it has left. If closing panics too, the
+// A task runs on the goroutine of a timer, a sweep or a request. If it panics, the client is closed
+// while the task still holds Client.owner, so no request sees the inconsistent state. If closing panics too, the
 // bucket reclaims the lease when the session's actor stops.
 
 // submit runs a task between two requests; see ownership.submit.
@@ -26,7 +26,7 @@ func (c *Client) submitReview() {
 }
 
 func (c *Client) recoverTask() {
-	if c.shadow() != nil { // its observer recovers, and keeps the real session
+	if c.shadow() != nil { // in observe mode, the Observer recovers, and the real session continues
 		return
 	}
 	if v := recover(); v != nil {

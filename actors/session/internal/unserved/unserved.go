@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Outcome is what a refusal does.
+// Outcome is what happens to a request that cannot run now.
 type Outcome uint8
 
 const (
@@ -70,7 +70,7 @@ const (
 	Started                // SQL text began it, or statements have run in it
 )
 
-// Request describes a request and its client. In doubt, a field is true.
+// Request describes a request and its client. A field whose value is unknown is true.
 type Request struct {
 	Transaction   Transaction
 	IgnoresErrors bool // the setting ignores_errors
@@ -80,7 +80,7 @@ type Request struct {
 	Writes         bool
 	ChangesSession bool // it begins a transaction, sets a savepoint, or changes other session state
 	ReadsError     bool // it reads the @@ERROR of an earlier request
-	AfterFailure   bool // that @@ERROR is not 0
+	AfterFailure   bool // the @@ERROR of the previous request is not 0
 	BulkRows       bool // the server is waiting for this message
 }
 
@@ -101,7 +101,7 @@ func Decide(o Obstacle, r Request) Outcome {
 		return Close
 	case o == Rejected && r.Writes && reliedOn: // likewise
 		return Close
-	case r.XactAbort && r.Transaction >= Empty: // the client would take its transaction for ended
+	case r.XactAbort && r.Transaction >= Empty: // the client would assume that its transaction has ended
 		return Close
 	}
 	return Fail

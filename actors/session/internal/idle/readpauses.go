@@ -8,25 +8,25 @@ import (
 
 const (
 	// briefIdle replaces MinIdle for a reader that pauses after its reads. MinIdle is several times as
-	// long as a read, so a node with few connections would mostly keep them for such readers.
+	// long as a read, so a node with few connections would otherwise spend most of their time on idle readers.
 	briefIdle = time.Millisecond
 	// enoughPauses is more than one, because every burst of reads ends with a pause.
 	enoughPauses = 2
 )
 
-// Rhythm records whether a client sends its next statement at once after a read in a transaction.
-type Rhythm struct {
+// ReadPauses records whether a client sends its next statement at once after a read in a transaction.
+type ReadPauses struct {
 	afterRead bool
 	pauses    uint8 // consecutive reads that were followed by a pause, up to enoughPauses
 }
 
-// BeginIdle takes the first decision after a request that leaves the client with a backend.
-func (r *Rhythm) BeginIdle(d Decision) {
+// BeginIdle records the first decision after a request that leaves the client with a backend.
+func (r *ReadPauses) BeginIdle(d Decision) {
 	r.afterRead = d.Reason == InTransaction && (d.Obstacle == readonly.None || d.Obstacle == readonly.Recent)
 }
 
-// EndIdle takes the time that the client was idle before a request.
-func (r *Rhythm) EndIdle(idle time.Duration) {
+// EndIdle records the time that the client was idle before a request.
+func (r *ReadPauses) EndIdle(idle time.Duration) {
 	switch {
 	case !r.afterRead:
 	case idle < MinIdle:
@@ -38,7 +38,7 @@ func (r *Rhythm) EndIdle(idle time.Duration) {
 }
 
 // MinIdle returns how long the client's reads keep their backend in a scarce pool.
-func (r Rhythm) MinIdle() time.Duration {
+func (r ReadPauses) MinIdle() time.Duration {
 	if r.pauses == enoughPauses {
 		return briefIdle
 	}

@@ -32,8 +32,8 @@ func TestOnlyAReaderThatPausesIsReleasedEarly(t *testing.T) {
 		c := Client{Reason: InTransaction, SurvivesLoss: true}
 		for _, r := range tt.history {
 			c.Obstacle = r.obstacle
-			c.Rhythm.BeginIdle(Next(&c, Timer, Quiet, 0))
-			c.Rhythm.EndIdle(r.thenIdle)
+			c.ReadPauses.BeginIdle(Next(&c, Timer, Quiet, 0))
+			c.ReadPauses.EndIdle(r.thenIdle)
 		}
 		c.Obstacle = readonly.None
 		c.Done = c.Done.With(CheckCode)
