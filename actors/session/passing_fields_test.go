@@ -82,7 +82,7 @@ var clientFields = map[string]struct{ passed, local, unused string }{
 	"prepared.Handles":       {"Server held last detail", "store", "bound"},
 	"prepared.heldHandle":    {"number bound stmt copies", "", ""},
 	"prepared.binding":       {"database ansiNulls quoted", "", ""},
-	"prepared.Statement":     {"PreparedText prepareForm", "hash refs holders next", ""},
+	"prepared.Statement":     {"PreparedText prepareForm", "hash refs sessionRefs next", ""},
 	"statement.PreparedText": {"Params Text", "cachedEffects names footprint fullFootprint", ""},
 	"prepared.prepareForm":   {"noParams call cursor scroll concur", "", ""},
 	"prepared.handleDetail":  {"cursors", "uses bytes", ""},
