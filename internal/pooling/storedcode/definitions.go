@@ -18,6 +18,8 @@ type definition struct {
 	schema  string
 	text    string
 	version string // the object's ID, schema ID and date, and the server's time; "" for code that a write runs
+
+	userSchema string // the default schema of the user who runs the text; "" if it is not known
 }
 
 // definitionsQuery asks for up to maxBatch lookups in one database. Each row consists of the

@@ -27,6 +27,9 @@ type lookup struct {
 	queried  bool            // with triggers: the code that naming the object runs, instead of a write
 	access   readonly.Access // Calls or Selects asks for footprints instead of a summary
 	scope    scope
+	// anyUser is set with inDefault if schema is a module's, and the user who runs that module may have
+	// another default schema. Otherwise schema is also the user's default schema.
+	anyUser  bool
 	database string // "" means the catalog's own database
 	schema   string
 	name     string
@@ -57,6 +60,9 @@ func (l *lookup) appendKey(b []byte) []byte {
 		kind = 't'
 	}
 	b = append(append(b, kind, byte(l.scope)), l.database...)
+	if l.anyUser {
+		b = append(b, 0)
+	}
 	return append(append(append(b, 0), l.schema...), 0)
 }
 

@@ -74,7 +74,7 @@ func TestQueriesOnTheEmulator(t *testing.T) {
 	if !ok || len(found[0]) != 1 || len(strings.Fields(found[0][0].version)) != 4 {
 		t.Fatalf("definitions: %.100v, %v", found, err)
 	}
-	want := [][]definition{{{"P", true, "dbo", long, found[0][0].version}}, nil, {{"TR", true, "dbo", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN", ""}}}
+	want := [][]definition{{{"P", true, "dbo", long, found[0][0].version, ""}}, nil, {{"TR", true, "dbo", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN", "", ""}}}
 	if !ok || fmt.Sprint(found) != fmt.Sprint(want) {
 		t.Errorf("definitions: %.100v, %v", found, err)
 	}

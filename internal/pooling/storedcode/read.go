@@ -380,6 +380,7 @@ func (g *graphRead) resolveWithoutQuery(n *node, d *database) (settled bool) {
 // otherwise as unreadable.
 func (g *graphRead) handleAbsent(n *node) error {
 	next := n.lookup
+	next.anyUser = false
 	switch inSys := strings.EqualFold(n.schema, "sys"); {
 	case n.scope == inMaster:
 		n.provisional = true // master is not checked for changes
@@ -464,6 +465,7 @@ func (g *graphRead) add(n *node, d definition) {
 			g.unreadableReason = cmp.Or(g.unreadableReason, d.schema+"."+n.name+": "+why)
 		}
 	default:
+		d.userSchema = g.userSchema(n, d)
 		g.noteDependencies(n, d)
 		callees := map[*node]bool{}
 		m = g.analyze(n, d, func(l lookup) *statement.Module {

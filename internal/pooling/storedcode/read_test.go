@@ -156,6 +156,28 @@ func TestSchemaPerTenant(t *testing.T) {
 	})
 }
 
+// A synonym's base object and a name such as db..p resolve in the default schema of the executing user.
+func TestSummariesReadOnlyTheUsersSchema(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.create("db",
+			object{kind: "SN", schema: "dbo", name: "alias", text: "[target]"}, proc("a.target", "RETURN"), proc("b.target", opensKey),
+			object{kind: "SN", schema: "dbo", name: "table_alias", text: "[orders]"}, trigger("a.orders", "RETURN"), trigger("b.orders", opensKey),
+			proc("a.caller", "EXEC alias DELETE table_alias"), proc("a.nested", "EXEC caller"), proc("a.with_database", "EXEC db..target"),
+			object{kind: "P", schema: "a", name: "as_owner", text: "CREATE PROC as_owner WITH EXECUTE AS OWNER AS EXEC caller"},
+			proc("a.switches", "EXECUTE AS USER = 'b' EXEC caller REVERT"),
+			proc("a.switches_dynamically", "SELECT @@SPID WHERE 1 = 0 EXEC ('EXECUTE AS USER = ''b'' EXEC caller REVERT')"),
+			proc("a.runs_as", "EXEC ('EXEC caller') AS USER = 'b'"),
+		)
+		a := r.client(&account{server: r.server, name: "a", schema: "a"}, "db")
+		a.expect("EXEC alias", "", "DELETE table_alias", "", "EXEC nested", "", "EXEC with_database", "")
+		for _, text := range []string{"EXEC as_owner", "EXEC switches", "EXEC switches_dynamically", "EXEC runs_as", "EXECUTE AS USER = 'b' EXEC alias REVERT"} {
+			r.equal(text+" reaches the other user's code", strings.Contains(a.pins(text), "open_key"), true)
+		}
+		b := r.client(&account{server: r.server, name: "b", schema: "b"}, "db")
+		b.expect("EXEC alias", "open_key", "DELETE table_alias", "open_key", "EXEC a.nested", "open_key", "EXEC a.with_database", "open_key")
+	})
+}
+
 func TestCallAsAnotherUser(t *testing.T) {
 	simulate(t, func(r *rig) {
 		const as = "EXECUTE AS USER = 'u' "

@@ -163,6 +163,20 @@ func mergeSummaries(a, b *statement.Module) *statement.Module {
 	return statement.Join(a, b)
 }
 
+// userSchema returns the default schema of the user who runs d. It returns "" if the summary of n serves
+// users with different default schemas, or if d may change the user with EXECUTE AS.
+func (g *graphRead) userSchema(n *node, d definition) (schema string) {
+	if n.scope != inDefault || n.anyUser {
+		return ""
+	}
+	g.analyzes(n, func() {
+		if f := statement.FootprintOf(d.text, d.kind == "P" || d.kind == "TR"); !f.Impersonates && !f.Partial {
+			schema = n.schema
+		}
+	})
+	return schema
+}
+
 // analyze summarizes one definition. The callee function supplies the summaries of the
 // code that it calls.
 func (g *graphRead) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
@@ -170,9 +184,9 @@ func (g *graphRead) analyze(n *node, d definition, callee func(lookup) *statemen
 }
 
 func (g *graphRead) analyzeWith(names *statement.Names, n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
-	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, names, callee}
+	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, d.userSchema, names, callee}
 	if d.kind == "SN" { // a synonym's base object is resolved with the caller's default schema
-		code.schema = ""
+		code.schema = d.userSchema
 	}
 	return g.summaryOf(n, d, func() *statement.Module { return analyzeDefinition(statement.Judge{Code: code}, n, d) })
 }
@@ -196,7 +210,8 @@ func analyzeDefinition(j statement.Judge, n *node, d definition) *statement.Modu
 type moduleCode struct {
 	catalogDatabase string // the catalog's database
 	node            *node  // the node that the definition belongs to
-	schema          string
+	schema          string // the schema that is searched before dbo for an unqualified name; "": all schemas
+	userSchema      string // see definition.userSchema
 	names           *statement.Names
 	callee          func(lookup) *statement.Module
 }
@@ -208,7 +223,7 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 	case "":
 		ref.Database = c.node.database
 	case c.catalogDatabase:
-		ref.Database, home = "", ""
+		ref.Database, home = "", c.userSchema
 		c.node.analysis = nil // not shareable: in another database, the same text refers to different code
 	default:
 		home = ""
@@ -220,7 +235,9 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 	if triggers && !n.Queried && ref.Database == c.node.database && !c.names.Has(n.Name) {
 		return noEffectSummary
 	}
-	return c.callee(newLookup(ref, home))
+	l := newLookup(ref, home)
+	l.anyUser = l.scope == inDefault && home != c.userSchema
+	return c.callee(l)
 }
 
 func (c *moduleCode) Procedure(n statement.ObjectName) *statement.Module { return c.resolve(false, n) }
